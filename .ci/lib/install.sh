@@ -49,6 +49,8 @@ install_for_tests() {
     try_install apt_install "${missing[@]}"
     [ -d "$HOLM_CLOUD_INIT" ] || try_install .ci/cloud-init "$tools/cloud-init"
     has minio || try_install conda_install minio-server
+    # The rclone of Debian has no S3 server.
+    [[ $(rclone serve s3 --help 2>/dev/null) == *--auth-key* ]] || try_install conda_install rclone
     # The restic of Debian 12 cannot restore sparse files.
     [[ $(restic restore --help 2>/dev/null) == *--sparse* ]] || try_install conda_install restic
     try_install install_promtool

@@ -1,6 +1,7 @@
 //! The recorded history: every operation with its beginning, its end and its outcome, on one monotonic clock; and the
 //! journal, a JSONL file that is written as things happen.
 
+pub mod backup_faults;
 pub mod disks;
 pub mod journal;
 pub mod operation;

@@ -4,6 +4,7 @@
 
 mod again;
 mod append;
+mod backup_faults;
 mod catch_up;
 mod copies;
 mod disks;
@@ -44,8 +45,8 @@ use crate::nemesis::faults::{self, InjectedFaults, Injector};
 use crate::nemesis::{Nemesis, Progress, RunLength, UnverifiedFault, kill, leader_restart};
 use crate::report::{Counts, Report};
 use crate::seed;
-use crate::workload::Target;
 use crate::workload::prober::Prober;
+use crate::workload::{self, Target};
 
 /// Parameters of a run.
 #[derive(Clone, Debug)]
@@ -120,6 +121,13 @@ pub async fn run_under(test: Test, options: &Options, plan: Option<FaultPlan>) -
         site.save_logs(&store)?;
         let gathered = evidence.and_then(|evidence| Ok(serde_json::to_value(evidence)?));
         return conclude(parameters, began, store, gathered, &mut site.scratch);
+    }
+    if test == Test::BackupFaults {
+        anyhow::ensure!(plan.is_none(), "this test uses its own faults. Omit --nemesis");
+        let mut scratch = Scratch::new()?;
+        let episodes =
+            workload::disks::backup_faults::run(options.seed, options.rounds, scratch.path()).await;
+        return conclude(parameters, began, store, Ok(serde_json::to_value(episodes)?), &mut scratch);
     }
     let stand_in = test.uses_stand_in().then(StandIn::install).transpose()?;
     let setup = Setup {
@@ -208,6 +216,7 @@ async fn gather(test: Test, context: &mut TestContext) -> Result<serde_json::Val
         Test::Migration => serde_json::to_value(migration::run(context).await?),
         Test::Copies => anyhow::bail!("this test runs on emulated hosts"),
         Test::Disks => serde_json::to_value(Box::pin(disks::run(context)).await?),
+        Test::BackupFaults => anyhow::bail!("this test starts its own clusters"),
         Test::Wiped => serde_json::to_value(wiped::run(context).await?),
     };
     Ok(evidence?)

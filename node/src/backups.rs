@@ -7,7 +7,9 @@ mod drill;
 mod maintenance;
 mod restore;
 mod save;
+mod scan;
 mod schedule;
+mod snapshot;
 mod turn;
 
 use std::collections::HashMap;
@@ -85,7 +87,7 @@ async fn take_turn(app: Shared, images: Images, operation: OperationId) {
         Task::Save(save) => save::next(&turn, &images, save).boxed(),
         Task::Check { read_bytes, suspect } => maintenance::check(&turn, read_bytes, suspect).boxed(),
         Task::Prune => maintenance::prune(&turn).boxed(),
-        Task::Scan { writer } => maintenance::scan(&turn, writer).boxed(),
+        Task::Scan { writer } => scan::run(&turn, writer).boxed(),
         Task::Drill(task) => drill::run(&turn, task).boxed(),
     };
     turn.perform(work).await;

@@ -5,6 +5,7 @@
 //! <dir>/<sha256>            a verified image, mode 0444
 //! <dir>/<sha256>.disk       the raw disk made of it, mode 0444; none if the image is that disk
 //! <dir>/<sha256>.partial    a pull that goes on where it stopped
+//! <dir>/<sha256>.damaged    a file that lost its checksum; kept until the image is replaced or removed
 //! <dir>/<anything>.tmp      an upload or a disk on its way; removed at the next open
 //! ```
 //!
@@ -161,7 +162,7 @@ impl ImageStore {
     /// it was started with, by a link of its own.
     pub fn remove(&self, sha256: &str) -> Result<(), Error> {
         check_name(sha256)?;
-        for path in [self.file(sha256), self.partial(sha256), self.disk_path(sha256)] {
+        for path in [self.file(sha256), self.partial(sha256), self.damaged(sha256), self.disk_path(sha256)] {
             match std::fs::remove_file(&path) {
                 Ok(()) => {}
                 Err(e) if e.kind() == io::ErrorKind::NotFound => {}
@@ -195,6 +196,18 @@ impl ImageStore {
         crate::host::disk_space(&self.dir).is_ok_and(|space| space.free_bytes < space.total_bytes / 10)
     }
 
+    /// Takes a damaged image out of use, and returns its new path. It is not deleted, because it may be the only copy.
+    pub fn set_aside(&self, sha256: &str) -> Result<PathBuf, Error> {
+        check_name(sha256)?;
+        let path = self.damaged(sha256);
+        std::fs::rename(self.file(sha256), &path).map_err(io_error("cannot move the image to", &path))?;
+        Ok(path)
+    }
+
+    fn damaged(&self, sha256: &str) -> PathBuf {
+        self.dir.join(format!("{sha256}.damaged"))
+    }
+
     fn partial(&self, sha256: &str) -> PathBuf {
         self.dir.join(format!("{sha256}.partial"))
     }
@@ -206,6 +219,7 @@ impl ImageStore {
             .map_err(io_error("cannot sync", from))?;
         let path = self.file(sha256);
         std::fs::rename(from, &path).map_err(io_error("cannot move the image to", &path))?;
+        let _ = std::fs::remove_file(self.damaged(sha256));
         durable::sync_parent(&path).map_err(io_error("cannot sync", &self.dir))
     }
 }

@@ -42,10 +42,15 @@ pub enum Verb {
     Drill(Drill),
     /// Check that the files of a repository exist, and read a sample of them.
     Check(Check),
-    /// Remove the data of expired and deleted backups from a repository.
+    /// Permanently remove the data of deleted backups, and of expired ones whose grace period is over.
     Prune(OnRepository),
-    /// Delete a backup.
+    /// Delete a backup. You can bring it back during the grace period, until you run `holm backup prune`.
     Delete(Delete),
+    /// Bring back a backup that has expired or was deleted.
+    Undelete {
+        /// The id of the backup, from `holm backup list --deleted`.
+        backup: String,
+    },
     /// Read the cluster state from a repository, after the loss of all nodes. This needs no cluster.
     Recover(Recover),
 }
@@ -100,6 +105,9 @@ pub struct List {
     /// List the backups of all projects, and those of the cluster state.
     #[arg(long)]
     pub all_projects: bool,
+    /// List instead the expired and deleted backups that can be brought back.
+    #[arg(long)]
+    pub deleted: bool,
 }
 
 #[derive(Debug, Args)]
@@ -127,7 +135,7 @@ pub struct Check {
 pub struct Delete {
     /// The id of the backup.
     pub backup: String,
-    /// Delete it even if it is the newest intact backup of its VM.
+    /// Delete it even if it is the newest intact backup of its VM, or if the cluster does not list it.
     #[arg(long)]
     pub force: bool,
 }

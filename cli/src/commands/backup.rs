@@ -25,6 +25,7 @@ use crate::args::backups::{Delete, List, OnRepository, Verb};
 use crate::args::value::Wait;
 use crate::client::path;
 use crate::error::Error;
+use crate::output;
 use crate::output::record::name_among_all;
 use crate::output::record::operation::{accepted, summary};
 
@@ -67,12 +68,20 @@ pub async fn run(cx: &Context, verb: Verb) -> Result<(), Error> {
         }
         Verb::Prune(typed) => on_repository(cx, &typed, "/prune", &()).await,
         Verb::Delete(typed) => delete(cx, &typed).await,
+        Verb::Undelete { backup } => {
+            let target = path::of("backups", &backup, "/undelete")?;
+            let it: Backup = cx.client.write(Method::POST, &target, &(), "holm backup list").await?;
+            output::warn(
+                it.damage.as_ref().map(|damage| format!("the backup is damaged: {damage}")).as_slice(),
+            );
+            cx.output.done(&it, &format!("backup {} is back, and stays until you delete it", it.short_id()))
+        }
         Verb::Recover(_) => unreachable!("handled without a cluster"),
     }
 }
 
-async fn list(cx: &Context, List { vm, repository, all_projects }: List) -> Result<(), Error> {
-    let query = BackupListQuery { vm, repository, all_projects, ..BackupListQuery::default() };
+async fn list(cx: &Context, List { vm, repository, all_projects, deleted }: List) -> Result<(), Error> {
+    let query = BackupListQuery { vm, repository, all_projects, deleted, ..BackupListQuery::default() };
     let mut backups: Vec<Backup> = cx.client.list("/v1/backups", &query).await?;
     for backup in backups.iter_mut().filter(|_| all_projects && cx.output.format == Format::Table) {
         backup.vm =
@@ -88,7 +97,10 @@ async fn delete(cx: &Context, typed: &Delete) -> Result<(), Error> {
         &[],
     );
     let deleted: Deleted = cx.client.write(Method::DELETE, &target, &(), "holm backup list").await?;
-    cx.output.done(&deleted, &format!("backup {} deleted. The next prune frees its space", typed.backup))
+    cx.output.done(
+        &deleted,
+        &format!("backup {} deleted. To free its space now, run `holm backup prune`", typed.backup),
+    )
 }
 
 async fn on_repository(

@@ -1,9 +1,17 @@
 //! The backups that the cluster makes itself, with real daemons. The guests are simulated, and the tests write their disks.
 
 mod faults;
+mod files;
+mod grace;
+mod images;
 mod interruptions;
+mod records;
+mod retention;
+mod salvage;
 mod schedules;
+mod sheets;
 mod site_loss;
+mod stores;
 mod unattended;
 
 use std::fs::{self, File};
@@ -63,6 +71,19 @@ impl Site {
     /// The ids of the backups of `vm`, newest first.
     fn backups(&self, vm: &str) -> Vec<String> {
         self.good(&format!("backup list --vm {vm} -o name")).lines().map(str::to_owned).collect()
+    }
+
+    /// Runs the schedule `nightly` with its check and its prune. Returns the new backup of `db`.
+    fn run_nightly(&self) -> String {
+        self.good("backup schedule run nightly");
+        self.until_idle();
+        self.backups("db").remove(0)
+    }
+
+    /// A repository in a directory, with the schedule `nightly`.
+    fn use_schedule(&self, words: &str) {
+        self.use_directory();
+        self.good(&format!("backup schedule create nightly --at 02:00 --no-drills {words}"));
     }
 
     fn until_idle(&self) {

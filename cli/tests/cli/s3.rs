@@ -2,6 +2,7 @@
 
 pub mod minio;
 pub mod proxy;
+pub mod rclone;
 
 use std::fs;
 use std::io::Read;

@@ -15,6 +15,7 @@ mod groups;
 mod growth;
 mod idle;
 mod images;
+mod large_disks;
 mod load;
 mod memory;
 mod migration;
@@ -83,6 +84,8 @@ enum Part {
     Backup,
     /// Processor time, uploads and memory of scheduled backups, compared with restic's.
     Repository,
+    /// Peak memory of backups of up to 1 TiB, with synthetic chunks. Needs no daemon.
+    LargeDisks,
     /// A top with 50 cells and 500,000 VMs, beside one cell alone.
     Cells,
     /// `holm diff` of 1,000 VMs, and the plan of a rollout to 500 simulated cells.
@@ -171,13 +174,20 @@ const LOADS: [(usize, usize); 3] = [(64, 1), (8, 50), (8, 100)];
 /// # Errors
 /// When a measurement fails.
 pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
+    let needs_programs = arguments.only != Some(Part::LargeDisks);
     // A quick look at given programs builds nothing.
-    if cfg!(debug_assertions) && !(arguments.quick && arguments.programs.is_some()) {
+    if needs_programs && cfg!(debug_assertions) && !(arguments.quick && arguments.programs.is_some()) {
         return run_as_release(arguments);
     }
-    let programs = workspace::released(arguments.programs.as_deref(), workspace::Profile::Dist)?;
     let mut report = Report::default();
-    let result = measure(&programs, arguments, &mut report);
+    let mut result = Ok(());
+    if needs_programs {
+        let programs = workspace::released(arguments.programs.as_deref(), workspace::Profile::Dist)?;
+        result = measure(&programs, arguments, &mut report);
+    }
+    if arguments.wants(Part::LargeDisks) {
+        result = result.and_then(|()| large_disks::measure(arguments.quick, &mut report));
+    }
     // Print the measurements before a failure too.
     println!();
     report.print();

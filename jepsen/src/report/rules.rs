@@ -30,6 +30,9 @@ pub fn of(checker: &str) -> &'static str {
         "heals" => "The cluster comes back whole from every fault, within the time it has.",
         "identity" => "A store that was lost does not begin anew under the id of its node.",
         "kept" => "What was acknowledged is there in the end, at every node.",
+        "kept-backups" => {
+            "Once a fault is undone, every backup that retention would have kept without it restores."
+        }
         "leaders" => "A term has one leader, and terms only rise.",
         "lifetimes" => {
             "No VM has two processes at once, none is interrupted but by power, and what is ACTIVE runs."

@@ -14,15 +14,22 @@ use super::measure::counts;
 use super::stored::StoredRun;
 use super::{TestContext, TestResult};
 use crate::checker::{Verdict, disk_contents, faults, no_leftovers, vacuity};
+use crate::history::backup_faults::Episode;
 use crate::history::disks::{Batch, Call, Saved};
 use crate::nemesis::disks::KINDS;
+use crate::workload::disks::backup_faults;
 
 /// The size of the file system for the VMs of each node. Their disks are sparse.
 pub(super) const FILE_SYSTEM_BYTES: u64 = 4 << 30;
+/// Each fault of the scheduled backups takes about five seconds, so short runs have only a sample.
+const STEPS_PER_EPISODE: u64 = 50;
+const EPISODES_MAX: u64 = 12;
 
 #[derive(Serialize, Deserialize)]
 pub(super) struct Evidence {
     batches: Vec<Batch>,
+    #[serde(default)]
+    episodes: Vec<Episode>,
     nodes: Vec<String>,
     /// Why the run could not continue, unless the last batch shows that.
     failure: Option<String>,
@@ -37,12 +44,15 @@ pub(super) async fn run(context: &mut TestContext) -> Result<Evidence> {
     let failure = Box::pin(tester.run(steps)).await.err().map(|error| format!("{error:#}"));
     let batches = tester.into_batches();
     let ended = context.cluster.revive()?;
-    Ok(Evidence { batches, nodes, failure, ended, left: context.cluster.shut_down() })
+    let left = context.cluster.shut_down();
+    let count = (steps / STEPS_PER_EPISODE).clamp(1, EPISODES_MAX);
+    let episodes = backup_faults::run(context.options.seed, count, context.cluster.scratch.path()).await;
+    Ok(Evidence { batches, episodes, nodes, failure, ended, left })
 }
 
 pub(super) fn judge(stored: &StoredRun<Evidence>) -> Result<TestResult> {
     let (operations, faults) = (stored.operations::<Call, Option<Saved>>()?, stored.faults()?);
-    let Evidence { batches, nodes, failure, ended, left } = &stored.evidence;
+    let Evidence { batches, episodes, nodes, failure, ended, left } = &stored.evidence;
     let mut by_kind = BTreeMap::new();
     faults.iter().for_each(|fault| *by_kind.entry(fault.kind).or_insert(0) += 1);
     let verdicts = vec![
@@ -59,5 +69,6 @@ pub(super) fn judge(stored: &StoredRun<Evidence>) -> Result<TestResult> {
     ];
     let by_kind: Vec<_> = by_kind.iter().map(|(kind, count)| format!("{count} × {kind:?}")).collect();
     let figures = vec![format!("steps: {}", operations.len()), format!("faults: {}", by_kind.join(", "))];
-    Ok(TestResult { verdicts, figures, counts: counts(&faults, &operations, 0) })
+    let result = TestResult { verdicts, figures, counts: counts(&faults, &operations, 0) };
+    Ok(super::backup_faults::judge(episodes, result))
 }

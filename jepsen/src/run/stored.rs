@@ -9,9 +9,10 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use super::{
-    Parameters, Test, TestResult, append, catch_up, copies, did_not_heal, disks, failover, given_back,
-    lagging_host, limits, migration, register, stale_read, vm_lifecycle, wiped,
+    Parameters, Test, TestResult, append, backup_faults, catch_up, copies, did_not_heal, disks, failover,
+    given_back, lagging_host, limits, migration, register, stale_read, vm_lifecycle, wiped,
 };
+use crate::history::backup_faults::Episode;
 use crate::history::stored::{self, Line};
 use crate::history::{Fault, Operation};
 use crate::report::{Counts, Report};
@@ -108,6 +109,9 @@ pub(super) fn judge(folder: &Path) -> Result<(Parameters, TestResult)> {
         Test::Migration => migration::judge(&stored.typed()?),
         Test::Copies => copies::judge(&stored.typed()?),
         Test::Disks => disks::judge(&stored.typed()?),
+        Test::BackupFaults => {
+            Ok(backup_faults::judge(&stored.typed::<Vec<Episode>>()?.evidence, TestResult::default()))
+        }
         Test::Wiped => wiped::judge(&stored.typed()?),
     };
     Ok((parameters, judged?))

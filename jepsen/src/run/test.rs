@@ -34,6 +34,8 @@ pub enum Test {
     Copies,
     /// Mix all disk operations, and compare the files with a model. Uses its own faults. A round is one operation.
     Disks,
+    /// Run only the last part of `disks`, in which faults hit scheduled backups. Six rounds have each fault once.
+    BackupFaults,
 }
 
 impl Test {
@@ -78,7 +80,7 @@ impl Test {
             Self::VmLifecycle | Self::Migration => 30,
             Self::StaleRead => 20,
             Self::Register | Self::Append | Self::Limits | Self::Failover => 10,
-            Self::LaggingHost => 6,
+            Self::LaggingHost | Self::BackupFaults => 6,
             Self::CatchUp | Self::GivenBack => 2,
             Self::Wiped => 1,
         }

@@ -2,6 +2,7 @@
 //! create, copy, move, replace or delete a disk.
 
 mod advice;
+pub mod backup_faults;
 mod cli;
 mod execute;
 pub mod files;

@@ -2,6 +2,7 @@
 //! them into findings without I/O.
 
 mod alerts;
+mod backups;
 mod disks;
 mod evaluate;
 mod failover;

@@ -2,14 +2,16 @@
 
 pub mod fit;
 pub mod identity;
+mod incomplete;
 
 use holm_model::vm::{GuestProfile, Unattended};
-pub use holm_model::vm::{PREDECESSORS_MAX, UNKNOWN_DIGEST};
+pub use holm_model::vm::{LostData, PREDECESSORS_MAX, UNKNOWN_DIGEST};
 pub use holm_wording::shell_word;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 use uuid::Uuid;
 
+pub use self::incomplete::{import_command, loss_warning, unbootable_warning};
 use crate::backup::VmBackup;
 use crate::time::Timestamp;
 
@@ -91,6 +93,9 @@ pub struct Restore {
     /// Names of the VM's local volumes that are not in the backup.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub kept_volumes: Vec<String>,
+    /// The data that a salvage has replaced with zeros.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub losses: Vec<LostData>,
 }
 
 /// Query of `DELETE /v1/vms/{vm}/restore`.

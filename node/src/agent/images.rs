@@ -2,11 +2,14 @@
 //! their raw disks, evicts the others, and removes bytes that no record names. Images that a VM needs now go first, and VMs
 //! that need the same image share one transfer.
 
+mod damage;
+
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use holm_api::restore::import_command;
 use holm_model::command::{Command, FleetChange, ReportImage};
 use holm_model::image::Image;
 use holm_model::image_holders::{may_evict, needed_on};
@@ -37,8 +40,10 @@ const PROGRESS_PERIOD: Duration = Duration::from_secs(2);
 /// Why an image is not here.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    #[error("no reachable node has a copy of image `{0}`")]
-    NoHolder(String),
+    #[error("no reachable node has a copy of image `{name}`. Import the same file again with `{command}`")]
+    NoHolder { name: String, command: String },
+    #[error("image `{name}` was missing from a restored backup. Import the same file again with `{command}`")]
+    Placeholder { name: String, command: String },
     #[error("image `{0}` was deleted")]
     Deleted(String),
     #[error("image `{name}` could not be fetched from {from}")]
@@ -60,7 +65,7 @@ impl Error {
     /// Whether the error may pass by itself: node and image are fine, but no holder can be reached at present.
     pub fn is_transient(&self) -> bool {
         use holm_vmm::image_store::Error as Store;
-        matches!(self, Self::NoHolder(_) | Self::Transfer { source: Store::Transfer { .. }, .. })
+        matches!(self, Self::NoHolder { .. } | Self::Transfer { source: Store::Transfer { .. }, .. })
     }
 }
 
@@ -82,7 +87,7 @@ impl Images {
 
     /// The file that VMs of `image` boot from, if this node has it.
     pub fn stored(&self, image: &Image) -> Option<PathBuf> {
-        self.app.images.bootable(&image.sha256, disk_digest(image))
+        self.app.images.bootable(&image.sha256, disk_digest(image)).filter(|_| !image.is_placeholder())
     }
 
     /// Returns the file that VMs of `image` boot from. If needed, copies the image's bytes from a holder, verifies them
@@ -97,6 +102,10 @@ impl Images {
     ) -> Result<PathBuf, Error> {
         if let Some(path) = self.stored(image) {
             return Ok(path);
+        }
+        if image.is_placeholder() {
+            let command = import_command(&image.name, &image.project);
+            return Err(Error::Placeholder { name: image.name.clone(), command });
         }
         let mut transfer = Box::pin(self.transfer(image));
         loop {
@@ -158,7 +167,8 @@ impl Images {
     }
 
     async fn fetch_from_any_holder(&self, image: &Image) -> Result<(), Error> {
-        let mut last = Error::NoHolder(image.name.clone());
+        let command = import_command(&image.name, &image.project);
+        let mut last = Error::NoHolder { name: image.name.clone(), command };
         for (holder, address) in holders(&self.app.raft.state().state, image, self.app.raft.node_id()) {
             match self.fetch_from(image, holder, &address).await {
                 Ok(()) => {
@@ -245,7 +255,7 @@ async fn compare(images: &Images, state: &State, stop: &CancellationToken) {
                 Err(Error::Deleted(_)) => continue,
                 ensured => ensured.is_ok(),
             },
-            false => images.app.images.contains(&image.sha256),
+            false => images.app.images.contains(&image.sha256) && !image.is_placeholder(),
         };
         if here != image.holders.contains(&me) {
             let command = Command::ReportImage(ReportImage { node: me, image: image.id, held: here });

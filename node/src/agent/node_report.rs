@@ -36,6 +36,7 @@ use crate::clock;
 use crate::config::{InventoryConfig, RebootConfig};
 use crate::health::{self, Facts, HostProbe, ProbePaths};
 use crate::propose::propose_after;
+use crate::time_window::is_known_zone;
 
 /// How often the host is examined.
 const PERIOD: Duration = Duration::from_secs(10);
@@ -215,6 +216,14 @@ async fn next_report(
         found.insert(if known.state.has_trash() { STORAGE_UNRECOGNISED } else { DISK_READ_ONLY }, problem);
     }
     found.extend(app.power.borrow().clone());
+    if let Some(window) = known.state.fleet.link.window.as_ref().filter(|it| !is_known_zone(&it.time_zone)) {
+        let message = format!(
+            "the time zone {} is unknown, so the window of the link uses UTC. Update the package tzdata, or set \
+             the window again with `holm cluster link`",
+            window.time_zone
+        );
+        found.insert("TimeZoneUnknown", message);
+    }
     let needs_helper =
         || known.state.images.values().any(|image| guests::is_set(&image.properties, image::BOOT_HELPER));
     if facts.kind == HypervisorKind::CloudHypervisor

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use holm_model::{RepositoryId, State};
-use holm_restic::ChunkList;
+use holm_restic::{ChunkList, trim_cache};
 use holm_vmm::baseline::Baselines;
 
 use crate::app::App;
@@ -15,6 +15,8 @@ use crate::ops::backups::store::cache_dir;
 const SWEEP_PERIOD: Duration = Duration::from_secs(5);
 /// The folder with the chunk list of each image, which spares reading it for every backup.
 const IMAGES: &str = "images";
+/// Earlier releases did not verify images, and their lists lack this suffix.
+const VERIFIED: &str = ".verified";
 
 pub fn image_chunks(app: &App, sha256: &str) -> Option<ChunkList> {
     ChunkList::decode(&fs::read(image_path(app, sha256)).ok()?)
@@ -25,11 +27,18 @@ pub fn keep_image_chunks(app: &App, sha256: &str, chunks: &ChunkList) {
         .and_then(|()| fs::write(image_path(app, sha256), chunks.encode()));
 }
 
-fn image_path(app: &App, sha256: &str) -> PathBuf {
-    cache_dir(app).join(IMAGES).join(sha256)
+pub fn forget_image_chunks(app: &App, sha256: &str) -> std::io::Result<()> {
+    match fs::remove_file(image_path(app, sha256)) {
+        Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(()),
+        removed => removed,
+    }
 }
 
-/// Removes the files of repositories, images and disks that are gone.
+fn image_path(app: &App, sha256: &str) -> PathBuf {
+    cache_dir(app).join(IMAGES).join(format!("{sha256}{VERIFIED}"))
+}
+
+/// Removes the files of repositories, images and disks that are gone, and keeps the caches within their limits.
 pub async fn run(app: &App) {
     loop {
         tokio::time::sleep(SWEEP_PERIOD).await;
@@ -50,10 +59,14 @@ pub async fn run(app: &App) {
             });
         });
         let _ = sweeping.await;
+        Box::pin(super::drill::remove_unused_images(app)).await;
     }
 }
 
 fn sweep(state: &State, dir: &Path) {
+    for id in state.vault.repositories.keys() {
+        trim_cache(&dir.join(id.to_string()));
+    }
     let names = |dir: &Path| {
         fs::read_dir(dir)
             .into_iter()
@@ -66,9 +79,9 @@ fn sweep(state: &State, dir: &Path) {
     }) {
         let _ = fs::remove_dir_all(dir.join(name));
     }
-    for name in
-        names(&dir.join(IMAGES)).filter(|name| state.images.values().all(|image| image.sha256 != *name))
-    {
+    for name in names(&dir.join(IMAGES)).filter(|name| {
+        state.images.values().all(|image| name.strip_suffix(VERIFIED) != Some(image.sha256.as_str()))
+    }) {
         let _ = fs::remove_file(dir.join(IMAGES).join(name));
     }
 }

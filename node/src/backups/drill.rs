@@ -4,22 +4,27 @@
 
 use std::time::{Duration, Instant};
 
-use holm_api::{BeginRestore, CreateVm, Origin, VmBackup, text};
+use holm_api::{BackupImage, BeginRestore, CreateVm, Origin, VmBackup, text};
 use holm_model::alert::NO_BACKUP_TAG;
 use holm_model::backup::{Backup, Drill};
-use holm_model::command::TurnEnd;
+use holm_model::command::{DeleteImage, TurnEnd};
+use holm_model::image::PROTECTED;
 use holm_model::node::HypervisorKind;
 use holm_model::operation::Step;
 use holm_model::vm::{Availability, Vm, VmStatus, WantPower};
-use holm_model::{State, VmId};
+use holm_model::{Command, ImageId, VmId};
 use holm_wording::Worded;
 
 use super::turn::{Ending, Turn, failed};
+use crate::app::App;
 use crate::ops::backups::files;
 use crate::ops::backups::restore::from_repository;
-use crate::ops::vms::disk::fetch::fetch;
+use crate::ops::backups::restore::images::is_of_drill;
+use crate::ops::images::lost;
+use crate::ops::vms::disk::fetch::{Mode, fetch};
 use crate::ops::vms::{create, power};
 use crate::ops::{Caller, Intent, Project};
+use crate::propose::propose;
 
 /// The key in a VM's metadata with the text that its console must show.
 const EXPECT_KEY: &str = "drill-expect";
@@ -50,7 +55,8 @@ pub async fn run(turn: &Turn, drill: Drill) -> Ending {
         return Err(gone("the temporary VM"));
     }
     if !turn.state().vms.contains_key(&drill.vm) {
-        let request = request(turn.state(), &drill, backup, &record)?;
+        let images = Box::pin(image_ids(turn, &intent(), &drill, &record)).await?;
+        let request = request(&drill, backup, &record, images);
         create::create_with_id(app, &intent(), drill.vm, &request).await.map_err(failed)?;
     }
     turn.show_progress(Step::WaitingForNode, 0, 0);
@@ -70,7 +76,7 @@ pub async fn run(turn: &Turn, drill: Drill) -> Ending {
             shown.wait_for_window();
             shown.show_progress(Step::ReceivingDisk, now.done_bytes, now.total_bytes)
         };
-        fetch(app, &caller, drill.vm, operation, backup, true, report).await.map_err(failed)?;
+        fetch(app, &caller, drill.vm, operation, backup, Mode::Drill, report).await.map_err(failed)?;
     }
     if vm.power.want == WantPower::Off {
         power::start(app, &intent(), &drill.vm.to_string()).await.map_err(failed)?;
@@ -139,20 +145,8 @@ async fn until(turn: &Turn, id: VmId, limit: Duration, text: Option<&str>) -> Re
 }
 
 /// The VM with its disks and its size, and without anything that it could take from the original: networks, shared volumes, devices.
-#[allow(clippy::result_large_err, reason = "it runs once in a turn")]
-fn request(state: &State, drill: &Drill, backup: &Backup, record: &VmBackup) -> Result<CreateVm, TurnEnd> {
-    let name = Drill::name_of(drill.vm);
-    let mut images = record.images.iter().map(|saved| {
-        let same = state.images.values().filter(|image| image.sha256 == saved.sha256);
-        let found =
-            same.max_by_key(|image| image.project == record.project).map(|image| image.id.to_string());
-        found.ok_or_else(|| {
-            TurnEnd::Failed(format!(
-                "the cluster no longer has its image {}. `holm backup restore` imports it from the backup",
-                saved.name
-            ))
-        })
-    });
+fn request(drill: &Drill, backup: &Backup, record: &VmBackup, images: Vec<String>) -> CreateVm {
+    let (name, mut images) = (Drill::name_of(drill.vm), images.into_iter());
     let origin = Origin {
         instance_id: Some(record.guest_instance_id()),
         skips_user_data: true,
@@ -162,9 +156,9 @@ fn request(state: &State, drill: &Drill, backup: &Backup, record: &VmBackup) -> 
     for (at, volume) in restore.volumes.iter_mut().enumerate() {
         volume.name = format!("{name}-{}", at + 1);
     }
-    Ok(CreateVm {
-        image: images.next().transpose()?.unwrap_or_default(),
-        kernel: images.next().transpose()?,
+    CreateVm {
+        image: images.next().unwrap_or_default(),
+        kernel: images.next(),
         vcpus: record.vm.vcpus,
         memory_mib: record.vm.memory_mib,
         disk_gib: record.vm.disk_gib,
@@ -177,5 +171,51 @@ fn request(state: &State, drill: &Drill, backup: &Backup, record: &VmBackup) -> 
         restore: Some(restore),
         name,
         ..CreateVm::default()
-    })
+    }
+}
+
+/// The images of the temporary VM. A disk whose image was deleted gets a temporary record without a file.
+async fn image_ids(
+    turn: &Turn,
+    intent: &Intent,
+    drill: &Drill,
+    record: &VmBackup,
+) -> Result<Vec<String>, TurnEnd> {
+    let (state, own, mut ids) = (turn.state(), ImageId(drill.vm.0), Vec::new());
+    let project = &state.operations[&turn.operation].project;
+    for saved in &record.images {
+        let found = state
+            .images
+            .values()
+            .filter(|image| image.sha256 == saved.sha256 && image.is_usable_by(project))
+            .filter(|image| image.id == own || !is_of_drill(image))
+            .max_by_key(|image| (!image.holders.is_empty(), image.project == record.project));
+        if found.is_none_or(|image| image.holders.is_empty()) && record.boot_images().contains(&saved) {
+            return Err(TurnEnd::Failed(format!(
+                "the cluster no longer has its image {}, which it boots from. Import it with `holm image import`",
+                saved.name
+            )));
+        }
+        if found.is_none() {
+            let mut temporary = BackupImage { name: Drill::name_of(drill.vm), ..saved.clone() };
+            temporary.properties.remove(PROTECTED);
+            lost::record(&turn.app, intent, own, temporary).await.map_err(failed)?;
+        }
+        ids.push(found.map_or(own, |image| image.id).to_string());
+    }
+    Ok(ids)
+}
+
+/// Deletes the temporary image records of the drills that have ended.
+pub async fn remove_unused_images(app: &App) {
+    let published = app.raft.state();
+    let state = &published.state;
+    let unused = state.images.values().find(|image| {
+        is_of_drill(image)
+            && !state.vault.drill_vms.contains_key(&VmId(image.id.0))
+            && state.users_of_image(image.id).next().is_none()
+    });
+    if let Some(image) = unused {
+        propose(&app.raft, Command::DeleteImage(DeleteImage { id: image.id, expected: None })).await;
+    }
 }

@@ -1,22 +1,17 @@
-//! Checks, prunes and scans a repository.
+//! Checks and prunes a repository.
 
 use holm_api::text;
-use holm_model::WriterId;
-use holm_model::backup::{Backup, Protection, SavedVms};
-use holm_model::command::{BackupChange, BackupReport, BackupRequest, Checked, TurnEnd};
+use holm_model::backup::Protection;
+use holm_model::command::{Checked, TurnEnd};
 use holm_model::secret::Digest;
-use holm_restic::{Folder, Id, Log, Sample, Step};
-use holm_wording::Worded;
+use holm_restic::{Error, Id, Log, Records, Sample, Step, Survey};
 
 use super::turn::{Ending, IDS_MAX, Turn, digests};
-use crate::ops::backups::command;
-use crate::ops::backups::layout::Description;
-use crate::propose::propose;
 
 /// A prune rewrites at most this much data of partly used packs.
 const REPACK_BYTES: u64 = 256 << 20;
 /// Reports stay below the size limit of the log with this many backups or reasons.
-const TEXTS_MAX: usize = 200;
+pub const TEXTS_MAX: usize = 200;
 
 pub async fn check(turn: &Turn, read_bytes: u64, suspect: Option<Digest>) -> Ending {
     turn.on_thread(move |turn, repository| {
@@ -27,73 +22,140 @@ pub async fn check(turn: &Turn, read_bytes: u64, suspect: Option<Digest>) -> End
             suspect: suspect.map(id),
             key_file: id(it.key_file),
         };
-        let rechecks = suspect.is_some()
-            || read_bytes == 0
-            || read_bytes == u64::MAX
-            || turn.state().vault.in_repository(it.id).any(|backup| backup.damage.is_some());
-        let checked = holm_restic::check(repository, &turn.records(), sample, rechecks, turn)?;
+        let rechecks =
+            suspect.is_some() || read_bytes == 0 || read_bytes == u64::MAX || has_damaged_backups(turn);
+        let records = turn.records();
+        let checked = holm_restic::check(repository, &records, sample, rechecks, turn)?;
+        if it.writer.is_some() {
+            turn.record_survey(&checked.survey)?;
+        }
         // A full store cannot take the probe, and its backups report that.
         let protection = it.writer.and_then(|_| turn.connection.test_protection().ok()?);
         let has_lost_protection =
             it.expects_protection && protection.or(it.protection) != Some(Protection::Protected);
-        let reason = |(at, (id, error)): (usize, (&Id, &holm_restic::Error))| {
+        let reason = |(at, (id, error)): (usize, (&Id, &Error))| {
             (Digest(id.0), if at < TEXTS_MAX { error.to_string() } else { "data is lost".to_owned() })
         };
+        let damage = match checked.survey.is_ahead {
+            true => Some(turn.ahead_problem()),
+            false => damage(&checked, &records),
+        };
+        // Before cluster version 8, any result of a scheduled check expires backups, and the damaged ones first.
+        if let Some(damage) = damage.clone().filter(|_| !turn.has_version_8() && turn.run.schedule.is_some())
+        {
+            turn.request_check(checked.damaged_files.first().map(|id| Digest(id.0)))?;
+            return Ok(TurnEnd::Failed(damage));
+        }
         Ok(TurnEnd::Checked(Checked {
             cursor: checked.cursor.map(|id| Digest(id.0)),
             damaged_packs: digests(checked.damaged_files.iter().take(IDS_MAX / 2)),
             damaged_backups: checked.damaged_backups.iter().take(IDS_MAX).enumerate().map(reason).collect(),
-            problem: problem(&checked, has_lost_protection, &it.name),
+            problem: problem(damage, &checked, has_lost_protection, &it.name),
             protection,
             stored_bytes: checked.stored_bytes,
-            summary: format!(
-                "Checked the list of files, and read {} of {}",
-                text::bytes(checked.read_bytes),
-                text::bytes(checked.stored_bytes.max(checked.read_bytes))
-            ),
+            summary: summary(&checked, &records, &it.name),
         }))
     })
     .await
 }
 
-fn problem(checked: &holm_restic::Checked, has_lost_protection: bool, name: &str) -> Option<String> {
-    let mut problems = Vec::new();
-    if let Some(first) = checked.findings.first().or(checked.damaged_backups.values().next()) {
-        let more = checked.findings.len().saturating_sub(1);
-        let more = if more > 0 {
-            format!(
-                ", and {} affected too",
-                text::count(more, "more file") + if more > 1 { " are" } else { " is" }
-            )
-        } else {
-            String::new()
-        };
-        problems.push(match checked.damaged_backups.len() {
-            0 => format!("{first}{more}. All backups can still be restored, and `holm backup prune` cleans up"),
-            count => format!(
-                "{first}{more}. {} cannot be restored. The next backup uploads the lost data again if the VM still has it. Delete the backups that stay damaged",
-                text::count(count, "backup")
-            ),
-        });
+/// While a backup is marked as damaged, every check reads the trees.
+fn has_damaged_backups(turn: &Turn) -> bool {
+    let (vault, id) = (&turn.state().vault, turn.run.repository);
+    vault.in_repository(id).chain(vault.removed_from(id).map(|it| &it.backup)).any(|it| it.damage.is_some())
+}
+
+fn summary(checked: &holm_restic::Checked, records: &Records, name: &str) -> String {
+    let (read, stored) =
+        (text::bytes(checked.read_bytes), text::bytes(checked.stored_bytes.max(checked.read_bytes)));
+    let mut summary = format!("Checked the list of files, and read {read} of {stored}");
+    let removed = checked
+        .damaged_backups
+        .keys()
+        .chain(&checked.without_images)
+        .filter(|id| records.removed.contains(id))
+        .count();
+    if removed > 0 {
+        summary += &format!(". Data is lost from {}", text::count(removed, "expired or deleted backup"));
     }
+    if !checked.survey.unlisted.is_empty() && !checked.survey.is_ahead {
+        let count = text::count(checked.survey.unlisted.len(), "backup");
+        summary += &format!(
+            ". The store has {count} that the cluster does not list. Run `holm backup repository scan {name}`"
+        );
+    }
+    summary
+}
+
+/// None if only backups in their grace period are affected. Their files stay until that ends, so no repair is possible.
+fn damage(checked: &holm_restic::Checked, records: &Records) -> Option<String> {
+    let damaged: Vec<_> =
+        checked.damaged_backups.iter().filter(|(id, _)| records.backups.contains(id)).collect();
+    let without_images: Vec<_> =
+        checked.without_images.intersection(&records.backups).map(|id| id.short()).take(10).collect();
+    let next = match (damaged.len(), without_images.len()) {
+        (0, 0)
+            if checked.findings.is_empty()
+                || !checked.damaged_backups.is_empty()
+                || !checked.without_images.is_empty() =>
+        {
+            return None;
+        }
+        (0, 0) => "All backups can still be restored, and `holm backup prune` cleans up".to_owned(),
+        (0, _) => format!(
+            "All disks can still be restored, but these backups have lost an image: {}. Bring the file back, make a new \
+             backup, or delete them",
+            without_images.join(", ")
+        ),
+        (count, _) => format!(
+            "{} cannot be restored. Bring the file back if you can. The next backup uploads the lost data again if the VM \
+             still has it. Delete the backups that stay damaged",
+            text::count(count, "backup")
+        ),
+    };
+    let first = checked.findings.first().or(damaged.first().map(|(_, error)| *error));
+    let more = match checked.findings.len() {
+        0 | 1 => String::new(),
+        2 => ", and 1 more file is affected too".to_owned(),
+        count => format!(", and {} more files are affected too", count - 1),
+    };
+    Some(format!(
+        "{}{more}. {next}",
+        first.map_or_else(|| "data is missing from the store".to_owned(), Error::to_string)
+    ))
+}
+
+fn problem(
+    damage: Option<String>,
+    checked: &holm_restic::Checked,
+    has_lost_protection: bool,
+    name: &str,
+) -> Option<String> {
+    let mut problems = Vec::from_iter(damage);
     if checked.has_lost_key {
         problems.push(format!(
-            "the key file of the recovery sheet is missing or damaged, so its passphrase no longer works. Bring the file back. If you \
+            "the key file of the recovery sheet is missing or damaged, so its passphrase no longer works. Bring the file back, or \
+             issue a new sheet with `holm backup repository sheet {name}`. If you \
              have changed the passphrase, run `holm backup repository set {name} --test-passphrase`"
         ));
     }
     if has_lost_protection {
         problems.push(format!(
-            "the credentials can now destroy backups permanently. Correct the bucket's versioning and policy, or accept this with \
+            "the store no longer proves that its credentials cannot destroy backups. Correct the bucket's versioning and policy, or accept this with \
              `holm backup repository set {name} --credentials`"
         ));
     }
-    Some(problems.join(". Also, ")).filter(|text| !text.is_empty())
+    Some(problems.join(". Also, "))
+        .filter(|text| !text.is_empty())
+        .map(|text| text + ". No backup expires until a check has passed")
 }
 
 pub async fn prune(turn: &Turn) -> Ending {
     turn.on_thread(|turn, repository| {
         let records = turn.records();
+        let survey = Survey::take(repository, &records, &|| turn.progress(Step::ReadingIndex, 0, 0))?;
+        turn.record_survey(&survey)?;
+        let records = Records { unlisted: survey.unlisted, is_ahead: survey.is_ahead, ..records };
         let pruned = holm_restic::prune(repository, &records, REPACK_BYTES, turn)?;
         let mut summary = format!(
             "Removed {}, and freed {}. The repository holds {}",
@@ -107,13 +169,12 @@ pub async fn prune(turn: &Turn) -> Ending {
                 text::count(pruned.foreign_snapshots, "snapshot")
             );
         }
-        // While a backup is marked as damaged, every check reads the trees.
-        if pruned.lacks_data
-            && turn.state().vault.in_repository(turn.run.repository).all(|it| it.damage.is_none())
-        {
-            let request = BackupRequest::Check { read_bytes: 0, suspect: None };
-            let check = command(BackupChange::BeginRun { repository: turn.run.repository, request });
-            turn.block_on(propose(&turn.app.raft, check))?;
+        if !records.removed.is_empty() {
+            let count = text::count(records.removed.len(), "backup");
+            summary +=
+                &format!(". It keeps {count} for the grace period, which `holm backup list --deleted` shows");
+        }
+        if pruned.lacks_data && !has_damaged_backups(turn) && turn.request_check(None)? {
             summary += ". The store lacks data that a snapshot needs, so a check has begun";
         }
         Ok(TurnEnd::Pruned {
@@ -124,71 +185,4 @@ pub async fn prune(turn: &Turn) -> Ending {
         })
     })
     .await
-}
-
-pub async fn scan(turn: &Turn, writer: Option<WriterId>) -> Ending {
-    let scanned = turn.on_thread(move |turn, repository| {
-        let (records, listed) = (turn.records(), repository.list(Folder::Snapshots)?);
-        let missing = digests(records.backups.iter().filter(|id| !listed.contains_key(id)).take(IDS_MAX));
-        if listed.is_empty() && !missing.is_empty() {
-            return Ok(Err(TurnEnd::Failed(
-                "the store has none of the listed backups. Check that it is complete".to_owned(),
-            )));
-        }
-        let (mut found, mut saved_vms, mut unusable) = (Vec::new(), None::<SavedVms>, 0);
-        for &id in listed.keys().filter(|id| !records.backups.contains(id) && !records.forgotten.contains(id))
-        {
-            turn.progress(Step::ReadingIndex, 0, 0)?;
-            let snapshot = match repository.snapshot(id) {
-                Err(error) if error.is_damage() => None,
-                snapshot => Some(snapshot?),
-            };
-            // This cluster's own unlisted snapshots come from turns that failed.
-            if snapshot
-                .as_ref()
-                .and_then(|it| it.holm.as_ref())
-                .is_some_and(|origin| origin.writer == records.writer)
-            {
-                continue;
-            }
-            let Some((sequence, Description { content, vms, .. })) = snapshot.and_then(Description::of)
-            else {
-                unusable += 1;
-                continue;
-            };
-            if content.vm.is_none() && saved_vms.as_ref().is_none_or(|newest| newest.sequence < sequence) {
-                saved_vms = Some(SavedVms { sequence, ids: vms.into_iter().collect() });
-            }
-            found.push(Backup {
-                id: Digest(id.0),
-                repository: turn.run.repository,
-                sequence,
-                content,
-                damage: None,
-            });
-        }
-        for backups in found.chunks(TEXTS_MAX) {
-            let report = BackupReport::Found { backups: backups.to_vec(), saved_vms: saved_vms.take() };
-            if let Err(reason) = turn.block_on(turn.report(report))? {
-                return Ok(Err(TurnEnd::Failed(reason.worded())));
-            }
-        }
-        let mut indexes = Vec::new();
-        if let Some(writer) = writer {
-            repository.take_over(&writer.to_string(), &turn.cluster_name())?;
-            indexes = digests(repository.list(Folder::Index)?.keys().take(IDS_MAX));
-        }
-        let mut summary =
-            vec![format!("Found {} that the cluster did not list", text::count(found.len(), "backup"))];
-        summary.extend(
-            (!missing.is_empty())
-                .then(|| format!("The store no longer has {}", text::count(missing.len(), "listed backup"))),
-        );
-        summary.extend((unusable > 0).then(|| {
-            format!("Skipped {} that Holm did not write or cannot read", text::count(unusable, "snapshot"))
-        }));
-        summary.extend(writer.map(|_| "This cluster now writes to the repository".to_owned()));
-        Ok(Ok(TurnEnd::Scanned { indexes, missing, summary: summary.join(". ") }))
-    });
-    scanned.await?
 }

@@ -93,7 +93,8 @@ async fn read_disks(
     operation: &Operation,
     backup: &str,
 ) -> Result<()> {
-    let body = FetchBackup { backup: backup.to_owned(), operation: operation.id.0 };
+    let salvage = operation.restore().and_then(|it| it.request.unattended).is_some_and(|it| it.salvages);
+    let body = FetchBackup { backup: backup.to_owned(), operation: operation.id.0, salvage };
     loop {
         match fetch::poll(app, &intent.caller, &intent.project, vm.id, &body).await {
             Ok(progress) if progress.done => return Ok(()),
@@ -148,7 +149,7 @@ async fn finish(app: &Shared, intent: &Intent, vm: &Vm, restore: &Restore) -> Re
         }
         done => done,
     };
-    let Unattended { protects, snapshot_schedule } = restore.request.unattended.unwrap_or_default();
+    let Unattended { protects, snapshot_schedule, .. } = restore.request.unattended.unwrap_or_default();
     if protects {
         let body = PatchVm { protected: Some(true), ..PatchVm::default() };
         skip_refusal(settings::update(app, &fresh(intent), &id, &body).await.map(drop))?;
@@ -160,7 +161,7 @@ async fn finish(app: &Shared, intent: &Intent, vm: &Vm, restore: &Restore) -> Re
         skip_refusal(snapshots::set_schedule(app, &fresh(intent), &id, Some(body)).await.map(drop))?;
     }
     let has_not_run = vm.restored.is_some_and(|restored| restored.run == vm.power.run);
-    if !restore.request.off && has_not_run && vm.power.want == WantPower::Off {
+    if !restore.request.off && restore.losses.is_empty() && has_not_run && vm.power.want == WantPower::Off {
         skip_refusal(power::start(app, &fresh(intent), &id).await.map(drop))?;
     }
     restore::close(app, &fresh(intent), &id, false).await.map(drop)

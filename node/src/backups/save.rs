@@ -3,6 +3,8 @@
 //! The store is opened before a guest is paused, and the upload reads only the capture. A slow store therefore never stalls
 //! a guest.
 
+mod images;
+
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::os::unix::fs::MetadataExt;
@@ -12,24 +14,20 @@ use std::time::Duration;
 use holm_api::backup::FORMAT_WITH_INTERFACE_OPTIONS;
 use holm_model::backup::{Content, Item, Save, SavedVm};
 use holm_model::command::TurnEnd;
-use holm_model::link::of_repository;
+use holm_model::disk_series::of_disk;
 use holm_model::operation::Step;
-use holm_model::secret::Digest;
 use holm_model::vm::VmStatus;
-use holm_model::{DiskId, State, VmId, snapshot};
-use holm_restic::{
-    ChunkList, Earlier, Error, Origin, STATE_FILE, STATE_TAG, Snapshot, Totals, Writer, chunk_bytes_for,
-};
+use holm_model::{DiskId, State, VmId};
+use holm_restic::{ChunkList, Earlier, Error, Writer, chunk_sizes};
 use holm_vmm::baseline::Baselines;
 use holm_vmm::storage::{Captured, Progress};
 
-use super::cache;
+use super::snapshot::{begin, finish, save_state};
 use super::turn::{Ending, Turn, failed};
 use crate::agent::images::Images;
-use crate::app::chain;
 use crate::ops::backups::layout::{self, Description};
 use crate::ops::vms::backup::{CaptureError, Source};
-use crate::ops::{Project, READ_TIMEOUT, node_name, timestamp};
+use crate::ops::{Project, READ_TIMEOUT, node_name};
 
 /// A VM that is not ready gets a turn this often, for ten minutes.
 const DEFERRAL: Duration = Duration::from_secs(5);
@@ -46,22 +44,7 @@ pub async fn next(turn: &Turn, images: &Images, save: Save) -> Ending {
         tokio::time::sleep(DEFERRAL).await;
     }
     let source = read_source(turn, vm, item).await?;
-    let (mut files, mut left_out) = (Vec::new(), Vec::new());
-    for wanted in &source.record.images {
-        if let Some(image) = turn.state().images.values().find(|image| image.sha256 == wanted.sha256) {
-            turn.show_progress(Step::FetchingImage, 0, 0);
-            let fetched = images.ensure(image, |_| async {}).await.map_err(|error| chain(&error));
-            let open = |_| {
-                File::open(turn.app.images.path(&image.sha256).unwrap_or_default())
-                    .map_err(|error| error.to_string())
-            };
-            match fetched.and_then(open) {
-                Ok(file) => files.push((image.sha256.clone(), file)),
-                // The disks are worth saving without it.
-                Err(cause) => left_out.push(format!("its image {} ({cause})", image.name)),
-            }
-        }
-    }
+    let (files, left_out) = images::open_all(turn, images, &source.record.images).await;
     turn.on_thread(move |turn, repository| save_vm(turn, repository, &save, item, &files, left_out)).await?
 }
 
@@ -137,12 +120,7 @@ fn save_vm(
     mut left_out: Vec<String>,
 ) -> Result<Ending, Error> {
     let records = turn.records();
-    let mut writer = Writer::begin(
-        repository,
-        &records,
-        turn,
-        of_repository(turn.state(), turn.repository()).bytes_per_s,
-    )?;
+    let mut writer = begin(turn, repository, &records)?;
     let (Source { record, .. }, captured) = match turn.block_on(capture(turn, save, item))? {
         Ok(captured) => captured,
         Err(end) => return Ok(Err(end)),
@@ -152,6 +130,12 @@ fn save_vm(
         || images.iter().any(|(sha256, _)| record.images.iter().all(|it| it.sha256 != *sha256))
     {
         return Ok(Err(defer(item, "it was rebuilt during the backup".to_owned())));
+    }
+    let series_in =
+        |state: &State| captured.disks.iter().map(|disk| of_disk(state, disk.id)).collect::<Vec<_>>();
+    let series = series_in(turn.state());
+    if series != series_in(&turn.app.raft.state().state) {
+        return Ok(Err(defer(item, "one of its disks was replaced during the backup".to_owned())));
     }
     // Retention must never replace a backup that has data with one that has none.
     if record.disk_bytes.is_none()
@@ -168,7 +152,7 @@ fn save_vm(
     writer.total_bytes =
         files.filter_map(|file| file.metadata().ok()).map(|meta| meta.len().min(meta.blocks() * 512)).sum();
     let added = add_disks(turn, &mut writer, vm, &captured)
-        .and_then(|lists| add_images(turn, &mut writer, images).map(|()| lists));
+        .and_then(|lists| images::add_all(turn, &mut writer, images).map(|()| lists));
     let lists = added.inspect_err(|error| {
         if matches!(error, Error::Stopped | Error::Source(_)) {
             // After a failure, the next attempt sends these packs again.
@@ -185,11 +169,18 @@ fn save_vm(
         taken_at,
         chunk_bytes: lists.iter().map(|(disk, list)| (*disk, list.chunk_bytes)).collect(),
         left_out,
+        series: if turn.has_version_8() { series } else { Vec::new() },
         is_frozen: record.frozen,
         freeze_problem: record.freeze_problem.clone(),
         ..Content::default()
     };
-    let end = finish(turn, writer, save, Description { content, record: Some(record), vms: Vec::new() })?;
+    let end = finish(
+        turn,
+        repository,
+        writer,
+        save,
+        Description { content, record: Some(record), vms: Vec::new() },
+    )?;
     let baselines = Baselines::new(turn.app.hypervisor.vm_root());
     for (disk, file) in captured.disks.iter().filter_map(|disk| Some((disk.id, disk.file.as_ref()?))) {
         if let Err(error) = baselines.keep(vm, disk, file, &lists[&disk].encode()) {
@@ -207,7 +198,12 @@ fn add_disks(
 ) -> Result<BTreeMap<DiskId, ChunkList>, Error> {
     let (baselines, mut lists) = (Baselines::new(turn.app.hypervisor.vm_root()), BTreeMap::new());
     let latest = turn.state().vault.newest_intact(turn.run.repository, Some(vm));
-    for (at, disk) in captured.disks.iter().enumerate() {
+    let mut sizes = Vec::new();
+    for disk in &captured.disks {
+        let known = latest.and_then(|backup| backup.content.chunk_bytes.get(&disk.id).copied());
+        sizes.push((disk.file.as_ref().map_or(Ok(0), file_bytes)?, known));
+    }
+    for (at, (disk, chunk_bytes)) in captured.disks.iter().zip(chunk_sizes(&sizes)).enumerate() {
         let path = layout::disk(at.checked_sub(1));
         let Some(file) = &disk.file else {
             if at > 0 {
@@ -215,10 +211,6 @@ fn add_disks(
             }
             continue;
         };
-        let known = latest
-            .and_then(|backup| backup.content.chunk_bytes.get(&disk.id).copied())
-            .filter(|bytes| (4 << 10..=8 << 20).contains(bytes));
-        let chunk_bytes = known.unwrap_or(chunk_bytes_for(file.metadata().map_err(Error::Source)?.len()));
         let difference = baselines
             .compare(vm, disk.id, file)
             .and_then(|it| Some((ChunkList::decode(&it.note)?, it.changed)));
@@ -231,62 +223,6 @@ fn add_disks(
     Ok(lists)
 }
 
-/// The chunks are those of a small disk, so a raw image shares them with the disks that were made from it.
-fn add_images(turn: &Turn, writer: &mut Writer<'_>, images: &[(String, File)]) -> Result<(), Error> {
-    for (sha256, file) in images {
-        let known = cache::image_chunks(&turn.app, sha256);
-        let earlier = known.as_ref().map(|chunks| Earlier { chunks, changed: &[] });
-        let chunks = writer.add_file(&layout::image(sha256), file, chunk_bytes_for(0), earlier)?;
-        if known.is_none() {
-            cache::keep_image_chunks(&turn.app, sha256, &chunks);
-        }
-    }
-    Ok(())
-}
-
-fn save_state(turn: &Turn, repository: &holm_restic::Repository, save: &Save) -> Result<TurnEnd, Error> {
-    let (records, state): (_, &State) = (turn.records(), turn.state());
-    let mut writer = Writer::begin(
-        repository,
-        &records,
-        turn,
-        of_repository(turn.state(), turn.repository()).bytes_per_s,
-    )?;
-    writer.add_bytes(STATE_FILE, &snapshot::encode(state))?;
-    let content = Content { taken_at: turn.app.raft.now(), ..Content::default() };
-    finish(
-        turn,
-        writer,
-        save,
-        Description { content, record: None, vms: state.vms.keys().copied().collect() },
-    )
-}
-
-fn finish(
-    turn: &Turn,
-    writer: Writer<'_>,
-    save: &Save,
-    mut description: Description,
-) -> Result<TurnEnd, Error> {
-    let id = writer.finish(|tree, Totals { data_bytes, read_bytes, uploaded_bytes }| {
-        let (schedule, content) = (turn.run.schedule.clone(), std::mem::take(&mut description.content));
-        let cluster = turn.state().cluster.as_ref().map(|cluster| cluster.id);
-        description.content =
-            Content { cluster, schedule, date: save.date, data_bytes, read_bytes, uploaded_bytes, ..content };
-        let (path, tags) = match &description.content.vm {
-            Some(vm) => (
-                format!("/{}/{}", vm.project, vm.name),
-                vec![format!("vm={}", vm.name), format!("project={}", vm.project)],
-            ),
-            None => (format!("/{STATE_TAG}"), vec![STATE_TAG.to_owned()]),
-        };
-        let origin = Origin {
-            writer: turn.repository().writer.unwrap_or_default().to_string(),
-            sequence: turn.sequence,
-            description: serde_json::to_value(&description).expect("a description is JSON"),
-        };
-        let time = timestamp(description.content.taken_at).0;
-        Snapshot { time, tree, paths: vec![path], hostname: turn.cluster_name(), tags, holm: Some(origin) }
-    })?;
-    Ok(TurnEnd::Saved { snapshot: Digest(id.0), content: description.content.into() })
+fn file_bytes(file: &File) -> Result<u64, Error> {
+    file.metadata().map(|meta| meta.len()).map_err(Error::Source)
 }

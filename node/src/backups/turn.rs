@@ -5,13 +5,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
-use holm_model::backup::{Repository, Run, Task};
-use holm_model::command::{BackupChange, BackupReport, TurnEnd};
+use holm_model::backup::{GRACE_VERSION, Repository, Run, Task};
+use holm_model::command::{BackupChange, BackupReport, BackupRequest, TurnEnd};
 use holm_model::operation::{Progress, Step};
 use holm_model::secret::Digest;
-use holm_model::{OperationId, Reason, Reply, State};
+use holm_model::{OperationId, Reason, Reply, State, codes};
 use holm_raft::{ProgressTracker, Published};
-use holm_restic::{Error, Id, Log, Records};
+use holm_restic::{Error, Id, Log, Records, Survey};
 use holm_wording::Worded;
 use tokio::runtime::Handle;
 use tokio_util::sync::CancellationToken;
@@ -76,7 +76,7 @@ impl Turn {
         };
         let report = async {
             let (Ok(end) | Err(end)) = work.await;
-            if let TurnEnd::Failed(cause) | TurnEnd::StoreFailed(cause) = &end {
+            if let TurnEnd::Failed(cause) | TurnEnd::StoreFailed(cause) | TurnEnd::StoreFull(cause) = &end {
                 tracing::warn!(operation = %self.operation, cause, "the work on a backup repository failed");
             }
             if let Err(reason) = self.report(BackupReport::End(end)).await {
@@ -111,9 +111,45 @@ impl Turn {
             indexes: ids(it.indexes.keys()),
             unfinished: ids(unfinished.map(|(id, _)| id)),
             backups: ids(state.vault.in_repository(it.id).map(|backup| &backup.id)),
+            removed: ids(state.vault.removed_from(it.id).map(|removed| &removed.backup.id)),
             forgotten: ids(&it.forgotten),
+            unlisted: ids(&it.unlisted),
+            open_turns: it.open_turns.iter().map(|(sequence, at)| (*sequence, at.0)).collect(),
+            is_ahead: it.problems.is_ahead,
+            unchecked: ids(&it.unchecked),
             damaged: ids(&it.damaged_packs),
         }
+    }
+
+    /// Whether reports may use cluster version 8. A node must never raise the version.
+    pub fn has_version_8(&self) -> bool {
+        self.state().version() >= GRACE_VERSION
+    }
+
+    /// Has the log record a survey that differs from its records.
+    pub fn record_survey(&self, survey: &Survey) -> Result<(), Error> {
+        let (it, unlisted) = (self.repository(), digests(survey.unlisted.iter().take(IDS_MAX)));
+        let Survey { last_sequence, is_ahead, .. } = *survey;
+        let is_known = it.unlisted.iter().eq(&unlisted)
+            && last_sequence <= it.last_sequence
+            && is_ahead == it.problems.is_ahead;
+        if is_known || !self.has_version_8() {
+            return Ok(());
+        }
+        self.block_on(self.report(BackupReport::Surveyed { unlisted, last_sequence, is_ahead }))?
+            .map_err(|_| Error::Stopped)
+    }
+
+    /// Requests a check of every backup's list of chunks. Returns whether it was accepted.
+    pub fn request_check(&self, suspect: Option<Digest>) -> Result<bool, Error> {
+        let request = BackupRequest::Check { read_bytes: 0, suspect };
+        let check = command(BackupChange::BeginRun { repository: self.run.repository, request });
+        Ok(matches!(self.block_on(propose(&self.app.raft, check))?, Some(Reply::Done(_))))
+    }
+
+    /// The explanation of a store that is ahead of the log.
+    pub fn ahead_problem(&self) -> String {
+        codes::alert_store_ahead(&self.repository().name).worded()
     }
 
     pub fn cluster_name(&self) -> String {
@@ -143,7 +179,13 @@ impl Turn {
             let on_node = format!("on node {}, {error}", node_name(self.state(), self.app.raft.node_id()));
             match error {
                 Error::Stopped => TurnEnd::Yielded,
-                Error::Source(_) | Error::UnknownNeeds { .. } => TurnEnd::Failed(error.to_string()),
+                Error::Ahead => TurnEnd::Failed(self.ahead_problem()),
+                Error::Full { .. } if self.has_version_8() && matches!(self.run.task, Task::Save(_)) => {
+                    TurnEnd::StoreFull(on_node)
+                }
+                Error::Source(_) | Error::TooLarge | Error::UnknownNeeds { .. } => {
+                    TurnEnd::Failed(error.to_string())
+                }
                 _ => TurnEnd::StoreFailed(on_node),
             }
         })

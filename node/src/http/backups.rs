@@ -2,11 +2,13 @@
 
 mod catalog;
 mod files;
+mod images;
 mod repositories;
 mod schedules;
 
 use super::server::Route;
 
 pub fn routes() -> Vec<Route> {
-    [repositories::routes(), schedules::routes(), catalog::routes(), files::routes()].concat()
+    [repositories::routes(), schedules::routes(), catalog::routes(), files::routes(), images::routes()]
+        .concat()
 }

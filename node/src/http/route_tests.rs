@@ -40,8 +40,9 @@ fn every_write_takes_an_idempotency_key_and_every_operation_can_fail() {
                 || ["/v1/vms/{vm}/disk", "/v1/vms/{vm}/restore/fetch"].contains(&path.as_str());
             // Sessions and downloads are not part of the cluster state.
             let is_local = operation["tags"][0] == "sessions" || path == "/v1/image-downloads/{download}";
-            // A test message changes nothing in the cluster.
-            let is_test = path == "/v1/alert-targets/{target}/test";
+            // A test changes nothing in the cluster.
+            let is_test = ["/v1/alert-targets/{target}/test", "/v1/backup-repositories/{repository}/test"]
+                .contains(&path.as_str());
             let is_write = method != "get" && !is_upload && !is_local && !is_test;
             assert_eq!(names.contains(&"Idempotency-Key"), is_write, "{method} {path}: {names:?}");
             assert!(ids.insert(operation["operationId"].to_string()), "{method} {path}: its id is taken");

@@ -7,6 +7,7 @@ pub mod download;
 pub mod from_web;
 pub mod import;
 mod inspect;
+pub mod lost;
 pub mod uploads;
 
 use std::collections::BTreeMap;

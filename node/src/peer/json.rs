@@ -1,4 +1,4 @@
-//! Reads records that another node stores outside the Raft log.
+//! Requests records and results that another node has outside the Raft log.
 
 use std::io;
 use std::time::Duration;
@@ -8,7 +8,7 @@ use bytes::Bytes;
 use holm_model::NodeId;
 use holm_trust::Trust;
 use hyper::header::HeaderValue;
-use hyper::{Request, StatusCode};
+use hyper::{Method, Request, StatusCode};
 
 use super::client::{Peer, Timeouts, read_body};
 
@@ -25,13 +25,37 @@ pub async fn read_json<T: serde::de::DeserializeOwned>(
     path: &str,
     headers: impl IntoIterator<Item = (&'static str, HeaderValue)>,
 ) -> io::Result<T> {
-    let mut request = Request::get(path);
+    let request = request(Method::GET, path, headers)?;
+    let body = read(Peer::Member { trust, node, address }, request).await?;
+    serde_json::from_slice(&body).map_err(io::Error::other)
+}
+
+/// As [`read_json`], but with an empty POST, for a request that has effects.
+///
+/// # Errors
+/// As [`read_json`].
+pub async fn post_for_json<T: serde::de::DeserializeOwned>(
+    trust: &Trust,
+    node: NodeId,
+    address: &str,
+    path: &str,
+    headers: impl IntoIterator<Item = (&'static str, HeaderValue)>,
+) -> io::Result<T> {
+    let request = request(Method::POST, path, headers)?;
+    let body = read(Peer::Member { trust, node, address }, request).await?;
+    serde_json::from_slice(&body).map_err(io::Error::other)
+}
+
+fn request(
+    method: Method,
+    path: &str,
+    headers: impl IntoIterator<Item = (&'static str, HeaderValue)>,
+) -> io::Result<Request<Body>> {
+    let mut request = Request::builder().method(method).uri(path);
     for (name, value) in headers {
         request = request.header(name, value);
     }
-    let request = request.body(Body::empty()).map_err(io::Error::other)?;
-    let body = read(Peer::Member { trust, node, address }, request).await?;
-    serde_json::from_slice(&body).map_err(io::Error::other)
+    request.body(Body::empty()).map_err(io::Error::other)
 }
 
 async fn read(peer: Peer<'_>, request: Request<Body>) -> io::Result<Bytes> {

@@ -25,6 +25,7 @@ use crate::ops::sites::order::{pack, unpack};
 use crate::ops::sites::{self, assess, live, step};
 use crate::ops::vms::power;
 use crate::ops::{Failure, READ_TIMEOUT, Result, images};
+use crate::time_window::{HOST_ZONE, is_known_zone};
 
 /// The records of ownership in one entry of the log.
 const OWNED_AT_ONCE: usize = 100;
@@ -75,6 +76,15 @@ pub async fn start_stopped_vm(site: &Handle, number: Revision) -> Result<()> {
         site.change(SiteChange::Report { number, report: SiteReport::Stopped(None) }).await?;
     }
     started
+}
+
+fn unknown_zone(name: &str) -> Failure {
+    let name = if name == HOST_ZONE { "of the host" } else { name };
+    Failure::new(
+        Code::WrongState,
+        format!("the window cannot be used, because the time zone {name} is unknown"),
+    )
+    .hint("update the package tzdata in the cell, or give the rollout another --time-zone")
 }
 
 impl Application<'_> {
@@ -159,6 +169,10 @@ impl Application<'_> {
             let record = self.site.record(&published.state)?;
             let message = match &self.order.window {
                 _ if record.application.is_held => "for the rollout to resume".to_owned(),
+                // Changes can restart VMs, so they must not begin at another hour.
+                Some(window) if !is_known_zone(&window.time_zone) => {
+                    return Err(unknown_zone(&window.time_zone));
+                }
                 Some(window) if !calendar::is_open(Some(window), app.raft.now()) => {
                     format!("for its window {}", calendar::show_window(window))
                 }

@@ -60,6 +60,9 @@ test('a VM is backed up on a schedule, deleted and restored, also at another sit
   const passphrase = /Passphrase: ([\w-]{35})\n/.exec(sheet)?.[1] ?? '';
   await expectAccessible(page);
 
+  await button(page, 'I have stored this sheet').click();
+  await expect(page.getByRole('dialog')).toContainText('You have confirmed this sheet');
+  await expect(page.getByText('Repository backups needs attention')).toHaveCount(0);
   await link(page, 'Next: schedule backups').click();
   await field(page, 'Daily at').fill('3:30');
   await field(page, 'Drill every').fill('off');
@@ -133,6 +136,62 @@ test('a VM is backed up on a schedule, deleted and restored, also at another sit
   await field(page, 'Test a passphrase').fill(passphrase);
   await submit(page, 'Save');
   expect(await other.api('GET', '/v1/backup-repositories/backups')).toMatchObject({ bandwidth_bytes_per_s: 2 ** 21 });
+});
+
+test('a lost sheet is replaced, and a deleted backup is brought back @sample', async ({
+  page,
+  context,
+  newCluster,
+}) => {
+  const cluster = await newCluster(1);
+  await cluster.createVms({ name: 'till' });
+  const share = join(cluster.folder, 'nas');
+  mkdirSync(share);
+  const closedTab = await context.newPage();
+  await closedTab.goto(cluster.url('backups?do=add-repository'));
+  await field(closedTab, 'Directory').fill(share);
+  await button(closedTab, 'Add repository').click();
+  await expect(button(closedTab, 'Save as a file')).toBeVisible();
+  await closedTab.close();
+  await cluster.sh('holm backup create --all');
+
+  await page.goto(cluster.url('backups'));
+  const warning = page.locator('.callout', { hasText: 'Repository backups needs attention' });
+  await link(warning, 'New recovery sheet').click();
+  await button(page, 'Issue sheet').click();
+  const sheet = await downloaded(page, () => button(page, 'Save as a file').click());
+  const passphrase = /Passphrase: ([\w-]{35})\n/.exec(sheet)?.[1] ?? '';
+  await submit(page, 'Done');
+  await link(warning, 'Confirm recovery sheet').click();
+  await field(page, 'Passphrase').fill(passphrase);
+  await submit(page, 'Confirm sheet');
+  await expect(warning).toBeHidden();
+  // The new sheet opens a backup from before it was issued.
+  await cluster.sh(`HOLM_BACKUP_PASSPHRASE=${passphrase} ${/^holm backup recover.*/m.exec(sheet)?.[0]}`);
+
+  const shownNotices = await recordNotices(page);
+  await chooseFromMenu(row(page, 'backups'), 'Test from all nodes');
+  await submit(page, 'Test backups');
+  await expect.poll(shownNotices).toContain('Every node can use repository backups');
+  await chooseFromMenu(row(page, 'backups'), 'Edit');
+  await field(page, 'Grace period').fill('10 d');
+  await submit(page, 'Save');
+
+  await link(page, 'Show backups of till').click();
+  await chooseFromMenu(row(page, 'complete'), 'Delete');
+  await expect(page.getByRole('dialog')).toContainText('You can bring it back for 10 days');
+  await field(page, 'Even if it is the newest intact backup of this VM').check();
+  await submit(page, 'Delete backup');
+  await link(page, 'Expired and deleted').click();
+  await expect(row(page, 'deleted')).toContainText('till');
+  await page.goto(cluster.url('backups'));
+  await link(page, 'Expired and deleted').click();
+  await expectAccessible(page);
+  await page.getByRole('link', { name: /^Bring back the backup of \w+\/till/ }).click();
+  await submit(page, 'Bring back');
+  await goTo(page, 'Backups');
+  await link(page, 'Show backups of till').click();
+  await expect(row(page, 'complete')).toContainText('Until it is deleted');
 });
 
 test("a project's operator backs up and restores, and a reader only looks @sample", async ({ page, newCluster }) => {

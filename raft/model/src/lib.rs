@@ -34,7 +34,7 @@ pub use values::reply::{Kind, Outcome, Reason, Reply};
 pub use values::resources::{Inventory, ResourceClass, Resources};
 pub use values::{codes, decimal, id, legacy, limits, message, reply, resources, secret, shared, version};
 pub use {records::alert, rules::alerts};
-pub use {records::backup, rules::backup_alerts, rules::backups, rules::retention};
+pub use {records::backup, rules::backup_alerts, rules::backups, rules::disk_series, rules::retention};
 pub use {records::disk_snapshot, rules::snapshot_schedule};
 pub use {records::mirror, rules::replication};
 pub use {records::node_files, records::trash, rules::disk_faults, state::Disposal};

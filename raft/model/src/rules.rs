@@ -6,6 +6,7 @@ pub mod backup_alerts;
 pub mod backups;
 pub(crate) mod device_choice;
 pub mod disk_faults;
+pub mod disk_series;
 pub mod extra_specs;
 pub mod feasible;
 pub mod firewall;

@@ -1,14 +1,16 @@
-//! Compares the store with the log's records, and rereads a rotating sample of its files. It changes nothing.
+//! Compares the store with the log's records, and rereads its new files and a rotating sample of the others. It changes nothing.
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
-use crate::error::{Error, Result};
+use crate::error::{Error, Result, unless_lost};
 use crate::id::Id;
 use crate::index::{Index, Location};
 use crate::log::{Log, Records, Step};
 use crate::pack::Kind;
 use crate::reader::Reader;
 use crate::repository::{Folder, Repository};
+use crate::snapshot::IMAGES;
+use crate::survey::Survey;
 
 /// The files to reread.
 #[derive(Clone, Copy, Debug)]
@@ -31,9 +33,12 @@ pub struct Checked {
     pub damaged_files: BTreeSet<Id>,
     /// One error for each damaged or missing file.
     pub findings: Vec<Error>,
-    /// The backups that cannot be restored.
+    /// The backups that cannot be restored, including those in their grace period.
     pub damaged_backups: BTreeMap<Id, Error>,
+    /// The backups that have their disks, but have lost an image.
+    pub without_images: BTreeSet<Id>,
     pub has_lost_key: bool,
+    pub survey: Survey,
 }
 
 /// Trees are read only after a finding, or if `rechecks_backups`, because a backup was complete when it was recorded.
@@ -47,7 +52,9 @@ pub fn check(
     let mut checked = Checked { cursor: sample.cursor, ..Checked::default() };
     checked.has_lost_key = download(repository, Folder::Keys, sample.key_file)?
         .is_none_or(|file| Id::of(&file) != sample.key_file);
-    let (snapshots, indexes) = (repository.list(Folder::Snapshots)?, repository.list(Folder::Index)?);
+    let survey = Survey::take(repository, records, &|| log.progress(Step::ReadingIndex, 0, 0))?;
+    let (snapshots, indexes) = (&survey.present, repository.list_confirmed(Folder::Index, &records.indexes)?);
+    let backups = &records.backups | &records.removed;
     let mut index =
         Index::load(repository, indexes.keys().copied(), || log.progress(Step::ReadingIndex, 0, 0))?;
     checked.stored_bytes = index.stored.values().sum();
@@ -56,11 +63,11 @@ pub fn check(
     let mut suspects: BTreeSet<Id> =
         records.damaged.iter().chain(&index.unreadable).copied().chain(sample.suspect).collect();
     for (folder, recorded, listed) in
-        [(Folder::Snapshots, &records.backups, &snapshots), (Folder::Index, &records.indexes, &indexes)]
+        [(Folder::Snapshots, &backups, snapshots), (Folder::Index, &records.indexes, &indexes)]
     {
         for id in recorded {
             match listed.get(id) {
-                Some(file) => _ = files.insert(*id, (folder, file.bytes)),
+                Some(bytes) => _ = files.insert(*id, (folder, *bytes)),
                 None => checked.findings.push(repository.missing(folder, *id)),
             }
         }
@@ -80,7 +87,11 @@ pub fn check(
         }
     }
 
-    let mut wanted = choose(&files, &sample, &mut checked.cursor);
+    let new_packs =
+        index.files.iter().filter(|(id, _)| records.unchecked.contains(id)).flat_map(|(_, packs)| packs);
+    let new = records.unchecked.iter().copied().chain(new_packs.map(|at| index.packs[*at as usize].id));
+    let new: Vec<Id> = new.filter(|id| files.contains_key(id)).collect();
+    let mut wanted = choose(&files, &new, &sample, &mut checked.cursor);
     wanted.extend(suspects.into_iter().filter(|id| files.contains_key(id)));
     let total_bytes = wanted.iter().map(|id| files[id].1).sum();
     let mut bad_blobs = HashSet::new();
@@ -98,50 +109,70 @@ pub fn check(
     }
     if !checked.findings.is_empty() || rechecks_backups {
         index.add_unlisted_packs(repository, || log.progress(Step::ReadingIndex, 0, 0))?;
-        let (mut reader, mut seen) = (Reader::with_index(repository, index), HashSet::new());
-        for id in &records.backups {
+        let mut reader = Reader::with_index(repository, index);
+        let (mut seen, mut seen_images) = (HashSet::new(), HashSet::new());
+        let mut visit = |index: &Index, kind, id| find_copy(repository, index, &bad_blobs, kind, id);
+        for id in &backups {
             log.progress(Step::Checking, total_bytes, total_bytes)?;
-            let walked = match (snapshots.contains_key(id), checked.damaged_files.contains(id)) {
+            let has_images = match (snapshots.contains_key(id), checked.damaged_files.contains(id)) {
                 (false, _) => Err(repository.missing(Folder::Snapshots, *id)),
                 (true, true) => Err(repository.damaged(Folder::Snapshots, *id)),
                 (true, false) => repository.snapshot(*id).and_then(|snapshot| {
-                    reader.walk(snapshot.tree, &mut seen, &mut |index, kind, id| {
-                        find_copy(repository, index, &bad_blobs, kind, id)
-                    })
+                    let images = match reader.node(*id, IMAGES) {
+                        Err(Error::NoFile(_)) => None,
+                        node => node?.subtree,
+                    };
+                    seen.extend(images);
+                    reader.walk(snapshot.tree, &mut seen, &mut visit)?;
+                    let walked =
+                        images.map_or(Ok(()), |tree| reader.walk(tree, &mut seen_images, &mut visit));
+                    Ok(unless_lost(walked)?.is_some())
                 }),
             };
-            match walked {
+            match has_images {
                 Err(error) if error.is_damage() => _ = checked.damaged_backups.insert(*id, error),
-                walked => walked?,
+                has_images => checked.without_images.extend((!has_images?).then_some(*id)),
             }
         }
     }
     // A share that was unmounted meanwhile would make everything seem lost.
     repository.check_present()?;
-    Ok(checked)
+    Ok(Checked { survey, ..checked })
 }
 
-/// The files after the cursor that fill the sample.
-fn choose(files: &BTreeMap<Id, (Folder, u64)>, sample: &Sample, cursor: &mut Option<Id>) -> BTreeSet<Id> {
+/// Fills the sample with the `new` files, and then with those after the cursor. If the new ones do not fit, they leave a
+/// quarter to the others, which would otherwise never be read.
+fn choose(
+    files: &BTreeMap<Id, (Folder, u64)>,
+    new: &[Id],
+    sample: &Sample,
+    cursor: &mut Option<Id>,
+) -> BTreeSet<Id> {
     let is_later = |id: &Id| Some(*id) > sample.cursor;
     let rotation =
         files.iter().filter(|(id, _)| is_later(id)).chain(files.iter().filter(|(id, _)| !is_later(id)));
     let (mut chosen, mut left_bytes) = (BTreeSet::new(), sample.bytes);
+    let fits = new.iter().map(|id| files[id].1).sum::<u64>() <= sample.bytes;
+    let reserved_bytes = if fits { 0 } else { sample.bytes / 4 };
+    for id in new {
+        if left_bytes > reserved_bytes && chosen.insert(*id) {
+            left_bytes = left_bytes.saturating_sub(files[id].1).max(reserved_bytes);
+        }
+    }
     for (id, (_, bytes)) in rotation {
         if left_bytes == 0 {
             break;
         }
-        chosen.insert(*id);
-        (*cursor, left_bytes) = (Some(*id), left_bytes.saturating_sub(*bytes));
+        *cursor = Some(*id);
+        if chosen.insert(*id) {
+            left_bytes = left_bytes.saturating_sub(*bytes);
+        }
     }
     chosen
 }
 
 fn download(repository: &Repository, folder: Folder, id: Id) -> Result<Option<Vec<u8>>> {
-    match repository.download(folder, id) {
-        Err(error) if error.is_damage() => Ok(None),
-        downloaded => downloaded.map(Some),
-    }
+    unless_lost(repository.download(folder, id))
 }
 
 fn is_readable(repository: &Repository, at: &Location, pack: &[u8]) -> bool {

@@ -1,7 +1,6 @@
 //! Files as chunks of a fixed size. A change then stays within its chunks, and holes need not be read.
 
-use std::collections::BTreeSet;
-use std::sync::OnceLock;
+use std::sync::{Arc, OnceLock};
 
 use crate::id::Id;
 
@@ -10,6 +9,12 @@ const SPARSE_MARKER: u64 = 512 << 10;
 /// The sizes in which holes are stored.
 const ZEROS: [u64; 5] = [8 << 20, 1 << 20, SPARSE_MARKER, 256 << 10, 64 << 10];
 const ENTRY_BYTES: usize = 40;
+/// The chunks of one directory, which bound the memory of a backup and the size of its tree.
+const DIRECTORY_CHUNKS_MAX: u64 = 3 << 20;
+/// Larger chunks would save too little on a file with this many.
+const FEW_CHUNKS: u64 = 128 << 10;
+/// restic's largest chunk.
+const CHUNK_BYTES_MAX: u32 = 8 << 20;
 
 /// The chunk size for a new disk. It keeps the list of a full disk at about two million chunks.
 pub fn chunk_bytes_for(disk_bytes: u64) -> u32 {
@@ -20,6 +25,24 @@ pub fn chunk_bytes_for(disk_bytes: u64) -> u32 {
     }
 }
 
+/// The chunk sizes for the files of one directory, from the size of each file and its chunk size so far.
+///
+/// A file with a new chunk size is uploaded again, so sizes change only if the directory has too many chunks.
+pub fn chunk_sizes(files: &[(u64, Option<u32>)]) -> Vec<u32> {
+    let initial = |(bytes, earlier): &(u64, Option<u32>)| {
+        earlier.filter(|size| (4 << 10..=CHUNK_BYTES_MAX).contains(size)).unwrap_or(chunk_bytes_for(*bytes))
+    };
+    let mut sizes: Vec<u32> = files.iter().map(initial).collect();
+    loop {
+        let count = |at: usize| files[at].0.div_ceil(sizes[at].into());
+        let is_over = (0..files.len()).map(count).sum::<u64>() > DIRECTORY_CHUNKS_MAX;
+        let candidates =
+            (0..files.len()).filter(|at| sizes[*at] < CHUNK_BYTES_MAX && count(*at) > FEW_CHUNKS);
+        let Some(at) = candidates.max_by_key(|at| count(*at)).filter(|_| is_over) else { return sizes };
+        sizes[at] = (4 * sizes[at]).clamp(chunk_bytes_for(files[at].0), CHUNK_BYTES_MAX);
+    }
+}
+
 /// The chunks of a file that are not all zeros.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ChunkList {
@@ -27,8 +50,8 @@ pub struct ChunkList {
     pub chunk_bytes: u32,
     /// How many backups in a row have relied on the list before this one.
     pub reuses: u32,
-    /// Offsets and ids, in order.
-    pub(crate) chunks: Vec<(u64, Id)>,
+    /// Offsets and ids, in order. The writer shares them with its caller.
+    pub(crate) chunks: Arc<Vec<(u64, Id)>>,
 }
 
 impl ChunkList {
@@ -44,24 +67,21 @@ impl ChunkList {
         self.chunks.iter().map(|(offset, _)| self.length_at(*offset)).sum()
     }
 
-    /// All chunks of the file, and the lengths of the zeros among them.
-    pub(crate) fn content(&self) -> (Vec<Id>, BTreeSet<u64>) {
-        let (mut ids, mut zeros, mut at) = (Vec::with_capacity(self.chunks.len()), BTreeSet::new(), 0);
-        for (offset, id) in
-            self.chunks.iter().map(|(offset, id)| (*offset, Some(*id))).chain([(self.file_bytes, None)])
-        {
-            while at < offset {
-                let gap = offset - at;
-                let marker = Some(SPARSE_MARKER).filter(|marker| *marker <= gap && !zeros.contains(marker));
-                let length = marker.or(ZEROS.into_iter().find(|length| *length <= gap)).unwrap_or(gap);
-                zeros.insert(length);
-                ids.push(zeros_id(length));
-                at += length;
+    /// All chunks of the file. Those that are zeros come with their length.
+    pub(crate) fn content(&self) -> impl Iterator<Item = (Id, Option<u64>)> {
+        let (mut chunks, mut at, mut has_marker) = (self.chunks.iter().peekable(), 0, false);
+        std::iter::from_fn(move || {
+            let gap = chunks.peek().map_or(self.file_bytes, |(offset, _)| *offset) - at;
+            if gap == 0 {
+                at += self.length_at(at);
+                return chunks.next().map(|(_, id)| (*id, None));
             }
-            ids.extend(id);
-            at += self.length_at(offset);
-        }
-        (ids, zeros)
+            let marker = Some(SPARSE_MARKER).filter(|marker| *marker <= gap && !has_marker);
+            let length = marker.or(ZEROS.into_iter().find(|length| *length <= gap)).unwrap_or(gap);
+            has_marker |= marker.is_some();
+            at += length;
+            Some((zeros_id(length), Some(length)))
+        })
     }
 
     /// The list as bytes with a checksum.
@@ -69,7 +89,7 @@ impl ChunkList {
         let mut bytes = Vec::with_capacity(48 + ENTRY_BYTES * self.chunks.len());
         bytes.extend(self.file_bytes.to_le_bytes());
         bytes.extend([self.chunk_bytes, self.reuses].map(u32::to_le_bytes).as_flattened());
-        for (offset, id) in &self.chunks {
+        for (offset, id) in self.chunks.iter() {
             bytes.extend(offset.to_le_bytes().into_iter().chain(id.0));
         }
         bytes.extend(Id::of(&bytes).0);
@@ -84,11 +104,13 @@ impl ChunkList {
         let (reuses, rest) = rest.split_first_chunk()?;
         let entry =
             |entry: &[u8]| Some((u64::from_le_bytes(*entry.first_chunk()?), Id(*entry.last_chunk()?)));
+        let mut chunks = Vec::with_capacity(rest.len() / ENTRY_BYTES);
+        chunks.extend(rest.chunks_exact(ENTRY_BYTES).filter_map(entry));
         Some(Self {
             file_bytes: u64::from_le_bytes(*file_bytes),
             chunk_bytes: u32::from_le_bytes(*chunk_bytes),
             reuses: u32::from_le_bytes(*reuses),
-            chunks: rest.chunks_exact(ENTRY_BYTES).map(entry).collect::<Option<_>>()?,
+            chunks: Arc::new(chunks),
         })
     }
 }
@@ -109,15 +131,28 @@ mod tests {
     use super::*;
 
     #[test]
+    fn chunks_grow_only_when_a_directory_has_too_many() {
+        let kib = |gib: &[u64]| -> Vec<u32> {
+            let files: Vec<_> = gib.iter().map(|gib| (gib << 30, Some(64 << 10))).collect();
+            chunk_sizes(&files).iter().map(|bytes| bytes >> 10).collect()
+        };
+        assert_eq!(kib(&[192, 0]), [64, 64]);
+        assert_eq!(kib(&[20, 1024]), [64, 1024]);
+        assert_eq!(kib(&[20, 128, 128, 128, 128]), [64, 256, 256, 256, 256]);
+        assert_eq!(kib(&[8, 65536]), [64, 8192]);
+        assert_eq!(chunk_sizes(&[(129 << 30, None), (1, Some(0))]), [256 << 10, 64 << 10]);
+    }
+
+    #[test]
     fn holes_are_few_large_chunks_and_include_the_marker() {
         let data = Id([1; 32]);
-        let chunks = vec![(64 << 10, data), (10 << 20, data)];
+        let chunks = Arc::new(vec![(64 << 10, data), (10 << 20, data)]);
         let list =
             ChunkList { file_bytes: (10 << 20) + (64 << 10) + 5, chunk_bytes: 64 << 10, reuses: 3, chunks };
         let lengths: Vec<_> =
-            list.content().0.into_iter().map(|id| zeros_length(id).map_or(0, |it| it >> 10)).collect();
+            list.content().map(|(id, _)| zeros_length(id).map_or(0, |it| it >> 10)).collect();
         assert_eq!(lengths, [64, 0, 512, 8192, 1024, 256, 64, 64, 0, 0]);
-        assert_eq!(list.content().0.last(), Some(&Id::of(&[0; 5])));
+        assert_eq!(list.content().last(), Some((Id::of(&[0; 5]), Some(5))));
         let bytes = list.encode();
         assert_eq!(
             (ChunkList::decode(&bytes), ChunkList::decode(&bytes[..bytes.len() - 40])),

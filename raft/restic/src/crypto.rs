@@ -22,9 +22,14 @@ pub fn random<const N: usize>() -> [u8; N] {
 impl MasterKey {
     /// Appends the encrypted form of `plain` to `out`.
     pub(crate) fn seal_into(&self, plain: &[u8], out: &mut Vec<u8>) {
+        self.seal_with(out, |out| out.extend(plain));
+    }
+
+    /// Encrypts the bytes that `append` adds to `out`, without a copy.
+    pub(crate) fn seal_with(&self, out: &mut Vec<u8>, append: impl FnOnce(&mut Vec<u8>)) {
         let (nonce, start) = (random::<16>(), out.len() + 16);
         out.extend(nonce);
-        out.extend(plain);
+        append(out);
         self.crypt(&nonce, &mut out[start..]);
         let tag = self.tag(&nonce, &out[start..]);
         out.extend(tag);

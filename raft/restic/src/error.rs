@@ -32,6 +32,8 @@ pub enum Error {
     NoOwner,
     #[error("{0} has locked the repository. Wait until that program has finished")]
     Locked(String),
+    #[error("nothing was deleted, because the repository is ahead of the cluster's records")]
+    Ahead,
     #[error("{place} is missing from the store")]
     Missing { place: String, file: Id },
     #[error("{place} is damaged")]
@@ -42,12 +44,14 @@ pub enum Error {
     NoFile(String),
     #[error(
         "nothing was deleted, because the data that backup {short} needs is unknown: {cause}. Bring the file back, or give the \
-         backup up with `holm backup delete {short}`, or with `restic forget` if Holm does not list it",
+         backup up with `holm backup delete {short} --force`. For a snapshot of another program, use `restic forget`",
         short = .snapshot.short()
     )]
     UnknownNeeds { snapshot: Id, cause: Box<Error> },
     #[error("cannot read the data to be saved: {0}")]
     Source(io::Error),
+    #[error("the VM's disks are too large for one backup. Move some of its volumes to another VM")]
+    TooLarge,
     /// The [`Log`](crate::Log) has ended the work.
     #[error("the work was stopped")]
     Stopped,
@@ -57,6 +61,14 @@ impl Error {
     /// Whether the store responded, and its data is wrong or absent.
     pub fn is_damage(&self) -> bool {
         matches!(self, Self::Missing { .. } | Self::Damaged { .. } | Self::NoChunk(_))
+    }
+}
+
+/// None if the data is missing or damaged. An unreachable store stays an error.
+pub(crate) fn unless_lost<T>(result: Result<T>) -> Result<Option<T>> {
+    match result {
+        Err(error) if error.is_damage() => Ok(None),
+        result => result.map(Some),
     }
 }
 

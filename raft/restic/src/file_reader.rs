@@ -1,7 +1,11 @@
 //! Reads one file of a snapshot, from its beginning or at any offset.
 
-use std::collections::VecDeque;
+mod salvage;
 
+use std::collections::VecDeque;
+use std::ops::Range;
+
+use self::salvage::Salvage;
 use crate::chunks::zeros_length;
 use crate::error::{Error, Result};
 use crate::id::Id;
@@ -27,32 +31,66 @@ pub struct FileReader {
     next: usize,
     in_order: usize,
     recent: VecDeque<(usize, Piece)>,
+    salvage: Option<Salvage>,
 }
 
 impl Reader {
     /// Opens the file at `path` in a snapshot.
     pub fn open(self, snapshot: Id, path: &str) -> Result<FileReader> {
-        let mut file = FileReader {
+        let mut file = self.into_files();
+        file.switch_to(snapshot, path).map(|()| file)
+    }
+
+    /// An empty file, for [`FileReader::switch_to`].
+    pub fn into_files(self) -> FileReader {
+        FileReader {
             reader: self,
             chunks: Vec::new(),
             offsets: vec![0],
             next: 0,
             in_order: 0,
             recent: VecDeque::new(),
-        };
-        file.switch_to(snapshot, path).map(|()| file)
+            salvage: None,
+        }
     }
 }
 
 impl FileReader {
+    /// From now on, reads damaged and missing chunks as zeros. Each file was saved with one of `chunk_sizes`.
+    pub fn salvage(&mut self, chunk_sizes: Vec<u32>) {
+        self.salvage = Some(Salvage::new(chunk_sizes));
+    }
+
+    /// The parts of the current file that a salvage has read as zeros so far.
+    pub fn lost(&self) -> &[Range<u64>] {
+        self.salvage.as_ref().map(|salvage| salvage.lost.as_slice()).unwrap_or_default()
+    }
+
+    /// The first damage that a salvage has passed.
+    pub fn into_damage(self) -> Option<Error> {
+        self.salvage?.first_damage
+    }
+
     /// Continues with another file, without reading the index again.
     pub fn switch_to(&mut self, snapshot: Id, path: &str) -> Result<()> {
         let node = self.reader.node(snapshot, path)?;
         let chunks = node.content.ok_or_else(|| Error::NoFile(path.to_owned()))?;
         let (mut offsets, mut end) = (vec![0], 0);
         for id in &chunks {
-            end += zeros_length(*id).map_or_else(|| self.reader.length(*id), Ok)?;
+            end += match (zeros_length(*id), &mut self.salvage) {
+                (Some(length), _) => length,
+                (None, Some(salvage)) => salvage.attempt(&mut self.reader, |it| it.length(*id))?.unwrap_or(0),
+                (None, None) => self.reader.length(*id)?,
+            };
             offsets.push(end);
+        }
+        if let Some(salvage) = &mut self.salvage {
+            salvage.lost.clear();
+            if end != node.size
+                && let Some(filled) = salvage.fill_lengths(&offsets, node.size)
+            {
+                (offsets, end) = (filled, node.size);
+            }
         }
         if end != node.size {
             return Err(Error::Damaged {
@@ -124,9 +162,15 @@ impl FileReader {
 
     fn piece(&mut self, at: usize, ahead: usize) -> Result<Piece> {
         let (id, next) = (self.chunks[at], &self.chunks[at + 1..self.chunks.len().min(at + 1 + ahead)]);
-        match zeros_length(id) {
-            Some(length) => Ok(Piece::Zeros(length)),
-            None => self.reader.blob(Kind::Data, id, next).map(Piece::Data),
+        if let Some(length) = zeros_length(id) {
+            return Ok(Piece::Zeros(length));
         }
+        let read = |reader: &mut Reader| reader.blob(Kind::Data, id, next).map(Piece::Data);
+        let Some(salvage) = &mut self.salvage else { return read(&mut self.reader) };
+        let (start, end) = (self.offsets[at], self.offsets[at + 1]);
+        Ok(salvage.attempt(&mut self.reader, read)?.unwrap_or_else(|| {
+            salvage.lose(start..end);
+            Piece::Zeros(end - start)
+        }))
     }
 }

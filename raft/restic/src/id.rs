@@ -1,6 +1,7 @@
 //! The SHA-256 that names a file or a blob.
 
 use std::fmt;
+use std::io::{self, Write};
 use std::str::FromStr;
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
@@ -14,9 +15,33 @@ impl Id {
         Self(digest.as_ref().try_into().expect("SHA-256 has 32 bytes"))
     }
 
+    /// The id and the length of the bytes that `write` produces.
+    pub(crate) fn of_stream(write: impl FnOnce(&mut dyn Write) -> io::Result<()>) -> (Self, u64) {
+        let mut hasher = Hasher { context: ring::digest::Context::new(&ring::digest::SHA256), bytes: 0 };
+        write(&mut hasher).expect("a hash takes all bytes");
+        (Self(hasher.context.finish().as_ref().try_into().expect("SHA-256 has 32 bytes")), hasher.bytes)
+    }
+
     /// The first digits, as restic shows them.
     pub fn short(self) -> String {
         self.to_string()[..8].to_owned()
+    }
+}
+
+struct Hasher {
+    context: ring::digest::Context,
+    bytes: u64,
+}
+
+impl Write for Hasher {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.context.update(bytes);
+        self.bytes += bytes.len() as u64;
+        Ok(bytes.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
     }
 }
 

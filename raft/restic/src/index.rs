@@ -1,10 +1,11 @@
 //! The index: where each blob is. In memory it is one sorted list, with 52 bytes for each blob.
 
+use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use serde::{Deserialize, Serialize};
 
-use crate::error::Result;
+use crate::error::{Result, unless_lost};
 use crate::id::Id;
 use crate::pack::{Blob, Kind, Pack};
 use crate::repository::{Folder, Repository};
@@ -68,6 +69,15 @@ impl Index {
         index.sort();
         index.stored =
             repository.list(Folder::Data)?.into_iter().map(|(id, file)| (id, file.bytes)).collect();
+        // A listing can omit a file that the store has.
+        for pack in &index.packs {
+            if let Entry::Vacant(entry) = index.stored.entry(pack.id) {
+                on_file()?;
+                if unless_lost(repository.read_range(Folder::Data, pack.id, pack.bytes - 1, 1))?.is_some() {
+                    entry.insert(pack.bytes);
+                }
+            }
+        }
         Ok(index)
     }
 

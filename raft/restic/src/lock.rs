@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::error::{Error, Result};
 use crate::id::Id;
+use crate::log::Records;
 use crate::repository::{Folder, Repository};
 
 /// restic's values.
@@ -90,6 +91,7 @@ impl Repository {
     /// Makes `writer` the owner, and removes the locks of earlier owners.
     pub fn take_over(&self, writer: &str, cluster: &str) -> Result<()> {
         self.set_owner(writer, cluster)?;
+        self.announce_deletions(&Records::default())?;
         for (id, file) in self.list(Folder::Locks)? {
             if self.load_json::<LockFile>(Folder::Locks, id).is_ok_and(|lock| lock.username == HOLM) {
                 self.remove(&file.name)?;

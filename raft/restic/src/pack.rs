@@ -12,7 +12,7 @@ const TRAILER: usize = 4;
 /// restic's limit.
 const HEADER_BYTES_MAX: u64 = 16 << 20;
 /// Longer blobs are not decompressed. A tree of this size lists 15 million chunks.
-const BLOB_BYTES_MAX: u32 = 1 << 30;
+pub const BLOB_BYTES_MAX: u32 = 1 << 30;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
@@ -124,10 +124,17 @@ pub struct PackBuilder {
 }
 
 impl PackBuilder {
-    /// Adds `stored`, which is compressed unless `uncompressed_length` is 0.
-    pub fn push(&mut self, key: &MasterKey, id: Id, kind: Kind, stored: &[u8], uncompressed_length: u32) {
+    /// Adds the blob that `append` writes, which is compressed unless `uncompressed_length` is 0.
+    pub fn push(
+        &mut self,
+        key: &MasterKey,
+        id: Id,
+        kind: Kind,
+        uncompressed_length: u32,
+        append: impl FnOnce(&mut Vec<u8>),
+    ) {
         let offset = self.bytes.len() as u32;
-        key.seal_into(stored, &mut self.bytes);
+        key.seal_with(&mut self.bytes, append);
         self.blobs.push(Blob {
             id,
             kind,

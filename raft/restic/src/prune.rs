@@ -11,7 +11,7 @@ mod plan;
 
 use std::collections::{BTreeSet, HashSet};
 
-use self::plan::{Fate, Needs};
+use self::plan::{Fate, Needs, Root};
 use crate::error::{Error, Result};
 use crate::id::Id;
 use crate::index::Index;
@@ -20,6 +20,8 @@ use crate::log::{Log, Records, Step};
 use crate::pack::{Kind, Pack};
 use crate::reader::{Reader, TREES};
 use crate::repository::{Folder, Repository};
+use crate::reserve::RESERVE;
+use crate::survey::Survey;
 use crate::uploader::Uploader;
 
 /// Index files with fewer blobs are merged.
@@ -30,7 +32,7 @@ pub struct Pruned {
     pub removed_snapshots: usize,
     /// The snapshots that the log does not know. They and their data stay.
     pub foreign_snapshots: usize,
-    /// Whether a snapshot needs data that the store lacks. The index no longer shows that, so a check must read the trees.
+    /// Whether a snapshot needs data that the store lacks. A check finds the backups that this affects.
     pub lacks_data: bool,
     pub removed_files: BTreeSet<Id>,
     pub freed_bytes: u64,
@@ -39,12 +41,28 @@ pub struct Pruned {
 
 /// Prunes, and rewrites at most `repack_bytes` of data from partly used packs.
 pub fn prune(repository: &Repository, records: &Records, repack_bytes: u64, log: &dyn Log) -> Result<Pruned> {
+    match attempt(repository, records, repack_bytes, log) {
+        Err(Error::Full { .. }) => {
+            repository.remove(RESERVE)?;
+            attempt(repository, records, 0, log)
+        }
+        pruned => pruned,
+    }
+}
+
+fn attempt(repository: &Repository, records: &Records, repack_bytes: u64, log: &dyn Log) -> Result<Pruned> {
     let mut lock = Lock::take(repository, &records.writer, true)?;
     let mut tick =
         |done, total| lock.refresh_if_due().and_then(|()| log.progress(Step::Pruning, done, total));
     let unfinished_files = repository.list_unfinished()?;
-    let (roots, doomed_snapshots) = sort_snapshots(repository, records, &mut || tick(0, 0))?;
-    let listed: BTreeSet<Id> = repository.list(Folder::Index)?.into_keys().collect();
+    let (roots, doomed_snapshots) = sort_snapshots(
+        repository,
+        records,
+        &Survey::take(repository, records, &|| log.progress(Step::ReadingIndex, 0, 0))?,
+        &mut || tick(0, 0),
+    )?;
+    let listed: BTreeSet<Id> =
+        repository.list_confirmed(Folder::Index, &records.indexes)?.into_keys().collect();
     // The accepted files come first, so their packs are preferred.
     let ordered = listed.intersection(&records.indexes).chain(listed.difference(&records.indexes));
     let index =
@@ -60,6 +78,8 @@ pub fn prune(repository: &Repository, records: &Records, repack_bytes: u64, log:
     let removed: Vec<Id> =
         listed.union(&records.indexes).copied().filter(|id| !kept_files.contains(id)).collect();
     repository.check_owner(&records.writer)?;
+    // This is the last write, so that a full store fails the attempt before the log has changed.
+    repository.announce_deletions(records)?;
     log.accept(&added, &removed)?;
 
     let dropped =
@@ -77,14 +97,14 @@ pub fn prune(repository: &Repository, records: &Records, repack_bytes: u64, log:
         repository.remove(&name)?;
     }
     repository.cache.retain(Folder::Index.name(), |id| kept_files.contains(&id) || added.contains(&id));
-    repository.cache.retain(Folder::Snapshots.name(), |id| roots.iter().any(|(snapshot, _)| *snapshot == id));
+    repository.cache.retain(Folder::Snapshots.name(), |id| roots.iter().any(|root| root.snapshot == id));
     repository.cache.retain(TREES, |id| index.positions_of(Kind::Tree, id).any(|at| needs.is_needed[at]));
     let (before_bytes, removed_bytes) =
         (index.stored.values().sum::<u64>(), packs.iter().map(|id| index.stored[id]).sum::<u64>());
     let stored_bytes = before_bytes - removed_bytes + repacked_bytes;
     Ok(Pruned {
         removed_snapshots: doomed_snapshots.len(),
-        foreign_snapshots: roots.iter().filter(|(id, _)| !records.backups.contains(id)).count(),
+        foreign_snapshots: roots.iter().filter(|root| !root.is_recorded).count(),
         lacks_data: !needs.is_complete,
         removed_files: packs.into_iter().chain(removed).collect(),
         freed_bytes: before_bytes.saturating_sub(stored_bytes),
@@ -92,31 +112,30 @@ pub fn prune(repository: &Repository, records: &Records, repack_bytes: u64, log:
     })
 }
 
-/// A snapshot and its tree.
-type Root = (Id, Id);
-
 /// The snapshots that stay, and those to delete.
 fn sort_snapshots(
     repository: &Repository,
     records: &Records,
+    survey: &Survey,
     tick: &mut dyn FnMut() -> Result<()>,
 ) -> Result<(Vec<Root>, Vec<Id>)> {
-    let listed = repository.list(Folder::Snapshots)?;
-    if let Some(&lost) = records.backups.iter().find(|id| !listed.contains_key(id)) {
+    if survey.is_ahead {
+        return Err(Error::Ahead);
+    }
+    if let Some(&lost) = survey.missing.union(&survey.unlisted).find(|id| !survey.present.contains_key(id)) {
         return Err(unknown_needs(lost, repository.missing(Folder::Snapshots, lost)));
     }
-    let (mut roots, mut doomed) = (Vec::new(), Vec::new());
-    for id in listed.into_keys() {
+    let (doomed, mut kept): (Vec<Id>, Vec<Id>) =
+        survey.present.keys().partition(|id| records.forgotten.contains(id));
+    // A shared tree is walked only once, and must count as that of a recorded backup.
+    kept.sort_by_key(|id| !records.keeps(id));
+    let mut roots = Vec::new();
+    for id in kept {
         tick()?;
-        if records.forgotten.contains(&id) {
-            doomed.push(id);
-            continue;
-        }
         let snapshot = repository.snapshot(id).map_err(|cause| unknown_needs(id, cause))?;
-        // The log is complete for this writer, so the turn that wrote this snapshot has ended without a backup.
-        let is_abandoned = snapshot.holm.is_some_and(|origin| origin.writer == records.writer)
-            && !records.backups.contains(&id);
-        if is_abandoned { doomed.push(id) } else { roots.push((id, snapshot.tree)) }
+        let is_late =
+            snapshot.holm.is_some_and(|it| records.open_turns.contains(&(it.sequence, it.began_ms)));
+        roots.push(Root { snapshot: id, tree: snapshot.tree, is_recorded: records.keeps(&id), is_late });
     }
     Ok((roots, doomed))
 }
@@ -125,18 +144,21 @@ fn sort_snapshots(
 fn find_needs(
     reader: &mut Reader,
     records: &Records,
-    roots: &[(Id, Id)],
+    roots: &[Root],
     tick: &mut dyn FnMut() -> Result<()>,
 ) -> Result<(Needs, BTreeSet<Id>)> {
     let walk_all = |reader: &mut Reader, tick: &mut dyn FnMut() -> Result<()>| {
         let (mut needs, mut seen) = (Needs::new(&reader.index, records), HashSet::new());
-        for &(snapshot, tree) in roots {
+        for root in roots {
             tick()?;
+
             let mut mark = |index: &Index, kind, id| {
-                needs.mark(index, kind, id);
+                needs.mark(index, kind, id, root);
                 Ok(())
             };
-            reader.walk(tree, &mut seen, &mut mark).map_err(|cause| unknown_needs(snapshot, cause))?;
+            reader
+                .walk(root.tree, &mut seen, &mut mark)
+                .map_err(|cause| unknown_needs(root.snapshot, cause))?;
         }
         Ok(needs)
     };
@@ -211,7 +233,7 @@ fn rewrite_index(
     for (id, packs) in index.files.iter().filter(|(id, _)| records.indexes.contains(id)) {
         let is_large =
             packs.iter().map(|at| index.packs[*at as usize].blobs).sum::<usize>() >= SMALL_INDEX_BLOBS;
-        if (is_large || records.unfinished.contains(id))
+        if (is_large || records.unfinished.contains(id) || records.unchecked.contains(id))
             && packs.iter().all(|at| fates[*at as usize] == Fate::Keep)
         {
             kept_files.insert(*id);

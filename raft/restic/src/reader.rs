@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeSet, HashSet, VecDeque};
 
+pub use crate::cache::TREES;
 use crate::error::{Error, Result};
 use crate::id::Id;
 use crate::index::{Index, Location};
@@ -9,8 +10,6 @@ use crate::pack::Kind;
 use crate::repository::{Folder, Repository};
 use crate::tree::{Node, Tree};
 
-/// The folder of tree blobs in the cache.
-pub const TREES: &str = "trees";
 /// One request reads across a gap of up to this size.
 const GAP_BYTES: u64 = 256 << 10;
 const REQUEST_BYTES_MAX: u64 = 8 << 20;
@@ -21,7 +20,7 @@ pub struct Reader {
     pub(crate) repository: Repository,
     pub(crate) index: Index,
     /// Whether a failure makes it look for other index files and for unlisted packs.
-    recovers: bool,
+    pub(crate) recovers: bool,
     /// The pack, the offset and the bytes of recent downloads.
     ranges: VecDeque<(Id, u64, Vec<u8>)>,
 }

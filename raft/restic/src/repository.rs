@@ -1,5 +1,7 @@
 //! The files of a repository: its configuration, its keys, its owner, and the folders of files that are named by their hash.
 
+mod setup;
+
 use std::collections::BTreeMap;
 use std::io::{self, ErrorKind, Read, Write};
 use std::path::PathBuf;
@@ -9,22 +11,19 @@ use holm_store::{File, Store, UNFINISHED};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
+pub use self::setup::KEYS_MAX;
 use crate::cache::Cache;
-use crate::crypto::{MasterKey, random};
-use crate::error::{Error, Result};
+use crate::crypto::MasterKey;
+use crate::error::{Error, Result, unless_lost};
 use crate::id::Id;
-use crate::key_file;
 
 const CONFIG: &str = "config";
 /// restic ignores this folder.
 const OWNER: &str = "holm/owner";
 /// No file is read beyond this size, before or after decompression. restic's largest packs have 128 MiB.
-const FILE_BYTES_MAX: u64 = 256 << 20;
+pub(crate) const FILE_BYTES_MAX: u64 = 256 << 20;
 const SMALL_FILE_BYTES_MAX: u64 = 64 << 10;
-/// As in restic, no more key files are tried.
-const KEYS_MAX: usize = 20;
-/// An irreducible polynomial of degree 53. Only restic's own backups use it.
-const POLYNOMIAL: &str = "3da3358b4dc173";
+
 /// The first byte of a compressed document.
 const COMPRESSED: u8 = 2;
 
@@ -75,49 +74,12 @@ struct Owner {
 
 #[derive(Clone)]
 pub struct Repository {
-    store: Arc<dyn Store>,
+    pub(crate) store: Arc<dyn Store>,
     pub(crate) key: MasterKey,
     pub(crate) cache: Cache,
 }
 
 impl Repository {
-    /// Creates a repository in an empty store. Also returns the id of its key file.
-    pub fn create(store: Arc<dyn Store>, passphrase: &str) -> Result<(Self, Id)> {
-        let this = Self { store, key: MasterKey(random()), cache: Cache::default() };
-        // An interrupted creation leaves at most a key, and file systems have folders of their own.
-        let is_harmless = |file: &File| {
-            ["keys/", "lost+found/", "."].iter().any(|start| file.name.starts_with(start))
-                || file.name.ends_with(UNFINISHED)
-                || file.name.ends_with('/')
-                || file.name.is_empty()
-        };
-        if !this.store.list("").map_err(this.failure("list", ""))?.iter().all(is_harmless) {
-            return Err(Error::NotEmpty(this.place()));
-        }
-        let key_file = this.add(Folder::Keys, &key_file::seal(&this.key, passphrase))?;
-        let config = Config { version: 2, id: Id(random()), chunker_polynomial: POLYNOMIAL.to_owned() };
-        this.write(CONFIG, &this.key.seal(&to_json(&config)))?;
-        Ok((this, key_file))
-    }
-
-    /// Opens a repository with a passphrase. Also returns the id of the key file that it fits.
-    pub fn unlock(store: Arc<dyn Store>, passphrase: &str) -> Result<(Self, Id)> {
-        let mut this = Self { store, key: MasterKey([0; 64]), cache: Cache::default() };
-        let config = this.read_small(CONFIG)?.ok_or_else(|| Error::NoRepository(this.place()))?;
-        let mut keys: Vec<_> = this.list(Folder::Keys)?.into_iter().collect();
-        // Files that an intruder has added must not hide the real one.
-        keys.sort_by_key(|(_, file)| file.modified);
-        for (id, _) in keys.into_iter().take(KEYS_MAX) {
-            let key =
-                this.read_small(&Folder::Keys.path(id))?.and_then(|file| key_file::open(&file, passphrase));
-            if let Some(key) = key.filter(|key| key.open(&config).is_some()) {
-                this.key = key;
-                return this.check_present().map(|()| (this, id));
-            }
-        }
-        Err(Error::Passphrase(this.place()))
-    }
-
     /// Opens a repository whose master key is known. `cache` is a directory for this repository alone.
     pub fn open(store: Arc<dyn Store>, key: MasterKey, cache: Option<PathBuf>) -> Result<Self> {
         let this = Self { store, key, cache: Cache(cache) };
@@ -168,8 +130,27 @@ impl Repository {
 
     /// The files that killed processes have left half written.
     pub(crate) fn list_unfinished(&self) -> Result<Vec<String>> {
-        let files = self.store.list("").map_err(self.failure("list", ""))?;
-        Ok(files.into_iter().map(|file| file.name).filter(|name| name.ends_with(UNFINISHED)).collect())
+        let mut names = Vec::new();
+        for folder in ["data", "index", "keys", "locks", "snapshots", "holm"] {
+            names.extend(self.names_in(folder)?.filter(|name| name.ends_with(UNFINISHED)));
+        }
+        Ok(names)
+    }
+
+    /// The files of a folder with their sizes. Each `expected` file that the listing omits is requested directly.
+    pub(crate) fn list_confirmed<'a>(
+        &self,
+        folder: Folder,
+        expected: impl IntoIterator<Item = &'a Id>,
+    ) -> Result<BTreeMap<Id, u64>> {
+        let mut files: BTreeMap<_, _> =
+            self.list(folder)?.into_iter().map(|(id, file)| (id, file.bytes)).collect();
+        for id in expected {
+            if !files.contains_key(id) {
+                files.extend(unless_lost(self.download(folder, *id))?.map(|bytes| (*id, bytes.len() as u64)));
+            }
+        }
+        Ok(files)
     }
 
     /// Stores a file under its hash.
@@ -243,13 +224,17 @@ impl Repository {
     }
 
     fn read_small(&self, name: &str) -> Result<Option<Vec<u8>>> {
-        match self.store.open(name).and_then(|file| read_all(file, SMALL_FILE_BYTES_MAX)) {
+        self.read_named(name, SMALL_FILE_BYTES_MAX)
+    }
+
+    pub(crate) fn read_named(&self, name: &str, max_bytes: u64) -> Result<Option<Vec<u8>>> {
+        match self.store.open(name).and_then(|file| read_all(file, max_bytes)) {
             Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
             read => read.map(Some).map_err(self.failure("read", name)),
         }
     }
 
-    fn write(&self, name: &str, bytes: &[u8]) -> Result<()> {
+    pub(crate) fn write(&self, name: &str, bytes: &[u8]) -> Result<()> {
         let written = self.store.create(name, bytes.len() as u64).and_then(|mut file| {
             file.write_all(bytes)?;
             file.finish()

@@ -1,9 +1,12 @@
 //! Tree blobs, which list the files of one directory.
 
-use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::io::{self, BufWriter, Write};
 
+use serde::{Deserialize, Serialize, Serializer};
+
+use crate::chunks::ChunkList;
 use crate::id::Id;
-use crate::repository::to_json;
 
 /// With a fixed time, the tree of an unchanged disk is the same blob in each backup.
 const TIME: &str = "2000-01-01T00:00:00Z";
@@ -15,7 +18,7 @@ pub struct Tree {
     pub nodes: Option<Vec<Node>>,
 }
 
-#[derive(Serialize, Deserialize)]
+#[derive(Deserialize)]
 pub struct Node {
     pub name: String,
     #[serde(default)]
@@ -23,21 +26,34 @@ pub struct Node {
     /// The chunks of a file.
     #[serde(default)]
     pub content: Option<Vec<Id>>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(default)]
     pub subtree: Option<Id>,
 }
 
 impl Node {
-    pub fn file(name: &str, size: u64, content: Vec<Id>) -> Self {
-        Self { name: name.to_owned(), size, content: Some(content), subtree: None }
-    }
-
     pub fn directory(name: &str, subtree: Id) -> Self {
         Self { name: name.to_owned(), size: 0, content: None, subtree: Some(subtree) }
     }
 }
 
-pub fn encode(mut nodes: Vec<Node>) -> Vec<u8> {
+pub enum Entry {
+    File(ChunkList),
+    Directory(Id),
+}
+
+/// A directory to be written, by name.
+pub type Entries = BTreeMap<String, Entry>;
+
+struct Content<'a>(&'a ChunkList);
+
+impl Serialize for Content<'_> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_seq(self.0.content().map(|(id, _)| id))
+    }
+}
+
+/// Writes the tree in pieces, because its JSON has 67 bytes for each chunk.
+pub fn write(entries: &Entries, out: &mut dyn Write) -> io::Result<()> {
     #[derive(Serialize)]
     struct Complete<'a> {
         #[serde(rename = "type")]
@@ -48,19 +64,37 @@ pub fn encode(mut nodes: Vec<Node>) -> Vec<u8> {
         ctime: &'static str,
         uid: u32,
         gid: u32,
-        #[serde(flatten)]
-        node: &'a Node,
+        name: &'a str,
+        size: u64,
+        content: Option<Content<'a>>,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        subtree: Option<Id>,
     }
     #[derive(Serialize)]
     struct Nodes<'a> {
         nodes: Vec<Complete<'a>>,
     }
-    nodes.sort_by(|a, b| a.name.cmp(&b.name));
-    let complete = nodes.iter().map(|node| {
-        let (kind, mode) = if node.subtree.is_some() { ("dir", DIRECTORY | 0o700) } else { ("file", 0o600) };
-        Complete { kind, mode, mtime: TIME, atime: TIME, ctime: TIME, uid: 0, gid: 0, node }
+    let complete = entries.iter().map(|(name, entry)| {
+        let (kind, mode, size, content, subtree) = match entry {
+            Entry::File(list) => ("file", 0o600, list.file_bytes, Some(Content(list)), None),
+            Entry::Directory(id) => ("dir", DIRECTORY | 0o700, 0, None, Some(*id)),
+        };
+        Complete {
+            kind,
+            mode,
+            mtime: TIME,
+            atime: TIME,
+            ctime: TIME,
+            uid: 0,
+            gid: 0,
+            name,
+            size,
+            content,
+            subtree,
+        }
     });
-    let mut json = to_json(&Nodes { nodes: complete.collect() });
-    json.push(b'\n');
-    json
+    let mut out = BufWriter::new(out);
+    serde_json::to_writer(&mut out, &Nodes { nodes: complete.collect() })?;
+    out.write_all(b"\n")?;
+    out.flush()
 }

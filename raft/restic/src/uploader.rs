@@ -2,16 +2,19 @@
 
 use zstd::bulk::Compressor;
 
-use crate::error::Result;
+use crate::error::{Error, Result};
 use crate::id::Id;
 use crate::index::{FILE_BLOBS_MAX, IndexFile};
-use crate::pack::{Kind, Pack, PackBuilder};
-use crate::repository::{Folder, Repository};
+use crate::pack::{BLOB_BYTES_MAX, Kind, Pack, PackBuilder};
+use crate::repository::{FILE_BYTES_MAX, Folder, Repository};
+use crate::tree::{self, Entries};
 
 /// restic's default.
 const LEVEL: i32 = 3;
 /// A pack is uploaded when it has this size, unless the link is slow.
 pub const PACK_BYTES: usize = 4 << 20;
+/// A check must be able to read the pack, even after a prune has compressed the tree again and added others.
+const TREE_PACK_BYTES_MAX: usize = FILE_BYTES_MAX as usize - 4 * PACK_BYTES;
 
 pub struct Uploader<'a> {
     repository: &'a Repository,
@@ -45,8 +48,31 @@ impl<'a> Uploader<'a> {
         let (stored, length) =
             if packed.len() < plain.len() { (&packed[..], plain.len() as u32) } else { (plain, 0) };
         let builder = &mut self.builders[kind as usize];
-        builder.push(&self.repository.key, id, kind, stored, length);
+        builder.push(&self.repository.key, id, kind, length, |out| out.extend(stored));
         if builder.bytes() >= self.pack_bytes { self.upload(kind) } else { Ok(()) }
+    }
+
+    /// Compresses a tree of `length` bytes directly into its pack. It refuses a tree that readers would reject.
+    pub fn put_tree(&mut self, id: Id, length: u64, entries: &Entries) -> Result<()> {
+        if length > BLOB_BYTES_MAX.into() {
+            return Err(Error::TooLarge);
+        }
+        let builder = &mut self.builders[Kind::Tree as usize];
+        builder.push(&self.repository.key, id, Kind::Tree, length as u32, |out| {
+            // Hexadecimal digits shrink to little more than half. Growing would copy the pack.
+            out.reserve(TREE_PACK_BYTES_MAX.min(length as usize / 16 * 9));
+            let compressed = zstd::Encoder::new(out, LEVEL).and_then(|mut encoder| {
+                encoder.set_pledged_src_size(Some(length))?;
+                tree::write(entries, &mut encoder)?;
+                encoder.finish()
+            });
+            compressed.expect("memory takes all bytes");
+        });
+        match builder.bytes() {
+            bytes if bytes > TREE_PACK_BYTES_MAX => Err(Error::TooLarge),
+            bytes if bytes >= self.pack_bytes => self.upload(Kind::Tree),
+            _ => Ok(()),
+        }
     }
 
     /// Uploads the packs that are not full yet.

@@ -2,26 +2,29 @@
 //!
 //! It relies only on index files that the log has accepted, and on packs that are in the store at their full size.
 
-use std::collections::{BTreeMap, HashSet};
+mod known;
+
+use std::collections::BTreeMap;
 use std::fs::File;
 use std::io;
 use std::ops::Range;
-use std::os::unix::fs::FileExt;
+use std::os::unix::fs::{FileExt, MetadataExt};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use nix::errno::Errno;
 use nix::unistd::{Whence, lseek};
 
-use crate::chunks::{ChunkList, zeros_id};
+use self::known::KnownBlobs;
+use crate::chunks::ChunkList;
 use crate::error::{Error, Result};
 use crate::id::Id;
-use crate::index::Index;
 use crate::lock::Lock;
 use crate::log::{Log, Records, Step};
 use crate::pack::Kind;
 use crate::repository::{Folder, Repository};
 use crate::snapshot::Snapshot;
-use crate::tree::{self, Node};
+use crate::tree::{self, Entries, Entry};
 use crate::uploader::{PACK_BYTES, Uploader};
 
 /// An interruption loses the packs of at most this time, and of at most this size.
@@ -51,13 +54,11 @@ pub struct Writer<'a> {
     log: &'a dyn Log,
     records: &'a Records,
     lock: Lock<'a>,
-    /// The blobs that the store has, in order.
-    known: Vec<(Kind, Id)>,
-    added: HashSet<(Kind, Id)>,
+    known: KnownBlobs,
     uploader: Uploader<'a>,
     checkpoint: (Instant, u64),
     /// The files by directory. The root is `""`.
-    files: BTreeMap<String, Vec<Node>>,
+    files: BTreeMap<String, Entries>,
     totals: Totals,
     /// The progress through the allocated parts of the files.
     done_bytes: u64,
@@ -73,20 +74,9 @@ impl<'a> Writer<'a> {
         bytes_per_s: Option<u64>,
     ) -> Result<Self> {
         let mut lock = Lock::take(repository, &records.writer, false)?;
-        // The cache can have an index file that the store has lost.
-        let listed = repository.list(Folder::Index)?;
-        repository.cache.retain(Folder::Index.name(), |id| listed.contains_key(&id));
-        let usable = records
-            .indexes
-            .iter()
-            .copied()
-            .filter(|id| listed.contains_key(id) && !records.damaged.contains(id));
-        let index = Index::load(repository, usable, || {
+        let known = KnownBlobs::load(repository, records, || {
             lock.refresh_if_due().and_then(|()| log.progress(Step::ReadingIndex, 0, 0))
         })?;
-        let is_intact: Vec<bool> =
-            index.packs.iter().map(|pack| index.is_intact(pack, &records.damaged)).collect();
-        let intact = index.locations.into_iter().filter(|at| is_intact[at.pack as usize]);
         let mut uploader = Uploader::new(repository);
         // A cut loses the pack that is being sent.
         uploader.pack_bytes = bytes_per_s
@@ -96,8 +86,7 @@ impl<'a> Writer<'a> {
             log,
             records,
             lock,
-            known: intact.map(|at| (at.blob.kind, at.blob.id)).collect(),
-            added: HashSet::new(),
+            known,
             uploader,
             checkpoint: (Instant::now(), 0),
             files: BTreeMap::new(),
@@ -109,10 +98,11 @@ impl<'a> Writer<'a> {
 
     /// Adds a file from memory. `path` has at most one directory.
     pub fn add_bytes(&mut self, path: &str, bytes: &[u8]) -> Result<()> {
-        let content =
-            bytes.chunks(PIECE_BYTES).map(|piece| self.put(Kind::Data, piece)).collect::<Result<_>>()?;
-        self.totals.data_bytes += bytes.len() as u64;
-        self.add_node(path, bytes.len() as u64, content);
+        let pieces = (0..).step_by(PIECE_BYTES).zip(bytes.chunks(PIECE_BYTES));
+        let chunks =
+            Arc::new(pieces.map(|(offset, piece)| Ok((offset, self.put(piece)?))).collect::<Result<_>>()?);
+        let (file_bytes, chunk_bytes) = (bytes.len() as u64, PIECE_BYTES as u32);
+        self.add_entry(path, ChunkList { file_bytes, chunk_bytes, reuses: 0, chunks });
         Ok(())
     }
 
@@ -124,10 +114,14 @@ impl<'a> Writer<'a> {
         chunk_bytes: u32,
         earlier: Option<Earlier<'_>>,
     ) -> Result<ChunkList> {
-        let file_bytes = file.metadata().map_err(Error::Source)?.len();
+        let meta = file.metadata().map_err(Error::Source)?;
+        let file_bytes = meta.len();
         let earlier = earlier.filter(|earlier| earlier.chunks.chunk_bytes == chunk_bytes);
         let reuses = earlier.map_or(0, |earlier| earlier.chunks.reuses.saturating_add(1));
-        let mut list = ChunkList { file_bytes, chunk_bytes, reuses, chunks: Vec::new() };
+        let mut list = ChunkList { file_bytes, chunk_bytes, reuses, chunks: Arc::default() };
+        // Growing would copy the list. The estimate allows for chunks that are half holes.
+        let mut chunks =
+            Vec::with_capacity(file_bytes.min(2 * 512 * meta.blocks()).div_ceil(chunk_bytes.into()) as usize);
         let (mut buffer, mut offset) = (vec![0; chunk_bytes as usize], 0);
         while let Some(data) = next_data(file, offset, file_bytes).map_err(Error::Source)? {
             offset = data.start - data.start % u64::from(chunk_bytes);
@@ -135,22 +129,23 @@ impl<'a> Writer<'a> {
                 let length = list.length_at(offset);
                 let id = match earlier.and_then(|earlier| earlier.unchanged(offset..offset + length)) {
                     Some(None) => None,
-                    Some(Some(id)) if self.has(Kind::Data, id) => Some(id),
+                    Some(Some(id)) if self.known.contains(Kind::Data, id) => Some(id),
                     _ => self.read_chunk(file, offset, &mut buffer[..length as usize])?,
                 };
-                list.chunks.extend(id.map(|id| (offset, id)));
+                chunks.extend(id.map(|id| (offset, id)));
                 offset += length;
                 self.advance(length)?;
             }
         }
-        let (content, zeros) = list.content();
-        for length in zeros {
-            if !self.has(Kind::Data, zeros_id(length)) {
-                self.put(Kind::Data, &vec![0; length as usize])?;
+        list.chunks = Arc::new(chunks);
+        let mut zeros = BTreeMap::new();
+        zeros.extend(list.content().filter_map(|(id, length)| Some((length?, id))));
+        for (length, id) in zeros {
+            if !self.known.contains(Kind::Data, id) {
+                self.put(&vec![0; length as usize])?;
             }
         }
-        self.totals.data_bytes += list.data_bytes();
-        self.add_node(path, file_bytes, content);
+        self.add_entry(path, list.clone());
         Ok(list)
     }
 
@@ -158,10 +153,10 @@ impl<'a> Writer<'a> {
     pub fn finish(mut self, describe: impl FnOnce(Id, Totals) -> Snapshot) -> Result<Id> {
         let mut directories = std::mem::take(&mut self.files);
         let mut root = directories.remove("").unwrap_or_default();
-        for (name, nodes) in directories {
-            root.push(Node::directory(&name, self.put(Kind::Tree, &tree::encode(nodes))?));
+        for (name, entries) in directories {
+            root.insert(name, Entry::Directory(self.put_tree(&entries)?));
         }
-        let tree = self.put(Kind::Tree, &tree::encode(root))?;
+        let tree = self.put_tree(&root)?;
         self.uploader.flush()?;
         self.uploader.verify()?;
         self.save_progress()?;
@@ -189,7 +184,7 @@ impl<'a> Writer<'a> {
         file.read_exact_at(chunk, offset).map_err(Error::Source)?;
         self.totals.read_bytes += chunk.len() as u64;
         let is_zero = chunk.chunks(256).all(|part| part.iter().fold(0, |all, byte| all | byte) == 0);
-        if is_zero { Ok(None) } else { self.put(Kind::Data, chunk).map(Some) }
+        if is_zero { Ok(None) } else { self.put(chunk).map(Some) }
     }
 
     fn advance(&mut self, bytes: u64) -> Result<()> {
@@ -204,22 +199,28 @@ impl<'a> Writer<'a> {
         self.log.progress(Step::Saving, self.done_bytes, self.total_bytes.max(self.done_bytes))
     }
 
-    fn has(&self, kind: Kind, id: Id) -> bool {
-        self.known.binary_search(&(kind, id)).is_ok() || self.added.contains(&(kind, id))
-    }
-
-    fn put(&mut self, kind: Kind, plain: &[u8]) -> Result<Id> {
-        let id = Id::of(plain);
-        if !self.has(kind, id) {
-            self.uploader.put(kind, id, plain)?;
-            self.added.insert((kind, id));
+    fn put(&mut self, chunk: &[u8]) -> Result<Id> {
+        let id = Id::of(chunk);
+        if !self.known.contains(Kind::Data, id) {
+            self.uploader.put(Kind::Data, id, chunk)?;
+            self.known.insert(Kind::Data, id);
         }
         Ok(id)
     }
 
-    fn add_node(&mut self, path: &str, size: u64, content: Vec<Id>) {
+    fn put_tree(&mut self, entries: &Entries) -> Result<Id> {
+        let (id, length) = Id::of_stream(|hasher| tree::write(entries, hasher));
+        if !self.known.contains(Kind::Tree, id) {
+            self.uploader.put_tree(id, length, entries)?;
+            self.known.insert(Kind::Tree, id);
+        }
+        Ok(id)
+    }
+
+    fn add_entry(&mut self, path: &str, list: ChunkList) {
+        self.totals.data_bytes += list.data_bytes();
         let (directory, name) = path.split_once('/').unwrap_or(("", path));
-        self.files.entry(directory.to_owned()).or_default().push(Node::file(name, size, content));
+        self.files.entry(directory.to_owned()).or_default().insert(name.to_owned(), Entry::File(list));
     }
 }
 

@@ -12,6 +12,7 @@ use uuid::Uuid;
 
 use super::mounts::require_mounted;
 use crate::error::Error;
+use crate::housekeeping::is_housekeeping_folder;
 use crate::link::{Link, Paced};
 use crate::store::{self, Store, UNFINISHED, Upload, is_abandoned};
 
@@ -52,6 +53,10 @@ impl Directory {
         };
         for entry in entries {
             let entry = entry?;
+            // These are often unreadable, or hold copies of the whole share.
+            if entry.file_name().to_str().is_some_and(is_housekeeping_folder) {
+                continue;
+            }
             let (path, meta) = match entry.metadata() {
                 // Another command has renamed or deleted the file meanwhile.
                 Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
@@ -123,7 +128,23 @@ impl Store for Directory {
     fn list(&self, folder: &str) -> io::Result<Vec<store::File>> {
         let mut found = Vec::new();
         self.collect(&self.root.join(folder), &mut found)?;
+        // A share that was unmounted meanwhile looks empty.
+        if self.requires_mount {
+            require_mounted(&self.root).map_err(io::Error::other)?;
+        }
         Ok(found)
+    }
+
+    fn top_level(&self) -> io::Result<Vec<String>> {
+        let mut names = Vec::new();
+        for entry in fs::read_dir(&self.root)? {
+            let entry = entry?;
+            let kind = entry.file_type()?;
+            let is_folder = kind.is_dir() || (kind.is_symlink() && entry.path().is_dir());
+            names.push(format!("{}{}", entry.file_name().display(), if is_folder { "/" } else { "" }));
+        }
+        names.sort();
+        Ok(names)
     }
 
     fn delete(&self, folder: &str) -> io::Result<()> {

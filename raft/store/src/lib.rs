@@ -4,6 +4,7 @@
 mod directory;
 pub mod download;
 mod error;
+mod housekeeping;
 mod link;
 pub mod mounts;
 pub mod proxy;
@@ -12,6 +13,7 @@ mod store;
 
 pub use self::directory::Directory;
 pub use self::error::Error;
+pub use self::housekeeping::is_housekeeping;
 pub use self::link::Link;
 pub use self::s3::{Bucket, BucketSettings, EarlierVersions, Protection};
 pub use self::store::{ABANDONED_AFTER, File, S3, Store, UNFINISHED, Upload, is_abandoned};

@@ -2,6 +2,7 @@
 
 mod client;
 mod download;
+mod extent;
 mod failure;
 mod part;
 mod protection;
@@ -72,7 +73,9 @@ fn list(client: &Client, prefix: &str) -> io::Result<Vec<File>> {
         if let Some(next) = next {
             action.with_continuation_token(next);
         }
-        let page = client.fetch(&action, b"", |text| ListObjectsV2::parse_response(text).ok())?;
+        let page = client.fetch(&action, b"", |text| {
+            ListObjectsV2::parse_response(text).ok().filter(|_| text.contains("</ListBucketResult>"))
+        })?;
         found.extend(page.contents.into_iter().map(|object| File {
             name: object.key,
             bytes: object.size.unwrap_or(0),

@@ -1,5 +1,6 @@
 //! The calls that all kinds of stores have.
 
+use std::collections::BTreeSet;
 use std::io::{self, Read, Write};
 use std::time::{Duration, SystemTime};
 
@@ -42,6 +43,14 @@ pub trait Store: Send + Sync {
     /// All files whose names begin with `folder` and `/`, or of all if it is empty. What a command left that
     /// was ended is among them, under names that nobody asks for.
     fn list(&self, folder: &str) -> io::Result<Vec<File>>;
+
+    /// The sorted names directly in the root, including housekeeping. The names of folders end with `/`.
+    fn top_level(&self) -> io::Result<Vec<String>> {
+        let files = self.list("")?;
+        let names: BTreeSet<&str> =
+            files.iter().filter_map(|file| file.name.split_inclusive('/').next()).collect();
+        Ok(names.into_iter().map(str::to_owned).collect())
+    }
 
     /// Deletes everything in a folder.
     fn delete(&self, folder: &str) -> io::Result<()>;

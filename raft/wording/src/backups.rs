@@ -47,6 +47,18 @@ pub const TEXTS: &[(&str, &str)] = &[
         "backup_schedule_running",
         "backup schedule `{name}` is still running. Wait with `holm operation wait {operation}`",
     ),
+    (
+        "backup_unlisted",
+        "{id} is not in the cluster's list, so it could not be brought back. Add it with `holm backup repository scan \
+         {repository}`, or add --force",
+    ),
+    ("backup_gave_way", "its grace period ended early, because the store is full"),
+    (
+        "alert_store_ahead",
+        "repository {name} is ahead of the cluster's records, as after a node's data was put back from an older copy. Holm \
+         deletes nothing there. Make sure that no other copy of this cluster runs, and add the newer backups with `holm backup \
+         repository take-over {name}`",
+    ),
     ("backup_setting_too_long", "must have at most {max} bytes"),
     ("backup_rate_too_low", "must be at least 1 KiB per second"),
     ("backup_window_empty", "must have two different times of day"),

@@ -28,10 +28,6 @@ impl Part {
         Self { file: Arc::clone(&self.file), start: self.start + at, len: len.min(self.len - at) }
     }
 
-    pub fn start(&self) -> u64 {
-        self.start
-    }
-
     pub fn len(&self) -> u64 {
         self.len
     }

@@ -22,6 +22,8 @@ pub(super) struct Table {
 
 /// The bytes `start..end` of a disk. They may be beyond the end of the file.
 pub(super) struct Partition {
+    /// As Linux counts them, from 1.
+    pub number: u32,
     pub start: u64,
     pub end: u64,
     pub is_efi: bool,
@@ -64,8 +66,10 @@ fn gpt(disk: &Part, sector_bytes: u64) -> Result<Option<Table>, Refusal> {
     let start_of = |sector: u64| sector.saturating_mul(sector_bytes);
     let end_of = |sector: u64| start_of(sector).saturating_add(sector_bytes);
     let entries = disk.up_to(start_of(at).min(disk.len()), count.min(MAX_ENTRIES) as usize * size)?;
-    let used = entries.chunks_exact(size).filter(|entry| entry[..16].iter().any(|byte| *byte != 0));
-    let partitions = used.map(|entry| Partition {
+    let used =
+        entries.chunks_exact(size).zip(1..).filter(|(entry, _)| entry[..16].iter().any(|byte| *byte != 0));
+    let partitions = used.map(|(entry, number)| Partition {
+        number,
         start: start_of(le64(entry, 32)),
         end: end_of(le64(entry, 40)),
         is_efi: entry.starts_with(&GPT_EFI),
@@ -85,7 +89,9 @@ fn mbr(disk: &Part) -> Result<Option<Table>, Refusal> {
     if entries.clone().any(|entry| entry[0] & 0x7f != 0) {
         return Ok(None);
     }
-    let used = entries.filter(|entry| !matches!(entry[4], 0 | MBR_PROTECTIVE) && le32(entry, 8) > 0);
+    let numbered =
+        entries.zip(1..).filter(|(entry, _)| !matches!(entry[4], 0 | MBR_PROTECTIVE) && le32(entry, 8) > 0);
+    let used = numbered.clone().map(|(entry, _)| entry);
     let Some(first) = used.clone().next().map(|entry| u64::from(le32(entry, 8))) else { return Ok(None) };
     // An MBR does not record the size of its sectors, but the place of a file system shows it.
     let fits = |sector_bytes| file_system::find(&disk.part(first * sector_bytes, u64::MAX));
@@ -94,9 +100,10 @@ fn mbr(disk: &Part) -> Result<Option<Table>, Refusal> {
         !used.clone().any(starts_another)
     };
     let sector_bytes = if is_large { LARGE_SECTOR } else { SECTOR };
-    let partitions = used.map(|entry| {
+    let partitions = numbered.map(|(entry, number)| {
         let (first, count) = (u64::from(le32(entry, 8)), u64::from(le32(entry, 12)));
         Partition {
+            number,
             start: first * sector_bytes,
             end: (first + count) * sector_bytes,
             is_efi: entry[4] == MBR_EFI,

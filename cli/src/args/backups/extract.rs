@@ -14,6 +14,15 @@ pub struct Extract {
     /// Read this local volume instead of the root disk.
     #[arg(long, value_name = "NAME")]
     pub volume: Option<String>,
+    /// Read this partition instead of the largest one that has the path.
+    #[arg(long, value_name = "NUMBER")]
+    pub partition: Option<u32>,
+    /// List sizes and dates. Add `-o json` for scripts.
+    #[arg(long, conflicts_with_all = ["tar", "to"])]
+    pub long: bool,
+    /// Get a directory with all its contents as a tar archive.
+    #[arg(long)]
+    pub tar: bool,
     /// Write to this new file instead of the standard output.
     #[arg(long, value_name = "FILE")]
     pub to: Option<PathBuf>,

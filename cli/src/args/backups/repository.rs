@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::{ArgGroup, Args, Subcommand};
 
-use crate::args::value::{Wait, bytes_per_s};
+use crate::args::value::{Wait, bytes_per_s, seconds};
 
 #[derive(Debug, Subcommand)]
 pub enum Verb {
@@ -17,8 +17,15 @@ pub enum Verb {
         /// The name of the repository.
         repository: String,
     },
-    /// Change the limits, the credentials or the location of a repository.
+    /// Change the limits, the grace period, the credentials or the location of a repository.
     Set(Set),
+    /// Print a new recovery sheet with a new passphrase. You do not need the earlier one.
+    Sheet(Sheet),
+    /// Test that every node can use a repository.
+    Test {
+        /// The name of the repository.
+        repository: String,
+    },
     /// Add the backups that are in a repository but not in the cluster's list.
     Scan(Named),
     /// Make this cluster the only one that writes to a repository. Make sure first that the former cluster is off.
@@ -60,6 +67,18 @@ pub struct Create {
 }
 
 #[derive(Debug, Args)]
+pub struct Sheet {
+    /// The name of the repository.
+    pub repository: String,
+    /// Read the new passphrase from this file [default: a random passphrase].
+    #[arg(long, value_name = "FILE")]
+    pub passphrase_file: Option<PathBuf>,
+    /// Remove all other passphrases. This does not change the master key, so create a new repository after a theft.
+    #[arg(long)]
+    pub revoke_earlier: bool,
+}
+
+#[derive(Debug, Args)]
 pub struct Limits {
     /// The most bytes per second for everything but restores, such as 500K or 10M.
     #[arg(long, value_name = "RATE", value_parser = bytes_per_s)]
@@ -74,7 +93,7 @@ pub struct Limits {
 
 #[derive(Debug, Args)]
 #[command(group(ArgGroup::new("change").required(true).multiple(true)
-    .args(["bandwidth", "window", "no_bandwidth", "no_window", "credentials", "location", "test_passphrase"])))]
+    .args(["bandwidth", "window", "no_bandwidth", "no_window", "grace", "credentials", "location", "test_passphrase"])))]
 pub struct Set {
     /// The name of the repository.
     pub repository: String,
@@ -86,13 +105,16 @@ pub struct Set {
     /// Remove the time window.
     #[arg(long, conflicts_with = "window")]
     pub no_window: bool,
+    /// How long an expired or deleted backup can be brought back, such as 7d. 0 turns this off.
+    #[arg(long, value_name = "DURATION", value_parser = seconds)]
+    pub grace: Option<u32>,
     /// Take the store's address and credentials from the AWS_ variables again, and test their protection.
     #[arg(long)]
     pub credentials: bool,
     /// The place to which you have moved the repository's files.
     #[arg(long)]
     pub location: Option<String>,
-    /// Test the passphrase of your recovery sheet. Checks then watch the key that it opens.
+    /// Confirm your recovery sheet by testing its passphrase. Checks then watch the key that it opens.
     #[arg(long)]
     pub test_passphrase: bool,
     /// Read that passphrase from this file [default: the variable HOLM_BACKUP_PASSPHRASE, or a prompt].

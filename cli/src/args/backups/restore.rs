@@ -27,6 +27,9 @@ pub struct Restore {
     /// Do not start the VM after the restore.
     #[arg(long)]
     pub off: bool,
+    /// Restore a damaged backup with zeros in place of the lost data, and leave the VM off. Fails if any data is lost.
+    #[arg(long, conflicts_with = "all")]
+    pub salvage: bool,
     #[command(flatten)]
     pub wait: BoundedWait,
 }

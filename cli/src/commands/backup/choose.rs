@@ -10,6 +10,23 @@ use crate::output;
 
 /// The newest intact backup of the VM `name`, or else the backup with that id.
 pub async fn backup(cx: &Context, name: &str, repository: Option<&str>) -> Result<Backup, Error> {
+    find(cx, name, repository, newest_intact).await
+}
+
+/// The newest backup of the VM `name`, even if it is damaged, or else the backup with that id.
+pub async fn for_salvage(cx: &Context, name: &str, repository: Option<&str>) -> Result<Backup, Error> {
+    find(cx, name, repository, |backups| {
+        newest_intact(backups.into_iter().map(|backup| Backup { damage: None, ..backup }).collect())
+    })
+    .await
+}
+
+async fn find(
+    cx: &Context,
+    name: &str,
+    repository: Option<&str>,
+    choose: fn(Vec<Backup>) -> Result<Backup, Error>,
+) -> Result<Backup, Error> {
     let query = BackupListQuery {
         vm: Some(name.to_owned()),
         repository: repository.map(str::to_owned),
@@ -33,7 +50,7 @@ pub async fn backup(cx: &Context, name: &str, repository: Option<&str>) -> Resul
     {
         backups.retain(|backup| backup.vm_id == Some(vm.id));
     }
-    newest_intact(backups)
+    choose(backups)
 }
 
 /// Chooses among the backups of one VM, and warns about each newer one that is damaged.
@@ -53,7 +70,7 @@ pub fn newest_intact(mut backups: Vec<Backup>) -> Result<Backup, Error> {
                 backups[0].damage.as_deref().unwrap_or_default()
             ),
             hint: Some("if the VM still has the data, `holm backup create VM` uploads it again. Otherwise bring the lost files back. Then \
-                 run `holm backup check --read-all`".to_owned()),
+                 run `holm backup check --read-all`. To get the data that is still readable, run `holm backup restore VM --salvage`".to_owned()),
         });
     };
     for skipped in backups
@@ -62,9 +79,22 @@ pub fn newest_intact(mut backups: Vec<Backup>) -> Result<Backup, Error> {
     {
         let damage = skipped.damage.as_deref().unwrap_or_default();
         output::note(&format!(
-            "warning: skipped the newer backup {} from {}: {damage}",
+            "warning: skipped the newer backup {0} from {1}: {damage}. `holm backup restore {0} --salvage` restores its \
+             readable data",
             skipped.short_id(),
             skipped.taken_at
+        ));
+    }
+    let older = backups.iter().filter(|other| match other.repository == chosen.repository {
+        true => other.sequence < chosen.sequence,
+        false => other.taken_at.0 < chosen.taken_at.0,
+    });
+    for last in older.filter(|other| other.last_of_disk) {
+        output::note(&format!(
+            "warning: the older backup {} from {} is the last one of a disk that was lost, replaced or detached. To get that \
+             disk, give this id instead of the VM's name",
+            last.short_id(),
+            last.taken_at
         ));
     }
     Ok(chosen.clone())

@@ -3,8 +3,9 @@
 use std::sync::Arc;
 use std::time::SystemTime;
 
+use holm_api::restore::shell_word;
 use holm_backup::Backup;
-use holm_restic::{Folder, Id, Reader, Repository, STATE_FILE, STATE_TAG, Snapshot};
+use holm_restic::{Id, Reader, Records, Repository, STATE_FILE, STATE_TAG, Snapshot, Survey};
 use holm_store::{S3, Store};
 
 use crate::args::Global;
@@ -67,11 +68,11 @@ pub fn run(global: &Global, typed: &Recover) -> Result<(), Error> {
 /// The snapshots of the cluster state whose ids begin with `prefix`, newest first.
 fn states(repository: &Repository, prefix: Option<&str>) -> holm_restic::Result<Vec<(Id, Snapshot)>> {
     let mut found = Vec::new();
-    for id in repository
-        .list(Folder::Snapshots)?
-        .into_keys()
-        .filter(|id| id.to_string().starts_with(prefix.unwrap_or("")))
-    {
+    let survey = Survey::take(repository, &Records::default(), &|| Ok(()))?;
+    for id in survey.unlisted.iter().filter(|id| !survey.present.contains_key(id)) {
+        output::note(&format!("warning: the newest snapshot, {}, is missing from the store", id.short()));
+    }
+    for id in survey.present.into_keys().filter(|id| id.to_string().starts_with(prefix.unwrap_or(""))) {
         match repository.snapshot(id) {
             Ok(snapshot) => {
                 found.extend(snapshot.tags.iter().any(|tag| tag == STATE_TAG).then_some((id, snapshot)))
@@ -80,8 +81,7 @@ fn states(repository: &Repository, prefix: Option<&str>) -> holm_restic::Result<
             Err(error) => return Err(error),
         }
     }
-    found
-        .sort_by_key(|(_, snapshot)| std::cmp::Reverse(snapshot.holm.as_ref().map(|origin| origin.sequence)));
+    found.sort_by_key(|(_, snapshot)| std::cmp::Reverse((snapshot.sequence(), snapshot.taken_at())));
     Ok(found)
 }
 
@@ -92,12 +92,16 @@ fn save(
     snapshot: &Snapshot,
     passphrase: &str,
 ) -> Result<(), Error> {
-    let taken_at = humantime::parse_rfc3339(&snapshot.time).unwrap_or(SystemTime::UNIX_EPOCH);
+    let taken_at = snapshot.taken_at().unwrap_or(SystemTime::UNIX_EPOCH);
     let (sealed, backup) =
         Backup::seal(state, taken_at, passphrase).map_err(|error| Error::failed(error.to_string()))?;
     replace(&typed.to, &sealed)?;
     let (content, output) = (Content::of(&backup, &typed.to, sealed.len()), Output::new(global.output));
     output.done(&content, &format!("saved {}", content.sentence()))?;
     output.tell(&format!("Next, run `holmd init --restore {}` on the first new machine", typed.to.display()));
+    if snapshot.holm.is_none() {
+        output.tell(&format!("This repository is a copy, which the restored cluster does not know. Add it there with `holm backup repository \
+             create copy {} --existing`, and run `holm backup restore --all --repository copy`", shell_word(&typed.location)));
+    }
     Ok(())
 }

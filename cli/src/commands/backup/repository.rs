@@ -1,27 +1,31 @@
 //! `holm backup repository …`
 
 use holm_api::backups::{
-    BackupRepository, BackupWindow, CreateBackupRepository, PatchBackupRepository, S3Settings,
+    BackupRepository, BackupWindow, CreateBackupRepository, IssueRecoverySheet, PatchBackupRepository,
+    S3Settings,
 };
+use holm_api::text::count;
 use holm_api::{Cluster, Deleted, ListQuery, Operation};
 use holm_store::S3;
 use hyper::Method;
 
 use super::{begin, time_zone};
 use crate::args::Format;
-use crate::args::backups::repository::{Create, Limits, Set, Verb};
+use crate::args::backups::repository::{Create, Limits, Set, Sheet, Verb};
 use crate::client::path;
 use crate::commands::Context;
 use crate::commands::cluster::backup::ask;
 use crate::commands::operation::wait::until_succeeded;
 use crate::error::Error;
-use crate::output::record::backups::{RecoverySheet, bandwidth, hours, protection_warning};
+use crate::output::record::backups::{RecoverySheet, bandwidth, grace, hours, protection_warning};
 use crate::output::record::operation::summary;
 use crate::output::{self, Record};
 use crate::store;
 
 const COLLECTION: &str = "backup-repositories";
 const LOOK: &str = "holm backup repository list";
+const REVOKED: &str = "Earlier sheets are revoked, but the master key is unchanged. An earlier sheet still works with a copy or \
+                       an earlier version of its key file. If a sheet was stolen, create a new repository.";
 
 pub async fn run(cx: &Context, verb: Verb) -> Result<(), Error> {
     match verb {
@@ -33,6 +37,8 @@ pub async fn run(cx: &Context, verb: Verb) -> Result<(), Error> {
             cx.output.one(&cx.client.get::<BackupRepository>(&path::of(COLLECTION, &repository, "")?).await?)
         }
         Verb::Set(typed) => Box::pin(set(cx, &typed)).await,
+        Verb::Sheet(typed) => Box::pin(issue_sheet(cx, &typed)).await,
+        Verb::Test { repository } => Box::pin(test(cx, &repository)).await,
         Verb::Scan(typed) => {
             begin(cx, &path::of(COLLECTION, &typed.repository, "/scan")?, &(), typed.wait).await
         }
@@ -79,18 +85,73 @@ async fn create(cx: &Context, typed: &Create) -> Result<(), Error> {
         }
     })?;
     if typed.existing {
+        warn_of_nodes(&repository);
         return add_backups(cx, &repository).await;
     }
-    let sheet = RecoverySheet {
-        repository,
-        cluster: cluster.name,
-        passphrase: is_generated.then_some(body.passphrase),
-    };
+    let sheet = RecoverySheet::new(repository, cluster.name, is_generated.then_some(body.passphrase));
+    print_sheet(cx, &sheet)?;
+    output::warn(protection_warning(&sheet.repository).as_slice());
+    warn_of_nodes(&sheet.repository);
+    Ok(())
+}
+
+fn print_sheet(cx: &Context, sheet: &RecoverySheet) -> Result<(), Error> {
     if cx.output.format == Format::Name {
         output::note(&sheet.detail(cx.output.now));
     }
-    cx.output.one(&sheet)?;
-    output::warn(protection_warning(&sheet.repository).as_slice());
+    cx.output.one(sheet)
+}
+
+fn warn_of_nodes(repository: &BackupRepository) {
+    if !repository.node_problems.is_empty() {
+        output::warn(&repository.node_problems);
+        output::warn(&[node_advice(&repository.name)]);
+    }
+}
+
+fn node_advice(name: &str) -> String {
+    format!(
+        "each node needs the store for its own VMs. Fix the cause, and run `holm backup repository test {name}`"
+    )
+}
+
+async fn test(cx: &Context, name: &str) -> Result<(), Error> {
+    let target = path::of(COLLECTION, name, "/test")?;
+    let tested: BackupRepository = cx.client.for_store().write(Method::POST, &target, &(), LOOK).await?;
+    if tested.node_problems.is_empty() {
+        return cx.output.done(&tested, &format!("every node that needs repository {name} can use it"));
+    }
+    if cx.output.format != Format::Table {
+        cx.output.one(&tested)?;
+    }
+    let (nodes, problems) = (count(tested.node_problems.len(), "node"), tested.node_problems.join("\n  "));
+    Err(Error::Failed {
+        detail: format!("{nodes} did not pass the test of repository {name}:\n  {problems}"),
+        hint: Some(node_advice(name)),
+    })
+}
+
+async fn issue_sheet(cx: &Context, typed: &Sheet) -> Result<(), Error> {
+    let file = typed.passphrase_file.as_deref();
+    let is_generated = file.is_none();
+    let body = IssueRecoverySheet {
+        passphrase: if is_generated { holm_restic::new_passphrase() } else { ask(file, false)? },
+        revoke_earlier: typed.revoke_earlier,
+    };
+    let target = path::of(COLLECTION, &typed.repository, "/recovery-sheet")?;
+    let cluster: Cluster = cx.client.get("/v1/cluster").await?;
+    let issued = cx.client.for_store().write::<BackupRepository>(Method::POST, &target, &body, LOOK).await;
+    let repository = issued.inspect_err(|error| match error {
+        Error::OutcomeUnknown { .. } if is_generated => {
+            output::note(&format!("If the sheet was issued, its passphrase is {}", body.passphrase));
+        }
+        Error::Problem(problem) if is_generated && problem.field.as_deref() == Some("revoke_earlier") => {
+            output::note(&format!("The passphrase of the new sheet is {}", body.passphrase));
+        }
+        _ => {}
+    })?;
+    print_sheet(cx, &RecoverySheet::new(repository, cluster.name, is_generated.then_some(body.passphrase)))?;
+    cx.output.tell(if typed.revoke_earlier { REVOKED } else { "Earlier sheets stay valid." });
     Ok(())
 }
 
@@ -103,8 +164,9 @@ async fn add_backups(cx: &Context, repository: &BackupRepository) -> Result<(), 
         error.about(&format!("repository {name} was added, but needs `holm backup repository scan {name}`"))
     })?;
     cx.output.tell(&summary(&scanned));
+    let added: BackupRepository = cx.client.get(&record).await?;
     cx.output.done(
-        &cx.client.get::<BackupRepository>(&record).await?,
+        &BackupRepository { node_problems: repository.node_problems.clone(), ..added },
         &format!("repository {name} added, read-only"),
     )
 }
@@ -120,6 +182,7 @@ async fn set(cx: &Context, typed: &Set) -> Result<(), Error> {
         bandwidth_bytes_per_s: typed.limits.bandwidth.or(typed.no_bandwidth.then_some(0)),
         window: window(&typed.limits),
         remove_window: typed.no_window,
+        grace_s: typed.grace,
     };
     let target = path::of(COLLECTION, &typed.repository, "")?;
     let changed: BackupRepository = cx.client.for_store().write(Method::PATCH, &target, &body, LOOK).await?;
@@ -130,7 +193,8 @@ async fn set(cx: &Context, typed: &Set) -> Result<(), Error> {
         true => "opens with this passphrase".to_owned(),
         false => format!("changed. Bandwidth: {}. Window: {}", bandwidth(&changed), hours(&changed)),
     };
-    cx.output.done(&changed, &format!("repository {} {result}", changed.name))
+    let period = typed.grace.map(|_| format!(". Grace period: {}", grace(&changed))).unwrap_or_default();
+    cx.output.done(&changed, &format!("repository {} {result}{period}", changed.name))
 }
 
 fn window(typed: &Limits) -> Option<BackupWindow> {

@@ -3,9 +3,11 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use holm_api::backups::{Backup, BackupListQuery, BackupRepository};
+use holm_api::backups::{Backup, BackupListQuery, BackupRepository, BackupStatus};
 use holm_api::volume::status;
-use holm_api::{Code, Deleted, ListQuery, Operation, PatchVm, Vm, VmBackup, VmStatus, Volume, text};
+use holm_api::{
+    Code, Deleted, ListQuery, Operation, PatchVm, ProjectListQuery, Vm, VmBackup, VmStatus, Volume, text,
+};
 use hyper::Method;
 
 use super::choose;
@@ -22,7 +24,10 @@ use crate::output::{self, Output};
 
 pub async fn run(cx: &Context, typed: &Restore) -> Result<(), Error> {
     let Some(name) = &typed.backup else { return Box::pin(all(cx, typed)).await };
-    let backup = choose::backup(cx, name, typed.repository.as_deref()).await?;
+    let backup = match typed.salvage {
+        true => choose::for_salvage(cx, name, typed.repository.as_deref()).await?,
+        false => choose::backup(cx, name, typed.repository.as_deref()).await?,
+    };
     // A VM that was renamed since the backup is still the one that the user means.
     let is_vm_name = !backup.id.starts_with(name.rsplit(':').next().unwrap_or(name))
         && name.parse::<uuid::Uuid>().is_err()
@@ -31,7 +36,8 @@ pub async fn run(cx: &Context, typed: &Restore) -> Result<(), Error> {
         .name
         .clone()
         .or_else(|| is_vm_name.then(|| name.clone()).filter(|name| Some(name) != backup.vm.as_ref()));
-    Box::pin(from_source(cx, &options(typed, name), Source::of_repository(cx, &backup).await?)).await
+    let source = Source { salvages: typed.salvage, ..Source::of_repository(cx, &backup).await? };
+    Box::pin(from_source(cx, &options(typed, name), source)).await
 }
 
 fn options(typed: &Restore, name: Option<String>) -> vm_backup::Restore {
@@ -43,7 +49,7 @@ fn options(typed: &Restore, name: Option<String>) -> vm_backup::Restore {
         from_vm: None,
         abandon: None,
         node: typed.node.clone(),
-        off,
+        off: off || typed.salvage,
         wait,
     }
 }
@@ -114,6 +120,7 @@ async fn all(cx: &Context, typed: &Restore) -> Result<(), Error> {
             }
         }
     }
+    warn_of_new_disks(cx, &vms).await?;
     let done = format!("restored {}", text::count(restored, "VM"));
     if failed.is_empty() {
         cx.output.tell(&format!("{done}. No other VM has lost its node"));
@@ -121,6 +128,22 @@ async fn all(cx: &Context, typed: &Restore) -> Result<(), Error> {
     }
     let hint = Some("fix the causes above, and repeat this command".to_owned());
     Err(Error::Failed { detail: format!("{done}, but not these: {}", failed.join(", ")), hint })
+}
+
+/// Names those of `vms` that were skipped because they were started with a new disk.
+async fn warn_of_new_disks(cx: &Context, vms: &[Vm]) -> Result<(), Error> {
+    let query = ProjectListQuery { all_projects: true, ..ProjectListQuery::default() };
+    let all: Vec<BackupStatus> = cx.client.list("/v1/backup-status", &query).await?;
+    for BackupStatus { id, name, project, lost_disk_backup, .. } in all {
+        let is_placed = |vm: &Vm| vm.id == id && !is_lost(vm);
+        let Some(backup) = lost_disk_backup.filter(|_| vms.iter().any(is_placed)) else { continue };
+        output::note(&format!(
+            "warning: skipped VM {}, which has a new disk without its earlier data. To get that data back, stop the VM and run \
+             `holm backup restore {backup:.8} --replace-disk --name {name} --project {project}`",
+            name_among_all(&project, &name)
+        ));
+    }
+    Ok(())
 }
 
 /// A restored cluster does not know the backups that were made after its state was saved.

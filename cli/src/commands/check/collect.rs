@@ -41,6 +41,9 @@ pub async fn all(client: &Client) -> Result<Observations, Error> {
     }
     let contacted = endpoints.iter().filter_map(|(_, answer)| answer.as_ref().ok().cloned()).collect();
     let stale = ListQuery { consistency: holm_api::Consistency::Stale, ..ListQuery::default() };
+    // Earlier releases have no repositories.
+    let repositories: Vec<BackupRepository> =
+        client.list("/v1/backup-repositories", &stale).await.unwrap_or_default();
     let mut observed = Observations {
         observer: "this command".into(),
         endpoints: endpoints.into_iter().map(|(endpoint, answer)| (endpoint, answer.map(drop))).collect(),
@@ -58,7 +61,8 @@ pub async fn all(client: &Client) -> Result<Observations, Error> {
         // Earlier releases have no cells, and a token of one project may not read them.
         cells: client.list("/v1/cells", &stale).await.unwrap_or_default(),
         alert_targets: client.list("/v1/alert-targets", &stale).await.unwrap_or_default(),
-        backup_problems: backup_problems(client).await,
+        backup_warnings: repositories.iter().flat_map(|it| it.warnings.clone()).collect(),
+        backup_problems: backup_problems(client, repositories).await,
     };
     // A node takes that long to report that it has no leader; repeating the question would not help.
     let once = Client::new(client.endpoints().to_vec()).with_retry_limit(LIMIT);
@@ -102,12 +106,8 @@ pub async fn all(client: &Client) -> Result<Observations, Error> {
     Ok(observed)
 }
 
-/// Earlier releases have no repositories.
-async fn backup_problems(client: &Client) -> Vec<String> {
+async fn backup_problems(client: &Client, repositories: Vec<BackupRepository>) -> Vec<String> {
     let consistency = holm_api::Consistency::Stale;
-    let query = ListQuery { consistency, ..ListQuery::default() };
-    let repositories: Vec<BackupRepository> =
-        client.list("/v1/backup-repositories", &query).await.unwrap_or_default();
     if repositories.is_empty() {
         return Vec::new();
     }

@@ -17,6 +17,7 @@ mod volumes;
 
 use std::time::Instant;
 
+use holm_api::restore::{loss_warning, unbootable_warning};
 use holm_api::vm::Power;
 use holm_api::{Code, Vm, VmBackup, VmStatus};
 use hyper::Method;
@@ -53,10 +54,17 @@ pub async fn from_source(cx: &Context, typed: &Restore, source: Source) -> Resul
         Ok(vm) => vm,
         Err(error) => return Err(Box::pin(abandon::after_failure(cx, &begun, error)).await),
     };
+    // The losses come from the VM's record, so a command that continues an interrupted salvage reports them too.
+    let salvaged = vm.restore.clone().filter(|restore| !restore.losses.is_empty());
+    salvaged.iter().flat_map(|it| &it.losses).for_each(|lost| warn(&loss_warning(lost)));
     if begun.created_vm {
         vm = Box::pin(settings::complete(cx, backup, vm)).await?;
     }
-    if !typed.off && backup.was_on {
+    if matches!(source.medium, Medium::Repository(_))
+        && let Some(image) = Box::pin(images::missing_for_boot(cx, backup)).await?
+    {
+        warn(&unbootable_warning(&vm.name, &image));
+    } else if !typed.off && backup.was_on && salvaged.is_none() {
         vm = start(cx, vm).await?;
         if let Some(limit) = typed.wait.limit() {
             vm = wait::until(cx, vm, Goal::Running, limit).await?;
@@ -70,6 +78,16 @@ pub async fn from_source(cx: &Context, typed: &Restore, source: Source) -> Resul
     }
     let (name, status, node) = (&vm.name, vm.status, vm.node.as_deref().unwrap_or("?"));
     let (taken_at, took) = (&backup.taken_at, text::short(started.elapsed()));
+    if let Some(holm_api::Restore { operation, .. }) = salvaged {
+        return Err(Error::Failed {
+            detail: format!(
+                "VM {name} was restored as of {taken_at}, but some of its data is lost. It is {status}"
+            ),
+            hint: Some(format!(
+                "check its file systems before you use it. `holm operation show {operation}` lists the lost ranges"
+            )),
+        });
+    }
     cx.output
         .done(&vm, &format!("VM {name} restored as of {taken_at}; it is {status} on {node} after {took}"))
 }
@@ -115,7 +133,7 @@ async fn give_disk(cx: &Context, typed: &Restore, source: &Source, begun: &Begun
     let operation = restore.or(begun.vm.restore.as_ref()).map(|restore| restore.operation);
     let sent = match &source.medium {
         Medium::Store { store, .. } => disk::send(cx, store, &begun.entry.folder, kept, &vm, operation).await,
-        Medium::Repository(backup) => fetch::run(cx, backup, &vm, operation).await,
+        Medium::Repository(backup) => fetch::run(cx, backup, &vm, operation, source.salvages).await,
     };
     match (sent, reread(cx, &vm).await) {
         (Ok(()), now) => now,

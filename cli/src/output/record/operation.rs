@@ -31,6 +31,7 @@ impl Record for Operation {
 
     fn detail(&self, now: Now) -> String {
         let time = |at| format!("{} ago ({at})", now.age(at));
+        let has_lost_data = self.result.as_ref().is_some_and(|result| result.code == "data_lost");
         table::fields(&[
             field("Id", self.id),
             field("Kind", &self.kind),
@@ -41,6 +42,7 @@ impl Record for Operation {
             field("Progress", progress(self)),
             optional("Next step", self.next_step.as_ref()),
             optional("Result", self.result.as_ref().map(|result| &result.message)),
+            optional("Lost data", has_lost_data.then(|| self.warnings.join("\n"))),
             optional("Cell", self.cell.as_ref()),
             optional("Node", self.node.as_ref()),
             field("Details", pairs(&self.details)),

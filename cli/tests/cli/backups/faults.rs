@@ -23,7 +23,7 @@ fn watched(prepare: impl FnOnce(&Site)) -> Option<(Site, Hook, String, Vec<u8>)>
     Some((site, hook, id, disk))
 }
 
-fn largest_pack(site: &Site) -> PathBuf {
+pub(super) fn largest_pack(site: &Site) -> PathBuf {
     let packs = fs::read_dir(site.path("nas/data"))
         .unwrap()
         .flat_map(|dir| fs::read_dir(dir.unwrap().path()).unwrap());

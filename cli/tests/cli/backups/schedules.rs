@@ -1,14 +1,14 @@
-//! Runs, drills, single files, changed blocks, rights and cells.
+//! Runs, drills, changed blocks, rights and cells.
 
 use std::fs;
 use std::process::Command;
 use std::time::{Duration, SystemTime};
 
 use holm_harness::disk::{Disk, FileSystem};
-use holm_testing::{send_signal, skip, skips_without, until_some};
+use holm_testing::{send_signal, skip, until_some};
 use nix::sys::signal::Signal;
 
-use super::{PASSPHRASE, Site, noise, used};
+use super::{PASSPHRASE, Site, used};
 use crate::s3::minio::{self, Minio};
 
 /// The time of day in UTC that many minutes from now.
@@ -134,40 +134,6 @@ fn scheduled_drill_stays_in_the_project_of_its_vm() {
         operations.find(|it| it["kind"] == "backup-drill" && it["state"] != "running")
     });
     assert_eq!((&drill["project"], &drill["state"]), (&"shop".into(), &"succeeded".into()));
-}
-
-#[test]
-fn single_files_come_from_a_partition_with_ext4() {
-    let Some(site) = Site::new(1) else { return };
-    let large = noise(3 << 20);
-    fs::create_dir_all(site.path("root/etc")).unwrap();
-    fs::write(site.path("root/etc/fstab"), "LABEL=root / ext4\n").unwrap();
-    fs::write(site.path("root/large"), &large).unwrap();
-    site.use_directory();
-    site.good("backup create db");
-    site.bad(
-        "backup extract db /etc/fstab",
-        &["no ext4 file system", "holm backup restore", "--name db-copy"],
-    );
-    if skips_without("single_files_come_from_a_partition_with_ext4", &["sfdisk", "mkfs.ext4"]) {
-        return;
-    }
-    let script = "echo start=2048 | sfdisk -q \"$1\" && mkfs.ext4 -qF -E offset=1048576,nodiscard -d \"$2\" \"$1\" 64M";
-    let made = Command::new("sh")
-        .args(["-c", script, "sh"])
-        .arg(site.disk("db"))
-        .arg(site.path("root"))
-        .output()
-        .unwrap();
-    assert!(made.status.success(), "{made:?}");
-    site.good("backup create db");
-    assert_eq!(site.good("backup extract db /etc/fstab"), "LABEL=root / ext4\n");
-    assert_eq!(site.good("backup extract db /"), "etc/\nlarge\nlost+found/\n");
-    site.good("backup extract db /large --to @/large");
-    assert!(fs::read(site.path("large")).unwrap() == large);
-    site.bad("backup extract db /large --to @/large", &["already exists"]);
-    site.bad("backup extract db /etc/none", &["/etc/none: no ext4 file system of the disk has this path"]);
-    site.bad("backup extract db /etc --volume data", &["--volume", "is not in the backup"]);
 }
 
 #[test]

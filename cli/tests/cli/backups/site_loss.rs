@@ -10,7 +10,7 @@ use holm_testing::until_some;
 use super::{Site, succeeded, used};
 use crate::s3::minio::Minio;
 
-struct NewNode(Child);
+pub(super) struct NewNode(Child);
 
 impl Drop for NewNode {
     fn drop(&mut self) {
@@ -20,7 +20,7 @@ impl Drop for NewNode {
 }
 
 /// Restores the cluster from the file `state`, and directs the site's commands to it.
-fn new_node(site: &mut Site) -> NewNode {
+pub(super) fn new_node(site: &mut Site) -> NewNode {
     let addresses = holm_harness::address::pick(1).unwrap()[0];
     let holmd = |words: &str| {
         let mut holmd = Command::new(site.dev.holm.with_file_name("holmd"));
@@ -49,7 +49,7 @@ fn new_node(site: &mut Site) -> NewNode {
     node
 }
 
-fn assert_disk(site: &Site, vm: &str, expected: &[u8]) {
+pub(super) fn assert_disk(site: &Site, vm: &str, expected: &[u8]) {
     let vm = site.json(&format!("vm show {vm}"));
     assert_eq!(vm["status"], "ACTIVE");
     assert!(used(&site.path(&format!("new/vms/{}/root.img", vm["id"].as_str().unwrap()))) == expected);

@@ -9,7 +9,7 @@ use super::{Site, used};
 
 impl Site {
     /// Sends one request to the first node, and returns the status and the body.
-    fn restore(&self, backup: &str, body: &Value) -> (u16, Value) {
+    pub(super) fn restore(&self, backup: &str, body: &Value) -> (u16, Value) {
         self.restore_with_key(backup, body, &uuid::Uuid::new_v4().to_string())
     }
 
@@ -25,13 +25,13 @@ impl Site {
     }
 
     /// Returns the warnings.
-    fn begin_restore(&self, backup: &str, body: &Value) -> String {
+    pub(super) fn begin_restore(&self, backup: &str, body: &Value) -> String {
         let (status, operation) = self.restore(backup, body);
         assert_eq!(status, 202, "{operation}");
         operation["warnings"].to_string()
     }
 
-    fn until_restored(&self, name: &str, status: &str) -> Value {
+    pub(super) fn until_restored(&self, name: &str, status: &str) -> Value {
         until_some("the restore is closed", || {
             Some(self.json(&format!("vm show {name}")))
                 .filter(|vm| vm["restore"].is_null() && vm["status"] == status)
@@ -145,7 +145,7 @@ fn restore_outlasts_an_outage_of_the_repository_and_can_be_repeated() {
     assert_eq!((status, &repeated["id"], &repeated["state"]), (202, &begun["id"], &json!("succeeded")));
 }
 
-fn walk(dir: &std::path::Path) -> Vec<std::path::PathBuf> {
+pub(super) fn walk(dir: &std::path::Path) -> Vec<std::path::PathBuf> {
     let entries = fs::read_dir(dir).unwrap().map(|entry| entry.unwrap().path());
     entries.flat_map(|path| if path.is_dir() { walk(&path) } else { vec![path] }).collect()
 }

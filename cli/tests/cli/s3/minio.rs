@@ -45,6 +45,7 @@ impl Minio {
         let bucket = Bucket::new(endpoint, UrlStyle::Path, "backups", REGION).expect("it is an HTTP URL");
         let minio = Self { address, process, bucket, credentials: Credentials::new(KEY, SECRET), _dir: dir };
         minio.make_bucket();
+        minio.set_lock_mode("COMPLIANCE");
         Some(minio)
     }
 
@@ -56,11 +57,17 @@ impl Minio {
         while let Err(error) = direct().put(create.sign(VALID).as_str()).header(lock, "true").send_empty() {
             assert!(wait.pause(), "no bucket: {error}");
         }
-        let rule = "<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled><Rule><DefaultRetention>\
-            <Mode>COMPLIANCE</Mode><Days>1</Days></DefaultRetention></Rule></ObjectLockConfiguration>";
+    }
+
+    /// Sets the mode of Object Lock for new objects. The key may bypass `GOVERNANCE`.
+    pub fn set_lock_mode(&self, mode: &str) {
+        let rule = format!(
+            "<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled><Rule><DefaultRetention>\
+            <Mode>{mode}</Mode><Days>1</Days></DefaultRetention></Rule></ObjectLockConfiguration>"
+        );
         let mut configure = self.bucket.put_object(Some(&self.credentials), "");
         configure.query_mut().insert("object-lock", "");
-        let checksum = base64::engine::general_purpose::STANDARD.encode(md5::Md5::digest(rule));
+        let checksum = base64::engine::general_purpose::STANDARD.encode(md5::Md5::digest(&rule));
         let request = direct().put(configure.sign(VALID).as_str()).header("content-md5", checksum);
         request.send(rule).expect("the bucket accepts a default retention");
     }

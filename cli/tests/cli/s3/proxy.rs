@@ -23,6 +23,8 @@ type Plan = Vec<(&'static str, Fault)>;
 pub struct Proxy {
     pub address: SocketAddr,
     pub plan: Arc<Mutex<Plan>>,
+    /// The key of an object that all listings omit.
+    pub omitted: Arc<Mutex<Option<String>>>,
     /// The heads of all requests.
     pub requests: Arc<Mutex<Vec<String>>>,
 }
@@ -31,12 +33,12 @@ impl Proxy {
     pub fn start(store: SocketAddr) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").expect("loopback has a free port");
         let address = listener.local_addr().expect("it listens");
-        let proxy = Self { address, plan: Arc::default(), requests: Arc::default() };
-        let shared = (Arc::clone(&proxy.plan), Arc::clone(&proxy.requests));
+        let proxy = Self { address, plan: Arc::default(), omitted: Arc::default(), requests: Arc::default() };
+        let shared = (Arc::clone(&proxy.plan), Arc::clone(&proxy.requests), Arc::clone(&proxy.omitted));
         std::thread::spawn(move || {
             for client in listener.incoming().flatten() {
-                let (plan, requests) = shared.clone();
-                std::thread::spawn(move || serve(&client, store, &plan, &requests));
+                let (plan, requests, omitted) = shared.clone();
+                std::thread::spawn(move || serve(&client, store, &plan, &requests, &omitted));
             }
         });
         proxy
@@ -48,6 +50,7 @@ fn serve(
     store: SocketAddr,
     plan: &Mutex<Plan>,
     requests: &Mutex<Vec<String>>,
+    omitted: &Mutex<Option<String>>,
 ) -> io::Result<()> {
     let mut reader = BufReader::new(client);
     let lines = reader.by_ref().lines().map_while(Result::ok).take_while(|line| !line.is_empty());
@@ -79,5 +82,18 @@ fn serve(
     store.write_all(&body)?;
     let mut response = Vec::new();
     store.read_to_end(&mut response)?;
+    if let Some(key) = omitted.lock().as_deref().filter(|_| head.contains("list-type=2")) {
+        response = without_object(&String::from_utf8_lossy(&response), key).into_bytes();
+    }
     client.write_all(&response[..if fault == Some(Fault::Cut) { response.len() / 2 } else { response.len() }])
+}
+
+fn without_object(response: &str, key: &str) -> String {
+    let Some(start) = response.find(&format!("<Contents><Key>{key}</Key>")) else {
+        return response.to_owned();
+    };
+    let (_, before) = response[..start].split_once("\r\n\r\n").expect("the response has a head");
+    let (_, after) = response[start..].split_once("</Contents>").expect("the listing is whole");
+    let length = before.len() + after.len();
+    format!("HTTP/1.1 200 OK\r\nconnection: close\r\ncontent-length: {length}\r\n\r\n{before}{after}")
 }

@@ -24,7 +24,17 @@ impl Cli {
 
     /// As [`Cli::run`], and returns the standard output.
     pub(super) async fn output(&self, words: &[impl AsRef<str>]) -> Result<String, String> {
+        self.output_with(words, &[]).await
+    }
+
+    /// As [`Cli::output`], with further environment variables.
+    pub(super) async fn output_with(
+        &self,
+        words: &[impl AsRef<str>],
+        variables: &[(&str, &str)],
+    ) -> Result<String, String> {
         let mut command = Command::new(&self.program);
+        command.envs(variables.iter().copied());
         command.args(words.iter().map(AsRef::as_ref)).env("HOLM_ENDPOINTS", &self.endpoints);
         command.env_remove("HOLM_PROJECT").stdin(Stdio::null()).kill_on_drop(true);
         match tokio::time::timeout(LIMIT, command.output()).await {

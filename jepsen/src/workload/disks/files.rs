@@ -86,7 +86,7 @@ pub(super) fn write_block(path: &Path, block: u64, marker: Option<u64>) -> Resul
     written.with_context(|| format!("cannot write {}", path.display()))
 }
 
-fn read_disk(path: &Path) -> Result<Content> {
+pub(super) fn read_disk(path: &Path) -> Result<Content> {
     let (file, mut content, mut end) = (File::open(path)?, Content::new(), 0);
     loop {
         let start = match lseek(&file, end, Whence::SeekData) {

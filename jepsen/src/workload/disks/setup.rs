@@ -18,23 +18,15 @@ impl Clients {
     /// If the cluster refuses a request.
     pub async fn prepare(&self) -> Result<JoinSet<()>> {
         let mut client = Client::new(self.targets[0].address);
-        let [(block, marker)] = BASE_CONTENT;
-        let image = [vec![0; (block * files::BLOCK_BYTES) as usize], files::block_of(marker)].concat();
-        let import = format!("/v1/images?name={BASE_IMAGE}&kind=raw-disk&allow_damaged=true");
         let listener = TcpListener::bind("127.0.0.1:0").await?;
         let target = json!({"name": "tester", "url": format!("http://{}/", listener.local_addr()?)});
         let mut requests = vec![
-            Request::new(hyper::Method::POST, import).bytes(image),
+            import_image(),
             Request::post("/v1/alert-targets", &target),
             Request::patch("/v1/alert-policy", &json!({"delay_s": 0})),
             Request::patch("/v1/policy", &json!({"migrations_per_node": 8})),
         ];
-        let plenty = |total: u64| json!({"total": total, "max_unit": total, "reserved": 0});
-        let inventory =
-            json!({"inventory": {"DISK_GB": plenty(1000), "VCPU": plenty(100), "MEMORY_MB": plenty(65_536)}});
-        requests.extend(
-            self.targets.iter().map(|it| Request::patch(format!("/v1/nodes/{}", it.node), &inventory)),
-        );
+        requests.extend(self.targets.iter().map(|it| lift_limits(&it.node)));
         for request in requests {
             client.call::<Value>(request).await.context("cannot prepare the cluster")?;
         }
@@ -42,6 +34,20 @@ impl Clients {
         tasks.spawn(receive_alerts(listener));
         Ok(tasks)
     }
+}
+
+pub(super) fn import_image() -> Request {
+    let [(block, marker)] = BASE_CONTENT;
+    let image = [vec![0; (block * files::BLOCK_BYTES) as usize], files::block_of(marker)].concat();
+    let import = format!("/v1/images?name={BASE_IMAGE}&kind=raw-disk&allow_damaged=true");
+    Request::new(hyper::Method::POST, import).bytes(image)
+}
+
+pub(super) fn lift_limits(node: &str) -> Request {
+    let plenty = |total: u64| json!({"total": total, "max_unit": total, "reserved": 0});
+    let inventory =
+        json!({"inventory": {"DISK_GB": plenty(1000), "VCPU": plenty(100), "MEMORY_MB": plenty(65_536)}});
+    Request::patch(format!("/v1/nodes/{node}"), &inventory)
 }
 
 /// Accepts every webhook. The checker reads the alerts from the cluster.

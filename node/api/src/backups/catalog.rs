@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 use uuid::Uuid;
 
+use super::RemovalCause;
 use crate::query::{Consistency, ListQuery};
 use crate::time::Timestamp;
 
@@ -42,6 +43,20 @@ pub struct Backup {
     pub damage: Option<String>,
     /// Whether the latest check could not read the repository, so that the state of the backup is unknown.
     pub store_unreadable: bool,
+    /// Whether it is the last backup of a disk that its VM no longer has. It then stays until you delete it.
+    #[serde(default)]
+    pub last_of_disk: bool,
+    /// Null unless the backup has expired or was deleted.
+    #[serde(default)]
+    pub removal: Option<BackupRemoval>,
+}
+
+/// The grace period of a backup.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct BackupRemoval {
+    pub cause: RemovalCause,
+    /// The period ends earlier if the store is full. For a deleted backup, a requested prune also ends it.
+    pub recoverable_until: Timestamp,
 }
 
 impl Backup {
@@ -63,12 +78,15 @@ pub struct BackupStatus {
     pub project: String,
     /// The schedules that cover the VM.
     pub schedules: Vec<String>,
-    /// It includes backups by `holm vm backup`.
+    /// The latest backup that is neither damaged nor deleted. It includes backups by `holm vm backup`.
     pub last_backup_at: Option<Timestamp>,
     /// The latest drill that the VM passed.
     pub last_drill_at: Option<Timestamp>,
     /// The failure of its latest backup and its latest drill, each with the next step.
     pub problems: Vec<String>,
+    /// The id of the newest backup of an earlier root disk, if the VM's present one was made from its image.
+    #[serde(default)]
+    pub lost_disk_backup: Option<String>,
 }
 
 /// Query of `GET /v1/backups`.
@@ -89,6 +107,9 @@ pub struct BackupListQuery {
     /// Lists the backups of all projects, and those of the cluster state.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub all_projects: bool,
+    /// Lists instead the expired and deleted backups that can be brought back. A token that is limited to a project sees none.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub deleted: bool,
     /// The name or id of a VM, which may have been deleted.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub vm: Option<String>,

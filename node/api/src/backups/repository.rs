@@ -7,7 +7,7 @@ use uuid::Uuid;
 use super::Protection;
 use crate::time::Timestamp;
 
-/// The fewest characters of the passphrase of a new repository.
+/// The fewest characters of the passphrase of a new repository or recovery sheet.
 pub const PASSPHRASE_MIN: usize = 12;
 
 /// A repository in restic's format.
@@ -28,12 +28,31 @@ pub struct BackupRepository {
     pub protection: Option<Protection>,
     pub backups: u64,
     pub damaged_backups: u64,
+    /// The expired and deleted backups that can still be brought back.
+    #[serde(default)]
+    pub deleted_backups: u64,
+    /// The backups that are in the store but not in the cluster's list. A scan adds them.
+    #[serde(default)]
+    pub unlisted_backups: u64,
+    /// How long an expired or deleted backup can be brought back.
+    #[serde(default)]
+    pub grace_s: u32,
+    /// Whether a passphrase was tested after the latest recovery sheet was issued.
+    #[serde(default)]
+    pub sheet_confirmed: bool,
     /// As of the latest check or prune.
     pub stored_bytes: Option<u64>,
     pub checked_at: Option<Timestamp>,
     pub pruned_at: Option<Timestamp>,
     /// The failed and overdue work on the repository, each with the next step.
     pub problems: Vec<String>,
+    /// Risks that do not block any work, such as an unconfirmed recovery sheet.
+    #[serde(default)]
+    pub warnings: Vec<String>,
+    /// One message for each node that cannot use the repository or was not tested. Only the responses to a creation and to a
+    /// test fill this list.
+    #[serde(default)]
+    pub node_problems: Vec<String>,
     pub created_at: Timestamp,
     pub revision: u64,
 }
@@ -98,7 +117,7 @@ pub struct PatchBackupRepository {
     pub location: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub s3: Option<S3Settings>,
-    /// Tests a passphrase. Checks then watch the key file that it opens.
+    /// Tests a passphrase, which confirms the recovery sheet. Checks then watch the key file that it opens.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub passphrase: Option<String>,
     /// 0 removes the limit.
@@ -107,6 +126,20 @@ pub struct PatchBackupRepository {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub window: Option<BackupWindow>,
     pub remove_window: bool,
+    /// How long an expired or deleted backup can be brought back, from 0 to 365 days.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub grace_s: Option<u32>,
+}
+
+/// Body of `POST /v1/backup-repositories/{repository}/recovery-sheet`.
+#[derive(Clone, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct IssueRecoverySheet {
+    /// The new passphrase, with at least 12 characters. The cluster does not store it.
+    pub passphrase: String,
+    /// Removes the key files of all other passphrases. This does not change the master key that encrypts the backups.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub revoke_earlier: bool,
 }
 
 /// Body of `POST /v1/backup-repositories/{repository}/check`.

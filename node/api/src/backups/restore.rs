@@ -12,6 +12,9 @@ pub struct FetchBackup {
     pub backup: String,
     /// The id of the restore's operation.
     pub operation: Uuid,
+    /// Writes zeros in place of damaged and missing data. The VM's `restore.losses` then lists the ranges.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub salvage: bool,
 }
 
 /// How far a node is with the disks of a restore.
@@ -21,6 +24,9 @@ pub struct FetchProgress {
     pub done: bool,
     pub done_bytes: u64,
     pub total_bytes: u64,
+    /// With `done`, the data that a salvage has replaced with zeros.
+    #[serde(default)]
+    pub lost_bytes: u64,
 }
 
 /// Body of `POST /v1/backups/{backup}/restore`.
@@ -35,4 +41,17 @@ pub struct RestoreBackup {
     pub node: Option<String>,
     /// Leaves the VM off, even if it was running when the backup was made.
     pub off: bool,
+    /// Writes zeros in place of damaged and missing data, and leaves the VM off. If data is lost, the VM gets its disks, the
+    /// operation fails with the result `data_lost`, and its `warnings` list the ranges.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub salvage: bool,
+}
+
+/// The images for a VM that is created from a backup.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct RestoredImages {
+    /// In the order of the backup's record.
+    pub ids: Vec<Uuid>,
+    /// One for each image that was imported, or that has no file.
+    pub warnings: Vec<String>,
 }

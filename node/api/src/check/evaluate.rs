@@ -39,9 +39,7 @@ pub fn all(observed: &Observations) -> Vec<Finding> {
     findings.extend(vms(observed));
     findings.extend(super::restores::unfinished(observed));
     findings.extend(super::alerts::failing_targets(observed));
-    findings.extend(
-        observed.backup_problems.iter().map(|problem| Finding::new("backups", Level::Wrong, problem.clone())),
-    );
+    findings.extend(super::backups::all(observed));
     findings.extend(super::snapshots::failing_schedules(observed));
     findings.extend(access(observed));
     findings.extend(cells(observed));

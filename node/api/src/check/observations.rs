@@ -38,6 +38,8 @@ pub struct Observations {
     pub alert_targets: Vec<crate::AlertTarget>,
     /// The problems of backup repositories, and of the backups and drills of VMs.
     pub backup_problems: Vec<String>,
+    /// The warnings of backup repositories, which do not fail the check.
+    pub backup_warnings: Vec<String>,
 }
 
 impl Observations {

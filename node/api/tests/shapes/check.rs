@@ -84,6 +84,7 @@ fn healthy() -> Observations {
         cells: Vec::new(),
         alert_targets: Vec::new(),
         backup_problems: Vec::new(),
+        backup_warnings: Vec::new(),
         vms: vec![active()],
         policy: Some(cluster_policy()),
         now: NOW,
@@ -471,6 +472,12 @@ fn address_of_a_removed_node_in_a_login_is_not_a_fault() {
     assert_eq!(of(&observed, "endpoints")[0].0, Level::Wrong);
     observed.forget_former_members();
     assert_eq!(of(&observed, "endpoints"), [(Level::Ok, "1 of 1 respond".into())]);
+}
+
+#[test]
+fn backup_warning_is_only_a_note() {
+    let observed = Observations { backup_warnings: vec!["unconfirmed".into()], ..healthy() };
+    assert_eq!(of(&observed, "backups"), [(Level::Note, "unconfirmed".into())]);
 }
 
 #[test]

@@ -207,6 +207,7 @@ impl JobContext {
             operation,
             node,
             milestone: Milestone::Commit,
+            losses: Vec::new(),
         }))
         .await?;
         self.is_committing.store(true, Ordering::Relaxed);

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::ops::RangeBounds;
 
 use axum::extract::State;
+use axum::http::StatusCode;
 use holm_api::backups::{
     Backup, BackupListQuery, BackupStatus, CreateBackup, DeleteBackupQuery, RestoreBackup,
 };
@@ -27,6 +28,7 @@ pub fn routes() -> Vec<Route> {
         route!(list_backups, Reader, Project),
         route!(show_backup, Reader, Project),
         route!(delete_backup, Administrator, Cluster),
+        route!(undelete_backup, Administrator, Cluster),
         route!(drill_backup, Operator, Project),
         route!(restore_backup, Operator, Project),
         route!(list_status, Reader, Project),
@@ -66,7 +68,7 @@ async fn show_backup(
 
 /// Delete a backup.
 ///
-/// The next prune removes its data from the store.
+/// It can be brought back during the repository's grace period, until somebody requests a prune.
 #[documented(delete, path = "/v1/backups/{backup}", tag = "backups",
     params(("backup" = String, Path, description = "Id or its first digits, optionally after `REPOSITORY:`"), DeleteBackupQuery, WriteHeaders),
     responses((status = 202, body = Deleted)))]
@@ -78,6 +80,23 @@ async fn delete_backup(
 ) -> Result<Answer<Deleted>> {
     let accepted = catalog::delete(&app, &change.intent, &name, query.force).await?;
     Ok(Answer::deleted(&accepted, name.0, None))
+}
+
+/// Bring back a backup that has expired or was deleted.
+///
+/// It then stays until you delete it.
+#[documented(post, path = "/v1/backups/{backup}/undelete", tag = "backups",
+    params(("backup" = String, Path, description = "Id or its first digits, optionally after `REPOSITORY:`"), WriteHeaders),
+    responses((status = 200, body = Backup)))]
+async fn undelete_backup(
+    State(app): State<Shared>,
+    name: Named,
+    change: Change<NoBody>,
+) -> Result<Answer<Backup>> {
+    let accepted = catalog::undelete(&app, &change.intent, &name).await?;
+    let state = &accepted.published.state;
+    let backup = render::backup(state, catalog::find(state, &change.intent.project, &name)?);
+    Ok(Answer::accepted(StatusCode::OK, &accepted, backup))
 }
 
 /// Restore a backup to a temporary VM without a network, boot it, and delete it.

@@ -5,7 +5,7 @@ use axum::body::Body;
 use axum::extract::{FromRequest, Path, Request, State};
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
-use holm_api::backups::{BackupFileQuery, FetchBackup, FetchProgress};
+use holm_api::backups::{BackupFileQuery, FetchBackup, FetchProgress, PARTITION_HEADER, PARTITIONS_HEADER};
 use holm_macros::documented;
 
 use crate::app::Shared;
@@ -61,10 +61,11 @@ async fn image(
 /// Download one file from an ext4 file system in a backup.
 ///
 /// For a directory, the body is `text/plain` with one name per line. The response begins when the node has found the file,
-/// which can take minutes on a slow link.
+/// which can take minutes on a slow link. The header `Holm-Partition` has the number of the partition that was read, and
+/// `Holm-Partitions` describes all of them. After a later failure, the body is shorter than its `Content-Length`.
 #[documented(get, path = "/v1/backups/{backup}/file", tag = "backups",
     params(("backup" = String, Path, description = "Id or its first digits, optionally after `REPOSITORY:`"), BackupFileQuery, ProjectHeader),
-    responses((status = 200, body = Vec<u8>, content_type = "application/octet-stream")))]
+    responses((status = 200, content((Vec<u8> = "application/octet-stream"), (Vec<u8> = "application/x-tar"), (holm_api::backups::BackupFiles = "application/json")))))]
 async fn file(
     State(app): State<Shared>,
     caller: Caller,
@@ -98,11 +99,12 @@ async fn fetch_disks(
     Ok(Json(fetch::poll(&app, &intent.caller, &project, vm, &body).await?).into_response())
 }
 
-fn respond(Download { is_directory, bytes, content }: Download) -> Response {
-    let kind = if is_directory { "text/plain; charset=utf-8" } else { "application/octet-stream" };
-    (
-        [(header::CONTENT_TYPE, kind.to_owned()), (header::CONTENT_LENGTH, bytes.to_string())],
-        Body::from_stream(content),
-    )
-        .into_response()
+fn respond(Download { head, content }: Download) -> Response {
+    let source =
+        head.source.map(|(used, all)| [(PARTITION_HEADER, used.to_string()), (PARTITIONS_HEADER, all)]);
+    let headers = [
+        (header::CONTENT_TYPE, head.content_type.to_owned()),
+        (header::CONTENT_LENGTH, head.bytes.to_string()),
+    ];
+    (source, headers, Body::from_stream(content)).into_response()
 }

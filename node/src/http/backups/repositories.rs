@@ -2,10 +2,13 @@
 
 use std::collections::BTreeMap;
 
+use axum::Json;
 use axum::extract::State;
 use axum::http::StatusCode;
-use holm_api::backups::{BackupRepository, CheckRepository, CreateBackupRepository, PatchBackupRepository};
-use holm_api::{Deleted, List, ListQuery, Operation, ReadQuery};
+use holm_api::backups::{
+    BackupRepository, CheckRepository, CreateBackupRepository, IssueRecoverySheet, PatchBackupRepository,
+};
+use holm_api::{Consistency, Deleted, List, ListQuery, Operation, ReadQuery};
 use holm_macros::documented;
 use holm_model::command::BackupRequest;
 use holm_model::reply::{Kind, Outcome};
@@ -14,11 +17,13 @@ use holm_model::{RepositoryId, State as Model, WriterId};
 use crate::app::Shared;
 use crate::http::operations::begun;
 use crate::http::server::{
-    Answer, Change, DeleteRequest, Keys, ListRequest, Listed, MatchHeader, Named, NoBody, Record, Route,
-    ShowRequest, View, WriteHeaders, changed, created, route,
+    Answer, Change, DeleteRequest, Keys, ListRequest, Listed, MatchHeader, Named, NamedPair, NoBody, Record,
+    Route, ShowRequest, View, WriteHeaders, changed, created, route,
 };
+use crate::http::usage::check_is_own;
+use crate::ops::backups::repositories::{probe, sheet};
 use crate::ops::backups::{CHECK_BYTES, find_repository, render, repositories};
-use crate::ops::{Project, Result};
+use crate::ops::{Project, Result, Snapshot};
 
 pub fn routes() -> Vec<Route> {
     vec![
@@ -31,12 +36,22 @@ pub fn routes() -> Vec<Route> {
         route!(prune_repository, Administrator, Cluster),
         route!(scan_repository, Administrator, Cluster),
         route!(take_over_repository, Administrator, Cluster),
+        route!(issue_recovery_sheet, Administrator, Cluster),
+        route!(test_repository, Administrator, Cluster),
+        route!(
+            POST,
+            "/v1/from-nodes/{node}/backup-repositories/{repository}/test",
+            test_here,
+            Administrator,
+            Cluster
+        ),
     ]
 }
 
 /// Create a backup repository, or add an existing one.
 ///
-/// The node writes to the store before it responds, so allow a minute for the request.
+/// The nodes test the store before the response, so allow a minute for the request. `node_problems` names the nodes that did
+/// not pass. The repository is created in spite of them.
 #[documented(post, path = "/v1/backup-repositories", tag = "backups", params(WriteHeaders),
     request_body = CreateBackupRepository,
     responses((status = 201, body = BackupRepository)))]
@@ -45,7 +60,56 @@ async fn create_repository(
     change: Change<CreateBackupRepository>,
 ) -> Result<Answer<BackupRepository>> {
     let accepted = repositories::create(&app, &change.intent, &change.body).await?;
-    created(&app, &change.intent, "/v1/backup-repositories", &accepted)
+    let mut answer: Answer<BackupRepository> =
+        created(&app, &change.intent, "/v1/backup-repositories", &accepted)?;
+    let id = answer.body.id.to_string();
+    answer.body.node_problems = probe::node_problems(&app, &accepted.published.state, &id).await;
+    Ok(answer)
+}
+
+/// Test a backup repository from every node.
+///
+/// Each node opens the repository, and writes a small file unless the repository is read-only. Witnesses are left out. This takes
+/// up to 30 seconds. The response has the status 200 even if a node failed, so check `node_problems`.
+#[documented(post, path = "/v1/backup-repositories/{repository}/test", tag = "backups",
+    params(("repository" = String, Path, description = "Name or id")),
+    responses((status = 200, body = BackupRepository)))]
+async fn test_repository(
+    State(app): State<Shared>,
+    name: Named,
+    change: Change<NoBody>,
+) -> Result<Answer<BackupRepository>> {
+    change.intent.refuse_if_match()?;
+    let snapshot = Snapshot::take(&app.raft, Consistency::Linearizable).await?;
+    let state = snapshot.state();
+    let shown = render::repository(state, find_repository(state, &name)?, app.raft.now());
+    let node_problems = probe::node_problems(&app, state, &shown.id.to_string()).await;
+    Ok(Answer::read(&snapshot, BackupRepository { node_problems, ..shown }))
+}
+
+async fn test_here(
+    State(app): State<Shared>,
+    NamedPair(node, repository): NamedPair,
+) -> Result<Json<probe::Verdict>> {
+    check_is_own(&app, &Named(node))?;
+    Ok(Json(probe::own(&app, &repository).await))
+}
+
+/// Add the passphrase of a new recovery sheet to a backup repository.
+///
+/// Earlier sheets stay valid unless you revoke them. If only the revocation fails, the problem has the code `wrong_state` and
+/// the field `revoke_earlier`. Keep the new passphrase in that case.
+#[documented(post, path = "/v1/backup-repositories/{repository}/recovery-sheet", tag = "backups",
+    params(("repository" = String, Path, description = "Name or id"), WriteHeaders),
+    request_body = IssueRecoverySheet,
+    responses((status = 200, body = BackupRepository)))]
+async fn issue_recovery_sheet(
+    State(app): State<Shared>,
+    name: Named,
+    change: Change<IssueRecoverySheet>,
+) -> Result<Answer<BackupRepository>> {
+    let accepted = Box::pin(sheet::issue(&app, &change.intent, &name, &change.body)).await?;
+    changed(&app, &change.intent, StatusCode::OK, &accepted)
 }
 
 /// List the backup repositories by name.
@@ -63,7 +127,7 @@ async fn show_repository(request: ShowRequest<BackupRepository>) -> Result<Answe
     request.answer().await
 }
 
-/// Change the limits, the credentials or the location of a backup repository.
+/// Change the limits, the grace period, the credentials or the location of a backup repository.
 ///
 /// A new location or new credentials are tested first.
 #[documented(patch, path = "/v1/backup-repositories/{repository}", tag = "backups",

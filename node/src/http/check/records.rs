@@ -26,6 +26,7 @@ pub fn observe(app: &App, state: &State) -> Result<Observations> {
         cells: all(&view, &ListQuery::default())?,
         alert_targets: all(&view, &ListQuery::default())?,
         backup_problems: crate::ops::backups::render::all_problems(state, view.raft.now()),
+        backup_warnings: crate::ops::backups::render::all_warnings(state),
         vms,
         policy: Some(policy::shown(state)),
         access: Some(status::shown(state)),

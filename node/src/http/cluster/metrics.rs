@@ -3,6 +3,7 @@
 //! replicated VMs and those with a backup.
 
 mod alerts;
+mod backups;
 mod replication;
 mod text;
 mod usage;
@@ -29,6 +30,7 @@ pub fn render(app: &App, traffic: &Traffic) -> String {
     state(&mut text, app);
     usage::render(&mut text, app);
     replication::render(&mut text, &app.raft.state().state);
+    backups::render(&mut text, &app.raft.state().state);
     alerts::render(&mut text, &app.raft.state().state);
     requests(&mut text, traffic);
     text.0

@@ -7,7 +7,7 @@ use jiff::tz::TimeZone;
 
 use crate::ops::{Failure, Result};
 pub use crate::time_window::is_open;
-use crate::time_window::local;
+use crate::time_window::{local, named_zone};
 
 /// Parses `HH:MM` into minutes after midnight.
 pub fn parse_minute(field: &str, text: &str) -> Result<u16> {
@@ -28,7 +28,7 @@ pub fn show_minute(minute: u16) -> String {
 
 /// The usual spelling of a time zone's name.
 pub fn checked_zone(name: Option<&str>) -> Result<String> {
-    let zone = TimeZone::get(name.unwrap_or("UTC")).ok();
+    let zone = named_zone(name.unwrap_or("UTC"));
     let name = zone.as_ref().and_then(TimeZone::iana_name).map(str::to_owned);
     name.ok_or_else(|| {
         Failure::invalid("time_zone", "is not the name of a time zone")

@@ -7,7 +7,8 @@ use holm_model::backup::{Backup, SavedVm};
 use holm_model::backups::lineage;
 use holm_model::command::{BackupChange, BackupRequest};
 use holm_model::reply::Kind;
-use holm_model::{State, VmId};
+use holm_model::secret::Digest;
+use holm_model::{RepositoryId, State, VmId};
 
 use super::{choose_repository, command};
 use crate::app::App;
@@ -19,31 +20,58 @@ const PREFIX_MIN: usize = 8;
 
 /// Finds a backup by its id or the first digits of it, which can follow `REPOSITORY:`.
 pub fn find<'a>(state: &'a State, project: &Project, reference: &str) -> Result<&'a Backup> {
+    let backup = find_with_removed(state, project, reference)?;
+    if state.vault.catalog.contains_key(&(backup.repository, backup.id)) {
+        return Ok(backup);
+    }
+    Err(Failure::not_found(Kind::Backup, reference).hint(format!(
+        "it has expired or was deleted. An administrator can bring it back with `holm backup undelete {}`",
+        backup.short_id()
+    )))
+}
+
+/// Whether `reference` names the snapshot `id` in a repository.
+fn names(state: &State, reference: &str, repository: RepositoryId, id: Digest) -> bool {
+    let (name, prefix) = reference.rsplit_once(':').map_or((None, reference), |(name, id)| (Some(name), id));
+    prefix.len() >= PREFIX_MIN
+        && id.to_string().get(..prefix.len()).is_some_and(|start| start.eq_ignore_ascii_case(prefix))
+        && name.is_none_or(|name| state.vault.find_repository(name).is_some_and(|it| it.id == repository))
+}
+
+/// The backups in their grace period. They outlive their projects, so a later project of that name must not see them.
+fn removed<'a>(state: &'a State, project: &Project) -> impl Iterator<Item = &'a Backup> + use<'a> {
+    let sees_all = !project.is_only();
+    state.vault.removed.values().filter(move |_| sees_all).map(|it| &it.backup)
+}
+
+fn find_with_removed<'a>(state: &'a State, project: &Project, reference: &str) -> Result<&'a Backup> {
+    find_among(state, project, reference, &mut state.vault.catalog.values().chain(removed(state, project)))
+}
+
+fn find_among<'a>(
+    state: &'a State,
+    project: &Project,
+    reference: &str,
+    backups: &mut dyn Iterator<Item = &'a Backup>,
+) -> Result<&'a Backup> {
     project.known(state)?;
-    let (repository, prefix) =
-        reference.rsplit_once(':').map_or((None, reference), |(name, id)| (Some(name), id));
-    let (prefix, repository) = (
-        prefix.to_ascii_lowercase(),
-        repository.map(|name| state.vault.find_repository(name).map(|it| it.id)),
-    );
-    let matches = state.vault.catalog.values().filter(|backup| {
-        prefix.len() >= PREFIX_MIN
-            && repository.is_none_or(|id| id == Some(backup.repository))
-            && is_visible(state, project, backup)
-            && backup.id.to_string().starts_with(&prefix)
-    });
+    let matches =
+        backups.filter(|it| is_visible(state, project, it) && names(state, reference, it.repository, it.id));
     let matches: Vec<_> = matches.collect();
     if matches.iter().any(|other| other.id != matches[0].id) {
         return Err(Failure::new(
             Code::InvalidField,
-            format!("the ids of several backups begin with `{prefix}`"),
+            format!("the ids of several backups begin with `{reference}`"),
         )
         .hint("use more digits"));
     }
     // A repository of earlier versions was added because the other one has lost files.
     let is_versions =
         |backup: &Backup| state.vault.repositories[&backup.repository].location.reads_earlier_versions();
-    let best = matches.into_iter().max_by_key(|backup| (backup.damage.is_none(), is_versions(backup)));
+    let is_listed = |backup: &Backup| state.vault.catalog.contains_key(&(backup.repository, backup.id));
+    let best = matches
+        .into_iter()
+        .max_by_key(|backup| (is_listed(backup), backup.damage.is_none(), is_versions(backup)));
     best.ok_or_else(|| Failure::not_found(Kind::Backup, reference))
 }
 
@@ -79,7 +107,12 @@ pub fn list<'a>(state: &'a State, project: &Project, query: &BackupListQuery) ->
         };
         query.vm.as_deref().map_or(is_in_scope, |wanted| ids.contains(&vm.id) || is_named(wanted))
     };
-    let matches = state.vault.catalog.values().filter(|backup| {
+    let all: Vec<_> = if query.deleted {
+        removed(state, project).collect()
+    } else {
+        state.vault.catalog.values().collect()
+    };
+    let matches = all.into_iter().filter(|backup| {
         repository.is_none_or(|it| it.id == backup.repository)
             && is_visible(state, project, backup)
             && backup.content.vm.as_ref().map_or(query.all_projects && query.vm.is_none(), is_wanted)
@@ -115,8 +148,36 @@ pub async fn delete(app: &App, intent: &Intent, reference: &str, force: bool) ->
     intent.require(AccessRole::Administrator)?;
     intent.refuse_if_match()?;
     perform(&app.raft, intent, Basis::Fresh, |state| {
-        let backup = find(state, &intent.project, reference)?;
-        Ok(command(BackupChange::Forget { repository: backup.repository, backup: backup.id, force }))
+        let unlisted =
+            state.vault.repositories.values().flat_map(|it| it.unlisted.iter().map(|id| (it.id, *id)));
+        let unlisted: Vec<_> =
+            unlisted.filter(|(repository, id)| names(state, reference, *repository, *id)).collect();
+        let (repository, backup) = match (find_with_removed(state, &intent.project, reference), &unlisted[..])
+        {
+            (Err(failure), [only]) if failure.code == Code::NotFound => *only,
+            (found, _) => found.map(|backup| (backup.repository, backup.id))?,
+        };
+        Ok(command(BackupChange::Forget { repository, backup, force }))
+    })
+    .await
+}
+
+/// Brings a backup back from its grace period.
+pub async fn undelete(app: &App, intent: &Intent, reference: &str) -> Result<Accepted> {
+    intent.require(AccessRole::Administrator)?;
+    intent.refuse_if_match()?;
+    perform(&app.raft, intent, Basis::Fresh, |state| {
+        let found = find_among(state, &intent.project, reference, &mut removed(state, &intent.project));
+        let backup = found.map_err(|failure| match find(state, &intent.project, reference) {
+            Ok(listed) => Failure::new(
+                Code::WrongState,
+                format!("backup {} has neither expired nor been deleted", listed.short_id()),
+            ),
+            Err(_) => failure.hint(
+                "`holm backup list --deleted --all-projects` lists the backups that can be brought back",
+            ),
+        })?;
+        Ok(command(BackupChange::Undelete { repository: backup.repository, backup: backup.id }))
     })
     .await
 }

@@ -1,5 +1,7 @@
 //! Reads parts of a backup for a client: the VM's settings, its images, and single files of its guest.
 
+mod guest;
+
 use std::cell::Cell;
 use std::io::{self, Read};
 use std::rc::Rc;
@@ -8,14 +10,15 @@ use bytes::Bytes;
 use futures::StreamExt;
 use holm_api::Code;
 use holm_api::backups::BackupFileQuery;
+use holm_guest_files::ReadAt;
 use holm_model::access::AccessRole;
 use holm_model::backup::Backup;
 use holm_model::{Kind, codes, limits};
 use holm_restic::{Error, Id, Reader};
-use holm_vmm::disk_image::guest_files::{self, Found, ReadAt};
 use holm_wording::Worded;
 use tokio::sync::{Semaphore, mpsc, oneshot};
 
+use self::guest::{BINARY, Head, Opened, opened};
 use super::catalog::find;
 pub use super::description::record;
 use super::layout;
@@ -29,10 +32,9 @@ use crate::ops::{ByteStream, Caller, Failure, Project, READ_TIMEOUT, Result};
 static READERS: Semaphore = Semaphore::const_new(4);
 const PART_BYTES: u64 = 256 << 10;
 
-/// A file or a list of names that is being read.
+/// A file, a listing or an archive that is being read.
 pub struct Download {
-    pub is_directory: bool,
-    pub bytes: u64,
+    pub head: Head,
     pub content: ByteStream,
 }
 
@@ -49,13 +51,13 @@ pub async fn readable(app: &App, caller: &Caller, project: &Project, reference: 
 
 pub async fn image(app: &Shared, backup: &Backup, sha256: &str) -> Result<Download> {
     download(app, backup, layout::image(sha256), |bytes, read_at| {
-        Ok(Found::File { bytes, content: Box::new(Sequential { read_at, offset: 0 }) })
+        Ok(opened(BINARY, bytes, Sequential { read_at, offset: 0 }))
     })
     .await
 }
 
 pub async fn guest_file(app: &Shared, backup: &Backup, query: &BackupFileQuery) -> Result<Download> {
-    let BackupFileQuery { path, volume } = query.clone();
+    let BackupFileQuery { path, volume, .. } = query;
     if !path.starts_with('/') || path.len() > 4 * limits::PATH_MAX {
         return Err(Failure::invalid_query(
             "path",
@@ -77,16 +79,9 @@ pub async fn guest_file(app: &Shared, backup: &Backup, query: &BackupFileQuery) 
         backup.short_id(),
         record.vm.name
     );
-    download(app, backup, disk, move |disk_bytes, read_at| {
-        guest_files::find(read_at, disk_bytes, &path, &scratch).map_err(|error| match error {
-            guest_files::Error::NotFound => Failure::new(Code::NotFound, format!("{path}: {error}")).hint(format!(
-                "check the spelling, or give a directory to list it. A path counts from the root of its own file system, and a volume needs \
-                 --volume. For LVM and other file systems, {copy}"
-            )),
-            error => Failure::new(Code::WrongState, error.to_string()).hint(copy),
-        })
-    })
-    .await
+    let query = query.clone();
+    download(app, backup, disk, move |bytes, read_at| guest::open(read_at, bytes, &query, &scratch, &copy))
+        .await
 }
 
 /// Opens the file `path` of the snapshot on a thread, and streams what `choose` makes of its size and its bytes.
@@ -94,7 +89,7 @@ async fn download(
     app: &Shared,
     backup: &Backup,
     path: String,
-    choose: impl FnOnce(u64, ReadAt) -> Result<Found> + Send + 'static,
+    choose: impl FnOnce(u64, ReadAt) -> Result<Opened> + Send + 'static,
 ) -> Result<Download> {
     let busy = |_| {
         Failure::new(Code::WrongState, "this node is already reading four backups for clients")
@@ -128,7 +123,7 @@ async fn download(
             Err(error) => Err(report_damage(&app, repository, &error).await),
         }
     });
-    let Ok((is_directory, bytes)) = head.await else {
+    let Ok(head) = head.await else {
         let failure = ended.await.ok().and_then(Result::err);
         return Err(failure.unwrap_or_else(|| Failure::new(Code::Internal, "the file was not opened")));
     };
@@ -136,22 +131,22 @@ async fn download(
         let _ = &cancel;
         receiver.poll_recv(cx)
     });
-    Ok(Download { is_directory, bytes, content: content.take_until(stopping).boxed() })
+    Ok(Download { head, content: content.take_until(stopping).boxed() })
 }
 
-/// Sends whether it is a directory and its size, and then its content.
-fn send(found: Found, head: oneshot::Sender<(bool, u64)>, parts: &mpsc::Sender<io::Result<Bytes>>) {
-    let (is_directory, bytes, content): (_, _, Box<dyn Read>) = match found {
-        Found::File { bytes, content } => (false, bytes, content),
-        Found::Directory(names) => {
-            let text: String = names.into_iter().map(|name| name + "\n").collect();
-            (true, text.len() as u64, Box::new(io::Cursor::new(text)))
-        }
-    };
-    let (mut content, mut is_wanted) = (content.take(bytes), head.send((is_directory, bytes)).is_ok());
+/// Sends the head and then the content. Content that is shorter than announced ends with an error.
+fn send(
+    (head, content): Opened,
+    head_sender: oneshot::Sender<Head>,
+    parts: &mpsc::Sender<io::Result<Bytes>>,
+) {
+    let (mut content, mut is_wanted) = (content.take(head.bytes), head_sender.send(head).is_ok());
     while is_wanted {
         let mut part = Vec::new();
         is_wanted = match content.by_ref().take(PART_BYTES).read_to_end(&mut part) {
+            Ok(0) if content.limit() > 0 => {
+                return drop(parts.blocking_send(Err(io::ErrorKind::UnexpectedEof.into())));
+            }
             Ok(length) => length > 0 && parts.blocking_send(Ok(part.into())).is_ok(),
             Err(error) => {
                 tracing::warn!(%error, "a file could not be read from a backup");

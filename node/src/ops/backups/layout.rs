@@ -3,7 +3,6 @@
 use holm_api::VmBackup;
 use holm_model::VmId;
 use holm_model::backup::Content;
-use holm_restic::{Origin, Snapshot};
 use serde::{Deserialize, Serialize};
 
 /// The VM's settings, as `holm vm backup` writes them.
@@ -28,12 +27,4 @@ pub struct Description {
     /// With the cluster state, the VMs that existed.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub vms: Vec<VmId>,
-}
-
-impl Description {
-    /// The sequence number and the description. None for a snapshot that Holm did not write.
-    pub fn of(snapshot: Snapshot) -> Option<(u64, Self)> {
-        let Origin { sequence, description, .. } = snapshot.holm?;
-        Some((sequence, serde_json::from_value(description).ok()?))
-    }
 }

@@ -1,15 +1,17 @@
 //! The records about backups in the shapes of the REST API.
 
 use holm_api::backups as api;
+use holm_api::text;
 use holm_model::alert::{AlertKind, NO_BACKUP_TAG};
-use holm_model::backup::{Backup, Location, Repository, Schedule};
+use holm_model::backup::{Backup, GRACE_VERSION, Location, Repository, Schedule};
 use holm_model::backups::covers;
 use holm_model::vm::Vm;
-use holm_model::{State, Timestamp, backup_alerts};
+use holm_model::{State, Timestamp, backup_alerts, disk_series};
 use holm_wording::Worded;
 
 use super::calendar;
 use crate::ops::{timestamp, vm_name};
+use crate::time_window::is_known_zone;
 
 pub fn repository(state: &State, it: &Repository, now: Timestamp) -> api::BackupRepository {
     let bucket = if let Location::Bucket(bucket) = &it.location { Some(bucket) } else { None };
@@ -35,6 +37,12 @@ pub fn repository(state: &State, it: &Repository, now: Timestamp) -> api::Backup
         checked_at: it.checked_at.map(timestamp),
         pruned_at: it.pruned_at.map(timestamp),
         problems: repository_problems(state, it, now),
+        grace_s: if state.version() < GRACE_VERSION { 0 } else { it.grace_s() },
+        sheet_confirmed: it.is_sheet_confirmed,
+        deleted_backups: state.vault.removed_from(it.id).count() as u64,
+        unlisted_backups: it.unlisted.len() as u64,
+        warnings: warnings(state, it),
+        node_problems: Vec::new(),
         created_at: timestamp(it.created_at),
         revision: it.revision.0,
     }
@@ -66,6 +74,7 @@ pub fn schedule(state: &State, it: &Schedule) -> api::BackupSchedule {
 pub fn backup(state: &State, it: &Backup) -> api::Backup {
     let (content, repository) = (&it.content, &state.vault.repositories[&it.repository]);
     let saved = &repository.saved_vms;
+    let removed = state.vault.removed.get(&(it.repository, it.id));
     api::Backup {
         id: it.id.to_string(),
         repository: repository.name.clone(),
@@ -84,6 +93,11 @@ pub fn backup(state: &State, it: &Backup) -> api::Backup {
         freeze_problem: content.freeze_problem.clone(),
         damage: it.damage.clone(),
         store_unreadable: repository.problems.is_unreadable,
+        last_of_disk: removed.is_none() && disk_series::is_last_of_disk(state, it),
+        removal: removed.map(|it| api::BackupRemoval {
+            cause: it.cause,
+            recoverable_until: timestamp(it.grace_ends_at(repository)),
+        }),
     }
 }
 
@@ -100,6 +114,7 @@ pub fn status(state: &State, vm: &Vm) -> api::BackupStatus {
         last_backup_at: state.backups.get(&vm.id).copied().map(timestamp),
         last_drill_at: state.vault.results.get(&vm.id).and_then(|it| it.drill_passed_at).map(timestamp),
         problems: vm_problems(state, vm),
+        lost_disk_backup: disk_series::lost_root(state, vm).map(|backup| backup.id.to_string()),
     }
 }
 
@@ -115,11 +130,46 @@ pub fn all_problems(state: &State, now: Timestamp) -> Vec<String> {
         .collect()
 }
 
+pub fn all_warnings(state: &State) -> Vec<String> {
+    state.vault.repositories.values().flat_map(|it| warnings(state, it)).collect()
+}
+
+/// The risks that block nothing, each with the next step.
+fn warnings(state: &State, it: &Repository) -> Vec<String> {
+    let (name, mut warnings) = (&it.name, Vec::new());
+    if state.version() < GRACE_VERSION {
+        warnings.push(format!("repository {name} has no grace period, and an empty disk can displace the backups of a lost one, until you \
+             run `holm cluster upgrade`"));
+    } else if !it.is_sheet_confirmed {
+        warnings.push(format!("nobody has confirmed the recovery sheet of repository {name}. Enter its passphrase in `holm backup repository \
+             set {name} --test-passphrase`, or issue a new sheet with `holm backup repository sheet {name}`"));
+    }
+    if let Some(first) = it.unlisted.get_min().filter(|_| !it.problems.is_ahead) {
+        warnings.push(format!("repository {name} has {} that the cluster does not list, such as {:.8}. Holm keeps the data. Run `holm backup \
+             repository scan {name}`", text::count(it.unlisted.len(), "backup"), first.to_string()));
+    }
+    warnings
+}
+
+fn unknown_zones(state: &State, it: &Repository) -> Vec<String> {
+    let window =
+        it.limits.window.iter().map(|window| ("the window of repository", &it.name, &window.time_zone));
+    let schedules =
+        state.vault.schedules_of(it.id).map(|it| ("backup schedule", &it.name, &it.settings.time_zone));
+    let problem = |(kind, name, zone)| {
+        format!(
+            "{kind} {name} uses UTC, because its time zone {zone} is unknown. Set it again with --time-zone"
+        )
+    };
+    window.chain(schedules).filter(|(_, _, zone)| !is_known_zone(zone)).map(problem).collect()
+}
+
 fn repository_problems(state: &State, it: &Repository, now: Timestamp) -> Vec<String> {
     let kinds = [AlertKind::BackupFailed, AlertKind::BackupCheckFailed, AlertKind::DrillFailed];
     kinds
         .into_iter()
         .filter_map(|kind| Some(backup_alerts::of_repository(state, now, kind, it.id)?.worded()))
+        .chain(unknown_zones(state, it))
         .collect()
 }
 

@@ -1,19 +1,22 @@
 //! Creates, changes and removes repositories, and begins the work on them.
 
+mod preflight;
+pub mod probe;
+pub mod sheet;
+
 use holm_api::Code;
-use holm_api::backups::{
-    BackupWindow, CreateBackupRepository, PASSPHRASE_MIN, PatchBackupRepository, S3Settings,
-};
+use holm_api::backups::{BackupWindow, CreateBackupRepository, PatchBackupRepository, S3Settings};
 use holm_model::access::AccessRole;
-use holm_model::backup::{Bucket, Limits, Location, TimeWindow, VERSION};
-use holm_model::command::{BackupChange, BackupRequest, NewRepository, RaiseVersion};
+use holm_model::backup::{Bucket, GRACE_S_MAX, Limits, Location, TimeWindow};
+use holm_model::command::{BackupChange, BackupRequest, NewRepository};
 use holm_model::reply::Kind;
 use holm_model::secret::{Digest, Secret};
-use holm_model::{Command, Reply, RepositoryId, WriterId, limits};
+use holm_model::{RepositoryId, WriterId, limits};
 use holm_restic::{Error, Folder, Repository};
 use holm_store::S3;
 use uuid::Uuid;
 
+use self::preflight::{check_passphrase, prepare_cluster};
 use super::store::{self, Connection, on_thread};
 use super::{calendar, command, find_repository};
 use crate::app::App;
@@ -27,11 +30,8 @@ pub async fn create(app: &App, intent: &Intent, body: &CreateBackupRepository) -
     if body.earlier_versions && !(body.existing && body.location.starts_with(S3)) {
         return Err(Failure::invalid("earlier_versions", "needs an existing repository in an S3 store"));
     }
-    if !body.existing && body.passphrase.chars().count() < PASSPHRASE_MIN {
-        return Err(Failure::invalid(
-            "passphrase",
-            format!("must have at least {PASSPHRASE_MIN} characters"),
-        ));
+    if !body.existing {
+        check_passphrase(&body.passphrase)?;
     }
     let mut new = NewRepository {
         id: RepositoryId(Uuid::now_v7()),
@@ -51,21 +51,10 @@ pub async fn create(app: &App, intent: &Intent, body: &CreateBackupRepository) -
         return Ok(Accepted { done, duplicate: true, published });
     }
     // A request that the cluster would refuse must leave the store empty.
-    let (mut state, change) = (published.state.clone(), command(BackupChange::CreateRepository(new.clone())));
-    let proposal =
-        holm_model::Proposal { key: None, seen: state.revision, actor: intent.actor(), command: change };
-    if let Reply::Rejected(reason) = holm_model::apply_hypothetically(&mut state, app.raft.now(), proposal) {
-        return Err(reason.into());
-    }
-    if published.state.version() < VERSION {
-        // The leader refuses this while a node is unreachable or has an earlier release.
-        let raise = Command::RaiseVersion(RaiseVersion { to: VERSION });
-        let unkeyed = Intent::new(intent.caller.clone(), intent.project.clone(), &[]);
-        perform(&app.raft, &unkeyed, Basis::Local, |_| Ok(raise.clone())).await?;
-    }
+    let state = &published.state;
+    prepare_cluster(app, intent, state, command(BackupChange::CreateRepository(new.clone()))).await?;
     let cluster = state.cluster.as_ref().map(|cluster| cluster.name.clone()).unwrap_or_default();
-    let known_keys: Vec<Secret> =
-        published.state.vault.repositories.values().map(|it| it.key.clone()).collect();
+    let known_keys: Vec<Secret> = state.vault.repositories.values().map(|it| it.key.clone()).collect();
     let passphrase = body.passphrase.clone();
     let new = on_thread(move || prepare(&mut new, &passphrase, &cluster, &known_keys).map(|()| new)).await?;
     let new = new.map_err(|error| match error {
@@ -118,6 +107,9 @@ pub async fn update(
     if body.remove_window && body.window.is_some() {
         return Err(Failure::invalid("remove_window", "cannot be combined with a new window"));
     }
+    if body.grace_s.is_some_and(|grace_s| grace_s > GRACE_S_MAX) {
+        return Err(Failure::invalid("grace_s", format!("must be at most {GRACE_S_MAX} seconds")));
+    }
     let published = app.raft.read(READ_TIMEOUT).await?;
     let old = find_repository(&published.state, name)?;
     let window = body.window.as_ref().map(window).transpose()?.or(old
@@ -154,6 +146,7 @@ pub async fn update(
         (key_file, protection) = tested.await?.map_err(|error| store::failure(&error))?;
     }
     let limits = Some(limits).filter(|limits| *limits != old.limits);
+    let has_other_changes = location.is_some() || key_file.is_some() || limits.is_some();
     let change = BackupChange::UpdateRepository {
         id: old.id,
         location,
@@ -162,7 +155,21 @@ pub async fn update(
         protection,
         expected: intent.expected,
     };
-    perform(&app.raft, intent, Basis::Local, |_| Ok(command(change.clone()))).await
+    let Some(grace_s) = body.grace_s else {
+        return perform(&app.raft, intent, Basis::Local, |_| Ok(command(change.clone()))).await;
+    };
+    let set_grace = |expected| command(BackupChange::SetGrace { id: old.id, grace_s, expected });
+    // The grace period has its own command. It comes last, and has the request's idempotency key.
+    let first = intent.once_more("settings before the grace period");
+    let mut expected = intent.expected;
+    if intent.answered(&published.state)?.is_none()
+        && (has_other_changes || first.answered(&published.state)?.is_some())
+    {
+        prepare_cluster(app, intent, &published.state, set_grace(None)).await?;
+        perform(&app.raft, &first, Basis::Local, |_| Ok(command(change.clone()))).await?;
+        expected = None;
+    }
+    perform(&app.raft, intent, Basis::Local, |_| Ok(set_grace(expected))).await
 }
 
 pub async fn delete(app: &App, intent: &Intent, name: &str) -> Result<Accepted> {

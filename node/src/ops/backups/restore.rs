@@ -1,5 +1,6 @@
 //! Begins a restore that the VM's node completes without a client. `crate::backups::restore` does that work.
 
+pub mod images;
 mod new_vm;
 mod request;
 
@@ -98,8 +99,13 @@ async fn replace_disk(this: &Restoring<'_>) -> Result<(Accepted, Vec<String>)> {
                 saved.name, vm.name, present.name
             )
         });
-    let request = this.request(identity::for_disk(record, &machine, true), Unattended::default());
-    Ok((restore::begin(app, intent, &vm.id.to_string(), &request).await?, Vec::from_iter(warning)))
+    let obstacle = this.boot_obstacle(state, vm.spec.kernel.into_iter().chain([vm.spec.image]));
+    let request =
+        this.request(identity::for_disk(record, &machine, true), Unattended::default(), obstacle.is_none());
+    Ok((
+        restore::begin(app, intent, &vm.id.to_string(), &request).await?,
+        warning.into_iter().chain(obstacle).collect(),
+    ))
 }
 
 fn machine(state: &State, vm: &Vm) -> Machine {

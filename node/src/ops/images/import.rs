@@ -110,7 +110,8 @@ impl Import {
 
 /// Whether a node that is up has the image's bytes. After a restore none has, and an import of the same file brings them back.
 pub fn is_held(state: &Model, image: &image::Image) -> bool {
-    image.holders.iter().any(|holder| state.nodes.get(holder).is_some_and(|node| node.up))
+    !image.is_placeholder()
+        && image.holders.iter().any(|holder| state.nodes.get(holder).is_some_and(|node| node.up))
 }
 
 async fn store(
@@ -186,11 +187,7 @@ async fn record(
     let node = app.raft.node_id();
     perform(&app.raft, intent, Basis::Local, |state| {
         let same_name = state.find_image(intent.project.known(state)?, name);
-        if let Some(lost) = same_name.filter(|image| image.sha256 == stored.sha256 && !is_held(state, image))
-        {
-            return Ok(Command::ReportImage(command::ReportImage { node, image: lost.id, held: true }));
-        }
-        Ok(create(command::CreateImage {
+        let image = command::CreateImage {
             id,
             name: name.to_owned(),
             kind,
@@ -199,7 +196,21 @@ async fn record(
             holder: node,
             properties: properties.clone(),
             disk: disk.clone(),
-        }))
+        };
+        Ok(match same_name.filter(|it| it.sha256 == stored.sha256 && !is_held(state, it)) {
+            Some(lost) if lost.is_placeholder() && state.version() < image::PLACEHOLDER_VERSION => {
+                return Err(Failure::new(
+                    Code::WrongState,
+                    format!("image `{name}` can get its file only after the upgrade"),
+                )
+                .hint("upgrade all nodes, and run `holm cluster upgrade`"));
+            }
+            Some(lost) if lost.is_placeholder() => {
+                Command::FillImage(command::CreateImage { id: lost.id, ..image })
+            }
+            Some(lost) => Command::ReportImage(command::ReportImage { node, image: lost.id, held: true }),
+            None => create(image),
+        })
     })
     .await
 }

@@ -64,6 +64,10 @@ pub fn result_message(run: &Run, result: &OperationResult) -> String {
     sentences.extend(Some(run.summary.clone()).filter(|summary| !summary.is_empty()));
     if let Task::Save(save) = &run.task {
         sentences.push(saved(save));
+        if save.released_backups > 0 {
+            let count = text::count(save.released_backups as usize, "expired or deleted backup");
+            sentences.push(format!("The store was full, so the grace period of {count} ended early"));
+        }
         let all = omissions(run);
         let more = all.len().saturating_sub(OMISSIONS_SHOWN);
         sentences.extend(all.into_iter().take(OMISSIONS_SHOWN));

@@ -55,7 +55,10 @@ impl<'a> Renderer<'a> {
             started_at: timestamp(operation.started_at),
             finished_at: operation.end.as_ref().map(|end| timestamp(end.at)),
             revision: operation.revision.0,
-            warnings: operation.backup_run().map(backups::omissions).unwrap_or_default(),
+            warnings: operation.backup_run().map_or_else(
+                || operation.losses().iter().map(api::restore::loss_warning).collect(),
+                backups::omissions,
+            ),
         }
     }
 
@@ -185,6 +188,7 @@ fn details(state: &State, work: &Work) -> BTreeMap<String, String> {
 
 fn result(state: &State, operation: &Operation, result: &OperationResult) -> api::OperationResult {
     let (code, args) = match result {
+        OperationResult::Succeeded if !operation.losses().is_empty() => ("data_lost", vec![]),
         OperationResult::Succeeded => ("succeeded", vec![]),
         OperationResult::Cancelled { by } => ("cancelled", vec![("by", by.clone())]),
         OperationResult::Superseded { successor } => {
@@ -237,6 +241,11 @@ pub fn result_message(state: &State, operation: &Operation, result: &OperationRe
         }
     };
     match result {
+        OperationResult::Succeeded if !operation.losses().is_empty() => {
+            format!(
+                "VM {name} has its restored disks, but some of their data is lost. Check its file systems"
+            )
+        }
         OperationResult::Succeeded => format!("VM {name} {done}"),
         OperationResult::Cancelled { by } => format!("`{by}` requested the cancellation. VM {name} {undone}"),
         OperationResult::Superseded { successor } => format!("Operation {successor} replaced it"),

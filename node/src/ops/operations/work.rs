@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use holm_api::Code;
 use holm_model::command::{AdvanceOperation, Milestone};
+use holm_model::vm::LostData;
 use holm_model::{Actor, Command, IdempotencyKey, OperationId, Proposal, Reply};
 
 use super::render::result_message;
@@ -13,15 +14,25 @@ use crate::ops::{Failure, Result};
 /// Time limit for recording a milestone. It is long enough for the election of a leader.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Records that this node has reached `milestone`.
+/// Records that this node has reached `milestone`. Only the `Commit` of a salvage has `losses`.
 ///
 /// # Errors
 /// When the operation has ended, or the cluster has no leader for too long.
-pub async fn advance(app: &App, actor: &Actor, operation: OperationId, milestone: Milestone) -> Result<()> {
+pub async fn advance(
+    app: &App,
+    actor: &Actor,
+    operation: OperationId,
+    milestone: Milestone,
+    losses: Vec<LostData>,
+) -> Result<()> {
     // Raft repeats a proposal after a change of leader only if it has a key.
     let key = IdempotencyKey { key: uuid::Uuid::now_v7().to_string(), fingerprint: "milestone".to_owned() };
-    let command =
-        Command::AdvanceOperation(AdvanceOperation { operation, node: app.raft.node_id(), milestone });
+    let command = Command::AdvanceOperation(AdvanceOperation {
+        operation,
+        node: app.raft.node_id(),
+        milestone,
+        losses,
+    });
     let proposal =
         Proposal { key: Some(key), seen: app.raft.state().state.revision, actor: actor.clone(), command };
     let reply = match app.raft.propose(proposal, WRITE_TIMEOUT).await?.reply {

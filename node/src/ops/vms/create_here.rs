@@ -88,7 +88,7 @@ pub fn template(
     })
 }
 
-/// Checks the size of a new VM against the minimums of its image. A restored VM may be older than those.
+/// Checks that the image of a new VM has had a file, and that the VM meets its minimums. A restored VM needs neither.
 pub fn check_minimums(state: &Model, command: &Command) -> Result<()> {
     let first = match command {
         Command::CreateVm(vm) => Some(vm),
@@ -96,6 +96,11 @@ pub fn check_minimums(state: &Model, command: &Command) -> Result<()> {
         _ => None,
     };
     let Some(vm) = first.filter(|vm| vm.guest.restore.is_none()) else { return Ok(()) };
+    state
+        .images
+        .get(&vm.image)
+        .filter(|image| image.is_placeholder())
+        .map_or(Ok(()), images::lost::refuse)?;
     let size = vm.size.or(state.flavors.get(&vm.flavor).map(|flavor| flavor.size));
     state.images.get(&vm.image).zip(size).map_or(Ok(()), |(image, size)| images::check_minimums(image, size))
 }

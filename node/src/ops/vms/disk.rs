@@ -15,7 +15,7 @@ use holm_model::actions::{self, VmAction};
 use holm_model::command::{BeginRestore, CloseRestore, Milestone};
 use holm_model::image::Image;
 use holm_model::operation::{Progress, Step};
-use holm_model::vm::{RestoreRequest, RestoredVolume, Vm, VmStatus, WantPower};
+use holm_model::vm::{LostData, RestoreRequest, RestoredVolume, Vm, VmStatus, WantPower};
 use holm_model::{Actor, Command, Disposal, Epoch, OperationId, Proposal, Reply, State, VmId};
 use holm_raft::ProgressTracker;
 use holm_vmm::storage::{self, Placement, Staged};
@@ -67,7 +67,7 @@ pub async fn replace(app: &Shared, caller: &Caller, vm: VmId, upload: Upload<'_>
             return Err(failure);
         }
     };
-    commit(app, caller, target, digest, unpacked, tracker).await
+    commit(app, caller, target, digest, unpacked, Vec::new(), tracker).await
 }
 
 /// Gives the VM the disks that have arrived, and completes its restore.
@@ -77,6 +77,7 @@ async fn commit(
     target: Target,
     digest: &str,
     unpacked: Staged,
+    losses: Vec<LostData>,
     tracker: Option<ProgressTracker>,
 ) -> Result<()> {
     let actor = Actor { name: caller.name.clone(), project: target.project.clone() };
@@ -95,12 +96,12 @@ async fn commit(
             }
         };
         // Apply accepts this only while the operation is running, so the VM is still off and on this node.
-        operations::advance(&app, &actor, operation, Milestone::Commit).await?;
+        operations::advance(&app, &actor, operation, Milestone::Commit, losses).await?;
         let published = app.raft.read(READ_TIMEOUT).await?;
         let running = published.state.operations.get(&operation).filter(|it| it.is_running());
         let disposal = running.map_or(Disposal::NOTHING, |it| published.state.disposal_by(it));
         store(&app, &target, unpacked, disposal).await?;
-        operations::advance(&app, &actor, operation, Milestone::Succeed).await
+        operations::advance(&app, &actor, operation, Milestone::Succeed, Vec::new()).await
     })
     .await
 }

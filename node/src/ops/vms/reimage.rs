@@ -69,6 +69,7 @@ fn find_image<'a>(state: &'a State, vm: &Vm, body: &ImageChoice, verb: &str) -> 
             top.cell, vm.name
         ))
     })?;
+    images::lost::refuse(image)?;
     node_fit::check_image(state, vm, image)?;
     Ok(image)
 }

@@ -98,6 +98,7 @@ pub fn shown(state: &State, vm: &vm::Vm, operation: &Operation, restore: &vm::Re
         next_step: advice(state, vm),
         volumes,
         kept_volumes,
+        losses: restore.losses.clone(),
     }
 }
 

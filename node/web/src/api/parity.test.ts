@@ -10,6 +10,7 @@ const EXEMPT: Record<string, RegExp> = {
   'A link signs a browser in, and this browser is already signed in.': /^POST \/v1\/sign-in-links$/,
   'These are the steps of a client that moves the data itself. The page lets the node do that.':
     /^(PUT|POST|DELETE) \/v1\/vms\/\{vm\}\/(disk|restore|restore\/fetch|backup\/stored)$/,
+  'The restore that the page requests includes this step.': /^POST \/v1\/backups\/\{backup\}\/images$/,
   'A site file names local files and images, and is applied from version control.': /^\w+ \/v1\/site(s|-plan)\b/,
   'These tune placement in large clusters, whose operators use scripts.':
     /^\w+ \/v1\/(aggregates|server-groups|scheduler|rebalance|quotas\/\{project\}\/cells)\b/,

@@ -6,6 +6,7 @@ import { follow } from '../operations/follow';
 import { currentUser, may } from '../session/session';
 import { href } from '../shell/router';
 import { holm } from '../text/command';
+import { durationInWords } from '../text/durations';
 import { moment } from '../text/units';
 import { Callout } from '../widgets/callout';
 import { ConfirmPanel } from '../widgets/confirm-panel';
@@ -79,8 +80,16 @@ export function DrillPanel({ backup }: { backup: Backup }): VNode {
   );
 }
 
+/** Promises a grace period only if the page has read it. */
+function graceText(graceS: number | undefined): string {
+  if (graceS === undefined) return 'You may not be able to bring it back.';
+  if (graceS === 0) return 'The repository has no grace period, so you cannot undo this.';
+  return `You can bring it back for ${durationInWords(graceS)}, unless the store becomes full or an administrator prunes the repository.`;
+}
+
 export function DeleteBackupPanel({ backup }: { backup: Backup }): VNode {
   const [force, setForce] = useState(false);
+  const graceS = useRepositories().data?.find(({ name }) => name === backup.repository)?.grace_s;
   return (
     <ConfirmPanel
       action="Delete backup"
@@ -92,8 +101,12 @@ export function DeleteBackupPanel({ backup }: { backup: Backup }): VNode {
       }
     >
       <Callout
-        tone="bad"
-        text={`This permanently deletes the backup of ${backup.vm} from ${moment(backup.taken_at)}. You cannot undo it.`}
+        tone={graceS ? 'warn' : 'bad'}
+        text={[
+          `This deletes the backup of ${backup.vm} from ${moment(backup.taken_at)}.`,
+          backup.last_of_disk && 'This is the last backup of a disk that was lost, replaced or detached.',
+          graceText(graceS),
+        ]}
       />
       <CheckField label="Even if it is the newest intact backup of this VM" value={force} onChange={setForce} />
     </ConfirmPanel>

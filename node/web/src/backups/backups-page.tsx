@@ -2,19 +2,27 @@ import type { VNode } from 'preact';
 import { list } from '../api/client';
 import type { BackupRepository, BackupSchedule } from '../api/types';
 import { useQuery } from '../live/query';
-import { may } from '../session/session';
+import { everyProject, may } from '../session/session';
 import { href, panelHref, param } from '../shell/router';
 import { Callout } from '../widgets/callout';
 import { ButtonLink, CreateLink, Empty, Loaded, Page } from '../widgets/page';
 import { BackUpPanel } from './backup-panels';
 import { Coverage } from './coverage';
+import { DeletedBackups } from './deleted-backups';
 import { Repositories } from './repositories';
 import { useRepositories } from './repository-state';
+import { RepositoryWarnings } from './repository-warnings';
 import { Schedules } from './schedules';
 import { VmBackups } from './vm-backups';
 
-/** `path` is empty, or the project and the name of a deleted VM. */
+/** `path` is empty, `deleted`, or the project and the name of a deleted VM. */
 export function BackupsPage({ path: [project, name] }: { path: string[] }): VNode {
+  if (project === 'deleted' && !name)
+    return (
+      <Page title="Expired and deleted backups" parent={{ label: 'Backups', href: href(['backups']) }}>
+        <DeletedBackups filter={everyProject()} />
+      </Page>
+    );
   if (!project || !name) return <AllBackups />;
   return (
     <Page
@@ -36,12 +44,22 @@ function AllBackups(): VNode {
     <Page
       title="Backups"
       summary="Encrypted copies of your VMs, stored outside the cluster"
-      actions={canBackUp && <ButtonLink href={panelHref('back-up')} label="Back up all VMs now" />}
+      actions={
+        <>
+          {repositories.data?.some(({ deleted_backups }) => deleted_backups) && (
+            <ButtonLink href={href(['backups', 'deleted'])} label="Expired and deleted" />
+          )}
+          {canBackUp && <ButtonLink href={panelHref('back-up')} label="Back up all VMs now" />}
+        </>
+      }
     >
       {seesCluster ? (
         <Loaded query={schedules.data ? repositories : { problem: schedules.problem }}>
           {(all) => (
             <>
+              {all.map((one) => (
+                <RepositoryWarnings key={one.id} repository={one} />
+              ))}
               <NextStep repositories={all} schedules={schedules.data ?? []} />
               {schedules.data?.length ? <AlertsReminder /> : null}
               {all.length > 0 && <Coverage />}

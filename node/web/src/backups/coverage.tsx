@@ -48,6 +48,7 @@ export function Coverage(): VNode {
                         {row.name}
                       </a>{' '}
                       {!row.status && <Badge label="deleted" tone="neutral" />}
+                      {row.status?.lost_disk_backup && <Badge label="earlier disk in a backup" tone="warn" />}
                       {row.status?.problems.map((problem) => (
                         <p key={problem} class="bad toned">
                           <Prose text={problem} />

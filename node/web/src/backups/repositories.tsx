@@ -4,8 +4,10 @@ import { write } from '../api/client';
 import type { BackupRepository, Operation } from '../api/types';
 import { follow } from '../operations/follow';
 import { may } from '../session/session';
-import { panelHref, panelTarget, param } from '../shell/router';
+import { notify, notifyFailure } from '../shell/notices';
+import { panelHref, param } from '../shell/router';
 import { holm } from '../text/command';
+import { durationInWords } from '../text/durations';
 import { bytes, number } from '../text/units';
 import { Badge } from '../widgets/badge';
 import { Callout } from '../widgets/callout';
@@ -15,7 +17,8 @@ import { ButtonLink, Section } from '../widgets/page';
 import { Age, Prose } from '../widgets/prose';
 import { Table } from '../widgets/table';
 import { AddRepositoryPanel, EditRepositoryPanel } from './repository-panels';
-import { protectionWarning } from './repository-state';
+import { protectionWarning, WRITE_LIMITS } from './repository-state';
+import { ConfirmSheetPanel, type IssuedSheet, NewSheetPanel } from './sheet-forms';
 import { SheetPanel } from './sheet-panel';
 
 interface Job {
@@ -23,6 +26,7 @@ interface Job {
   text: string;
   command: (name: string) => string;
   begin: (path: { repository: string }) => Promise<Operation>;
+  isDestructive?: boolean;
   isOffered?: (repository: BackupRepository) => boolean;
 }
 
@@ -35,7 +39,8 @@ const JOBS: Record<string, Job> = {
   },
   prune: {
     label: 'Prune',
-    text: 'Holm removes the data of expired and deleted backups from the store, which frees space.',
+    text: 'Holm frees the space of deleted backups now, so you can no longer bring them back. Expired backups stay until their grace period ends.',
+    isDestructive: true,
     command: (repository) => holm('backup prune', [], { repository }),
     begin: (path) => write('post', '/v1/backup-repositories/{repository}/prune', { path }),
     isOffered: ({ read_only }) => !read_only,
@@ -48,12 +53,24 @@ const JOBS: Record<string, Job> = {
   },
   'take-over': {
     label: 'Take over',
-    text: 'This cluster becomes the only one that writes to the repository. Do this only if its former cluster no longer exists, because the backups of that cluster stop.',
+    text: 'This cluster becomes the only one that writes to the repository. Do this only if no other cluster still uses it, because the backups of that cluster stop.',
+    isDestructive: true,
     command: (name) => holm('backup repository take-over', [name]),
     begin: (path) => write('post', '/v1/backup-repositories/{repository}/take-over', { path }),
-    isOffered: ({ read_only, earlier_versions }) => read_only && !earlier_versions,
+    // A store that is ahead of the cluster's records is writable, and reports a problem.
+    isOffered: ({ read_only, problems, earlier_versions }) => (read_only || problems.length > 0) && !earlier_versions,
   },
 };
+
+async function testFromAllNodes({ id, name }: BackupRepository): Promise<undefined> {
+  const { node_problems = [] } = await write('post', '/v1/backup-repositories/{repository}/test', {
+    path: { repository: id },
+    ...WRITE_LIMITS,
+  });
+  if (node_problems.length > 0)
+    notifyFailure(`The test of repository ${name} did not pass on every node.`, ...node_problems);
+  else notify(`Every node can use repository ${name}.`);
+}
 
 function Actions({ repository }: { repository: BackupRepository }): VNode {
   const { id, name } = repository;
@@ -64,7 +81,10 @@ function Actions({ repository }: { repository: BackupRepository }): VNode {
       subject={name}
       items={[
         { label: 'Recovery sheet', href: panelHref('sheet', id) },
+        { label: 'Confirm recovery sheet', href: panelHref('confirm-sheet', id) },
+        !repository.read_only && { label: 'New recovery sheet', href: panelHref('new-sheet', id) },
         { label: 'Edit', href: panelHref('edit-repository', id) },
+        { label: 'Test from all nodes', href: panelHref('test-repository', id) },
         ...jobs.map(([form, { label }]) => ({ label, href: panelHref(form, id) })),
         { label: 'Remove', href: panelHref('remove-repository', id), isDestructive: true },
       ]}
@@ -80,10 +100,10 @@ export function Repositories({
   hasSchedule: boolean;
 }): VNode {
   const canChange = may('POST /v1/backup-repositories');
-  const [created, setCreated] = useState<{ repository: BackupRepository; passphrase: string }>();
+  const [issued, setIssued] = useState<IssuedSheet>();
   // The sheet of a new repository must not wait for the list.
-  const known = created ? [...repositories, created.repository] : repositories;
-  const chosen = canChange ? panelTarget(param('do'), known) : undefined;
+  const known = issued ? [...repositories, issued.repository] : repositories;
+  const chosen = canChange ? known.find(({ id, name }) => [id, name].includes(param('on'))) : undefined;
   const job = Object.entries(JOBS).find(([form]) => form === param('do'))?.[1];
   const begin = async ({ begin }: Job, repository: string): Promise<undefined> => {
     follow(await begin({ repository }));
@@ -117,12 +137,17 @@ export function Repositories({
               { title: 'Location', cell: ({ location }) => <span class="mono">{location}</span> },
               {
                 title: 'VM and cluster backups',
-                cell: ({ backups, damaged_backups }) => (
+                cell: ({ backups, damaged_backups, unlisted_backups = 0 }) => (
                   <>
                     {number(backups)}{' '}
-                    {damaged_backups > 0 && <Badge label={`${number(damaged_backups)} damaged`} tone="bad" />}
+                    {damaged_backups > 0 && <Badge label={`${number(damaged_backups)} damaged`} tone="bad" />}{' '}
+                    {unlisted_backups > 0 && <Badge label={`${number(unlisted_backups)} unlisted`} tone="warn" />}
                   </>
                 ),
+              },
+              {
+                title: 'Grace period',
+                cell: ({ grace_s }) => (grace_s ? durationInWords(grace_s) : <span class="muted">None</span>),
               },
               {
                 title: 'Size when checked',
@@ -138,24 +163,32 @@ export function Repositories({
         </Section>
       )}
       {canChange && param('do') === 'add-repository' && (
-        <AddRepositoryPanel
-          isFirst={repositories.length === 0}
-          onCreated={(repository, passphrase) => setCreated({ repository, passphrase })}
-        />
+        <AddRepositoryPanel isFirst={repositories.length === 0} onCreated={setIssued} />
       )}
       {chosen && param('do') === 'sheet' && (
         <SheetPanel
           repository={chosen}
-          passphrase={created?.repository.id === chosen.id ? created.passphrase : undefined}
+          issued={issued?.repository.id === chosen.id ? issued : undefined}
           offersSchedule={!hasSchedule && !chosen.read_only}
         />
       )}
       {chosen && param('do') === 'edit-repository' && <EditRepositoryPanel repository={chosen} />}
+      {chosen && param('do') === 'new-sheet' && <NewSheetPanel repository={chosen} onIssued={setIssued} />}
+      {chosen && param('do') === 'confirm-sheet' && <ConfirmSheetPanel repository={chosen} />}
+      {chosen && param('do') === 'test-repository' && (
+        <ConfirmPanel
+          action={`Test ${chosen.name}`}
+          command={holm('backup repository test', [chosen.name])}
+          request={() => testFromAllNodes(chosen)}
+        >
+          <p>Holm tests whether each node can use the repository. Your backups are not changed.</p>
+        </ConfirmPanel>
+      )}
       {chosen && job && (
         <ConfirmPanel
           action={`${job.label} ${chosen.name}`}
           command={job.command(chosen.name)}
-          isDestructive={job === JOBS['take-over']}
+          isDestructive={job.isDestructive}
           request={() => begin(job, chosen.id)}
         >
           <p>{job.text}</p>

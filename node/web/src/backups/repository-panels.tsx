@@ -5,21 +5,22 @@ import { asProblem, Problem } from '../api/problem';
 import type { BackupRepository } from '../api/types';
 import { follow } from '../operations/follow';
 import { notify, notifyProblem } from '../shell/notices';
-import { navigate, panelHref } from '../shell/router';
 import { holm } from '../text/command';
+import { exactDuration, parseSeconds } from '../text/durations';
+import { Callout } from '../widgets/callout';
 import { useDraft } from '../widgets/draft';
 import { CheckField, NameField, SelectField, TextField } from '../widgets/fields';
 import { FormPanel } from '../widgets/panel';
 import { newPassphrase } from './recovery-sheet';
 import { LimitFields, NO_S3, parseRate, rateText, S3Fields, s3Settings, s3Variables } from './repository-fields';
-import { localTimeZone, protectionWarning } from './repository-state';
+import { localTimeZone, protectionWarning, WRITE_LIMITS } from './repository-state';
+import { type IssuedSheet, showSheet } from './sheet-forms';
 
-/** The node writes to the store before it responds. */
-const LIMITS = { limitMs: 3 * 60_000, retryLimitMs: 3 * 60_000 };
+const GRACE_S_MAX = 365 * 86_400;
 
 interface AddRepositoryPanelProps {
   isFirst: boolean;
-  onCreated: (repository: BackupRepository, passphrase: string) => void;
+  onCreated: (sheet: IssuedSheet) => void;
 }
 
 export function AddRepositoryPanel({ isFirst, onCreated }: AddRepositoryPanelProps): VNode {
@@ -55,7 +56,7 @@ export function AddRepositoryPanel({ isFirst, onCreated }: AddRepositoryPanelPro
       bandwidth_bytes_per_s: parseRate(bandwidth),
       window,
     };
-    const repository = await write('post', '/v1/backup-repositories', { body, ...LIMITS }).catch((error) => {
+    const repository = await write('post', '/v1/backup-repositories', { body, ...WRITE_LIMITS }).catch((error) => {
       const { code, message, isOutcomeUnknown } = asProblem(error);
       throw isOutcomeUnknown && !existing
         ? new Problem(
@@ -66,20 +67,16 @@ export function AddRepositoryPanel({ isFirst, onCreated }: AddRepositoryPanelPro
         : error;
     });
     if (existing) {
-      notify(`Added repository ${name}, read-only.`);
+      notify(`Added repository ${name}, read-only.`, repository.node_problems);
       await write('post', '/v1/backup-repositories/{repository}/scan', { path: { repository: repository.id } }).then(
         follow,
         (error) => notifyProblem(`Cannot list the backups in ${name}.`, asProblem(error)),
       );
       return;
     }
-    onCreated(repository, generated);
-    // The passphrase must reach the user even if the form was closed meanwhile.
-    if (location.href === url) navigate(panelHref('sheet', repository.id), { replace: true });
-    else
-      notify(`Created repository ${name}.`, [
-        `Its passphrase is \`${generated}\`. Write it down now, because Holm cannot show it again.`,
-      ]);
+    const sheet = { repository, passphrase: generated };
+    onCreated(sheet);
+    showSheet(sheet, url, `Created repository ${name}.`);
   }
 
   const command = holm('backup repository create', [name || 'NAME', place || 'LOCATION'], {
@@ -162,8 +159,13 @@ export function AddRepositoryPanel({ isFirst, onCreated }: AddRepositoryPanelPro
 /** Sends only the settings that the user changed. */
 export function EditRepositoryPanel({ repository }: { repository: BackupRepository }): VNode {
   const [before] = useState(repository);
-  const { id, name } = before;
-  const { values, bind } = useDraft({ place: before.location, hasNewKeys: false, passphrase: '' });
+  const { id, name, grace_s: presentGraceS = 0 } = before;
+  const { values, bind } = useDraft({
+    place: before.location,
+    hasNewKeys: false,
+    passphrase: '',
+    grace: exactDuration(presentGraceS),
+  });
   const s3 = useDraft({ ...NO_S3, endpoint: before.endpoint ?? '', region: before.region ?? '' });
   const limits = useDraft({
     bandwidth: rateText(before.bandwidth_bytes_per_s),
@@ -172,6 +174,8 @@ export function EditRepositoryPanel({ repository }: { repository: BackupReposito
   });
   const { from, to } = limits.values;
   const timeZone = before.window?.time_zone ?? localTimeZone();
+  const graceS = parseSeconds(values.grace);
+  const isGraceShorter = graceS !== undefined && graceS < presentGraceS;
   const rate = parseRate(limits.values.bandwidth) ?? 0;
   const body = {
     location: values.place.trim() === before.location ? undefined : values.place.trim(),
@@ -182,6 +186,7 @@ export function EditRepositoryPanel({ repository }: { repository: BackupReposito
       from && to && (from !== before.window?.from || to !== before.window.to)
         ? { from, to, time_zone: timeZone }
         : undefined,
+    grace_s: graceS === presentGraceS ? undefined : graceS,
     remove_window: Boolean(before.window && !from && !to),
   };
   const command = holm('backup repository set', [name], {
@@ -193,13 +198,14 @@ export function EditRepositoryPanel({ repository }: { repository: BackupReposito
     window: body.window && `${from}-${to}`,
     'time-zone': body.window?.time_zone,
     'no-window': body.remove_window,
+    grace: body.grace_s === undefined ? undefined : exactDuration(body.grace_s).replace(' ', ''),
   });
 
   async function submit(): Promise<undefined> {
     const saved = await write('patch', '/v1/backup-repositories/{repository}', {
       path: { repository: id },
       body,
-      ...LIMITS,
+      ...WRITE_LIMITS,
     });
     notify(
       `Saved repository ${name}.${body.passphrase ? ' The passphrase is correct.' : ''}`,
@@ -212,10 +218,27 @@ export function EditRepositoryPanel({ repository }: { repository: BackupReposito
       title={`Edit repository ${name}`}
       command={(values.hasNewKeys ? s3Variables(s3.values) : '') + command}
       submitLabel="Save"
+      isDestructive={isGraceShorter}
       isBlocked={command === holm('backup repository set', [name])}
       onSubmit={submit}
     >
       <LimitFields {...limits} timeZone={timeZone} />
+      <TextField
+        label="Grace period"
+        {...bind('grace')}
+        help="How long you can bring back an expired or deleted backup."
+        error={
+          graceS === undefined || graceS > GRACE_S_MAX
+            ? 'Enter a duration of at most 365 days, such as `12 h` or `7 d`, or enter `0`.'
+            : undefined
+        }
+      />
+      {isGraceShorter && (
+        <Callout
+          tone="bad"
+          text="Holm permanently removes expired and deleted backups sooner. First bring back those that you need."
+        />
+      )}
       <TextField
         label="Location"
         required

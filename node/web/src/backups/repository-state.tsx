@@ -5,6 +5,9 @@ import { type Query, useQuery } from '../live/query';
 import { may } from '../session/session';
 import { choicesOf, SelectField } from '../widgets/fields';
 
+/** The node writes to the store before it responds. */
+export const WRITE_LIMITS = { limitMs: 3 * 60_000, retryLimitMs: 3 * 60_000 };
+
 export function useRepositories(): Query<BackupRepository[]> {
   return useQuery(may('GET /v1/backup-repositories') ? 'repositories' : null, (signal) =>
     list('/v1/backup-repositories', { signal }),
@@ -29,8 +32,9 @@ export function RepositoryField({
 
 export function protectionWarning({ protection }: BackupRepository): string | undefined {
   if (!protection || protection === 'protected') return undefined;
-  const cause = protection === 'not-versioned' ? 'the bucket has no versioning' : 'its credentials can delete versions';
-  return `This repository is not protected against ransomware, because ${cause}.`;
+  return protection === 'not-versioned'
+    ? 'This repository is not protected against ransomware, because the bucket has no versioning.'
+    : 'This repository may not be protected against ransomware. The store did not prove that the credentials cannot delete versions.';
 }
 
 export function localTimeZone(): string {

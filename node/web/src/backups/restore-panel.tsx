@@ -50,6 +50,7 @@ export function RestoreBackupPanel({ backup, name: ownName, vm }: { backup: Back
     name: vm ? `${ownName.slice(0, 54)}-restored` : ownName,
     project: ownProject,
     off: false,
+    salvage: false,
   });
   const trashMs = useTrashMs();
   const [step, setStep] = useState<string>();
@@ -60,7 +61,7 @@ export function RestoreBackupPanel({ backup, name: ownName, vm }: { backup: Back
 
   function begin(): Promise<Operation> {
     setStep('Reading the repository…');
-    const body = { name, replace_disk: Boolean(replaced), off: values.off };
+    const body = { name, replace_disk: Boolean(replaced), off: values.off, ...(values.salvage && { salvage: true }) };
     return write('post', '/v1/backups/{backup}/restore', {
       ...ofBackup(backup),
       project,
@@ -100,6 +101,7 @@ export function RestoreBackupPanel({ backup, name: ownName, vm }: { backup: Back
     name: name || 'NAME',
     'replace-disk': Boolean(replaced),
     off: values.off,
+    salvage: values.salvage,
     project,
   });
   return (
@@ -121,7 +123,11 @@ export function RestoreBackupPanel({ backup, name: ownName, vm }: { backup: Back
         The data returns to its state of <strong>{moment(backup.taken_at)}</strong>.
       </p>
       {backup.damage && (
-        <Callout tone="bad" title="This backup is damaged, so the restore may fail" text={backup.damage} />
+        <Callout
+          tone="bad"
+          title="This backup is damaged, so the restore may fail"
+          text={[backup.damage, 'To get the data that is still readable, select the salvage option below.']}
+        />
       )}
       {vm && (
         <SelectField
@@ -156,6 +162,11 @@ export function RestoreBackupPanel({ backup, name: ownName, vm }: { backup: Back
         label="Leave the VM off"
         {...bind('off')}
         help="Otherwise it starts if it was running at the time of the backup."
+      />
+      <CheckField
+        label="Salvage damaged data"
+        {...bind('salvage')}
+        help="Holm writes zeros in place of unreadable data, lists the lost ranges, and does not start the VM."
       />
     </FormPanel>
   );

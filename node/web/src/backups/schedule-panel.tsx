@@ -149,7 +149,10 @@ export function SchedulePanel({ repositories, present, taken = [] }: SchedulePan
         </p>
       </fieldset>
       {keepsFewer && (
-        <Callout tone="bad" text="Holm permanently deletes the backups that these numbers no longer cover." />
+        <Callout
+          tone="bad"
+          text="The backups that these numbers no longer cover expire. Holm permanently deletes them after the grace period of the repository."
+        />
       )}
       <TextField
         label="Drill every"

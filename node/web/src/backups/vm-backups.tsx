@@ -3,7 +3,7 @@ import { list } from '../api/client';
 import type { Backup, Vm } from '../api/types';
 import { useQuery } from '../live/query';
 import { currentUser, may } from '../session/session';
-import { href, panelHref, param } from '../shell/router';
+import { here, href, panelHref, param } from '../shell/router';
 import { bytes, moment } from '../text/units';
 import { allows } from '../vms/vm-state';
 import { Badge } from '../widgets/badge';
@@ -14,6 +14,7 @@ import { Prose, Time } from '../widgets/prose';
 import { SearchedTable } from '../widgets/searched-table';
 import { RowAction } from '../widgets/table';
 import { DeleteBackupPanel, DrillPanel, referenceOf } from './backup-panels';
+import { DeletedBackups } from './deleted-backups';
 import { FilesPanel } from './files-panel';
 import { RestoreBackupPanel } from './restore-panel';
 
@@ -44,6 +45,16 @@ function Schedule({ vm: { id, project } }: { vm: Vm }): VNode | null {
   return (
     <>
       {data.problems.length > 0 && <Callout tone="bad" text={data.problems} />}
+      {data.lost_disk_backup && (
+        <Callout
+          tone="warn"
+          text={`The earlier root disk of this VM is in backup \`${data.lost_disk_backup.slice(0, 12)}\`. Later backups do not contain that disk.`}
+        >
+          <p>
+            <a href={here({ show: undefined, q: data.lost_disk_backup.slice(0, 12) })}>Show that backup</a>
+          </p>
+        </Callout>
+      )}
       {data.schedules.length > 0 ? (
         <Callout
           tone="info"
@@ -114,11 +125,23 @@ export function VmBackups({ project, name, vm }: { project: string; name: string
       </>
     );
   };
+  if (param('show') === 'deleted')
+    return (
+      <Section
+        title="Expired and deleted backups"
+        actions={<ButtonLink href={here({ show: undefined, q: undefined })} label="Current backups" />}
+      >
+        <DeletedBackups filter={filter} />
+      </Section>
+    );
   return (
     <Section
       title="Backups"
       actions={
-        canChange && vm && allows(vm, 'backup') && <ButtonLink href={panelHref('back-up')} label="Back up now" />
+        <>
+          <ButtonLink href={here({ show: 'deleted', q: undefined })} label="Expired and deleted" />
+          {canChange && vm && allows(vm, 'backup') && <ButtonLink href={panelHref('back-up')} label="Back up now" />}
+        </>
       }
     >
       <Loaded query={query}>
@@ -134,7 +157,7 @@ export function VmBackups({ project, name, vm }: { project: string; name: string
               label="Backups"
               rows={backups.toSorted((a, b) => b.taken_at.localeCompare(a.taken_at))}
               rowKey={referenceOf}
-              searchText={({ taken_at, repository }) => `${moment(taken_at)} ${repository}`}
+              searchText={({ id, taken_at, repository }) => `${moment(taken_at)} ${repository} ${id.slice(0, 12)}`}
               columns={[
                 {
                   title: 'Taken',
@@ -152,7 +175,12 @@ export function VmBackups({ project, name, vm }: { project: string; name: string
                 { title: 'Repository', cell: ({ repository }) => repository },
                 {
                   title: 'Kept',
-                  cell: ({ schedule }) => (schedule ? `By schedule ${schedule}` : 'Until it is deleted'),
+                  cell: ({ schedule, last_of_disk }) => (
+                    <>
+                      {schedule && !last_of_disk ? `By schedule ${schedule}` : 'Until it is deleted'}
+                      {last_of_disk && <p class="muted">Last backup of a lost, replaced or detached disk</p>}
+                    </>
+                  ),
                 },
                 canChange && { title: '', cell: actions },
               ]}

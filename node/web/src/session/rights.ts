@@ -30,6 +30,7 @@ export const RIGHTS = {
   'POST /v1/backup-repositories': ['administrator', 'cluster'],
   'POST /v1/backup-schedules': ['administrator', 'cluster'],
   'POST /v1/backups': ['operator', 'project'],
+  'POST /v1/backups/{backup}/undelete': ['administrator', 'cluster'],
   'POST /v1/cluster/reboot': ['administrator', 'cluster'],
   'POST /v1/flavors': ['administrator', 'project'],
   'POST /v1/image-downloads': ['operator', 'project'],

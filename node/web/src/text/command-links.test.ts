@@ -23,3 +23,10 @@ test('a command stays if the page would do something else', () => {
   ];
   expect(lines.filter(place)).toEqual([]);
 });
+
+test('a command for a named repository opens its form', () => {
+  const place = (command: string): unknown => placeOf(`holm backup repository ${command}`, () => undefined);
+  expect(place('take-over nas')).toMatchObject({ label: 'nas › Take over', form: 'take-over', target: 'nas' });
+  expect(place('set nas --test-passphrase')).toMatchObject({ form: 'confirm-sheet', target: 'nas' });
+  expect(place('scan NAME')).toEqual({ label: 'Backups', path: ['backups'] });
+});

@@ -8,6 +8,8 @@ export interface Place {
   path: string[];
   /** The form to open there. */
   form?: string;
+  /** The record for which the form opens. */
+  target?: string;
   requires?: Guarded;
 }
 
@@ -38,6 +40,7 @@ const PAGES: [command: RegExp, place: Place][] = [
     { label: 'Rollouts', path: ['cells', 'rollouts'], requires: 'GET /v1/cells' },
   ],
   [/^alert target\b/, { label: 'Alerts', path: ['alerts'], requires: 'GET /v1/alerts' }],
+  [/^backup (undelete|list --deleted)\b/, { label: 'Expired and deleted backups', path: ['backups', 'deleted'] }],
   [/^backup (?!recover|restore --all)|^vm backup$/, { label: 'Backups', path: ['backups'] }],
 ];
 
@@ -68,14 +71,29 @@ const NODE_FORMS = new Map([
   ['uncordon', 'Uncordon'],
 ]);
 
+const REPOSITORY_FORMS = new Map<string, [label: string, form: string]>([
+  ['sheet', ['New recovery sheet', 'new-sheet']],
+  ['set --test-passphrase', ['Confirm recovery sheet', 'confirm-sheet']],
+  ['scan', ['Scan', 'scan']],
+  ['take-over', ['Take over', 'take-over']],
+  ['test', ['Test from all nodes', 'test-repository']],
+]);
+
+function repositoryForm(command: string): Place | undefined {
+  const [, verb = '', target, option = ''] = /^backup repository (\S+) (\w[\w.-]*)( --\S+)?$/.exec(command) ?? [];
+  const [label, form] = REPOSITORY_FORMS.get(verb + option) ?? [];
+  if (!form || target === 'NAME') return undefined;
+  return { label: `${target} › ${label}`, path: ['backups'], form, target, requires: ADMINISTRATOR };
+}
+
 /**
  * `idOfVm` resolves a name. A command of a VM or a node gets a link only if its form has all its options.
  */
 export function placeOf(line: string, idOfVm: (name: string) => string | undefined): Place | undefined {
   const command = /^holm (.+)$/.exec(line)?.[1];
   if (!command) return undefined;
-  const page = PAGES.find(([pattern]) => pattern.test(command));
-  if (page) return page[1];
+  const place = repositoryForm(command) ?? PAGES.find(([pattern]) => pattern.test(command))?.[1];
+  if (place) return place;
   const [, verb = '', name = '', option = ''] = /^([a-z ]+) (\w[\w./-]*)( --[a-z-]+)?$/.exec(command) ?? [];
   const [label, tab = '', form] = OF_VM.get(verb + option) ?? [];
   const id = label && idOfVm(name);

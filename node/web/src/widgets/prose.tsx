@@ -51,7 +51,7 @@ export function Prose({ text }: { text: string }): VNode {
     const place = places[index];
     if (place) {
       return (
-        <a class="inline" href={href(place.path, { do: place.form })}>
+        <a class="inline" href={href(place.path, { do: place.form, on: place.target })}>
           {place.label}
         </a>
       );

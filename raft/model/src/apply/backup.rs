@@ -1,9 +1,13 @@
 //! The backups that the cluster makes itself.
 
+mod coverage;
 mod expiry;
+mod findings;
+mod removal;
 mod repository;
 mod run;
 mod schedule;
+mod series;
 mod turn;
 
 pub(super) use self::repository::check_limits;
@@ -30,6 +34,7 @@ impl Cx<'_> {
                 check_expected(*expected, repository.revision)?;
                 repository.location = location.clone().unwrap_or(repository.location);
                 repository.key_file = key_file.unwrap_or(repository.key_file);
+                repository.is_sheet_confirmed |= key_file.is_some() && self.knows(9);
                 repository.limits = limits.clone().unwrap_or(repository.limits);
                 if let Some(accepted) = *protection {
                     repository.protection = Some(accepted);
@@ -47,6 +52,18 @@ impl Cx<'_> {
             BackupChange::Forget { repository, backup, force } => {
                 self.forget_on_request(*repository, *backup, *force)
             }
+            BackupChange::Undelete { repository, backup } => self.undelete_backup(*repository, *backup),
+            BackupChange::SetGrace { id, grace_s, expected } => {
+                let repository = self.repository(*id)?.clone();
+                check_expected(*expected, repository.revision)?;
+                self.put_repository(Repository { chosen_grace_s: Some(*grace_s), ..repository }, "changed")
+            }
+            &BackupChange::IssueSheet { id, key_file } => {
+                self.check_writable(id)?;
+                let repository =
+                    Repository { key_file, is_sheet_confirmed: false, ..self.repository(id)?.clone() };
+                self.put_repository(repository, "sheet-issued")
+            }
             BackupChange::BeginTurn { operation, node } => self.begin_backup_turn(*operation, *node),
             BackupChange::ReportTurn { operation, sequence, report } => {
                 self.report_backup_turn(*operation, *sequence, report)
@@ -57,6 +74,8 @@ impl Cx<'_> {
     /// Removes the results of a deleted VM, whose backups stay. The volumes of a drill go with its VM.
     pub(super) fn forget_backup_results(&mut self, vm: &Vm) {
         self.state.vault.results.remove(&vm.id);
+        self.state.vault.exported_at.remove(&vm.id);
+        self.forget_series(vm.id);
         if self.state.vault.drill_vms.remove(&vm.id).is_none() {
             return;
         }
@@ -76,6 +95,7 @@ impl Cx<'_> {
     /// Lets the backups from which a VM was restored count as its latest one.
     pub(super) fn inherit_backups(&mut self, vm: &Vm) {
         let own = self.state.vault.catalog.values().filter(|it| is_backup_of(self.state, it, vm));
+        let own = own.filter(|it| it.damage.is_none() || !self.knows(9));
         if let Some(at) = own.map(|it| it.content.taken_at.min(self.at)).max()
             && self.state.vms.contains_key(&vm.id)
         {
@@ -85,6 +105,9 @@ impl Cx<'_> {
 
     /// Keeps the schedules running after the clock has moved by `by_ms`, to `now`.
     pub(super) fn step_backup_clock(&mut self, now: Timestamp, by_ms: i64) {
+        self.move_grace_periods(|at| Timestamp(at.0.saturating_add_signed(by_ms)));
+        let vault = &mut self.state.vault;
+        vault.exported_at = vault.exported_at.iter().map(|(vm, at)| (*vm, now.min(*at))).collect();
         for mut schedule in self.state.vault.schedules.values().cloned().collect::<Vec<_>>() {
             schedule.doubts_clock |= by_ms <= -DOUBTFUL_STEP_BACK_MS || by_ms >= DOUBTFUL_STEP_FORWARD_MS;
             let retry = schedule.retry.as_mut().map(|retry| &mut retry.at);

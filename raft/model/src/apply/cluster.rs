@@ -52,6 +52,9 @@ impl Cx<'_> {
             if before < 7 && c.to >= 7 {
                 self.record_existing_files();
             }
+            if before < 8 && c.to >= 8 {
+                self.record_existing_backups();
+            }
         }
         Ok(Outcome::Nothing)
     }

@@ -60,6 +60,8 @@ pub fn begin_generation(
         // The new generation continues from the clock of its only member.
         cx.step_tokens(ClockStep { from, to: at, is_agreed: at >= Timestamp::WRITTEN });
     }
+    // The clock of the new generation is unrelated to that of the old one.
+    cx.move_grace_periods(|_| at);
     cx.tell(number, source, kept);
     cx.end_reboot_after_recovery();
     cx.end_shutdown_after_recovery(is_complete);

@@ -146,7 +146,7 @@ pub(super) fn check_sha256(field: &str, sha256: &str) -> Result<(), Reason> {
     Err(invalid(field, codes::invalid_sha256()))
 }
 
-fn check_disk(kind: ImageKind, disk: &ImageDisk) -> Result<(), Reason> {
+pub(super) fn check_disk(kind: ImageKind, disk: &ImageDisk) -> Result<(), Reason> {
     if kind == ImageKind::Kernel {
         return Err(invalid("disk", codes::kernel_with_disk()));
     }

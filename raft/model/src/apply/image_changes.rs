@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use crate::apply::aggregate::change;
 use crate::apply::context::{Cx, check_expected, invalid, not_found, wrong_state};
-use crate::apply::image::check_properties;
-use crate::command::{CreateImage, DeleteImage, QueueImage, UpdateImage};
+use crate::apply::image::{check_disk, check_properties};
+use crate::command::{CreateImage, DeleteImage, QueueImage, ReportImage, UpdateImage};
 use crate::records::image::{MIN_DISK_GIB, MIN_MEMORY_MIB, PROTECTED, QueuedImage};
 use crate::values::reply::{Kind, Outcome, Reason};
 use crate::values::{codes, limits};
@@ -32,6 +32,22 @@ impl Cx<'_> {
     }
 
     pub(super) fn fill_image(&mut self, c: &CreateImage) -> Result<Outcome, Reason> {
+        let same = self
+            .state
+            .images
+            .get(&c.id)
+            .filter(|it| it.sha256 == c.sha256 && it.project == self.actor.project);
+        if let Some(disk) = &c.disk
+            && self.knows(9)
+            && same.is_some_and(|image| image.is_placeholder())
+        {
+            check_disk(c.kind, disk)?;
+            let outcome = self.report_image(&ReportImage { node: c.holder, image: c.id, held: true })?;
+            let image = self.state.images.get_mut(&c.id).expect("the placeholder exists");
+            (image.kind, image.disk, image.revision) = (c.kind, c.disk.clone(), self.revision);
+            self.event(Kind::Image, c.id, &c.name, "changed", "");
+            return Ok(outcome);
+        }
         let queued = self.state.queued_images.get(&c.id).filter(|image| image.project == self.actor.project);
         let queued = queued.cloned().ok_or_else(|| match self.state.images.get(&c.id) {
             Some(_) => wrong_state(codes::image_has_file(&c.name)),

@@ -118,6 +118,15 @@ impl Cx<'_> {
             Job::RestoreTrash(job) => self.end_trash_job(vm, job, result),
             Job::Image(_) => {}
         }
+        if *result == OperationResult::Succeeded || result.may_have_succeeded() {
+            match job {
+                Job::Rebuild(_) if vm.spec.size.disk_gib > 0 => self.begin_series(vm.id.into(), false),
+                Job::RestoreTrash(job) if !job.creates_vm => {
+                    job.disks.iter().for_each(|disk| self.begin_series(disk.to, true))
+                }
+                _ => {}
+            }
+        }
         // If the disks of a new VM have not arrived, its node then reports them as missing.
         let creates_vm =
             matches!(job, Job::Clone(_) | Job::RestoreTrash(RestoreDisks { creates_vm: true, .. }));

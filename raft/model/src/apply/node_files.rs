@@ -42,6 +42,9 @@ impl Cx<'_> {
         } else {
             vm.root.is_missing = vm.root.exists;
         }
+        if was_missing != vm.root.is_missing && may_create_root_disk(self.state, &vm) {
+            self.begin_series(id.into(), false);
+        }
         match (was_missing, vm.root.is_missing) {
             (false, true) => {
                 self.event(Kind::Vm, id, &vm.name, "disk-missing", root_missing(self.state, &vm))

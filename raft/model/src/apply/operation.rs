@@ -68,6 +68,11 @@ impl Cx<'_> {
             (_, Work::Migration(_) | Work::Mirror(_) | Work::Backup(_)) => return Err(Reason::StaleReport),
             (Milestone::Commit, _) => {
                 self.change_operation(c.operation).is_committing = true;
+                if self.knows(9)
+                    && let Work::Restore(restore) = &mut self.change_operation(c.operation).work
+                {
+                    restore.losses.clone_from(&c.losses);
+                }
                 self.trash_replaced(&operation);
             }
             (Milestone::Succeed, Work::Restore(_)) => {

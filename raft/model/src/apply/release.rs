@@ -104,6 +104,10 @@ impl Cx<'_> {
             self.end_snapshots(vm);
             self.end_mirror(vm);
             vm.root = RootDisk { is_purged: vm.root.is_purged, ..RootDisk::default() };
+            // A restored state may be older than the creation of the disk.
+            if vm.status != VmStatus::Deleting && vm.spec.size.disk_gib > 0 {
+                self.begin_series(vm.id.into(), false);
+            }
         }
         vm.pending = None;
         vm.recovery.vacate = None;
@@ -203,6 +207,7 @@ impl Cx<'_> {
         let id = vm.id;
         let before = self.state.vms.insert(id, vm);
         self.alert_if_failed(id);
+        self.follow_in_backups(id, before.as_deref());
         self.state.move_seat(before.as_deref().and_then(Vm::seat), seat);
         self.state.move_seat(before.as_deref().and_then(Vm::reserved_seat), reserved_seat);
         let before = before.as_deref().and_then(Vm::building);

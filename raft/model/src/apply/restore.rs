@@ -43,7 +43,8 @@ impl Cx<'_> {
     /// Begins or continues the operation for a checked request on a VM that is off. The caller stores the VM.
     pub(super) fn open_restore(&mut self, vm: &mut Vm, request: &RestoreRequest, created_vm: bool) {
         let lost_disk = self.state.awaited_restore(vm).is_some_and(|(_, restore)| restore.lost_disk);
-        let work = Work::Restore(Restore { request: request.clone(), created_vm, lost_disk });
+        let work =
+            Work::Restore(Restore { request: request.clone(), created_vm, lost_disk, losses: Vec::new() });
         let awaited =
             self.state.awaited_restore(vm).filter(|(_, awaited)| request.continues(&awaited.request));
         if let Some(id) = awaited.map(|(operation, _)| operation.id) {
@@ -73,6 +74,7 @@ impl Cx<'_> {
         let filled = volumes.iter().filter_map(|one| self.state.volume_for_restore(vm, one, &volumes));
         let root = restore.request.disk_sha256.as_ref().map(|_| vm.id.into());
         let written: Vec<DiskId> = filled.map(|volume| volume.id.into()).chain(root).collect();
+        self.continue_series(vm, &restore.request.clone());
         self.confirm_disks(vm, written);
         self.inherit_backups(vm);
         self.finish_restored_volumes(vm, &volumes);
@@ -114,7 +116,7 @@ impl Cx<'_> {
         vm.restored = None;
         // The next disk is made from the image, and needs its first boot.
         vm.origin.iter_mut().for_each(|origin| origin.skips_user_data = false);
-        needed.map(|restore| Restore { lost_disk: true, ..restore })
+        needed.map(|restore| Restore { lost_disk: true, losses: Vec::new(), ..restore })
     }
 
     /// Refuses to start a VM that would run without the data of its restore.

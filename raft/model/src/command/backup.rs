@@ -60,6 +60,35 @@ pub enum BackupChange {
         sequence: u64,
         report: BackupReport,
     },
+    /// Returns a backup from its grace period to the catalogue.
+    Undelete {
+        repository: RepositoryId,
+        backup: Digest,
+    },
+    SetGrace {
+        id: RepositoryId,
+        grace_s: u32,
+        expected: Option<Revision>,
+    },
+    /// The store has a key file for a new recovery sheet.
+    IssueSheet {
+        id: RepositoryId,
+        key_file: Digest,
+    },
+}
+
+impl BackupChange {
+    pub(super) fn needs_version_8(&self) -> bool {
+        let Self::ReportTurn { report, .. } = self else {
+            return matches!(self, Self::Undelete { .. } | Self::SetGrace { .. } | Self::IssueSheet { .. });
+        };
+        match report {
+            BackupReport::Surveyed { .. } | BackupReport::End(TurnEnd::StoreFull(_)) => true,
+            BackupReport::End(TurnEnd::Saved { content, .. }) => !content.series.is_empty(),
+            BackupReport::Found { backups, .. } => backups.iter().any(|it| !it.content.series.is_empty()),
+            BackupReport::Index(_) | BackupReport::ReplaceIndexes { .. } | BackupReport::End(_) => false,
+        }
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -120,6 +149,12 @@ pub enum BackupReport {
         saved_vms: Option<SavedVms>,
     },
     End(TurnEnd),
+    /// The snapshots without a record, and the highest sequence number among them.
+    Surveyed {
+        unlisted: Vec<Digest>,
+        last_sequence: u64,
+        is_ahead: bool,
+    },
 }
 
 /// The texts come from the node.
@@ -148,12 +183,14 @@ pub enum TurnEnd {
     Drilled {
         summary: String,
     },
-    /// `indexes` are all index files of the store, and `missing` the backups whose snapshots it lacks.
+    /// `indexes` are all index files of the store, and `missing` the backups that its owner has pruned.
     Scanned {
         indexes: Vec<Digest>,
         missing: Vec<Digest>,
         summary: String,
     },
+    /// A backup does not fit into the store.
+    StoreFull(String),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

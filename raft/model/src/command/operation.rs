@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::records::operation::JobResult;
+use crate::records::vm::LostData;
 use crate::values::id::{NodeId, OperationId, Revision};
 
 /// Records a milestone that the operation's node has reached. Progress between milestones stays out of the log.
@@ -11,6 +12,9 @@ pub struct AdvanceOperation {
     pub operation: OperationId,
     pub node: NodeId,
     pub milestone: Milestone,
+    /// With the `Commit` of a restore, the data that its disks lack. From cluster version 8.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub losses: Vec<LostData>,
 }
 
 /// A point in an operation that the log must order against a cancellation.

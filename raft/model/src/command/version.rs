@@ -15,6 +15,10 @@ impl Command {
     pub fn needs_version(&self) -> u32 {
         match self {
             Self::RaiseVersion(raise) => raise.to,
+            Self::AdvanceOperation(advance) if !advance.losses.is_empty() => 8,
+            Self::BeginRestore(restore) if restore.request.salvages() => 8,
+            Self::CreateVm(vm) if vm.guest.restore.as_ref().is_some_and(|it| it.salvages()) => 8,
+            Self::ChangeBackups(change) if change.needs_version_8() => 8,
             Self::PurgeVm(_) | Self::PurgeVolume(_) | Self::RestoreTrash(_) | Self::EmptyTrash(_) => 7,
             Self::ReportTrash(_) | Self::ReportFiles(_) => 7,
             Self::ChangeBackups(_) | Self::ChangeFleet(_) => 7,

@@ -9,7 +9,7 @@ pub fn check(state: &State) -> Result<(), String> {
     let mut used = running
         .map(|run| run.repository)
         .chain(vault.schedules.values().map(|it| it.repository))
-        .chain(vault.catalog.keys().map(|key| key.0));
+        .chain(vault.catalog.keys().chain(vault.removed.keys()).map(|key| key.0));
     if let Some(id) = used.find(|id| !vault.repositories.contains_key(id)) {
         return Err(format!("repository {id} is in use, but does not exist"));
     }
@@ -26,6 +26,7 @@ pub fn check(state: &State) -> Result<(), String> {
         }
         if vault
             .in_repository(id)
+            .chain(vault.removed_from(id).map(|it| &it.backup))
             .any(|it| repository.forgotten.contains(&it.id) || it.sequence > repository.last_sequence)
         {
             return Err(format!(
@@ -33,7 +34,10 @@ pub fn check(state: &State) -> Result<(), String> {
             ));
         }
     }
-    match vault.results.keys().find(|vm| !state.vms.contains_key(*vm)) {
+    if let Some((_, id)) = vault.removed.keys().find(|key| vault.catalog.contains_key(*key)) {
+        return Err(format!("backup {id} is both listed and removed"));
+    }
+    match vault.results.keys().chain(vault.exported_at.keys()).find(|vm| !state.vms.contains_key(*vm)) {
         Some(vm) => Err(format!("VM {vm} has results of backups, but does not exist")),
         None => Ok(()),
     }

@@ -26,7 +26,10 @@ pub fn check(state: &State) -> Result<(), String> {
         let restored = vm.restored.map(|restored| (restored.operation, OperationState::Succeeded));
         for (id, expected) in running.into_iter().chain(restored) {
             let operation = state.operations.get(&id).filter(|operation| operation.vm() == Some(vm.id));
-            if operation.map(|operation| operation.state()) != Some(expected) {
+            // A salvage that has lost data is shown as failed, although the VM has its disks.
+            if operation.map(|it| it.end.as_ref().map_or(OperationState::Running, |end| end.result.state()))
+                != Some(expected)
+            {
                 return Err(format!("VM {}: operation {id} is missing or not {expected:?}", vm.name));
             }
         }
@@ -39,7 +42,9 @@ pub fn check(state: &State) -> Result<(), String> {
     let unsuccessful = state
         .operations
         .values()
-        .filter(|operation| is_unsuccessful(operation.state()) && !is_of_drain(operation))
+        .filter(|operation| {
+            is_unsuccessful(operation.state()) && !is_of_drain(operation) && operation.losses().is_empty()
+        })
         .count();
     if unsuccessful > FINISHED_MAX {
         return Err(format!("{unsuccessful} failed or cancelled operations are kept"));

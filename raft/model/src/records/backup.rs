@@ -2,6 +2,7 @@
 //!
 //! The log decides which files of a repository count. See `raft/restic/README.md` for the protocol.
 
+mod removed;
 mod repository;
 mod run;
 mod schedule;
@@ -10,6 +11,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+pub use self::removed::{GRACE_S_DEFAULT, GRACE_S_MAX, RemovalCause, Removed};
 pub use self::repository::{
     Bucket, Limits, Location, Problems, Protection, Repository, SavedVms, TimeWindow,
 };
@@ -20,6 +22,8 @@ use crate::values::secret::Digest;
 
 /// The cluster version that introduced these records.
 pub const VERSION: u32 = 7;
+/// The cluster version that added the grace period, the series of disks, and the surveys of a store.
+pub const GRACE_VERSION: u32 = 8;
 pub const REPOSITORIES_MAX: usize = 16;
 pub const SCHEDULES_MAX: usize = 64;
 /// Most backups in all repositories together. Schedules and scans may exceed it.
@@ -79,6 +83,17 @@ pub struct Content {
     /// Why a guest with an agent was not frozen.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub freeze_problem: Option<String>,
+    /// The [series](crate::disk_series) of the root disk, and then those of the volumes. Empty before cluster version 8.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub series: Vec<DiskId>,
+}
+
+/// The [series](crate::disk_series) of a disk that has been replaced.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Series {
+    pub id: DiskId,
+    /// Whether the disk came from a backup or from the trash.
+    pub is_restored: bool,
 }
 
 /// A VM as it was named in a backup.

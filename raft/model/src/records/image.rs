@@ -31,6 +31,10 @@ pub const OS_TYPE: &str = "os_type";
 /// and existing VMs may have it.
 pub const GUEST_AGENT: &str = "holm:guest_agent";
 
+/// The first cluster version in which `FillImage` completes a placeholder.
+pub const PLACEHOLDER_VERSION: u32 = 8;
+const UNKNOWN_FORMAT: &str = "unknown";
+
 /// An image whose file has not arrived. It reserves the id and the name, and no VM can use it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct QueuedImage {
@@ -67,6 +71,11 @@ pub struct Image {
 }
 
 impl Image {
+    /// Whether a restore has recorded this disk image without its file. No disk can be made from it.
+    pub fn is_placeholder(&self) -> bool {
+        self.disk.as_ref().is_some_and(|disk| disk.format == UNKNOWN_FORMAT)
+    }
+
     /// Whether VMs of `project` may boot from the image: images of `default` are usable by all.
     pub fn is_usable_by(&self, project: &str) -> bool {
         self.project == project || self.project == DEFAULT
@@ -103,6 +112,13 @@ pub struct ImageDisk {
     pub size_bytes: u64,
     /// SHA-256 of the raw disk, in lower-case hex.
     pub sha256: String,
+}
+
+impl ImageDisk {
+    /// The disk of a placeholder. It fits every VM, and no file has its digest.
+    pub fn unknown() -> Self {
+        Self { format: UNKNOWN_FORMAT.to_owned(), packed: None, size_bytes: 1, sha256: "0".repeat(64) }
+    }
 }
 
 /// How a VMM uses the bytes.

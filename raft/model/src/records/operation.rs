@@ -164,7 +164,16 @@ impl Operation {
     }
 
     pub fn state(&self) -> OperationState {
-        self.end.as_ref().map_or(OperationState::Running, |end| end.result.state())
+        match self.end.as_ref().map_or(OperationState::Running, |end| end.result.state()) {
+            // The VM has its disks, but no client may take them for complete.
+            OperationState::Succeeded if !self.losses().is_empty() => OperationState::Failed,
+            state => state,
+        }
+    }
+
+    /// The data that a salvage has replaced with zeros.
+    pub fn losses(&self) -> &[crate::records::vm::LostData] {
+        self.restore().map(|restore| restore.losses.as_slice()).unwrap_or_default()
     }
 
     /// The target, if it is a VM.

@@ -18,6 +18,7 @@
 
 mod decision;
 mod hardware;
+mod lost_data;
 mod metadata;
 mod observed;
 mod power;
@@ -45,6 +46,7 @@ use crate::values::resources::Resources;
 
 pub use self::decision::{Decision, HostReason, RUNNERS_UP_MAX, Reservation, Score};
 pub use self::hardware::{AttachedVolume, GuestProfile, Hardware, Obstacle, PendingHardware};
+pub use self::lost_data::{LostData, LostRange};
 pub use self::metadata::{DESCRIPTION_MAX, TAG_MAX, TAGS_MAX, VmMetadata, check_tag};
 pub use self::observed::{Observed, ObservedState};
 pub use self::power::{Power, StopMode, WantPower};

@@ -43,6 +43,7 @@ pub fn of_repository(state: &State, now: Timestamp, kind: AlertKind, id: Reposit
                 .find(|it| overdue(0, &|it| it.completed_at, it))
                 .map(|it| codes::alert_schedule_overdue(&it.name)),
         },
+        AlertKind::BackupCheckFailed if problems.is_ahead => Some(codes::alert_store_ahead(name)),
         AlertKind::BackupCheckFailed => match &problems.check {
             Some(cause) => Some(codes::alert_check_failed(name, cause)),
             None => schedules

@@ -56,8 +56,10 @@ fn next_turn(
         return Some((operation, if is_up(state, turn.node) { turn.node } else { worker(state, run)? }));
     }
     let ready = queue().filter(|(_, run)| run.is_requested || is_window_open);
+    let needs_space = state.vault.repositories.get(&repository).is_some_and(|it| it.problems.needs_space);
     let (operation, run) = ready.min_by_key(|(operation, run)| {
-        (!run.is_requested, operation.began, matches!(run.task, Task::Save(_)))
+        let makes_space = needs_space && run.task == Task::Prune;
+        (!makes_space, !run.is_requested, operation.began, matches!(run.task, Task::Save(_)))
     })?;
     Some((operation, worker(state, run)?))
 }

@@ -14,9 +14,10 @@
 //! | 5 | 6 | cells |
 //! | 6 | 7 | operations such as restores, and messages as codes |
 //! | 7 | 8 | the record of each root disk, the trash, and the comparison of records with files |
+//! | 8 | 9 | the grace period of backups, and retention for each disk |
 
 /// The highest cluster version that this binary knows, and the version of new clusters that it creates.
-pub const CLUSTER_VERSION: u32 = 7;
+pub const CLUSTER_VERSION: u32 = 8;
 
 /// The highest rules by which apply judges. Every entry names its rules and is always judged by them, so that a replica
 /// that replays the log reaches the same state as a replica that restored a snapshot. A rule that refuses more than a
@@ -32,7 +33,8 @@ pub const CLUSTER_VERSION: u32 = 7;
 /// | 6 | Cluster version 5. |
 /// | 7 | Cluster version 6. Messages are stored as codes with arguments. |
 /// | 8 | Cluster version 7. |
-pub const RULES: u32 = 8;
+/// | 9 | Cluster version 8. A failed check of a repository expires no backup. |
+pub const RULES: u32 = 9;
 
 /// The rules that a leader writes into the entries of a cluster of `version`.
 pub const fn rules_of(version: u32) -> u32 {
@@ -43,6 +45,7 @@ pub const fn rules_of(version: u32) -> u32 {
         4 => 5,
         5 => 6,
         6 => 7,
+        7 => 8,
         _ => RULES,
     }
 }
@@ -56,6 +59,7 @@ pub const fn version_of(rules: u32) -> u32 {
         5 => 4,
         6 => 5,
         7 => 6,
+        8 => 7,
         _ => CLUSTER_VERSION,
     }
 }

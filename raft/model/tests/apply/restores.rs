@@ -127,7 +127,12 @@ impl Cluster {
     }
 
     fn advance(&self, milestone: Milestone) -> Command {
-        Command::AdvanceOperation(AdvanceOperation { operation: self.operation(), node: NODE, milestone })
+        Command::AdvanceOperation(AdvanceOperation {
+            operation: self.operation(),
+            node: NODE,
+            milestone,
+            losses: Vec::new(),
+        })
     }
 
     fn finish(&self) -> Command {

@@ -1,5 +1,7 @@
 //! The commands and records of the backups that the cluster makes itself.
 
+mod version_8;
+
 use holm_model::alert::{AlertKind, Subject};
 use holm_model::backup::*;
 use holm_model::cell::{BackupAge, CellSummary};
@@ -69,6 +71,7 @@ fn backup() -> Backup {
         left_out: vec!["a shared volume".into()],
         is_frozen: false,
         freeze_problem: None,
+        series: Vec::new(),
     };
     Backup { id: ID, repository: REPOSITORY, sequence: 0, content, damage: Some("a pack is missing".into()) }
 }
@@ -197,7 +200,8 @@ fn snapshot_with_backups_is_read_and_written_unchanged() {
         (Some(ID), Some(9), at, at);
     repository.forgotten.insert(Digest([8; 32]));
     repository.damaged_packs.insert(ID);
-    repository.problems = Problems { backup: text(), check: text(), prune: text(), is_unreadable: true };
+    repository.problems =
+        Problems { backup: text(), check: text(), prune: text(), is_unreadable: true, ..Problems::default() };
     let schedule = vault.schedules.get_mut("nightly").unwrap();
     (schedule.doubts_clock, schedule.last_run, schedule.completed_at, schedule.drilled_at) =
         (true, Some(OPERATION), at, at);

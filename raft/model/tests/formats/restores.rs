@@ -2,8 +2,8 @@
 
 use holm_model::command::*;
 use holm_model::flavor::Size;
-use holm_model::operation::{End, Operation, OperationResult};
-use holm_model::vm::{Origin, Predecessor, RestoreRequest};
+use holm_model::operation::{End, Operation, OperationResult, OperationState, Work};
+use holm_model::vm::{LostData, Origin, Predecessor, RestoreRequest, Unattended};
 use holm_model::*;
 
 use super::{check_snapshot, committed, entry, networks, steered, uuid, vm};
@@ -33,6 +33,7 @@ pub fn commands() -> Vec<Command> {
             operation,
             node: NodeId(1),
             milestone: Milestone::Commit,
+            losses: Vec::new(),
         }),
         Command::CancelOperation(CancelOperation { operation, force: true, damaged_input: true, expected }),
         Command::CloseRestore(CloseRestore { vm: vm(), abandon: true, expected }),
@@ -76,7 +77,7 @@ fn restore_with_volumes_is_read_and_written_unchanged() {
 #[test]
 fn unattended_restore_needs_version_7_and_is_written_unchanged() {
     let snapshot_schedule = Some(NewSchedule { every_s: 3600, keep: 3, max_pause_s: 60 });
-    let unattended = Some(holm_model::vm::Unattended { protects: true, snapshot_schedule });
+    let unattended = Some(holm_model::vm::Unattended { protects: true, snapshot_schedule, salvages: false });
     let entry = entry(create(RestoreRequest { unattended, ..request() }));
     assert_eq!(entry.proposal.command.needs_version(), 7);
     let committed = committed("entry-CreateVm-restore-unattended.mp", &entry.encode());
@@ -96,6 +97,13 @@ fn snapshot_with_a_restore_is_read_and_written_unchanged() {
     }
     check_snapshot("snapshot-restore.mp", &state);
 
+    let (mut salvaged, mut operation) = (state.clone(), state.operations.values().next().unwrap().clone());
+    let Work::Restore(restore) = &mut operation.work else { panic!("{operation:?}") };
+    restore.losses = losses();
+    assert_eq!(operation.state(), OperationState::Failed);
+    salvaged.operations.insert(operation.id, operation);
+    check_snapshot("snapshot-salvage.mp", &salvaged);
+
     let (succeeded, successor) = (state.operations.values().next().unwrap().clone(), OperationId(uuid(71)));
     let results = [
         None,
@@ -113,4 +121,24 @@ fn snapshot_with_a_restore_is_read_and_written_unchanged() {
     }
     state.vms.get_mut(&succeeded.vm().unwrap()).unwrap().operation = Some(OperationId(uuid(72)));
     check_snapshot("snapshot-operations.mp", &state);
+}
+
+fn losses() -> Vec<LostData> {
+    Vec::from_iter(LostData::of(Some("data".into()), &[512..1024, 4096..8192]))
+}
+
+#[test]
+fn salvage_needs_version_8_and_is_written_unchanged() {
+    let unattended = Some(Unattended { salvages: true, ..Unattended::default() });
+    let (operation, milestone) = (OperationId(uuid(71)), Milestone::Commit);
+    let commit = AdvanceOperation { operation, node: NodeId(1), milestone, losses: losses() };
+    for (file, command) in [
+        ("entry-CreateVm-restore-salvage.mp", create(RestoreRequest { unattended, ..request() })),
+        ("entry-AdvanceOperation-losses.mp", Command::AdvanceOperation(commit)),
+    ] {
+        assert_eq!(command.needs_version(), 8);
+        let entry = Entry { rules: 9, ..entry(command) };
+        let committed = committed(file, &entry.encode());
+        assert_eq!((Entry::decode(&committed).unwrap(), entry.encode()), (entry, committed));
+    }
 }

@@ -1,5 +1,7 @@
 //! Generated commands about repositories and schedules, and the rules of runs.
 
+mod grace;
+
 use holm_model::alert::{AlertKind, Subject};
 use holm_model::alerts::{Readings, Verdict, verdict};
 use holm_model::backup::*;
@@ -111,6 +113,10 @@ pub fn command(BackupStep { action, variant }: BackupStep, state: &State, n: u64
         } else {
             TurnEnd::StoreFailed("failed".into())
         }),
+        2 if n.is_multiple_of(3) => BackupReport::End(TurnEnd::StoreFull("full".into())),
+        2 if n.is_multiple_of(5) => {
+            BackupReport::Surveyed { unlisted: vec![backup], last_sequence: n, is_ahead: n.is_multiple_of(4) }
+        }
         2 => BackupReport::Index(digest(n)),
         _ => BackupReport::End(success(run, n)),
     };
@@ -136,6 +142,11 @@ pub fn command(BackupStep { action, variant }: BackupStep, state: &State, n: u64
                 });
             }
             None => nightly(),
+        },
+        (2, 0) => BackupChange::SetGrace { id: REPOSITORY, grace_s: n as u32 % 2, expected: None },
+        (2, 1..3) => BackupChange::Undelete {
+            repository: REPOSITORY,
+            backup: state.vault.removed.keys().next().map_or(backup, |key| key.1),
         },
         (1, _) => BackupChange::BeginRun { repository: REPOSITORY, request },
         _ if state.vault.schedules.is_empty() => nightly(),
@@ -239,6 +250,7 @@ impl Site {
 #[test]
 fn planned_time_runs_once_and_the_oldest_day_expires() {
     let mut site = Site::new();
+    assert!(site.change(BackupChange::SetGrace { id: REPOSITORY, grace_s: 0, expected: None }));
     for day in 1..=3 {
         let slot = ScheduleCause::Slot(site.now.after_ms(DAY_MS));
         assert!(!site.change(run_schedule(slot, day)), "the time has not come");

@@ -84,6 +84,7 @@ pub fn command_of(step: &Step, state: &State, n: u64) -> Command {
             operation: operation(state, *vm),
             node: claim(state, *vm, false).0,
             milestone: if *step == 1 { Milestone::Succeed } else { Milestone::Commit },
+            losses: Vec::new(),
         }),
         Step::Restore { vm, step: 3, flag } => Command::CancelOperation(CancelOperation {
             operation: operation(state, *vm),

@@ -81,7 +81,9 @@ fn repair(state: &State, vm: &Vm, variant: u8) -> Option<Command> {
 fn advance_operation(state: &State, vm: &Vm) -> Option<Command> {
     let (running, claim) = (state.operation_on(vm)?, vm.claim.as_ref()?);
     let (operation, node) = (running.id, claim.node);
-    let advance = |milestone| Command::AdvanceOperation(AdvanceOperation { operation, node, milestone });
+    let advance = |milestone| {
+        Command::AdvanceOperation(AdvanceOperation { operation, node, milestone, losses: Vec::new() })
+    };
     Some(match (running.migration(), &vm.destination) {
         (Some(migration), _) if running.is_committing => {
             let arrival =

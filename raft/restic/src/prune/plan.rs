@@ -18,15 +18,26 @@ pub enum Fate {
     Drop,
 }
 
+/// A snapshot that stays.
+pub struct Root {
+    pub snapshot: Id,
+    pub tree: Id,
+    pub is_recorded: bool,
+    /// Whether its turn had ended. It may then rely on packs that an earlier prune is still deleting.
+    pub is_late: bool,
+}
+
 pub struct Needs {
+    /// For each pack, whether a late snapshot needs it although no accepted index file lists it.
+    must_move: Vec<bool>,
     /// For each of [`Index::locations`].
     pub is_needed: Vec<bool>,
     /// Whether the store has every needed blob.
     pub is_complete: bool,
     /// Whether one of them is in a damaged pack.
     pub has_damage: bool,
-    /// For each pack, lower for the one to prefer. None if the store lacks it.
-    ranks: Vec<Option<(bool, bool)>>,
+    /// For each pack, whether it is missing, unaccepted and damaged. The lowest rank is preferred.
+    ranks: Vec<Option<(bool, bool, bool)>>,
 }
 
 impl Needs {
@@ -34,22 +45,31 @@ impl Needs {
         // An earlier prune may still be deleting packs that no accepted index file lists.
         let is_accepted = listed_by(index, |file| records.indexes.contains(&file));
         let rank = |(pack, is_accepted): (_, bool)| {
-            index.is_stored(pack).then(|| (!is_accepted, !index.is_intact(pack, &records.damaged)))
+            let is_stored = index.is_stored(pack);
+            (is_stored || is_accepted)
+                .then(|| (!is_stored, !is_accepted, !index.is_intact(pack, &records.damaged)))
         };
         Self {
             is_needed: vec![false; index.locations.len()],
+            must_move: vec![false; index.packs.len()],
             is_complete: true,
             has_damage: false,
             ranks: index.packs.iter().zip(is_accepted).map(rank).collect(),
         }
     }
 
-    pub fn mark(&mut self, index: &Index, kind: Kind, id: Id) {
+    /// For a recorded backup, a missing pack stays in the index, so that it counts again when it returns.
+    pub fn mark(&mut self, index: &Index, kind: Kind, id: Id, root: &Root) {
         let ranked = index
             .positions_of(kind, id)
             .filter_map(|at| Some((self.ranks[index.locations[at].pack as usize]?, at)));
         match ranked.min() {
-            Some(((_, is_damaged), at)) => {
+            Some(((true, ..), at)) => {
+                self.is_needed[at] |= root.is_recorded;
+                self.is_complete = false;
+            }
+            Some(((false, is_unaccepted, is_damaged), at)) => {
+                self.must_move[index.locations[at].pack as usize] |= is_unaccepted && root.is_late;
                 self.is_needed[at] = true;
                 self.has_damage |= is_damaged;
             }
@@ -66,14 +86,20 @@ pub fn fates(index: &Index, records: &Records, needs: &Needs, mut repack_bytes: 
     }
     let is_unfinished = listed_by(index, |file| records.unfinished.contains(&file));
     let fate = |(at, pack)| match (index.is_intact(pack, &records.damaged), used[at] > 0) {
+        _ if needs.must_move[at] => Fate::Repack,
         (true, is_used) if is_used || is_unfinished[at] => Fate::Keep,
+        (false, true) if !index.is_stored(pack) => Fate::Keep,
         (false, true) => Fate::Repack,
         _ => Fate::Drop,
     };
     let mut fates: Vec<Fate> = index.packs.iter().enumerate().map(fate).collect();
     let unused_percent = |at: usize| unused[at] * 100 / (used[at] + unused[at]).max(1);
-    let is_wasteful =
-        |at: &usize| fates[*at] == Fate::Keep && !is_unfinished[*at] && unused_percent(*at) >= UNUSED_PERCENT;
+    let is_wasteful = |at: &usize| {
+        fates[*at] == Fate::Keep
+            && index.is_stored(&index.packs[*at])
+            && !is_unfinished[*at]
+            && unused_percent(*at) >= UNUSED_PERCENT
+    };
     let mut wasteful: Vec<usize> = (0..fates.len()).filter(is_wasteful).collect();
     wasteful.sort_by_key(|at| Reverse(unused_percent(*at)));
     for at in wasteful {

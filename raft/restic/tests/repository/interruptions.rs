@@ -32,6 +32,12 @@ fn cut_everywhere(work: impl Fn(&Site) -> Result<()>) -> i64 {
         site.assert_all_restore();
         work(&site).unwrap();
         site.turn().prune().unwrap();
+        // A cut after the last write leaves a complete backup, which stays until the log forgets it.
+        for id in site.check(None, 0).survey.unlisted {
+            site.read(id).unwrap();
+            site.forget(id);
+            site.turn().prune().unwrap();
+        }
         let checked = site.check(None, u64::MAX);
         assert!(
             checked.findings.is_empty() && checked.damaged_backups.is_empty(),
@@ -89,6 +95,10 @@ fn backup_that_was_cut_off_during_a_prune_does_not_count() {
     })));
     assert!(matches!(turn.back_up(&disk(1..5), None), Err(Error::Stopped)));
     assert_eq!(site.files("snapshots").len(), 1, "it has written a snapshot whose data is gone");
+    let Err(Error::UnknownNeeds { snapshot, .. }) = site.turn().prune() else {
+        panic!("only a record permits its deletion")
+    };
+    site.forget(snapshot);
     assert_eq!(site.turn().prune().unwrap().removed_snapshots, 1);
 }
 
@@ -123,4 +133,19 @@ fn restore_follows_a_prune_that_moves_its_data() {
     let mut file = Reader::new(&site.repository).unwrap().open(id, DISK).unwrap();
     assert!(site.turn().prune().unwrap().freed_bytes > 20 * CHUNK as u64);
     assert!(file.read_to_end().unwrap() == expected);
+}
+
+#[test]
+fn late_snapshot_does_not_revive_packs_that_a_prune_is_deleting() {
+    let site = Site::new();
+    let (first, late) = (site.back_up(&disk(1..5)), site.turn());
+    site.forget(first);
+    let turn = site.turn();
+    turn.after_accept.set(Some(Box::new(|| {
+        assert!(matches!(late.back_up(&disk(1..5), None), Err(Error::Stopped)));
+        site.turn().prune().unwrap();
+        site.back_up(&disk(1..5));
+    })));
+    turn.prune().unwrap();
+    site.assert_all_restore();
 }

@@ -3,6 +3,7 @@
 mod damage;
 mod interruptions;
 mod model;
+mod records;
 mod site;
 mod stock_restic;
 mod writing;

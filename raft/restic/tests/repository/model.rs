@@ -1,5 +1,11 @@
 //! Explores every order of the steps of backups and prunes. A node can be cut off at any step: the log then gives the turn to
 //! another, while the first node continues to work on the store. All backups contain the same chunk.
+//!
+//! The store and the log are reliable here. `faults` explores their faults.
+
+mod cluster;
+mod faults;
+mod store;
 
 use std::collections::HashSet;
 
@@ -13,9 +19,9 @@ enum Rule {
     BackupNeedsItsTurn,
     BackupUsesOnlyAcceptedIndexes,
     PruneNeedsItsTurn,
-    PrunePrefersAcceptedPacks,
     PruneDeletesOnlyWhatItListedBefore,
-    PruneKeepsForeignSnapshots,
+    PruneDeletesOnlyForgottenSnapshots,
+    PruneCopiesUnacceptedPacks,
 }
 
 #[derive(Clone, Copy, Default, PartialEq, Eq, Hash)]
@@ -33,7 +39,7 @@ enum Step {
     AcceptIndex,
     WriteSnapshot,
     Record,
-    ListSnapshots { accepted: Set, catalog: Set },
+    ListSnapshots { accepted: Set, kept: Set },
     ListData { accepted: Set, doomed: Set, is_needed: bool },
     RewriteIndex { kept: Set, doomed: Files },
     Commit { kept: Set, doomed: Files },
@@ -48,6 +54,7 @@ struct World {
     lists: [Set; 5],
     accepted: Set,
     catalog: Set,
+    forgotten: Set,
     /// The last one has the turn.
     turns: Vec<Step>,
 }
@@ -65,15 +72,49 @@ impl World {
         promised != 0 && (promised & !self.store.snapshots != 0 || self.listed_by(!0) == 0)
     }
 
+    /// Drops the differences between states that no later step can observe.
+    fn simplified(mut self, off: Option<Rule>) -> Self {
+        self.forgotten &= self.store.snapshots;
+        for (n, list) in self.lists.iter_mut().enumerate() {
+            *list &= if self.store.indexes & 1 << n == 0 { 0 } else { self.store.packs };
+        }
+        let cut_off = self.turns.len().saturating_sub(1);
+        for (at, turn) in self.turns.iter_mut().enumerate() {
+            let is_refused = |rule| at < cut_off && off != Some(rule);
+            match turn {
+                Step::AcceptIndex | Step::Record if is_refused(Rule::BackupNeedsItsTurn) => {
+                    *turn = Step::Done
+                }
+                Step::Commit { .. } if is_refused(Rule::PruneNeedsItsTurn) => *turn = Step::Done,
+                Step::ListData { doomed, .. } if is_refused(Rule::PruneNeedsItsTurn) => *doomed = 0,
+                Step::RewriteIndex { doomed, .. } if is_refused(Rule::PruneNeedsItsTurn) => {
+                    *doomed = Files::default()
+                }
+                Step::Delete(doomed) if *doomed == Files::default() => *turn = Step::Done,
+                _ => {}
+            }
+        }
+        self
+    }
+
     fn successors(&self, turns_max: usize, off: Option<Rule>) -> Vec<Self> {
         let mut next: Vec<Self> = (0..self.turns.len())
             .filter(|at| self.turns[*at] != Step::Done)
             .map(|at| self.step(at, off))
             .collect();
         let forgettable = (0..5).filter(|n| self.catalog & 1 << n != 0);
-        next.extend(forgettable.map(|n| Self { catalog: self.catalog & !(1 << n), ..self.clone() }));
-        let (accepted, catalog) = (self.accepted, self.catalog);
-        for first in [Step::LookForChunk { accepted }, Step::ListSnapshots { accepted, catalog }] {
+        next.extend(forgettable.map(|n| Self {
+            catalog: self.catalog & !(1 << n),
+            forgotten: self.forgotten | 1 << n,
+            ..self.clone()
+        }));
+        let accepted = self.accepted;
+        let kept = if off == Some(Rule::PruneDeletesOnlyForgottenSnapshots) {
+            self.catalog
+        } else {
+            !self.forgotten
+        };
+        for first in [Step::LookForChunk { accepted }, Step::ListSnapshots { accepted, kept }] {
             next.extend(
                 (self.turns.len() < turns_max)
                     .then(|| Self { turns: [&self.turns[..], &[first]].concat(), ..self.clone() }),
@@ -112,18 +153,18 @@ impl World {
                 world.catalog |= own;
                 Step::Done
             }
-            Step::ListSnapshots { accepted, catalog } => {
-                let kept = catalog | if holds(Rule::PruneKeepsForeignSnapshots) { FOREIGN } else { 0 };
-                Step::ListData {
-                    accepted,
-                    doomed: self.store.snapshots & !kept,
-                    is_needed: self.store.snapshots & kept != 0,
-                }
-            }
+            Step::ListSnapshots { accepted, kept } => Step::ListData {
+                accepted,
+                doomed: self.store.snapshots & !kept,
+                is_needed: self.store.snapshots & kept != 0,
+            },
             Step::ListData { accepted, doomed, is_needed } => {
-                let preferred = Some(self.listed_by(accepted))
-                    .filter(|packs| *packs != 0 && holds(Rule::PrunePrefersAcceptedPacks));
+                let preferred = Some(self.listed_by(accepted)).filter(|packs| *packs != 0);
                 let kept = if is_needed { lowest(preferred.unwrap_or(self.listed_by(!0))) } else { 0 };
+                // An earlier prune may still delete a pack that the late snapshot of a cut-off backup needs.
+                let copies = kept & !self.listed_by(accepted) != 0 && holds(Rule::PruneCopiesUnacceptedPacks);
+                let kept = if copies { own } else { kept };
+                world.store.packs |= kept;
                 Step::RewriteIndex {
                     kept,
                     doomed: Files {
@@ -172,14 +213,19 @@ fn explore(turns_max: usize, off: Option<Rule>) -> Option<usize> {
     let mut states = 0;
     for foreign in [0, FOREIGN] {
         let store = Files { snapshots: 1 | foreign, indexes: 1, packs: 1 };
-        let first = World { store, lists: [1, 0, 0, 0, 0], accepted: 1, catalog: 1, turns: Vec::new() };
+        let first =
+            World { store, lists: [1, 0, 0, 0, 0], accepted: 1, catalog: 1, forgotten: 0, turns: Vec::new() };
         let (mut seen, mut pending) = (HashSet::from([first.clone()]), vec![first]);
         while let Some(world) = pending.pop() {
             if world.has_lost_data(foreign) {
                 return None;
             }
             pending.extend(
-                world.successors(turns_max, off).into_iter().filter(|next| seen.insert(next.clone())),
+                world
+                    .successors(turns_max, off)
+                    .into_iter()
+                    .map(|next| next.simplified(off))
+                    .filter(|next| seen.insert(next.clone())),
             );
         }
         states += seen.len();
@@ -201,10 +247,10 @@ fn each_rule_is_necessary() {
         BackupNeedsItsTurn,
         BackupUsesOnlyAcceptedIndexes,
         PruneNeedsItsTurn,
-        PrunePrefersAcceptedPacks,
         PruneDeletesOnlyWhatItListedBefore,
-        PruneKeepsForeignSnapshots,
+        PruneDeletesOnlyForgottenSnapshots,
+        PruneCopiesUnacceptedPacks,
     ] {
-        assert_eq!(explore(3, Some(rule)), None, "without {rule:?}");
+        assert!((3..=4).any(|turns| explore(turns, Some(rule)).is_none()), "without {rule:?}");
     }
 }

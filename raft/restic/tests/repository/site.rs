@@ -6,8 +6,8 @@ use std::fs::{self, File};
 use std::io::{self, Read};
 use std::os::unix::fs::FileExt;
 use std::path::PathBuf;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::SystemTime;
 
 use holm_restic::*;
@@ -21,6 +21,8 @@ pub const DISK: &str = "disks/root.raw";
 pub struct Cuttable {
     store: Directory,
     pub calls_left: AtomicI64,
+    /// Listings omit this file.
+    pub omitted: OnceLock<PathBuf>,
 }
 
 impl Cuttable {
@@ -47,7 +49,9 @@ impl Store for Cuttable {
         self.call()?.remove(name)
     }
     fn list(&self, folder: &str) -> io::Result<Vec<holm_store::File>> {
-        self.call()?.list(folder)
+        let mut files = self.call()?.list(folder)?;
+        files.retain(|file| self.omitted.get().is_none_or(|path| !path.ends_with(&file.name)));
+        Ok(files)
     }
     fn delete(&self, folder: &str) -> io::Result<()> {
         self.call()?.delete(folder)
@@ -121,6 +125,7 @@ impl Turn<'_> {
             let holm = Some(Origin {
                 writer: writer_id,
                 sequence: self.sequence,
+                began_ms: 0,
                 description: serde_json::Value::Null,
             });
             Snapshot {
@@ -134,6 +139,7 @@ impl Turn<'_> {
         })?;
         self.check()?;
         self.site.records.borrow_mut().backups.insert(id);
+        self.site.records.borrow_mut().open_turns.remove(&(self.sequence, 0));
         self.site.disks.borrow_mut().insert(id, disk.to_vec());
         Ok((id, totals, chunks))
     }
@@ -173,6 +179,7 @@ impl Site {
 
     pub fn turn(&self) -> Turn<'_> {
         self.turn.set(self.turn.get() + 1);
+        self.records.borrow_mut().open_turns.insert((self.turn.get(), 0));
         let (sequence, records) = (self.turn.get(), self.records.borrow().clone());
         Turn {
             site: self,
@@ -223,8 +230,11 @@ impl Site {
 fn directory() -> (tempfile::TempDir, Arc<Cuttable>) {
     // Every file is synced, which takes no time in memory.
     let dir = tempfile::tempdir_in("/dev/shm").or_else(|_| tempfile::tempdir()).unwrap();
-    let link =
-        Arc::new(Cuttable { store: Directory::open(dir.path()).unwrap(), calls_left: i64::MAX.into() });
+    let link = Arc::new(Cuttable {
+        store: Directory::open(dir.path()).unwrap(),
+        calls_left: i64::MAX.into(),
+        omitted: OnceLock::new(),
+    });
     (dir, link)
 }
 

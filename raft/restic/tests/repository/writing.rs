@@ -1,6 +1,6 @@
 //! What a backup reads and uploads, and who may write.
 
-use holm_restic::{Earlier, Error, Reader, Repository};
+use holm_restic::{Earlier, Error, Reader, Repository, Writer};
 
 use crate::site::{CHUNK, DISK, PASSPHRASE, Site, disk};
 
@@ -80,4 +80,25 @@ fn prune_keeps_the_snapshots_of_another_writer() {
     let pruned = site.turn().prune().unwrap();
     assert_eq!((pruned.foreign_snapshots, pruned.freed_bytes), (1, 0));
     site.assert_all_restore();
+}
+
+/// Other bytes would make the first backup after an upgrade upload every tree again.
+#[test]
+fn trees_keep_their_stored_form() {
+    let site = Site::new();
+    let id = site.back_up(&[disk([1, 0, 2]), disk([0; 40]), disk([3]), disk([0; 20]), vec![0; 5]].concat());
+    assert_eq!(site.repository.snapshot(id).unwrap().tree.short(), "073dd67d");
+}
+
+#[test]
+#[ignore = "it hashes 1 GiB"]
+fn backup_that_could_not_be_read_is_refused() {
+    let (site, file) = (Site::new(), tempfile::tempfile().unwrap());
+    file.set_len(8 << 40).unwrap();
+    let turn = site.turn();
+    let mut writer = Writer::begin(&site.repository, &turn.records, &turn, None).unwrap();
+    for number in 0..16 {
+        writer.add_file(&format!("disks/{number}"), &file, 8 << 20, None).unwrap();
+    }
+    assert!(matches!(writer.finish(|_, _| panic!("the tree was stored")), Err(Error::TooLarge)));
 }

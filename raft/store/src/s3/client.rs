@@ -116,8 +116,12 @@ impl Client {
         if response.status().is_success() {
             return Ok(response);
         }
-        let body = read(&mut response).unwrap_or_default();
-        Err(Failure::refusal(response.status(), response.headers(), &body, self.bucket.region()))
+        let body = read(&mut response);
+        let text = body.as_deref().unwrap_or_default();
+        let mut failure = Failure::refusal(response.status(), response.headers(), text, self.bucket.region());
+        // Without its body, the meaning of the status is unknown.
+        failure.is_temporary |= body.is_err() && failure.kind != ErrorKind::StorageFull;
+        Err(failure)
     }
 
     /// Reads a successful response. A store that fails after it has sent the status 200 reports the error in the body.
@@ -161,12 +165,21 @@ impl Client {
     pub fn put_for_headers<'a>(&self, mut action: impl S3Action<'a>, part: &Part) -> io::Result<HeaderMap> {
         let (checksum, length) = (part.content_md5(), part.bytes().to_string());
         action.headers_mut().insert("content-md5", checksum.clone());
-        let headers = [("content-md5", checksum.as_str()), ("content-length", length.as_str())];
+        let headers = [
+            ("content-md5", checksum.as_str()),
+            ("content-length", length.as_str()),
+            ("expect", "100-continue"),
+        ];
+        let mut asks_first = false;
         self.retry(self.retry_for, || {
             let content = part.reader().map_err(|error| Failure::permanent(error.to_string()))?;
             let mut content = Paced(&*self.link, content);
-            let (headers, _) =
-                self.accept(self.send(&action, &headers, SendBody::from_reader(&mut content))?)?;
+            let headers = if asks_first { &headers[..] } else { &headers[..2] };
+            let sent = self.send(&action, headers, SendBody::from_reader(&mut content));
+            // A full store closes the connection during the upload, which hides its response. The next attempt therefore
+            // waits for that response before it sends data. Not every proxy supports this, so attempts alternate.
+            asks_first = !asks_first && sent.as_ref().is_err_and(|it| it.kind == ErrorKind::NotConnected);
+            let (headers, _) = self.accept(sent?)?;
             Some(headers)
                 .filter(|headers| headers.get(ETAG).is_some_and(|tag| tag.to_str().is_ok()))
                 .ok_or_else(|| Failure::temporary("the store did not confirm the upload with an ETag"))

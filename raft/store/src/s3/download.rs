@@ -1,15 +1,15 @@
 //! Reads an object, and continues with a `Range` request when the connection is lost. Never joins parts of two versions.
 
-use std::io::{self, Read};
+use std::io::{self, ErrorKind, Read};
 use std::sync::Arc;
 
 use rusty_s3::S3Action;
 use rusty_s3::actions::GetObject;
 use ureq::BodyReader;
-use ureq::http::StatusCode;
-use ureq::http::header::{CONTENT_RANGE, ETAG};
+use ureq::http::header::ETAG;
 
 use super::client::Client;
+use super::extent::Extent;
 use super::failure::Failure;
 use crate::link::Paced;
 
@@ -17,9 +17,11 @@ pub struct Download {
     client: Arc<Client>,
     key: String,
     version: Option<String>,
-    /// The ETag and the size in the first response.
+    /// The ETag in the first response.
     tag: Option<String>,
     size_bytes: Option<u64>,
+    /// See [`Extent::marks_end`].
+    marks_end: bool,
     read_bytes: u64,
     body: Option<BodyReader<'static>>,
 }
@@ -32,6 +34,7 @@ impl Download {
             version,
             tag: None,
             size_bytes: None,
+            marks_end: false,
             read_bytes: 0,
             body: None,
         };
@@ -45,35 +48,36 @@ impl Download {
         let range = format!("bytes={from}-");
         let headers: &[_] = if from == 0 { &[] } else { &[("range", range.as_str())] };
         let response = client.send(&get(client, &self.key, self.version.as_deref()), headers, ())?;
-        let header = |name| response.headers().get(name).and_then(|value| value.to_str().ok());
-        let tag = header(ETAG).map(str::to_owned);
+        let extent = Extent::of(&response, from)?;
+        let tag = response.headers().get(ETAG).and_then(|tag| tag.to_str().ok()).map(str::to_owned);
         if from == 0 {
-            (self.tag, self.size_bytes) = (tag, response.body().content_length());
+            (self.tag, self.size_bytes) = (tag, None);
         } else if tag != self.tag {
             return Err(Failure::permanent("the object was replaced during the download"));
         }
-        let is_partial = response.status() == StatusCode::PARTIAL_CONTENT;
-        if is_partial
-            && !header(CONTENT_RANGE).is_some_and(|range| range.starts_with(&format!("bytes {from}-")))
-        {
-            return Err(Failure::temporary("the store sent a different range than requested"));
-        }
+        (self.size_bytes, self.marks_end) = (self.size_bytes.or(extent.size_bytes), extent.marks_end);
         let mut body = response.into_body().into_reader();
-        // A store or proxy that ignores `Range` starts at the beginning.
-        if !is_partial && io::copy(&mut body.by_ref().take(from), &mut io::sink())? < from {
-            return Err(Failure::temporary("the download ended early"));
+        if io::copy(&mut body.by_ref().take(extent.skip_bytes), &mut io::sink())? < extent.skip_bytes {
+            return Err(ended_early());
         }
         Ok(body)
     }
 
     fn read_once(&mut self, buffer: &mut [u8]) -> Result<usize, Failure> {
-        let mut body = match self.body.take() {
-            Some(body) => body,
-            None => self.request()?,
+        let is_new_request = self.body.is_none();
+        let mut body = match self.body.take().map_or_else(|| self.request(), Ok) {
+            Err(failure) if failure.kind == ErrorKind::UnexpectedEof && self.size_bytes.is_none() => {
+                self.size_bytes = Some(self.read_bytes);
+                return Ok(0);
+            }
+            body => body?,
         };
         let length = Paced(&*self.client.link, &mut body).read(buffer)?;
-        if length == 0 && self.size_bytes.is_some_and(|size_bytes| self.read_bytes < size_bytes) {
-            return Err(Failure::temporary("the download ended early"));
+        if length == 0 && !self.size_bytes.map_or(self.marks_end, |size_bytes| self.read_bytes >= size_bytes)
+        {
+            // Without a size, only a request for the rest distinguishes the end from a cut connection.
+            let may_be_whole = self.size_bytes.is_none() && !is_new_request;
+            return if may_be_whole { self.read_once(buffer) } else { Err(ended_early()) };
         }
         self.read_bytes += length as u64;
         self.body = Some(body);
@@ -92,7 +96,11 @@ impl Read for Download {
     }
 }
 
-fn get<'a>(client: &'a Client, key: &'a str, version: Option<&'a str>) -> GetObject<'a> {
+fn ended_early() -> Failure {
+    Failure::temporary("the download ended early")
+}
+
+pub fn get<'a>(client: &'a Client, key: &'a str, version: Option<&'a str>) -> GetObject<'a> {
     let mut action = client.bucket.get_object(Some(&client.credentials), key);
     if let Some(version) = version {
         action.query_mut().insert("versionId", version);
@@ -111,20 +119,19 @@ pub fn range(
     if length == 0 {
         return Ok(Vec::new());
     }
-    let (action, range) =
-        (get(client, key, version), format!("bytes={offset}-{}", offset + length as u64 - 1));
+    let end = offset + length as u64;
+    let (action, range) = (get(client, key, version), format!("bytes={offset}-{}", end - 1));
     let bytes = client.retry(client.retry_for, || {
         let response = client.send(&action, &[("range", &range)], ())?;
-        let is_partial = response.status() == StatusCode::PARTIAL_CONTENT;
+        let extent = Extent::of(&response, offset)?;
         let mut body = Paced(&*client.link, response.into_body().into_reader());
-        if !is_partial {
-            io::copy(&mut body.by_ref().take(offset), &mut io::sink())?;
-        }
+        io::copy(&mut body.by_ref().take(extent.skip_bytes), &mut io::sink())?;
         let mut bytes = Vec::with_capacity(length);
         body.by_ref().take(length as u64).read_to_end(&mut bytes)?;
         // The connection is reused only after its body has ended.
         let _ = body.read(&mut [0]);
-        Ok(bytes)
+        let is_object_shorter = extent.size_bytes.map_or(extent.marks_end, |size_bytes| size_bytes < end);
+        if bytes.len() == length || is_object_shorter { Ok(bytes) } else { Err(ended_early()) }
     })?;
-    if bytes.len() == length { Ok(bytes) } else { Err(io::ErrorKind::UnexpectedEof.into()) }
+    if bytes.len() == length { Ok(bytes) } else { Err(ErrorKind::UnexpectedEof.into()) }
 }

@@ -28,6 +28,16 @@ const REGION_CODES: [&str; 4] = [
     "IllegalLocationConstraintException",
     "InvalidRegion",
 ];
+/// Only these error codes prove that something is absent. A proxy also responds with 404 when it has lost its store.
+const ABSENT_CODES: [&str; 3] = ["NoSuchKey", "NoSuchUpload", "NoSuchVersion"];
+
+/// An error response. `code` is empty unless the body is an S3 error document.
+#[derive(Debug)]
+pub struct Refusal {
+    pub status: StatusCode,
+    pub code: String,
+    pub message: String,
+}
 
 #[derive(Debug)]
 pub struct Failure {
@@ -35,11 +45,12 @@ pub struct Failure {
     pub is_temporary: bool,
     pub text: String,
     pub hint: Option<String>,
+    pub refusal: Option<Box<Refusal>>,
 }
 
 impl Failure {
     pub fn temporary(text: impl Into<String>) -> Self {
-        Self { kind: ErrorKind::Other, is_temporary: true, text: text.into(), hint: None }
+        Self { kind: ErrorKind::Other, is_temporary: true, text: text.into(), hint: None, refusal: None }
     }
 
     pub fn permanent(text: impl Into<String>) -> Self {
@@ -59,20 +70,25 @@ impl Failure {
         if !message.is_empty() {
             text += &format!(": \"{message}\"");
         }
+        // Backblaze uses the code AccessDenied, so only its message shows the cause.
+        let is_full = status == StatusCode::INSUFFICIENT_STORAGE
+            || code.ends_with("QuotaExceeded")
+            || code.ends_with("StorageFull")
+            || message.to_ascii_lowercase().contains("storage cap exceeded");
         let is_temporary = match status.as_u16() {
+            _ if is_full => false,
             200..300 => !PERMANENT_CODES.contains(&code.as_str()),
-            501 | 507 => false,
-            408 | 429 | 500.. => true,
+            501 => false,
+            408 | 417 | 429 | 500.. => true,
             _ => TEMPORARY_CODES.contains(&code.as_str()),
         };
         let kind = match status.as_u16() {
-            _ if status == StatusCode::INSUFFICIENT_STORAGE || code.ends_with("QuotaExceeded") => {
-                ErrorKind::StorageFull
-            }
-            404 => ErrorKind::NotFound,
+            _ if is_full => ErrorKind::StorageFull,
             401 | 403 => ErrorKind::PermissionDenied,
-            416 => ErrorKind::UnexpectedEof,
-            _ if code == "NoSuchUpload" => ErrorKind::NotFound,
+            416 if code == "InvalidRange" || headers.contains_key("content-range") => {
+                ErrorKind::UnexpectedEof
+            }
+            _ if !is_temporary && ABSENT_CODES.contains(&code.as_str()) => ErrorKind::NotFound,
             _ => ErrorKind::Other,
         };
         let header = headers.get("x-amz-bucket-region").and_then(|region| region.to_str().ok());
@@ -86,14 +102,17 @@ impl Failure {
                 "The request was signed for the region {region}. Check AWS_REGION and AWS_ENDPOINT_URL"
             )),
             None if code == "NoSuchBucket" => Some("Check the name of the bucket".to_owned()),
-            None if kind == ErrorKind::StorageFull => Some("The store is full".to_owned()),
+            None if status == StatusCode::NOT_FOUND && code.is_empty() => {
+                Some("This is not an S3 response. Check AWS_ENDPOINT_URL and any proxy".to_owned())
+            }
+            None if is_full => Some("The store is full".to_owned()),
             None if kind == ErrorKind::PermissionDenied => Some(
                 "Check AWS_ACCESS_KEY_ID, its secret and permissions, AWS_REGION, and this machine's clock"
                     .to_owned(),
             ),
             None => None,
         };
-        Self { kind, is_temporary, text, hint }
+        Self { kind, is_temporary, text, hint, refusal: Some(Box::new(Refusal { status, code, message })) }
     }
 
     /// A failure of the connection.

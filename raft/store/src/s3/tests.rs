@@ -1,5 +1,7 @@
 //! Faults of a store, played by a scripted HTTP server. `tests/cli/s3.rs` uses a real store.
 
+mod evidence;
+
 use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader, Write};
 use std::net::TcpListener;

@@ -175,7 +175,11 @@ fn list_uploads(client: &Client, prefix: &str) -> io::Result<Vec<(Multipart, Opt
             action.query_mut().insert("key-marker", key);
             action.query_mut().insert("upload-id-marker", id);
         }
-        let page = client.fetch(&action, b"", |text| Some(text.to_owned()))?;
+        let page = match client.fetch(&action, b"", |text| Some(text.to_owned())) {
+            // rclone responds with NoSuchUpload until the bucket has had its first multipart upload.
+            Err(error) if error.kind() == ErrorKind::NotFound => return Ok(found),
+            page => page?,
+        };
         found.extend(xml::elements(&page, "Upload").into_iter().filter_map(|upload| {
             let key = xml::text(upload, "Key").filter(|key| key.starts_with(prefix))?;
             let begun = xml::text(upload, "Initiated").and_then(|at| humantime::parse_rfc3339(&at).ok());

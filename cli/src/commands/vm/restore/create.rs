@@ -109,11 +109,7 @@ async fn request(
     name: &str,
 ) -> Result<CreateVm, Error> {
     let backup = &entry.kept.backup;
-    let mut images = Vec::new();
-    for image in &backup.images {
-        images.push(images::ensure(cx, &source.medium, image).await?);
-    }
-    let mut images = images.into_iter();
+    let mut images = Box::pin(images::ensure_all(cx, &source.medium, backup)).await?.into_iter();
     let Some(image) = images.next() else {
         return Err(Error::failed("the backup is incomplete, because its `vm.json` names no image"));
     };

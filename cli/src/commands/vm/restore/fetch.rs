@@ -17,11 +17,17 @@ use crate::progress::Progress;
 const UNREACHABLE_MAX: Duration = Duration::from_secs(60);
 const PAUSE: Duration = Duration::from_millis(500);
 
-pub async fn run(cx: &Context, backup: &str, vm: &Vm, operation: Option<Uuid>) -> Result<(), Error> {
+pub async fn run(
+    cx: &Context,
+    backup: &str,
+    vm: &Vm,
+    operation: Option<Uuid>,
+    salvage: bool,
+) -> Result<(), Error> {
     let operation = operation.ok_or_else(|| {
         Error::failed("the cluster has not recorded the restore. Run `holm cluster upgrade`")
     })?;
-    let body = FetchBackup { backup: backup.to_owned(), operation };
+    let body = FetchBackup { backup: backup.to_owned(), operation, salvage };
     let (target, look) =
         (path::of("vms", &vm.id.to_string(), "/restore/fetch")?, format!("holm vm show {}", vm.name));
     let follow = async {

@@ -3,7 +3,9 @@
 use std::fs::{self, File};
 use std::path::PathBuf;
 
-use holm_api::{BackupImage, Code, Image, ImageKind, ProjectListQuery};
+use holm_api::backups::RestoredImages;
+use holm_api::{BackupImage, Code, Image, ImageKind, ProjectListQuery, VmBackup};
+use hyper::Method;
 use tempfile::TempDir;
 
 use super::has_code;
@@ -18,10 +20,51 @@ use crate::error::Error;
 use crate::output;
 use crate::store;
 
+/// Returns the ids of the VM's images. With a repository, the disks are restored even if an image is lost.
+pub async fn ensure_all(cx: &Context, medium: &Medium, backup: &VmBackup) -> Result<Vec<String>, Error> {
+    let mut ids = Vec::new();
+    for image in &backup.images {
+        match (ensure(cx, medium, image).await, medium) {
+            (Ok(id), _) => ids.push(id),
+            (Err(error), Medium::Store { .. }) => return Err(error),
+            // Only the node can distinguish lost data from a store that does not respond.
+            (Err(error), Medium::Repository(reference)) => {
+                let provided = provide_on_node(cx, reference).await;
+                return provided
+                    .map_err(|later| if has_code(&later, Code::NoSuchRoute) { error } else { later });
+            }
+        }
+    }
+    Ok(ids)
+}
+
+async fn provide_on_node(cx: &Context, backup: &str) -> Result<Vec<String>, Error> {
+    let target = path::of("backups", backup, "/images")?;
+    let provided: RestoredImages =
+        cx.client.for_store().write(Method::POST, &target, &(), "holm image list").await?;
+    output::warn(&provided.warnings);
+    Ok(provided.ids.iter().map(ToString::to_string).collect())
+}
+
+/// The name of an image that the VM boots from, and of which the cluster has only the record.
+pub async fn missing_for_boot(cx: &Context, backup: &VmBackup) -> Result<Option<String>, Error> {
+    for image in backup.boot_images() {
+        let here: Vec<Image> = cx.client.list("/v1/images", &ProjectListQuery::default()).await?;
+        let best = here.into_iter().filter(|it| it.sha256 == image.sha256).max_by_key(|it| it.holders.len());
+        if let Some(known) = best
+            && !is_held(cx, &known).await
+        {
+            return Ok(Some(known.name));
+        }
+    }
+    Ok(None)
+}
+
 /// Returns the id of the image. If no node has its bytes, as after a restore of the cluster, the saved one is imported.
-pub async fn ensure(cx: &Context, medium: &Medium, image: &BackupImage) -> Result<String, Error> {
+async fn ensure(cx: &Context, medium: &Medium, image: &BackupImage) -> Result<String, Error> {
     let here: Vec<Image> = cx.client.list("/v1/images", &ProjectListQuery::default()).await?;
-    let known = here.iter().find(|known| known.sha256 == image.sha256);
+    let known =
+        here.iter().filter(|known| known.sha256 == image.sha256).min_by_key(|it| it.holders.is_empty());
     if let Some(known) = known
         && is_held(cx, known).await
     {

@@ -20,6 +20,8 @@ pub struct Source {
     pub medium: Medium,
     /// Holds at least one backup.
     pub catalog: Catalog,
+    /// Whether the node reads past the damage of a backup in a repository.
+    pub salvages: bool,
 }
 
 pub enum Medium {
@@ -48,7 +50,7 @@ impl Source {
         let catalog = Catalog::read(&*store, "").map_err(cannot("read", &*store, ""))?;
         let is_one_backup = catalog.backups.iter().any(|entry| entry.folder.is_empty());
         let root = store::above(place, if is_one_backup { 2 } else { 1 });
-        let source = Self { medium: Medium::Store { store, root }, catalog };
+        let source = Self { medium: Medium::Store { store, root }, catalog, salvages: false };
         if source.catalog.backups.is_empty() {
             source.latest(|_| true)?;
         }
@@ -64,7 +66,7 @@ impl Source {
         let (disk, volume_files) =
             (backup.disk_bytes.map(|_| file(saved.data_bytes)), vec![file(0); backup.volumes.len()]);
         let catalog = Catalog::of_one(BackupRecord { backup, disk, volume_files, order: None });
-        Ok(Self { medium: Medium::Repository(reference), catalog })
+        Ok(Self { medium: Medium::Repository(reference), catalog, salvages: false })
     }
 
     /// The last backup of any VM, for the name and project that all of them share.

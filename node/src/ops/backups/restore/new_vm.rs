@@ -3,17 +3,16 @@
 use holm_api::restore::fit::{self, Fitting, Setting};
 use holm_api::restore::identity;
 use holm_api::settings::{Difference, Settings};
-use holm_api::{BackupImage, Code, CreateImageQuery, CreateVm};
-use holm_model::VmId;
-use holm_model::reply::Outcome;
+use holm_api::{Code, CreateVm};
 use holm_model::vm::Unattended;
+use holm_model::{ImageId, VmId};
+use uuid::Uuid;
 
+use super::images;
 use super::request::Restoring;
-use crate::ops::backups::files;
-use crate::ops::images::import::{self, NewImage, is_held};
 use crate::ops::snapshots::schedule_settings;
 use crate::ops::vms::create;
-use crate::ops::{Accepted, Failure, Intent, Result, checked_name};
+use crate::ops::{Accepted, Failure, READ_TIMEOUT, Result, checked_name};
 
 pub async fn create(this: &Restoring<'_>) -> Result<(Accepted, Vec<String>)> {
     let Restoring { app, body, record, state, .. } = this;
@@ -22,14 +21,20 @@ pub async fn create(this: &Restoring<'_>) -> Result<(Accepted, Vec<String>)> {
     if record.disk_bytes.is_none() && record.vm.disk_gib != Some(0) {
         warnings.push(format!("the backup has no disk, so VM {name} starts from its image"));
     }
-    let request = request(this, &mut warnings).await?;
+    let provided = images::provide(app, this.intent, &this.backup, record).await?;
+    warnings.extend(provided.warnings);
+    let request = request(this, &provided.ids, &mut warnings);
+    let obstacle = this
+        .boot_obstacle(&app.raft.read(READ_TIMEOUT).await?.state, provided.ids.iter().copied().map(ImageId));
+    let can_boot = obstacle.is_none();
+    warnings.extend(obstacle);
     let cluster = state.cluster.as_ref().map(|cluster| cluster.id.0).unwrap_or_default();
     let mut fitting = Fitting::new(request, state.vms.contains_key(&VmId(record.id)), body.node.is_some());
     let mut intent = this.intent.clone();
     let created = loop {
         let origin = identity::for_new_vm(record, this.has_booted(), &fitting.body, cluster, fitting.is_copy);
         fitting.body.user_data.take_if(|_| origin.skips_user_data);
-        fitting.body.restore = Some(this.request(origin, later_settings(this, fitting.is_copy)));
+        fitting.body.restore = Some(this.request(origin, later_settings(this, fitting.is_copy), can_boot));
         let failure = match create::create(app, &intent, &fitting.body).await {
             Ok(created) => break created,
             Err(failure) => failure,
@@ -62,22 +67,19 @@ fn later_settings(this: &Restoring<'_>, is_copy: bool) -> Unattended {
         // A copy with another name is as unprotected as a clone.
         protects: this.record.protected && (!is_copy || this.name() == this.record.vm.name),
         snapshot_schedule: this.record.snapshot_schedule.map(schedule_settings),
+        ..Unattended::default()
     }
 }
 
 /// The request of the backup, with the images and the node of this cluster.
-async fn request(this: &Restoring<'_>, warnings: &mut Vec<String>) -> Result<CreateVm> {
-    let mut images = Vec::new();
-    for saved in &this.record.images {
-        images.push(Box::pin(ensure_image(this, saved, warnings)).await?);
-    }
-    let mut images = images.into_iter();
+fn request(this: &Restoring<'_>, images: &[Uuid], warnings: &mut Vec<String>) -> CreateVm {
+    let mut images = images.iter().map(Uuid::to_string);
     let mut node = this.record.vm.node.clone().filter(|_| this.body.node.is_none());
     // The loss of that node may be the reason for the restore.
     if let Some(down) = node.take_if(|name| this.state.find_node(name).is_some_and(|node| !node.up)) {
         warnings.push(format!("node `{down}` is down, so the VM may run on any node"));
     }
-    Ok(CreateVm {
+    CreateVm {
         name: this.name().to_owned(),
         image: images.next().unwrap_or_default(),
         kernel: images.next(),
@@ -86,47 +88,7 @@ async fn request(this: &Restoring<'_>, warnings: &mut Vec<String>) -> Result<Cre
         // The VM gets its protection after its disks.
         protected: false,
         ..this.record.request()
-    })
-}
-
-/// Returns the id of the image. If no node has its bytes, the one in the backup is imported.
-async fn ensure_image(
-    this: &Restoring<'_>,
-    saved: &BackupImage,
-    warnings: &mut Vec<String>,
-) -> Result<String> {
-    let Restoring { app, intent, state, .. } = this;
-    let project = intent.project.known(state)?;
-    let is_usable =
-        |image: &&holm_model::image::Image| state.find_usable_image(project, &image.id.to_string()).is_some();
-    let same = || state.images.values().filter(|image| image.sha256 == saved.sha256).filter(is_usable);
-    if let Some(held) = same().find(|image| is_held(state, image)) {
-        return Ok(held.id.to_string());
     }
-    let name = match (
-        same().find(|image| image.project == project),
-        state.find_usable_image(project, &saved.name),
-    ) {
-        (Some(lost), _) => lost.name.clone(),
-        (None, Some(_)) => format!("{:.54}-{:.8}", saved.name, saved.sha256),
-        (None, None) => saved.name.clone(),
-    };
-    // A VM was made from this image, whatever a new import would refuse.
-    let query = CreateImageQuery {
-        name: name.clone(),
-        kind: saved.kind,
-        file_name: None,
-        upload: None,
-        allow_damaged: true,
-    };
-    let (properties, sha256) = (saved.properties.clone(), Some(saved.sha256.clone()));
-    let image = NewImage { query, properties, sha256, queued: None, is_declared_raw: false };
-    let file = files::image(app, &this.backup, &saved.sha256).await?.content;
-    let own = Intent::new(intent.caller.clone(), intent.project.clone(), &[]);
-    let (accepted, _) = import::from_stream(app, own, image, file).await?;
-    let Outcome::Image(id) = accepted.done.outcome else { return Err(Failure::unexpected(&accepted)) };
-    warnings.push(format!("image {name} was imported from the backup, because the VM was created from it"));
-    Ok(id.to_string())
 }
 
 /// The position of the first item of `setting` that the cluster refuses, and the reason. A refusal names only the field, so dry

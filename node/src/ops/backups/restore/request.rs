@@ -1,13 +1,16 @@
 //! The request that begins a restore from a repository.
 
 use holm_api::backups::{PLACE_PREFIX, RestoreBackup};
+use holm_api::restore::unbootable_warning;
 use holm_api::{BeginRestore, Origin, RestoreVolume, VmBackup};
-use holm_model::State;
 use holm_model::backup::Backup;
+use holm_model::image::ImageKind;
 use holm_model::vm::Unattended;
+use holm_model::{ImageId, State};
 
 use crate::app::Shared;
 use crate::ops::Intent;
+use crate::ops::images::import::is_held;
 
 /// A request, with the backup that it names.
 pub struct Restoring<'a> {
@@ -34,12 +37,21 @@ impl Restoring<'_> {
         format!("{PLACE_PREFIX}{repository}:{}", self.backup.id)
     }
 
-    pub fn request(&self, origin: Origin, settings: Unattended) -> BeginRestore {
+    /// The warning for a VM with these images that cannot start on its restored disks.
+    pub fn boot_obstacle(&self, state: &State, images: impl Iterator<Item = ImageId>) -> Option<String> {
+        images
+            .filter_map(|id| state.images.get(&id))
+            .filter(|image| image.kind == ImageKind::Kernel || self.record.disk_bytes.is_none())
+            .find(|image| !is_held(state, image))
+            .map(|image| unbootable_warning(self.name(), &image.name))
+    }
+
+    pub fn request(&self, origin: Origin, settings: Unattended, can_boot: bool) -> BeginRestore {
         BeginRestore {
             place: Some(self.place()),
-            off: self.body.off || !self.record.was_on,
+            off: self.body.off || self.body.salvage || !can_boot || !self.record.was_on,
             origin,
-            unattended: Some(settings),
+            unattended: Some(Unattended { salvages: self.body.salvage, ..settings }),
             ..from_repository(&self.backup, &self.record)
         }
     }

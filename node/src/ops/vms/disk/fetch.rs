@@ -7,9 +7,10 @@ use holm_api::Code;
 use holm_api::backups::{FetchBackup, FetchProgress};
 use holm_model::access::AccessRole;
 use holm_model::backup::Backup;
-use holm_model::operation::{OperationState, Progress, Step};
-use holm_model::{OperationId, VmId};
-use holm_restic::{Id, Piece, Reader};
+use holm_model::operation::{OperationResult, Progress, Step};
+use holm_model::vm::LostData;
+use holm_model::{OperationId, State, VmId};
+use holm_restic::{FileReader, Id, Piece, Reader};
 use holm_vmm::storage::{self, Staged, Storage};
 
 use super::receive::Part;
@@ -22,6 +23,15 @@ use crate::ops::{Caller, Failure, Project, READ_TIMEOUT, Result, operations};
 
 /// A request waits this long for the end.
 const WAIT: Duration = Duration::from_secs(1);
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Mode {
+    Exact,
+    /// Exact, and limited by the repository's bandwidth.
+    Drill,
+    /// Writes zeros in place of lost data.
+    Salvage,
+}
 
 /// Begins the fetch unless it is running, and reports its progress. It continues without the client.
 pub async fn poll(
@@ -38,20 +48,20 @@ pub async fn poll(
     let record = state.operations.get(&operation).filter(|it| it.vm() == Some(vm) && it.restore().is_some());
     let record = record.ok_or_else(|| Failure::invalid("operation", "is not a restore of this VM"))?;
     let total_bytes = backup.content.data_bytes;
-    if record.state() == OperationState::Succeeded {
-        return Ok(FetchProgress { done: true, done_bytes: total_bytes, total_bytes });
+    let done =
+        move |lost_bytes| FetchProgress { done: true, done_bytes: total_bytes, total_bytes, lost_bytes };
+    if record.end.as_ref().is_some_and(|end| end.result == OperationResult::Succeeded) {
+        return Ok(done(record.losses().iter().map(|lost| lost.bytes).sum()));
     }
+    let mode = if body.salvage { Mode::Salvage } else { Mode::Exact };
     let (mut fetch_state, sender) = app.backup_fetches.watch(operation);
     if let Some(sender) = sender {
         let (app, caller, progress) = (app.clone(), caller.clone(), sender.clone());
         holm_vmm::task::spawn(async move {
             let report = move |now| drop(progress.send_replace(Ok(now)));
-            let fetched = fetch(&app, &caller, vm, operation, &backup, false, report).await;
-            let done = FetchProgress { done: true, done_bytes: total_bytes, total_bytes };
+            let fetched = fetch(&app, &caller, vm, operation, &backup, mode, report).await;
             drop(
-                sender.send_replace(
-                    fetched.map(|()| done).map_err(|failure| (failure.code, failure.with_hint())),
-                ),
+                sender.send_replace(fetched.map(done).map_err(|failure| (failure.code, failure.with_hint()))),
             );
         });
     }
@@ -68,16 +78,16 @@ pub async fn poll(
     })
 }
 
-/// Completes the restore `operation` with the disks of `backup`. Only a drill `is_limited` by the repository's bandwidth.
+/// Completes the restore `operation` with the disks of `backup`. Returns the number of bytes that a salvage has lost.
 pub async fn fetch(
     app: &Shared,
     caller: &Caller,
     vm: VmId,
     operation: OperationId,
     backup: &Backup,
-    is_limited: bool,
+    mode: Mode,
     report: impl Fn(FetchProgress) + Send + 'static,
-) -> Result<()> {
+) -> Result<u64> {
     let digest = backup.id.to_string();
     let target = Target::read(app, vm, &digest).await?;
     target.check_awaits(operation)?;
@@ -87,19 +97,24 @@ pub async fn fetch(
             "is not the one whose id the restore has as the SHA-256 of its disks",
         ));
     }
-    let connection = Connection::of(app, &app.raft.state().state, backup.repository, is_limited)?;
+    let connection = Connection::of(app, &app.raft.state().state, backup.repository, mode == Mode::Drill)?;
     let _cancel = connection.cancel_on_drop();
     let tracker = Arc::new(app.raft.track_progress(operation, Progress::at(Step::ReadingIndex)));
     let (storage, parts, progress, id) =
         (app.hypervisor.storage(), target.parts.clone(), Arc::clone(&tracker), Id(backup.id.0));
     let total_bytes = backup.content.data_bytes;
+    let chunk_sizes: Vec<u32> = backup.content.chunk_bytes.values().copied().collect();
+    let volumes = volume_names(&app.raft.state().state, operation);
     let reading = on_thread(move || {
-        let reader = Reader::new(&connection.open()?)?;
-        read(reader, id, vm, &parts, &storage, &|done_bytes| {
+        let mut file = Reader::new(&connection.open()?)?.into_files();
+        if mode == Mode::Salvage {
+            file.salvage(chunk_sizes);
+        }
+        read(file, id, vm, &parts, &volumes, &storage, &|done_bytes| {
             progress.update(|now| {
                 *now = Progress { step: Step::ReceivingDisk, done_bytes, total_bytes: Some(total_bytes) }
             });
-            report(FetchProgress { done: false, done_bytes, total_bytes });
+            report(FetchProgress { done: false, done_bytes, total_bytes, lost_bytes: 0 });
         })
     });
     let staged = tokio::select! {
@@ -107,8 +122,22 @@ pub async fn fetch(
         ended = operations::until_ended(app, operation) => return Err(ended),
     };
     match staged {
-        Ok(staged) => commit(app, caller, target, &digest, staged, Arc::into_inner(tracker)).await,
-        Err(ReadError::Repository(error)) => Err(report_damage(app, backup.repository, &error).await),
+        Ok(Disks { staged, losses, damage }) => {
+            if let Some(error) = damage {
+                let _ = report_damage(app, backup.repository, &error).await;
+            }
+            let lost_bytes = losses.iter().map(|lost| lost.bytes).sum();
+            commit(app, caller, target, &digest, staged, losses, Arc::into_inner(tracker)).await?;
+            Ok(lost_bytes)
+        }
+        Err(ReadError::Repository(error)) => {
+            let failure = report_damage(app, backup.repository, &error).await;
+            Err(if error.is_damage() && mode != Mode::Salvage {
+                advise_salvage(failure, backup)
+            } else {
+                failure
+            })
+        }
         Err(ReadError::Storage(error @ storage::Error::NoSpace(_))) => {
             Err(Failure::new(Code::StorageFull, chain(&error)))
         }
@@ -118,6 +147,25 @@ pub async fn fetch(
                 .hint("restore the backup as a new VM with --name, or enlarge the disk first"))
         }
     }
+}
+
+fn advise_salvage(failure: Failure, backup: &Backup) -> Failure {
+    let (usual, id) = (failure.hint.clone().unwrap_or_default(), backup.short_id());
+    failure.hint(format!(
+        "{usual}. To get the readable data of this one, run `holm backup restore {id} --salvage`"
+    ))
+}
+
+fn volume_names(state: &State, operation: OperationId) -> Vec<String> {
+    let restore = state.operations.get(&operation).and_then(|it| it.restore());
+    restore.into_iter().flat_map(|it| &it.request.volumes).map(|volume| volume.name.clone()).collect()
+}
+
+struct Disks {
+    staged: Staged,
+    losses: Vec<LostData>,
+    /// The cause of the first loss.
+    damage: Option<holm_restic::Error>,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -132,14 +180,15 @@ enum ReadError {
 
 /// `parts` has the volumes in the order of the backup.
 fn read(
-    reader: Reader,
+    mut file: FileReader,
     id: Id,
     vm: VmId,
     parts: &[Part],
+    volumes: &[String],
     storage: &Storage,
     progress: &dyn Fn(u64),
-) -> std::result::Result<Staged, ReadError> {
-    let (mut file, mut staged, mut done_bytes) = (reader.open(id, layout::RECORD)?, Staged::default(), 0);
+) -> std::result::Result<Disks, ReadError> {
+    let (mut losses, mut staged, mut done_bytes) = (Vec::new(), Staged::default(), 0);
     for (at, part) in parts.iter().enumerate() {
         file.switch_to(id, &layout::disk((part.disk != vm.into()).then_some(at)))?;
         if file.file_bytes() > part.disk_bytes {
@@ -157,6 +206,7 @@ fn read(
             }
         }
         staged.add(part.disk, disk.into_file());
+        losses.extend(LostData::of(volumes.get(at).cloned(), file.lost()));
     }
-    Ok(staged)
+    Ok(Disks { staged, losses, damage: file.into_damage() })
 }

@@ -1,10 +1,11 @@
-//! Applies the retention of a schedule. It follows a check, so that only verified backups replace older ones.
+//! Applies the retention of a schedule. It follows a check that has passed, so that only verified backups replace older ones.
 
 use std::collections::BTreeMap;
 
 use crate::apply::context::Cx;
-use crate::records::backup::{Backup, NO_DRILL_TAG, Schedule};
+use crate::records::backup::{Backup, NO_DRILL_TAG, RemovalCause, Schedule};
 use crate::rules::backups::{in_use, is_backup_of, lineage};
+use crate::rules::disk_series::last_backups;
 use crate::rules::retention::expired;
 use crate::state::replicated::State;
 use crate::values::id::VmId;
@@ -12,14 +13,22 @@ use crate::values::secret::Digest;
 
 impl Cx<'_> {
     pub(super) fn expire_backups(&mut self, schedule: &Schedule) {
-        for id in doomed(self.state, schedule) {
-            self.forget_backup(schedule.repository, id, "expired");
+        let vault = &self.state.vault;
+        let problems = &vault.repositories[&schedule.repository].problems;
+        let has_damage = vault.in_repository(schedule.repository).any(|it| it.damage.is_some());
+        if self.knows(9) && (problems.check.is_some() || problems.is_ahead || has_damage) {
+            return;
         }
+        for id in doomed(self.state, schedule, self.knows(9)) {
+            self.remove_backup(schedule.repository, id, RemovalCause::Expired);
+        }
+        self.release_due_backups(schedule.repository, false);
+        self.drop_unused_series();
     }
 }
 
 /// The backups of deleted VMs are in no series, and stay.
-fn doomed(state: &State, schedule: &Schedule) -> Vec<Digest> {
+fn doomed(state: &State, schedule: &Schedule, follows_disks: bool) -> Vec<Digest> {
     let mut by_vm: BTreeMap<Option<VmId>, Vec<&Backup>> = BTreeMap::new();
     for backup in state.vault.in_repository(schedule.repository) {
         if backup.content.schedule.as_ref() == Some(&schedule.name) {
@@ -37,7 +46,8 @@ fn doomed(state: &State, schedule: &Schedule) -> Vec<Digest> {
         // Without further drills, nothing would ever replace this backup.
         let is_drilled = schedule.settings.drill_every_s > 0 && !vm.metadata.tags.contains(NO_DRILL_TAG);
         let proved = state.vault.results.get(&vm.id).and_then(|it| it.proved_backup).filter(|_| is_drilled);
-        ids.extend(expired(series, keep).into_iter().filter(|id| Some(*id) != proved));
+        let last = if follows_disks { last_backups(&series) } else { Default::default() };
+        ids.extend(expired(series, keep).into_iter().filter(|id| Some(*id) != proved && !last.contains(id)));
     }
     let in_use = in_use(state);
     ids.retain(|id| !in_use.contains(&id.to_string()));

@@ -1,14 +1,14 @@
-//! Repositories and their catalogue.
+//! Creates, changes and removes repositories.
 
-use crate::apply::context::{Cx, check_expected, invalid, not_found, some_names, wrong_state};
+use crate::apply::context::{Cx, check_expected, invalid, some_names, wrong_state};
 use crate::command::NewRepository;
 use crate::records::backup::{
-    AUTHORITIES_MAX, Limits, Location, Protection, RATE_BYTES_PER_S_MIN, REPOSITORIES_MAX, Repository,
+    AUTHORITIES_MAX, GRACE_S_MAX, Limits, Location, Protection, RATE_BYTES_PER_S_MIN, REPOSITORIES_MAX,
+    Repository,
 };
 use crate::records::operation::OperationResult;
 use crate::values::id::{RepositoryId, Revision};
 use crate::values::reply::{Kind, Outcome, Reason};
-use crate::values::secret::Digest;
 use crate::values::{codes, limits};
 
 pub const MINUTES_OF_DAY: u16 = 24 * 60;
@@ -52,6 +52,12 @@ impl Cx<'_> {
             problems: Default::default(),
             created_at: self.at,
             revision: self.revision,
+            chosen_grace_s: None,
+            // An existing repository was opened with its passphrase.
+            is_sheet_confirmed: self.knows(9) && writer.is_none(),
+            open_turns: Default::default(),
+            unlisted: Default::default(),
+            unchecked: Default::default(),
         };
         self.put_repository(repository, "created")
     }
@@ -78,35 +84,13 @@ impl Cx<'_> {
             return Err(wrong_state(codes::repository_has_schedules(&name, &by)));
         }
         self.end_runs_of(id, &OperationResult::Cancelled { by: self.actor.name.clone() });
-        for backup in self.state.vault.in_repository(id).map(|backup| backup.id).collect::<Vec<_>>() {
-            self.state.vault.catalog.remove(&(id, backup));
-        }
+        let vault = &self.state.vault;
+        let all = vault.in_repository(id).chain(vault.removed_from(id).map(|it| &it.backup));
+        self.drop_records(id, &all.map(|backup| backup.id).collect::<Vec<_>>());
         self.clear_vm_failures(id);
         self.state.vault.repositories.remove(&id);
         self.event(Kind::Repository, id, &name, "deleted", "");
         Ok(Outcome::Repository(id))
-    }
-
-    pub(super) fn forget_on_request(
-        &mut self,
-        repository: RepositoryId,
-        id: Digest,
-        force: bool,
-    ) -> Result<Outcome, Reason> {
-        self.check_writable(repository)?;
-        let vault = &self.state.vault;
-        let backup = vault.catalog.get(&(repository, id)).ok_or_else(|| not_found(Kind::Backup, id))?;
-        if !force && vault.newest_intact(repository, backup.vm()).is_some_and(|newest| newest.id == id) {
-            return Err(wrong_state(codes::backup_is_newest(&backup.short_id())));
-        }
-        self.forget_backup(repository, id, "deleted");
-        Ok(Outcome::Nothing)
-    }
-
-    pub(super) fn forget_backup(&mut self, repository: RepositoryId, id: Digest, what: &str) {
-        let Some(backup) = self.state.vault.catalog.remove(&(repository, id)) else { return };
-        self.repository_mut(repository).forgotten.insert(id);
-        self.event(Kind::Backup, id, &backup.short_id(), what, "");
     }
 
     pub(super) fn check_writable(&self, id: RepositoryId) -> Result<(), Reason> {
@@ -135,6 +119,9 @@ fn check_settings(repository: &Repository) -> Result<(), Reason> {
         if let Some((field, _, max)) = lengths.into_iter().find(|(_, length, max)| length > max) {
             return Err(invalid(field, codes::backup_setting_too_long(&max)));
         }
+    }
+    if repository.grace_s() > GRACE_S_MAX {
+        return Err(invalid("grace_s", codes::out_of_range(&repository.grace_s(), &0, &GRACE_S_MAX)));
     }
     check_limits(&repository.limits)
 }

@@ -32,6 +32,9 @@ impl Cx<'_> {
         if runs(self.state, repository).count() >= RUNS_MAX {
             return Err(Reason::Limit { message: codes::too_many_backup_runs(&RUNS_MAX) });
         }
+        if task == Task::Prune {
+            self.release_due_backups(repository, true);
+        }
         let is_cluster_wide = project.is_none();
         let run = Run {
             repository,
@@ -134,8 +137,12 @@ impl Cx<'_> {
     }
 
     pub(super) fn begin_backup_run(&mut self, run: Run, project: Option<String>) -> OperationId {
-        // One entry can begin a prune and a drill, or a check and a backup.
-        let salt = u128::from(matches!(run.task, Task::Prune | Task::Check { .. }));
+        // One entry can begin a prune, a check, and a drill or a backup.
+        let salt = match run.task {
+            Task::Prune if self.knows(9) => 2,
+            Task::Prune | Task::Check { .. } => 1,
+            _ => 0,
+        };
         let id = Operation::id_for(Uuid::from_u128(run.repository.0.as_u128() ^ salt), self.revision);
         if let Task::Drill(drill) = &run.task {
             let state = &*self.state;

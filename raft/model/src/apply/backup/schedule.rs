@@ -43,7 +43,9 @@ impl Cx<'_> {
                 return Err(Reason::NameTaken { kind: Kind::BackupSchedule, name: name.to_owned() });
             }
             Some(old) if old.repository == repository => {
-                (Schedule { settings, revision: self.revision, ..old.clone() }, "replaced")
+                let names =
+                    old.names.clone().into_iter().filter(|(_, vm)| settings.vms.contains(vm)).collect();
+                (Schedule { settings, names, revision: self.revision, ..old.clone() }, "replaced")
             }
             None if schedules.len() >= SCHEDULES_MAX => {
                 return Err(Reason::Limit { message: codes::too_many_backup_schedules(&SCHEDULES_MAX) });
@@ -59,13 +61,16 @@ impl Cx<'_> {
                     completed_at: None,
                     retry: None,
                     drilled_at: None,
+                    names: Default::default(),
                     created_at: self.at,
                     revision: self.revision,
                 };
                 (schedule, if old.is_some() { "replaced" } else { "created" })
             }
         };
+        let vms = schedule.settings.vms.clone();
         self.state.vault.schedules.insert(name.to_owned(), schedule);
+        vms.into_iter().for_each(|vm| self.follow_in_schedules(vm));
         self.event(Kind::BackupSchedule, name, name, what, "");
         Ok(Outcome::BackupSchedule(name.to_owned()))
     }
@@ -187,11 +192,9 @@ impl Cx<'_> {
         self.expire_backups(&schedule);
         let it = self.repository_mut(run.repository);
         let has_problem = it.problems.check.is_some() || it.problems.prune.is_some();
-        if has_problem
-            || !it.forgotten.is_empty()
-            || !it.damaged_packs.is_empty()
-            || it.indexes.len() > INDEXES_MANY
-        {
+        let has_work =
+            !it.forgotten.is_empty() || !it.damaged_packs.is_empty() || it.indexes.len() > INDEXES_MANY;
+        if (has_problem || has_work) && !it.problems.is_ahead {
             self.follow_up(run_of(&schedule, run.is_requested, Task::Prune), None);
         }
         let every_ms = u64::from(schedule.settings.drill_every_s) * 1_000;

@@ -1,13 +1,9 @@
 //! The turns of the operations on a repository, and their reports.
 
-use std::collections::BTreeMap;
-
 use super::run::omit;
 use crate::apply::context::Cx;
-use crate::command::{BackupReport, Checked, TurnEnd};
-use crate::records::backup::{
-    BACKUPS_MAX, Backup, Content, Item, Protection, Run, Save, SavedVms, Task, Turn,
-};
+use crate::command::{BackupReport, TurnEnd};
+use crate::records::backup::{BACKUPS_MAX, Backup, Content, Item, Run, Save, SavedVms, Task, Turn};
 use crate::records::operation::{OperationResult, Work};
 use crate::rules::backups::{next_turns, node_for};
 use crate::rules::names::qualified_name;
@@ -16,6 +12,9 @@ use crate::values::id::{NodeId, OperationId, VmId};
 use crate::values::limits::clip;
 use crate::values::reply::{Kind, Outcome, Reason};
 use crate::values::secret::Digest;
+
+/// A repository remembers this many open turns, and this many unchecked files.
+const REMEMBERED_MAX: usize = 1_000;
 
 /// The end of the operation, if the turn was its last.
 type Ending = Option<Result<(), String>>;
@@ -30,8 +29,13 @@ impl Cx<'_> {
         if !is_next(true) && !is_next(false) {
             return Err(Reason::StaleReport);
         }
+        let opened_at = Some(self.at).filter(|_| self.knows(9) && matches!(run.task, Task::Save(_)));
         let repository = self.repository_mut(run.repository);
         repository.last_sequence = repository.last_sequence.saturating_add(1);
+        repository.open_turns.extend(opened_at.map(|at| (repository.last_sequence, at)));
+        if repository.open_turns.len() > REMEMBERED_MAX {
+            repository.open_turns = repository.open_turns.without_min().1;
+        }
         run.turn = Some(Turn { node, sequence: repository.last_sequence });
         self.put_run(id, run);
         self.change_operation(id).node = Some(node);
@@ -52,6 +56,7 @@ impl Cx<'_> {
             (BackupReport::Index(index), Task::Save(save)) => {
                 let vm = save.pending.front().and_then(|item| item.vm);
                 self.repository_mut(run.repository).indexes.insert(*index, vm);
+                self.mark_unchecked(&run, *index);
             }
             (BackupReport::ReplaceIndexes { added, removed }, Task::Prune) => {
                 let indexes = &mut self.repository_mut(run.repository).indexes;
@@ -61,10 +66,19 @@ impl Cx<'_> {
             (BackupReport::Found { backups, saved_vms }, Task::Scan { .. }) => {
                 self.add_found(&run, backups, saved_vms.as_ref())?
             }
+            (BackupReport::Surveyed { unlisted, last_sequence, is_ahead }, _) => {
+                self.record_survey(run.repository, unlisted, *last_sequence, *is_ahead)
+            }
             (BackupReport::End(end), _) => self.end_turn(id, run, sequence, end)?,
             _ => return Err(Reason::StaleReport),
         }
         Ok(Outcome::Operation(id))
+    }
+
+    fn mark_unchecked(&mut self, run: &Run, file: Digest) {
+        if self.knows(9) && self.repository_mut(run.repository).unchecked.len() < REMEMBERED_MAX {
+            self.repository_mut(run.repository).unchecked.insert(file);
+        }
     }
 
     fn running_backup(&self, id: OperationId) -> Result<Run, Reason> {
@@ -91,6 +105,11 @@ impl Cx<'_> {
             }
             _ => self.end_other_turn(&mut run, end)?,
         };
+        let repository = self.repository_mut(run.repository);
+        repository.problems.needs_space &= run.task != Task::Prune || ending.is_none();
+        if matches!(end, TurnEnd::Saved { .. } | TurnEnd::Skipped(_) | TurnEnd::Deferred) {
+            repository.open_turns.remove(&sequence);
+        }
         run.turn = None;
         self.put_run(id, run.clone());
         let Some(result) = ending else { return Ok(()) };
@@ -158,7 +177,8 @@ impl Cx<'_> {
                     None => save.problem = Some(clip(cause)),
                 }
             }
-            TurnEnd::StoreFailed(cause) => {
+            TurnEnd::StoreFull(_) if self.make_space(run, save) => save.pending.push_front(item),
+            TurnEnd::StoreFailed(cause) | TurnEnd::StoreFull(cause) => {
                 save.problem = Some(clip(cause));
                 let is_here = |item: &Item| node_for(self.state, item.vm) == run.turn.map(|turn| turn.node);
                 let (here, elsewhere): (Vec<Item>, Vec<Item>) =
@@ -209,6 +229,7 @@ impl Cx<'_> {
         let vm = backup.vm();
         self.event(Kind::Backup, id, &backup.short_id(), "created", "");
         self.state.vault.catalog.insert((run.repository, id), backup);
+        self.mark_unchecked(run, id);
         let repository = self.repository_mut(run.repository);
         repository.indexes =
             repository.indexes.iter().map(|(index, of)| (*index, of.filter(|_| *of != vm))).collect();
@@ -226,7 +247,7 @@ impl Cx<'_> {
         Ok(())
     }
 
-    fn check_catalog_fits(&self, more: usize, max: usize) -> Result<(), Reason> {
+    pub(super) fn check_catalog_fits(&self, more: usize, max: usize) -> Result<(), Reason> {
         match self.state.vault.catalog.len() + more > max {
             true => Err(Reason::Limit { message: codes::too_many_backups(&max) }),
             false => Ok(()),
@@ -273,66 +294,12 @@ impl Cx<'_> {
                 (summary, Ok(()))
             }
             (Task::Scan { writer }, TurnEnd::Scanned { indexes, missing, summary }) => {
-                // Their owner has pruned them. Removing a record deletes no snapshot, and a later scan would find it again.
-                missing.iter().for_each(|backup| _ = self.state.vault.catalog.remove(&(id, *backup)));
-                if writer.is_some() {
-                    let repository = self.repository_mut(id);
-                    (repository.writer, repository.problems) = (*writer, Default::default());
-                    repository.indexes = indexes.iter().map(|index| (*index, None)).collect();
-                    let name = repository.name.clone();
-                    self.event(Kind::Repository, id, &name, "taken-over", "");
-                }
+                self.record_scan(id, *writer, indexes, missing);
                 (summary, Ok(()))
             }
             _ => return Err(Reason::StaleReport),
         };
         run.summary = clip(summary);
         Ok(Some(result))
-    }
-
-    fn record_check(&mut self, run: &Run, checked: &Checked) {
-        let (id, at) = (run.repository, self.at);
-        let repository = self.repository_mut(id);
-        repository.damaged_packs = checked.damaged_packs.iter().copied().collect();
-        (repository.check_cursor, repository.checked_at) = (checked.cursor, Some(at));
-        repository.problems.check = checked.problem.as_deref().map(clip);
-        repository.problems.is_unreadable = false;
-        repository.protection = checked.protection.or(repository.protection);
-        repository.expects_protection |= checked.protection == Some(Protection::Protected);
-        repository.stored_bytes = Some(checked.stored_bytes);
-        let damaged: BTreeMap<Digest, &String> =
-            checked.damaged_backups.iter().map(|(id, why)| (*id, why)).collect();
-        let changed = |backup: &Backup| {
-            let damage = damaged.get(&backup.id).map(|why| clip(why));
-            (damage != backup.damage).then(|| Backup { damage, ..backup.clone() })
-        };
-        for backup in self.state.vault.in_repository(id).filter_map(changed).collect::<Vec<_>>() {
-            let what = if backup.damage.is_some() { "damaged" } else { "repaired" };
-            self.event(Kind::Backup, backup.id, &backup.short_id(), what, "");
-            self.state.vault.catalog.insert((id, backup.id), backup);
-        }
-    }
-
-    fn add_found(
-        &mut self,
-        run: &Run,
-        backups: &[Backup],
-        saved_vms: Option<&SavedVms>,
-    ) -> Result<(), Reason> {
-        // A full catalogue must not prevent the recovery of a site.
-        self.check_catalog_fits(backups.len(), 4 * BACKUPS_MAX)?;
-        for backup in backups {
-            let repository = self.repository_mut(run.repository);
-            repository.last_sequence = repository.last_sequence.max(backup.sequence);
-            let key = (run.repository, backup.id);
-            if !repository.forgotten.contains(&backup.id) && !self.state.vault.catalog.contains_key(&key) {
-                self.state.vault.catalog.insert(key, Backup { repository: run.repository, ..backup.clone() });
-            }
-        }
-        let repository = self.repository_mut(run.repository);
-        if let Some(newer) = saved_vms.filter(|found| found.sequence > repository.saved_vms.sequence) {
-            repository.saved_vms = newer.clone();
-        }
-        Ok(())
     }
 }

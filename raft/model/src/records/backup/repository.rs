@@ -3,6 +3,7 @@
 use imbl::{OrdMap, OrdSet};
 use serde::{Deserialize, Serialize};
 
+use crate::values::defaults::is_default;
 use crate::values::id::{RepositoryId, Revision, Timestamp, VmId, WriterId};
 use crate::values::secret::{Digest, Secret};
 
@@ -41,6 +42,21 @@ pub struct Repository {
     pub created_at: Timestamp,
     /// The latest change of the settings.
     pub revision: Revision,
+    /// None for the default.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub chosen_grace_s: Option<u32>,
+    /// Whether somebody has entered the passphrase of `key_file` again.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub is_sheet_confirmed: bool,
+    /// The numbers and times of the recent turns that may have written a snapshot without reporting it.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub open_turns: OrdMap<u64, Timestamp>,
+    /// The snapshots that were seen in the store, and have no record. A prune keeps their data.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub unlisted: OrdSet<Digest>,
+    /// The new index files and snapshots. The next check begins with their data.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub unchecked: OrdSet<Digest>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -106,6 +122,19 @@ pub struct Problems {
     pub prune: Option<String>,
     /// Whether the latest check could not read the store, so that the state of its backups is unknown.
     pub is_unreadable: bool,
+    /// Whether the store shows work that the log has lost. Nothing is deleted until a scan has succeeded.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub is_ahead: bool,
+    /// Whether a backup has found the store full. A prune then goes first.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub needs_space: bool,
+}
+
+impl Repository {
+    /// How long an expired or deleted backup can be brought back.
+    pub fn grace_s(&self) -> u32 {
+        self.chosen_grace_s.unwrap_or(super::GRACE_S_DEFAULT)
+    }
 }
 
 impl Location {

@@ -8,6 +8,7 @@ use imbl::Vector;
 use serde::{Deserialize, Serialize};
 
 use super::Date;
+use crate::values::defaults::is_default;
 use crate::values::id::{NodeId, RepositoryId, VmId, WriterId};
 use crate::values::message::Message;
 use crate::values::secret::Digest;
@@ -67,6 +68,9 @@ pub struct Save {
     pub more_omissions: u32,
     /// The failed runs of the schedule before this one, if it repeats them.
     pub earlier_failures: u32,
+    /// The backups whose grace period ended early, because the store was full.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub released_backups: u32,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -2,8 +2,10 @@
 
 use std::collections::BTreeSet;
 
+use imbl::OrdMap;
 use serde::{Deserialize, Serialize};
 
+use crate::values::defaults::is_default;
 use crate::values::id::{OperationId, RepositoryId, Revision, Timestamp, VmId};
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -24,6 +26,9 @@ pub struct Schedule {
     pub created_at: Timestamp,
     /// The latest change of the settings.
     pub revision: Revision,
+    /// The present and former names of the VMs in the settings, with their projects. A VM that takes such a name is covered too.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub names: OrdMap<String, VmId>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -6,7 +6,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{GuestProfile, Power, Vm, WantPower};
+use super::{GuestProfile, LostData, Power, Vm, WantPower};
 use crate::records::disk_snapshot::ScheduleSettings;
 use crate::values::defaults::is_default;
 use crate::values::id::{OperationId, VmId};
@@ -24,6 +24,9 @@ pub struct Restore {
     pub created_vm: bool,
     /// Whether the VM has lost its node during the restore, and with it the disk that it had before.
     pub lost_disk: bool,
+    /// The data that a salvage has replaced with zeros. From cluster version 8.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub losses: Vec<LostData>,
 }
 
 /// A VM's reference to a restore that has succeeded and was not closed.
@@ -72,6 +75,9 @@ pub struct RestoreRequest {
 pub struct Unattended {
     pub protects: bool,
     pub snapshot_schedule: Option<ScheduleSettings>,
+    /// Whether the node reads past damage. From cluster version 8.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub salvages: bool,
 }
 
 /// A local volume in a backup.
@@ -112,6 +118,10 @@ pub struct Predecessor {
 }
 
 impl RestoreRequest {
+    pub(crate) fn salvages(&self) -> bool {
+        self.unattended.is_some_and(|it| it.salvages)
+    }
+
     /// Whether this request is for the same backup as `earlier`. It may add that the backup has no disk.
     pub(crate) fn continues(&self, earlier: &Self) -> bool {
         (self.source, &self.taken_at, &self.place) == (earlier.source, &earlier.taken_at, &earlier.place)

@@ -11,6 +11,9 @@ codes! {
     repository_of_versions(name);
     backup_is_newest(id);
     backup_of_state(id);
+    backup_unlisted(id, repository);
+    backup_gave_way();
+    alert_store_ahead(name);
     backup_schedule_running(name, operation);
     backup_setting_too_long(max);
     backup_rate_too_low();

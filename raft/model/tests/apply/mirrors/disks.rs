@@ -21,7 +21,12 @@ const REVERT: Command = Command::RestoreSnapshot(RestoreSnapshot {
 
 fn commit_job(site: &mut Site) {
     let (operation, milestone) = (site.vm().operation.unwrap(), Milestone::Commit);
-    site.done(Command::AdvanceOperation(AdvanceOperation { operation, node: A, milestone }));
+    site.done(Command::AdvanceOperation(AdvanceOperation {
+        operation,
+        node: A,
+        milestone,
+        losses: Vec::new(),
+    }));
 }
 
 fn seeding(site: &Site) -> Vec<DiskId> {

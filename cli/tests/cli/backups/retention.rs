@@ -1,0 +1,74 @@
+//! Retention follows each disk, and a schedule follows its VM.
+
+use holm_testing::until_some;
+
+use super::Site;
+use super::site_loss::{assert_disk, new_node};
+
+#[test]
+fn empty_disk_does_not_displace_the_backup_of_the_lost_one() {
+    let Some(mut site) = Site::new(1) else { return };
+    site.use_schedule("--keep-last 1");
+    let (disk, real) = (site.write("db", 2 << 20, 100_000), site.run_nightly());
+    site.good("dev down");
+    site.good("backup recover @/nas --to @/state");
+    let _node = new_node(&mut site);
+    for line in [
+        "node remove n1 --confirm-node-off",
+        "image import @/debian.raw",
+        "vm start db",
+        "backup repository take-over nas",
+    ] {
+        site.good(line);
+    }
+    site.run_nightly();
+    let empty = site.run_nightly();
+    assert_eq!(site.backups("db"), [empty.clone(), real.clone()]);
+    assert_eq!(site.list("backup status")[0]["lost_disk_backup"], real);
+
+    site.good("vm stop db --force");
+    site.good(&format!("backup restore {real} --replace-disk"));
+    assert_disk(&site, "db", &disk);
+    let next = site.run_nightly();
+    assert_eq!(site.backups("db"), [next, empty], "the restored disk continues its series");
+}
+
+#[test]
+fn last_backups_of_a_detached_volume_and_a_rebuilt_disk_stay() {
+    let Some(site) = Site::new(1) else { return };
+    site.good("volume create data --size 1G");
+    site.good("vm attach db data");
+    site.use_schedule("--keep-last 1");
+    let mut kept = vec![site.run_nightly()];
+    for line in ["vm detach db data", "vm rebuild db --image debian"] {
+        site.good(line);
+        site.run_nightly();
+        kept.insert(0, site.run_nightly());
+        assert_eq!(site.backups("db"), kept, "{line}");
+    }
+    assert_eq!(
+        Vec::from_iter(site.list("backup list").iter().map(|it| it["last_of_disk"] == true)),
+        [false, true, true]
+    );
+}
+
+#[test]
+fn schedule_covers_its_vm_after_restores_and_a_replacement() {
+    let Some(site) = Site::new(1) else { return };
+    site.use_schedule("--vm db");
+    let assert_covered = || {
+        let backup = site.json(&format!("backup show {}", site.run_nightly()));
+        assert_eq!(backup["vm_id"], site.json("vm show db")["id"]);
+    };
+    assert_covered();
+    site.good("vm delete db");
+    site.good("backup restore db");
+    until_some("the trash has the disk", || {
+        site.command("trash restore db --name look").output().unwrap().status.success().then_some(())
+    });
+    assert_covered();
+    site.good("vm delete db --purge");
+    site.create_vm("db");
+    assert_covered();
+    assert_eq!(site.json("backup schedule show nightly")["vms"], serde_json::json!(["db"]));
+}

@@ -1,0 +1,10 @@
+//! Reports the problems and the warnings of backups. Only problems fail the check.
+
+use super::observations::Observations;
+use super::{Finding, Level};
+
+pub fn all(observed: &Observations) -> Vec<Finding> {
+    let problems = observed.backup_problems.iter().map(|text| Finding::new("backups", Level::Wrong, text));
+    let warnings = observed.backup_warnings.iter().map(|text| Finding::new("backups", Level::Note, text));
+    problems.chain(warnings).collect()
+}

@@ -1,0 +1,72 @@
+//! Tells the disks in a VM's backups apart.
+//!
+//! A root disk has the id of its VM, even after it was lost and created again. A series identifies the contents instead. It
+//! begins with each new or replaced disk, and a restore from a repository continues it.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::records::backup::Backup;
+use crate::records::vm::Vm;
+use crate::rules::backups::is_backup_of;
+use crate::state::replicated::State;
+use crate::values::id::DiskId;
+use crate::values::secret::Digest;
+
+pub fn of_disk(state: &State, disk: DiskId) -> DiskId {
+    state.vault.series.get(&disk).map_or(disk, |series| series.id)
+}
+
+/// The series of the root disk, and then those of the volumes. Before cluster version 8, each disk had only one.
+pub fn in_backup(backup: &Backup) -> Vec<DiskId> {
+    match backup.vm().map(DiskId::from) {
+        Some(root) if backup.content.series.is_empty() && !backup.content.chunk_bytes.is_empty() => {
+            let volumes = backup.content.chunk_bytes.keys().copied().filter(|disk| *disk != root);
+            std::iter::once(root).chain(volumes).collect()
+        }
+        _ => backup.content.series.clone(),
+    }
+}
+
+/// The newest of `backups` for each series.
+pub fn last_backups(backups: &[&Backup]) -> BTreeSet<Digest> {
+    let mut oldest_first = backups.to_vec();
+    oldest_first.sort_by_key(|backup| backup.sequence);
+    let of_each = |backup: &Backup| {
+        let id = backup.id;
+        in_backup(backup).into_iter().map(move |series| (series, id))
+    };
+    let mut last = BTreeMap::new();
+    last.extend(oldest_first.into_iter().flat_map(of_each));
+    last.into_values().collect()
+}
+
+/// Whether the backup is its schedule's last one of a disk that its VM no longer has.
+pub fn is_last_of_disk(state: &State, backup: &Backup) -> bool {
+    let heir = || state.vms.values().find(|vm| is_backup_of(state, backup, vm));
+    let Some(vm) = backup.vm().and_then(|id| state.vms.get(&id).or_else(heir)) else { return false };
+    let disks = vm.spec.volumes.iter().map(|volume| DiskId::from(*volume)).chain([vm.id.into()]);
+    let present: Vec<DiskId> = disks.map(|disk| of_disk(state, disk)).collect();
+    let is_later = |other: &&Backup| {
+        other.sequence > backup.sequence
+            && other.content.schedule == backup.content.schedule
+            && is_backup_of(state, other, vm)
+    };
+    let continues = |series: &DiskId| {
+        state.vault.in_repository(backup.repository).filter(is_later).any(|it| in_backup(it).contains(series))
+    };
+    in_backup(backup).iter().any(|series| !present.contains(series) && !continues(series))
+}
+
+/// The newest backup of an earlier root disk, if the VM's present one was made from its image.
+pub fn lost_root<'a>(state: &'a State, vm: &Vm) -> Option<&'a Backup> {
+    let present = state
+        .vault
+        .series
+        .get(&DiskId::from(vm.id))
+        .filter(|it| !it.is_restored && vm.spec.size.disk_gib > 0)?;
+    let is_earlier = |it: &&Backup| {
+        is_backup_of(state, it, vm) && in_backup(it).first().is_some_and(|root| *root != present.id)
+    };
+    let newest = |id: &_| state.vault.in_repository(*id).filter(is_earlier).max_by_key(|it| it.sequence);
+    state.vault.repositories.keys().filter_map(newest).max_by_key(|it| it.content.taken_at)
+}
