@@ -6,7 +6,7 @@ mod repository;
 mod restore;
 mod schedule;
 
-pub use holm_model::backup::{Protection, RemovalCause, Retention};
+pub use holm_model::backup::{GRACE_VERSION, Protection, RemovalCause, Retention};
 
 pub use self::catalog::*;
 pub use self::files::*;

@@ -29,8 +29,17 @@ pub async fn check(turn: &Turn, read_bytes: u64, suspect: Option<Digest>) -> End
         if it.writer.is_some() {
             turn.record_survey(&checked.survey)?;
         }
-        // A full store cannot take the probe, and its backups report that.
-        let protection = it.writer.and_then(|_| turn.connection.test_protection().ok()?);
+        let protection = it.writer.and_then(|_| match turn.connection.test_protection() {
+            Ok(protection) => protection,
+            // A full store cannot take the probe, and its backups report that.
+            Err(Error::Store { cause, .. }) if cause.kind() == std::io::ErrorKind::StorageFull => None,
+            Err(error) => {
+                tracing::warn!(%error, "the protection of a backup repository could not be tested");
+                it.protection
+                    .filter(|was| *was == Protection::Protected)
+                    .map(|_| Protection::CanDeleteVersions)
+            }
+        });
         let has_lost_protection =
             it.expects_protection && protection.or(it.protection) != Some(Protection::Protected);
         let reason = |(at, (id, error)): (usize, (&Id, &Error))| {
@@ -69,14 +78,11 @@ fn summary(checked: &holm_restic::Checked, records: &Records, name: &str) -> Str
     let (read, stored) =
         (text::bytes(checked.read_bytes), text::bytes(checked.stored_bytes.max(checked.read_bytes)));
     let mut summary = format!("Checked the list of files, and read {read} of {stored}");
-    let removed = checked
-        .damaged_backups
-        .keys()
-        .chain(&checked.without_images)
-        .filter(|id| records.removed.contains(id))
-        .count();
-    if removed > 0 {
-        summary += &format!(". Data is lost from {}", text::count(removed, "expired or deleted backup"));
+    let affected = checked.damaged_backups.keys().chain(&checked.without_images);
+    let others: Vec<_> = affected.filter(|id| !records.backups.contains(id)).collect();
+    if let Some(first) = others.first() {
+        let count = text::count(others.len(), "expired, deleted or unlisted snapshot");
+        summary += &format!(". Data is lost from {count}, such as {}", first.short());
     }
     if !checked.survey.unlisted.is_empty() && !checked.survey.is_ahead {
         let count = text::count(checked.survey.unlisted.len(), "backup");
@@ -87,18 +93,15 @@ fn summary(checked: &holm_restic::Checked, records: &Records, name: &str) -> Str
     summary
 }
 
-/// None if only backups in their grace period are affected. Their files stay until that ends, so no repair is possible.
+/// None if only snapshots outside the catalogue are affected. A prune keeps their files, so it could not clear the problem.
 fn damage(checked: &holm_restic::Checked, records: &Records) -> Option<String> {
     let damaged: Vec<_> =
         checked.damaged_backups.iter().filter(|(id, _)| records.backups.contains(id)).collect();
     let without_images: Vec<_> =
         checked.without_images.intersection(&records.backups).map(|id| id.short()).take(10).collect();
+    let affects_others = !checked.damaged_backups.is_empty() || !checked.without_images.is_empty();
     let next = match (damaged.len(), without_images.len()) {
-        (0, 0)
-            if checked.findings.is_empty()
-                || !checked.damaged_backups.is_empty()
-                || !checked.without_images.is_empty() =>
-        {
+        (0, 0) if checked.findings.is_empty() || affects_others && !checked.has_lost_index => {
             return None;
         }
         (0, 0) => "All backups can still be restored, and `holm backup prune` cleans up".to_owned(),
@@ -109,7 +112,7 @@ fn damage(checked: &holm_restic::Checked, records: &Records) -> Option<String> {
         ),
         (count, _) => format!(
             "{} cannot be restored. Bring the file back if you can. The next backup uploads the lost data again if the VM \
-             still has it. Delete the backups that stay damaged",
+             still has it. Delete the backups that stay damaged in `holm backup list --all-projects`",
             text::count(count, "backup")
         ),
     };

@@ -14,7 +14,7 @@ use std::time::Duration;
 use holm_api::backup::FORMAT_WITH_INTERFACE_OPTIONS;
 use holm_model::backup::{Content, Item, Save, SavedVm};
 use holm_model::command::TurnEnd;
-use holm_model::disk_series::of_disk;
+use holm_model::disk_series::{of_disk, of_image};
 use holm_model::operation::Step;
 use holm_model::vm::VmStatus;
 use holm_model::{DiskId, State, VmId};
@@ -133,10 +133,11 @@ fn save_vm(
     }
     let series_in =
         |state: &State| captured.disks.iter().map(|disk| of_disk(state, disk.id)).collect::<Vec<_>>();
-    let series = series_in(turn.state());
+    let mut series = series_in(turn.state());
     if series != series_in(&turn.app.raft.state().state) {
         return Ok(Err(defer(item, "one of its disks was replaced during the backup".to_owned())));
     }
+    series.extend(images.iter().filter_map(|(sha256, _)| of_image(sha256)));
     // Retention must never replace a backup that has data with one that has none.
     if record.disk_bytes.is_none()
         && record.vm.disk_gib != Some(0)

@@ -33,11 +33,12 @@ pub struct Checked {
     pub damaged_files: BTreeSet<Id>,
     /// One error for each damaged or missing file.
     pub findings: Vec<Error>,
-    /// The backups that cannot be restored, including those in their grace period.
+    /// The backups that cannot be restored, including those in their grace period and those without a record.
     pub damaged_backups: BTreeMap<Id, Error>,
     /// The backups that have their disks, but have lost an image.
     pub without_images: BTreeSet<Id>,
     pub has_lost_key: bool,
+    pub has_lost_index: bool,
     pub survey: Survey,
 }
 
@@ -107,12 +108,16 @@ pub fn check(
                 .extend(in_pack.filter(|at| !is_readable(repository, at, &bytes)).map(|at| (id, at.blob.id)));
         }
     }
+    checked.has_lost_index =
+        records.indexes.iter().any(|id| !indexes.contains_key(id) || checked.damaged_files.contains(id));
     if !checked.findings.is_empty() || rechecks_backups {
         index.add_unlisted_packs(repository, || log.progress(Step::ReadingIndex, 0, 0))?;
         let mut reader = Reader::with_index(repository, index);
         let (mut seen, mut seen_images) = (HashSet::new(), HashSet::new());
         let mut visit = |index: &Index, kind, id| find_copy(repository, index, &bad_blobs, kind, id);
-        for id in &backups {
+        // A prune keeps a damaged pack that any snapshot needs, so a finding must be traced to the unrecorded ones too.
+        let unrecorded = snapshots.keys().filter(|id| !checked.findings.is_empty() && !records.knows(id));
+        for id in backups.iter().chain(unrecorded) {
             log.progress(Step::Checking, total_bytes, total_bytes)?;
             let has_images = match (snapshots.contains_key(id), checked.damaged_files.contains(id)) {
                 (false, _) => Err(repository.missing(Folder::Snapshots, *id)),

@@ -44,7 +44,8 @@ pub enum Error {
     NoFile(String),
     #[error(
         "nothing was deleted, because the data that backup {short} needs is unknown: {cause}. Bring the file back, or give the \
-         backup up with `holm backup delete {short} --force`. For a snapshot of another program, use `restic forget`",
+         backup up with `holm backup delete {short} --force` and `holm backup prune`. For a snapshot of another \
+         program, use `restic forget`",
         short = .snapshot.short()
     )]
     UnknownNeeds { snapshot: Id, cause: Box<Error> },

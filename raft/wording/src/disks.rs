@@ -10,7 +10,8 @@ pub const TEXTS: &[(&str, &str)] = &[
     (
         "advice_root_missing",
         "Check the node's storage, because the fault ends when the file is back. Otherwise restore a snapshot, an \
-         item of `holm trash list` or a backup with `holm vm restore --replace-disk`. `holm vm rebuild {vm}` gives it \
+         item of `holm trash list` or a backup with `holm backup restore {vm} --replace-disk`, or one from files with \
+         `holm vm restore --replace-disk`. `holm vm rebuild {vm}` gives it \
          a new disk without its data. If the guest still runs, save its data from inside the guest first",
     ),
     (

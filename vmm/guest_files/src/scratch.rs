@@ -7,6 +7,7 @@ use std::os::unix::fs::{FileExt, OpenOptionsExt};
 use std::path::Path;
 
 use nix::fcntl::{FallocateFlags, fallocate};
+use nix::sys::statvfs::fstatvfs;
 
 use crate::error::{Error, Result};
 use crate::superblock::{self, HEAD_BYTES};
@@ -17,6 +18,8 @@ const CACHED_MIB_MAX: u64 = 16;
 /// The largest journal that `mkfs.ext4` chooses has 1 GiB.
 const CHANGED_MIB_MAX: u64 = 1024;
 const ACCESS_MIB_MAX: u64 = 64;
+/// The file is next to the disks of running guests, which need the rest of the space.
+const FREE_MIB_MIN: u64 = 256;
 
 /// Fills a buffer from an offset of the disk.
 pub type ReadAt = Box<dyn FnMut(u64, &mut [u8]) -> io::Result<()>>;
@@ -56,6 +59,9 @@ impl Scratch {
         if self.cached.len() as u64 * PAGE_BYTES > CACHED_MIB_MAX << 20 {
             self.discard()?;
         }
+        if is_write {
+            self.check_space()?;
+        }
         for page in offset / PAGE_BYTES..(offset + bytes).div_ceil(PAGE_BYTES) {
             if !self.cached.contains(&page) && !self.changed.contains(&page) {
                 let (start, mut buffer) = (page * PAGE_BYTES, [0; PAGE_BYTES as usize]);
@@ -73,6 +79,16 @@ impl Scratch {
             return Err(Error::Limit(CHANGED_MIB_MAX, "MiB of changes in the journal"));
         }
         Ok(())
+    }
+
+    fn check_space(&self) -> io::Result<()> {
+        let found = fstatvfs(&self.file)?;
+        match found.blocks_available().saturating_mul(found.fragment_size()) >> 20 >= FREE_MIB_MIN {
+            true => Ok(()),
+            false => Err(io::Error::other(format!(
+                "the node has less than {FREE_MIB_MIN} MiB free to replay the journal. Free space, or use another node"
+            ))),
+        }
     }
 
     fn discard(&mut self) -> io::Result<()> {

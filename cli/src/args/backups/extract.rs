@@ -4,6 +4,8 @@ use std::path::PathBuf;
 
 use clap::Args;
 
+use crate::args::value::count;
+
 #[derive(Debug, Args)]
 pub struct Extract {
     /// The name of a VM for its newest intact backup, or the id of a backup.
@@ -15,7 +17,7 @@ pub struct Extract {
     #[arg(long, value_name = "NAME")]
     pub volume: Option<String>,
     /// Read this partition instead of the largest one that has the path.
-    #[arg(long, value_name = "NUMBER")]
+    #[arg(long, value_name = "NUMBER", value_parser = count)]
     pub partition: Option<u32>,
     /// List sizes and dates. Add `-o json` for scripts.
     #[arg(long, conflicts_with_all = ["tar", "to"])]

@@ -70,7 +70,8 @@ pub fn newest_intact(mut backups: Vec<Backup>) -> Result<Backup, Error> {
                 backups[0].damage.as_deref().unwrap_or_default()
             ),
             hint: Some("if the VM still has the data, `holm backup create VM` uploads it again. Otherwise bring the lost files back. Then \
-                 run `holm backup check --read-all`. To get the data that is still readable, run `holm backup restore VM --salvage`".to_owned()),
+                 run `holm backup check --read-all`. To get the data that is still readable, run `holm backup restore VM --salvage \
+                 --name NEW`. `holm backup list --deleted` may show an intact backup to bring back".to_owned()),
         });
     };
     for skipped in backups
@@ -79,7 +80,7 @@ pub fn newest_intact(mut backups: Vec<Backup>) -> Result<Backup, Error> {
     {
         let damage = skipped.damage.as_deref().unwrap_or_default();
         output::note(&format!(
-            "warning: skipped the newer backup {0} from {1}: {damage}. `holm backup restore {0} --salvage` restores its \
+            "warning: skipped the newer backup {0} from {1}: {damage}. `holm backup restore {0} --salvage --name salvaged` restores its \
              readable data",
             skipped.short_id(),
             skipped.taken_at

@@ -140,6 +140,10 @@ async fn issue_sheet(cx: &Context, typed: &Sheet) -> Result<(), Error> {
     };
     let target = path::of(COLLECTION, &typed.repository, "/recovery-sheet")?;
     let cluster: Cluster = cx.client.get("/v1/cluster").await?;
+    // If this command is interrupted, no other passphrase may be left.
+    if is_generated && typed.revoke_earlier {
+        output::note(&format!("Replacing all sheets. The new passphrase will be {}", body.passphrase));
+    }
     let issued = cx.client.for_store().write::<BackupRepository>(Method::POST, &target, &body, LOOK).await;
     let repository = issued.inspect_err(|error| match error {
         Error::OutcomeUnknown { .. } if is_generated => {

@@ -6,7 +6,8 @@ use std::time::Duration;
 use holm_api::backups::{Backup, BackupListQuery, BackupRepository, BackupStatus};
 use holm_api::volume::status;
 use holm_api::{
-    Code, Deleted, ListQuery, Operation, PatchVm, ProjectListQuery, Vm, VmBackup, VmStatus, Volume, text,
+    Cluster, Code, Deleted, ListQuery, Operation, PatchVm, ProjectListQuery, Vm, VmBackup, VmStatus, Volume,
+    text,
 };
 use hyper::Method;
 
@@ -121,6 +122,7 @@ async fn all(cx: &Context, typed: &Restore) -> Result<(), Error> {
         }
     }
     warn_of_new_disks(cx, &vms).await?;
+    warn_of_unknown_disks(cx, &vms, &backups).await?;
     let done = format!("restored {}", text::count(restored, "VM"));
     if failed.is_empty() {
         cx.output.tell(&format!("{done}. No other VM has lost its node"));
@@ -141,6 +143,22 @@ async fn warn_of_new_disks(cx: &Context, vms: &[Vm]) -> Result<(), Error> {
             "warning: skipped VM {}, which has a new disk without its earlier data. To get that data back, stop the VM and run \
              `holm backup restore {backup:.8} --replace-disk --name {name} --project {project}`",
             name_among_all(&project, &name)
+        ));
+    }
+    Ok(())
+}
+
+/// An earlier cluster version has no record of new disks.
+async fn warn_of_unknown_disks(cx: &Context, vms: &[Vm], backups: &[Backup]) -> Result<(), Error> {
+    if cx.client.get::<Cluster>("/v1/cluster").await?.version >= holm_api::backups::GRACE_VERSION {
+        return Ok(());
+    }
+    let is_skipped = |vm: &&Vm| vm.node_up == Some(true) && backups.iter().any(|it| it.vm_id == Some(vm.id));
+    for Vm { name, project, .. } in vms.iter().filter(is_skipped) {
+        output::note(&format!(
+            "warning: skipped VM {}, which has a node. If you started it after the loss of its node, its disk is empty. Then stop \
+             it, and run `holm backup restore {name} --replace-disk --project {project}` before the next backup",
+            name_among_all(project, name)
         ));
     }
     Ok(())

@@ -24,7 +24,13 @@ pub async fn run(cx: &Context, verb: Verb) -> Result<(), Error> {
             .output
             .list(&cx.client.list::<BackupSchedule>("/v1/backup-schedules", &ListQuery::default()).await?),
         Verb::Show { schedule } => show(cx, &schedule).await,
-        Verb::Run { schedule, wait } => begin(cx, &path::of(COLLECTION, &schedule, "/run")?, &(), wait).await,
+        Verb::Run { schedule, wait } => {
+            begin(cx, &path::of(COLLECTION, &schedule, "/run")?, &(), wait).await?;
+            if let Err(error) = Box::pin(warn_of_problems(cx, &schedule)).await {
+                output::note(&format!("warning: cannot read the state of the repository: {error}"));
+            }
+            Ok(())
+        }
         Verb::Delete { schedule } => {
             let deleted: Deleted =
                 cx.client.write(Method::DELETE, &path::of(COLLECTION, &schedule, "")?, &(), LOOK).await?;
@@ -77,6 +83,15 @@ async fn create(cx: &Context, typed: Create) -> Result<(), Error> {
         &it,
         &format!("schedule {name} runs at {at}, and keeps {keep}. VMs: {vms}.{window} To run it now, use `holm backup schedule run {name}`"),
     )
+}
+
+/// A run succeeds even while the repository's checks fail.
+async fn warn_of_problems(cx: &Context, schedule: &str) -> Result<(), Error> {
+    let it: BackupSchedule = cx.client.get(&path::of(COLLECTION, schedule, "")?).await?;
+    let repository: BackupRepository =
+        cx.client.get(&path::of("backup-repositories", &it.repository, "")?).await?;
+    output::warn(&repository.problems);
+    Ok(())
 }
 
 fn keeps_less(new: Retention, old: Retention) -> bool {

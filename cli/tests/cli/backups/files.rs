@@ -84,4 +84,12 @@ fn preallocated_file_holds_no_deleted_data() {
     site.good("backup extract db / --tar --to @/all.tar");
     assert!(sh("tar -xOf all.tar app/allocated") == zeros);
     site.bad("backup extract db /app/allocated --tar", &["is not a directory"]);
+
+    // The extended partition is the largest, as with Debian's separate /home.
+    sh(
+        r"printf '2048,32768\n34816,100000,5\n36864,2048,82\n40960,8192\n' | sfdisk -q $0; dd if=three of=$0 bs=1M seek=20 conv=notrunc",
+    );
+    site.good("backup create db");
+    assert!(site.good("backup extract db /app/allocated") == zeros);
+    assert_eq!(site.good("backup extract db /app/allocated --partition 6"), "small\n");
 }

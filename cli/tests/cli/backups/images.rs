@@ -82,3 +82,13 @@ fn image_that_is_damaged_after_its_first_backup_is_fetched_again() {
     assert!(fs::read(file).unwrap() == vec![7; 1 << 20]);
     assert_eq!(site.list("backup list --repository usb")[0]["left_out"], json!([]));
 }
+
+#[test]
+fn last_backup_of_a_lost_image_stays() {
+    let Some(site) = Site::new(1) else { return };
+    site.use_schedule("--keep-last 1");
+    let whole = site.run_nightly();
+    fs::remove_file(damage_image(&site, "n1")).unwrap();
+    let partial = site.run_nightly();
+    assert_eq!(site.backups("db"), [partial, whole]);
+}

@@ -114,3 +114,27 @@ fn site_returns_from_a_copy_that_restic_has_made() {
     site.good("backup restore --all --repository copy");
     assert_disk(&site, "db", &disk);
 }
+
+#[test]
+fn damage_in_a_snapshot_of_another_program_is_named_and_stops_no_expiry() {
+    if skips_without("damage_in_a_snapshot_of_another_program_is_named_and_stops_no_expiry", &["restic"]) {
+        return;
+    }
+    let Some(site) = Site::new(1) else { return };
+    site.use_schedule("--keep-last 1");
+    site.run_nightly();
+    fs::write(site.path("other"), super::noise(1 << 20)).unwrap();
+    let words = "--no-cache --repo nas --password-file passphrase backup other";
+    succeeded(
+        words,
+        Command::new("restic").args(words.split(' ')).current_dir(site.dir.path()).output().unwrap(),
+    );
+    let pack = largest_pack(&site);
+    let mut bytes = fs::read(&pack).unwrap();
+    bytes[1000] ^= 1;
+    // restic's files are read-only.
+    fs::remove_file(&pack).and_then(|()| fs::write(&pack, bytes)).unwrap();
+    assert!(site.good("backup check").contains("Data is lost from 1 expired, deleted or unlisted snapshot"));
+    let newest = site.run_nightly();
+    assert_eq!(site.backups("db"), [newest]);
+}

@@ -72,3 +72,14 @@ fn schedule_covers_its_vm_after_restores_and_a_replacement() {
     assert_covered();
     assert_eq!(site.json("backup schedule show nightly")["vms"], serde_json::json!(["db"]));
 }
+
+#[test]
+fn older_backup_that_was_restored_does_not_displace_the_newest() {
+    let Some(site) = Site::new(1) else { return };
+    site.use_schedule("--keep-last 2");
+    let (older, newest) = (site.run_nightly(), site.run_nightly());
+    site.good("vm delete db --purge");
+    site.good(&format!("backup restore {older}"));
+    let (first, second) = (site.run_nightly(), site.run_nightly());
+    assert_eq!(site.backups("db"), [second, first, newest]);
+}

@@ -22,6 +22,7 @@ fn restic_restores_the_disk_from_s3_also_after_a_prune() {
     let Some(minio) = Minio::start("restic_restores_the_disk_from_s3_also_after_a_prune") else { return };
     let Some(mut site) = Site::new(2) else { return };
     site.use_bucket(minio.address);
+    site.good("backup repository set offsite --grace 0s");
     site.good("backup schedule create nightly --at 02:00 --keep-last 1 --no-drills");
     for (round, length) in [9 << 20, 6 << 20].into_iter().enumerate() {
         let expected = site.write("db", 1 << 20, length);

@@ -74,6 +74,11 @@ fn earlier_sheets_stay_valid_until_they_are_revoked() {
     }
     site.bad("backup repository sheet nas", &["limit of 20 recovery sheets", "--revoke-earlier"]);
     assert_eq!(key_count(&site), 20);
+    let refused = site.run("backup repository sheet none --revoke-earlier");
+    assert!(
+        String::from_utf8_lossy(&refused.stderr).contains("The new passphrase will be"),
+        "it is shown first"
+    );
     issue(&site, " --revoke-earlier");
     assert_eq!(key_count(&site), 1);
     site.good("backup check");

@@ -15,6 +15,9 @@ fn protection_needs_proof() {
     site.use_bucket(proxy.address);
     proxy.plan.lock().push(("DELETE /limited/ versionId", Fault::Error(501)));
     site.good("backup repository create limited s3://backups/limited --passphrase-file @/passphrase");
+    proxy.plan.lock().push(("DELETE /berlin/ versionId", Fault::Error(500)));
+    site.bad("backup check --repository offsite", &["no longer proves"]);
+    site.good("backup check --repository offsite");
     minio.set_lock_mode("GOVERNANCE");
     site.good("backup repository create bypass s3://backups/bypass --passphrase-file @/passphrase");
     let found = ["offsite", "limited", "bypass"]

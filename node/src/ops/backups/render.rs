@@ -141,12 +141,15 @@ fn warnings(state: &State, it: &Repository) -> Vec<String> {
         warnings.push(format!("repository {name} has no grace period, and an empty disk can displace the backups of a lost one, until you \
              run `holm cluster upgrade`"));
     } else if !it.is_sheet_confirmed {
+        let when = if it.writer.is_none() { " after you have taken the repository over" } else { "" };
         warnings.push(format!("nobody has confirmed the recovery sheet of repository {name}. Enter its passphrase in `holm backup repository \
-             set {name} --test-passphrase`, or issue a new sheet with `holm backup repository sheet {name}`"));
+             set {name} --test-passphrase`, or issue a new sheet with `holm backup repository sheet {name}`{when}"));
     }
     if let Some(first) = it.unlisted.get_min().filter(|_| !it.problems.is_ahead) {
-        warnings.push(format!("repository {name} has {} that the cluster does not list, such as {:.8}. Holm keeps the data. Run `holm backup \
-             repository scan {name}`", text::count(it.unlisted.len(), "backup"), first.to_string()));
+        let first = &first.to_string()[..8];
+        warnings.push(format!("repository {name} has {} that the cluster does not list, such as {first}. Holm keeps the data. Run `holm backup \
+             repository scan {name}`. If its file is lost, give it up with `holm backup delete {first} --force`",
+            text::count(it.unlisted.len(), "backup")));
     }
     warnings
 }

@@ -85,7 +85,7 @@ export function NewSheetPanel({ repository: { id, name }, onIssued }: NewSheetPa
       {revokes && (
         <Callout
           tone="bad"
-          text="The earlier passphrases stop working at once. After the loss of the site, you need the new sheet."
+          text={`The earlier passphrases stop working at once. Write down the new one before you continue: \`${passphrase}\``}
         />
       )}
     </FormPanel>

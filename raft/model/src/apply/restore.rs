@@ -74,7 +74,7 @@ impl Cx<'_> {
         let filled = volumes.iter().filter_map(|one| self.state.volume_for_restore(vm, one, &volumes));
         let root = restore.request.disk_sha256.as_ref().map(|_| vm.id.into());
         let written: Vec<DiskId> = filled.map(|volume| volume.id.into()).chain(root).collect();
-        self.continue_series(vm, &restore.request.clone());
+        self.continue_series(vm, &restore.clone());
         self.confirm_disks(vm, written);
         self.inherit_backups(vm);
         self.finish_restored_volumes(vm, &volumes);

@@ -83,7 +83,7 @@ pub struct Content {
     /// Why a guest with an agent was not frozen.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub freeze_problem: Option<String>,
-    /// The [series](crate::disk_series) of the root disk, and then those of the volumes. Empty before cluster version 8.
+    /// The [series](crate::disk_series) of the root disk, the volumes and the images. Empty before cluster version 8.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub series: Vec<DiskId>,
 }
@@ -92,7 +92,7 @@ pub struct Content {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Series {
     pub id: DiskId,
-    /// Whether the disk came from a backup or from the trash.
+    /// False if the disk is known to have been made from the VM's image.
     pub is_restored: bool,
 }
 

@@ -1,7 +1,7 @@
 //! Tells the disks in a VM's backups apart.
 //!
 //! A root disk has the id of its VM, even after it was lost and created again. A series identifies the contents instead. It
-//! begins with each new or replaced disk, and a restore from a repository continues it.
+//! begins with each new or replaced disk, and a restore of its newest backup continues it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,7 +16,12 @@ pub fn of_disk(state: &State, disk: DiskId) -> DiskId {
     state.vault.series.get(&disk).map_or(disk, |series| series.id)
 }
 
-/// The series of the root disk, and then those of the volumes. Before cluster version 8, each disk had only one.
+/// An image has a series too, so that backups which lack it do not displace the last one that has it.
+pub fn of_image(sha256: &str) -> Option<DiskId> {
+    sha256.get(..32)?.parse().ok().map(DiskId)
+}
+
+/// The series of the root disk, the volumes and the images, in this order. Before cluster version 8, each disk had only one.
 pub fn in_backup(backup: &Backup) -> Vec<DiskId> {
     match backup.vm().map(DiskId::from) {
         Some(root) if backup.content.series.is_empty() && !backup.content.chunk_bytes.is_empty() => {
@@ -25,6 +30,17 @@ pub fn in_backup(backup: &Backup) -> Vec<DiskId> {
         }
         _ => backup.content.series.clone(),
     }
+}
+
+/// The series of a backup that is restored to `vm`, with none in place of each that has a later backup.
+pub(crate) fn continued_by(state: &State, backup: &Backup, vm: &Vm) -> Vec<Option<DiskId>> {
+    let is_later = |other: &&Backup| match other.repository == backup.repository {
+        true => other.sequence > backup.sequence,
+        false => other.content.taken_at > backup.content.taken_at,
+    };
+    let own = state.vault.catalog.values().filter(|it| is_backup_of(state, it, vm));
+    let later: BTreeSet<DiskId> = own.filter(is_later).flat_map(in_backup).collect();
+    in_backup(backup).into_iter().map(|series| Some(series).filter(|it| !later.contains(it))).collect()
 }
 
 /// The newest of `backups` for each series.
@@ -45,7 +61,13 @@ pub fn is_last_of_disk(state: &State, backup: &Backup) -> bool {
     let heir = || state.vms.values().find(|vm| is_backup_of(state, backup, vm));
     let Some(vm) = backup.vm().and_then(|id| state.vms.get(&id).or_else(heir)) else { return false };
     let disks = vm.spec.volumes.iter().map(|volume| DiskId::from(*volume)).chain([vm.id.into()]);
-    let present: Vec<DiskId> = disks.map(|disk| of_disk(state, disk)).collect();
+    let images = vm
+        .spec
+        .kernel
+        .iter()
+        .chain([&vm.spec.image])
+        .filter_map(|id| of_image(&state.images.get(id)?.sha256));
+    let present: Vec<DiskId> = disks.map(|disk| of_disk(state, disk)).chain(images).collect();
     let is_later = |other: &&Backup| {
         other.sequence > backup.sequence
             && other.content.schedule == backup.content.schedule

@@ -14,8 +14,9 @@ pub(super) struct Salvage {
     /// The lost parts of the current file, in the order of reading.
     pub lost: Vec<Range<u64>>,
     pub first_damage: Option<Error>,
-    /// The packs whose data was searched for in the store. None stands for the chunks that no index lists.
-    searched: BTreeSet<Option<Id>>,
+    /// The packs whose data was searched for in the store, and whether they were missing.
+    /// None stands for the chunks that no index lists.
+    searched: BTreeSet<Option<(Id, bool)>>,
 }
 
 impl Salvage {
@@ -33,7 +34,8 @@ impl Salvage {
         let result = read(reader);
         reader.recovers = recovers;
         let pack = match result {
-            Err(Error::Missing { file, .. } | Error::Damaged { file, .. }) => Some(file),
+            Err(Error::Missing { file, .. }) => Some((file, true)),
+            Err(Error::Damaged { file, .. }) => Some((file, false)),
             Err(Error::NoChunk(_)) => None,
             other => return other.map(Some),
         };

@@ -48,7 +48,7 @@ pub fn open(
 }
 
 fn disk(mut read_at: ReadAt, disk_bytes: u64, scratch: &Path) -> holm_guest_files::Result<Disk> {
-    let listed = remote_table::partitions(|head| read_at(0, head), disk_bytes, scratch)?.into_iter();
+    let listed = remote_table::partitions(&mut read_at, disk_bytes, scratch)?.into_iter();
     Disk::new(
         read_at,
         listed.map(|(number, at)| Partition { number, start: at.start, bytes: at.end - at.start }),

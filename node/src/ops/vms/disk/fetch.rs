@@ -152,7 +152,7 @@ pub async fn fetch(
 fn advise_salvage(failure: Failure, backup: &Backup) -> Failure {
     let (usual, id) = (failure.hint.clone().unwrap_or_default(), backup.short_id());
     failure.hint(format!(
-        "{usual}. To get the readable data of this one, run `holm backup restore {id} --salvage`"
+        "{usual}. To get the readable data of this one, run `holm backup restore {id} --salvage --name salvaged`"
     ))
 }
 

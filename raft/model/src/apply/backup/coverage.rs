@@ -100,8 +100,9 @@ impl Cx<'_> {
                 self.state.vault.exported_at.insert(id, *at);
             }
             let vm = &self.state.vms[&id];
-            if saved.is_some() && vm.spec.size.disk_gib > 0 && !vm.root.exists {
-                self.begin_series(id.into(), false);
+            // Earlier rules kept no record of a replaced disk, but each replacement changed the VM.
+            if saved.is_some_and(|at| !vm.root.exists || vm.updated_at >= *at) && vm.spec.size.disk_gib > 0 {
+                self.begin_series(id.into(), vm.root.exists);
             }
             self.follow_in_schedules(id);
         }

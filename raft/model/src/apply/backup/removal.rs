@@ -101,13 +101,24 @@ impl Cx<'_> {
         if problems.is_ahead {
             return false;
         }
+        // Without a saved backup, no further check would show that the store has recovered.
+        if problems.check.is_some()
+            && !runs(self.state, id).any(|(_, it)| matches!(it.task, Task::Check { .. }))
+        {
+            let schedule = run.schedule.as_ref().and_then(|name| self.state.vault.schedules.get(name));
+            let task =
+                Task::Check { read_bytes: schedule.map_or(0, |it| it.settings.check_bytes), suspect: None };
+            self.begin_backup_run(Run { task, turn: None, is_cluster_wide: true, ..run.clone() }, None);
+        }
         let oldest = self.state.vault.removed_from(id).map(|it| it.removed_in).min();
-        if repository.forgotten.is_empty() && (oldest.is_none() || problems.check.is_some()) {
+        let can_free = !repository.forgotten.is_empty() || oldest.is_some() && problems.check.is_none();
+        // One prune still removes the packs of this attempt, so that smaller VMs fit.
+        if !can_free && !save.failed.is_empty() {
             return false;
         }
         // While prunes fail, giving up further backups would free nothing.
-        let can_prune = problems.prune.is_none();
-        if repository.forgotten.is_empty() && can_prune {
+        let is_worthwhile = can_free && problems.prune.is_none();
+        if repository.forgotten.is_empty() && is_worthwhile {
             save.released_backups +=
                 self.release_backups(id, &|it| Some(it.removed_in) == oldest, &codes::backup_gave_way());
         }
@@ -120,7 +131,7 @@ impl Cx<'_> {
                 None,
             );
         }
-        can_prune
+        is_worthwhile
     }
 
     fn release_backups(&mut self, id: RepositoryId, is_due: &dyn Fn(&Removed) -> bool, why: &Message) -> u32 {

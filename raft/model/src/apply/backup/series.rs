@@ -7,8 +7,8 @@ use uuid::Uuid;
 use crate::apply::context::Cx;
 use crate::records::backup::Series;
 use crate::records::operation::Operation;
-use crate::records::vm::{RestoreRequest, Vm};
-use crate::rules::disk_series::in_backup;
+use crate::records::vm::{Restore, Vm};
+use crate::rules::disk_series::continued_by;
 use crate::values::id::{DiskId, VmId};
 
 impl Cx<'_> {
@@ -22,23 +22,24 @@ impl Cx<'_> {
         }
     }
 
-    /// Gives each restored disk the series of its source. A backup that is not in the catalogue begins a new one.
-    pub(in crate::apply) fn continue_series(&mut self, vm: &Vm, request: &RestoreRequest) {
+    /// Gives each restored disk the series of its source, if that is the whole and newest backup of it. Any other disk begins
+    /// a new series, so that it does not displace a backup with data that it lacks.
+    pub(in crate::apply) fn continue_series(&mut self, vm: &Vm, Restore { request, losses, .. }: &Restore) {
         if !self.knows(9) {
             return;
         }
         let state = &*self.state;
         let digest = request.disk_sha256.as_ref().or(request.volumes.first().map(|volume| &volume.sha256));
         let find = |id| state.vault.repositories.keys().find_map(|of| state.vault.catalog.get(&(*of, id)));
-        let saved =
-            digest.and_then(|text| text.parse().ok()).and_then(find).map(in_backup).unwrap_or_default();
+        let source = digest.and_then(|text| text.parse().ok()).and_then(find).filter(|_| losses.is_empty());
+        let saved = source.map(|backup| continued_by(state, backup, vm)).unwrap_or_default();
         let volume =
             |saved| state.volume_for_restore(vm, saved, &request.volumes).map(|it| DiskId::from(it.id));
         let root = (request.disk_sha256.is_some() || vm.spec.size.disk_gib == 0).then(|| vm.id.into());
         let disks: Vec<_> = std::iter::once(root).chain(request.volumes.iter().map(volume)).collect();
         for (at, disk) in disks.into_iter().enumerate() {
-            match (disk, saved.get(at)) {
-                (Some(disk), Some(&id)) => {
+            match (disk, saved.get(at).copied().flatten()) {
+                (Some(disk), Some(id)) => {
                     _ = self.state.vault.series.insert(disk, Series { id, is_restored: true })
                 }
                 (Some(disk), None) => self.begin_series(disk, true),

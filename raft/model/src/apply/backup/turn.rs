@@ -180,7 +180,11 @@ impl Cx<'_> {
             TurnEnd::StoreFull(_) if self.make_space(run, save) => save.pending.push_front(item),
             TurnEnd::StoreFailed(cause) | TurnEnd::StoreFull(cause) => {
                 save.problem = Some(clip(cause));
-                let is_here = |item: &Item| node_for(self.state, item.vm) == run.turn.map(|turn| turn.node);
+                // The other VMs may still fit into a full store.
+                let is_here = |item: &Item| {
+                    matches!(end, TurnEnd::StoreFailed(_))
+                        && node_for(self.state, item.vm) == run.turn.map(|turn| turn.node)
+                };
                 let (here, elsewhere): (Vec<Item>, Vec<Item>) =
                     save.pending.iter().partition(|item| is_here(item));
                 save.pending = elsewhere.into();

@@ -81,3 +81,34 @@ fn full_store_releases_the_oldest_and_stops_when_prunes_fail() {
     assert_eq!(site.removed_days(), [2]);
     assert_eq!(site.state.operations[&site.last_run()].state(), OperationState::Failed);
 }
+
+#[test]
+fn full_store_repeats_a_check_that_has_failed() {
+    let mut site = Site::with_expired();
+    site.state.vault.repositories.get_mut(&REPOSITORY).unwrap().problems.check = Some("away".into());
+    assert!(site.change(run_schedule(ScheduleCause::Request, 5)));
+    site.end_turn("backup", |_| TurnEnd::StoreFull("full".into()));
+    site.end_turn("backup-prune", |run| success(run, 0));
+    (0..2).for_each(|_| site.end_turn("backup", |_| TurnEnd::StoreFull("full".into())));
+    assert_eq!(site.removed_days(), [1, 2]);
+    site.end_turn("backup-check", |run| success(run, 0));
+}
+
+#[test]
+fn vm_that_does_not_fit_keeps_nothing_else_from_its_backup() {
+    let mut site = Site::new().without_drills();
+    assert!(site.change(run_schedule(ScheduleCause::Request, 1)));
+    site.end_turn("backup", |_| TurnEnd::StoreFull("full".into()));
+    site.finish(0);
+    assert_eq!((site.state.vault.catalog.len(), site.alerts()), (2, vec![AlertKind::BackupFailed]));
+}
+
+#[test]
+fn upgrade_distrusts_the_disk_of_a_vm_that_has_changed_since_its_backup() {
+    let mut site = Site::new().without_drills();
+    site.run_on(1);
+    site.state.cluster.as_mut().unwrap().version = 7;
+    site.state.vms.get_mut(&vm_id(0)).unwrap().root.exists = true;
+    site.good(Command::RaiseVersion(RaiseVersion { to: 8 }));
+    assert_ne!(disk_series::of_disk(&site.state, vm_id(0).into()), vm_id(0).into());
+}
