@@ -48,7 +48,7 @@ pub use self::blocking::{run_blocking, run_detached};
 pub use self::caller::Caller;
 pub use self::failure::{Failure, Result, checked_name};
 pub use self::intent::{Intent, Rehearsal};
-pub use self::names::{node_name, node_ref, vm_name};
+pub use self::names::{check_is_own, node_name, node_ref, vm_name};
 pub use self::project::Project;
 pub use self::read::{READ_TIMEOUT, Snapshot};
 pub use self::stream::{ByteStream, discard};

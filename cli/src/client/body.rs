@@ -45,11 +45,13 @@ pub async fn copy(
     let (mut body, progress, mut done_bytes) = (response.into_body(), Progress::new(), 0);
     let total_bytes = body.size_hint().lower();
     while let Some(frame) = body.frame().await {
-        let ended = |_| Error::Failed {
+        let ended = |_| {
+            Error::Failed {
             detail: format!("{what}: the node stopped after {done_bytes} of {total_bytes} bytes"),
             hint: Some(
-                "repeat the command. If it fails again, run `holm backup check --read-all`".to_owned(),
+                "repeat the command. If it fails again, the backup may be damaged. Then run `holm backup check --read-all`".to_owned(),
             ),
+        }
         };
         if let Some(bytes) = frame.map_err(ended)?.data_ref() {
             write(bytes)?;

@@ -18,13 +18,14 @@ use holm_model::disk_series::{of_disk, of_image};
 use holm_model::operation::Step;
 use holm_model::vm::VmStatus;
 use holm_model::{DiskId, State, VmId};
-use holm_restic::{ChunkList, Earlier, Error, Writer, chunk_sizes};
+use holm_restic::{ChunkList, Earlier, Error, Id, Writer, chunk_sizes};
 use holm_vmm::baseline::Baselines;
 use holm_vmm::storage::{Captured, Progress};
 
 use super::snapshot::{begin, finish, save_state};
 use super::turn::{Ending, Turn, failed};
 use crate::agent::images::Images;
+use crate::ops::backups::description::Describer;
 use crate::ops::backups::layout::{self, Description};
 use crate::ops::vms::backup::{CaptureError, Source};
 use crate::ops::{Project, READ_TIMEOUT, node_name};
@@ -143,7 +144,7 @@ fn save_vm(
         && record.vm.disk_gib != Some(0)
         && turn.state().vault.newest_intact(turn.run.repository, Some(vm)).is_some()
     {
-        return Ok(Err(TurnEnd::Skipped("it has no root disk now, and its earlier backups stay".to_owned())));
+        return Ok(Err(TurnEnd::Failed("it has no root disk now, and its earlier backups stay".to_owned())));
     }
     let files = captured
         .disks
@@ -163,7 +164,8 @@ fn save_vm(
     if let Err(error) = captured.check() {
         return writer.save_progress().map(|()| Err(capture_failed(item, (&error).into())));
     }
-    writer.add_bytes(layout::RECORD, &serde_json::to_vec_pretty(&record).expect("a record is JSON"))?;
+    writer.add_bytes(layout::RECORD, &layout::record(&record))?;
+    repair_records(turn, repository, &mut writer, vm)?;
     left_out.extend(record.left_out.iter().cloned());
     let content = Content {
         vm: Some(SavedVm { id: vm, name: record.vm.name.clone(), project: record.project.clone() }),
@@ -189,6 +191,27 @@ fn save_vm(
         }
     }
     Ok(Ok(end))
+}
+
+/// Each backup has its own file of settings, so uploading the disks again would not repair it. Its snapshot has a copy.
+fn repair_records(
+    turn: &Turn,
+    repository: &holm_restic::Repository,
+    writer: &mut Writer<'_>,
+    vm: VmId,
+) -> Result<(), Error> {
+    let backups = turn.state().vault.in_repository(turn.run.repository);
+    let mut describer = Describer::new(repository);
+    for backup in backups.filter(|it| it.vm() == Some(vm) && it.damage.is_some()) {
+        let described = match describer.describe(Id(backup.id.0)) {
+            Err(error) if error.is_damage() => None,
+            described => described?,
+        };
+        if let Some(record) = described.and_then(|(_, it)| it.record) {
+            writer.put_back(&layout::record(&record))?;
+        }
+    }
+    Ok(())
 }
 
 fn add_disks(

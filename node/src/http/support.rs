@@ -20,8 +20,7 @@ use crate::app::Shared;
 use crate::http::cells::relay::check_link;
 use crate::http::server::proxy::readdressed;
 use crate::http::server::{Named, Query, Route, route};
-use crate::http::usage::check_is_own;
-use crate::ops::{self, Caller, Failure, Result, node_name, run_blocking, timestamp};
+use crate::ops::{self, Caller, Failure, Result, check_is_own, node_name, run_blocking, timestamp};
 use crate::peer;
 use crate::redact::Redactor;
 
@@ -81,7 +80,7 @@ async fn support_bundle(
 }
 
 async fn own_files(State(app): State<Shared>, node: Named) -> Result<Json<Files>> {
-    check_is_own(&app, &node)?;
+    check_is_own(app.raft.node_id(), &node.0)?;
     redacted(&app, host::collect(&app).await).await.map(Json)
 }
 

@@ -5,20 +5,20 @@ use axum::extract::State;
 use axum::http::Uri;
 use futures::future::join_all;
 use holm_api::{
-    Code, List, ListQuery, Node, NodeUsage, ReadQuery, Usage, UsageHistory, UsageHistoryQuery, UsageState,
-    Vm, VmListQuery, VmUsage,
+    List, ListQuery, Node, NodeUsage, ReadQuery, Usage, UsageHistory, UsageHistoryQuery, UsageState, Vm,
+    VmListQuery, VmUsage,
 };
 use holm_macros::documented;
 use holm_model::{NodeId, VmId};
 use serde::Deserialize;
 use uuid::Uuid;
 
-use crate::app::{App, Shared};
+use crate::app::Shared;
 use crate::http::server::{Answer, ListRequest, Named, ProjectHeader, Query, Route, route};
 use crate::http::vms::records;
 use crate::ops::usage::current::{self, Report};
 use crate::ops::usage::history::{self, Period};
-use crate::ops::{self, Failure, Project, Result, Snapshot};
+use crate::ops::{self, Project, Result, Snapshot, check_is_own};
 
 pub fn routes() -> Vec<Route> {
     vec![
@@ -156,7 +156,7 @@ async fn own_usage(
     node: Named,
     Query(query): Query<NodeQuery>,
 ) -> Result<Json<Report>> {
-    check_is_own(&app, &node)?;
+    check_is_own(app.raft.node_id(), &node.0)?;
     Ok(Json(current::own_report(&app, query.vm)))
 }
 
@@ -165,16 +165,7 @@ async fn own_history(
     node: Named,
     Query(NodeQuery { vm, last_s, step_s }): Query<NodeQuery>,
 ) -> Result<Json<UsageHistory>> {
-    check_is_own(&app, &node)?;
+    check_is_own(app.raft.node_id(), &node.0)?;
     let period = Period::new(&UsageHistoryQuery { last_s, step_s, ..UsageHistoryQuery::default() })?;
     Ok(Json(history::own(&app, vm, period).await?))
-}
-
-/// Refuses a request for a node that had this address before.
-pub(super) fn check_is_own(app: &App, Named(node): &Named) -> Result<()> {
-    let own = app.raft.node_id().to_string();
-    if *node == own {
-        return Ok(());
-    }
-    Err(Failure::new(Code::WrongState, format!("this is node {own}, not node {node}")))
 }

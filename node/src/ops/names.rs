@@ -3,6 +3,8 @@
 use holm_api as api;
 use holm_model::{self as model, NodeId, State, VmId};
 
+use crate::ops::failure::{Failure, Result};
+
 /// A node's name, or `removed-node-ID` after it was removed.
 pub fn node_name(state: &State, id: NodeId) -> String {
     state.nodes.get(&id).map_or_else(|| format!("removed-node-{id}"), |node| node.name.clone())
@@ -17,4 +19,12 @@ pub fn node_ref(state: &State, id: NodeId) -> api::NodeRef {
 pub fn vm_name(state: &State, id: VmId) -> String {
     let named = |vm: &model::vm::Vm| model::names::qualified_name(&vm.project, &vm.name);
     state.vms.get(&id).map_or_else(|| id.to_string(), named)
+}
+
+/// Refuses a request for a node that had this address before.
+pub fn check_is_own(own: NodeId, node: &str) -> Result<()> {
+    if node == own.to_string() {
+        return Ok(());
+    }
+    Err(Failure::new(api::Code::WrongState, format!("this is node {own}, not node {node}")))
 }

@@ -106,6 +106,11 @@ impl<'a> Writer<'a> {
         Ok(())
     }
 
+    /// Uploads a file that an earlier snapshot got from [`Writer::add_bytes`], if the store has lost it.
+    pub fn put_back(&mut self, bytes: &[u8]) -> Result<()> {
+        bytes.chunks(PIECE_BYTES).try_for_each(|piece| self.put(piece).map(drop))
+    }
+
     /// Adds a file that does not change meanwhile. `path` has at most one directory.
     pub fn add_file(
         &mut self,

@@ -44,7 +44,17 @@ fn full_store_ends_the_oldest_grace_period() {
     share.fill().unwrap();
     let disk = site.write("db", 0, 1 << 20);
     let result = site.good("backup create db");
-    assert!(result.contains("grace period of 2 expired or deleted backups ended early"), "{result}");
+    assert!(result.contains("grace period ended early for 2 backups"), "{result}");
     assert_eq!(site.good("backup list --deleted -o name").trim(), ids[1]);
     site.assert_restores("db", &disk);
+
+    // The expired backup is now the only intact one, and no check has seen that yet.
+    let packs = std::fs::read_dir(site.path("nas/data"))
+        .unwrap()
+        .flat_map(|it| std::fs::read_dir(it.unwrap().path()).unwrap());
+    let packs = packs.map(|it| it.unwrap().path()).filter(|it| it.metadata().unwrap().len() > 3 << 20);
+    std::fs::remove_file(packs.max_by_key(|it| it.metadata().unwrap().modified().unwrap()).unwrap()).unwrap();
+    site.write("db", 0, 40 << 20);
+    site.bad("backup create db", &["full"]);
+    assert_eq!(site.good("backup list --deleted -o name").trim(), ids[1]);
 }

@@ -138,3 +138,16 @@ fn damage_in_a_snapshot_of_another_program_is_named_and_stops_no_expiry() {
     let newest = site.run_nightly();
     assert_eq!(site.backups("db"), [newest]);
 }
+
+#[test]
+fn new_backup_repairs_the_settings_of_an_earlier_one() {
+    let Some(site) = Site::new(1) else { return };
+    site.use_schedule("--keep-last 30");
+    site.write("db", 2 << 20, 1 << 20);
+    site.run_nightly();
+    fs::remove_file(largest_pack(&site)).unwrap();
+    site.bad("backup check", &["1 backup cannot be restored"]);
+    for line in ["backup create db", "backup prune", "backup check --read-all"] {
+        site.good(line);
+    }
+}

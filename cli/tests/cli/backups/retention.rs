@@ -13,14 +13,15 @@ fn empty_disk_does_not_displace_the_backup_of_the_lost_one() {
     site.good("dev down");
     site.good("backup recover @/nas --to @/state");
     let _node = new_node(&mut site);
-    for line in [
-        "node remove n1 --confirm-node-off",
-        "image import @/debian.raw",
-        "vm start db",
-        "backup repository take-over nas",
-    ] {
+    for line in
+        ["node remove n1 --confirm-node-off", "backup repository take-over nas", "vm start db --no-wait"]
+    {
         site.good(line);
     }
+    until_some("the VM has a node", || site.json("vm show db")["node_up"].as_bool().filter(|is_up| *is_up));
+    site.bad("backup schedule run nightly", &["it has no root disk now"]);
+    site.good("image import @/debian.raw");
+    until_some("the VM runs", || (site.json("vm show db")["status"] == "ACTIVE").then_some(()));
     site.run_nightly();
     let empty = site.run_nightly();
     assert_eq!(site.backups("db"), [empty.clone(), real.clone()]);

@@ -15,7 +15,6 @@ use crate::agent::images::Images;
 use crate::agent::replication_link;
 use crate::app::App;
 use crate::error_chain::chain;
-use crate::ops::images::import::is_held;
 
 /// The layout of `mirror` on this node. Fetches the VM's image if the root disk is to be made from it.
 ///
@@ -69,7 +68,7 @@ async fn root_content(images: &Images, state: &State, vm: &Vm) -> Result<Content
     // Such a VM never runs on this disk, because its restore either replaces the disk or deletes the VM.
     let awaits_root =
         state.awaited_restore(vm).is_some_and(|(_, it)| it.created_vm && it.request.disk_sha256.is_some());
-    if image.kind == ImageKind::Kernel || awaits_root && !is_held(state, image) {
+    if image.kind == ImageKind::Kernel || awaits_root && !state.holds_image(image) {
         return Ok(Content::Blank);
     }
     let path = images.ensure(image, |_| async {}).await;

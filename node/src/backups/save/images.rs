@@ -67,7 +67,7 @@ async fn open(turn: &Turn, images: &Images, image: &Image) -> Result<File, Strin
 pub fn add_all(turn: &Turn, writer: &mut Writer<'_>, files: &[(String, File)]) -> Result<(), Error> {
     let mut sizes = Vec::new();
     for (_, file) in files {
-        sizes.push((super::file_bytes(file)?, Some(chunk_bytes_for(0))));
+        sizes.push((file.metadata().map_err(Error::Source)?.len(), Some(chunk_bytes_for(0))));
     }
     for ((sha256, file), chunk_bytes) in files.iter().zip(chunk_sizes(&sizes)) {
         let known = cache::image_chunks(&turn.app, sha256);

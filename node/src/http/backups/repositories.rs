@@ -20,10 +20,9 @@ use crate::http::server::{
     Answer, Change, DeleteRequest, Keys, ListRequest, Listed, MatchHeader, Named, NamedPair, NoBody, Record,
     Route, ShowRequest, View, WriteHeaders, changed, created, route,
 };
-use crate::http::usage::check_is_own;
 use crate::ops::backups::repositories::{probe, sheet};
 use crate::ops::backups::{CHECK_BYTES, find_repository, render, repositories};
-use crate::ops::{Project, Result, Snapshot};
+use crate::ops::{Project, Result, Snapshot, check_is_own};
 
 pub fn routes() -> Vec<Route> {
     vec![
@@ -91,7 +90,7 @@ async fn test_here(
     State(app): State<Shared>,
     NamedPair(node, repository): NamedPair,
 ) -> Result<Json<probe::Verdict>> {
-    check_is_own(&app, &Named(node))?;
+    check_is_own(app.raft.node_id(), &node)?;
     Ok(Json(probe::own(&app, &repository).await))
 }
 

@@ -13,6 +13,11 @@ pub fn disk(volume: Option<usize>) -> String {
     volume.map_or_else(|| "disks/root.raw".to_owned(), |at| format!("disks/volume-{}.raw", at + 1))
 }
 
+/// The contents of [`RECORD`].
+pub fn record(record: &VmBackup) -> Vec<u8> {
+    serde_json::to_vec_pretty(record).expect("a record is JSON")
+}
+
 pub fn image(sha256: &str) -> String {
     format!("images/{sha256}")
 }

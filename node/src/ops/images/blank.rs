@@ -8,7 +8,7 @@ use holm_model::image::{BOOT_HELPER, ImageKind};
 use holm_model::secret::Digest;
 use holm_model::{ImageId, guests};
 
-use super::import::{self, NewImage, Prepared, is_held};
+use super::import::{self, NewImage, Prepared};
 use crate::app::Shared;
 use crate::ops::{Failure, Intent, READ_TIMEOUT, Result};
 
@@ -55,7 +55,7 @@ async fn find(app: &Shared, intent: &Intent, sha256: &str) -> Result<Option<Imag
     let state = &published.state;
     let image = state.find_usable_image(intent.project.known(state)?, NAME);
     let usable = image.filter(|it| {
-        it.sha256 == sha256 && guests::is_set(&it.properties, BOOT_HELPER) && is_held(state, it)
+        it.sha256 == sha256 && guests::is_set(&it.properties, BOOT_HELPER) && state.holds_image(it)
     });
     Ok(usable.map(|image| image.id))
 }

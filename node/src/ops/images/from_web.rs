@@ -14,7 +14,6 @@ use holm_store::download::{Expected, hide_secrets, is_address};
 use parking_lot::Mutex;
 
 use self::transfer::Source;
-use super::import::is_held;
 use crate::app::image_downloads::Job;
 use crate::app::{App, Shared};
 use crate::ops::{Caller, Failure, Intent, Project, READ_TIMEOUT, Result, checked_name};
@@ -55,7 +54,7 @@ pub async fn start(app: &Shared, intent: &Intent, body: &StartImageDownload) -> 
     let is_same = |job: &Job| job.request.source == body.source && job.request.checksum == body.checksum;
     match earlier {
         Some(earlier) if is_same(earlier) => return Ok(earlier.shown.lock().clone()),
-        None if existing.is_none_or(|image| !is_held(&published.state, image)) => {}
+        None if existing.is_none_or(|image| !published.state.holds_image(image)) => {}
         _ => return Err(Reason::NameTaken { kind: Kind::Image, name: shown.name }.into()),
     }
     if jobs.iter().filter(|job| job.is_running()).count() >= RUNNING_MAX {

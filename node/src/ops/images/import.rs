@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use holm_api::{Code, CreateImageQuery};
 use holm_model::access::AccessRole;
 use holm_model::reply::Kind;
-use holm_model::{Command, ImageId, Reason, State as Model, command, image, limits};
+use holm_model::{Command, ImageId, Reason, command, image, limits};
 use holm_vmm::disk_image::Appliance;
 use holm_vmm::image_store::{Upload, UploadLock, VerifiedUpload};
 use uuid::Uuid;
@@ -70,7 +70,7 @@ pub async fn prepare(app: &App, intent: Intent, image: NewImage) -> Result<Prepa
     let state = &published.state;
     let same_name = state.find_image(intent.project.known(state)?, &query.name);
     let is_other = |image: &image::Image| sha256.as_ref().is_some_and(|sha256| *sha256 != image.sha256);
-    if same_name.is_some_and(|image| is_held(state, image) || is_other(image)) {
+    if same_name.is_some_and(|image| state.holds_image(image) || is_other(image)) {
         return Err(Reason::NameTaken { kind: Kind::Image, name: query.name }.into());
     }
     let queued = queued.or(state.find_queued_image(intent.project.name(), &query.name).map(|image| image.id));
@@ -106,12 +106,6 @@ impl Import {
         })
         .await
     }
-}
-
-/// Whether a node that is up has the image's bytes. After a restore none has, and an import of the same file brings them back.
-pub fn is_held(state: &Model, image: &image::Image) -> bool {
-    !image.is_placeholder()
-        && image.holders.iter().any(|holder| state.nodes.get(holder).is_some_and(|node| node.up))
 }
 
 async fn store(
@@ -161,7 +155,7 @@ async fn store_further_disks(app: &App, import: &Import, found: Appliance) -> Re
                     "a further disk of the archive needs this name. Import the archive under another name",
                 ));
             }
-            Some(image) if is_held(state, image) => {}
+            Some(image) if state.holds_image(image) => {}
             _ => missing.push((name, disk)),
         }
     }
@@ -197,7 +191,7 @@ async fn record(
             properties: properties.clone(),
             disk: disk.clone(),
         };
-        Ok(match same_name.filter(|it| it.sha256 == stored.sha256 && !is_held(state, it)) {
+        Ok(match same_name.filter(|it| it.sha256 == stored.sha256 && !state.holds_image(it)) {
             Some(lost) if lost.is_placeholder() && state.version() < image::PLACEHOLDER_VERSION => {
                 return Err(Failure::new(
                     Code::WrongState,

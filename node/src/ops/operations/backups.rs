@@ -65,8 +65,10 @@ pub fn result_message(run: &Run, result: &OperationResult) -> String {
     if let Task::Save(save) = &run.task {
         sentences.push(saved(save));
         if save.released_backups > 0 {
-            let count = text::count(save.released_backups as usize, "expired or deleted backup");
-            sentences.push(format!("The store was full, so the grace period of {count} ended early"));
+            let count = text::count(save.released_backups as usize, "backup");
+            sentences.push(format!(
+                "The store was full, so the grace period ended early for {count} of VMs and the cluster state"
+            ));
         }
         let all = omissions(run);
         let more = all.len().saturating_sub(OMISSIONS_SHOWN);

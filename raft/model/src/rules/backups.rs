@@ -58,8 +58,12 @@ fn next_turn(
     let ready = queue().filter(|(_, run)| run.is_requested || is_window_open);
     let needs_space = state.vault.repositories.get(&repository).is_some_and(|it| it.problems.needs_space);
     let (operation, run) = ready.min_by_key(|(operation, run)| {
-        let makes_space = needs_space && run.task == Task::Prune;
-        (!makes_space, !run.is_requested, operation.began, matches!(run.task, Task::Save(_)))
+        let urgency = match run.task {
+            Task::Check { .. } if needs_space => 0,
+            Task::Prune if needs_space => 1,
+            _ => 2,
+        };
+        (urgency, !run.is_requested, operation.began, matches!(run.task, Task::Save(_)))
     })?;
     Some((operation, worker(state, run)?))
 }

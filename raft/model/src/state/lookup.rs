@@ -191,6 +191,12 @@ impl State {
         self.vms_by_node.get(&node).into_iter().flatten().filter_map(|id| self.vms.get(id))
     }
 
+    /// Whether a node that is up has the image's bytes. After a restore none has, and an import of the same file brings them back.
+    pub fn holds_image(&self, image: &Image) -> bool {
+        !image.is_placeholder()
+            && image.holders.iter().any(|holder| self.nodes.get(holder).is_some_and(|node| node.up))
+    }
+
     /// VMs that boot from `image`, or with it as their kernel.
     pub fn users_of_image(&self, image: ImageId) -> impl Iterator<Item = &Vm> {
         self.vms.values().filter(move |vm| vm.spec.image == image || vm.spec.kernel == Some(image))

@@ -15,7 +15,7 @@ use uuid::Uuid;
 use crate::app::Shared;
 use crate::ops::backups::store::{Connection, on_thread};
 use crate::ops::backups::{layout, report_damage};
-use crate::ops::images::import::{self, NewImage, is_held};
+use crate::ops::images::import::{self, NewImage};
 use crate::ops::images::lost;
 use crate::ops::{Failure, Intent, READ_TIMEOUT, Result};
 
@@ -53,7 +53,7 @@ async fn provide_one(
         .values()
         .filter(|image| image.sha256 == saved.sha256 && image.is_usable_by(project) && !is_of_drill(image))
         .collect();
-    if let Some(held) = same.iter().find(|image| is_held(state, image)) {
+    if let Some(held) = same.iter().find(|image| state.holds_image(image)) {
         return Ok((held.id, None));
     }
     let own = same.iter().find(|image| image.project == project);

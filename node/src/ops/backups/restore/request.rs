@@ -10,7 +10,6 @@ use holm_model::{ImageId, State};
 
 use crate::app::Shared;
 use crate::ops::Intent;
-use crate::ops::images::import::is_held;
 
 /// A request, with the backup that it names.
 pub struct Restoring<'a> {
@@ -42,7 +41,7 @@ impl Restoring<'_> {
         images
             .filter_map(|id| state.images.get(&id))
             .filter(|image| image.kind == ImageKind::Kernel || self.record.disk_bytes.is_none())
-            .find(|image| !is_held(state, image))
+            .find(|image| !state.holds_image(image))
             .map(|image| unbootable_warning(self.name(), &image.name))
     }
 

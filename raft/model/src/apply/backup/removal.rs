@@ -101,17 +101,18 @@ impl Cx<'_> {
         if problems.is_ahead {
             return false;
         }
-        // Without a saved backup, no further check would show that the store has recovered.
-        if problems.check.is_some()
-            && !runs(self.state, id).any(|(_, it)| matches!(it.task, Task::Check { .. }))
-        {
-            let schedule = run.schedule.as_ref().and_then(|name| self.state.vault.schedules.get(name));
-            let task =
-                Task::Check { read_bytes: schedule.map_or(0, |it| it.settings.check_bytes), suspect: None };
-            self.begin_backup_run(Run { task, turn: None, is_cluster_wide: true, ..run.clone() }, None);
-        }
         let oldest = self.state.vault.removed_from(id).map(|it| it.removed_in).min();
-        let can_free = !repository.forgotten.is_empty() || oldest.is_some() && problems.check.is_none();
+        // The listed backups may have been damaged or repaired since the last check, so only a new one can end a grace period.
+        if save.full_at.is_none() && (oldest.is_some() || problems.check.is_some()) {
+            save.full_at = Some(self.at);
+            let read_bytes =
+                self.state.vault.schedules_of(id).map(|it| it.settings.check_bytes).max().unwrap_or(0);
+            self.begin_for_space(run, Task::Check { read_bytes, suspect: None });
+            self.prune_for_space(run);
+            return true;
+        }
+        let is_verified = problems.check.is_none() && repository.checked_at >= save.full_at;
+        let can_free = !repository.forgotten.is_empty() || oldest.is_some() && is_verified;
         // One prune still removes the packs of this attempt, so that smaller VMs fit.
         if !can_free && !save.failed.is_empty() {
             return false;
@@ -122,16 +123,20 @@ impl Cx<'_> {
             save.released_backups +=
                 self.release_backups(id, &|it| Some(it.removed_in) == oldest, &codes::backup_gave_way());
         }
-        self.repository_mut(id).problems.needs_space = true;
-        if !runs(self.state, id)
-            .any(|(_, it)| it.task == Task::Prune && (it.is_requested || !run.is_requested))
-        {
-            self.begin_backup_run(
-                Run { task: Task::Prune, turn: None, is_cluster_wide: true, ..run.clone() },
-                None,
-            );
-        }
+        self.prune_for_space(run);
         is_worthwhile
+    }
+
+    fn prune_for_space(&mut self, backup: &Run) {
+        self.repository_mut(backup.repository).problems.needs_space = true;
+        let serves = |it: &Run| it.task == Task::Prune && (it.is_requested || !backup.is_requested);
+        if !runs(self.state, backup.repository).any(|(_, it)| serves(it)) {
+            self.begin_for_space(backup, Task::Prune);
+        }
+    }
+
+    fn begin_for_space(&mut self, backup: &Run, task: Task) {
+        self.begin_backup_run(Run { task, turn: None, is_cluster_wide: true, ..backup.clone() }, None);
     }
 
     fn release_backups(&mut self, id: RepositoryId, is_due: &dyn Fn(&Removed) -> bool, why: &Message) -> u32 {

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Date;
 use crate::values::defaults::is_default;
-use crate::values::id::{NodeId, RepositoryId, VmId, WriterId};
+use crate::values::id::{NodeId, RepositoryId, Timestamp, VmId, WriterId};
 use crate::values::message::Message;
 use crate::values::secret::Digest;
 
@@ -71,6 +71,9 @@ pub struct Save {
     /// The backups whose grace period ended early, because the store was full.
     #[serde(default, skip_serializing_if = "is_default")]
     pub released_backups: u32,
+    /// When the run found the store full, and began a check for that.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub full_at: Option<Timestamp>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -53,6 +53,7 @@ fn snapshot_with_a_grace_period_is_read_and_written_unchanged() {
     vault.exported_at.insert(id, Timestamp(5));
     let operation = *state.operations.keys().next().unwrap();
     let Work::Backup(run) = &mut state.operations.get_mut(&operation).unwrap().work else { panic!() };
-    run.task = Task::Save(Save { released_backups: 1, ..Save::default() });
+    run.task =
+        Task::Save(Save { released_backups: 1, full_at: Some(holm_model::Timestamp(1)), ..Save::default() });
     check("snapshot-backups-grace.mp", &state);
 }

@@ -74,6 +74,10 @@ fn full_store_releases_the_oldest_and_stops_when_prunes_fail() {
     let (mut site, full) = (Site::with_expired(), |_: &Run| TurnEnd::StoreFull("full".into()));
     assert!(site.change(run_schedule(ScheduleCause::Request, 5)));
     site.end_turn("backup", full);
+    site.end_turn("backup-check", |run| success(run, 0));
+    site.end_turn("backup-prune", |run| success(run, 0));
+    assert_eq!(site.removed_days(), [1, 2]);
+    site.end_turn("backup", full);
     assert_eq!(site.removed_days(), [2]);
     site.end_turn("backup-prune", |_| TurnEnd::StoreFailed("full".into()));
     site.end_turn("backup", full);
@@ -88,10 +92,10 @@ fn full_store_repeats_a_check_that_has_failed() {
     site.state.vault.repositories.get_mut(&REPOSITORY).unwrap().problems.check = Some("away".into());
     assert!(site.change(run_schedule(ScheduleCause::Request, 5)));
     site.end_turn("backup", |_| TurnEnd::StoreFull("full".into()));
+    site.end_turn("backup-check", |_| TurnEnd::StoreFailed("away".into()));
     site.end_turn("backup-prune", |run| success(run, 0));
-    (0..2).for_each(|_| site.end_turn("backup", |_| TurnEnd::StoreFull("full".into())));
+    site.end_turn("backup", |_| TurnEnd::StoreFull("full".into()));
     assert_eq!(site.removed_days(), [1, 2]);
-    site.end_turn("backup-check", |run| success(run, 0));
 }
 
 #[test]
