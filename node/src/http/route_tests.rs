@@ -35,9 +35,10 @@ fn every_write_takes_an_idempotency_key_and_every_operation_can_fail() {
                 .flatten()
                 .map(|parameter| parameter["name"].as_str().unwrap())
                 .collect();
-            // An upload is identified by its own id, and each part by its offset; a VM's disk by its digest.
+            // An upload is identified by its own id, and each part by its offset; a VM's disk or image by its digest.
             let is_upload = path.starts_with("/v1/uploads/")
-                || ["/v1/vms/{vm}/disk", "/v1/vms/{vm}/restore/fetch"].contains(&path.as_str());
+                || ["/v1/vms/{vm}/disk", "/v1/vms/{vm}/restore/fetch", "/v1/backups/{backup}/images"]
+                    .contains(&path.as_str());
             // Sessions and downloads are not part of the cluster state.
             let is_local = operation["tags"][0] == "sessions" || path == "/v1/image-downloads/{download}";
             // A test changes nothing in the cluster.
