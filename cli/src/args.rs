@@ -28,6 +28,7 @@ pub mod quota;
 pub mod rebalance;
 pub mod reboot;
 pub mod resize;
+pub mod risk;
 pub mod rollout;
 pub mod scheduler;
 pub mod security_group;
@@ -219,6 +220,9 @@ pub enum Noun {
     /// Release a site file to many cells, in waves.
     #[command(subcommand)]
     Rollout(rollout::Verb),
+    /// Show what each VM would lose with its node, its disk or the site.
+    #[command(subcommand)]
+    Risk(risk::Verb),
     /// Restore or delete the disks in the trash.
     #[command(subcommand)]
     Trash(trash::Verb),
@@ -348,6 +352,7 @@ impl Noun {
             Self::Backup(verb) => verb.may_be_stale(),
             Self::Site(verb) => matches!(verb, site::Verb::List | site::Verb::Show(_)),
             Self::Rollout(verb) => matches!(verb, rollout::Verb::List | rollout::Verb::Status(_)),
+            Self::Risk(verb) => matches!(verb, risk::Verb::List(_) | risk::Verb::Show { .. }),
             Self::Trash(verb) => matches!(verb, trash::Verb::List(_)),
             Self::Orphan(verb) => matches!(verb, trash::OrphanVerb::List),
             Self::Openstack(verb) => matches!(verb, openstack::Verb::Show),

@@ -30,6 +30,7 @@ mod operation;
 mod orphan;
 mod project;
 mod quota;
+mod risk;
 mod rollout;
 mod scheduler;
 mod security_group;
@@ -178,6 +179,7 @@ async fn run_with_cluster(cx: &Context, noun: Noun) -> Result<(), Error> {
         Noun::Site(verb) => site::run(cx, verb).boxed_local().await,
         Noun::Rollout(verb) => rollout::run(cx, verb).boxed_local().await,
         Noun::Cluster(ClusterVerb::Link(typed)) => site::link(cx, typed).boxed_local().await,
+        Noun::Risk(verb) => risk::run(cx, verb).boxed_local().await,
         Noun::Trash(verb) => trash::run(cx, verb).boxed_local().await,
         Noun::Orphan(verb) => orphan::run(cx, verb).boxed_local().await,
         Noun::Keypair(verb) => keypair::run(cx, verb).boxed_local().await,

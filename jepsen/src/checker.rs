@@ -13,6 +13,7 @@ pub mod failover;
 pub mod faults;
 pub mod flushed_writes;
 pub mod fresh;
+pub mod green_is_safe;
 pub mod kept_backups;
 pub mod leaders;
 pub mod lifetimes;

@@ -10,6 +10,7 @@ mod copies;
 mod disks;
 mod failover;
 mod given_back;
+mod inspection;
 mod lagging_host;
 mod limits;
 mod measure;

@@ -14,6 +14,7 @@ pub mod host_facts;
 pub mod host_parts;
 pub mod host_topology;
 mod hypervisor_facts;
+mod hypervisor_wait;
 pub mod image_deletions;
 pub mod images;
 pub mod jobs;

@@ -92,8 +92,12 @@ pub struct App {
     pub checks: tokio::sync::Mutex<checks::Checks>,
     /// The node's conditions that concern its power.
     pub power: watch::Sender<std::collections::BTreeMap<&'static str, String>>,
+    /// The host's power supply. A change also wakes the receivers of `power`.
+    pub power_status: watch::Sender<holm_model::power::Status>,
     /// The daemon's settings, for a support bundle.
     pub settings: std::sync::OnceLock<String>,
+    /// The passwords in those settings, which a support bundle must not contain.
+    pub passwords: std::sync::OnceLock<Vec<String>>,
     caught_up: watch::Sender<bool>,
     /// Time at which a quorum last answered this process, or at which it started.
     quorum_at: Mutex<Instant>,
@@ -149,7 +153,9 @@ impl App {
             checkpoint: tokio::sync::Mutex::new(None),
             checks: tokio::sync::Mutex::default(),
             power: watch::Sender::default(),
+            power_status: watch::Sender::default(),
             settings: std::sync::OnceLock::new(),
+            passwords: std::sync::OnceLock::new(),
             caught_up: watch::Sender::new(false),
             quorum_at: Mutex::new(Instant::now()),
             recognised: watch::Sender::new(false),

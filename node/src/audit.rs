@@ -20,7 +20,7 @@ use tokio::sync::broadcast::error::RecvError;
 use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
 
-pub use self::read::{Key, Selection};
+pub use self::read::{Key, Page, Selection};
 pub use self::record::Record;
 use self::record::line;
 use crate::clock::timestamp;
@@ -118,7 +118,7 @@ impl Audit {
     }
 
     /// Reads the newest records of a selection, newest first, and whether there are more.
-    pub async fn read(&self, selection: Selection) -> (Vec<Record>, bool) {
+    pub async fn read(&self, selection: Selection) -> Page {
         let _turn = self.0.reading.lock().await;
         let audit = self.clone();
         let read = holm_vmm::task::spawn_blocking(move || {
@@ -126,7 +126,7 @@ impl Audit {
             let files = [WRITES.0, REFUSALS.0].map(|file| audit.0.dir.join(file));
             read::newest(&files, &selection)
         });
-        read.await.unwrap_or_default()
+        read.await.unwrap_or_else(|error| Page { failure: Some(error.to_string()), ..Page::default() })
     }
 
     /// Records joins of nodes, and calls of hosts that are no members, until `stop` is cancelled.
@@ -183,7 +183,7 @@ mod tests {
     }
 
     async fn all(audit: &Audit) -> Vec<Record> {
-        audit.read(Selection { most: 1000, ..Selection::default() }).await.0
+        audit.read(Selection { most: 1000, ..Selection::default() }).await.records
     }
 
     #[tokio::test]

@@ -67,6 +67,13 @@ pub enum Command {
     /// Print the licences of the packages in the web page. Fails if this program does not include the page.
     #[command(hide = true)]
     WebLicenses,
+    /// Print this host's part of a support bundle as JSON. `holm support-bundle` runs this command.
+    #[command(hide = true)]
+    SupportFiles {
+        /// Data directory of the node.
+        #[arg(long, env = "HOLMD_DATA_DIR", default_value = crate::config::DEFAULT_DATA_DIR, value_name = "DIR")]
+        data_dir: PathBuf,
+    },
     /// Write the manual pages of this program to a directory.
     #[command(hide = true)]
     Manual { folder: PathBuf },

@@ -1,4 +1,4 @@
-//! The commands of `holmd`. All of them except `run` work on this host's files, without the REST API.
+//! The commands of `holmd`. All of them except `run` and `watchdog --enable` work on this host's files, without the REST API.
 
 mod guests;
 mod hypervisor_release;
@@ -11,6 +11,7 @@ mod recover;
 mod reset;
 mod run;
 mod set_address;
+mod support_files;
 mod test_guest;
 mod units;
 mod vm_storage;
@@ -45,6 +46,7 @@ pub fn main(page: EmbeddedFiles, version: &'static str) -> ExitCode {
         // The shim stays single-threaded, so it runs before any runtime exists; this call does not return.
         Command::Shim(args) => holm_vmm::shim::main(args.args),
         Command::TestGuest(args) => test_guest::run(&args),
+        Command::SupportFiles { data_dir } => support_files::run(&data_dir, version),
         Command::WebLicenses => web_licenses::run(page),
         Command::Manual { folder } => {
             clap_mangen::generate_to(command(), folder).context("cannot write the manual pages")

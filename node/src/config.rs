@@ -21,6 +21,7 @@ pub use self::sections::{
     HypervisorChoice, HypervisorConfig, InventoryConfig, Listen, LogConfig, LogFormat, NetworksConfig,
     WebConfig,
 };
+use crate::redact::settings;
 use crate::web_origin::{OwnOrigins, Service};
 
 /// The default data directory, which the systemd units use.
@@ -87,7 +88,7 @@ impl Config {
         // Some editors put a byte order mark before UTF-8.
         let text = text.trim_start_matches('\u{feff}');
         toml::from_str(text)
-            .map_err(|error| Error::Parse { path, source: Box::new(power::without_password(text, error)) })
+            .map_err(|error| Error::Parse { path, source: Box::new(settings::without_values(text, &error)) })
     }
 
     /// Writes `<data_dir>/holmd.toml`, durably: a node that lost it to a power cut would not start again.
@@ -120,12 +121,7 @@ impl Config {
 
     /// The settings in TOML, without the arguments of commands, which can be passwords.
     pub fn without_secrets(&self) -> String {
-        let mut shown = self.clone();
-        let cycle = shown.ups.iter_mut().map(|ups| &mut ups.cycle_command);
-        for command in cycle.chain([&mut shown.reboot.command, &mut shown.shutdown.command]) {
-            command.iter_mut().skip(1).for_each(|argument| crate::redact::MARK.clone_into(argument));
-        }
-        toml::to_string_pretty(&shown).unwrap_or_else(|error| error.to_string())
+        settings::shown(self)
     }
 
     /// Whether a service listens where other hosts reach it.

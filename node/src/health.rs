@@ -10,8 +10,10 @@ mod facts;
 mod links;
 mod memory;
 mod probe;
+mod smart;
 
 pub use evaluate::{conditions, evaluate};
 pub use facts::{Facts, Watchdog};
 pub use links::{HostAddress, host_addresses};
 pub use probe::{HostProbe, ProbePaths};
+pub use smart::{SmartSource, SmartWatch};

@@ -1,43 +1,118 @@
 //! Chooses the hypervisor driver, for the daemon and for the commands that work without it.
+//!
+//! `auto` simulates only while neither this node nor its cluster has had a real hypervisor. Afterwards it uses the real
+//! driver even if that cannot start guests. That driver reports the fault, adopts running guests, and works again as soon
+//! as the cause is fixed. Witnesses, and nodes whose VMs were always simulated, keep the simulated driver.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::Duration;
 
 use anyhow::{Context, Result};
-use holm_vmm::cloud_hypervisor::{CloudHypervisor, Settings, ShimCommand, VmmUser, detect};
+use holm_model::node::HypervisorKind;
+use holm_model::{NodeId, State, hypervisors};
+use holm_raft::Handle;
+use holm_vmm::cloud_hypervisor::{
+    CloudHypervisor, Settings, ShimCommand, VmmUser, detect, may_have_run_guests,
+};
+use holm_vmm::durable;
 use holm_vmm::hypervisor::Hypervisor;
 use holm_vmm::simulated::Simulated;
 
 use crate::config::{Config, HypervisorChoice};
+
+/// The file in the data directory that records that the node has used the real driver.
+pub const MARKER: &str = "real-hypervisor";
+/// How long a new node waits for the cluster state before it simulates.
+const STATE_PATIENCE: Duration = Duration::from_secs(3);
+/// How often a node that simulates checks whether it still may.
+const PERIOD: Duration = Duration::from_secs(1);
 
 /// The VM directory below a data directory.
 pub fn vm_dir(data_dir: &Path) -> PathBuf {
     data_dir.join("vms")
 }
 
-/// Chooses the driver, and logs why if it is the simulated one.
+/// Chooses the driver without the cluster state.
 pub async fn open(config: &Config, data_dir: &Path) -> Result<Arc<dyn Hypervisor>> {
-    let dir = vm_dir(data_dir);
-    let settings = Settings {
-        vm_dir: dir.clone(),
+    let reason = match config.hypervisor.kind {
+        HypervisorChoice::Simulated => Some("selected in the configuration".to_owned()),
+        HypervisorChoice::CloudHypervisor => None,
+        HypervisorChoice::Auto if was_real(data_dir) => None,
+        HypervisorChoice::Auto => detect(config.hypervisor.binary.as_deref()).await.err(),
+    };
+    match reason {
+        Some(reason) => Ok(Arc::new(Simulated::new(vm_dir(data_dir), reason)?)),
+        None => real(config, data_dir),
+    }
+}
+
+/// Replaces the driver from [`open`] if the cluster state forbids a simulation, and records the choice.
+pub async fn confirm(
+    mut driver: Arc<dyn Hypervisor>,
+    config: &Config,
+    data_dir: &Path,
+    raft: &Handle,
+) -> Result<Arc<dyn Hypervisor>> {
+    if is_fallback(config, driver.as_ref()).await {
+        let (me, mut states) = (raft.node_id(), raft.watch());
+        // If the state arrives later, `until_outdated` corrects the choice.
+        let has_joined = states.wait_for(|published| published.state.nodes.get(&me).is_some());
+        drop(tokio::time::timeout(STATE_PATIENCE, has_joined).await);
+        if must_be_real(&raft.state().state, me) {
+            driver = real(config, data_dir)?;
+        }
+    }
+    let facts = driver.facts().await;
+    if facts.kind == HypervisorKind::Simulated {
+        tracing::warn!(reason = facts.reason, "VMs are simulated, so no real guest runs on this node");
+    } else if let Err(error) = mark(data_dir) {
+        tracing::warn!(%error, "cannot record that this node uses a real hypervisor");
+    }
+    Ok(driver)
+}
+
+/// Returns when the daemon must restart, because it may no longer simulate.
+pub async fn until_outdated(driver: &dyn Hypervisor, config: &Config, data_dir: &Path, raft: &Handle) {
+    if !is_fallback(config, driver).await {
+        return std::future::pending().await;
+    }
+    // Without the marker, the next process could simulate and restart again. The node takes no new VMs meanwhile.
+    while !must_be_real(&raft.state().state, raft.node_id()) || mark(data_dir).is_err() {
+        tokio::time::sleep(PERIOD).await;
+    }
+    tracing::warn!("the cluster runs real guests, so this node restarts its daemon and stops simulating VMs");
+}
+
+async fn is_fallback(config: &Config, driver: &dyn Hypervisor) -> bool {
+    config.hypervisor.kind == HypervisorChoice::Auto && driver.facts().await.kind == HypervisorKind::Simulated
+}
+
+fn must_be_real(state: &State, me: NodeId) -> bool {
+    let Some(node) = state.nodes.get(&me).filter(|node| !node.witness) else { return false };
+    let has_simulated_vms = hypervisors::simulates(node) && state.vms_on(me).next().is_some();
+    !has_simulated_vms && hypervisors::expects_real_guests(state)
+}
+
+/// Earlier releases wrote no marker, but their guests have left records.
+fn was_real(data_dir: &Path) -> bool {
+    data_dir.join(MARKER).try_exists().unwrap_or(true) || may_have_run_guests(&vm_dir(data_dir))
+}
+
+fn mark(data_dir: &Path) -> std::io::Result<()> {
+    let path = data_dir.join(MARKER);
+    if path.exists() { Ok(()) } else { durable::replace(&path, b"", 0o600, durable::Sync::Yes) }
+}
+
+fn real(config: &Config, data_dir: &Path) -> Result<Arc<dyn Hypervisor>> {
+    Ok(Arc::new(CloudHypervisor::new(Settings {
+        vm_dir: vm_dir(data_dir),
         run_dir: config.run_dir.clone(),
         shim: shim_command()?,
         vmm_binary: config.hypervisor.binary.clone(),
         firmware: config.hypervisor.firmware.clone(),
         vmm_user: vmm_user(),
-    };
-    let simulated = |reason: String| -> Result<Arc<dyn Hypervisor>> {
-        tracing::warn!(reason, "VMs are simulated, so no real guest runs on this node");
-        Ok(Arc::new(Simulated::new(dir.clone(), reason)?))
-    };
-    match config.hypervisor.kind {
-        HypervisorChoice::Simulated => simulated("selected in the configuration".to_owned()),
-        HypervisorChoice::CloudHypervisor => Ok(Arc::new(CloudHypervisor::new(settings)?)),
-        HypervisorChoice::Auto => match detect(settings.vmm_binary.as_deref()).await {
-            Ok(_) => Ok(Arc::new(CloudHypervisor::new(settings)?)),
-            Err(reason) => simulated(reason),
-        },
-    }
+    })?))
 }
 
 /// The user that VMMs run as; without one, the daemon's own.

@@ -32,6 +32,7 @@ mod read;
 pub mod reboot;
 pub mod recovery;
 pub mod replication;
+pub mod risks;
 pub mod rollouts;
 pub mod security_groups;
 pub mod shutdown;

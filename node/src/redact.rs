@@ -1,11 +1,15 @@
 //! Removes secrets from the text of a support bundle. Holm logs none, so this is a second line of defence, and covers the output of
 //! other programs.
 
+mod quotes;
+pub mod settings;
+
 use holm_model::State;
 use holm_model::alert::Channel;
 use holm_model::backup::Location;
 
-pub const MARK: &str = "[removed]";
+pub use self::settings::MARK;
+
 const TOKEN_PREFIXES: [&str; 3] = ["holm_", "holm-join-", "holm-cell-"];
 /// The names of Holm's modules and metrics also begin with a prefix, but are shorter or have only lower-case letters.
 const TOKEN_CHARS_MIN: usize = 24;
@@ -17,8 +21,8 @@ pub struct Redactor {
 }
 
 impl Redactor {
-    /// Takes the secrets of `state` that are text.
-    pub fn new(state: &State) -> Self {
+    /// Takes the secrets of `state` that are text, and the `passwords` of this node's settings.
+    pub fn new(state: &State, passwords: &[String]) -> Self {
         let mut stored = Vec::from_iter(state.top.as_ref().map(|top| &top.secret));
         for target in state.alerts.targets.values() {
             match &target.channel {
@@ -36,7 +40,7 @@ impl Redactor {
         let with_paths = texts.flat_map(|text| {
             [Some(text), text.split_once("://").and_then(|(_, rest)| Some(rest.split_once('/')?.1))]
         });
-        Self::of(with_paths.flatten())
+        Self::of(with_paths.flatten().chain(passwords.iter().map(String::as_str)))
     }
 
     pub fn of<'a>(secrets: impl IntoIterator<Item = &'a str>) -> Self {
@@ -51,8 +55,15 @@ impl Redactor {
         Self { secrets }
     }
 
+    /// For the output of a configured command, which may repeat any of its arguments.
+    pub fn of_command(command: &[String]) -> Self {
+        let passwords = settings::command_passwords(command);
+        let arguments = command.iter().skip(1).filter(|it| !["reboot", "poweroff"].contains(&it.as_str()));
+        Self::of(arguments.chain(&passwords).map(String::as_str))
+    }
+
     pub fn redact(&self, text: &str) -> String {
-        let text = self.secrets.iter().fold(text.to_owned(), |text, secret| text.replace(secret, MARK));
+        let text = self.secrets.iter().fold(quotes::remove(text), |text, secret| text.replace(secret, MARK));
         let text = replace_after(&text, "PRIVATE KEY-----\n", |rest| rest.find("-----END"));
         let text = replace_after(&text, "://", |rest| rest.split(['/', '"', ' ', '\n']).next()?.rfind('@'));
         let text = replace_after(&text, "Bearer ", |rest| Some(word(rest).len()));
@@ -85,6 +96,12 @@ fn replace_after(mut text: &str, start: &str, length: impl Fn(&str) -> Option<us
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn output_of_a_command_loses_its_arguments() {
+        let redactor = Redactor::of_command(&["pdu", "reboot", "sesame"].map(str::to_owned));
+        assert_eq!(redactor.redact("pdu: no reboot with sesame"), "pdu: no reboot with [removed]");
+    }
 
     #[test]
     fn secrets_are_removed_and_other_text_stays() {

@@ -1,190 +1,216 @@
-//! Reads the status of a UPS from the server of Network UPS Tools (RFC 9271), and decides when its battery counts as low.
+//! A client of the server of Network UPS Tools (RFC 9271).
 
 use std::io;
+use std::net::IpAddr;
 use std::time::{Duration, Instant};
 
+use holm_model::power::Reading;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
 
 const DEFAULT_PORT: u16 = 3493;
 const TIMEOUT: Duration = Duration::from_secs(2);
+const LOGIN_RETRY: Duration = Duration::from_secs(30);
 const REPLY_BYTES_MAX: u64 = 1024;
-/// Power that returns often fails again within seconds.
-const MAINS_STABLE: Duration = Duration::from_secs(5);
-/// A UPS that was on battery and then cannot be read counts as low after this time, as it does for `upsmon`.
-pub const LOST_IS_LOW: Duration = Duration::from_secs(30);
-/// A host that still runs this long after the loss of contact has power.
-const LOST_IS_OVER: Duration = Duration::from_secs(600);
 
 /// The name of a UPS as NUT writes it: `UPS[@HOST[:PORT]]`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Address {
     ups: String,
-    server: String,
+    host: String,
+    port: u16,
 }
 
 impl Address {
     pub fn parse(text: &str) -> Option<Self> {
-        let (ups, host) = text.split_once('@').unwrap_or((text, "localhost"));
+        let (ups, server) = text.split_once('@').unwrap_or((text, "localhost"));
         let is_name = |name: &str, more: &str| {
             !name.is_empty()
                 && name.chars().all(|c| c.is_ascii_alphanumeric() || "-_.".contains(c) || more.contains(c))
         };
-        let server = match host.rsplit_once(':').filter(|_| !host.ends_with(']')) {
-            Some((_, port)) => port.parse::<u16>().ok().map(|_| host.to_owned())?,
-            None => format!("{host}:{DEFAULT_PORT}"),
+        let (host, port) = match server.rsplit_once(':').filter(|_| !server.ends_with(']')) {
+            Some((host, port)) => (host, port.parse().ok()?),
+            None => (server, DEFAULT_PORT),
         };
-        (is_name(ups, "") && is_name(host, "[]:")).then(|| Self { ups: ups.to_owned(), server })
+        (is_name(ups, "") && is_name(host, "[]:")).then(|| Self {
+            ups: ups.to_owned(),
+            host: host.to_ascii_lowercase(),
+            port,
+        })
     }
 
-    /// Reads `ups.status`, which needs no login.
-    pub async fn read(&self) -> io::Result<Reading> {
+    /// The name as other nodes would write it, because `ups@localhost` is a different UPS on each host.
+    pub fn name_in_cluster(&self, peer_addr: &str) -> String {
+        let is_local = |host: &str| {
+            host == "localhost"
+                || host.trim_matches(['[', ']']).parse::<IpAddr>().is_ok_and(|ip| ip.is_loopback())
+        };
+        let own = peer_addr.rsplit_once(':').map_or(peer_addr, |(host, _)| host);
+        let host = match self.host.as_str() {
+            host if is_local(host) && !is_local(own) => own,
+            "localhost" => "127.0.0.1",
+            host => host,
+        };
+        format!("{}@{host}:{}", self.ups, self.port)
+    }
+}
+
+#[derive(Clone, PartialEq, Eq)]
+pub struct Login {
+    pub username: String,
+    pub password: String,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Report {
+    pub reading: Reading,
+    pub is_battery_worn: bool,
+    /// Whether the owner of the UPS has announced its shutdown.
+    pub is_forced: bool,
+    /// The server's response to a login that it refused.
+    pub login_refusal: Option<String>,
+}
+
+impl Report {
+    fn parse(line: &str) -> io::Result<Self> {
+        let status = line.strip_prefix("VAR ").and_then(|rest| rest.split('"').nth(1)).unwrap_or_default();
+        let has = |flag: &str| status.split(' ').any(|it| it == flag);
+        let has_mains = !has("OB") && ["OL", "BYPASS", "BOOST", "TRIM", "CAL"].into_iter().any(has);
+        // `LB` remains while the battery charges, and `FSD` until the server restarts, so neither counts on mains.
+        let reading = if has_mains {
+            Reading::Mains
+        } else if has("FSD") || has("OB") && has("LB") && !has("CAL") {
+            // A calibration drains the battery until `LB` on purpose.
+            Reading::Failing
+        } else if has("OB") {
+            Reading::Battery
+        } else {
+            return Err(io::Error::other(unexpected(line)));
+        };
+        Ok(Self { reading, is_battery_worn: has("RB"), is_forced: has("FSD"), login_refusal: None })
+    }
+}
+
+fn unexpected(line: &str) -> String {
+    let reply: String = line.chars().filter(|c| *c == ' ' || c.is_ascii_graphic()).take(80).collect();
+    format!("the server responded with `{reply}`")
+}
+
+/// Keeps its connection open, because a login ends with it.
+#[derive(Default)]
+pub struct Client(Option<Connection>);
+
+impl Client {
+    /// Reads `ups.status`, even if the login is refused. A call without a login ends an earlier one.
+    pub async fn read(&mut self, address: &Address, login: Option<&Login>) -> io::Result<Report> {
+        let kept = self.0.take().filter(|it| {
+            let is_retry_due = it.login_refusal.is_some() && it.opened_at.elapsed() >= LOGIN_RETRY;
+            it.address == *address && it.login.as_ref() == login && !is_retry_due
+        });
         let exchange = async {
-            let mut stream = TcpStream::connect(&self.server).await?;
-            stream.write_all(format!("GET VAR {} ups.status\n", self.ups).as_bytes()).await?;
-            let mut line = String::new();
-            BufReader::new((&mut stream).take(REPLY_BYTES_MAX)).read_line(&mut line).await?;
-            let _ = stream.write_all(b"LOGOUT\n").await;
-            Reading::parse(&line)
+            let mut connection = match kept {
+                Some(connection) => connection,
+                None => Connection::open(address, login).await?,
+            };
+            let line = connection.request(&format!("GET VAR {} ups.status", address.ups)).await?;
+            let login_refusal = self.0.insert(connection).login_refusal.clone();
+            Ok(Report { login_refusal, ..Report::parse(&line)? })
         };
         tokio::time::timeout(TIMEOUT, exchange).await.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()))
     }
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Reading {
-    Mains,
-    Battery,
-    LowBattery,
+struct Connection {
+    stream: BufReader<TcpStream>,
+    address: Address,
+    login: Option<Login>,
+    login_refusal: Option<String>,
+    opened_at: Instant,
 }
 
-impl Reading {
-    fn parse(line: &str) -> io::Result<Self> {
-        let Some(status) = line.strip_prefix("VAR ").and_then(|rest| rest.split('"').nth(1)) else {
-            let reply: String = line.chars().filter(|c| *c == ' ' || c.is_ascii_graphic()).take(80).collect();
-            return Err(io::Error::other(format!("the server responded with `{reply}`")));
+impl Connection {
+    async fn open(address: &Address, login: Option<&Login>) -> io::Result<Self> {
+        let stream = BufReader::new(TcpStream::connect(format!("{}:{}", address.host, address.port)).await?);
+        let mut connection = Self {
+            stream,
+            address: address.clone(),
+            login: login.cloned(),
+            login_refusal: None,
+            opened_at: Instant::now(),
         };
-        let has = |flag: &str| status.split(' ').any(|it| it == flag);
-        // A battery is also low while it charges after a power failure. During a calibration, the mains is still there.
-        Ok(match (has("OB") && !has("CAL"), has("LB")) {
-            (true, true) => Self::LowBattery,
-            (true, false) => Self::Battery,
-            (false, _) => Self::Mains,
-        })
-    }
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Supply {
-    Mains,
-    Battery,
-    /// The site must shut down.
-    Low,
-    Unknown,
-}
-
-/// Follows the readings of one UPS.
-#[derive(Default)]
-pub struct Tracker {
-    /// The longest time on battery.
-    battery_max: Option<Duration>,
-    on_battery: Option<Outage>,
-}
-
-#[derive(Clone, Copy)]
-struct Outage {
-    since: Instant,
-    last_seen: Instant,
-    is_low: bool,
-}
-
-impl Tracker {
-    pub fn new(battery_max: Option<Duration>) -> Self {
-        Self { battery_max, on_battery: None }
-    }
-
-    /// `reading` is `None` if the UPS cannot be read.
-    pub fn update(&mut self, reading: Option<Reading>, now: Instant) -> Supply {
-        if let Some(reading @ (Reading::Battery | Reading::LowBattery)) = reading {
-            let since = self.on_battery.map_or(now, |outage| outage.since);
-            let is_low =
-                reading == Reading::LowBattery || self.battery_max.is_some_and(|max| now - since >= max);
-            self.on_battery = Some(Outage { since, last_seen: now, is_low });
+        let Some(Login { username, password }) = login else { return Ok(connection) };
+        for (verb, value) in [("USERNAME", username), ("PASSWORD", password), ("LOGIN", &address.ups)] {
+            let reply = connection.request(&format!("{verb} {}", word(value))).await?;
+            if !reply.starts_with("OK") {
+                connection.login_refusal = Some(unexpected(&reply));
+                break;
+            }
         }
-        let is_over = |outage: &mut Outage| {
-            now - outage.last_seen >= if reading.is_some() { MAINS_STABLE } else { LOST_IS_OVER }
-        };
-        self.on_battery.take_if(is_over);
-        match (self.on_battery, reading) {
-            (None, Some(_)) => Supply::Mains,
-            (None, None) => Supply::Unknown,
-            (Some(_), Some(Reading::Mains)) => Supply::Battery,
-            (Some(outage), _) if outage.is_low || now - outage.last_seen >= LOST_IS_LOW => Supply::Low,
-            (Some(_), _) => Supply::Battery,
+        Ok(connection)
+    }
+
+    async fn request(&mut self, request: &str) -> io::Result<String> {
+        self.stream.write_all(format!("{request}\n").as_bytes()).await?;
+        let mut line = String::new();
+        (&mut self.stream).take(REPLY_BYTES_MAX).read_line(&mut line).await?;
+        if line.ends_with('\n') {
+            Ok(line)
+        } else {
+            Err(io::Error::other("the server sent no complete response"))
         }
     }
+}
 
-    /// Forgets an outage that has led to a shutdown. The UPS's server may not return, and must not cause a second one.
-    pub fn forget_outage(&mut self) {
-        self.on_battery = None;
+/// Quotes a value if the server's parser would otherwise split it.
+fn word(value: &str) -> String {
+    if value.chars().all(|c| c.is_ascii_alphanumeric() || "-_.".contains(c)) {
+        return value.to_owned();
     }
+    format!("\"{}\"", value.replace('\\', "\\\\").replace('"', "\\\"").replace('#', "\\#"))
 }
 
 #[cfg(test)]
 mod tests {
-    use super::Reading::{Battery, LowBattery, Mains};
     use super::*;
 
     #[test]
     fn only_a_discharging_battery_is_low() {
         for (status, expected) in [
-            ("OL", Mains),
-            ("OL CHRG LB", Mains),
-            ("FSD OL", Mains),
-            ("OB LB CAL", Mains),
-            ("OB DISCHRG", Battery),
-            ("LB OB", LowBattery),
+            ("OL", Some(Reading::Mains)),
+            ("OL CHRG LB", Some(Reading::Mains)),
+            ("FSD OL", Some(Reading::Mains)),
+            ("OL CAL", Some(Reading::Mains)),
+            ("OB LB CAL", Some(Reading::Battery)),
+            ("FSD OB CAL", Some(Reading::Failing)),
+            ("OB DISCHRG", Some(Reading::Battery)),
+            ("LB OB", Some(Reading::Failing)),
+            ("FSD OB", Some(Reading::Failing)),
+            ("WAIT", None),
         ] {
-            assert_eq!(Reading::parse(&format!("VAR ups ups.status \"{status}\"\n")).unwrap(), expected);
+            let report = Report::parse(&format!("VAR ups ups.status \"{status}\"\n"));
+            assert_eq!(report.ok().map(|it| it.reading), expected, "{status}");
         }
         assert_eq!(
-            Reading::parse("ERR DATA-STALE\n").unwrap_err().to_string(),
+            Report::parse("ERR DATA-STALE\n").unwrap_err().to_string(),
             "the server responded with `ERR DATA-STALE`"
         );
     }
 
     #[test]
     fn address_has_defaults_and_cannot_add_a_command() {
-        for (text, server) in [
-            ("ups", Some("localhost:3493")),
-            ("ups@nas:1", Some("nas:1")),
-            ("ups@[::1]", Some("[::1]:3493")),
+        for (text, name) in [
+            ("ups", Some("ups@10.0.0.1:3493")),
+            ("ups@NAS:1", Some("ups@nas:1")),
+            ("ups@[::1]", Some("ups@10.0.0.1:3493")),
             ("a\nFSD a", None),
             ("ups@", None),
             ("ups@nas:x", None),
         ] {
-            assert_eq!(Address::parse(text).map(|it| it.server).as_deref(), server, "{text}");
-        }
-    }
-
-    #[test]
-    fn supply_follows_the_readings() {
-        let (start, mut tracker) = (Instant::now(), Tracker::new(Some(Duration::from_secs(100))));
-        for (at_s, reading, expected) in [
-            (0, None, Supply::Unknown),
-            (1, Some(Battery), Supply::Battery),
-            (2, Some(Mains), Supply::Battery),
-            (101, Some(Battery), Supply::Low),
-            (103, Some(Mains), Supply::Battery),
-            (106, Some(Mains), Supply::Mains),
-            (200, None, Supply::Unknown),
-            (300, Some(Battery), Supply::Battery),
-            (329, None, Supply::Battery),
-            (330, None, Supply::Low),
-            (900, None, Supply::Unknown),
-            (901, Some(LowBattery), Supply::Low),
-        ] {
-            assert_eq!(tracker.update(reading, start + Duration::from_secs(at_s)), expected, "{at_s}");
+            assert_eq!(
+                Address::parse(text).map(|it| it.name_in_cluster("10.0.0.1:7461")).as_deref(),
+                name,
+                "{text}"
+            );
         }
     }
 }

@@ -41,7 +41,7 @@ pub enum End {
     Restart,
 }
 
-/// Runs the daemon until it receives SIGTERM or SIGINT, or must restart for a recovery.
+/// Runs the daemon until it receives SIGTERM or SIGINT, or must restart for a recovery or another hypervisor driver.
 ///
 /// # Errors
 /// When a part cannot be started.
@@ -76,6 +76,7 @@ pub async fn serve(
             StartError::Listen(address, error) => listen::bind_error("peer", address, &settings, error),
             error => error.into(),
         })?;
+    let hypervisor = hypervisor::confirm(hypervisor, &config, data_dir, &raft).await?;
     let _ = std::fs::remove_file(config.run_dir.join(LAST_ERROR));
     let clock = raft.clone();
     let audit = Audit::start(data_dir, move || clock.now()).context("cannot start the audit log")?;
@@ -114,6 +115,7 @@ pub async fn serve(
         _ = terminate.recv() => End::Stopped,
         _ = interrupt.recv() => End::Stopped,
         () = until_recovery_is_planned(data_dir) => End::Restart,
+        () = hypervisor::until_outdated(app.hypervisor.as_ref(), &config, data_dir, &app.raft) => End::Restart,
     };
     tracing::info!("stopping the daemon. VMs keep running");
     systemd::notify(if matches!(end, End::Restart) { NotifyState::Reloading } else { NotifyState::Stopping });

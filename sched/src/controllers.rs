@@ -13,6 +13,7 @@ mod placement;
 pub mod reboot;
 pub mod restart;
 pub mod shutdown;
+mod stranded;
 
 pub use alerts::AlertWatch;
 pub use cells::Cells;
@@ -26,6 +27,7 @@ pub use placement::{NO_HOST_MAX, Placement, RETRY_DOUBLINGS, RETRY_PAUSE_MS, TOL
 pub use reboot::Reboot;
 pub use restart::Restart;
 pub use shutdown::ClusterShutdown;
+pub use stranded::Stranded;
 
 use crate::controllers::controller::Controller;
 
@@ -37,6 +39,7 @@ pub fn all() -> Vec<Box<dyn Controller>> {
         Box::new(Fencing),
         Box::new(Restart),
         Box::new(Overdue),
+        Box::new(Stranded),
         Box::new(Placement),
         Box::new(Copies),
         Box::new(Drain),

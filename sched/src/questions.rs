@@ -6,6 +6,7 @@ pub mod explain;
 pub mod forecast;
 mod ignored;
 pub mod rebalance;
+pub mod risk;
 pub mod what_if;
 
 pub use cell_summary::cell_summary;

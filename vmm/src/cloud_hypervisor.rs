@@ -95,6 +95,15 @@ pub async fn detect(vmm_binary: Option<&Path>) -> Result<program::Binary, String
     check_kvm(program::find(vmm_binary).await?)
 }
 
+/// Whether a VM in `vm_dir` may have run as a real guest. A directory that cannot be read may contain one.
+pub fn may_have_run_guests(vm_dir: &Path) -> bool {
+    let has_run = |vm: VmId| VmDir::new(vm_dir, vm).file("shim.json").try_exists().unwrap_or(true);
+    match vm_files::list(vm_dir) {
+        Ok(vms) => vms.into_iter().any(has_run),
+        Err(_) => vm_dir.try_exists().unwrap_or(true),
+    }
+}
+
 fn check_kvm(binary: program::Binary) -> Result<program::Binary, String> {
     if binary.needs_kvm() {
         host::kvm()?;

@@ -57,6 +57,8 @@ const REQUESTS: &[(&str, &str, &str)] = &[
     ("quota lend", "put /v1/quotas/{}/cells/{}", ""),
     ("quota set", "put /v1/quotas/{}", ""),
     ("scheduler set", "put /v1/scheduler", ""),
+    ("risk accept", "post /v1/vms/{}/risk/accept", ""),
+    ("risk revoke", "post /v1/vms/{}/risk/revoke", ""),
     ("security-group allow", "patch /v1/security-groups/{}", ""),
     ("security-group create", "post /v1/security-groups", "rules"),
     ("snapshot create", "post /v1/vms/{}/snapshots", ""),

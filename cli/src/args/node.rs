@@ -43,8 +43,8 @@ pub enum Verb {
     Drain(Drain),
     /// Start or end maintenance of a node.
     ///
-    /// `on` cordons and drains the node, and prevents it from being fenced while it is off or rebooting. `off`
-    /// uncordons the node and starts the VMs that the drain stopped.
+    /// `on` cordons and drains the node, and prevents it from being fenced while it is off or rebooting. It then
+    /// reports whether you can switch the node off. `off` uncordons the node and starts the VMs that the drain stopped.
     Maintenance(Maintenance),
     /// List the VMs that exist on nodes but not in the cluster state.
     ///
@@ -206,6 +206,13 @@ pub struct Maintenance {
     pub reason: Option<String>,
     #[command(flatten)]
     pub how: DrainOptions,
+    /// With `on`, show the effect on each VM and whether you could switch the node off, without changing it.
+    #[arg(long)]
+    pub dry_run: bool,
+    /// With `off`, migrate the VMs that have left back to the node, one at a time. This also works after the maintenance has
+    /// ended.
+    #[arg(long, conflicts_with_all = ["dry_run", "no_wait"])]
+    pub return_vms: bool,
     #[command(flatten)]
     pub wait: Wait,
 }

@@ -12,4 +12,7 @@ pub struct SupportBundle {
     /// On a top, collect from this cell instead.
     #[arg(long)]
     pub cell: Option<String>,
+    /// Collect only from this host, without its daemon. This is the default if no node can be reached.
+    #[arg(long, conflicts_with = "cell")]
+    pub local: bool,
 }

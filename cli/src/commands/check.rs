@@ -26,9 +26,10 @@ impl Record for Finding {
         let level = match self.level {
             Level::Ok => "ok",
             Level::Note => "note",
+            Level::Wrong if self.unknown => "UNKNOWN",
             Level::Wrong => "WRONG",
         };
-        vec![self.check.clone(), level.into(), self.message.clone()]
+        vec![self.check.clone(), level.into(), self.text()]
     }
 
     fn detail(&self, now: Now) -> String {

@@ -13,6 +13,7 @@ mod up;
 
 use std::path::PathBuf;
 
+pub use self::daemon::find as find_holmd;
 use crate::args::dev::{Dir, Verb};
 use crate::args::{Format, Global};
 use crate::error::Error;

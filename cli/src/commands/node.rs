@@ -4,6 +4,7 @@ mod cordon;
 mod describe;
 mod drain;
 mod list;
+mod maintenance;
 mod migrating_drain;
 mod orphans;
 mod remove;
@@ -32,7 +33,7 @@ pub async fn run(cx: &Context, verb: Verb) -> Result<(), Error> {
         Verb::Trait(typed) => describe::traits(cx, &typed).boxed_local().await,
         Verb::SetInventory(typed) => describe::set_inventory(cx, &typed).boxed_local().await,
         Verb::Drain(typed) => drain::drain(cx, &typed).boxed_local().await,
-        Verb::Maintenance(typed) => drain::maintenance(cx, &typed).boxed_local().await,
+        Verb::Maintenance(typed) => maintenance::run(cx, &typed).boxed_local().await,
         Verb::Orphans { node } => orphans::run(cx, node.as_deref()).boxed_local().await,
         Verb::AcceptStorage { node } => storage::accept(cx, &node).boxed_local().await,
         Verb::Remove(typed) => remove::run(cx, &typed).boxed_local().await,

@@ -13,6 +13,7 @@ use serde::Serialize;
 use crate::args::support;
 use crate::client::path;
 use crate::commands::Context;
+use crate::commands::dev::find_holmd;
 use crate::error::Error;
 use crate::output::text::{self, Now};
 use crate::output::{self, Record};
@@ -44,9 +45,8 @@ impl Record for Written {
 
 pub async fn run(cx: &Context, typed: support::SupportBundle) -> Result<(), Error> {
     let progress = Progress::new();
-    progress.step("collecting from all nodes");
-    let target = path::with_query("/v1/support-bundle", &SupportBundleQuery { cell: typed.cell }, &[]);
-    let bundle: SupportBundle = cx.client.for_store().get(&target).await?;
+    progress.step(if typed.local { "collecting from this host" } else { "collecting from all nodes" });
+    let bundle = if typed.local { from_host().await? } else { from_cluster(cx, typed.cell).await? };
     drop(progress);
     let time: String = bundle.collected_at.0.chars().take(19).filter(char::is_ascii_alphanumeric).collect();
     let folder = format!("holm-support-{}-{time}", bundle.cluster.replace('/', "-"));
@@ -63,6 +63,42 @@ pub async fn run(cx: &Context, typed: support::SupportBundle) -> Result<(), Erro
         text::bytes(size_bytes)
     );
     cx.output.done(&written, &sentence)
+}
+
+/// Uses this host's files if no node can be reached.
+async fn from_cluster(cx: &Context, cell: Option<String>) -> Result<SupportBundle, Error> {
+    let query = SupportBundleQuery { cell };
+    let target = path::with_query("/v1/support-bundle", &query, &[]);
+    let (detail, hint) = match cx.client.for_store().get::<SupportBundle>(&target).await {
+        Err(Error::Unreachable { detail, hint }) if query.cell.is_none() => (detail, hint),
+        response => return response,
+    };
+    let Ok(mut bundle) = from_host().await else {
+        let first = hint.map(|hint| hint + ". Otherwise, ").unwrap_or_default();
+        let hint = Some(format!("{first}run `holm support-bundle --local` as root on a node"));
+        return Err(Error::Unreachable { detail, hint });
+    };
+    // `detail` can quote the daemon's last error, which the bundle has without its secrets.
+    bundle.missing.push("the check: no node could be reached".to_owned());
+    Ok(bundle)
+}
+
+/// The program `holmd` collects the files, because it can identify the secrets in its settings.
+async fn from_host() -> Result<SupportBundle, Error> {
+    let failed = |why: &str| Error::Failed {
+        detail: format!("cannot collect from this host: {why}"),
+        hint: Some(
+            "run the command as root on a node. For another data directory, set HOLMD_DATA_DIR".to_owned(),
+        ),
+    };
+    let holmd = find_holmd().map_err(|error| failed(&error.to_string()))?;
+    let mut command = tokio::process::Command::new(&holmd);
+    command.arg("support-files").kill_on_drop(true);
+    let output = command.output().await.map_err(Error::file("run", &holmd))?;
+    if !output.status.success() {
+        return Err(failed(String::from_utf8_lossy(&output.stderr).trim()));
+    }
+    serde_json::from_slice(&output.stdout).map_err(|error| failed(&error.to_string()))
 }
 
 /// Returns the size of the archive.

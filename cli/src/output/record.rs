@@ -32,6 +32,7 @@ mod quota;
 mod rebalance;
 mod reboot;
 pub mod replication;
+mod risk;
 pub mod rollout;
 mod scheduler;
 pub mod security_group;

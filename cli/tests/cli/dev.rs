@@ -71,7 +71,7 @@ impl Dev {
 
     /// Types `holm check` until it finds nothing wrong but a disk of this machine that is nearly full. While the machine is busy it may
     /// find more, such as clocks that seem to differ because a node answers late.
-    fn check(&self) {
+    pub fn check(&self) {
         let mut wait = Wait::up_to(Duration::from_secs(60));
         loop {
             let output = self.holm(&["check"]);

@@ -134,6 +134,7 @@ impl Site {
             .env_clear()
             .env("PATH", format!("{}:/usr/bin:/bin", programs.display()))
             .env("HOME", self.home.path())
+            .env("HOLMD_SIMULATE_DISKS", "true")
             .env("HOLMD_NETWORKS", "false")
             .env("HOLM_DEV_DIR", self.cluster.path())
             .env("HOLM_BACKUP_PASSPHRASE", "a passphrase for the manual")

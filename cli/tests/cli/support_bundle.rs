@@ -46,6 +46,7 @@ fn plant_secrets(site: &mut Cluster) -> Vec<String> {
     ] {
         fs::write(site.path(name), text).unwrap();
     }
+    fs::create_dir(site.path("usb")).unwrap();
     site.good("dev up --nodes 3 --hypervisor simulated");
     site.good("dev guest @/kernel.elf");
     for line in [
@@ -53,6 +54,8 @@ fn plant_secrets(site: &mut Cluster) -> Vec<String> {
         "image import @/kernel.elf --name kernel",
         "vm create db --image debian --memory 64M --disk 1G --user-data @/user-data --description sesame-description",
         "vm create direct --image kernel --memory 64M --cmdline password=sesame-cmdline",
+        "snapshot create db",
+        "backup repository create usb @/usb --passphrase-file @/passphrase",
         "alert target create hook --webhook http://127.0.0.1:9/sesame-path --token-file @/token",
         "alert target create mail --email a@example.com --smtp 127.0.0.1:9 --tls starttls --user anna --password-file @/password",
     ] {
@@ -104,6 +107,8 @@ fn bundle_has_no_planted_secret_also_without_a_quorum() {
     let (text, messages) = bundle(&site, "");
     assert_clean(&text);
     assert!(text.contains("nodes/n3/holmd.log") && !messages.contains("lacks"), "{messages}");
+    assert!(text.contains("operations.json") && text.contains("\"kind\": \"snapshot\""));
+    assert!(text.contains("backups.json") && text.contains("\"name\": \"usb\""));
 
     [1, 2].into_iter().for_each(|node| send_signal(site.dev.pid(node), Signal::SIGKILL));
     let (text, messages) = bundle(&site, "");
@@ -130,4 +135,31 @@ fn top_collects_the_bundle_of_a_cell() {
             && !text.contains(token.trim())
     );
     top.bad("support-bundle @/other.tar.gz --cell paris", &["paris"]);
+}
+
+#[test]
+fn bundle_without_a_daemon_has_no_password_of_the_settings() {
+    let Some(mut site) = Cluster::down() else { return };
+    let dir = site.path("node").display().to_string();
+    site.variables
+        .extend([("HOLM_ENDPOINTS", format!("unix:{dir}/api.sock")), ("HOLMD_DATA_DIR", dir.clone())]);
+    site.bad("support-bundle @/bundle.tar.gz --local", &["as root on a node"]);
+
+    fs::create_dir(&dir).unwrap();
+    let settings = format!(
+        "name = 'n1'\nrun_dir = '{dir}'\npeer.listen = '127.0.0.1:1'\napi.listen = '127.0.0.1:2'\n\
+         [ups]\nname = 'ups@127.0.0.1:3'\ncycle_command = ['false -p sesame-ups']\n\
+         [shutdown]\ncommand = ['false sesame-off']\n[reboot]\n"
+    );
+    fs::write(site.path("node/holmd.toml"), &settings).unwrap();
+    fs::write(site.path("node/holmd.error"), "sesame-ups was refused\n").unwrap();
+    let (text, messages) = bundle(&site, "");
+    assert!(messages.contains("without a daemon") && !text.contains(WORD), "{messages}");
+    for part in ["nodes/n1/journal.log", "false [removed]", "[removed] was refused"] {
+        assert!(text.contains(part), "{part}");
+    }
+
+    fs::write(site.path("node/holmd.toml"), settings + "comand = 'false sesame'\n").unwrap();
+    let (text, _) = bundle(&site, " --local");
+    assert!(text.contains("line 11: unknown field `comand`") && !text.contains(WORD));
 }

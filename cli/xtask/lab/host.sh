@@ -17,6 +17,7 @@ mkdir "$work"
 packages=linux-image-amd64,kmod,busybox-static,iproute2,iputils-ping,nftables,openssh-client,curl,jq,procps
 packages+=,qemu-utils,e2fsprogs,dosfstools,mtools,ca-certificates,netcat-openbsd,tcpdump,strace,systemd-sysv
 packages+=,xfsprogs,drbd-utils,wireguard-tools,openssh-server,socat,ethtool,grub-common,grub-efi-amd64-bin,nut-server
+packages+=,smartmontools
 # The list keeps the packaged initramfs small: it is not used.
 unpack_debian "$suite" "$root" "${system[@]}" --include="$packages" \
     --essential-hook='mkdir -p "$1/etc/initramfs-tools/conf.d"; echo MODULES=list >"$1/etc/initramfs-tools/conf.d/lab"'
@@ -49,7 +50,7 @@ exec /bin/busybox switch_root /root /lab/start
 INIT
 
 # A script starts these services itself if it needs them.
-find "$root/etc/systemd/system" -type l \( -name 'ssh*' -o -name 'drbd*' -o -name '*xfs_scrub*' -o -name 'nut*' -o -name 'grub*' \) -delete
+find "$root/etc/systemd/system" -type l \( -name 'ssh*' -o -name 'drbd*' -o -name '*xfs_scrub*' -o -name 'nut*' -o -name 'grub*' -o -name 'smart*' \) -delete
 # The hosts of one lab log in to each other with this key, on a network that only they share.
 mkdir -p -m 700 "$root/root/.ssh"
 cp "$root/etc/ssh/ssh_host_ed25519_key.pub" "$root/root/.ssh/authorized_keys"

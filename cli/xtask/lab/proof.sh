@@ -89,3 +89,17 @@ has_printed() {
 no_differences() {
     [ $differences = 0 ] || fail "$differences differences"
 }
+
+# receive_alerts ADDRESS: creates a webhook on this machine, which appends each message to /lab/out/webhook.
+receive_alerts() {
+    cat >/root/webhook <<'SCRIPT'
+length=0
+while IFS=$': \r' read -r name value _ && [ -n "$name" ]; do
+    [ "${name,,}" != content-length ] || length=$value
+done
+printf '%s\n' "$(head -c "$length")" >>/lab/out/webhook
+printf 'HTTP/1.1 204 No Content\r\nConnection: close\r\n\r\n'
+SCRIPT
+    socat "TCP-LISTEN:8099,bind=$1,reuseaddr,fork" 'EXEC:bash /root/webhook' &
+    run holm alert target create pager --webhook "http://$1:8099/"
+}

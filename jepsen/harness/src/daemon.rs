@@ -248,6 +248,7 @@ impl Daemon {
             .arg("--run-dir")
             .arg(self.run_dir())
             .env("RUST_BACKTRACE", "1")
+            .env("HOLMD_SIMULATE_DISKS", "true")
             .env("HOLMD_NETWORKS", self.setup.networks.to_string())
             .stdin(Stdio::null());
         if let Some(path) = &self.setup.search_path {

@@ -26,6 +26,7 @@ pub mod site;
 mod steps;
 pub mod uml;
 mod unreadable;
+pub mod ups;
 pub mod vms;
 pub mod wait;
 pub mod wire;

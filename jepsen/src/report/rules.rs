@@ -27,6 +27,9 @@ pub fn of(checker: &str) -> &'static str {
         }
         "fresh" => "No read misses a write that was acknowledged before the read began.",
         "given-back" => "A VM that its host gave back does not start there again.",
+        "green-is-safe" => {
+            "When the check is green, every VM that should run has one live VMM with its disks."
+        }
         "heals" => "The cluster comes back whole from every fault, within the time it has.",
         "identity" => "A store that was lost does not begin anew under the id of its node.",
         "kept" => "What was acknowledged is there in the end, at every node.",

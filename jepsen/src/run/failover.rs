@@ -15,8 +15,9 @@ use uuid::Uuid;
 
 use super::measure::{counts, unavailability};
 use super::stored::StoredRun;
-use super::{FinalState, OwnFaults, TestContext, TestResult};
+use super::{FinalState, OwnFaults, TestContext, TestResult, inspection};
 use crate::checker::failover::{self, FinalVm, LeaseTiming};
+use crate::checker::green_is_safe::{self, Inspection};
 use crate::checker::{epochs, events, faults, leaders, no_leftovers, vacuity};
 use crate::harness::client::Call as Request;
 use crate::harness::events::{Follower, Stream, drain};
@@ -47,6 +48,8 @@ pub(super) struct Evidence {
     vms: Vec<FinalVm>,
     /// Events of one node, from before the first VM.
     stream: Stream,
+    #[serde(default)]
+    inspections: Vec<Inspection>,
     aftermath: FinalState,
 }
 
@@ -69,11 +72,12 @@ pub(super) async fn run(running: &mut TestContext) -> Result<Evidence> {
     running.cluster.wait_whole().await?;
     let vms = settled(running, &witness).await?;
     let lifetimes = witness.finish();
+    let inspections = vec![inspection::when_green(&running.cluster).await?];
     let stream = drain(&mut client, vec![follower], SETTLE_LIMIT).await?.remove(0);
     let undeleted = client.delete_all(SETTLE_LIMIT).await;
     let mut aftermath = running.aftermath(injected);
     aftermath.left.extend(undeleted);
-    Ok(Evidence { lifetimes, vms, stream, aftermath })
+    Ok(Evidence { lifetimes, vms, stream, inspections, aftermath })
 }
 
 async fn prepare(running: &TestContext) -> Result<()> {
@@ -140,7 +144,7 @@ async fn settled(running: &TestContext, witness: &ProcessMonitor) -> Result<Vec<
 pub(super) fn judge(stored: &StoredRun<Evidence>) -> Result<TestResult> {
     use clap::ValueEnum;
     let (operations, faults) = (stored.operations::<Call, Response>()?, stored.faults()?);
-    let Evidence { lifetimes, vms, stream, aftermath } = &stored.evidence;
+    let Evidence { lifetimes, vms, stream, inspections, aftermath } = &stored.evidence;
     let nemesis = stored.parameters.nemesis.as_ref().and_then(|name| Nemesis::from_str(name, false).ok());
     let must_move = nemesis.is_some_and(Nemesis::outlasts_leases);
     let kind = |call: &Call| if matches!(call, Call::Add(_)) { "add" } else { "read" };
@@ -151,6 +155,7 @@ pub(super) fn judge(stored: &StoredRun<Evidence>) -> Result<TestResult> {
         leaders::check(&stream.events),
         faults::check(stored.parameters.expected(&faults), &faults),
         vacuity::check(&operations, kind, &["add"], &aftermath.nodes),
+        green_is_safe::check(inspections),
         no_leftovers::check(&aftermath.ended, &aftermath.left),
     ];
     let gap = unavailability("a fault", faults.iter(), &operations, |call| matches!(call, Call::Add(_)));

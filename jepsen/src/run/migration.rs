@@ -19,7 +19,8 @@ use uuid::Uuid;
 
 use super::measure::counts;
 use super::stored::StoredRun;
-use super::{FinalState, TestContext, TestResult};
+use super::{FinalState, TestContext, TestResult, inspection};
+use crate::checker::green_is_safe::{self, Inspection};
 use crate::checker::migrations::{self, Migrated, Round};
 use crate::checker::{claims, disturbed, flushed_writes, no_leftovers, runs_once};
 use crate::harness::events::{Follower, Stream, drain};
@@ -42,6 +43,8 @@ pub(super) struct Evidence {
     final_vms: Vec<Vm>,
     final_nodes: Vec<Node>,
     stream: Stream,
+    #[serde(default)]
+    inspections: Vec<Inspection>,
     aftermath: FinalState,
 }
 
@@ -58,16 +61,22 @@ pub(super) async fn run(context: &mut TestContext) -> Result<Evidence> {
     let since = client.get::<ClusterView>("/v1/cluster").await?.revision;
     let follower = Follower::start(&context.cluster.daemons[0].name, client.address(), since);
     let witness = Witness::create(context.cluster.scratch.path())?;
-    workload::prepare(&context.cluster, &witness.command_line()).await?;
+    workload::prepare(&context.cluster, &format!("{} stand-in.hold=1", witness.command_line())).await?;
     let (seed, count) = (context.options.seed, usize::try_from(context.options.rounds)?);
     let migrator = Migrator::new(context.targets(), context.journal.clone());
     let mut run = Run { context, migrator, witness, rng: seed::stream(seed, "nemesis", 0) };
     let (mut rounds, mut injected) = (Vec::new(), InjectedFaults::default());
+    let mut inspections = Vec::new();
     for (number, aim) in aims(seed::stream(seed, "aims", 0)).take(count).enumerate() {
         let round = Box::pin(run.round(aim)).await.with_context(|| format!("round {number} ({aim})"))?;
         run.context.journal.write(&serde_json::json!({"type": "round", "round": round}));
         injected.ended.extend(run.context.cluster.revive()?);
-        let has_settled = round.remains.is_empty();
+        let inspected = match number + 1 == count {
+            true => inspection::when_green(&run.context.cluster).await?,
+            false => inspection::when_intact(&run.context.cluster).await?,
+        };
+        let has_settled = round.remains.is_empty() && inspected.defects().is_empty();
+        inspections.push(inspected);
         rounds.push(round);
         if !has_settled {
             break;
@@ -80,7 +89,15 @@ pub(super) async fn run(context: &mut TestContext) -> Result<Evidence> {
     let undeleted = client.delete_all(SETTLE_LIMIT).await;
     let mut aftermath = context.aftermath(injected);
     aftermath.left.extend(undeleted);
-    Ok(Evidence { rounds, stints: witness.stints()?.to_vec(), final_vms, final_nodes, stream, aftermath })
+    Ok(Evidence {
+        rounds,
+        stints: witness.stints()?.to_vec(),
+        final_vms,
+        final_nodes,
+        stream,
+        inspections,
+        aftermath,
+    })
 }
 
 impl Run<'_> {
@@ -168,13 +185,15 @@ impl Run<'_> {
 
 pub(super) fn judge(stored: &StoredRun<Evidence>) -> Result<TestResult> {
     let (operations, faults) = (stored.operations::<Call, Uuid>()?, stored.faults()?);
-    let Evidence { rounds, stints, final_vms, final_nodes, stream, aftermath } = &stored.evidence;
+    let Evidence { rounds, stints, final_vms, final_nodes, stream, inspections, aftermath } =
+        &stored.evidence;
     let verdicts = vec![
         runs_once::check(stints),
         flushed_writes::check(stints, &stream.events),
         migrations::check(rounds),
         claims::check(final_nodes, final_vms),
         disturbed::check(rounds),
+        green_is_safe::check(inspections),
         no_leftovers::check(&aftermath.ended, &aftermath.left),
     ];
     let label = "STAND-IN: the VMM and its guest are stand-in-vmm, not Cloud Hypervisor".to_owned();

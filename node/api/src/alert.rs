@@ -17,11 +17,13 @@ pub const TEST_TIMEOUT_S: u64 = 30;
 pub struct Alert {
     /// Null in a test, and in the message that a node sends while it has no quorum.
     pub id: Option<u64>,
-    /// `node-down`, `node-unusable`, `no-quorum`, `cell-down`, `disk-filling`, `vm-failed`, `vm-failed-over`, `vm-unprotected`,
-    /// `backup-too-old` or `test`. Later releases can add kinds.
+    /// The kind of problem, such as `node-down`, or `test`. The manual lists them, and later releases can add kinds.
     pub kind: String,
     pub state: AlertState,
-    /// `node`, `cell` or `vm`.
+    /// A few words, as in `holm check`. Those of a resolved alert are in the past tense.
+    #[serde(default)]
+    pub headline: String,
+    /// `node`, `cell`, `vm`, `backup-repository` or `cluster`.
     pub subject_kind: String,
     pub subject_id: String,
     /// Name of the node, the cell or the VM when the alert began.

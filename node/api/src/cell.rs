@@ -39,6 +39,9 @@ pub struct Cell {
     /// The VMs that need a backup and have none. Null if the cell has no VM that needs one, or cannot report them.
     #[serde(default)]
     pub vms_without_backup: Option<u32>,
+    /// The problems that the cell last reported. Null if the cell or its top is too old for that.
+    #[serde(default)]
+    pub problems: Option<holm_model::cell::CellProblems>,
     /// Rollouts and pushes of images can select cells by these.
     #[serde(default)]
     pub labels: BTreeMap<String, String>,

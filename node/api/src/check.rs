@@ -7,17 +7,21 @@ mod disks;
 mod evaluate;
 mod failover;
 mod hypervisor_builds;
+mod merge;
 mod observations;
+mod problems;
 mod recovery;
 mod replication;
 mod restores;
 mod snapshots;
 
+pub use holm_model::alert::AlertKind;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 pub use self::evaluate::all as evaluate;
 pub use self::observations::{NodeResponse, Observations};
+pub use self::problems::{HealthProblem, NextAction, PROBLEMS_PER_KIND_MAX, ProblemList, Severity};
 use crate::Timestamp;
 
 /// Response of `GET /v1/check`.
@@ -48,10 +52,47 @@ pub struct Finding {
     pub check: String,
     pub level: Level,
     pub message: String,
+    /// Whether the check could not find out. `level` shows whether that fails the check.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub unknown: bool,
+    /// The entry of `GET /v1/problems` that this finding shows. Absent for tips, and for comparisons of the nodes' responses.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub problem: Option<HealthProblem>,
+    /// The problems that this finding describes, by kind and name. Without a name, it sums up several subjects.
+    #[serde(skip)]
+    about: Vec<(AlertKind, Option<String>)>,
 }
 
 impl Finding {
-    fn new(check: &str, level: Level, message: impl Into<String>) -> Self {
-        Self { check: check.to_owned(), level, message: message.into() }
+    pub fn new(check: &str, level: Level, message: impl Into<String>) -> Self {
+        Self {
+            check: check.to_owned(),
+            level,
+            message: message.into(),
+            unknown: false,
+            problem: None,
+            about: Vec::new(),
+        }
+    }
+
+    fn unknown(check: &str, level: Level, message: impl Into<String>) -> Self {
+        Self { unknown: true, ..Self::new(check, level, message) }
+    }
+
+    fn about(mut self, kind: AlertKind, name: &str) -> Self {
+        self.about.push((kind, Some(name.to_owned())));
+        self
+    }
+
+    fn summing_up(self, kind: AlertKind) -> Self {
+        Self { about: vec![(kind, None)], ..self }
+    }
+
+    /// The message, beginning with the headline of its problem.
+    pub fn text(&self) -> String {
+        match self.problem.as_ref().filter(|it| !self.message.starts_with(&it.headline)) {
+            Some(problem) => format!("{}: {}", problem.headline, self.message),
+            None => self.message.clone(),
+        }
     }
 }

@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use uuid::Uuid;
 
+use crate::maintenance::SwitchOff;
 use crate::node::DrainPinned;
 use crate::time::Timestamp;
 use crate::vm::{Availability, HostReason};
@@ -55,6 +56,14 @@ pub struct BeginMaintenance {
     pub max_pause_ms: Option<u64>,
 }
 
+impl BeginMaintenance {
+    /// The drain with which the maintenance begins.
+    pub fn drain(&self) -> DrainNode {
+        let Self { reason: _, timeout_s, pinned, migrate, allow_cold, max_pause_ms } = *self;
+        DrainNode { timeout_s, pinned, migrate, allow_cold, max_pause_ms }
+    }
+}
+
 /// The VMs that remain on a draining node, with the next action for each.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct DrainProgress {
@@ -80,6 +89,9 @@ pub struct DrainProgress {
     /// Present if the drain migrates. `left` then also lists stopped VMs, and `migration.fallback` replaces `pinned`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub migration: Option<MigratingDrain>,
+    /// Whether the node may be switched off now. In a dry run, this is the forecast for the end of the drain.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub switch_off: Option<SwitchOff>,
 }
 
 /// The options and the state of a drain that migrates.

@@ -31,6 +31,7 @@ pub mod image_kind;
 pub mod keep;
 pub mod keypair;
 pub mod list;
+pub mod maintenance;
 pub mod message;
 pub mod migration;
 pub mod network;
@@ -50,6 +51,7 @@ pub mod reboot;
 pub mod replication;
 pub mod resize;
 pub mod restore;
+pub mod risk;
 pub mod rollout;
 pub mod scheduler;
 pub mod scheduling;
@@ -105,6 +107,7 @@ pub use image::{Image, ImageDisk, ImageKind, PatchImage, QueueImage, QueuedImage
 pub use keep::{Availability, DiskLoss, EvacuateVm, PatchVm, RestartPolicy};
 pub use keypair::{CreateKeypair, Keypair};
 pub use list::List;
+pub use maintenance::{DisplacedVm, SwitchOff};
 pub use migration::{
     MigrateVm, MigrateVmQuery, MigrationCost, MigrationObstacle, MigrationPlan, VmMigration,
 };

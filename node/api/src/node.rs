@@ -8,6 +8,7 @@ use utoipa::ToSchema;
 use uuid::Uuid;
 
 use crate::cluster::Role;
+use crate::maintenance::{DisplacedVm, SwitchOff};
 use crate::scheduling::Taint;
 use crate::time::Timestamp;
 
@@ -88,6 +89,12 @@ pub struct Node {
     /// it reboots.
     #[serde(default)]
     pub maintenance: Option<Maintenance>,
+    /// Whether the node may be switched off now. Present during a drain or maintenance.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub switch_off: Option<SwitchOff>,
+    /// The VMs that have left since the node's latest drain or maintenance began. Omitted if there are none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub displaced_vms: Vec<DisplacedVm>,
     /// Whether the node can hold copies of replicated VMs. Omitted for a witness, and until the node has reported it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replication: Option<crate::NodeReplication>,

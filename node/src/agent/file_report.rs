@@ -2,7 +2,7 @@
 
 mod orphans;
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use holm_model::command::{Command, ReportFiles};
 use holm_model::disk_snapshot::SnapshotState;
@@ -29,17 +29,22 @@ pub async fn run(app: Shared, boot_id: BootId, stop: CancellationToken) {
         .raft
         .watch_part(|before, now| before.files.ptr_eq(&now.files) && before.version() == now.version());
     let (mut caught_up, mut storage) = (app.watch_caught_up(), app.storage.watch());
+    let mut failing_since = None;
     loop {
         states.mark_unchanged();
         let pass = async {
-            match Box::pin(compare(&app, boot_id)).await {
+            let mut failure = None;
+            let compared = Box::pin(compare(&app, boot_id, &mut failure)).await;
+            match compared {
                 Ok(Some(report)) => drop(propose(&app.raft, Command::ReportFiles(report)).await),
                 Ok(None) => {}
-                Err(error) => tracing::warn!(
-                    error = chain(&error),
-                    "cannot compare the files of VMs with their records"
-                ),
+                Err(error) => {
+                    let error = chain(&error);
+                    tracing::warn!(%error, "cannot compare the files of VMs with their records");
+                    failure = Some(format!("the files of VMs: {error}"));
+                }
             }
+            publish_failure(&app, failure, &mut failing_since);
             tokio::time::sleep(BURST).await;
         };
         tokio::select! {
@@ -57,8 +62,23 @@ pub async fn run(app: Shared, boot_id: BootId, stop: CancellationToken) {
     }
 }
 
-/// The report, if it differs from the state.
-async fn compare(app: &Shared, boot_id: BootId) -> Result<Option<ReportFiles>, Error> {
+/// Only a failure that lasts becomes a condition of the node, because a step can move a file during a comparison.
+fn publish_failure(app: &App, failure: Option<String>, since: &mut Option<Instant>) {
+    *since = failure.is_some().then(|| since.unwrap_or_else(Instant::now));
+    let lasts = since.is_some_and(|since| since.elapsed() >= PERIOD - BURST);
+    *app.storage.unreadable_files.lock() = failure.filter(|_| lasts).map(|what| {
+        format!(
+            "cannot read {what}. Disks may be damaged or missing. Check the kernel log and the file system"
+        )
+    });
+}
+
+/// The report, if it differs from the state. `failure` names a VM that it omits.
+async fn compare(
+    app: &Shared,
+    boot_id: BootId,
+    failure: &mut Option<String>,
+) -> Result<Option<ReportFiles>, Error> {
     let (is_current, before, node) = (app.caught_up(), app.raft.state(), app.raft.node_id());
     if !is_current || !before.state.has_trash() || app.storage_problem().is_some() {
         return Ok(None);
@@ -68,9 +88,11 @@ async fn compare(app: &Shared, boot_id: BootId) -> Result<Option<ReportFiles>, E
         let (storage, state) = (shared.hypervisor.storage(), &seen.state);
         let (present, missing, files) = (Vec::new(), Vec::new(), NodeFiles::default());
         let mut report = ReportFiles { node, boot_id, seen: state.revision, present, missing, files };
+        let mut omitted = None;
         for vm in state.vms_on(node).filter(|vm| is_at_rest(vm)) {
             if let Err(error) = compare_vm(&storage, state, vm, &mut report) {
                 tracing::warn!(vm = %vm.id, error = chain(&error), "cannot compare the files of a VM with its record");
+                omitted = Some(format!("the files of VM {}: {}", vm.name, chain(&error)));
             }
         }
         for (_, disk) in state.volumes_on(node) {
@@ -78,9 +100,10 @@ async fn compare(app: &Shared, boot_id: BootId) -> Result<Option<ReportFiles>, E
             report.files.larger.extend(found.map(|found| (found.id, found.size_gib)));
         }
         report.files.orphans = orphans::find(&shared, state)?;
-        Ok::<_, Error>(report)
+        Ok::<_, Error>((report, omitted))
     });
-    let mut report = work.await.map_err(std::io::Error::other)??;
+    let (mut report, omitted) = work.await.map_err(std::io::Error::other)??;
+    *failure = omitted;
     orphans::observe_guests(app, &mut report.files.orphans).await;
     add_unrecorded_users(app, &before.state, &mut report.files).await;
     // A record that changed while the files were read explains the difference.

@@ -1,9 +1,13 @@
-//! The capabilities that describe a node's Cloud Hypervisor and the guests that it can migrate.
+//! The capabilities and conditions that describe a node's Cloud Hypervisor and the guests that it can migrate.
 
 use std::path::PathBuf;
 
+use holm_model::condition::{BOOT_HELPER_MISSING, KVM_MISSING};
+use holm_model::hypervisors::expects_real_guests;
 use holm_model::migration_facts::{ADDRESS_BITS, NESTED_STATE};
 use holm_model::node::{HYPERVISOR_SHA256, HypervisorFacts, HypervisorKind};
+use holm_model::{State, guests, image};
+use holm_vmm::boot_helper::Grub;
 use holm_vmm::cloud_hypervisor::{ProgramFinder, file_sha256};
 use holm_vmm::host::{self, KvmFacts};
 
@@ -38,4 +42,32 @@ impl HypervisorProbe {
         ];
         found.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?))).collect()
     }
+}
+
+/// The condition of a node that cannot run the kinds of guests that its cluster has.
+pub fn condition(state: &State, facts: &HypervisorFacts, is_auto: bool) -> Option<(&'static str, String)> {
+    match facts.kind {
+        HypervisorKind::CloudHypervisor if needs_boot_helper(state) => {
+            Grub::find().err().map(|missing| (BOOT_HELPER_MISSING, missing.to_owned()))
+        }
+        HypervisorKind::Simulated if is_auto && expects_real_guests(state) => {
+            let message = format!(
+                "the cluster runs real guests, but this node only simulates its VMs: {}. Then restart holmd. To \
+                 simulate on purpose, set `hypervisor.kind` to `simulated` in holmd.toml",
+                facts.reason
+            );
+            Some((KVM_MISSING, message))
+        }
+        HypervisorKind::CloudHypervisor | HypervisorKind::Simulated => None,
+    }
+}
+
+/// Whether [`condition`] is the same in both states. Placement depends on it, so a change is reported at once.
+pub fn has_same_inputs(before: &State, now: &State) -> bool {
+    expects_real_guests(before) == expects_real_guests(now)
+        && (before.images.ptr_eq(&now.images) || needs_boot_helper(before) == needs_boot_helper(now))
+}
+
+fn needs_boot_helper(state: &State) -> bool {
+    state.images.values().any(|image| guests::is_set(&image.properties, image::BOOT_HELPER))
 }

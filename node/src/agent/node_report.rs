@@ -9,13 +9,10 @@ use std::time::{Duration, Instant};
 use holm_model::command::{Command, ReportNode};
 use holm_model::condition::{CLONE_QUIET_MS, DISK_READ_ONLY, STORAGE_UNRECOGNISED};
 use holm_model::host_devices::Offer;
-use holm_model::node::{HypervisorFacts, HypervisorKind, NodeReport};
+use holm_model::node::{HypervisorFacts, NodeReport};
 use holm_model::reply::Done;
 use holm_model::resources::PCPU;
-use holm_model::{
-    BootId, Inventory, Outcome, Reason, Reply, ResourceClass, Revision, VmId, guests, image, rolling_reboot,
-};
-use holm_vmm::boot_helper::Grub;
+use holm_model::{BootId, Inventory, Outcome, Reason, Reply, ResourceClass, Revision, VmId, rolling_reboot};
 use holm_vmm::cloud_hypervisor::{firmware, landlock};
 use holm_vmm::drbd::Drbd;
 use holm_vmm::host;
@@ -24,7 +21,7 @@ use tokio_util::sync::CancellationToken;
 use super::host_facts::{self, Cpu};
 use super::host_parts::{DedicatedParts, DetectedParts};
 use super::host_topology::Topology;
-use super::hypervisor_facts::HypervisorProbe;
+use super::hypervisor_facts::{self, HypervisorProbe};
 use super::load;
 use super::migration_facts::{self, MigrationProbe};
 use super::orphans::Orphans;
@@ -34,7 +31,7 @@ use crate::app::Shared;
 use crate::app::recognition::Recognition;
 use crate::clock;
 use crate::config::{InventoryConfig, RebootConfig};
-use crate::health::{self, Facts, HostProbe, ProbePaths};
+use crate::health::{self, Facts, HostProbe, ProbePaths, SmartWatch};
 use crate::propose::propose_after;
 use crate::time_window::is_known_zone;
 
@@ -65,6 +62,8 @@ pub struct NodeSettings {
     pub firmware: Option<PathBuf>,
     /// Cloud Hypervisor, if it is not on `PATH`.
     pub binary: Option<PathBuf>,
+    /// Whether `hypervisor.kind` is `auto`.
+    pub is_auto: bool,
     pub cpu: Cpu,
     pub reboot: RebootConfig,
     pub power_off: RebootConfig,
@@ -76,6 +75,7 @@ pub struct NodeSettings {
 pub async fn run(app: Shared, here: NodeSettings, drbd: Drbd, found: Arc<Orphans>, stop: CancellationToken) {
     let mut last: Option<NodeReport> = None;
     let mut reported_at: Option<Instant> = None;
+    let mut smart = SmartWatch::start(here.places.smart.clone(), here.places.data_dir.clone());
     let mut probe = HostProbe::new(here.places.clone());
     let mut hypervisor = HypervisorProbe::new(here.binary.clone());
     let mut survey = RecoverySurvey::new(&app, Arc::clone(&found));
@@ -84,6 +84,7 @@ pub async fn run(app: Shared, here: NodeSettings, drbd: Drbd, found: Arc<Orphans
     let mut power = app.power.subscribe();
     let mut inputs = app.raft.watch_part(|before, now| {
         before.version() == now.version()
+            && hypervisor_facts::has_same_inputs(before, now)
             && migration_facts::has_same_inputs(before, now)
             && replication_facts::has_same_inputs(before, now)
     });
@@ -100,6 +101,7 @@ pub async fn run(app: Shared, here: NodeSettings, drbd: Drbd, found: Arc<Orphans
         let mut report =
             next_report(&app, &here, &mut probe, facts, orphans, found.volumes(), last.as_ref()).await;
         report.capabilities.extend(of_hypervisor);
+        add_disk_health(&app, &mut smart, &mut report, last.as_ref());
         let replication = replication_facts::facts(&app, &drbd).await;
         let report = NodeReport { migration: migration.facts(&app).await, replication, ..report };
         // A node that gets no lease may have missed that another host reports as this node: its own report reveals it.
@@ -149,10 +151,17 @@ pub async fn run(app: Shared, here: NodeSettings, drbd: Drbd, found: Arc<Orphans
             () = stop.cancelled() => return,
             () = tokio::time::sleep(pause) => {}
             Ok(()) = inputs.changed() => {}
+            () = smart.changed() => {}
             Ok(()) = storage.changed() => {}
             Ok(()) = power.changed() => {}
         }
     }
+}
+
+fn add_disk_health(app: &Shared, smart: &mut SmartWatch, report: &mut NodeReport, last: Option<&NodeReport>) {
+    let known = app.raft.state();
+    let recorded = known.state.nodes.get(&app.raft.node_id()).and_then(|node| node.report.as_ref());
+    smart.add_to(report, last.or(recorded));
 }
 
 /// Returns the revision from which this host may report. A host that the record does not name first asks the cluster
@@ -216,6 +225,7 @@ async fn next_report(
         found.insert(if known.state.has_trash() { STORAGE_UNRECOGNISED } else { DISK_READ_ONLY }, problem);
     }
     found.extend(app.power.borrow().clone());
+    found.extend(app.storage.unreadable_files.lock().clone().map(|problem| ("VmFilesUnreadable", problem)));
     if let Some(window) = known.state.fleet.link.window.as_ref().filter(|it| !is_known_zone(&it.time_zone)) {
         let message = format!(
             "the time zone {} is unknown, so the window of the link uses UTC. Update the package tzdata, or set \
@@ -224,15 +234,7 @@ async fn next_report(
         );
         found.insert("TimeZoneUnknown", message);
     }
-    let needs_helper =
-        || known.state.images.values().any(|image| guests::is_set(&image.properties, image::BOOT_HELPER));
-    if facts.kind == HypervisorKind::CloudHypervisor
-        && !is_witness
-        && needs_helper()
-        && let Err(missing) = Grub::find()
-    {
-        found.insert("BootHelperMissing", missing.to_owned());
-    }
+    found.extend(hypervisor_facts::condition(&known.state, &facts, here.is_auto).filter(|_| !is_witness));
     let vcpus_max = topology.kvm.map_or(u64::MAX, |kvm| kvm.max_vcpus as u64);
     let mut inventory =
         inventory(here.ratios, amounts(&host, shared_cpus(&topology, &offer)), vcpus_max, last);
@@ -246,6 +248,7 @@ async fn next_report(
     let mut capabilities =
         host_facts::capabilities(&here.cpu, &facts, boots_disks, landlock::check(), host.watchdog);
     capabilities.extend(topology.capabilities());
+    capabilities.extend(app.power_status.borrow().capabilities());
     capabilities
         .extend(here.reboot.capability().map(|value| (rolling_reboot::CAPABILITY.into(), value.into())));
     let powers_off = here.power_off.capability().filter(|_| here.power_off.enabled);

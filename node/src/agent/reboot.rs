@@ -117,14 +117,17 @@ impl Attempt<'_> {
 
 /// Runs the command, and describes its failure. An end by a signal is no failure, because the shutdown can cause it.
 pub(super) async fn execute(command: &[String]) -> Result<(), String> {
-    let (program, arguments) = command.split_first().ok_or("the command is empty")?;
-    tracing::info!(program, "running a command that ends this boot of the host");
-    let mut process = tokio::process::Command::new(program);
+    let (first, arguments) = command.split_first().ok_or("the command is empty")?;
+    // A command that was written as one string has its password here.
+    let program = crate::redact::settings::program(first);
+    tracing::info!(%program, "running a command that ends this boot of the host");
+    let mut process = tokio::process::Command::new(first);
     // systemd's programs would send their own status to the daemon's socket.
     process.args(arguments).env_remove("NOTIFY_SOCKET").stdin(Stdio::null());
     let output = process.output().await.map_err(|error| format!("cannot run {program}: {error}"))?;
     let Some(code) = output.status.code().filter(|code| *code != 0) else { return Ok(()) };
-    let errors = String::from_utf8_lossy(&output.stderr);
+    let errors =
+        crate::redact::Redactor::of_command(command).redact(&String::from_utf8_lossy(&output.stderr));
     let last = errors.lines().rfind(|line| !line.trim().is_empty());
     let last = last.map(|line| format!(": {}", holm_model::limits::clip(line.trim()))).unwrap_or_default();
     Err(format!("{program} exited with status {code}{last}"))

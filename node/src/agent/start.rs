@@ -55,6 +55,7 @@ impl Executor {
             self.app.raft.state()
         };
         let Some(record) = wanted(&published.state, vm, epoch, run) else { return Ok(()) };
+        self.require_hypervisor(record, epoch).await?;
         if record.task_state.is_none() {
             self.report_restart(record, epoch);
         }

@@ -84,6 +84,11 @@ impl StartOrder {
         is_new
     }
 
+    /// Begins all waits again, so that the order outlasts a time in which no VM may start.
+    pub fn postpone(&self) {
+        self.turns().asked_ms.clear();
+    }
+
     /// Forgets all turns, because the guests of the host are being powered off.
     pub fn reset(&self) {
         *self.turns() = Turns::default();

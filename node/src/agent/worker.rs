@@ -141,6 +141,15 @@ impl WorkerContext {
             && self.executor.app.is_allowed_again(vm, here.run)
     }
 
+    /// Delays a start while the host may lose its power.
+    fn unless_power_is_unsafe(&self, step: Step, state: &State) -> Step {
+        if matches!(step, Step::Start { .. }) && super::power::holds_starts(&self.executor.app, state) {
+            self.order.postpone();
+            return Step::WaitForTurn;
+        }
+        step
+    }
+
     fn had_turn(&self, vm: VmId) {
         if self.order.had_turn(vm) {
             self.ask_again();
@@ -171,7 +180,7 @@ pub async fn work(context: Arc<WorkerContext>, vm: VmId, wake: Arc<Notify>) {
             let record = published.state.vms.get(&vm);
             with_hardware(plan(on, record, &observed), on, record, &observed, tried)
         };
-        let step = decide(on, &published);
+        let step = context.unless_power_is_unsafe(decide(on, &published), &published.state);
         drop(published);
         context.note_turn(vm, &observed, &step);
         match step {

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use holm_model::alert::{AlertTarget, Channel};
+use holm_model::alerts::is_urgent;
 use holm_model::command::{Delivered, ReportDelivery};
 use holm_model::{Command, Message, Revision, State};
 use tokio::time::sleep;
@@ -40,15 +41,16 @@ async fn serve(app: Shared, name: String) {
     }
 }
 
-/// Returns when changes have waited for the policy's grouping time.
+/// Returns when changes have waited for the policy's grouping time, or one of them is urgent.
 async fn collect(app: &App, name: &str) {
     let mut first_seen = None;
     loop {
         let published = app.raft.state();
         let alerts = &published.state.alerts;
-        if alerts.targets.get(name).is_some_and(|target| !alerts.awaited_by(target).is_empty())
-            && first_seen.get_or_insert_with(Instant::now).elapsed()
-                >= Duration::from_secs(alerts.policy.group_s.into())
+        let awaited = alerts.targets.get(name).map(|target| alerts.awaited_by(target)).unwrap_or_default();
+        let group = Duration::from_secs(alerts.policy.group_s.into());
+        if awaited.iter().any(|alert| is_urgent(&published.state, alert.kind))
+            || !awaited.is_empty() && first_seen.get_or_insert_with(Instant::now).elapsed() >= group
         {
             return;
         }

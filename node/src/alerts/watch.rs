@@ -1,11 +1,8 @@
 //! On the leader: measures the disks of the nodes, and proposes the changes of alerts that are due.
 
-use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use futures::future::join_all;
 use holm_model::alerts::Readings;
-use holm_model::{NodeId, State};
 use holm_sched::controllers::AlertWatch;
 
 use super::timing::PERIOD;
@@ -22,7 +19,7 @@ pub async fn run(app: &App) {
         tokio::time::sleep(PERIOD).await;
         let published = app.raft.state();
         if published.state.alerts.is_enabled() && Instant::now() >= measure_at {
-            readings.disk_percent = disk_percent(app, &published.state).await;
+            readings.disk_percent = current::disk_percent(app, &published.state).await;
             measure_at = Instant::now() + MEASURE_PERIOD;
         }
         readings.now = app.raft.now();
@@ -33,14 +30,4 @@ pub async fn run(app: &App) {
             tracing::debug!(%error, "a change of alerts was not committed");
         }
     }
-}
-
-async fn disk_percent(app: &App, state: &State) -> BTreeMap<NodeId, u8> {
-    let measured = state.nodes.values().map(async |node| {
-        let usage = current::of_node(app, node).await;
-        let percent =
-            (u128::from(usage.disk_used_bytes?) * 100).checked_div(usage.disk_total_bytes?.into())?;
-        Some((node.id, u8::try_from(percent).ok()?))
-    });
-    join_all(measured).await.into_iter().flatten().collect()
 }

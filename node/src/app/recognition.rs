@@ -30,6 +30,8 @@ pub struct OwnStorage {
     first_result_deadline: OnceLock<Instant>,
     /// Requests a comparison of the files with the records before its period has ended.
     pub compare_files: Notify,
+    /// Why that comparison keeps failing, with the next step.
+    pub unreadable_files: Mutex<Option<String>>,
 }
 
 impl Default for OwnStorage {
@@ -39,6 +41,7 @@ impl Default for OwnStorage {
             latest: watch::Sender::new(Recognition::Pending),
             first_result_deadline: OnceLock::new(),
             compare_files: Notify::new(),
+            unreadable_files: Mutex::default(),
         }
     }
 }

@@ -88,14 +88,29 @@ impl Ord for KeyedRecord {
     }
 }
 
-/// The newest records of `files` and of their older halves, newest first, and whether there are more. A file that cannot be read
-/// has no records.
-pub fn newest(files: &[PathBuf], selection: &Selection) -> (Vec<Record>, bool) {
+/// The result of a read.
+#[derive(Debug, Default)]
+pub struct Page {
+    /// Newest first.
+    pub records: Vec<Record>,
+    pub has_more: bool,
+    /// Why records may be missing.
+    pub failure: Option<String>,
+}
+
+/// The newest records of `files` and of their older halves.
+pub fn newest(files: &[PathBuf], selection: &Selection) -> Page {
+    let mut failure = None;
     // One more than is wanted tells whether there are more.
     let most = selection.most + 1;
     let mut found = BinaryHeap::with_capacity(most + 1);
     for file in files.iter().flat_map(|file| [file.clone(), previous(file)]) {
-        let text = std::fs::read(file).unwrap_or_default();
+        let text = std::fs::read(&file).unwrap_or_else(|error| {
+            if error.kind() != std::io::ErrorKind::NotFound {
+                failure = Some(format!("cannot read {}: {error}", file.display()));
+            }
+            Vec::new()
+        });
         // From the end, so that most of the older lines need not be parsed.
         for line in text.rsplit(|byte| *byte == b'\n') {
             let Some(at) = time(line).filter(|at| selection.may_have(at)) else { continue };
@@ -117,7 +132,7 @@ pub fn newest(files: &[PathBuf], selection: &Selection) -> (Vec<Record>, bool) {
         found.into_sorted_vec().into_iter().map(|Reverse(KeyedRecord(_, record))| record).collect();
     let has_more = records.len() == most;
     records.truncate(selection.most);
-    (records, has_more)
+    Page { records, has_more, failure }
 }
 
 /// The time of a record, without parsing its line.
@@ -142,8 +157,20 @@ mod tests {
     }
 
     fn seconds(files: &[PathBuf], selection: &Selection) -> (Vec<String>, bool) {
-        let (records, has_more) = newest(files, selection);
+        let Page { records, has_more, failure } = newest(files, selection);
+        assert_eq!(failure, None);
         (records.into_iter().map(|record| record.request_id).collect(), has_more)
+    }
+
+    #[test]
+    fn unreadable_file_is_reported_with_the_other_records() {
+        let dir = tempfile::tempdir().expect("a directory");
+        let files = ["a", "b"].map(|name| dir.path().join(name));
+        std::fs::create_dir(&files[0]).expect("created");
+        std::fs::write(&files[1], line(20, "eve", 403)).expect("written");
+        let page = newest(&files, &Selection { most: 9, ..Selection::default() });
+        assert_eq!(page.records.len(), 1);
+        assert!(page.failure.expect("a failure").ends_with("/a: Is a directory (os error 21)"));
     }
 
     #[test]

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use holm_model::cell::CellSummary;
+use holm_model::cell::{CellProblems, CellSummary};
 use holm_model::cell_vm::{CellPort, CellVm, MovePhase};
 use holm_model::cells::{Cells, Tally};
 use holm_model::command::{CellVmReport, ReportCell};
@@ -143,10 +143,15 @@ impl UpdateTracker {
         let gone: BTreeSet<VmId> = update.deleted.iter().chain(&absent).filter(is_known).copied().collect();
         // A report must not raise the version of the top.
         let backups = update.summary.backups.filter(|_| state.version() >= holm_model::backup::VERSION);
+        let problems = update.summary.problems.as_ref().filter(|_| state.version() >= CellProblems::VERSION);
         let report = ReportCell {
             up: cell.up || !update.has_more,
             known,
-            summary: Some(CellSummary { backups, ..update.summary.clone() }),
+            summary: Some(CellSummary {
+                backups,
+                problems: problems.map(CellProblems::bounded),
+                ..update.summary.clone()
+            }),
             vms: vms.filter(|vm| has_changes(state, self.cell, vm)).collect(),
             gone: gone.into_iter().collect(),
             common: Some(update.common).filter(|common| !update.has_more && cell.common != *common),

@@ -36,6 +36,10 @@ pub struct AllowGuests {
 /// `holmd watchdog`
 #[derive(Debug, Args)]
 pub struct Watchdog {
+    /// Enable and start the unit holm-watchdog, and raise the cluster's lease margin if this host's watchdog needs more
+    /// time. The daemon must be running.
+    #[arg(long, conflicts_with_all = ["device", "timeout"])]
+    pub enable: bool,
     /// The watchdog device.
     #[arg(long, default_value = "/dev/watchdog", value_name = "FILE")]
     pub device: PathBuf,

@@ -84,6 +84,10 @@ pub fn run(args: &Reset) -> Result<()> {
                 None => std::fs::rename(&disks, &kept)?,
             }
         }
+        let marker = data_dir.join(hypervisor::MARKER);
+        if marker.exists() {
+            std::fs::remove_file(marker)?;
+        }
         remove(&data_dir.join(crate::usage::DIR))?;
         remove(&data_dir.join(crate::web::certificate::DIR))?;
         remove(&disks).and_then(|()| remove(&data_dir.join("images")))

@@ -1,5 +1,7 @@
 //! `holmd watchdog`: feeds the hardware watchdog.
 
+mod enable;
+
 use anyhow::Result;
 use holm_vmm::watchdog;
 
@@ -14,6 +16,9 @@ pub fn run(args: Watchdog) -> Result<()> {
         Some(run_dir) => run_dir,
         None => Config::read(&args.data_dir)?.run_dir,
     };
+    if args.enable {
+        return enable::run(&run_dir);
+    }
     let settings = watchdog::Settings { device: args.device, run_dir, timeout_s: args.timeout };
     // Start the log with its first line: its thread must inherit the signals that are blocked by then.
     let mut log = None;

@@ -1,10 +1,13 @@
 //! The settings for a shutdown of the cluster, and for a UPS.
 
+use std::path::Path;
+
+use holm_model::power::CycleCommand;
 use holm_model::shutdown::{LIMIT_S_MAX, LIMIT_S_MIN};
 use serde::{Deserialize, Serialize};
 
 use super::error::Error;
-use crate::ups::Address;
+use crate::ups::{Address, Login};
 
 /// Whether and how a shutdown of the cluster may power this host off.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -47,9 +50,28 @@ pub struct UpsConfig {
     /// The time on battery after which the shutdown begins, even if the battery is not low.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub max_battery_s: Option<u32>,
-    /// Makes the UPS switch its outlets off, and on again when it has power. It runs just before the host is powered off.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    /// Makes the UPS switch its outlets off, and on again when it has power. It runs when the guests are off.
+    #[serde(default, deserialize_with = "list_or_string", skip_serializing_if = "Vec::is_empty")]
     pub cycle_command: Vec<String>,
+    /// A user of the UPS's server. The owner of a UPS waits for the hosts that are logged in.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub username: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub password: Option<String>,
+}
+
+/// A command in one string must not stop the daemon. `holm check` reports it.
+fn list_or_string<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<Vec<String>, D::Error> {
+    #[derive(Deserialize)]
+    #[serde(untagged, expecting = "expected a list of strings")]
+    enum Written {
+        List(Vec<String>),
+        Text(String),
+    }
+    Ok(match Written::deserialize(deserializer)? {
+        Written::List(words) => words,
+        Written::Text(text) => vec![text],
+    })
 }
 
 fn default_timeout_s() -> u32 {
@@ -57,7 +79,32 @@ fn default_timeout_s() -> u32 {
 }
 
 impl UpsConfig {
+    pub fn login(&self) -> Option<Login> {
+        Some(Login { username: self.username.clone()?, password: self.password.clone()? })
+    }
+
+    pub fn examine_cycle_command(&self) -> Option<CycleCommand> {
+        let (program, path) = (self.cycle_command.first()?, std::env::var_os("PATH").unwrap_or_default());
+        let exists = match program.contains('/') {
+            true => Path::new(program).is_file(),
+            false => std::env::split_paths(&path).any(|dir| dir.join(program).is_file()),
+        };
+        Some(match (exists, program.contains(char::is_whitespace)) {
+            (true, _) => CycleCommand::Ready,
+            (false, true) => CycleCommand::OneString,
+            (false, false) => CycleCommand::NoProgram,
+        })
+    }
+
     pub(super) fn check(&self) -> Result<(), Error> {
+        let wants_login = self.username.is_some() || self.password.is_some();
+        for (field, value) in [("ups.username", &self.username), ("ups.password", &self.password)] {
+            if wants_login && value.as_ref().is_none_or(|it| it.is_empty() || it.contains(char::is_control)) {
+                let message =
+                    "must be one line of text. A login needs both a username and a password".to_owned();
+                return Err(Error::Invalid { field, message });
+            }
+        }
         if Address::parse(&self.name).is_none() {
             let message =
                 format!("is {:?}. Use the form UPS@HOST or UPS@HOST:PORT, as for `upsc`", self.name);
@@ -72,35 +119,20 @@ impl UpsConfig {
     }
 }
 
-/// An error quotes its line and its value. Those of the section `[ups]` can hold a password, which must not reach the journal.
-pub(super) fn without_password(text: &str, error: toml::de::Error) -> toml::de::Error {
-    let before = error.span().and_then(|span| text.get(..span.start)).unwrap_or_default();
-    let is_header = |line: &&str| line.starts_with('[') && !line.contains(',');
-    if before.lines().map(str::trim).rfind(is_header).is_none_or(|header| !header.starts_with("[ups]")) {
-        return error;
-    }
-    let cause = match error.message().split_once(", expected") {
-        Some((found, expected)) if found.contains('"') => format!("expected{expected}"),
-        _ => error.message().to_owned(),
-    };
-    serde::de::Error::custom(format!("line {}: {cause}", before.matches('\n').count() + 1))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
-    fn error_in_the_ups_section_does_not_quote_the_password() {
-        for line in [
-            "cycle_command = 'upscmd -p sesame'",
-            "cycle-command = ['sesame']",
-            "cycle_command = ['-p' 'sesame']",
-        ] {
-            let text = format!("[ups]\nname = 'ups'\n{line}\n");
-            let error = toml::from_str::<std::collections::BTreeMap<String, UpsConfig>>(&text).unwrap_err();
-            let message = without_password(&text, error).to_string();
-            assert!(message.starts_with("line 3: ") && !message.contains("sesame"), "{message}");
+    fn command_in_one_string_is_reported_but_not_refused() {
+        for command in ["'upscmd -p sesame'", "['upscmd -p sesame']"] {
+            let text =
+                format!("name = 'ups'\nusername = 'holm'\npassword = 'sesame'\ncycle_command = {command}");
+            let ups: UpsConfig = toml::from_str(&text).unwrap();
+            assert_eq!(
+                (ups.check().is_ok(), ups.examine_cycle_command()),
+                (true, Some(CycleCommand::OneString))
+            );
         }
     }
 }

@@ -63,7 +63,7 @@ pub struct HypervisorConfig {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ValueEnum)]
 #[serde(rename_all = "kebab-case")]
 pub enum HypervisorChoice {
-    /// Use Cloud Hypervisor if it works on this host. Otherwise simulate VMs and report the reason.
+    /// Use Cloud Hypervisor. If it does not work, and neither this node nor its cluster has had it, simulate VMs.
     #[default]
     Auto,
     /// Use only Cloud Hypervisor. If it does not work on this host, the node reports that and accepts no VMs.

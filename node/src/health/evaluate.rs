@@ -20,6 +20,8 @@ pub const CLOCK_JUMP: &str = "ClockJump";
 pub const CLOCK_WRONG: &str = "ClockWrong";
 pub const NIC_DOWN: &str = "NicDown";
 pub const VMM_SLOW: &str = "VmmSlow";
+/// The host keeps guests off that should run.
+pub const GUESTS_HELD: &str = "GuestsHeld";
 pub const BINARY_REPLACED: &str = "BinaryReplaced";
 pub const WATCHDOG_UNFIT: &str = "WatchdogUnfit";
 pub const PARTS_MISSING: &str = "PartsMissing";
@@ -63,12 +65,7 @@ pub fn evaluate(facts: &Facts, before: &BTreeSet<&str>) -> BTreeMap<&'static str
     }
     found.clock(facts);
     found.links(&facts.links);
-    let (vms, silent) = (facts.vmms.vms, facts.vmms.silent);
-    if silent >= VMMS_SILENT || silent * 2 > vms {
-        let message = "many VMs on this node do not report their state. The host's disks or CPUs may be overloaded or hanging. Run \
-         `holm vm list --node NODE` to see the VMs";
-        found.add(VMM_SLOW, message.to_owned());
-    }
+    found.guests(facts);
     if facts.binaries.holmd {
         let message =
             "holmd was replaced on disk. Restart the daemon to use the new version. VMs keep running";
@@ -123,6 +120,20 @@ struct ConditionSet<'a> {
 }
 
 impl ConditionSet<'_> {
+    fn guests(&mut self, facts: &Facts) {
+        let (vms, silent) = (facts.vmms.vms, facts.vmms.silent);
+        if silent >= VMMS_SILENT || silent * 2 > vms {
+            let message = "many VMs on this node do not report their state. The host's disks or CPUs may be overloaded or hanging. Run \
+             `holm vm list --node NODE` to see the VMs";
+            self.add(VMM_SLOW, message.to_owned());
+        }
+        if facts.holds_guests {
+            let message = "the guests of this host are kept off, although they should run. Unless the host is shutting down or its \
+             battery is low, run `holmd allow-guests` there";
+            self.add(GUESTS_HELD, message.to_owned());
+        }
+    }
+
     /// Adds a condition. Two problems under one name are both described.
     fn add(&mut self, name: &'static str, message: String) {
         let text = self.conditions.entry(name).or_default();

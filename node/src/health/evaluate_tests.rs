@@ -215,3 +215,9 @@ fn missing_host_devices_are_a_condition_that_names_the_fix() {
     );
     assert!(!REFUSING.contains(&PARTS_MISSING), "VMs that ask for none of it are welcome");
 }
+
+#[test]
+fn held_guests_are_a_condition_until_they_are_allowed() {
+    assert_eq!(names(&Facts { holds_guests: true, ..healthy() }, &[]), ["GuestsHeld"]);
+    assert!(names(&healthy(), &["GuestsHeld"]).is_empty());
+}

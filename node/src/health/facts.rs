@@ -21,6 +21,8 @@ pub struct Facts {
     /// State of the interfaces that have this node's addresses.
     pub links: Vec<Link>,
     pub vmms: Vmms,
+    /// Whether this host keeps guests off that should run. Their records still show them as running.
+    pub holds_guests: bool,
     pub binaries: Binaries,
     /// The watchdog that is fed on this host, if there is one.
     pub watchdog: Option<Watchdog>,

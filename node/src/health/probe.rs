@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use holm_model::node::{HypervisorFacts, HypervisorKind};
-use holm_model::vm::ObservedState;
+use holm_model::vm::{ObservedState, Vm};
 use holm_model::{NodeId, State};
 use holm_raft::RaftStatus;
 use holm_vmm::ImageStore;
@@ -21,7 +21,8 @@ use super::disk::{self, Prober};
 use super::facts::{Binaries, Disk, DiskAmount, Facts, Vmms, Watchdog};
 use super::links::{self, HostAddress, LinkWatch};
 use super::memory::MemoryWatch;
-use crate::clock;
+use super::smart::SmartSource;
+use crate::{clock, guest_hold};
 
 /// A check of disks and processes that takes longer than this hangs on a disk.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(3);
@@ -43,6 +44,8 @@ pub struct ProbePaths {
     pub vmm: OsString,
     /// `/proc`, except in tests.
     pub proc: PathBuf,
+    /// The disks whose SMART data is read.
+    pub smart: SmartSource,
 }
 
 /// Checks the host, and remembers earlier checks to compare with.
@@ -109,6 +112,8 @@ impl HostProbe {
             clock: self.clock.probe(clock::boot_ns(), clock::now().0),
             links: self.links.probe(&self.places.addresses, &carriers),
             vmms: vmms(state, me),
+            holds_guests: guest_hold::hold_file(&self.places.run_dir).exists()
+                && state.vms_on(me).any(Vm::is_on),
             binaries,
             watchdog: watchdog(&self.places.run_dir, state.policy.margin_ms),
             networks: BTreeSet::new(),

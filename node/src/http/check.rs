@@ -9,15 +9,17 @@ use std::time::{Duration, Instant};
 
 use axum::Json;
 use axum::extract::State;
-use holm_api::check::{CheckReport, Observations, evaluate};
+use holm_api::check::{CheckReport, Observations, ProblemList, evaluate};
 use holm_macros::documented;
+use holm_model::alerts::Readings;
 
 use crate::app::Shared;
 use crate::app::checks::Checks;
-use crate::clock;
 use crate::http::cluster::{health, members};
 use crate::http::server::{Route, route};
+use crate::ops::usage::current;
 use crate::ops::{Result, admission, node_name, run_blocking, run_detached};
+use crate::{clock, problems};
 
 /// How long a check waits for a quorum.
 const QUORUM_TIMEOUT: Duration = Duration::from_secs(2);
@@ -27,7 +29,7 @@ const REUSE_MIN: Duration = Duration::from_secs(1);
 const REUSE_MAX: Duration = Duration::from_secs(10);
 
 pub fn routes() -> Vec<Route> {
-    vec![route!(check, Reader, Cluster)]
+    vec![route!(check, Reader, Cluster), route!(list_problems, Reader, Cluster)]
 }
 
 /// Check the cluster, as `holm check` does.
@@ -47,14 +49,37 @@ pub(super) async fn check(State(app): State<Shared>) -> Result<Json<CheckReport>
     report.await.map(Json)
 }
 
+/// List the problems of the cluster.
+///
+/// The check, the alerts and the metrics all use this list. A node without a quorum reports that, and uses its own copy of the state.
+#[documented(get, path = "/v1/problems", tag = "health", responses((status = 200, body = ProblemList)))]
+async fn list_problems(State(app): State<Shared>) -> Result<Json<ProblemList>> {
+    let read = app.raft.read(QUORUM_TIMEOUT).await;
+    let (has_quorum, published) = (read.is_ok(), read.unwrap_or_else(|_| app.raft.state()));
+    let readings = readings(&app, &published.state, has_quorum).await;
+    run_blocking(move || Json(problems::list(&published.state, &readings))).await
+}
+
+async fn readings(app: &Shared, state: &holm_model::State, has_quorum: bool) -> Readings {
+    Readings {
+        now: app.raft.now(),
+        disk_percent: current::disk_percent(app, state).await,
+        without_quorum: (!has_quorum).then(|| app.raft.node_id()),
+    }
+}
+
 async fn renew(app: &Shared, checks: &mut Checks) -> Result<CheckReport> {
     let (published, quorum) = match app.raft.read(QUORUM_TIMEOUT).await {
         Ok(published) => (published, Ok(())),
         Err(error) => (app.raft.state(), Err(error.to_string())),
     };
     let (state, checked_at) = (&published.state, clock::timestamp(clock::now()));
-    let (own_health, others, cluster) =
-        tokio::join!(health::own_health(app), nodes::probe_others(app, state), members::cluster(app, state));
+    let (own_health, others, cluster, readings) = tokio::join!(
+        health::own_health(app),
+        nodes::probe_others(app, state),
+        members::cluster(app, state),
+        readings(app, state, quorum.is_ok())
+    );
     let responses = nodes::with_own(state, others, &own_health);
     let responding = state.nodes.values().zip(&responses).filter(|(_, (_, response))| response.is_ok());
     let responding: Vec<_> = responding.map(|(node, _)| node).collect();
@@ -74,6 +99,7 @@ async fn renew(app: &Shared, checks: &mut Checks) -> Result<CheckReport> {
             responses,
             checkpoints: comparison.checkpoints.clone(),
             warnings,
+            problems: Some(problems::list(&published.state, &readings)),
             ..records::observe(&app, &published.state)?
         });
         states::mark_if_incomplete(&mut findings, &comparison);

@@ -2,6 +2,7 @@
 
 pub mod convert;
 pub mod drain;
+mod maintenance;
 mod migrating_drain;
 pub mod records;
 

@@ -5,6 +5,7 @@ pub mod explain;
 pub mod n_plus_one;
 pub mod rebalance;
 pub mod replay;
+mod risks;
 pub mod scheduler;
 pub mod what_if;
 
@@ -17,6 +18,7 @@ pub fn routes() -> Vec<Route> {
         scheduler::routes(),
         candidates::routes(),
         what_if::routes(),
+        risks::routes(),
         n_plus_one::routes(),
         rebalance::routes(),
     ]

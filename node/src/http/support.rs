@@ -103,7 +103,8 @@ async fn files_of(app: &Shared, node: &Node) -> std::result::Result<Files, Strin
 }
 
 async fn redacted(app: &Shared, files: Files) -> Result<Files> {
-    let redactor = Redactor::new(&app.raft.state().state);
+    let passwords = app.passwords.get().cloned().unwrap_or_default();
+    let redactor = Redactor::new(&app.raft.state().state, &passwords);
     run_blocking(move || files.into_iter().map(|(name, text)| (name, redactor.redact(&text))).collect()).await
 }
 

@@ -4,11 +4,11 @@ use std::fmt::Write;
 
 use holm_api::{Alert, AlertNotice, AlertState, Timestamp};
 use holm_model::alert::{self as model, AlertKind, AlertTarget, Channel, Subject, WebhookFormat};
-use holm_model::names::qualified_name;
 use holm_model::{NodeId, State, codes};
-use holm_wording::Worded;
+use holm_wording::{Topic, Worded};
 
 use crate::clock::timestamp;
+use crate::problems::identify;
 
 /// Most alerts that one message describes.
 pub const ALERTS_MAX: usize = 50;
@@ -17,17 +17,19 @@ const NAMED_MAX: usize = 2;
 
 /// An alert as REST and the messages show it.
 pub fn shown(alert: &model::Alert) -> Alert {
-    let (subject_kind, subject_id) = match alert.subject {
-        Subject::Node(node) => ("node", node.to_string()),
-        Subject::Cell(cell) => ("cell", cell.to_string()),
-        Subject::Repository(id) => ("backup-repository", id.to_string()),
-        Subject::Vm(vm) => ("vm", vm.to_string()),
+    let (subject_kind, subject_id) = identify(alert.subject);
+    let topic = Topic {
+        kind: alert.kind,
+        subject: alert.subject,
+        name: &alert.name,
+        project: alert.project.as_deref(),
     };
     let resolution = alert.resolution.as_ref();
     Alert {
         id: Some(alert.id),
         kind: alert.kind.as_str().to_owned(),
         state: if resolution.is_some() { AlertState::Resolved } else { AlertState::Firing },
+        headline: if resolution.is_some() { topic.resolved_headline() } else { topic.headline() },
         subject_kind: subject_kind.to_owned(),
         subject_id,
         name: alert.name.clone(),
@@ -69,13 +71,19 @@ pub fn of_changes(state: &State, sender: NodeId, target: &AlertTarget) -> Vec<Al
 
 /// The message in which `sender` reports that it has had no quorum `since` then.
 pub fn of_quorum_loss(state: &State, sender: NodeId, since: holm_model::Timestamp) -> AlertNotice {
-    let message = codes::alert_no_quorum(&node_name(state, sender)).worded();
-    let alert = about_sender(state, sender, AlertKind::NoQuorum.as_str(), message, since);
+    let (kind, name) = (AlertKind::NoQuorum, node_name(state, sender));
+    let headline = Topic { kind, subject: Subject::Node(sender), name: &name, project: None }.headline();
+    let alert =
+        about_sender(state, sender, kind.as_str(), (headline, codes::alert_no_quorum(&name).worded()), since);
     notice(state, sender, &format!("quorum-{sender}-{}", since.0), vec![alert], 0)
 }
 
 pub fn of_test(state: &State, sender: NodeId, now: holm_model::Timestamp) -> AlertNotice {
-    let alert = about_sender(state, sender, "test", "this is a test. No action is needed".to_owned(), now);
+    let texts = (
+        format!("node {} sent a test", node_name(state, sender)),
+        "this is a test. No action is needed".to_owned(),
+    );
+    let alert = about_sender(state, sender, "test", texts, now);
     notice(state, sender, &format!("test-{sender}-{}", now.0), vec![alert], 0)
 }
 
@@ -83,13 +91,14 @@ fn about_sender(
     state: &State,
     sender: NodeId,
     kind: &str,
-    message: String,
+    (headline, message): (String, String),
     since: holm_model::Timestamp,
 ) -> Alert {
     Alert {
         id: None,
         kind: kind.to_owned(),
         state: AlertState::Firing,
+        headline,
         subject_kind: "node".to_owned(),
         subject_id: sender.to_string(),
         name: node_name(state, sender),
@@ -120,33 +129,11 @@ fn notice(state: &State, sender: NodeId, key: &str, alerts: Vec<Alert>, omitted:
 }
 
 fn summary(alerts: &[Alert], omitted: u64) -> String {
-    let named = alerts.iter().take(NAMED_MAX).map(headline).collect::<Vec<_>>().join(", ");
+    let named =
+        alerts.iter().take(NAMED_MAX).map(|alert| alert.headline.as_str()).collect::<Vec<_>>().join(", ");
     match alerts.len().saturating_sub(NAMED_MAX) as u64 + omitted {
         0 => named,
         more => format!("{named}, and {more} more"),
-    }
-}
-
-/// A few words that contain no free text, and so are safe in the header of an email.
-fn headline(alert: &Alert) -> String {
-    let name =
-        alert.project.as_ref().map_or_else(|| alert.name.clone(), |it| qualified_name(it, &alert.name));
-    let (problem, recovery) = match alert.kind.as_str() {
-        "no-quorum" => ("has no quorum", "had no quorum"),
-        "node-down" => ("is down", "was down"),
-        "cell-down" => ("is unreachable", "was unreachable"),
-        "node-unusable" => ("has a fault", "had a fault"),
-        "disk-filling" => ("is low on disk space", "was low on disk space"),
-        "vm-failed" => ("has failed", "had failed"),
-        "vm-failed-over" => ("is failing over", "failed over"),
-        "vm-unprotected" => ("has lost its second copy", "had lost its second copy"),
-        "backup-too-old" => ("needs a backup", "needed a backup"),
-        _ => ("sent a test", "sent a test"),
-    };
-    let noun = if alert.subject_kind == "vm" { "VM" } else { &alert.subject_kind };
-    match alert.state {
-        AlertState::Firing => format!("{noun} {name} {problem}"),
-        AlertState::Resolved => format!("{noun} {name} {recovery} (resolved)"),
     }
 }
 
@@ -154,7 +141,11 @@ fn headline(alert: &Alert) -> String {
 pub fn text(notice: &AlertNotice) -> String {
     let mut text = String::new();
     // Writing to a string cannot fail.
-    for alert in &notice.alerts {
+    for (at, alert) in notice.alerts.iter().enumerate() {
+        // The summary has the first headlines.
+        if at >= NAMED_MAX {
+            let _ = writeln!(text, "{}", alert.headline);
+        }
         let _ = match (&alert.resolution, &alert.resolved_at) {
             (Some(resolution), Some(until)) => writeln!(
                 text,

@@ -9,7 +9,8 @@ use std::time::Duration;
 use holm_api::{Code, Effect, PatchNode};
 use holm_model::access::AccessRole;
 use holm_model::reply::Kind;
-use holm_model::{Command, State as Model, command, limits, node};
+use holm_model::{Command, State as Model, command, limits, node, switch_off};
+use holm_wording::Worded;
 
 use super::placement::convert::to_taint;
 use super::recovery::await_own_report;
@@ -19,8 +20,6 @@ use crate::app::App;
 
 /// How long a removal waits for the node to lose its vote; `holm` waits five seconds for an answer.
 const LEAVING: Duration = Duration::from_secs(3);
-const STILL_VOTES: &str = "a removed node still votes, and the majority may depend on it. Leave its machine on, and start the nodes \
-     that are down. Then repeat the removal on a member until this message no longer appears";
 
 /// A node by name or id.
 pub fn find<'a>(state: &'a Model, name: &str) -> Result<&'a node::Node> {
@@ -109,9 +108,15 @@ pub async fn remove(
     .await;
     // People switch the machine off when they read the response, also the response to a repeated request.
     let is_gone = outcome.as_ref().err().is_none_or(|failure| failure.code == Code::NotFound);
-    if is_gone && !app.raft.await_removals(LEAVING).await {
-        warnings.push(STILL_VOTES.to_owned());
-        return outcome.map(|accepted| (accepted, warnings)).map_err(|failure| failure.hint(STILL_VOTES));
+    let still_votes = is_gone && !app.raft.await_removals(LEAVING).await;
+    let obstacles = switch_off::after_removal(&before.state, before.state.find_node(name), still_votes);
+    let obstacles: Vec<String> = obstacles.iter().map(Worded::worded).collect();
+    match outcome {
+        Ok(accepted) => {
+            warnings.extend(obstacles);
+            Ok((accepted, warnings))
+        }
+        Err(failure) if still_votes => Err(failure.hint(obstacles.join(". "))),
+        Err(failure) => Err(failure),
     }
-    outcome.map(|accepted| (accepted, warnings))
 }

@@ -5,7 +5,9 @@ use holm_api::text::{count, name_among_all};
 use holm_api::{Code, Consistency};
 use holm_model::access::AccessRole;
 use holm_model::command::ShutdownChange;
-use holm_model::shutdown::{DEFAULT_LIMIT_S, Shutdown, ShutdownPhase};
+use holm_model::node::Node;
+use holm_model::power::{Status, Supply, has_pending_cycle};
+use holm_model::shutdown::{CYCLE_FAILED, DEFAULT_LIMIT_S, POWER_OFF_FAILED, Shutdown, ShutdownPhase};
 use holm_model::vm::Vm;
 use holm_model::{Command, State};
 use holm_sched::controllers::shutdown::by_start_order;
@@ -36,6 +38,12 @@ pub async fn simulate(
 pub async fn cancel(app: &App, intent: &Intent) -> Result<Accepted> {
     check(intent)?;
     perform(&app.raft, intent, Basis::Fresh, |state| match state.holding_shutdown() {
+        Some(_) if is_power_failing(state, app.raft.now()) => {
+            let detail = "no VM can start while a battery is low, or while a UPS is about to switch off";
+            Err(Failure::new(Code::WrongState, detail).hint(
+                "wait for the power. If the UPS is wrong, remove `[ups]` from holmd.toml, and restart holmd",
+            ))
+        }
         Some(_) => Ok(Command::ChangeShutdown(ShutdownChange::Cancel)),
         // The command would raise the cluster's version only to be refused.
         None => {
@@ -43,6 +51,11 @@ pub async fn cancel(app: &App, intent: &Intent) -> Result<Accepted> {
         }
     })
     .await
+}
+
+fn is_power_failing(state: &State, now: holm_model::Timestamp) -> bool {
+    has_pending_cycle(state, now)
+        || state.nodes.values().any(|node| node.up && Status::of(node).supply == Some(Supply::Low))
 }
 
 fn check(intent: &Intent) -> Result<()> {
@@ -67,7 +80,7 @@ pub fn shown(state: &State) -> Result<api::Shutdown> {
         let nodes = state
             .nodes
             .values()
-            .filter(|node| shutdown.boots.contains_key(&node.id) && shutdown.powers_off(node) == powers_off);
+            .filter(|node| shutdown.boots.contains_key(&node.id) && goes_off(shutdown, node) == powers_off);
         nodes.map(|node| node.name.clone()).collect()
     };
     Ok(api::Shutdown {
@@ -86,9 +99,33 @@ pub fn shown(state: &State) -> Result<api::Shutdown> {
             .collect(),
         powers_off: nodes(true),
         stays_on: nodes(false),
-        problems: shutdown.problems.iter().map(Worded::worded).collect(),
+        problems: problems(state, shutdown),
         dry_run: false,
     })
+}
+
+/// For a battery, only the hosts whose own UPS is low go off.
+fn goes_off(shutdown: &Shutdown, node: &Node) -> bool {
+    let status = Status::of(node);
+    let is_hit =
+        matches!(status.supply, None | Some(Supply::Low)) || !node.up || !shutdown.is_same_boot(node);
+    status.is_powering_off || shutdown.powers_off(node) && (is_hit || !shutdown.is_for_battery)
+}
+
+fn problems(state: &State, shutdown: &Shutdown) -> Vec<String> {
+    let mut problems: Vec<String> = shutdown.problems.iter().map(Worded::worded).collect();
+    let has_battery = shutdown.is_for_battery || !shutdown.on_battery.is_empty();
+    for node in state.nodes.values() {
+        let failures = node
+            .conditions()
+            .filter(|(name, _)| *name == POWER_OFF_FAILED || has_battery && *name == CYCLE_FAILED);
+        problems.extend(failures.map(|(_, it)| format!("node `{}`: {}", node.name, it.message.worded())));
+    }
+    problems.extend(state.vms.values().filter_map(|vm| {
+        let cause = shutdown.fault_at_return(vm)?.worded();
+        Some(format!("VM `{}` has returned in ERROR: {cause}", name_among_all(&vm.project, &vm.name)))
+    }));
+    problems
 }
 
 /// The progress of a shutdown that has not ended.
@@ -102,7 +139,6 @@ fn to_stop<'a>(state: &'a State, shutdown: &'a Shutdown) -> impl Iterator<Item =
 
 fn progress(state: &State, shutdown: &Shutdown) -> String {
     let cause = if shutdown.is_for_battery { " because of a low battery" } else { "" };
-    let returns = if shutdown.is_for_battery { "the power returns" } else { "the hosts have booted" };
     let stopped = count(shutdown.stopped.len(), "VM");
     match (shutdown.phase, to_stop(state, shutdown).count()) {
         (ShutdownPhase::Stopping, 0) => {
@@ -111,8 +147,18 @@ fn progress(state: &State, shutdown: &Shutdown) -> String {
         (ShutdownPhase::Stopping, left) => {
             format!("the cluster is shutting down{cause}, with {} still to stop", count(left, "VM"))
         }
+        (ShutdownPhase::Off | ShutdownPhase::Starting, _)
+            if has_pending_cycle(state, crate::clock::now()) =>
+        {
+            format!(
+                "the cluster is shut down{cause}. {stopped} will start again when the UPS has switched off and on"
+            )
+        }
+        (ShutdownPhase::Off, _) if shutdown.is_for_battery => {
+            format!("the cluster is shut down{cause}. {stopped} will start again when the power returns")
+        }
         (ShutdownPhase::Off, _) => format!(
-            "the cluster is shut down{cause}. {stopped} will start again when {returns}, or when you run `holm cluster shutdown --cancel`"
+            "the cluster is shut down{cause}. {stopped} will start again when the hosts have booted, or when you run `holm cluster shutdown --cancel`"
         ),
         (ShutdownPhase::Starting, _) if shutdown.stopped.is_empty() => {
             "the last VMs are starting after a shutdown".to_owned()

@@ -22,10 +22,21 @@ use crate::agent::{adopt, fence, image_deletions, load, network, peer_addresses,
 use crate::agent::{file_report, jobs, migration, snapshot_schedule, storage_identity, trash, volumes};
 use crate::agent::{power, reboot};
 use crate::app::Shared;
-use crate::config::Config;
-use crate::health::ProbePaths;
+use crate::config::{Config, HypervisorChoice};
+use crate::health::{ProbePaths, SmartSource};
 use crate::hypervisor::{vm_dir, vmm_user};
 use crate::lease;
+
+/// Nodes for development and tests must not report the disks of the machine that they share.
+fn smart_source(config: &Config, data_dir: &Path) -> SmartSource {
+    if config.reboot.is_development
+        || config.hypervisor.kind == HypervisorChoice::Simulated
+        || std::env::var_os("HOLMD_SIMULATE_DISKS").is_some_and(|value| value == "true")
+    {
+        return SmartSource::Simulated;
+    }
+    SmartSource::Below(vec![data_dir.to_owned(), vm_dir(data_dir), data_dir.join("images")])
+}
 
 /// Paths and addresses that the health checks examine.
 fn places(config: &Config, data_dir: &Path, images: &Arc<ImageStore>) -> ProbePaths {
@@ -41,6 +52,7 @@ fn places(config: &Config, data_dir: &Path, images: &Arc<ImageStore>) -> ProbePa
         addresses: addresses.collect(),
         vmm: vmm.unwrap_or("cloud-hypervisor".as_ref()).to_owned(),
         proc: "/proc".into(),
+        smart: smart_source(config, data_dir),
     }
 }
 
@@ -64,11 +76,13 @@ pub fn start(
         },
         firmware: config.hypervisor.firmware.clone(),
         binary: config.hypervisor.binary.clone(),
+        is_auto: config.hypervisor.kind == crate::config::HypervisorChoice::Auto,
         cpu: Cpu::read(),
         reboot: config.reboot.clone(),
         power_off: config.power_off(),
         places: places(config, data_dir, &app.images),
     };
+    essential(tasks, stop, "power", power::Watch::new(app.clone(), config, boot_id).run(stop.clone()));
     let images = Images::new(app.clone());
     let orphans = Arc::new(Orphans::default());
     adopt::log_missing_protection();
@@ -92,12 +106,7 @@ pub fn start(
             reboot::run(app.raft.clone(), boot_id, command.to_vec(), stop.clone()),
         );
     }
-    let power_off = config.power_off().allowed_command().map(<[String]>::to_vec);
-    if power_off.is_some() || config.ups.is_some() {
-        let settings =
-            power::Settings { boot_id, run_dir: config.run_dir.clone(), power_off, ups: config.ups.clone() };
-        essential(tasks, stop, "power", power::run(app.clone(), settings, stop.clone()));
-    }
+    let _ = app.passwords.set(crate::redact::settings::passwords(config));
     let _ = app.settings.set(config.without_secrets());
     let networks = config.networks.enabled.then(|| holm_net::Settings {
         run_dir: config.run_dir.clone(),

@@ -9,12 +9,13 @@ fn condition(condition: Condition) -> &'static str {
     match condition {
         Condition::On => "if it is on",
         Condition::Off => "if it is off",
+        Condition::OffOrStranded => "if it is off or waits for a hypervisor",
         Condition::Booted => "while the guest runs",
         Condition::CanRetry => "if it is off or failed to build",
         Condition::InError => "if it is in `ERROR`",
         Condition::StartsAfterJob => "if an operation would start it again",
         Condition::StartsAfterMigration => "if the migration would start it again",
-        Condition::StartsAfterDrain => "if the end of a drain would start it again",
+        Condition::StartsAfterDrain => "if the end of a drain or a shutdown would start it again",
     }
 }
 

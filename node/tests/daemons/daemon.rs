@@ -1,6 +1,7 @@
 //! Daemons for tests of REST: started as in `holm-harness`, with requests that return unparsed answers. Everything is
 //! stopped and removed when a test ends, even if it panics; a failed test prints the daemons' logs.
 
+mod auto;
 mod host;
 mod requests;
 

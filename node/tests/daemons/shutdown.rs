@@ -1,70 +1,22 @@
 //! Power failures of three nodes, with the real server of Network UPS Tools and its driver `dummy-ups`.
 
 use std::fs;
-use std::process::{Child, Command, Stdio};
+use std::process::Command;
 
-use holm_testing::skips_without;
+use holm_harness::ups::Ups;
 use serde_json::{Value, json};
 
-use crate::daemon::{Daemon, address};
+use crate::daemon::Daemon;
 use crate::rolling_reboot::skipped;
 
 const SHUTDOWN: &str = "/v1/cluster/shutdown";
 
-struct Ups {
-    name: String,
-    dir: tempfile::TempDir,
-    processes: Vec<Child>,
-}
-
-impl Ups {
-    fn start(test: &str) -> Option<Self> {
-        if skips_without(test, &["/lib/nut/dummy-ups", "/lib/nut/upsd"]) {
-            return None;
-        }
-        let (dir, host) = (tempfile::tempdir().unwrap(), address());
-        let driver = format!(
-            "[ups]\ndriver = dummy-ups\nport = {}/ups.dev\nmode = dummy-loop\npollinterval = 1\n",
-            dir.path().display()
-        );
-        for (file, text) in [
-            ("ups.conf", driver),
-            ("upsd.conf", format!("LISTEN {host} 13493\n")),
-            ("upsd.users", String::new()),
-        ] {
-            fs::write(dir.path().join(file), text).unwrap();
-        }
-        let mut ups = Self { name: format!("ups@{host}:13493"), dir, processes: Vec::new() };
-        ups.set("OL");
-        for (program, arguments) in [("/lib/nut/dummy-ups", &["-a", "ups"][..]), ("/lib/nut/upsd", &[])] {
-            let mut command = Command::new(program);
-            command.args(arguments).args(["-u", "root", "-D"]).stdout(Stdio::null()).stderr(Stdio::null());
-            command
-                .envs(["NUT_CONFPATH", "NUT_STATEPATH", "NUT_ALTPIDPATH"].map(|name| (name, ups.dir.path())));
-            ups.processes.push(command.spawn().expect("NUT starts"));
-        }
-        Some(ups)
-    }
-
-    fn set(&self, status: &str) {
-        fs::write(self.dir.path().join("next"), format!("ups.status: {status}\nTIMER 1\n")).unwrap();
-        fs::rename(self.dir.path().join("next"), self.dir.path().join("ups.dev")).unwrap();
-    }
-}
-
-impl Drop for Ups {
-    fn drop(&mut self) {
-        for process in &mut self.processes {
-            let _ = process.kill().and_then(|()| process.wait());
-        }
-    }
-}
-
-/// Only `n1` reads the UPS. It has the VM `web`, and the VM `idle`, which is off.
-async fn site(test: &str) -> Option<(Ups, Vec<Daemon>)> {
+/// Only `n1` names the UPS, with `more` settings. It has the VM `web`, and the VM `idle`, which is off.
+async fn site(test: &str, more: &str) -> Option<(Ups, Vec<Daemon>)> {
     let ups = (!skipped(test)).then(|| Ups::start(test))??;
-    let settings =
-        |name: &str| if name == "n1" { format!("[ups]\nname = '{}'\n", ups.name) } else { String::new() };
+    let settings = |name: &str| {
+        if name == "n1" { format!("[ups]\nname = '{}'\n{more}\n", ups.name) } else { String::new() }
+    };
     let nodes = Daemon::three_with_power_off(settings).await;
     for name in ["web", "idle"] {
         nodes[0]
@@ -86,7 +38,7 @@ async fn until_phase(daemon: &Daemon, phase: &str) -> Value {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn low_battery_powers_all_hosts_off_and_the_vms_that_ran_return() {
-    let Some((ups, mut nodes)) = site("a low battery").await else { return };
+    let Some((ups, mut nodes)) = site("a low battery", "").await else { return };
     let target = json!({"name": "ops", "url": "http://127.0.0.1:9/"});
     nodes[0].post("/v1/alert-targets", target).await.expect(201);
     nodes[0].patch("/v1/alert-policy", json!({"delay_s": 0})).await.expect(200);
@@ -116,7 +68,7 @@ async fn low_battery_powers_all_hosts_off_and_the_vms_that_ran_return() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn node_without_a_quorum_powers_off_alone_and_its_vm_returns() {
-    let Some((ups, mut nodes)) = site("a low battery without a quorum").await else { return };
+    let Some((ups, mut nodes)) = site("a low battery without a quorum", "").await else { return };
     nodes[1..].iter_mut().for_each(Daemon::kill);
     ups.set("OB LB");
     nodes[0].until("the host powers off", async |node| (node.reboots() == 1).then_some(())).await;
@@ -132,4 +84,58 @@ async fn node_without_a_quorum_powers_off_alone_and_its_vm_returns() {
     };
     nodes[0].until("the VM runs again", has_restarted).await;
     assert_eq!(nodes[0].get("/v1/vms/idle").await.json["status"], "SHUTOFF");
+}
+
+async fn until_shown(daemon: &Daemon, path: &str, text: &str) {
+    let is_shown =
+        async |daemon: &Daemon| daemon.try_get(path).await?.json.to_string().contains(text).then_some(());
+    daemon.until(&format!("{path} shows {text}"), is_shown).await;
+}
+
+async fn guest_boots(daemon: &Daemon) -> usize {
+    String::from_utf8_lossy(&daemon.get("/v1/vms/web/log").await.bytes)
+        .matches("Holm simulated guest")
+        .count()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn forced_shutdown_ends_the_login_and_a_failed_cycle_leaves_the_hosts_on() {
+    let settings = "cycle_command = ['false']\nusername = 'holm'\npassword = 'open sesame'";
+    let Some((ups, nodes)) = site("a failed cycle", settings).await else { return };
+    nodes[0].until("the node is logged in", async |_| (ups.logins() == 1).then_some(())).await;
+    ups.set("FSD OB");
+    until_shown(&nodes[1], SHUTDOWN, "false exited with status 1").await;
+    nodes[0].until("the node has logged out", async |_| (ups.logins() == 0).then_some(())).await;
+    nodes[0].delete(SHUTDOWN).await.expect(409);
+
+    ups.set("FSD OL RB");
+    until_phase(&nodes[0], "ended").await;
+    nodes[0].until_status("web", "ACTIVE").await;
+    assert_eq!(nodes.iter().map(Daemon::reboots).collect::<Vec<_>>(), [0, 0, 0]);
+    until_shown(&nodes[1], "/v1/nodes/n1", "UpsBatteryWorn").await;
+    until_shown(&nodes[1], "/v1/nodes/n1", "UpsForcedShutdown").await;
+    drop(ups);
+    until_shown(&nodes[1], "/v1/nodes/n1", "UpsUnreadable").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn hosts_that_boot_on_a_low_battery_start_no_vm_until_the_ups_has_cycled() {
+    let Some((ups, mut nodes)) = site("a boot on a low battery", "cycle_command = ['true']").await else {
+        return;
+    };
+    nodes.iter_mut().for_each(Daemon::kill);
+    ups.set("OB LB");
+    let status =
+        || Command::new("/usr/bin/upsc").args([ups.name.as_str(), "ups.status"]).output().unwrap().stdout;
+    nodes[0].until("the UPS is low", async |_| status().starts_with(b"OB").then_some(())).await;
+    nodes.iter_mut().for_each(Daemon::boot);
+    nodes[0].until("the host powers off", async |node| (node.reboots() == 1).then_some(())).await;
+
+    ups.set("OL");
+    until_shown(&nodes[0], "/v1/nodes/n1", r#""power_supply":"mains""#).await;
+    assert_eq!(guest_boots(&nodes[0]).await, 1);
+    nodes.iter_mut().for_each(Daemon::kill);
+    nodes.iter_mut().for_each(Daemon::boot);
+    until_phase(&nodes[0], "ended").await;
+    nodes[0].until_status("web", "ACTIVE").await;
 }

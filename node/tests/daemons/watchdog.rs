@@ -1,6 +1,7 @@
 //! `holmd watchdog` with a file in place of the device: it feeds the file while all is well, stops when a VMM outlives
 //! its lease, and switches the watchdog off only if no VM depends on a lease.
 
+use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
@@ -8,6 +9,9 @@ use std::time::Duration;
 use holm_testing::Wait;
 use holm_vmm::host;
 use holm_vmm::lease::{ArmedRecord, Lease, LeaseFile, LeaseId, ProcessId};
+use serde_json::json;
+
+use crate::daemon::Daemon;
 
 const PATIENCE: Duration = Duration::from_secs(20);
 const LATER: u64 = u64::MAX / 2;
@@ -120,4 +124,36 @@ fn missing_watchdog_device_or_node_is_reported() {
         let said = String::from_utf8_lossy(&output.stderr);
         assert!(!output.status.success() && said.contains(missing), "{said}");
     }
+}
+
+/// Runs `holmd watchdog --enable` as on a host whose device needs `timeout_s`. Returns its success and its output.
+fn enable(daemon: &Daemon, timeout_s: u32) -> (bool, String) {
+    let feeder = Process::vmm();
+    let record = json!({"version": 1, "boot_id": host::boot_id().expect("boot id"), "process": feeder.id(),
+        "device": "/dev/simulated", "timeout_s": timeout_s, "resets": true});
+    std::fs::write(daemon.run_dir().join("watchdog.json"), record.to_string()).expect("a record");
+    let mut command = Command::new(env!("CARGO_BIN_EXE_holmd"));
+    // The machine's own systemctl is not on this search path.
+    command.env("PATH", daemon.path()).args(["watchdog", "--enable", "--run-dir"]).arg(daemon.run_dir());
+    let output = command.output().expect("holmd runs");
+    (output.status.success(), String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned())
+}
+
+#[tokio::test]
+async fn enabling_raises_the_margin_and_never_lowers_it() {
+    let mut daemon = Daemon::first().await;
+    let systemctl = daemon.path().join("systemctl");
+    std::fs::write(&systemctl, "#!/bin/sh\necho systemctl \"$@\"\n").expect("a script");
+    std::fs::set_permissions(&systemctl, std::fs::Permissions::from_mode(0o755)).expect("executable");
+    let expected = "systemctl enable --now holm-watchdog\n\
+                    The watchdog is enabled, and needs up to 8 s to reset this host.\n\
+                    Raised the cluster's margin to 9s, so a failover begins 4s later.\n";
+    assert_eq!(enable(&daemon, 8), (true, expected.to_owned()));
+    let (succeeded, output) = enable(&daemon, 4);
+    assert!(succeeded && output.ends_with("already long enough.\n"), "{output}");
+    assert_eq!(daemon.try_get("/v1/policy").await.expect("the policy").json["margin_ms"]["value"], 9_000);
+
+    daemon.kill();
+    let (succeeded, output) = enable(&daemon, 8);
+    assert!(!succeeded && output.starts_with("holmd: the watchdog was not enabled."), "{output}");
 }

@@ -24,11 +24,14 @@ test('a node is emptied for maintenance, and returns @sample', async ({ page, cl
   await expect(page.getByRole('dialog')).toContainText('Migrates with its disks');
   await expectAccessible(page);
   await submit(page, 'Start maintenance');
-  await expect(page.getByText('n2 is ready for maintenance')).toBeVisible();
+  await expect(page.getByText('You can switch node n2 off')).toBeVisible();
   await expect(vms).toContainText('No VM is on this node.');
   await expect(page.getByRole('region', { name: 'Details' })).toContainText(MARKUP);
   await link(page, 'End maintenance').click();
   await submit(page, 'End maintenance');
+  await link(page, 'Return VMs').click();
+  await submit(page, 'Return VMs');
+  await expect(link(vms, 'web')).toBeVisible();
   await expect(link(page, 'Start maintenance')).toBeVisible();
 });
 

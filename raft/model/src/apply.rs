@@ -63,6 +63,7 @@ mod rescue;
 mod resize;
 mod restore;
 mod restored_volumes;
+mod risk;
 mod rolling_reboot;
 mod scheduling;
 mod security_group;
@@ -335,6 +336,7 @@ impl Cx<'_> {
             Command::ChangeFleet(c) => self.change_fleet(c),
             Command::EjectIso(c) => self.eject_iso(c),
             Command::ChangeShutdown(c) => self.change_shutdown(c),
+            Command::ChangeRisks(c) => self.change_risks(c),
         }
     }
 }

@@ -25,6 +25,7 @@ mod operation;
 mod project;
 mod resize;
 mod restore;
+mod risk;
 mod rolling_reboot;
 mod security_group;
 mod shutdown;
@@ -82,6 +83,7 @@ pub use self::operation::{AdvanceOperation, CancelOperation, FinishJob, Mileston
 pub use self::project::{CreateProject, DeleteProject, UpdateProject};
 pub use self::resize::{ConfirmVm, ReportHardware, ResizeCellVm, ResizeVm};
 pub use self::restore::{BeginRestore, CloseRestore};
+pub use self::risk::RiskChange;
 pub use self::rolling_reboot::{
     AdvanceReboot, BeginReboot, CancelReboot, RebootDecision, RebootReport, ReportReboot, ResumeReboot,
 };
@@ -341,6 +343,7 @@ pub enum Command {
     ChangeFleet(Box<FleetChange>),
     EjectIso(EjectIso),
     ChangeShutdown(ShutdownChange),
+    ChangeRisks(RiskChange),
 }
 
 /// Names the cluster and its first node. Refused when the cluster already has a name.

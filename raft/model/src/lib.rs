@@ -20,7 +20,9 @@ pub use records::{
     group, guest, host_devices, image, migration_facts, network, node, openstack, operation, policy, port,
     project, scheduling, token_expiry, vm, volume,
 };
+pub use rules::hypervisors;
 pub use rules::{actions, extra_specs, feasible, migration, names, quota, required_node, resize};
+pub use rules::{power, power_setup};
 pub use state::event::Event;
 pub use state::{State, cells, event, generation, node_summary, nodes, port_index, snapshot, window};
 pub use values::id::{
@@ -33,12 +35,14 @@ pub use values::message_pack;
 pub use values::reply::{Kind, Outcome, Reason, Reply};
 pub use values::resources::{Inventory, ResourceClass, Resources};
 pub use values::{codes, decimal, id, legacy, limits, message, reply, resources, secret, shared, version};
+pub use {records::accepted_risk, rules::risk};
 pub use {records::alert, rules::alerts};
 pub use {records::backup, rules::backup_alerts, rules::backups, rules::disk_series, rules::retention};
 pub use {records::disk_snapshot, rules::snapshot_schedule};
 pub use {records::mirror, rules::replication};
 pub use {records::node_files, records::trash, rules::disk_faults, state::Disposal};
-pub use {records::rolling_reboot, rules::rebootable};
+pub use {records::problem_kind, rules::problems};
+pub use {records::rolling_reboot, rules::rebootable, rules::switch_off};
 pub use {records::rollout, records::site, rules::image_holders, rules::link, rules::rollouts};
 pub use {records::security_group, rules::firewall, rules::reachability};
 pub use {records::shutdown, rules::guests};

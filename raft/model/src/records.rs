@@ -1,5 +1,6 @@
 //! Records: the data that the cluster keeps of each resource, and questions that one record alone can answer.
 
+pub mod accepted_risk;
 pub mod access;
 pub mod aggregate;
 pub mod alert;
@@ -29,6 +30,7 @@ pub mod openstack;
 pub mod operation;
 pub mod policy;
 pub mod port;
+pub mod problem_kind;
 pub mod project;
 pub mod rolling_reboot;
 pub mod rollout;

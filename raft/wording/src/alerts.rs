@@ -51,4 +51,36 @@ pub const TEXTS: &[(&str, &str)] = &[
     ),
     ("alert_backup_current", "VM {vm} has a current backup"),
     ("alert_backup_not_due", "VM {vm} needs no backup at present"),
+    ("problem_of_node", "on node {node}, {causes|semicolons}"),
+    (
+        "problem_still_fenced",
+        "the fence has not ended, because the node has not confirmed that its former failover VMs are off",
+    ),
+    ("problem_planned_absence", "node {node} is off for planned work"),
+    (
+        "problem_outage",
+        "node {node} has lost mains power, and the VMs are off for a low battery. Run `holm cluster shutdown --status`",
+    ),
+    (
+        "problem_vm_fits_nowhere",
+        "VM {vm} is waiting, because no node fits. Run `holm vm explain {vm}` to see why",
+    ),
+    (
+        "problem_vm_node_off",
+        "VM {vm} should run, but its node {node} is off for planned work. Switch the node on, or stop the VM",
+    ),
+    ("problem_vm_waits", "VM {vm} is stuck: {cause}. Run `holm vm show {vm}`"),
+    ("problem_restore_unfinished", "its restore is unfinished after a day"),
+    ("problem_no_failover", "VM {vm} cannot fail over: {cause}"),
+    ("problem_too_few_nodes", "failover needs at least {min} nodes. Add a node or a witness"),
+    (
+        "problem_of_cell",
+        "cell {cell} reports problems: {headlines|semicolons}. Run `holm check` in that cell",
+    ),
+    (
+        "problem_target_failing",
+        "alert target {target} is failing: {cause}. Run `holm alert target show {target}`",
+    ),
+    ("problem_causes", "{causes|semicolons}"),
+    ("problem_ended", "this problem of {name} has ended"),
 ];

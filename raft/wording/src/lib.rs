@@ -22,6 +22,7 @@ mod networks;
 mod nodes;
 mod openstack;
 mod operations;
+mod problems;
 mod reachability;
 mod reason;
 mod resize;
@@ -32,6 +33,7 @@ mod security;
 mod shutdown;
 mod snapshots;
 mod styles;
+mod switch_off;
 #[cfg(test)]
 mod tests;
 mod transfers;
@@ -44,6 +46,7 @@ use holm_model::message::Templates;
 use holm_model::version::rules_of;
 use holm_model::{Message, State};
 
+pub use self::problems::Topic;
 pub use self::styles::shell_word;
 
 const TEMPLATES: Templates = Templates {
@@ -76,6 +79,7 @@ const TEMPLATES: Templates = Templates {
         openstack::TEXTS,
         reachability::TEXTS,
         snapshots::TEXTS,
+        switch_off::TEXTS,
         transfers::TEXTS,
         trash::TEXTS,
         vms::TEXTS,

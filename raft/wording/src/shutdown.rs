@@ -24,6 +24,39 @@ pub const TEXTS: &[(&str, &str)] = &[
         "shutdown_cluster_recovered",
         "the cluster was recovered from an older state. Start the VM with `holm vm start NAME`",
     ),
+    (
+        "power_no_cycle",
+        "the hosts on the UPS {ups} power off when its battery is low, and stay off if mains returns before it is \
+         empty. Set `ups.cycle_command` in holmd.toml on one of them, and use the same `ups.name` on all",
+    ),
+    (
+        "power_cycle_is_one_string",
+        "`ups.cycle_command` of node `{node}` is written as one string, so it cannot run. In holmd.toml, write it as a \
+         list with one item for the program and one for each argument",
+    ),
+    (
+        "power_cycle_has_no_program",
+        "the program in `ups.cycle_command` of node `{node}` does not exist. Install it or correct holmd.toml, and run \
+         `systemctl restart holmd`",
+    ),
+    (
+        "power_cycle_cuts_host",
+        "node `{node}` has `ups.cycle_command` but cannot power off, so the UPS will cut its running host. Set `enabled \
+         = true` in `[shutdown]` in its holmd.toml",
+    ),
+    (
+        "power_ups_assumed",
+        "node `{node}` names no UPS, so Holm assumes that {ups} powers it. The node may miss a low battery, or stay off \
+         after a power failure. Add `[ups]` to its holmd.toml",
+    ),
+    (
+        "power_ups_unknown",
+        "node `{node}` names no UPS, so its VMs may start on a low battery. Add `[ups]` to its holmd.toml",
+    ),
+    (
+        "power_needs_upgrade",
+        "a shutdown for a low battery needs cluster version 7. Run `holm cluster upgrade`",
+    ),
     ("shutdown_more_problems", "there are more problems. Run `holm vm list` and `holm check`"),
     ("alert_on_battery", "Node `{node}` has lost mains power: {details}"),
     ("alert_power_back", "Node `{node}` no longer reports that it runs on battery"),

@@ -25,11 +25,15 @@ impl AlertWatch {
         let leadership = state.leadership.filter(|_| state.alerts.is_enabled())?.revision;
         let firing: BTreeSet<AlertKey> = state.alerts.firing.keys().copied().collect();
         let mut change = ChangeAlerts { leadership, raise: Vec::new(), resolve: Vec::new() };
-        for key in firing.iter().copied().chain(alerts::keys(state).filter(|key| !firing.contains(key))) {
-            let problem = match alerts::verdict(state, readings, key) {
-                Verdict::Problem(message) if !firing.contains(&key) => Some(message),
-                Verdict::Clear if firing.contains(&key) => None,
-                _ => continue,
+        let mut verdicts: BTreeMap<_, _> = firing.iter().map(|key| (*key, Verdict::Clear)).collect();
+        verdicts.extend(alerts::verdicts(state, readings));
+        for (key, verdict) in verdicts {
+            let problem = match verdict {
+                Verdict::Problem(message) if !firing.contains(&key) && can_raise(state, key.0) => {
+                    Some(message)
+                }
+                Verdict::Clear => None,
+                Verdict::Problem(_) | Verdict::Expected(_) | Verdict::Undecided => continue,
             };
             let earlier = before.get(&key).filter(|(_, is_problem)| *is_problem == problem.is_some());
             let since_ms = earlier.map_or(steady_ms, |(since_ms, _)| *since_ms);
@@ -47,8 +51,14 @@ impl AlertWatch {
     }
 }
 
+/// An alert must not finish an upgrade. A failing target can be reported only to another one.
+fn can_raise(state: &State, kind: AlertKind) -> bool {
+    kind.version() <= state.version() && (kind != AlertKind::AlertsFailing || state.alerts.targets.len() > 1)
+}
+
 fn delay_ms(state: &State, kind: AlertKind) -> u64 {
     match kind {
+        _ if alerts::is_urgent(state, kind) => 0,
         // These cannot come and go quickly.
         AlertKind::VmFailedOver | AlertKind::BackupTooOld => 0,
         _ => u64::from(state.alerts.policy.delay_s) * 1_000,

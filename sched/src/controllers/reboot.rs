@@ -135,10 +135,11 @@ impl Step<'_> {
         Ok(RebootDecision::Request)
     }
 
-    /// Withdraws the request as soon as a voter falls silent, which is earlier than the state shows it as down.
+    /// Withdraws the request if a guest needs the copy on the node, or a voter falls silent before the state shows it as down.
     fn requested(&self) -> Verdict {
         check_drained_node(self.state, self.node).map_err(Delay::Failed)?;
-        if self.other_voters().any(|voter| self.is_silent(voter.id)) {
+        let is_needed = copies::await_dispensable(self.state, self.node).is_err();
+        if is_needed || self.other_voters().any(|voter| self.is_silent(voter.id)) {
             return Ok(RebootDecision::Withdraw);
         }
         check_now(self.state, self.node).map_err(Delay::Waiting)?;

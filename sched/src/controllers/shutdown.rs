@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use holm_model::command::{Command, ShutdownChange, ShutdownStep};
 use holm_model::guests::stop_timeout_s;
 use holm_model::node::Node;
+use holm_model::power::{LOST_IS_OVER_MS, Status, Supply, has_pending_cycle};
 use holm_model::shutdown::{POWER_OFF_MS, Shutdown, ShutdownPhase};
 use holm_model::vm::{StopMode, Vm, VmStatus, WantPower};
 use holm_model::{State, Timestamp, VmId};
@@ -63,24 +64,47 @@ struct View<'a> {
 
 impl<'a> View<'a> {
     fn next_step(&self) -> Option<ShutdownStep> {
-        let has_power = self.shutdown.is_for_battery && self.shutdown.on_battery.is_empty();
         match self.shutdown.phase {
             ShutdownPhase::Ended => None,
+            ShutdownPhase::Starting if self.is_power_unsafe() => None,
             ShutdownPhase::Starting => self.start(),
-            ShutdownPhase::Stopping if has_power => Some(ShutdownStep::Resume),
+            ShutdownPhase::Stopping if self.has_power() && !self.is_power_unsafe() => {
+                Some(ShutdownStep::Resume)
+            }
             // The battery was empty before the shutdown was complete.
-            ShutdownPhase::Stopping if self.have_hosts_returned() => self.resume(),
+            ShutdownPhase::Stopping if self.have_hosts_returned() && !self.is_power_unsafe() => self.resume(),
             // A new leader cannot yet tell whether that has happened.
             ShutdownPhase::Stopping if self.awaits_reports() => None,
             ShutdownPhase::Stopping => self.stop(),
             ShutdownPhase::Off => {
-                let is_back = has_power || self.have_hosts_returned();
+                let is_back = (self.has_power() || self.have_hosts_returned()) && !self.is_power_unsafe();
                 let resume = (is_back && !self.heard().any(|node| self.is_about_to_power_off(node)))
                     .then(|| self.resume());
                 // An operation or a drain may have started a VM meanwhile.
                 resume.flatten().or_else(|| stop(self.running().collect(), 1).filter(|_| !is_back))
             }
         }
+    }
+
+    /// A dead node cannot report the return of the power. Hosts that have outlived it for long enough must have mains.
+    fn has_power(&self) -> bool {
+        let is_long_dead = |node: &Node| {
+            !node.up
+                && self.facts.now.since_ms(node.up_changed_at) >= LOST_IS_OVER_MS
+                && self.heard().any(|it| !self.has_rebooted(it))
+        };
+        self.shutdown.is_for_battery
+            && self.shutdown.on_battery.iter().all(|id| self.state.nodes.get(id).is_none_or(is_long_dead))
+    }
+
+    /// A host that has booted on battery has forgotten for how long the outage has lasted, so the shutdown waits for mains.
+    fn is_power_unsafe(&self) -> bool {
+        let needs_mains = self.shutdown.is_for_battery && self.shutdown.holds_guests();
+        has_pending_cycle(self.state, self.facts.now)
+            || self
+                .heard()
+                .map(Status::of)
+                .any(|it| it.is_unsafe() || needs_mains && it.supply == Some(Supply::Battery))
     }
 
     fn is_heard(&self, node: &Node) -> bool {
@@ -124,7 +148,10 @@ impl<'a> View<'a> {
     }
 
     fn is_about_to_power_off(&self, node: &Node) -> bool {
-        self.shutdown.powers_off(node)
+        // A node that reports its supply also reports when it powers off for its UPS. Earlier releases always do.
+        let decides_itself = self.shutdown.is_for_battery && Status::of(node).supply.is_some();
+        !decides_itself
+            && self.shutdown.powers_off(node)
             && self.shutdown.is_same_boot(node)
             && self.facts.now.since_ms(self.shutdown.since) < POWER_OFF_MS
     }
@@ -144,13 +171,13 @@ impl<'a> View<'a> {
         (!self.state.nodes.values().any(is_awaited)).then_some(ShutdownStep::Resume)
     }
 
-    /// The VMs that are on and can be stopped now.
+    /// The VMs that can be stopped now: those that are on, and those whose cold migration began before the shutdown.
     fn running(&self) -> impl Iterator<Item = &'a Vm> {
-        let state = self.state;
-        state
-            .vms
-            .values()
-            .filter(move |vm| vm.is_on() && state.migration_of(vm).is_none_or(|(it, _)| !it.is_committing))
+        let (state, began) = (self.state, self.shutdown.began);
+        state.vms.values().filter(move |vm| match state.migration_of(vm) {
+            Some((it, _)) => !it.is_committing && (vm.is_on() || state.version() >= 8 && it.began < began),
+            None => vm.is_on(),
+        })
     }
 
     fn is_reachable(&self, vm: &Vm) -> bool {
@@ -169,9 +196,10 @@ impl<'a> View<'a> {
         if let Some(vms) = ids(stopping().filter(is_late)) {
             return Some(ShutdownStep::Force { vms });
         }
-        // No order applies to a VM that cannot be reached, or when the time is over.
+        // No order applies to a VM that is off or cannot be reached, or when the time is over.
+        let is_off = |vm: &Vm| !vm.is_on() && !vm.is_powering_off();
         let unordered: Vec<_> =
-            self.running().filter(|vm| now >= guests_end || !self.is_reachable(vm)).collect();
+            self.running().filter(|vm| now >= guests_end || is_off(vm) || !self.is_reachable(vm)).collect();
         if !unordered.is_empty() {
             return stop(unordered, (guests_end.since_ms(now) / 1000) as u32);
         }

@@ -6,7 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use holm_model::group::{GroupPolicy, ServerGroup};
 use holm_model::node::{Drain as Request, DrainPinned, Node};
-use holm_model::vm::{Availability, HostReason, ObservedState, Vm, VmStatus, WantPower};
+pub use holm_model::switch_off::may_run;
+use holm_model::vm::{Availability, HostReason, Vm, VmStatus, WantPower};
 use holm_model::{GroupId, NodeId, State, VmId};
 
 use crate::decide::queue::run;
@@ -170,14 +171,6 @@ fn held_back(state: &State, left: &RemainingVm<'_>) -> Option<String> {
 /// The nodes that are being drained, each with its drain.
 pub fn draining(state: &State) -> impl Iterator<Item = (&Node, Request)> {
     state.nodes.values().filter_map(|node| Some((node, node.drain?)))
-}
-
-/// Whether a VMM of the VM may be alive on its node, as far as the VM's record tells.
-pub fn may_run(vm: &Vm) -> bool {
-    let ended = |state: &ObservedState| {
-        matches!(state, ObservedState::Stopped | ObservedState::GuestOff | ObservedState::Failed { .. })
-    };
-    vm.power.want == WantPower::On || !vm.observed.as_ref().is_some_and(|observed| ended(&observed.state))
 }
 
 /// Whether a drain is done: no VM that was to leave may still run on the node.

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use holm_model::feasible::{claim_of, devices_for, needs_of};
 use holm_model::host_devices::HeldDevices;
+use holm_model::hypervisors::is_real;
 use holm_model::mirror::record::{CopyState, Record};
 use holm_model::mirror::{Mirror, NO_NODE};
 use holm_model::node::Node;
@@ -34,6 +35,7 @@ pub fn displace(state: &mut State, vm: &Vm) {
     state.building.remove(&(claim.node, vm.id));
     let mut displaced = Vm { claim: None, destination: None, status: VmStatus::Build, ..vm.clone() };
     displaced.forget_failed_builds();
+    displaced.recovery.was_real = is_real(state, vm);
     follow_claim(&mut displaced);
     state.vms.insert(vm.id, displaced);
 }

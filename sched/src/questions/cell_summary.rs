@@ -31,6 +31,7 @@ pub fn cell_summary(state: &State) -> CellSummary {
         traits,
         images: images.filter_map(|image| image.sha256.parse().ok()).collect(),
         backups: holm_model::backups::age(state),
+        problems: None,
     }
 }
 

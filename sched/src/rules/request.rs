@@ -8,7 +8,9 @@ use holm_model::codes;
 use holm_model::device_request;
 use holm_model::feasible::{self, Members, Refusal};
 use holm_model::group::{GroupPolicy, ServerGroup};
-use holm_model::image::Image;
+use holm_model::guests::is_set;
+use holm_model::hypervisors::is_real;
+use holm_model::image::{BOOT_HELPER, Image};
 use holm_model::migration::reservation_of;
 use holm_model::required_node::{RequiredNode, required_node};
 use holm_model::vm::Vm;
@@ -38,6 +40,10 @@ pub struct Request<'a> {
     /// CPUs and devices that the VM asks for, or why its request cannot be read; `None` if it asks for none.
     pub parts: Option<Result<device_request::Wanted, Refusal>>,
     pub image: Option<&'a Image>,
+    /// Whether the node must make a boot helper for the VM.
+    pub needs_boot_helper: bool,
+    /// Whether the VM must avoid nodes that simulate. A migration has its own obstacle for them.
+    pub needs_real_hypervisor: bool,
     /// The image and the kernel that the VM boots from.
     pub boots_from: Vec<StoredData>,
     pub group: Option<Group<'a>>,
@@ -194,6 +200,8 @@ impl<'a> Request<'a> {
             claim,
             parts: device_request::asks(spec).then(|| device_request::Wanted::of(spec)),
             image: state.images.get(&spec.image),
+            needs_boot_helper: spec.kernel.is_none() && is_set(&spec.image_properties, BOOT_HELPER),
+            needs_real_hypervisor: is_real(state, vm),
             boots_from: std::iter::once(&spec.image)
                 .chain(&spec.kernel)
                 .filter_map(|image| state.images.get(image))
@@ -209,7 +217,15 @@ impl<'a> Request<'a> {
     /// The request for a migration, in which the VM's snapshots and local volumes move with it.
     pub fn migrating(self, state: &State) -> Self {
         let claim = reservation_of(state, self.vm);
-        Self { required_node: None, wanted: ClaimSummary::of(&claim), claim, ..self }
+        // A VM that has booted brings its boot helper along.
+        Self {
+            required_node: None,
+            needs_boot_helper: false,
+            needs_real_hypervisor: false,
+            wanted: ClaimSummary::of(&claim),
+            claim,
+            ..self
+        }
     }
 
     /// Number of members of the VM's group on `node`, if the group has this policy.
@@ -239,6 +255,7 @@ pub fn same_shape(one: &Vm, other: &Vm) -> bool {
         && one.spec == other.spec
         && one.excluded == other.excluded
         && one.recovery.tried_before == other.recovery.tried_before
+        && one.recovery.was_real == other.recovery.was_real
         && one.project == other.project
 }
 

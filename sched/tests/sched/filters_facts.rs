@@ -3,10 +3,11 @@
 
 use std::collections::BTreeSet;
 
-use holm_model::command::CreateImage;
+use holm_model::command::{CreateImage, RaiseVersion};
 use holm_model::flavor::Size;
 use holm_model::image::ImageKind;
-use holm_model::{Command, ImageId, NodeId, VmId};
+use holm_model::node::{Condition, HypervisorKind};
+use holm_model::{Command, ImageId, NodeId, Timestamp, VmId};
 use uuid::Uuid;
 
 use crate::cluster::{Cluster, HostSize, MEDIUM, SMALL_VM};
@@ -249,4 +250,36 @@ fn image_properties_require_machine_mode_and_version_unless_they_are_empty() {
     assert_eq!(words(&mut cluster, 40, ">=53.0"), refused(older));
     let none = "image property `img_hv_requested_version`: `53` is not a version requirement such as >=53.0";
     assert_eq!(words(&mut cluster, 41, "53"), refused(none));
+}
+
+#[test]
+fn node_without_boot_helper_refuses_only_vms_that_need_it() {
+    let mut cluster = Cluster::of(&[MEDIUM; 2]);
+    cluster.report_with(1, |report| {
+        let condition = Condition { since: Timestamp(1), message: "GRUB is missing".into() };
+        report.conditions.insert("BootHelperMissing".into(), condition);
+    });
+    let (plain, bios) = (cluster.image(10, &[]), cluster.image(11, &[("holm:boot_helper", "true")]));
+    let vm = cluster.create(SMALL_VM, |vm| vm.image = bios);
+    let refused = refused("BootHelperMissing: GRUB is missing");
+    assert_eq!(verdicts(&cluster, "ImageProperties", vm), [refused, Ok(())]);
+    assert_eq!(passes(&cluster, "ImageProperties", vm), [false, true]);
+    let vm = cluster.create(SMALL_VM, |vm| vm.image = plain);
+    assert_eq!(passes(&cluster, "ImageProperties", vm), [true, true]);
+}
+
+#[test]
+fn only_a_simulated_vm_fails_over_to_a_node_that_simulates() {
+    let refusal = refused("the node only simulates VMs, but this VM has a real guest");
+    for (kind, expected) in [(HypervisorKind::CloudHypervisor, refusal), (HypervisorKind::Simulated, Ok(()))]
+    {
+        let mut cluster = Cluster::of(&[MEDIUM; 3]);
+        cluster.done(Command::RaiseVersion(RaiseVersion { to: 8 }));
+        cluster.report_with(1, |report| {
+            (report.hypervisor.kind, report.hypervisor.reason) = (kind, String::new());
+        });
+        (2..=3).for_each(|node| cluster.set_up(node, false));
+        let vm = cluster.lost_its_node(SMALL_VM);
+        assert_eq!(verdicts(&cluster, "ImageProperties", vm), [Ok(()), expected.clone(), expected]);
+    }
 }

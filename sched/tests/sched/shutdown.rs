@@ -1,8 +1,8 @@
 //! The controller of a shutdown, with guests that the tests stop and start.
 
-use holm_model::command::{FenceNode, RaiseVersion, ReportVms, ShutdownChange, VmReport};
+use holm_model::command::{FenceNode, RaiseVersion, ReportVms, SetVmPower, ShutdownChange, VmReport};
 use holm_model::shutdown::{Shutdown, ShutdownPhase};
-use holm_model::vm::{ObservedState, StopMode};
+use holm_model::vm::{ObservedState, StopMode, WantPower};
 use holm_model::{BootId, Command, NodeId, Reply, VmId};
 use holm_sched::controllers::shutdown::{ClusterShutdown, RETURN_WAIT_MS};
 use holm_sched::{Controller, Facts};
@@ -164,4 +164,56 @@ fn host_that_stays_on_does_not_keep_the_others_off() {
         cluster.report_with(node, |report| report.boot_id = BootId(Uuid::from_u128(2)));
         assert_eq!(after(&mut cluster, 1000).phase, phase);
     }
+}
+
+#[test]
+fn vm_that_a_user_stops_during_the_shutdown_stays_off() {
+    let (mut cluster, vms @ [vm, _]) = site();
+    cluster.done(Command::RaiseVersion(RaiseVersion { to: 8 }));
+    cluster.done(BATTERY_LOW);
+    shut_down(&mut cluster, vms);
+    let (want, stop) = (WantPower::Off, StopMode::Force);
+    cluster.done(Command::SetVmPower(SetVmPower {
+        vm,
+        want,
+        reboot: false,
+        stop,
+        admitted: None,
+        expected: None,
+    }));
+    cluster.done(Command::ChangeShutdown(ShutdownChange::Cancel));
+    after(&mut cluster, 0);
+    assert_eq!(are_on(&cluster, vms), [false, true]);
+}
+
+#[test]
+fn cold_migration_is_cancelled_and_its_vm_returns() {
+    let mut cluster = Cluster::of(&[MEDIUM; 3]);
+    cluster.done(Command::RaiseVersion(RaiseVersion { to: 8 }));
+    let vm = cluster.small_on(1);
+    cluster.begin(vm, crate::migrating::cold());
+    cluster.control();
+    report(&mut cluster, vm, ObservedState::Stopped);
+    assert!(!cluster.record(vm).is_on() && cluster.record(vm).operation.is_some());
+    cluster.done(BATTERY_LOW);
+    assert_eq!((after(&mut cluster, 0).phase, cluster.record(vm).operation), (ShutdownPhase::Off, None));
+    cluster.done(Command::ChangeShutdown(ShutdownChange::Cancel));
+    after(&mut cluster, 0);
+    assert!(cluster.record(vm).is_on());
+}
+
+#[test]
+fn vm_that_fails_at_its_return_is_named() {
+    let (mut cluster, vms @ [first, last]) = site();
+    cluster.done(BATTERY_LOW);
+    shut_down(&mut cluster, vms);
+    cluster.done(Command::ChangeShutdown(ShutdownChange::Cancel));
+    for (vm, state) in
+        [(first, ObservedState::Failed { reason: "no disk".into() }), (last, ObservedState::Running)]
+    {
+        after(&mut cluster, 1000);
+        report(&mut cluster, vm, state);
+    }
+    let shutdown = after(&mut cluster, 1000);
+    assert_eq!(vms.map(|vm| shutdown.fault_at_return(cluster.record(vm)).is_some()), [true, false]);
 }

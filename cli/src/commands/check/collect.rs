@@ -41,9 +41,9 @@ pub async fn all(client: &Client) -> Result<Observations, Error> {
     }
     let contacted = endpoints.iter().filter_map(|(_, answer)| answer.as_ref().ok().cloned()).collect();
     let stale = ListQuery { consistency: holm_api::Consistency::Stale, ..ListQuery::default() };
-    // Earlier releases have no repositories.
+    let mut unread = Unread::default();
     let repositories: Vec<BackupRepository> =
-        client.list("/v1/backup-repositories", &stale).await.unwrap_or_default();
+        unread.take("backups", client.list("/v1/backup-repositories", &stale).await).unwrap_or_default();
     let mut observed = Observations {
         observer: "this command".into(),
         endpoints: endpoints.into_iter().map(|(endpoint, answer)| (endpoint, answer.map(drop))).collect(),
@@ -57,12 +57,15 @@ pub async fn all(client: &Client) -> Result<Observations, Error> {
         policy: None,
         now: Now::read(),
         warnings: Vec::new(),
-        access: client.get("/v1/access?consistency=stale").await.ok(),
-        // Earlier releases have no cells, and a token of one project may not read them.
-        cells: client.list("/v1/cells", &stale).await.unwrap_or_default(),
-        alert_targets: client.list("/v1/alert-targets", &stale).await.unwrap_or_default(),
+        access: unread.take("access", client.get("/v1/access?consistency=stale").await),
+        cells: unread.take("cells", client.list("/v1/cells", &stale).await).unwrap_or_default(),
+        alert_targets: unread
+            .take("alerts", client.list("/v1/alert-targets", &stale).await)
+            .unwrap_or_default(),
         backup_warnings: repositories.iter().flat_map(|it| it.warnings.clone()).collect(),
-        backup_problems: backup_problems(client, repositories).await,
+        backup_problems: backup_problems(client, repositories, &mut unread).await,
+        problems: None,
+        unread: Vec::new(),
     };
     // A node takes that long to report that it has no leader; repeating the question would not help.
     let once = Client::new(client.endpoints().to_vec()).with_retry_limit(LIMIT);
@@ -85,13 +88,15 @@ pub async fn all(client: &Client) -> Result<Observations, Error> {
         nodes => nodes.unwrap_or_default(),
     };
     let every = VmListQuery { consistency: query.consistency, all_projects: true, ..VmListQuery::default() };
-    observed.vms = client.list("/v1/vms", &every).await.unwrap_or_default();
+    observed.vms = unread.take("vms", client.list("/v1/vms", &every).await).unwrap_or_default();
+    observed.problems = unread.take("problems", client.get("/v1/problems").await);
     observed.vms.iter_mut().for_each(|vm: &mut Vm| vm.name = name_among_all(&vm.project, &vm.name));
     let read = ReadQuery { consistency: query.consistency };
-    observed.policy = client.get(&path::with_query("/v1/policy", &read, &[])).await.ok();
+    observed.policy = unread.take("failover", client.get(&path::with_query("/v1/policy", &read, &[])).await);
     if observed.quorum.is_ok() {
         let policy = client.get::<SchedulerPolicy>("/v1/scheduler").await;
-        observed.warnings = policy.map(|policy| policy.warnings).unwrap_or_default();
+        observed.warnings =
+            unread.take("scheduler", policy).map(|policy| policy.warnings).unwrap_or_default();
     }
     observed.responses = responses(client, &observed.nodes, observed.access.as_ref()).await;
     let template = template(client, observed.access.as_ref());
@@ -103,16 +108,37 @@ pub async fn all(client: &Client) -> Result<Observations, Error> {
         .filter_map(|(node, _)| template.sibling(&node.api_addr).ok())
         .collect();
     observed.checkpoints = checkpoints(reachable).await;
-    Ok(observed)
+    Ok(Observations { unread: unread.0, ..observed })
 }
 
-async fn backup_problems(client: &Client, repositories: Vec<BackupRepository>) -> Vec<String> {
+/// The checks whose requests have failed, with the causes.
+#[derive(Default)]
+struct Unread(Vec<(&'static str, String)>);
+
+impl Unread {
+    fn take<T>(&mut self, check: &'static str, response: Result<T, Error>) -> Option<T> {
+        match &response {
+            // An earlier release lacks the feature.
+            Err(Error::Problem(it)) if it.status == 404 => {}
+            Err(error) => self.0.push((check, error.to_string())),
+            Ok(_) => {}
+        }
+        response.ok()
+    }
+}
+
+async fn backup_problems(
+    client: &Client,
+    repositories: Vec<BackupRepository>,
+    unread: &mut Unread,
+) -> Vec<String> {
     let consistency = holm_api::Consistency::Stale;
     if repositories.is_empty() {
         return Vec::new();
     }
     let query = ProjectListQuery { consistency, all_projects: true, ..ProjectListQuery::default() };
-    let vms: Vec<BackupStatus> = client.list("/v1/backup-status", &query).await.unwrap_or_default();
+    let vms: Vec<BackupStatus> =
+        unread.take("backups", client.list("/v1/backup-status", &query).await).unwrap_or_default();
     repositories
         .into_iter()
         .flat_map(|it| it.problems)

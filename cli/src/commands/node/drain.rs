@@ -1,4 +1,4 @@
-//! `holm node drain` and `holm node maintenance`: the request, and the wait until all VMs have left that had to. The
+//! `holm node drain`: the request, and the wait until all VMs have left that had to. The
 //! drain belongs to the cluster: ending this command ends only the waiting.
 
 use std::io::{IsTerminal, Write};
@@ -6,19 +6,18 @@ use std::time::{Duration, Instant};
 
 use holm_api::vm::Power;
 use holm_api::{
-    Availability, BeginMaintenance, Code, DrainAction, DrainNode, DrainPinned, DrainProgress, DrainQuery,
-    Node, Vm, VmListQuery,
+    Availability, Code, DrainAction, DrainNode, DrainPinned, DrainProgress, DrainQuery, Node, Vm, VmListQuery,
 };
 use hyper::Method;
 use tokio::time::sleep;
 
 use super::migrating_drain;
-use crate::args::node::{Drain, DrainOptions, Maintenance, Pinned, Switch};
+use crate::args::node::{Drain, DrainOptions, Pinned};
 use crate::client::path;
 use crate::commands::Context;
 use crate::commands::vm::seconds;
 use crate::error::Error;
-use crate::output::record::drain::{left_in_words, snapshot_losses};
+use crate::output::record::drain::{left_in_words, snapshot_losses, switch_off_warning};
 use crate::output::record::migrating_drain::{restarted_guests, staying_volumes};
 use crate::output::record::name_among_all;
 use crate::output::{Output, Record, text, warn};
@@ -27,7 +26,7 @@ use crate::progress::Progress;
 /// The pause between two requests for the state of a drain.
 const PAUSE: Duration = Duration::from_millis(500);
 /// Longest wait; run the command again to wait for a drain that takes longer.
-const LIMIT: Duration = Duration::from_secs(3600);
+pub const LIMIT: Duration = Duration::from_secs(3600);
 /// The longest wait for a drain that migrates, which may have to copy large disks over a slow link.
 const MIGRATION_LIMIT: Duration = Duration::from_secs(24 * 3600);
 /// The wait ends with an error when no VM has moved for this long because none fits elsewhere or the node is down.
@@ -68,6 +67,7 @@ pub async fn drain(cx: &Context, typed: &Drain) -> Result<(), Error> {
     let begun = send_with_pinned_choice(cx, &typed.node, typed.how, send).await?;
     if typed.dry_run {
         cx.output.one(&begun)?;
+        warn(switch_off_warning(None).filter(|_| begun.switch_off.is_none()).as_slice());
         return migrating_drain::check_plan(&begun);
     }
     warn(&snapshot_losses(&begun));
@@ -75,72 +75,14 @@ pub async fn drain(cx: &Context, typed: &Drain) -> Result<(), Error> {
         None => {
             warn(staying_volumes(&begun).as_slice());
             warn(restarted_guests(&begun).as_slice());
+            warn(switch_off_warning(begun.switch_off.as_ref()).as_slice());
             cx.output.done(&begun, &format!("drain of {} accepted: {}", begun.node, left_in_words(&begun)))
         }
         Some(limit) => wait(cx, begun, limit).await,
     }
 }
 
-pub async fn maintenance(cx: &Context, typed: &Maintenance) -> Result<(), Error> {
-    let target = path::of("nodes", &typed.node, "/maintenance")?;
-    let look = format!("holm node show {}", typed.node);
-    if typed.switch == Switch::Off {
-        if typed.reason.is_some()
-            || typed.how.timeout.is_some()
-            || typed.how.pinned.is_some()
-            || typed.how.migrate
-        {
-            let hint = format!("run `holm node maintenance {} off` without these options", typed.node);
-            return Err(Error::usage(
-                "--reason, --timeout, --pinned and --migrate can be used only with `on`",
-                hint,
-            ));
-        }
-        let node = match cx.client.write::<Node>(Method::DELETE, &target, &(), &look).await {
-            Err(refusal) if refusal.is_wrong_state() => {
-                let node: Node = cx.client.get(&path::of("nodes", &typed.node, "")?).await?;
-                let sentence = format!("node {} is not in maintenance", node.name);
-                return if node.maintenance.is_none() {
-                    cx.output.done(&node, &sentence)
-                } else {
-                    Err(refusal)
-                };
-            }
-            answer => answer?,
-        };
-        let sentence = format!(
-            "the maintenance of {} has ended. The node accepts new VMs again, and starts the VMs that the \
-             drain stopped",
-            node.name
-        );
-        return cx.output.done(&node, &sentence);
-    }
-    let send = async |how: DrainOptions| {
-        let body = BeginMaintenance {
-            reason: typed.reason.clone(),
-            timeout_s: how.timeout.map(|time| seconds("--timeout", time)).transpose()?,
-            pinned: how.pinned.map(pinned),
-            migrate: how.migrate.then_some(true),
-            allow_cold: how.allow_cold.then_some(true),
-            max_pause_ms: how.max_pause,
-        };
-        cx.client.write::<Node>(Method::PUT, &target, &body, &look).await
-    };
-    let node = send_with_pinned_choice(cx, &typed.node, typed.how, send).await?;
-    let Some(limit) = typed.wait.up_to(LIMIT) else {
-        return cx.output.done(&node, &format!("node {} is in maintenance, and is being drained", node.name));
-    };
-    let target = path::of("nodes", &node.id.to_string(), "/drain")?;
-    match cx.client.find::<DrainProgress>(&target).await? {
-        Some(progress) => {
-            warn(&snapshot_losses(&progress));
-            wait(cx, progress, limit).await
-        }
-        None => Err(cancelled(&node.name)),
-    }
-}
-
-fn pinned(typed: Pinned) -> DrainPinned {
+pub fn pinned(typed: Pinned) -> DrainPinned {
     match typed {
         Pinned::Stop => DrainPinned::Stop,
         Pinned::Keep => DrainPinned::Keep,
@@ -149,7 +91,7 @@ fn pinned(typed: Pinned) -> DrainPinned {
 
 /// Sends the request. If the cluster needs a choice for pinned VMs, lists them, and asks the operator if there is a
 /// terminal.
-async fn send_with_pinned_choice<T>(
+pub async fn send_with_pinned_choice<T>(
     cx: &Context,
     node: &str,
     how: DrainOptions,
@@ -207,7 +149,7 @@ fn prompt_for_pinned(vms: &[Vm]) -> Result<Option<Pinned>, Error> {
     })
 }
 
-async fn wait(cx: &Context, begun: DrainProgress, limit: Duration) -> Result<(), Error> {
+pub async fn wait(cx: &Context, begun: DrainProgress, limit: Duration) -> Result<(), Error> {
     let start = Instant::now();
     let limit = if begun.migration.is_some() { MIGRATION_LIMIT } else { limit };
     let mut last = begun;
@@ -215,6 +157,7 @@ async fn wait(cx: &Context, begun: DrainProgress, limit: Duration) -> Result<(),
         outcome = watch(cx, &mut last) => {
             outcome?;
             warn(staying_volumes(&last).as_slice());
+            warn(switch_off_warning(last.switch_off.as_ref()).as_slice());
             return migrating_drain::finish(cx, &last, &drained(&last, start.elapsed()));
         }
         () = sleep(limit) => format!("the wait timed out after {}", text::short(limit)),
@@ -298,10 +241,11 @@ fn drained(last: &DrainProgress, took: Duration) -> String {
     };
     let stays = if last.maintenance { "stays in maintenance" } else { "stays cordoned" };
     let (node, took) = (&last.node, text::short(took));
-    format!("node {node} is drained after {took}. {kept}. It {stays} until {opens}")
+    let advice = last.switch_off.as_ref().map(|advice| format!("\n{}", advice.summary)).unwrap_or_default();
+    format!("node {node} is drained after {took}. {kept}. It {stays} until {opens}{advice}")
 }
 
-fn cancelled(node: &str) -> Error {
+pub fn cancelled(node: &str) -> Error {
     let hint = Some(format!("run `holm node show {node}` and `holm events` for details"));
     Error::Failed { detail: format!("another request cancelled the drain of {node}"), hint }
 }

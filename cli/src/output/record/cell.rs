@@ -35,6 +35,7 @@ impl Record for Cell {
             field("Id", self.id),
             field("Status", status(self, now)),
             optional("Drain waits", self.drain_waits_for.as_ref()),
+            field("Problems", problems(self)),
             field("Nodes", nodes(self)),
             field("VMs", format!("{}, and {} being handed over", self.vms, self.vms_coming)),
             field("Oldest backup", backups(self, now)),
@@ -74,6 +75,16 @@ fn backups(cell: &Cell, now: Now) -> String {
         (None, _) => "none".to_owned(),
         (Some(at), Some(0)) => now.age(at),
         (Some(at), Some(count)) => format!("{}, {count} without", now.age(at)),
+    }
+}
+
+fn problems(cell: &Cell) -> String {
+    let Some(problems) = &cell.problems else { return "unknown".to_owned() };
+    let total = problems.failing as usize + problems.warnings as usize;
+    match total.saturating_sub(problems.headlines.len()) {
+        _ if total == 0 => if cell.up { "none" } else { "unknown" }.to_owned(),
+        0 => problems.headlines.join("\n"),
+        more => format!("{}\nand {more} more", problems.headlines.join("\n")),
     }
 }
 

@@ -1,6 +1,6 @@
 //! The output for a drain: the VMs that are left on the node, and what happens to each.
 
-use holm_api::{DrainAction, DrainPinned, DrainProgress, RemainingVm};
+use holm_api::{DrainAction, DrainPinned, DrainProgress, RemainingVm, SwitchOff};
 
 use super::vm::hosts;
 use super::{Record, field, migrating_drain};
@@ -19,8 +19,10 @@ impl Record for DrainProgress {
     }
 
     fn detail(&self, now: Now) -> String {
+        let forecast = self.switch_off.as_ref().filter(|_| self.dry_run);
+        let forecast = forecast.map(|advice| format!("\n{}\n", switch_off(advice))).unwrap_or_default();
         if let Some(options) = &self.migration {
-            return migrating_drain::detail(self, options, &Default::default(), now);
+            return migrating_drain::detail(self, options, &Default::default(), now) + &forecast;
         }
         let since = self.since.as_ref().map(|since| format!("{} ago", now.age(since))).unwrap_or_default();
         let pinned = match self.pinned {
@@ -47,8 +49,24 @@ impl Record for DrainProgress {
         if !reasons.is_empty() {
             text += &format!("\n{}", table::fields(&reasons));
         }
-        snapshot_losses(self).iter().fold(text, |text, loss| format!("{text}\n{loss}\n"))
+        snapshot_losses(self).iter().fold(text, |text, loss| format!("{text}\n{loss}\n")) + &forecast
     }
+}
+
+/// The advice, with a line for each obstacle.
+pub fn switch_off(advice: &SwitchOff) -> String {
+    advice.obstacles.iter().fold(advice.summary.clone(), |text, obstacle| format!("{text}\n  {obstacle}"))
+}
+
+/// The warning for a node that must stay on. Earlier releases send no advice.
+pub fn switch_off_warning(advice: Option<&SwitchOff>) -> Option<String> {
+    let Some(advice) = advice else {
+        return Some(
+            "this release of holmd cannot tell whether the node may go off. Run `holm check` first"
+                .to_owned(),
+        );
+    };
+    (!advice.safe).then(|| switch_off(advice))
 }
 
 /// A sentence for each VM that loses snapshots by its move.

@@ -50,6 +50,7 @@ impl Record for Node {
             optional("Fenced", self.fence.as_ref().map(|fence| fenced(fence, now))),
             optional("Drain", self.drain.as_ref().map(|drain| drained(drain, now))),
             optional("Maintenance", self.maintenance.as_ref().map(|work| maintenance(work, now))),
+            optional("Switching off", self.switch_off.as_ref().map(super::drain::switch_off)),
             field("Orphans", orphans(self)),
             optional("Disk differences", disk_differences(self)),
             field("Conditions", conditions.join("\n")),
@@ -99,7 +100,7 @@ impl Record for Node {
         let trouble = records.iter().flat_map(|node| {
             let drain = node.drain.as_ref().map(|drain| format!("{}: drain: {}", node.name, left(drain)));
             let fence = node.fence.as_ref().map(|fence| format!("{} is fenced. {}", node.name, lost(fence)));
-            fence.into_iter().chain(drain)
+            fence.into_iter().chain(drain).chain(super::drain::switch_off_warning(node.switch_off.as_ref()))
         });
         let conditions = records.iter().flat_map(|node| {
             node.conditions.iter().map(|(name, found)| format!("{}: {name}: {}", node.name, found.message))

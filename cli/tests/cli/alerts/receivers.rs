@@ -106,7 +106,7 @@ impl MailServer {
         until_some(&format!("an email with {parts:?}"), || {
             let files = std::fs::read_dir(self.dir.path().join("mail/new")).ok()?.flatten();
             let texts = files.filter_map(|file| std::fs::read_to_string(file.path()).ok());
-            let mut texts = texts.map(|text| text.replace("=\n", "").replace("=3D", "="));
+            let mut texts = texts.map(|text| text.replace("=\n", "").replace("=3D", "=").replace("\n ", " "));
             texts.find(|text| parts.iter().all(|part| text.contains(part)))
         })
     }

@@ -107,6 +107,8 @@ pub const PLANS: &[Plan] = &[
                 "clock",
                 "error_chain",
                 "guest_hold",
+                "host_logs",
+                "problems",
                 "propose",
                 "rate_limit",
                 "redact",

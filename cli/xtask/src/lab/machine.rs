@@ -92,6 +92,11 @@ pub fn run(job: &Job, hardware: &Hardware, scratch: &Path) -> anyhow::Result<()>
     } else {
         (site::HOSTS[0], Vec::new(), qemu(site::HOSTS[0], hardware, scratch))
     };
+    if job.needs.failing_nvme {
+        File::create(scratch.join("nvme.img"))?.set_len(2 << 30)?;
+        command.args(["-drive", "file=nvme.img,format=raw,if=none,id=nvme,cache=unsafe"]);
+        command.args(["-device", "nvme,drive=nvme,serial=LAB1,smart_critical_warning=4"]);
+    }
     if job.needs.two_hosts || !job.needs.systemd {
         // This machine boots once. A reset ends it, and is reported.
         command.arg("-no-reboot");

@@ -24,6 +24,8 @@ pub struct Needs {
     pub installed: bool,
     /// `unequal-cpus`: of two hosts, the first has 39 physical address bits and the second 46.
     pub unequal_cpus: bool,
+    /// `failing-nvme`: a single host also has an empty NVMe disk that reports degraded reliability.
+    pub failing_nvme: bool,
 }
 
 impl Needs {
@@ -48,9 +50,10 @@ impl Needs {
                 "busybox" => needs.busybox = true,
                 "installed" => needs.installed = true,
                 "unequal-cpus" => needs.unequal_cpus = true,
+                "failing-nvme" => needs.failing_nvme = true,
                 _ => bail!(
                     "the script needs `{word}`, which the lab does not provide. Use `systemd`, `linux-6.1`, \
-                     `real-time`, `two-hosts`, `unequal-cpus`, `installed` or `busybox`"
+                     `real-time`, `two-hosts`, `unequal-cpus`, `failing-nvme`, `installed` or `busybox`"
                 ),
             }
         }

@@ -108,6 +108,7 @@ impl Machine {
             .env("HOME", self.disk.join("home"))
             .env("HOLM_BACKUP_PASSPHRASE", PASSPHRASE)
             .env("HOLMD_HYPERVISOR", "simulated")
+            .env("HOLMD_SIMULATE_DISKS", "true")
             .env("HOLMD_NETWORKS", "false")
             .env("HOLMD_REPLACE_VOTER_AFTER", PATIENCE);
         command

@@ -29,6 +29,9 @@ pub struct Guest {
     pub dirty_pages: BTreeSet<usize>,
     #[serde(skip)]
     files: Option<Files>,
+    /// The other disks, with the option `hold`.
+    #[serde(skip)]
+    held: Vec<File>,
 }
 
 struct Files {
@@ -64,6 +67,8 @@ impl Guest {
                 let witness =
                     OpenOptions::new().create(true).append(true).open(witness).context("witness")?;
                 self.files = Some(Files { path, disk: file, witness });
+            } else if self.options.text("hold") == Some("1") {
+                self.held.push(file);
             }
         }
         Ok(())

@@ -13,6 +13,7 @@
 //! | Option | Meaning | Default |
 //! | --- | --- | --- |
 //! | `witness` | Keep writing to the root disk, and report to this file. The VMM's user must be able to append to it. | |
+//! | `hold` | With `1`, all disks of the boot stay open, even after their removal. | |
 //! | `rate` | Writes per second | 100 |
 //! | `blocks` | The number of 4 KiB blocks that are overwritten in turn, in scattered order | 256 |
 //! | `span_mib` | The part of the disk over which these blocks are spread | 1 |

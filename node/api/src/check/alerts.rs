@@ -1,4 +1,6 @@
-//! Finds alert targets that do not receive their alerts, which no alert can report.
+//! Finds alert targets that do not receive their alerts.
+
+use holm_model::alert::AlertKind;
 
 use super::observations::Observations;
 use super::{Finding, Level};
@@ -8,7 +10,7 @@ pub fn failing_targets(observed: &Observations) -> Vec<Finding> {
         let (name, problem) = (&target.name, target.problem.as_ref()?);
         let message =
             format!("alert target {name} is failing: {problem}. Run `holm alert target show {name}`");
-        Some(Finding::new("alerts", Level::Wrong, message))
+        Some(Finding::new("alerts", Level::Wrong, message).summing_up(AlertKind::AlertsFailing))
     });
     findings.collect()
 }

@@ -2,10 +2,14 @@
 
 use std::collections::BTreeMap;
 
+use holm_model::alert::AlertKind;
+use holm_model::condition::{NO_SMART_DATA, problem_kind};
+
 use super::observations::Observations;
 use super::{Finding, Level, failover, recovery};
 use crate::sentences::{guest_limits, upgrade_state};
 use crate::text::count;
+use crate::vm::Power;
 use crate::{AccessMode, Health, HypervisorKind, Node, Role, Vm, VmStatus};
 
 /// Clocks further apart than this make ages and time-outs wrong. `Date` has whole seconds.
@@ -13,8 +17,6 @@ const CLOCK_LIMIT_MS: i64 = 2_000;
 
 /// Shown for a node that reports no leader. It is not a valid name of a node.
 const NO_LEADER: &str = "no leader";
-/// Conditions that do not restrict a node's work.
-const INFORMATIONAL: &[&str] = &["BinaryReplaced", "ClockJump"];
 
 /// Evaluates every check.
 pub fn all(observed: &Observations) -> Vec<Finding> {
@@ -32,6 +34,7 @@ pub fn all(observed: &Observations) -> Vec<Finding> {
     let shutdown = observed.cluster.as_ref().and_then(|cluster| cluster.shutdown.clone());
     findings.extend(shutdown.map(|progress| Finding::new("shutdown", Level::Note, progress)));
     findings.extend(limits(observed));
+    findings.extend(without_smart_data(observed));
     findings.extend(failover::all(observed));
     findings.extend(recovery::all(observed));
     findings.extend(super::replication::all(&observed.vms, &observed.nodes, observed.policy.as_ref()));
@@ -46,7 +49,15 @@ pub fn all(observed: &Observations) -> Vec<Finding> {
     findings.extend(
         observed.warnings.iter().map(|warning| Finding::new("scheduler", Level::Note, warning.clone())),
     );
-    findings
+    for (check, cause) in &observed.unread {
+        findings.retain(|it| it.check != *check || it.level != Level::Ok);
+        findings.push(Finding::unknown(
+            check,
+            Level::Wrong,
+            format!("could not find out: {cause}. Repeat the check"),
+        ));
+    }
+    super::merge::with_problems(findings, observed.problems.as_ref())
 }
 
 /// One `ok` for all, or one finding for each fault.
@@ -75,6 +86,12 @@ fn nodes(observed: &Observations) -> Vec<Finding> {
     let mut wrong = Vec::new();
     for (node, (name, answer)) in observed.nodes.iter().zip(&observed.responses) {
         let message = match answer {
+            Err(why) if node.maintenance.is_some() => {
+                let message =
+                    format!("{name} is in maintenance, and does not respond at {}: {why}", node.api_addr);
+                wrong.push(Finding::new("nodes", Level::Note, message).about(AlertKind::NodeDown, name));
+                continue;
+            }
             Err(why) => format!("{name} does not respond at {}: {why}", node.api_addr),
             Ok(_) if !node.up && observed.quorum.is_ok() => {
                 format!("{name} responds to {}, but not to the leader", observed.observer)
@@ -95,10 +112,10 @@ fn nodes(observed: &Observations) -> Vec<Finding> {
                 continue;
             }
         };
-        wrong.push(Finding::new("nodes", Level::Wrong, message));
+        wrong.push(Finding::new("nodes", Level::Wrong, message).about(AlertKind::NodeDown, name));
     }
     if observed.nodes.is_empty() {
-        wrong.push(Finding::new("nodes", Level::Wrong, "cannot read the list of nodes"));
+        wrong.push(Finding::unknown("nodes", Level::Wrong, "cannot read the list of nodes"));
     }
     each_or_ok("nodes", wrong, format!("{0} of {0} up", observed.nodes.len()))
 }
@@ -152,14 +169,14 @@ fn quorum_advice(observed: &Observations, silent: &[&str]) -> String {
 
 fn quorum(observed: &Observations) -> Finding {
     if observed.quorum.is_err() && observed.contacted.iter().any(|health| health.removed) {
-        return Finding::new(
+        return Finding::unknown(
             "quorum",
             Level::Note,
             "unknown, because a removed node receives no updates from the cluster",
         );
     }
     let Some(cluster) = &observed.cluster else {
-        return Finding::new("quorum", Level::Wrong, "cannot read the cluster state");
+        return Finding::unknown("quorum", Level::Wrong, "cannot read the cluster state");
     };
     let voters: Vec<_> =
         cluster.members.iter().filter(|m| matches!(m.role, Role::Leader | Role::Voter)).collect();
@@ -173,7 +190,8 @@ fn quorum(observed: &Observations) -> Finding {
         let next = if up < majority { quorum_advice(observed, &silent) } else { why.clone() };
         let message =
             format!("{up} of {} voters respond, but a quorum needs {majority}. {next}", voters.len());
-        return Finding::new("quorum", Level::Wrong, message);
+        let lost = Finding::new("quorum", Level::Wrong, message);
+        return cluster.members.iter().fold(lost, |lost, it| lost.about(AlertKind::NoQuorum, &it.name));
     }
     let loss = match up.saturating_sub(majority) {
         0 => "The cluster stops accepting changes if one more fails".to_owned(),
@@ -198,7 +216,7 @@ fn quorum(observed: &Observations) -> Finding {
 
 fn leader(observed: &Observations) -> Finding {
     if observed.quorum.is_err() {
-        return Finding::new("leader", Level::Note, "unknown, because the cluster has no quorum");
+        return Finding::unknown("leader", Level::Note, "unknown, because the cluster has no quorum");
     }
     let mut by_leader: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
     for (name, answer) in &observed.responses {
@@ -273,13 +291,13 @@ fn states(observed: &Observations) -> Finding {
         Some(_) => {
             let at: Vec<_> =
                 observed.checkpoints.iter().map(|c| format!("{} at {}", c.node, c.log_index)).collect();
-            Finding::new(
+            Finding::unknown(
                 "states",
                 Level::Note,
                 format!("not compared, because the log keeps growing: {}", at.join(", ")),
             )
         }
-        None => Finding::new("states", Level::Wrong, "no node reports its state"),
+        None => Finding::unknown("states", Level::Wrong, "no node reports its state"),
     }
 }
 
@@ -291,7 +309,7 @@ fn clocks(observed: &Observations) -> Finding {
         .collect();
     let (least, most) = (ahead.iter().min_by_key(|(_, ms)| *ms), ahead.iter().max_by_key(|(_, ms)| *ms));
     let (Some(least), Some(most)) = (least, most) else {
-        return Finding::new("clocks", Level::Note, "no node reports its time");
+        return Finding::unknown("clocks", Level::Note, "no node reports its time");
     };
     let apart = most.1 - least.1;
     if apart > CLOCK_LIMIT_MS {
@@ -317,14 +335,18 @@ fn hypervisors(observed: &Observations) -> Vec<Finding> {
         match &node.hypervisor {
             None => {
                 let message = format!("{} has not reported its hypervisor yet", node.name);
-                findings.push(Finding::new("hypervisors", Level::Wrong, message));
+                findings.push(Finding::unknown("hypervisors", Level::Wrong, message));
             }
             Some(found) if found.kind == HypervisorKind::Simulated => {
                 simulated.entry(&found.reason).or_default().push(&node.name);
             }
             Some(found) if !found.reason.is_empty() => {
                 let message = format!("Cloud Hypervisor cannot run on {}: {}", node.name, found.reason);
-                findings.push(Finding::new("hypervisors", Level::Wrong, message));
+                // The repair in the firmware needs the node to be off.
+                let level = if node.up { Level::Wrong } else { Level::Note };
+                findings.push(
+                    Finding::new("hypervisors", level, message).about(AlertKind::NodeUnusable, &node.name),
+                );
             }
             Some(found) => {
                 working.entry(&found.version).or_default().push(node);
@@ -333,7 +355,16 @@ fn hypervisors(observed: &Observations) -> Vec<Finding> {
     }
     for (reason, nodes) in simulated {
         let message = format!("VMs on {} are simulated and run no guests: {reason}", nodes.join(", "));
-        findings.push(Finding::new("hypervisors", Level::Note, message));
+        // An older daemon simulates the real VMs of a host that has lost its hypervisor, and reports no problem.
+        let is_fallback =
+            observed.problems.is_none() && !working.is_empty() && reason != "selected in the configuration";
+        let has_vms =
+            observed.vms.iter().filter_map(|vm| vm.node.as_deref()).any(|node| nodes.contains(&node));
+        findings.push(Finding::new(
+            "hypervisors",
+            if is_fallback && has_vms { Level::Wrong } else { Level::Note },
+            message,
+        ));
     }
     let differences = super::hypervisor_builds::differences(&working);
     findings.extend(differences.into_iter().map(|message| Finding::new("hypervisors", Level::Note, message)));
@@ -346,11 +377,29 @@ fn conditions(observed: &Observations) -> Vec<Finding> {
         // A hypervisor that cannot work is reported above.
         let conditions = node.conditions.iter().filter(|(name, _)| *name != "KvmMissing");
         conditions.map(|(name, condition)| {
-            let level = if INFORMATIONAL.contains(&name.as_str()) { Level::Note } else { Level::Wrong };
-            Finding::new("conditions", level, format!("{}: {name}: {}", node.name, condition.message))
+            let message = format!("{}: {name}: {}", node.name, condition.message);
+            let Some(kind) = problem_kind(name) else {
+                return Finding::new("conditions", Level::Note, message);
+            };
+            // The report of a node that is down is outdated, and its absence is reported above.
+            let level = if kind.severity().fails_check() && node.up { Level::Wrong } else { Level::Note };
+            Finding::new("conditions", level, message).about(kind, &node.name)
         })
     });
     each_or_ok("conditions", wrong.collect(), "none".into())
+}
+
+fn without_smart_data(observed: &Observations) -> Vec<Finding> {
+    let mut by_cause: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
+    for node in &observed.nodes {
+        if let Some(cause) = node.capabilities.get(NO_SMART_DATA) {
+            by_cause.entry(cause).or_default().push(&node.name);
+        }
+    }
+    by_cause
+        .iter()
+        .map(|(cause, nodes)| Finding::unknown("smart", Level::Note, format!("{}: {cause}", listed(nodes))))
+        .collect()
 }
 
 /// Features that guests lack, each once for all nodes concerned.
@@ -367,7 +416,7 @@ fn limits(observed: &Observations) -> Vec<Finding> {
 
 fn vms(observed: &Observations) -> Vec<Finding> {
     if observed.quorum.is_err() && observed.nodes.is_empty() {
-        return vec![Finding::new(
+        return vec![Finding::unknown(
             "vms",
             Level::Note,
             "unknown, because no responding node has the cluster state",
@@ -380,12 +429,12 @@ fn vms(observed: &Observations) -> Vec<Finding> {
     let mut findings = Vec::new();
     if let Some((of, names)) = named(&|vm| vm.status == VmStatus::Error) {
         let message = format!("{of} in ERROR: {names}. Run `holm vm explain NAME` to see why");
-        findings.push(Finding::new("vms", Level::Note, message));
+        findings.push(Finding::new("vms", Level::Wrong, message).summing_up(AlertKind::VmFailed));
     }
     if let Some((of, names)) = named(&Vm::fits_nowhere) {
         let message =
             format!("{of} waiting, because no node fits: {names}. Run `holm vm explain NAME` to see why");
-        findings.push(Finding::new("vms", Level::Note, message));
+        findings.push(Finding::new("vms", Level::Wrong, message).summing_up(AlertKind::VmStuck));
     }
     // Without a quorum no node is reported as down; that it does not answer has to do.
     let silent = |vm: &Vm| {
@@ -397,6 +446,16 @@ fn vms(observed: &Observations) -> Vec<Finding> {
         // The fault lies with the VMs' nodes, which are reported above.
         let message = format!("{of} UNREACHABLE, on nodes that do not respond: {names}");
         findings.push(Finding::new("vms", Level::Note, message));
+    }
+    // Such a node is only a note, and an older daemon has no list of problems.
+    let is_in_maintenance =
+        |vm: &Vm| observed.nodes.iter().any(|node| vm.node_id == Some(node.id) && node.maintenance.is_some());
+    if let Some((of, names)) =
+        named(&|vm| vm.power == Power::On && vm.node_up == Some(false) && is_in_maintenance(vm))
+    {
+        let message =
+            format!("{of} should run on nodes that are off for maintenance: {names}. Switch the nodes on");
+        findings.push(Finding::new("vms", Level::Wrong, message).summing_up(AlertKind::VmStuck));
     }
     if let Some((of, names)) = named(&|vm| vm.recovery.overdue) {
         let message =
@@ -414,8 +473,16 @@ fn cells(observed: &Observations) -> Vec<Finding> {
             "{name} has been disconnected for {since}. Its VMs keep running, and it reconnects \
              automatically. If it is permanently lost, run `holm cell remove {name}`"
         );
-        Finding::new("cells", Level::Wrong, message)
+        Finding::new("cells", Level::Wrong, message).about(AlertKind::CellDown, name)
     });
+    let silent: Vec<_> = observed
+        .cells
+        .iter()
+        .filter(|it| it.up && it.problems.is_none())
+        .map(|it| it.name.as_str())
+        .collect();
+    let message = format!("the problems in {} are unknown. Upgrade the top and its cells", listed(&silent));
+    let away = away.chain((!silent.is_empty()).then(|| Finding::unknown("cells", Level::Note, message)));
     match observed.cells.len() {
         0 => Vec::new(),
         all => each_or_ok("cells", away.collect(), format!("{} connected", count(all, "cell"))),

@@ -123,7 +123,7 @@ fn unguarded(observed: &Observations) -> Option<Finding> {
     (!names.is_empty()).then(|| {
         let message = format!(
             "no watchdog is enabled on {}. A failover VM there can outlive its lease if both holmd and its \
-             shim are suspended. Enable holm-watchdog, with a --timeout below the margin",
+             shim are suspended. Run `holmd watchdog --enable` there",
             listed(&names)
         );
         finding(Level::Note, message)

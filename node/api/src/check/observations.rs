@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use super::problems::ProblemList;
 use crate::text::{self, Now};
 use crate::{
     AccessStatus, Cell, Checkpoint, Cluster, ClusterPolicy, ClusterRecovery, Health, Node, Timestamp, Vm,
@@ -40,6 +41,10 @@ pub struct Observations {
     pub backup_problems: Vec<String>,
     /// The warnings of backup repositories, which do not fail the check.
     pub backup_warnings: Vec<String>,
+    /// None if the daemon is too old to have the list.
+    pub problems: Option<ProblemList>,
+    /// The checks whose records could not be read, with the causes.
+    pub unread: Vec<(&'static str, String)>,
 }
 
 impl Observations {

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use holm_model::alert::AlertKind;
+
 use super::evaluate::listed;
 use super::{Finding, Level};
 use crate::replication::{COPIES, state, transport};
@@ -41,7 +43,11 @@ fn has_two_live_nodes(replication: &Replication) -> bool {
 fn unprotected(vm: &Vm, replication: &Replication) -> Option<Finding> {
     let level = if replication.state == state::RESYNCHRONISING { Level::Note } else { Level::Wrong };
     let (cause, next) = (unprotected_notice(vm)?, next_step(replication));
-    Some(finding(level, format!("{cause}. {next}`holm vm copies show {}` has the details", vm.name)))
+    Some(
+        finding(level, format!("{cause}. {next}`holm vm copies show {}` has the details", vm.name))
+            .about(AlertKind::VmUnprotected, &vm.name)
+            .about(AlertKind::FailoverImpaired, &vm.name),
+    )
 }
 
 /// The next step as a sentence, with a space after it. In the other states, the reason contains the next step.

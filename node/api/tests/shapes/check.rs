@@ -81,6 +81,8 @@ fn healthy() -> Observations {
         checkpoints: names.iter().map(|name| checkpoint(name, 20, "ab")).collect(),
         warnings: vec![],
         access: Some(access(AccessMode::Closed)),
+        problems: None,
+        unread: Vec::new(),
         cells: Vec::new(),
         alert_targets: Vec::new(),
         backup_problems: Vec::new(),
@@ -162,7 +164,7 @@ fn vms_in_error_are_named() {
     let mut observed = healthy();
     observed.vms = vec![failed(), holm_api::Vm { name: "db".into(), ..failed() }];
     let message = "2 in ERROR: bad, db. Run `holm vm explain NAME` to see why";
-    assert_eq!(of(&observed, "vms"), [(Level::Note, message.into())]);
+    assert_eq!(of(&observed, "vms"), [(Level::Wrong, message.into())]);
 }
 
 #[test]
@@ -170,7 +172,7 @@ fn vms_that_fit_on_no_node_are_named() {
     let mut observed = healthy();
     observed.vms = vec![crate::fixtures::building()];
     let message = "1 waiting, because no node fits: web. Run `holm vm explain NAME` to see why";
-    assert_eq!(of(&observed, "vms"), [(Level::Note, message.into())]);
+    assert_eq!(of(&observed, "vms"), [(Level::Wrong, message.into())]);
 }
 
 #[test]
@@ -244,7 +246,10 @@ fn simulated_hypervisors_conditions_and_cordons_are_notes() {
         of(&observed, "hypervisors"),
         [(Level::Note, "VMs on n3 are simulated and run no guests: /dev/kvm is missing".into())]
     );
-    assert_eq!(of(&observed, "conditions"), [(Level::Wrong, "n3: DiskLow: 2 GiB left for the log".into())]);
+    for (up, level) in [(true, Level::Wrong), (false, Level::Note)] {
+        observed.nodes[2].up = up;
+        assert_eq!(of(&observed, "conditions"), [(level, "n3: DiskLow: 2 GiB left for the log".into())]);
+    }
     let mut harmless = observed.nodes[2].conditions["DiskLow"].clone();
     harmless.message = "restart the daemon to use it".into();
     let harmless = [("BinaryReplaced", harmless.clone()), ("KvmMissing", harmless)];
@@ -344,7 +349,7 @@ fn check_names_nodes_without_a_watchdog_where_others_have_one() {
     assert_eq!(of(&observed, "failover")[0].0, Level::Ok, "an operator who uses none has decided so");
     observed.nodes[0].capabilities.insert("watchdog".into(), "4 s".into());
     let message = "no watchdog is enabled on n2. A failover VM there can outlive its lease if both holmd \
-                   and its shim are suspended. Enable holm-watchdog, with a --timeout below the margin";
+                   and its shim are suspended. Run `holmd watchdog --enable` there";
     assert_eq!(of(&observed, "failover"), [(Level::Note, message.into())]);
     observed.nodes[1].capabilities.insert("watchdog".into(), "4 s".into());
     assert_eq!(of(&observed, "failover")[0].0, Level::Ok);
@@ -486,4 +491,37 @@ fn check_by_a_node_names_it_and_omits_endpoints() {
     observed.nodes[2].up = false;
     assert_eq!(of(&observed, "endpoints"), []);
     assert_eq!(of(&observed, "nodes"), [(Level::Wrong, "n3 responds to n2, but not to the leader".into())]);
+}
+
+#[test]
+fn list_that_cannot_be_read_is_not_ok() {
+    let observed = Observations { unread: vec![("vms", "timed out".into())], ..healthy() };
+    assert_eq!(
+        of(&observed, "vms"),
+        [(Level::Wrong, "could not find out: timed out. Repeat the check".into())]
+    );
+}
+
+#[test]
+fn maintenance_excuses_a_node_but_not_a_vm_that_should_run_there() {
+    let mut observed = healthy();
+    let (node, vm) = (&mut observed.nodes[2], unreachable_and_simulated());
+    node.up = false;
+    node.maintenance = Some(holm_api::Maintenance { since: vm.created_at.clone(), reason: None });
+    node.hypervisor.as_mut().unwrap().reason = "no /dev/kvm".into();
+    observed.vms = vec![holm_api::Vm { node_id: Some(node.id), ..vm }];
+    assert_eq!(
+        of(&observed, "hypervisors"),
+        [(Level::Note, "Cloud Hypervisor cannot run on n3: no /dev/kvm".into())]
+    );
+    let message = "1 should run on nodes that are off for maintenance: db. Switch the nodes on";
+    assert_eq!(of(&observed, "vms")[1], (Level::Wrong, message.into()));
+}
+
+#[test]
+fn vm_that_an_older_daemon_simulates_among_real_nodes_is_wrong() {
+    let mut observed = healthy();
+    observed.nodes[2].hypervisor = Some(simulated());
+    observed.vms = vec![holm_api::Vm { node: Some("n3".into()), ..crate::fixtures::active() }];
+    assert_eq!(of(&observed, "hypervisors")[0].0, Level::Wrong);
 }

@@ -21,6 +21,8 @@ fn node() -> Node {
     let disk = Condition { since: at(2), message: "/var/lib/holm is 96 % full".to_owned() };
     Node {
         disk_differences: Vec::new(),
+        switch_off: None,
+        displaced_vms: Vec::new(),
         id: 1,
         name: "n1".to_owned(),
         peer_addr: "10.0.0.1:7461".to_owned(),

@@ -239,6 +239,8 @@ pub fn node(n: u64, name: &str) -> Node {
     };
     Node {
         disk_differences: Vec::new(),
+        switch_off: None,
+        displaced_vms: Vec::new(),
         id: n,
         name: name.into(),
         peer_addr: format!("10.0.0.{n}:7461"),
@@ -456,6 +458,7 @@ pub fn drain() -> DrainProgress {
     };
     use Availability::{Failover, Pinned};
     DrainProgress {
+        switch_off: None,
         node: "n1".into(),
         node_id: 1,
         node_up: true,

@@ -22,6 +22,7 @@ fn shapes_of_drain_and_policy_are_stable() {
         lost_snapshots: vec![],
     };
     let drain = DrainProgress {
+        switch_off: None,
         node: "n1".to_owned(),
         node_id: 1,
         node_up: true,

@@ -12,7 +12,7 @@ use holm_model::node::Node;
 use holm_model::reply::Kind;
 
 use crate::app::{App, Shared};
-use crate::audit::{Key, Record, Selection};
+use crate::audit::{Key, Page, Record, Selection};
 use crate::http::server::proxy::was_forwarded;
 use crate::http::server::{Query, Route, checked_limit, route};
 use crate::ops::{Caller, Failure, Result, node_name, timestamp};
@@ -53,18 +53,19 @@ async fn list(
     let others = join_all(others.filter(is_wanted).map(|node| fetch(&app, node, &caller, &uri)));
     let own = async {
         match only {
-            Some(only) if only != me => (Vec::new(), false),
+            Some(only) if only != me => Page::default(),
             _ => app.audit.read(selection).await,
         }
     };
-    let ((own, mut has_more), others) = tokio::join!(own, others);
+    let (Page { records: own, mut has_more, failure }, others) = tokio::join!(own, others);
     let name = node_name(state, me);
     let mut items: Vec<_> = own.into_iter().map(|record| shown(record, &name)).collect();
-    let mut unanswered = Vec::new();
+    let mut unanswered = Vec::from_iter(failure.map(|reason| UnreachableNode { node: name, reason }));
     for answer in others {
         match answer {
             Ok(log) => {
                 items.extend(log.items);
+                unanswered.extend(log.unanswered);
                 has_more |= log.next.is_some();
             }
             Err(node) => unanswered.push(node),

@@ -32,6 +32,7 @@ pub fn cell(state: &State, cell: &Cell, now: Timestamp) -> api::Cell {
         zones: zones.collect(),
         oldest_backup_at: summary.backups.and_then(|age| age.oldest_at).map(timestamp),
         vms_without_backup: summary.backups.map(|age| age.vms_without_backup),
+        problems: summary.problems,
         labels: state.fleet.labels.get(&cell.id).cloned().unwrap_or_default(),
         joined_at: timestamp(cell.joined_at),
         revision: cell.revision.0,

@@ -33,6 +33,8 @@ pub fn observe(app: &App, state: &State) -> Result<Observations> {
         now: Now::read(),
         endpoints: Vec::new(),
         contacted: Vec::new(),
+        problems: None,
+        unread: Vec::new(),
         quorum: Ok(()),
         cluster: None,
         responses: Vec::new(),

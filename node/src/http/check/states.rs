@@ -54,7 +54,7 @@ async fn checkpoint(app: &Shared, node: &Node) -> Option<Checkpoint> {
 pub fn mark_if_incomplete(findings: &mut [Finding], comparison: &Comparison) {
     let equal = findings.iter_mut().find(|finding| finding.check == "states" && finding.level == Level::Ok);
     if let Some(finding) = equal.filter(|_| !comparison.is_complete()) {
-        finding.level = Level::Note;
+        (finding.level, finding.unknown) = (Level::Note, true);
         finding.message = format!(
             "only {} of {} nodes reported their state in time. Run `holm check` to compare all states",
             comparison.checkpoints.len(),
@@ -74,7 +74,7 @@ mod tests {
         let checkpoint =
             Checkpoint { node: "n1".into(), node_id: 1, log_index: 20, revision: 9, state_hash: "ab".into() };
         let mut comparison = Comparison { nodes: vec![NodeId(1)], checkpoints: vec![checkpoint] };
-        let mut findings = [Finding { check: "states".into(), level: Level::Ok, message: "equal".into() }];
+        let mut findings = [Finding::new("states", Level::Ok, "equal")];
         mark_if_incomplete(&mut findings, &comparison);
         assert_eq!(findings[0].level, Level::Ok);
         comparison.nodes.push(NodeId(2));

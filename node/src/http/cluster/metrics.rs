@@ -4,6 +4,7 @@
 
 mod alerts;
 mod backups;
+mod problems;
 mod replication;
 mod text;
 mod usage;
@@ -32,6 +33,7 @@ pub fn render(app: &App, traffic: &Traffic) -> String {
     replication::render(&mut text, &app.raft.state().state);
     backups::render(&mut text, &app.raft.state().state);
     alerts::render(&mut text, &app.raft.state().state);
+    problems::render(&mut text, app);
     requests(&mut text, traffic);
     text.0
 }

@@ -10,6 +10,7 @@ use holm_raft::{Load, RaftStatus};
 use holm_sched::drain_outlook::{self, DrainAction, DrainOutlook, RemainingVm, may_run};
 use holm_wording::Worded;
 
+use super::maintenance;
 use crate::agent::load;
 use crate::ops::placement::convert::{host_reason, taint};
 use crate::ops::{node_name, timestamp, vm_name};
@@ -92,6 +93,8 @@ pub fn node(
             .as_ref()
             .map(|of| api::Maintenance { since: timestamp(of.since), reason: of.reason.clone() }),
         replication: crate::ops::replication::status::of_node(state, node),
+        switch_off: maintenance::advice(state, node, status.leader.is_some()),
+        displaced_vms: maintenance::displaced_vms(state, node),
         orphans: orphans(report),
         disk_differences: disk_differences(state, node.id),
         incoming: state.incoming(node.id).map(|vm| vm_name(state, vm.id)).collect(),

@@ -7,14 +7,16 @@ use std::sync::Arc;
 use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
-use holm_api::{BeginMaintenance, Code, DrainNode, DrainProgress, DrainQuery, Node, ReadQuery};
+use holm_api::{
+    BeginMaintenance, Code, Consistency, DrainAction, DrainNode, DrainProgress, DrainQuery, Node, ReadQuery,
+};
 use holm_macros::documented;
 use holm_model::reply::Kind;
-use holm_model::{State as Model, node};
+use holm_model::{State as Model, VmId, node, switch_off};
 use holm_sched::Policy;
 use holm_sched::drain_outlook::DrainOutlook;
 
-use super::{convert, migrating_drain};
+use super::{convert, maintenance, migrating_drain};
 use crate::app::Shared;
 use crate::http::server::{
     Answer, Change, MatchHeader, Named, NoBody, Query, Record, Route, WriteHeaders, changed, route,
@@ -52,8 +54,7 @@ async fn drain(
     if query.dry_run {
         crate::audit::notes::dry_run();
         let (snapshot, after) = ops::nodes::drain::simulate(&app, &intent, &name, &body).await?;
-        let forecast = run_blocking(move || progress(&after, find(&after, &name.0)?)).await??;
-        let forecast = DrainProgress { since: None, dry_run: true, ..forecast };
+        let forecast = run_blocking(move || forecast(&after, &name.0)).await??;
         return Ok(Answer::read(&snapshot, forecast).into_response());
     }
     let accepted = ops::nodes::drain::begin(&app, &intent, &name, &body).await?;
@@ -61,7 +62,7 @@ async fn drain(
     let (id, gone) = (Node::changed(&accepted.done.outcome), Failure::gone(Kind::Node, &accepted));
     let left = run_blocking(move || {
         let node = id.and_then(|id| published.state.nodes.get(&id)).ok_or(gone)?;
-        progress(&published.state, node)
+        progress(&published.state, node, true)
     });
     let answer = Answer::accepted(StatusCode::ACCEPTED, &accepted, left.await??);
     Ok(answer.into_response())
@@ -78,7 +79,10 @@ async fn show_drain(
 ) -> Result<Answer<DrainProgress>> {
     let snapshot = Snapshot::take(&app.raft, query.consistency).await?;
     let published = snapshot.published();
-    let progress = run_blocking(move || progress(&published.state, find(&published.state, &name)?)).await??;
+    let is_current = matches!(query.consistency, Consistency::Linearizable);
+    let progress =
+        run_blocking(move || progress(&published.state, find(&published.state, &name)?, is_current))
+            .await??;
     Ok(Answer::read(&snapshot, progress))
 }
 
@@ -101,24 +105,34 @@ async fn cancel_drain(
 /// Begin maintenance of a node.
 ///
 /// The node is cordoned and drained. It is not fenced until the maintenance ends, even while it is off or
-/// rebooting.
+/// rebooting. The node's `switch_off` reports whether you can switch it off. With `dry_run`, the response describes the
+/// drain and the node is not changed.
 #[documented(put, path = "/v1/nodes/{node}/maintenance", tag = "nodes",
-    params(("node" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
+    params(("node" = String, Path, description = "Name or id"), DrainQuery, WriteHeaders, MatchHeader),
     request_body = Option<BeginMaintenance>,
-    responses((status = 202, body = Node)))]
+    responses((status = 202, body = Node), (status = 200, body = DrainProgress)))]
 async fn begin_maintenance(
     State(app): State<Shared>,
     name: Named,
+    Query(query): Query<DrainQuery>,
     body: Change<BeginMaintenance>,
-) -> Result<Answer<Node>> {
+) -> Result<Response> {
     let Change { body, intent } = body;
+    if query.dry_run {
+        crate::audit::notes::dry_run();
+        let (snapshot, after) = ops::nodes::drain::simulate(&app, &intent, &name, &body.drain()).await?;
+        let forecast = run_blocking(move || forecast(&after, &name.0)).await??;
+        return Ok(Answer::read(&snapshot, DrainProgress { maintenance: true, ..forecast }).into_response());
+    }
     let accepted = ops::nodes::drain::begin_maintenance(&app, &intent, &name, &body).await?;
-    changed(&app, &intent, StatusCode::ACCEPTED, &accepted)
+    let answer: Answer<Node> = changed(&app, &intent, StatusCode::ACCEPTED, &accepted)?;
+    Ok(answer.into_response())
 }
 
 /// End maintenance of a node.
 ///
-/// The node accepts VMs again, and the VMs that its drain stopped are started.
+/// The node accepts VMs again, and the VMs that its drain stopped are started. To return the VMs that have left,
+/// migrate each of `displaced_vms` to the node.
 #[documented(delete, path = "/v1/nodes/{node}/maintenance", tag = "nodes",
     params(("node" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
     responses((status = 200, body = Node)))]
@@ -131,7 +145,16 @@ async fn end_maintenance(
     changed(&app, &intent, StatusCode::OK, &accepted)
 }
 
-fn progress(state: &Model, node: &node::Node) -> Result<DrainProgress> {
+/// The result of a dry run. `after` is the state in which the drain has just begun.
+fn forecast(after: &Model, name: &str) -> Result<DrainProgress> {
+    let node = find(after, name)?;
+    let plan = progress(after, node, true)?;
+    let leaving = plan.left.iter().filter(|vm| !matches!(vm.next, DrainAction::Stuck | DrainAction::Kept));
+    let advice = switch_off::forecast(after, node, &leaving.map(|vm| VmId(vm.id)).collect());
+    Ok(DrainProgress { since: None, dry_run: true, switch_off: Some(maintenance::shown(&advice)), ..plan })
+}
+
+fn progress(state: &Model, node: &node::Node, is_current: bool) -> Result<DrainProgress> {
     let drain = convert::node_drain(state, node).ok_or_else(|| {
         Failure::new(Code::NotFound, format!("node `{}` is not being drained", node.name))
             .hint("to begin a drain, run `holm node drain NODE`")
@@ -159,6 +182,7 @@ fn progress(state: &Model, node: &node::Node) -> Result<DrainProgress> {
         done: drain.done,
         left,
         migration,
+        switch_off: maintenance::advice(state, node, is_current),
         dry_run: false,
         revision: state.revision.0,
     })

@@ -8,61 +8,34 @@ use std::time::Duration;
 use holm_model::vm::Vm;
 
 use crate::app::Shared;
+use crate::host_logs::{self, printable, whole_lines};
 use crate::http::cluster::health::own_health;
 use crate::redact::Redactor;
 
 /// With these limits, a node's files fit into one response.
-const COMMAND_BYTES: usize = 512 << 10;
 const VM_LOG_BYTES: u64 = 8 << 10;
 const VMS_MAX: usize = 50;
-const COMMAND_TIMEOUT: Duration = Duration::from_secs(5);
-/// The journal also has the earlier boots, such as the one before a power failure.
-const JOURNALS: [(&str, &str); 2] = [("journal.log", "--unit=holm*"), ("kernel.log", "_TRANSPORT=kernel")];
-const HOST_FILES: [&str; 6] =
-    ["/etc/os-release", "/proc/version", "/proc/uptime", "/proc/loadavg", "/proc/meminfo", "/proc/drbd"];
+const STORAGE_TIMEOUT: Duration = Duration::from_secs(5);
 
 pub async fn collect(app: &Shared) -> std::collections::BTreeMap<String, String> {
     let health = serde_json::to_string_pretty(&own_health(app).await).expect("the health is plain data");
-    let host = HOST_FILES
-        .iter()
-        .filter_map(|path| Some(format!("== {path}\n{}\n", std::fs::read_to_string(path).ok()?)));
     let mut files = vec![
         ("health.json".to_owned(), health),
         ("holmd.toml".to_owned(), app.settings.get().cloned().unwrap_or_default()),
         ("holmd.log".to_owned(), crate::log::recent()),
-        ("host.txt".to_owned(), host.collect()),
     ];
-    for (name, filter) in JOURNALS {
-        files.push((name.to_owned(), journal(filter).await));
-    }
+    files.extend(host_logs::collect().await);
     let (published, root, node) = (app.raft.state(), app.hypervisor.vm_root().to_owned(), app.raft.node_id());
     let read_logs =
         holm_vmm::task::spawn_blocking(move || vm_logs(&root, published.state.vms_on(node).collect()));
-    match tokio::time::timeout(COMMAND_TIMEOUT, read_logs).await {
+    match tokio::time::timeout(STORAGE_TIMEOUT, read_logs).await {
         Ok(Ok(logs)) => files.extend(logs),
         _ => files.push((
             "vms.txt".to_owned(),
             "The storage of the VMs did not respond, so their logs are missing.\n".to_owned(),
         )),
     }
-    let printable = |text: String| text.replace(|c: char| c.is_control() && !c.is_ascii_whitespace(), "?");
-    files.into_iter().map(|(name, text)| (name, printable(text))).collect()
-}
-
-async fn journal(filter: &str) -> String {
-    let mut command = tokio::process::Command::new("journalctl");
-    command
-        .args(["--no-pager", "--output=short-iso", "--lines=4000", filter])
-        .env_remove("NOTIFY_SOCKET")
-        .kill_on_drop(true);
-    match tokio::time::timeout(COMMAND_TIMEOUT, command.output()).await {
-        Ok(Ok(output)) => {
-            let start = output.stdout.len().saturating_sub(COMMAND_BYTES);
-            whole_lines(&output.stdout[start..], start > 0) + &String::from_utf8_lossy(&output.stderr)
-        }
-        Ok(Err(error)) => format!("Cannot run journalctl: {error}\n"),
-        Err(_) => "journalctl did not respond in time.\n".to_owned(),
-    }
+    files.into_iter().map(|(name, text)| (name, printable(&text))).collect()
 }
 
 /// The logs of the shim and the VMM, first of the VMs that have a fault.
@@ -86,10 +59,4 @@ fn tail(path: &Path) -> std::io::Result<String> {
     file.seek(SeekFrom::Start(start))?;
     file.take(VM_LOG_BYTES).read_to_end(&mut bytes)?;
     Ok(whole_lines(&bytes, start > 0))
-}
-
-/// The rest of a secret in a cut line would not be recognised.
-fn whole_lines(bytes: &[u8], is_cut: bool) -> String {
-    let text = String::from_utf8_lossy(bytes);
-    if is_cut { text.split_once('\n').unwrap_or_default().1.to_owned() } else { text.into_owned() }
 }

@@ -1,5 +1,6 @@
 //! The files of a support bundle that describe the whole cluster.
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::fmt::Write;
 
@@ -12,12 +13,16 @@ use serde_json::{Map, Value};
 use crate::app::Shared;
 use crate::http::check::{self, records::observe};
 use crate::http::cluster::members;
+use crate::ops::backups::render;
+use crate::ops::operations::Renderer;
 use crate::ops::{self, Result, run_blocking, timestamp};
 
 /// The fields of a VM that hold none of its user's own text, except names.
 const VM_FIELDS: &str = "id name project status task_state phase node node_up cell epoch flavor pending image iso volumes disks ports \
      availability availability_in_force copies replication last_backup_at restart_policy start_order recovery operation migration power \
      run fault observed excluded refusals created_at updated_at";
+/// The number of backups that are listed for each repository, newest first.
+const BACKUPS_MAX: usize = 500;
 
 /// Returns the files, and the parts that are missing.
 pub async fn collect(app: &Shared) -> (BTreeMap<String, String>, Vec<String>) {
@@ -25,6 +30,7 @@ pub async fn collect(app: &Shared) -> (BTreeMap<String, String>, Vec<String>) {
     let published = app.raft.state();
     let (report, cluster) =
         tokio::join!(check::check(State(app.clone())), members::cluster(app, &published.state));
+    files.insert("operations.json".to_owned(), operations(app, &published.state).await);
     let app = app.clone();
     let parts = [
         ("the check", report.map(|report| vec![("check.json", json(&report.0))])),
@@ -82,11 +88,32 @@ fn records(app: &Shared, state: &holm_model::State) -> Result<Vec<(&'static str,
         ("cells.json", json(&observed.cells)),
         ("policy.json", json(&observed.policy)),
         ("vms.json", json(&observed.vms.iter().map(allowed).collect::<Vec<_>>())),
+        ("backups.json", backups(state, app.raft.now())),
         ("alerts.log", alerts),
         ("events.log", events),
     ];
     files.extend(ops::shutdown::shown(state).ok().map(|shutdown| ("shutdown.json", json(&shutdown))));
     Ok(files)
+}
+
+async fn operations(app: &Shared, state: &holm_model::State) -> String {
+    let mut all: Vec<_> = state.operations.values().collect();
+    all.sort_unstable_by_key(|operation| (operation.began, operation.id));
+    let renderer = Renderer::new(&app.raft, state, &all).await;
+    json(&all.into_iter().map(|operation| renderer.render(operation)).collect::<Vec<_>>())
+}
+
+/// Uses only the cluster state, because a store that hangs is a common reason for a bundle.
+fn backups(state: &holm_model::State, now: holm_model::Timestamp) -> String {
+    let (mut repositories, mut backups) = (Vec::new(), Vec::new());
+    for repository in state.vault.repositories.values() {
+        repositories.push(render::repository(state, repository, now));
+        let mut all: Vec<_> = state.vault.in_repository(repository.id).collect();
+        all.sort_unstable_by_key(|backup| Reverse(backup.sequence));
+        backups.extend(all.into_iter().take(BACKUPS_MAX).map(|backup| render::backup(state, backup)));
+    }
+    let schedules: Vec<_> = state.vault.schedules.values().map(|it| render::schedule(state, it)).collect();
+    json(&serde_json::json!({"repositories": repositories, "schedules": schedules, "backups": backups}))
 }
 
 fn json(value: &impl Serialize) -> String {

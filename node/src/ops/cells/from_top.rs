@@ -40,8 +40,13 @@ pub async fn report_changes(app: &Shared, query: UpdateQuery) -> Result<CellUpda
         let _ = tokio::time::timeout(wait, changed).await;
     }
     let published = app.raft.state();
-    let news = run_blocking(move || updates::make(&published.state, &query)).await?;
-    Ok(news)
+    let now = app.raft.now();
+    run_blocking(move || {
+        let mut update = updates::make(&published.state, &query);
+        update.summary.problems = Some(crate::problems::for_top(&published.state, now));
+        update
+    })
+    .await
 }
 
 /// Records the top's current addresses and certificate authority.

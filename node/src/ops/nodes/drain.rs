@@ -66,13 +66,7 @@ pub async fn begin_maintenance(
     if let Some(reason) = &body.reason {
         limits::text("reason", reason, limits::MESSAGE_MAX)?;
     }
-    let drain = DrainNode {
-        timeout_s: body.timeout_s,
-        pinned: body.pinned,
-        migrate: body.migrate,
-        allow_cold: body.allow_cold,
-        max_pause_ms: body.max_pause_ms,
-    };
+    let drain = body.drain();
     let command = |state: &Model| {
         let node = find(state, name)?;
         Ok(Command::SetNodeMaintenance(SetNodeMaintenance {

@@ -59,6 +59,21 @@ pub async fn of_node(app: &App, node: &Node) -> Usage {
     report(app, node, Some(Uuid::nil())).await.host
 }
 
+/// The used share of each node's disk. A node that was not measured is missing.
+pub async fn disk_percent(app: &App, state: &State) -> BTreeMap<NodeId, u8> {
+    let measured =
+        state.nodes.values().map(async |node| Some((node.id, used_percent(&of_node(app, node).await)?)));
+    join_all(measured).await.into_iter().flatten().collect()
+}
+
+pub fn own_disk_percent(app: &App) -> Option<u8> {
+    used_percent(&own_report(app, Some(Uuid::nil())).host)
+}
+
+fn used_percent(usage: &Usage) -> Option<u8> {
+    u8::try_from((u128::from(usage.disk_used_bytes?) * 100).checked_div(usage.disk_total_bytes?.into())?).ok()
+}
+
 /// The usage of each of `vms`, in the same order. Each node gets one request.
 pub async fn of_vms(app: &App, state: &State, vms: &[VmId]) -> Vec<Usage> {
     let only = if let [vm] = vms { Some(vm.0) } else { None };

@@ -88,6 +88,7 @@ function AlertItem({ alert }: { alert: Alert }): VNode {
 
 function Subject({ alert: { subject_kind, subject_id, project, name } }: { alert: Alert }): VNode {
   if (subject_kind === 'node') return <NodeLink name={name} />;
+  if (subject_kind === 'cluster') return <span class="name">{name}</span>;
   if (subject_kind !== 'vm')
     return (
       <a class="name" href={href([subject_kind === 'cell' ? 'cells' : 'backups'])}>

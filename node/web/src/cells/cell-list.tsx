@@ -37,6 +37,11 @@ function Health({ cell }: { cell: Cell }): VNode {
       <p class="muted">
         {cell.nodes_up} of {cell.nodes} up{!cell.up && `, as of ${moment(cell.up_changed_at)}`}
       </p>
+      {cell.problems?.headlines.slice(0, Math.min(cell.problems.failing, 3)).map((headline) => (
+        <p key={headline} class="bad toned">
+          {headline}
+        </p>
+      ))}
       {cell.drain_waits_for && (
         <p class="muted">
           <Prose text={cell.drain_waits_for} />

@@ -58,8 +58,8 @@ export function EndMaintenancePanel({ node }: { node: ClusterNode }): VNode {
       request={() => write('delete', '/v1/nodes/{node}/maintenance', { path: { node: String(node.id) } })}
     >
       <p>
-        {node.name} accepts VMs again, and the VMs that were stopped for the maintenance start. VMs that have moved stay
-        on their new nodes.
+        {node.name} accepts VMs again, and the VMs that were stopped for the maintenance start.
+        {node.displaced_vms && ' To migrate the other VMs back, choose Return VMs afterwards.'}
       </p>
       {!node.up && (
         <Callout tone="warn" text={`${node.name} is down. After the maintenance, Holm treats it as a failed node.`} />

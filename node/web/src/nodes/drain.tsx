@@ -13,6 +13,7 @@ import { Callout } from '../widgets/callout';
 import { type Choice, SelectField, TextField } from '../widgets/fields';
 import { Loaded, Section } from '../widgets/page';
 import { FormPanel } from '../widgets/panel';
+import { SwitchOffAdvice } from './switch-off';
 
 const METHODS = {
   live: { label: 'Migrate the VMs while they run', body: { migrate: true } },
@@ -84,9 +85,7 @@ export function DrainPanel({ node, isMaintenance }: { node: ClusterNode; isMaint
       isBlocked={!fates}
       onSubmit={submit}
     >
-      {isMaintenance && (
-        <p>Holm first empties the node. You can then reboot it or switch it off, without alerts or failovers.</p>
-      )}
+      {isMaintenance && <p>Holm empties the node, and then reports whether you can switch it off.</p>}
       <SelectField
         label="Method"
         value={method}
@@ -107,6 +106,7 @@ export function DrainPanel({ node, isMaintenance }: { node: ClusterNode; isMaint
             {progress.left.some((vm) => vm.next === 'stuck') && (
               <Callout tone="warn" text="This drain would not finish, because some VMs cannot move." />
             )}
+            <SwitchOffAdvice advice={progress.switch_off} isOutdated={Boolean(plan.problem)} />
             <FateDiagram sources={[{ name: node.name, event: 'would be emptied' }]} fates={fates ?? []} />
             <StayingVolumes progress={progress} />
           </>
@@ -135,13 +135,13 @@ export function DrainStatus({ node }: { node: ClusterNode }): VNode {
             <>
               {progress.done && (
                 <Callout
-                  tone={progress.left.length > 0 ? 'warn' : 'good'}
-                  title={node.maintenance ? `${node.name} is ready for maintenance` : `${node.name} is drained`}
+                  tone={progress.left.length > 0 ? 'warn' : 'info'}
+                  title={`${node.name} is drained`}
                   text={
                     progress.left.length > 0
                       ? `${count(progress.left.length, 'VM remains', 'VMs remain')} on it, as requested.`
                       : node.maintenance
-                        ? 'No VM runs on it, so you can switch it off. Choose End maintenance when it is back.'
+                        ? 'No VM runs on it. Choose End maintenance after your work.'
                         : 'No VM runs on it. Uncordon it when it can take VMs again.'
                   }
                 />

@@ -11,6 +11,7 @@ import { ButtonLink } from '../widgets/page';
 import { CancelDrainPanel, CordonPanel, EndMaintenancePanel } from './cordon-panels';
 import { DrainPanel } from './drain';
 import { RemoveNodePanel, ReplaceNodePanel } from './removal-panels';
+import { ReturnVmsPanel } from './return-vms';
 import { AcceptStoragePanel, STORAGE_UNRECOGNISED } from './storage';
 
 export function NodeActions({ node }: { node: ClusterNode }): VNode {
@@ -21,6 +22,9 @@ export function NodeActions({ node }: { node: ClusterNode }): VNode {
   return (
     <>
       {node.up && whatIf}
+      {node.up && node.enabled && node.displaced_vms && (
+        <ButtonLink href={panelHref('return-vms')} label="Return VMs" />
+      )}
       {canDrain && !isDraining && !node.enabled && <ButtonLink href={panelHref('uncordon')} label="Uncordon" />}
       {canDrain && isDraining && <ButtonLink href={panelHref('cancel-drain')} label="Cancel drain" />}
       {canDrain && isDraining && <ButtonLink href={panelHref('drain')} label="Change drain" />}
@@ -47,6 +51,7 @@ export function NodePanel({ node, vms }: { node: ClusterNode; vms: Vm[] }): VNod
   if (panel === 'drain' || panel === 'maintenance')
     return <DrainPanel key={panel} node={node} isMaintenance={panel === 'maintenance'} />;
   if (panel === 'end-maintenance') return <EndMaintenancePanel node={node} />;
+  if (panel === 'return-vms') return <ReturnVmsPanel node={node} />;
   if (panel === 'cancel-drain') return <CancelDrainPanel node={node} />;
   if (panel === 'accept-storage' && node.conditions[STORAGE_UNRECOGNISED]) return <AcceptStoragePanel node={node} />;
   if (panel === 'cordon' || panel === 'uncordon') return <CordonPanel node={node} verb={panel} />;

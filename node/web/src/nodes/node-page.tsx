@@ -15,10 +15,11 @@ import { NodeActions, NodePanel } from './node-actions';
 import { NodeBadges, NodeMeters } from './node-state';
 import { NodeVms } from './node-vms';
 import { DiskDifferences, STORAGE_UNRECOGNISED } from './storage';
+import { SwitchOffAdvice } from './switch-off';
 
 export function NodePage({ name }: { name: string }): VNode {
   const query = useQuery(name, (signal) => read('/v1/nodes/{node}', { path: { node: name }, signal }), {
-    refreshMs: () => 10_000,
+    refreshMs: (node) => (node.switch_off ? 2000 : 10_000),
   });
   const current = query.data;
   const vms = (vmStore.value.data ?? []).filter((vm) => !vm.cell && vm.node === current?.name);
@@ -58,6 +59,9 @@ export function NodePage({ name }: { name: string }): VNode {
                 )}
               </Callout>
             ))}
+            {(node.drain || node.maintenance) && (
+              <SwitchOffAdvice advice={node.switch_off} isOutdated={Boolean(query.problem)} />
+            )}
             {node.drain && <DrainStatus node={node} />}
             <DiskDifferences node={node} />
             <div class="columns">

@@ -9,7 +9,7 @@ import { count } from '../text/units';
 import { Badge } from '../widgets/badge';
 import { Icon } from '../widgets/icon';
 import { Prose } from '../widgets/prose';
-import { bySeverity, toneOf } from './severity';
+import { bySeverity, isTip, toneOf } from './severity';
 
 /** A node that stops responding causes no event while the cluster has no quorum. */
 const REFRESH_MS = 5000;
@@ -42,32 +42,40 @@ export function useCheck(isAllowed: boolean): Query<CheckReport> {
 }
 
 export function Verdict({ report }: { report: CheckReport }): VNode {
-  const problems = report.findings.filter((finding) => finding.level === 'wrong').length;
-  if (problems > 0) return <Badge label={count(problems, 'problem')} tone="bad" />;
-  const isUneasy = report.findings.some((finding) => toneOf(finding) === 'warn');
-  return isUneasy ? <Badge label="check the VMs" tone="warn" /> : <Badge label="no problems" tone="good" />;
+  const failing = report.findings.filter((finding) => finding.level === 'wrong');
+  if (failing.some((finding) => !finding.unknown)) return <Badge label={count(failing.length, 'problem')} tone="bad" />;
+  if (failing.length > 0) return <Badge label="could not find out" tone="bad" />;
+  const warnings = report.findings.filter((finding) => toneOf(finding) === 'warn').length;
+  return warnings > 0 ? (
+    <Badge label={count(warnings, 'warning')} tone="warn" />
+  ) : (
+    <Badge label="no problems" tone="good" />
+  );
 }
 
-/** The worst findings come first. Passed checks are folded away, except for the quorum. */
+/** The worst findings come first. Tips and passed checks are folded away, except for the quorum. */
 export function Findings({ report }: { report: CheckReport }): VNode {
-  const isFolded = ({ level, check }: Finding): boolean => level === 'ok' && check !== 'quorum';
+  const isFolded = (finding: Finding): boolean =>
+    isTip(finding) || (finding.level === 'ok' && finding.check !== 'quorum');
   const folded = report.findings.filter(isFolded);
   const shown = bySeverity(report.findings.filter((finding) => !isFolded(finding)));
   return (
     <div class="card">
       <ul class="list grow">
         {shown.map((finding) => {
-          const { level, check, message } = finding;
+          const { level, check, message, problem } = finding;
           const section = SECTIONS[check];
+          const page = problem?.action.page ?? (section && [section]);
           return (
             <li key={`${check} ${message}`} class={toneOf(finding)}>
               <Icon name={toneOf(finding)} />
               <p class="grow">
                 <span class="hidden">{level}: </span>
+                {problem && !message.startsWith(problem.headline) && <strong>{problem.headline}: </strong>}
                 <Prose text={message} />
               </p>
-              {section ? (
-                <a class="label" href={href([section])}>
+              {page ? (
+                <a class="label" href={href(page)}>
                   {check}
                 </a>
               ) : (
@@ -79,9 +87,9 @@ export function Findings({ report }: { report: CheckReport }): VNode {
       </ul>
       {folded.length > 0 && (
         <details class="card-foot more">
-          <summary>{count(folded.length, 'other check')} passed</summary>
+          <summary>Passed checks and tips ({folded.length})</summary>
           {folded.map(({ check, message }) => (
-            <p key={check} class="muted">
+            <p key={`${check} ${message}`} class="muted">
               {check}: {message}
             </p>
           ))}

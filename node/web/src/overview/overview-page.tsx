@@ -7,6 +7,7 @@ import { useQuery } from '../live/query';
 import { vmStore } from '../live/vm-store';
 import { NodeCards } from '../nodes/node-cards';
 import { RESOURCES, totalOf } from '../nodes/node-state';
+import { RiskCard } from '../risks/risk-card';
 import { may } from '../session/session';
 import { href } from '../shell/router';
 import { number } from '../text/units';
@@ -47,6 +48,9 @@ export function OverviewPage(): VNode {
           <Loaded query={nodes}>{(all) => <NodeCards nodes={all} />}</Loaded>
         </Section>
       )}
+      <Section title="What would I lose?">
+        <RiskCard />
+      </Section>
     </Page>
   );
 }

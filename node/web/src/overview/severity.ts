@@ -5,13 +5,20 @@ const CHECKS = ['quorum', 'vms', 'nodes', 'disks', 'leader', 'states', 'backups'
 
 const TONES = ['bad', 'warn', 'info', 'good'] as const;
 
-/** The API reports a failed or unreachable VM as a note, because the cluster itself may be sound. */
-export function toneOf({ level, check }: Finding): (typeof TONES)[number] {
-  if (level === 'note') return check === 'vms' ? 'warn' : 'info';
+/** The API reports a warning or an unreachable VM as a note, because it does not fail the check. */
+export function toneOf({ level, check, problem }: Finding): (typeof TONES)[number] {
+  if (level === 'note') return check === 'vms' || problem?.severity === 'warning' ? 'warn' : 'info';
   return level === 'wrong' ? 'bad' : 'good';
 }
 
 export function bySeverity(findings: Finding[]): Finding[] {
   const place = ({ check }: Finding): number => (CHECKS.includes(check) ? CHECKS.indexOf(check) : CHECKS.length);
   return findings.toSorted((a, b) => TONES.indexOf(toneOf(a)) - TONES.indexOf(toneOf(b)) || place(a) - place(b));
+}
+
+/** Notes of these checks need no action, such as those about features that are not in use. */
+const TIPS = ['copies', 'guests', 'smart'];
+
+export function isTip({ level, check, problem }: Finding): boolean {
+  return level === 'note' && !problem && TIPS.includes(check);
 }

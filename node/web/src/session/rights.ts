@@ -49,6 +49,7 @@ export const RIGHTS = {
   'POST /v1/security-groups': ['operator', 'project'],
   'POST /v1/trash/{item}/restore': ['operator', 'project'],
   'POST /v1/vms': ['operator', 'project'],
+  'POST /v1/vms/{vm}/risk/accept': ['administrator', 'project'],
   'POST /v1/volumes': ['operator', 'project'],
   'PUT /v1/openstack': ['administrator', 'cluster'],
 } as const satisfies Record<string, [AccessRole, Scope]>;

@@ -94,7 +94,7 @@ export function BulkPanel({ action, vms: selected, onDone }: BulkPanelProps): VN
       {action === 'stop' && restarting.length > 0 && (
         <Callout
           tone="info"
-          text={`This also cancels the start that would follow the operation or the drain: ${listed(restarting)}.`}
+          text={`This also cancels the start that would follow the operation, shutdown or drain: ${listed(restarting)}.`}
         />
       )}
       {(action === 'stop' || action === 'reboot') && (

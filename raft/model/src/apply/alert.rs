@@ -78,16 +78,10 @@ impl Cx<'_> {
         if !self.state.alerts.is_enabled() {
             return None;
         }
-        let (name, project, description) = match subject {
-            Subject::Node(node) => (self.state.nodes.get(&node)?.name.clone(), None, String::new()),
-            Subject::Cell(cell) => (self.state.cells.cells.get(&cell)?.name.clone(), None, String::new()),
-            Subject::Repository(id) => {
-                (self.state.vault.repositories.get(&id)?.name.clone(), None, String::new())
-            }
-            Subject::Vm(vm) => {
-                let vm = self.state.vms.get(&vm)?;
-                (vm.name.clone(), Some(vm.project.clone()), vm.metadata.description.clone())
-            }
+        let (name, project) = alerts::name_of(self.state, subject)?;
+        let description = match subject {
+            Subject::Vm(vm) => self.state.vms[&vm].metadata.description.clone(),
+            Subject::Node(_) | Subject::Cell(_) | Subject::Repository(_) | Subject::Cluster => String::new(),
         };
         let alerts = &mut self.state.alerts;
         alerts.last_id += 1;

@@ -35,6 +35,13 @@ impl Cx<'_> {
     }
 
     fn begin_drain(&mut self, node: &mut Node, request: &DrainRequest) {
+        if self.knows(9) {
+            // A repeated request, or a maintenance after a drain, keeps the VMs that have already left.
+            if node.drain.is_none() && node.maintenance.is_none() {
+                node.drained_vms.clear();
+            }
+            node.drained_vms.extend(self.state.vms_on(node.id).map(|vm| vm.id));
+        }
         node.drain = Some(Drain {
             since: node.drain.map_or(self.at, |drain| drain.since),
             stop_timeout_s: request.stop_timeout_s,

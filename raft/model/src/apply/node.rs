@@ -88,6 +88,7 @@ impl Cx<'_> {
                 key: None,
                 witness: false,
                 storage_accepted: None,
+                drained_vms: Default::default(),
                 created_at: self.at,
                 revision: self.revision,
             },

@@ -10,6 +10,7 @@ use crate::records::vm::{
     RestartPolicy, START_DELAY_S_MAX, TaskState, Vm, VmSpec, VmStatus, WantPower,
 };
 use crate::rules::actions::VmAction;
+use crate::rules::hypervisors::stranded;
 use crate::values::codes;
 use crate::values::limits;
 use crate::values::message::Message;
@@ -168,7 +169,8 @@ impl Cx<'_> {
         let name = node
             .and_then(|node| self.state.nodes.get(&node))
             .map_or_else(codes::its_node, |node| node.name.as_str().into());
-        let message = codes::task_overdue(&name, &c.task_state.as_str());
+        let cause = stranded(self.state, &vm).filter(|_| self.knows(9));
+        let message = cause.unwrap_or_else(|| codes::task_overdue(&name, &c.task_state.as_str()));
         vm.fault = Some(Fault { message: self.stored(message.clone()), node, at: self.at });
         // Only the node can end a run, and only the node finishes a build or gives it back.
         let stays = matches!(vm.status, VmStatus::Deleting | VmStatus::Build)

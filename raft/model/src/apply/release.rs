@@ -8,6 +8,7 @@ use crate::records::trash::Cause;
 use crate::records::vm::{
     Claim, Fault, HostReason, MAX_BUILD_HOSTS, RootDisk, TaskState, Vm, VmStatus, WantPower,
 };
+use crate::rules::hypervisors::is_real;
 use crate::rules::quota::usage_of;
 use crate::rules::required_node::required_node;
 use crate::state::host_names;
@@ -86,6 +87,9 @@ impl Cx<'_> {
 
     /// Ends the VM's claim on its node, and the moves and restarts planned there. The caller stores the VM.
     pub(super) fn end_claim(&mut self, vm: &mut Vm) {
+        if self.knows(9) {
+            vm.recovery.was_real = is_real(self.state, vm);
+        }
         let disk_epoch = vm.disk_epoch();
         if let Some(claim) = vm.claim.as_ref().filter(|_| vm.status != VmStatus::Deleting) {
             self.trash_placement(
@@ -170,6 +174,7 @@ impl Cx<'_> {
         self.state.put_ports(vm.id, Vec::new());
         self.state.remove_seed(vm.id);
         self.state.backups.remove(&vm.id);
+        self.state.accepted_risks.remove(&vm.id);
         self.state.disks.remove(&vm.id.into());
         self.delete_unrestored_volumes(vm);
         self.free_quota(&vm.project, &usage_of(&vm.spec));

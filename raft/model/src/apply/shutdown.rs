@@ -36,7 +36,9 @@ impl Cx<'_> {
                     is_for_battery: true,
                     ..self.begin_shutdown(deadline, cause)
                 });
-                (shutdown.deadline, shutdown.powers_off) = (shutdown.deadline.min(deadline), true);
+                shutdown.deadline = shutdown.deadline.min(deadline);
+                // Each host now decides by its own UPS.
+                shutdown.powers_off |= !self.knows(9);
                 shutdown.on_battery.insert(node);
                 shutdown
             }
@@ -68,6 +70,19 @@ impl Cx<'_> {
         shutdown.stopped.insert(vm, self.at);
         self.put_shutdown(shutdown);
         true
+    }
+
+    /// Keeps a VM off that a user stops. Returns whether the shutdown had already stopped it.
+    pub(super) fn cancel_start_after_shutdown(&mut self, vm: &Vm) -> bool {
+        let is_off = vm.power.want == WantPower::Off;
+        let listing = self.state.shutdown.as_deref().filter(|it| it.stopped.contains_key(&vm.id));
+        // The stop of any other VM is refused, and must change nothing.
+        let Some(mut shutdown) = listing.filter(|_| self.knows(9) && (is_off || vm.is_on())).cloned() else {
+            return false;
+        };
+        shutdown.stopped.remove(&vm.id);
+        self.put_shutdown(shutdown);
+        is_off
     }
 
     /// Lost entries may have ended the shutdown, or have moved its VMs. It then neither powers off a host nor starts a VM.
@@ -162,12 +177,21 @@ impl Cx<'_> {
 
     /// Skips a VM whose migration can no longer be cancelled. The leader stops it when it has arrived.
     fn stop_for_shutdown(&mut self, shutdown: &mut Shutdown, id: VmId, timeout_s: u32) {
-        let Some(vm) = self.state.vms.get(&id).filter(|vm| vm.is_on()) else { return };
-        if let Some(operation) = self.state.migration_of(vm).map(|(operation, _)| operation.id) {
+        let Some(vm) = self.state.vms.get(&id).filter(|vm| vm.is_on() || self.knows(9)) else { return };
+        let (is_on, force_at) = (vm.is_on(), self.at.after_ms(u64::from(timeout_s) * 1000));
+        if let Some((operation, starts_vm)) = self.state.migration_of(vm).map(|(it, _)| (it.id, it.starts_vm))
+        {
             let cancel = CancelOperation { operation, force: false, damaged_input: false, expected: None };
             if self.cancel_operation(&cancel).is_err() {
                 return;
             }
+            if starts_vm && !is_on {
+                // A cold migration has stopped the guest.
+                shutdown.stopped.insert(id, force_at);
+            }
+        }
+        if !is_on {
+            return;
         }
         let mut vm = self.state.vms[&id].clone();
         if power_off(&mut vm, StopMode::Graceful { timeout_s: timeout_s.saturating_add(NODE_MARGIN_S) })
@@ -177,7 +201,7 @@ impl Cx<'_> {
             if let Some(vacate) = &mut vm.recovery.vacate {
                 vacate.stop = vm.power.stop;
             }
-            shutdown.stopped.insert(id, self.at.after_ms(u64::from(timeout_s) * 1000));
+            shutdown.stopped.insert(id, force_at);
             self.event(Kind::Vm, id, &vm.name, "stopping", codes::shutdown_of_cluster());
             self.put_vm(vm);
         }

@@ -256,14 +256,15 @@ impl Cx<'_> {
         Ok(Outcome::Vm(c.vm))
     }
 
-    /// Cancels the start that would follow the VM's operation or its node's drain. Returns whether there was one.
+    /// Cancels the start that would follow the VM's operation, its node's drain or a shutdown. Returns whether there was one.
     fn cancel_planned_start(&mut self, vm: &mut Vm, stop: StopMode) -> bool {
         let operation = self.state.operation_on(vm).filter(|operation| operation.starts_vm).map(|it| it.id);
         let by_drain = vm.recovery.stopped_for.take_if(|_| self.knows(8));
         if let Some(id) = operation {
             self.change_operation(id).starts_vm = false;
         }
-        let was_planned = operation.is_some() || by_drain.is_some();
+        let by_shutdown = self.cancel_start_after_shutdown(vm);
+        let was_planned = operation.is_some() || by_drain.is_some() || by_shutdown;
         if was_planned {
             vm.power.stop = stop;
         }

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::records::alert::{AlertKey, AlertKind, Channel};
+use crate::records::alert::{AlertKey, Channel};
 use crate::values::id::{NodeId, Revision, Timestamp, VmId};
 use crate::values::message::Message;
 
@@ -73,8 +73,7 @@ pub struct RecordBackup {
 }
 
 impl ChangeAlerts {
-    pub(super) fn has_kind_of_version_7(&self) -> bool {
-        let mut kinds = self.raise.iter().chain(&self.resolve).map(|((kind, _), _)| kind);
-        kinds.any(|kind| *kind >= AlertKind::DiskMissing)
+    pub(super) fn version(&self) -> u32 {
+        self.raise.iter().chain(&self.resolve).map(|((kind, _), _)| kind.version()).max().unwrap_or(6)
     }
 }

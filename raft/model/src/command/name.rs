@@ -172,6 +172,7 @@ impl Command {
             Self::ChangeFleet(_) => "ChangeFleet",
             Self::EjectIso(_) => "EjectIso",
             Self::ChangeShutdown(_) => "ChangeShutdown",
+            Self::ChangeRisks(_) => "ChangeRisks",
         }
     }
 }

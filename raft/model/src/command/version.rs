@@ -15,10 +15,12 @@ impl Command {
     pub fn needs_version(&self) -> u32 {
         match self {
             Self::RaiseVersion(raise) => raise.to,
+            Self::ChangeRisks(_) => 8,
             Self::AdvanceOperation(advance) if !advance.losses.is_empty() => 8,
             Self::BeginRestore(restore) if restore.request.salvages() => 8,
             Self::CreateVm(vm) if vm.guest.restore.as_ref().is_some_and(|it| it.salvages()) => 8,
             Self::ChangeBackups(change) if change.needs_version_8() => 8,
+            Self::ReportCell(report) if report.summary.as_ref().is_some_and(|it| it.problems.is_some()) => 8,
             Self::PurgeVm(_) | Self::PurgeVolume(_) | Self::RestoreTrash(_) | Self::EmptyTrash(_) => 7,
             Self::ReportTrash(_) | Self::ReportFiles(_) => 7,
             Self::ChangeBackups(_) | Self::ChangeFleet(_) => 7,
@@ -30,7 +32,7 @@ impl Command {
             Self::AdoptOrphan(_) | Self::DeleteOrphan(_) | Self::AcceptStorage(_) => 7,
             Self::SetClusterPolicy(policy) if policy.trash_ms.is_some() => 7,
             Self::FinishJob(job) if matches!(job.result, JobResult::NoSpace { .. }) => 7,
-            Self::ChangeAlerts(changes) if changes.has_kind_of_version_7() => 7,
+            Self::ChangeAlerts(changes) => changes.version(),
             Self::CreateSecurityGroup(group) if group.rules.iter().any(|rule| rule.spelling.is_some()) => {
                 crate::records::security_group::SPELLING_SINCE
             }
@@ -42,7 +44,7 @@ impl Command {
             }
             Self::SetAgreedClock(_) => 6,
             Self::CreateAlertTarget(_) | Self::DeleteAlertTarget(_) | Self::SetAlertPolicy(_) => 6,
-            Self::ChangeAlerts(_) | Self::ReportQuorumLoss(_) | Self::ReportDelivery(_) => 6,
+            Self::ReportQuorumLoss(_) | Self::ReportDelivery(_) => 6,
             Self::RecordBackup(_) => 6,
             Self::CreateSecurityGroup(_) | Self::UpdateSecurityGroup(_) | Self::DeleteSecurityGroup(_) => 6,
             Self::UpdateNetwork(_) => 6,

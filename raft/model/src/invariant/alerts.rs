@@ -16,6 +16,9 @@ pub(super) fn check(state: &State) -> Result<(), String> {
     if let Some(alert) = alerts.all().find(|it| it.revision > alerts.changed || it.id > alerts.last_id) {
         return Err(format!("alert {} is later than the counters of alerts", alert.id));
     }
+    if let Some(vm) = state.accepted_risks.keys().find(|vm| !state.vms.contains_key(*vm)) {
+        return Err(format!("the deleted VM {vm} has an accepted risk"));
+    }
     match state.backups.keys().find(|vm| !state.vms.contains_key(*vm)) {
         Some(vm) => Err(format!("the deleted VM {vm} has a record of a backup")),
         None => Ok(()),

@@ -5,6 +5,7 @@
 
 use serde::{Deserialize, Serialize};
 
+pub use crate::records::problem_kind::AlertKind;
 use crate::values::id::{ClusterId, NodeId, RepositoryId, Revision, Timestamp, VmId};
 use crate::values::message::Message;
 use crate::values::secret::Secret;
@@ -24,52 +25,6 @@ pub const BACKUP_AGE_S_MAX: u32 = 365 * 86_400;
 /// A VM with this tag needs no backup.
 pub const NO_BACKUP_TAG: &str = "no-backup";
 
-/// The kind of problem that an alert reports.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub enum AlertKind {
-    NoQuorum,
-    NodeDown,
-    NodeUnusable,
-    CellDown,
-    DiskFilling,
-    VmFailed,
-    VmFailedOver,
-    VmUnprotected,
-    BackupTooOld,
-    /// From cluster version 7.
-    DiskMissing,
-    /// From cluster version 7.
-    SnapshotsFailing,
-    /// From cluster version 7, as are all later kinds.
-    BackupFailed,
-    BackupCheckFailed,
-    DrillFailed,
-    OnBattery,
-}
-
-impl AlertKind {
-    /// The kind as users see it.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::NoQuorum => "no-quorum",
-            Self::NodeDown => "node-down",
-            Self::NodeUnusable => "node-unusable",
-            Self::CellDown => "cell-down",
-            Self::DiskFilling => "disk-filling",
-            Self::VmFailed => "vm-failed",
-            Self::VmFailedOver => "vm-failed-over",
-            Self::VmUnprotected => "vm-unprotected",
-            Self::BackupTooOld => "backup-too-old",
-            Self::DiskMissing => "disk-missing",
-            Self::SnapshotsFailing => "snapshots-failing",
-            Self::BackupFailed => "backup-failed",
-            Self::BackupCheckFailed => "backup-check-failed",
-            Self::DrillFailed => "drill-failed",
-            Self::OnBattery => "on-battery",
-        }
-    }
-}
-
 /// The record that an alert is about.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Subject {
@@ -77,6 +32,8 @@ pub enum Subject {
     Cell(ClusterId),
     Vm(VmId),
     Repository(RepositoryId),
+    /// From cluster version 8.
+    Cluster,
 }
 
 /// At most one alert is firing for each key.

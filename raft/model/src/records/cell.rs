@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 use crate::values::id::{ClusterId, Revision, Timestamp};
+use crate::values::limits::clip;
 use crate::values::resources::Resources;
 use crate::values::secret::{Digest, Secret};
 use crate::values::shared::Shared;
@@ -58,6 +59,33 @@ pub struct CellSummary {
     /// None if no VM needs a backup, and before cluster version 7.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub backups: Option<BackupAge>,
+    /// None if the cell cannot report them, and before cluster version 8.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub problems: Option<CellProblems>,
+}
+
+/// The problems of a cell. They are texts, because the cell may know kinds that its top does not.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct CellProblems {
+    /// The number of problems that fail the cell's check.
+    pub failing: u32,
+    pub warnings: u32,
+    /// The headlines of the first ten. Those that fail the check come first.
+    pub headlines: Vec<String>,
+}
+
+impl CellProblems {
+    pub const VERSION: u32 = 8;
+    pub const HEADLINES_MAX: usize = 10;
+
+    /// A report within the limits of the top.
+    pub fn bounded(&self) -> Self {
+        Self {
+            headlines: self.headlines.iter().take(Self::HEADLINES_MAX).map(|text| clip(text)).collect(),
+            ..*self
+        }
+    }
 }
 
 /// The backups of the VMs of a cluster that need one.

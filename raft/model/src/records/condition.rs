@@ -3,6 +3,7 @@
 //! conditions in [`REFUSING`] keep new VMs away. No condition ever touches a running VM.
 
 use crate::records::node::{Condition, Finding, Node};
+use crate::records::problem_kind::AlertKind;
 use crate::values::codes;
 use crate::values::id::Timestamp;
 use crate::values::legacy;
@@ -19,8 +20,20 @@ pub const DISK_HUNG: &str = "DiskHung";
 pub const STORAGE_UNRECOGNISED: &str = "StorageUnrecognised";
 /// The node is to run real VMs, and its hypervisor cannot.
 pub const KVM_MISSING: &str = "KvmMissing";
+/// An image needs the boot helper, and the node cannot make it. Only the VMs that need it avoid the node.
+pub const BOOT_HELPER_MISSING: &str = "BootHelperMissing";
 /// The node's UPS has no mains power.
 pub const ON_BATTERY: &str = "OnBattery";
+/// The node cannot read its UPS.
+pub const UPS_UNREADABLE: &str = "UpsUnreadable";
+/// The UPS requests a new battery.
+pub const UPS_BATTERY_WORN: &str = "UpsBatteryWorn";
+/// A physical disk reports a fault.
+pub const DISK_FAILING: &str = "DiskFailing";
+/// A physical disk has used up its rated wear.
+pub const DISK_WORN: &str = "DiskWorn";
+/// The capability that names the disks without SMART data. A condition would make the scheduler avoid the node.
+pub const NO_SMART_DATA: &str = "no_smart_data";
 /// Two hosts report as this node. Found by the cluster.
 pub const IDENTITY_CLONED: &str = "IdentityCloned";
 /// Claims on the node exceed its inventory. Found by the cluster.
@@ -39,6 +52,20 @@ pub const REFUSING: &[&str] = &[
 
 /// How long only one host must have used an identity before it is no longer reported as cloned.
 pub const CLONE_QUIET_MS: u64 = 60_000;
+
+/// The kind of problem that a condition is. None if it does not restrict the node's work. An unknown one is a problem.
+pub fn problem_kind(condition: &str) -> Option<AlertKind> {
+    Some(match condition {
+        "BinaryReplaced" | "ClockJump" => return None,
+        ON_BATTERY => AlertKind::OnBattery,
+        UPS_UNREADABLE => AlertKind::UpsUnreadable,
+        UPS_BATTERY_WORN => AlertKind::UpsBatteryWorn,
+        DISK_FAILING => AlertKind::DiskFailing,
+        DISK_WORN => AlertKind::DiskWorn,
+        name if REFUSING.contains(&name) => AlertKind::NodeUnusable,
+        _ => AlertKind::NodeDegraded,
+    })
+}
 
 impl Node {
     /// The conditions that the node reports, then those that the cluster found.

@@ -77,6 +77,9 @@ pub struct Node {
     pub drain: Option<Drain>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub maintenance: Option<Maintenance>,
+    /// The VMs that were on the node at its latest drain, so that they can return. Some may have been deleted since.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub drained_vms: BTreeSet<VmId>,
     /// Conditions that the cluster found, beside those that the node reports; kept by apply.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub findings: BTreeMap<String, Finding>,

@@ -22,6 +22,10 @@ pub const LIMIT_S_MAX: u32 = 3600;
 pub const CAPABILITY: &str = "power_off";
 /// A host that is still on after this time is assumed to stay on, and is no longer powered off.
 pub const POWER_OFF_MS: u64 = 300_000;
+/// The condition of a node whose `shutdown.command` has failed.
+pub const POWER_OFF_FAILED: &str = "PowerOffFailed";
+/// The condition of a node whose `ups.cycle_command` has failed.
+pub const CYCLE_FAILED: &str = "UpsCycleFailed";
 pub const PROBLEMS_MAX: usize = 50;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -71,9 +75,16 @@ impl Shutdown {
         node.report.as_ref().is_some_and(|report| self.boots.get(&node.id) == Some(&report.boot_id))
     }
 
-    /// Whether the node powers its host off in the phase `Off`.
+    /// Whether the node powers its host off in the phase `Off`. For a battery, that also depends on its UPS.
     pub fn powers_off(&self, node: &Node) -> bool {
-        let allows = node.report.as_ref().and_then(|report| report.capabilities.get(CAPABILITY));
-        self.powers_off && allows.is_some_and(|value| value == super::rolling_reboot::ALLOWED)
+        self.powers_off && node.may_power_off()
+    }
+}
+
+impl Node {
+    /// Whether the node's settings allow Holm to power its host off.
+    pub fn may_power_off(&self) -> bool {
+        let allows = self.report.as_ref().and_then(|report| report.capabilities.get(CAPABILITY));
+        allows.is_some_and(|value| value == super::rolling_reboot::ALLOWED)
     }
 }

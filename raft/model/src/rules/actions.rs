@@ -9,6 +9,7 @@ pub use self::phase::VmPhase;
 pub use self::table::{Row, TABLE, VmAction};
 use crate::records::vm::{TaskState, Vm, VmStatus, WantPower};
 use crate::rules::disk_faults::{obstacle_to_copy, obstacle_to_start, unrecognised_storage};
+use crate::rules::hypervisors::stranded;
 use crate::rules::names::qualified_name;
 use crate::state::replicated::State;
 use crate::values::codes;
@@ -22,6 +23,8 @@ pub enum Condition {
     On,
     /// The VM should be off.
     Off,
+    /// The VM should be off, or cannot start because the hypervisor of its node does not work.
+    OffOrStranded,
     /// The guest is running.
     Booted,
     /// The VM should be off, or has failed to build on a node.
@@ -74,12 +77,15 @@ impl Condition {
         match self {
             Self::On => !is_off || vm.task_state == Some(TaskState::PoweringOff),
             Self::Off => is_off,
+            Self::OffOrStranded => is_off || state.version() >= 8 && stranded(state, vm).is_some(),
             Self::Booted => matches!(vm.status, VmStatus::Active | VmStatus::Paused),
             Self::CanRetry => is_off || !vm.excluded.is_empty(),
             Self::InError => vm.status == VmStatus::Error,
             Self::StartsAfterJob => state.operation_on(vm).is_some_and(|operation| operation.starts_vm),
             Self::StartsAfterMigration => state.version() >= 7 && Self::StartsAfterJob.holds(state, vm),
-            Self::StartsAfterDrain => state.version() >= 7 && vm.recovery.stopped_for.is_some(),
+            Self::StartsAfterDrain => {
+                state.version() >= 7 && vm.recovery.stopped_for.is_some() || state.is_off_for_shutdown(vm)
+            }
         }
     }
 }

@@ -1,114 +1,149 @@
-//! Decides from the state whether the problem of an alert exists, and how its end is reported.
+//! The rule for each kind of problem. Alerts and the [list of problems](crate::problems) both follow these verdicts.
 
-use std::collections::BTreeMap;
+mod nodes;
+mod recovery;
+mod verdict;
+mod vms;
 
-use crate::records::alert::{AlertKey, AlertKind, NO_BACKUP_TAG, Subject};
+pub use self::recovery::recovery;
+pub use self::verdict::{PLANNED_WORK_MS, Readings, Verdict};
+pub use self::vms::failure;
+use crate::records::alert::{AlertKey, AlertKind, Subject};
 use crate::records::cell::Cell;
-use crate::records::condition::ON_BATTERY;
 use crate::records::node::Node;
-use crate::records::shutdown::ShutdownPhase;
 use crate::records::vm::{Vm, VmStatus};
-use crate::rules::backup_alerts;
-use crate::rules::disk_faults::{missing_besides_vms, missing_disk, obstacle_to_copy};
-use crate::rules::names::qualified_name;
-use crate::rules::replication::{ProtectionState, protection};
+use crate::rules::disk_faults::missing_disk;
+use crate::rules::{backup_alerts, power_setup};
 use crate::state::replicated::State;
 use crate::values::codes;
-use crate::values::id::{NodeId, Timestamp};
+use crate::values::id::Timestamp;
 use crate::values::message::Message;
 
-/// How long a drain or maintenance explains a node's absence. A node that does not return must still be reported.
-pub const PLANNED_WORK_MS: u64 = 3_600_000;
-/// How far below the threshold the use of a disk must fall to resolve its alert.
-const DISK_MARGIN_PERCENT: u8 = 2;
-
-const NODE_KINDS: [AlertKind; 5] = [
-    AlertKind::DiskMissing,
-    AlertKind::NodeDown,
-    AlertKind::NodeUnusable,
-    AlertKind::DiskFilling,
-    AlertKind::OnBattery,
-];
-const VM_KINDS: [AlertKind; 5] = [
-    AlertKind::DiskMissing,
-    AlertKind::SnapshotsFailing,
-    AlertKind::VmFailed,
-    AlertKind::VmUnprotected,
-    AlertKind::BackupTooOld,
-];
-
-/// The leader's inputs that are not in the state.
-#[derive(Clone, Debug, Default)]
-pub struct Readings {
-    pub now: Timestamp,
-    /// The used share of the file system that stores each node's VMs. A node that was not measured is missing.
-    pub disk_percent: BTreeMap<NodeId, u8>,
+/// Decides one kind of problem for each subject of one type.
+#[derive(Clone, Copy)]
+enum Rule {
+    Node(fn(&State, &Readings, AlertKind, &Node) -> Verdict),
+    Vm(fn(&State, Timestamp, &Vm) -> Verdict),
+    Cell(fn(&Cell) -> Verdict),
+    Cluster(fn(&State) -> Vec<Message>),
+    Repository,
 }
 
-/// Whether a problem exists.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Verdict {
-    Problem(Message),
-    /// An alert neither begins nor ends.
-    Undecided,
-    Clear,
-}
-
-/// The keys of all alerts that the leader can begin.
-pub fn keys(state: &State) -> impl Iterator<Item = AlertKey> {
-    let nodes = state.nodes.keys().flat_map(|node| NODE_KINDS.map(|kind| (kind, Subject::Node(*node))));
-    let cells = state.cells.cells.keys().map(|cell| (AlertKind::CellDown, Subject::Cell(*cell)));
-    let vms = state.vms.keys().flat_map(|vm| VM_KINDS.map(|kind| (kind, Subject::Vm(*vm))));
-    nodes.chain(cells).chain(vms).chain(backup_alerts::keys(state))
-}
-
-pub fn verdict(state: &State, readings: &Readings, (kind, subject): AlertKey) -> Verdict {
-    let verdict = match subject {
-        Subject::Repository(id) => {
-            backup_alerts::of_repository(state, readings.now, kind, id).map(Verdict::Problem)
-        }
-        Subject::Node(node) => state.nodes.get(&node).map(|node| of_node(state, readings, kind, node)),
-        Subject::Cell(cell) => state.cells.cells.get(&cell).map(of_cell),
-        Subject::Vm(vm) => state.vms.get(&vm).map(|vm| of_vm(state, readings.now, kind, vm)),
-    };
-    verdict.unwrap_or(Verdict::Clear)
-}
-
-fn of_node(state: &State, readings: &Readings, kind: AlertKind, node: &Node) -> Verdict {
+fn rules(kind: AlertKind) -> &'static [Rule] {
+    use AlertKind as Kind;
     match kind {
-        AlertKind::NodeDown if node.up => Verdict::Clear,
-        AlertKind::NodeDown if has_planned_work(node, readings.now) => Verdict::Undecided,
-        AlertKind::NodeDown if is_powering_off(state) => Verdict::Undecided,
-        AlertKind::NodeDown => Verdict::Problem(codes::alert_node_down(&node.name)),
-        _ if !node.up => Verdict::Undecided,
-        AlertKind::NodeUnusable => match node.refusing_condition() {
-            Some((_, it)) => Verdict::Problem(codes::alert_node_unusable(&node.name, &it.message)),
-            None => Verdict::Clear,
-        },
-        AlertKind::OnBattery if state.version() >= 7 => {
-            match node.conditions().find(|(name, _)| *name == ON_BATTERY) {
-                Some((_, it)) => Verdict::Problem(codes::alert_on_battery(&node.name, &it.message)),
-                None => Verdict::Clear,
+        Kind::NoQuorum => &[Rule::Node(nodes::without_quorum)],
+        Kind::NodeDown => &[Rule::Node(nodes::down)],
+        Kind::NodeUnusable => &[Rule::Node(nodes::unusable)],
+        Kind::OnBattery => &[Rule::Node(nodes::on_battery)],
+        Kind::NodeDegraded
+        | Kind::DiskFailing
+        | Kind::DiskWorn
+        | Kind::UpsUnreadable
+        | Kind::UpsBatteryWorn => &[Rule::Node(nodes::conditions)],
+        Kind::DiskFilling => &[Rule::Node(nodes::disk_filling)],
+        Kind::DiskUnrecorded => &[Rule::Node(nodes::disk_unrecorded)],
+        Kind::DiskMissing => {
+            &[Rule::Node(nodes::disk_missing), Rule::Vm(|state, _, vm| missing_disk(state, vm).into())]
+        }
+        Kind::VmFailed => &[Rule::Vm(vms::failed)],
+        Kind::VmFailedOver => &[Rule::Vm(vms::failing_over)],
+        Kind::VmStuck => &[Rule::Vm(vms::stuck)],
+        Kind::VmUnprotected => &[Rule::Vm(vms::unprotected)],
+        Kind::FailoverImpaired => &[Rule::Vm(vms::cannot_fail_over)],
+        Kind::SnapshotsFailing => &[Rule::Vm(vms::snapshots_failing)],
+        Kind::BackupTooOld => &[Rule::Vm(vms::backup_too_old)],
+        Kind::BackupFailed => &[
+            Rule::Repository,
+            Rule::Vm(|state, _, vm| backup_alerts::of_vm(state, Kind::BackupFailed, vm).into()),
+        ],
+        Kind::DrillFailed => &[
+            Rule::Repository,
+            Rule::Vm(|state, _, vm| backup_alerts::of_vm(state, Kind::DrillFailed, vm).into()),
+        ],
+        Kind::BackupCheckFailed => &[Rule::Repository],
+        Kind::CellDown => &[Rule::Cell(cell_down)],
+        Kind::CellUnhealthy => &[Rule::Cell(cell_unhealthy)],
+        Kind::PowerAtRisk => &[Rule::Cluster(power_setup::risks)],
+        Kind::AlertsFailing => &[Rule::Cluster(failing_targets)],
+    }
+}
+
+/// Every verdict that is not [`Verdict::Clear`].
+pub fn verdicts(state: &State, readings: &Readings) -> Vec<(AlertKey, Verdict)> {
+    let mut found = Vec::new();
+    for &kind in AlertKind::ALL {
+        for rule in rules(kind) {
+            rule.decide(state, readings, kind, &mut |subject, verdict| {
+                if verdict != Verdict::Clear {
+                    found.push(((kind, subject), verdict));
+                }
+            });
+        }
+    }
+    found
+}
+
+impl Rule {
+    fn decide(
+        self,
+        state: &State,
+        readings: &Readings,
+        kind: AlertKind,
+        add: &mut dyn FnMut(Subject, Verdict),
+    ) {
+        match self {
+            Self::Node(rule) => state
+                .nodes
+                .values()
+                .for_each(|node| add(Subject::Node(node.id), rule(state, readings, kind, node))),
+            Self::Vm(rule) => {
+                for vm in state.vms.values() {
+                    // A drill reports the problems of its temporary VM itself.
+                    let is_leaving = vm.status == VmStatus::Deleting && kind != AlertKind::VmStuck
+                        || state.vault.drill_vms.contains_key(&vm.id);
+                    add(
+                        Subject::Vm(vm.id),
+                        if is_leaving { Verdict::Undecided } else { rule(state, readings.now, vm) },
+                    );
+                }
+            }
+            Self::Cell(rule) => {
+                state.cells.cells.values().for_each(|cell| add(Subject::Cell(cell.id), rule(cell)))
+            }
+            Self::Cluster(rule) => {
+                let causes = rule(state);
+                add(Subject::Cluster, (!causes.is_empty()).then(|| codes::problem_causes(&causes)).into());
+            }
+            Self::Repository => {
+                for &id in state.vault.repositories.keys() {
+                    add(
+                        Subject::Repository(id),
+                        backup_alerts::of_repository(state, readings.now, kind, id).into(),
+                    );
+                }
             }
         }
-        AlertKind::DiskFilling => of_disk(state, readings, node),
-        AlertKind::DiskMissing if state.has_trash() => {
-            missing_besides_vms(state, node.id).next().map_or(Verdict::Clear, Verdict::Problem)
-        }
-        _ => Verdict::Clear,
     }
 }
 
-fn of_disk(state: &State, readings: &Readings, node: &Node) -> Verdict {
-    let limit = state.alerts.policy.disk_percent;
-    match readings.disk_percent.get(&node.id) {
-        Some(used) if *used >= limit => Verdict::Problem(codes::alert_disk_filling(&node.name, used)),
-        Some(used) if *used <= limit.saturating_sub(DISK_MARGIN_PERCENT) => Verdict::Clear,
-        _ => Verdict::Undecided,
-    }
+/// The name of a subject, and its project if it is a VM. None if it no longer exists.
+pub fn name_of(state: &State, subject: Subject) -> Option<(String, Option<String>)> {
+    Some(match subject {
+        Subject::Node(node) => (state.nodes.get(&node)?.name.clone(), None),
+        Subject::Cell(cell) => (state.cells.cells.get(&cell)?.name.clone(), None),
+        Subject::Repository(id) => (state.vault.repositories.get(&id)?.name.clone(), None),
+        Subject::Cluster => (state.cluster.as_ref()?.name.clone(), None),
+        Subject::Vm(vm) => state.vms.get(&vm).map(|vm| (vm.name.clone(), Some(vm.project.clone())))?,
+    })
 }
 
-fn of_cell(cell: &Cell) -> Verdict {
+/// Whether the hosts are about to go off for a low battery, so that an alert about it must not wait.
+pub fn is_urgent(state: &State, kind: AlertKind) -> bool {
+    kind == AlertKind::OnBattery && state.holding_shutdown().is_some()
+}
+
+fn cell_down(cell: &Cell) -> Verdict {
     match (cell.up, cell.enabled) {
         (true, _) => Verdict::Clear,
         (false, true) => Verdict::Problem(codes::alert_cell_down(&cell.name)),
@@ -116,145 +151,18 @@ fn of_cell(cell: &Cell) -> Verdict {
     }
 }
 
-fn of_vm(state: &State, now: Timestamp, kind: AlertKind, vm: &Vm) -> Verdict {
-    let is_settled = vm.task_state.is_none() && vm.status != VmStatus::Build;
-    match kind {
-        _ if vm.status == VmStatus::Deleting => Verdict::Undecided,
-        AlertKind::VmFailed if vm.status == VmStatus::Error => Verdict::Problem(failure(vm)),
-        AlertKind::VmFailedOver if vm.status == VmStatus::Error => Verdict::Undecided,
-        AlertKind::VmFailed | AlertKind::VmFailedOver if !is_settled => Verdict::Undecided,
-        AlertKind::VmUnprotected => of_copies(state, now, vm),
-        AlertKind::BackupFailed | AlertKind::DrillFailed => {
-            backup_alerts::of_vm(state, kind, vm).map_or(Verdict::Clear, Verdict::Problem)
-        }
-        AlertKind::BackupTooOld => of_backup(state, now, vm),
-        AlertKind::DiskMissing => missing_disk(state, vm).map_or(Verdict::Clear, Verdict::Problem),
-        AlertKind::SnapshotsFailing if state.has_trash() => of_schedule(state, vm),
-        _ => Verdict::Clear,
-    }
+fn cell_unhealthy(cell: &Cell) -> Verdict {
+    let Some(problems) = cell.summary.as_ref().and_then(|it| it.problems.as_ref()).filter(|_| cell.up) else {
+        return Verdict::Undecided;
+    };
+    let failing: Vec<_> =
+        problems.headlines.iter().take(problems.failing as usize).map(String::as_str).collect();
+    (problems.failing > 0).then(|| codes::problem_of_cell(&cell.name, &failing)).into()
 }
 
-fn of_schedule(state: &State, vm: &Vm) -> Verdict {
-    let Some(schedule) = &vm.snapshots.schedule else { return Verdict::Clear };
-    let cause = obstacle_to_copy(state, vm).or_else(|| Some(schedule.failure.as_ref()?.reason.clone()));
-    cause.map_or(Verdict::Clear, |cause| Verdict::Problem(codes::alert_snapshots_failing(&name(vm), &cause)))
-}
-
-/// The message of an alert about a VM in ERROR.
-pub fn failure(vm: &Vm) -> Message {
-    let cause = vm.fault.as_ref().map_or_else(codes::cause_unknown, |fault| fault.message.clone());
-    codes::alert_vm_failed(&name(vm), &cause)
-}
-
-fn of_copies(state: &State, now: Timestamp, vm: &Vm) -> Verdict {
-    let Some(protection) = protection(state, vm) else { return Verdict::Clear };
-    let members = vm.mirror.iter().flat_map(|mirror| mirror.members());
-    let mut nodes = members.filter_map(|member| state.nodes.get(&member.node));
-    match (protection.state, protection.reason) {
-        (ProtectionState::Protected | ProtectionState::Removing, _) | (_, None) => Verdict::Clear,
-        // Both copies are current. An alert about this would hide a later loss of one.
-        (_, Some(reason)) if is_about_failover(&reason) => Verdict::Clear,
-        (ProtectionState::Resynchronising | ProtectionState::RestartNeeded, _) => Verdict::Undecided,
-        // A new VM has no copies to lose.
-        _ if vm.status == VmStatus::Build && !vm.keeps_disks() => Verdict::Undecided,
-        _ if nodes.any(|node| has_planned_work(node, now)) => Verdict::Undecided,
-        (_, Some(reason)) => Verdict::Problem(codes::alert_vm_unprotected(&name(vm), &reason)),
-    }
-}
-
-fn is_about_failover(reason: &Message) -> bool {
-    reason.as_coded().is_some_and(|it| matches!(it.code(), "other_node_cannot_run" | "failover_not_in_force"))
-}
-
-fn of_backup(state: &State, now: Timestamp, vm: &Vm) -> Verdict {
-    if !needs_backup(state, vm) {
-        return Verdict::Clear;
-    }
-    let max_age_s = state.alerts.policy.backup_max_age_s;
-    let is_too_old = |at: Timestamp| now.since_ms(at) > u64::from(max_age_s) * 1_000;
-    match state.backups.get(&vm.id) {
-        Some(at) if is_too_old(*at) => Verdict::Problem(codes::alert_backup_too_old(&name(vm), &max_age_s)),
-        Some(_) => Verdict::Clear,
-        // `holm vm backup` cannot save a VM without a node.
-        None if vm.claim.is_none() => Verdict::Undecided,
-        None if is_too_old(vm.created_at.max(state.alerts.enabled_at)) => {
-            Verdict::Problem(codes::alert_no_backup(&name(vm), &NO_BACKUP_TAG))
-        }
-        None => Verdict::Clear,
-    }
-}
-
-fn needs_backup(state: &State, vm: &Vm) -> bool {
-    state.alerts.policy.backup_max_age_s > 0 && !vm.metadata.tags.contains(NO_BACKUP_TAG)
-}
-
-fn is_powering_off(state: &State) -> bool {
-    state.shutdown.as_ref().is_some_and(|it| it.phase == ShutdownPhase::Off && it.powers_off)
-}
-
-fn has_planned_work(node: &Node, now: Timestamp) -> bool {
-    let began =
-        node.maintenance.iter().map(|work| work.since).chain(node.drain.map(|drain| drain.since)).max();
-    began.is_some_and(|began| now.since_ms(began.max(node.up_changed_at)) < PLANNED_WORK_MS)
-}
-
-/// The message that resolves an alert whose verdict is [`Verdict::Clear`].
-pub fn recovery(state: &State, (kind, subject): AlertKey) -> Message {
-    let alert = state.alerts.firing.get(&(kind, subject));
-    let former_name = alert.map_or("", |alert| &alert.name);
-    match subject {
-        Subject::Repository(id) if state.vault.repositories.contains_key(&id) => {
-            codes::alert_repository_recovered(&former_name)
-        }
-        Subject::Repository(_) => codes::alert_repository_deleted(&former_name),
-        Subject::Node(node) => match (state.nodes.get(&node), kind) {
-            (None, _) => codes::alert_node_removed(&former_name),
-            (Some(node), AlertKind::NodeDown) => codes::alert_node_back(&node.name),
-            (Some(node), AlertKind::DiskFilling) => {
-                codes::alert_disk_has_space(&node.name, &state.alerts.policy.disk_percent)
-            }
-            (Some(node), AlertKind::DiskMissing) => codes::alert_no_disk_missing(&node.name),
-            (Some(node), AlertKind::OnBattery) => codes::alert_power_back(&node.name),
-            (Some(node), _) => codes::alert_node_usable(&node.name),
-        },
-        Subject::Cell(cell) => match state.cells.cells.get(&cell) {
-            None => codes::alert_cell_removed(&former_name),
-            Some(cell) => codes::alert_cell_back(&cell.name),
-        },
-        Subject::Vm(vm) => match state.vms.get(&vm) {
-            None => codes::alert_vm_deleted(&former_name),
-            Some(vm) => recovery_of_vm(state, kind, vm),
-        },
-    }
-}
-
-fn recovery_of_vm(state: &State, kind: AlertKind, vm: &Vm) -> Message {
-    let node = vm.claim.as_ref().and_then(|claim| state.nodes.get(&claim.node));
-    match (kind, node) {
-        (AlertKind::DiskMissing, _) => codes::alert_no_disk_missing(&name(vm)),
-        (AlertKind::BackupFailed, _) => codes::alert_backups_not_failing(&name(vm)),
-        (AlertKind::DrillFailed, _) => codes::alert_drills_not_failing(&name(vm)),
-        (AlertKind::SnapshotsFailing, _) => codes::alert_snapshots_not_failing(&name(vm)),
-        (AlertKind::VmUnprotected, _) if vm.spec.policies.is_replicated => {
-            codes::alert_vm_protected(&name(vm))
-        }
-        (AlertKind::VmUnprotected, _) => codes::alert_vm_not_replicated(&name(vm)),
-        (AlertKind::BackupTooOld, _) if needs_backup(state, vm) && state.backups.contains_key(&vm.id) => {
-            codes::alert_backup_current(&name(vm))
-        }
-        (AlertKind::BackupTooOld, _) => codes::alert_backup_not_due(&name(vm)),
-        (AlertKind::VmFailedOver, Some(node))
-            if vm.status != VmStatus::Shutoff
-                && vm.spec.size.disk_gib > 0
-                && !vm.spec.policies.is_replicated =>
-        {
-            codes::disk_recreated(&codes::alert_vm_runs(&name(vm), &node.name))
-        }
-        (_, Some(node)) if vm.status != VmStatus::Shutoff => codes::alert_vm_runs(&name(vm), &node.name),
-        _ => codes::alert_vm_stopped(&name(vm)),
-    }
-}
-
-fn name(vm: &Vm) -> String {
-    qualified_name(&vm.project, &vm.name)
+fn failing_targets(state: &State) -> Vec<Message> {
+    let targets = state.alerts.targets.values();
+    targets
+        .filter_map(|it| Some(codes::problem_target_failing(&it.name, &it.problem.as_ref()?.message)))
+        .collect()
 }

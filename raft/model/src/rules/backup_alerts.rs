@@ -1,6 +1,6 @@
 //! The problems of repositories, and of the backups and drills of VMs.
 
-use crate::records::alert::{AlertKey, AlertKind, NO_BACKUP_TAG, Subject};
+use crate::records::alert::{AlertKind, NO_BACKUP_TAG};
 use crate::records::backup::{DAY_MS, NO_DRILL_TAG, Repository, Schedule};
 use crate::records::vm::Vm;
 use crate::rules::backups::drill_candidate;
@@ -12,19 +12,6 @@ use crate::values::message::Message;
 
 /// Every schedule runs daily, so work is overdue when it has missed a whole further day.
 const GRACE_MS: u64 = 2 * DAY_MS;
-
-pub fn keys(state: &State) -> impl Iterator<Item = AlertKey> {
-    use AlertKind::{BackupCheckFailed, BackupFailed, DrillFailed};
-    let of_repository = |id: &RepositoryId| {
-        [BackupFailed, BackupCheckFailed, DrillFailed].map(|kind| (kind, Subject::Repository(*id)))
-    };
-    let vms = state
-        .vault
-        .results
-        .keys()
-        .flat_map(|vm| [BackupFailed, DrillFailed].map(|kind| (kind, Subject::Vm(*vm))));
-    state.vault.repositories.keys().flat_map(of_repository).chain(vms)
-}
 
 pub fn of_repository(state: &State, now: Timestamp, kind: AlertKind, id: RepositoryId) -> Option<Message> {
     let Repository { name, writer, problems, checked_at, .. } = state.vault.repositories.get(&id)?;

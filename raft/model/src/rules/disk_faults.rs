@@ -219,7 +219,7 @@ fn describe_lost(state: &State, item: &TrashItem) -> Message {
     }
 }
 
-fn unexplained(state: &State, node: NodeId) -> Vec<Message> {
+pub(crate) fn unexplained(state: &State, node: NodeId) -> Vec<Message> {
     let lost = state.trash_on(node).filter(|item| is_lost(item));
     let mut messages: Vec<_> = lost.map(|item| describe_lost(state, item)).collect();
     let Some(files) = state.files.get(&node) else { return messages };

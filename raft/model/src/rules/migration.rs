@@ -15,9 +15,10 @@ use crate::values::codes;
 use crate::values::message::Message;
 use crate::values::resources::Resources;
 
-/// Whether a migration of `vm` that begins now keeps the guest running.
+/// Whether a migration of `vm` that begins now keeps the guest running. A VM in ERROR has no guest to keep.
 pub fn is_live(vm: &Vm, cold: bool) -> bool {
-    !cold && vm.power.want == WantPower::On
+    let has_failed = vm.status == VmStatus::Error && vm.task_state.is_none();
+    !cold && vm.power.want == WantPower::On && !has_failed
 }
 
 /// Checks that `vm` can leave its node. The [table of actions](crate::actions) checks the VM's phase.

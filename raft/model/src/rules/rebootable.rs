@@ -1,8 +1,9 @@
 //! The conditions for rebooting a node that the state alone decides. Apply, the controller and the node all check them.
 
-use crate::records::node::{Node, orphan_runs};
+use crate::records::node::Node;
 use crate::records::rolling_reboot::{ALLOWED, CAPABILITY, NEVER, NO_COMMAND};
 use crate::records::vm::WantPower;
+use crate::rules::switch_off::{VoteRisk, runs_orphan, vote_risks};
 use crate::state::replicated::State;
 use crate::values::codes;
 use crate::values::message::Message;
@@ -66,33 +67,23 @@ pub(crate) fn check_node(node: &Node) -> Result<(), Message> {
     if node.fence.is_some() {
         return Err(codes::reboot_node_fenced(&node.name));
     }
-    if report.orphans.values().any(orphan_runs) {
+    if runs_orphan(node) {
         return Err(codes::reboot_orphan_runs(&node.name));
     }
     Ok(())
 }
 
-/// Every other voter must be up, and together they must be a majority.
+/// A reboot runs unattended, so it accepts no risk even if a majority would remain.
 fn check_quorum(state: &State, node: &Node) -> Result<(), Message> {
-    let others = || state.voters.iter().filter(|voter| **voter != node.id);
-    match state.voters.len() {
-        0 => return Err(codes::reboot_voters_unknown()),
-        _ if state.nodes.len() == 1 => return Err(codes::reboot_single_node(&node.name)),
-        voters if others().count() <= voters / 2 => {
-            return Err(codes::reboot_loses_quorum(&node.name, &voters));
+    match vote_risks(state, node).first() {
+        Some(VoteRisk::Unknown) => Err(codes::reboot_voters_unknown()),
+        _ if state.nodes.len() == 1 => Err(codes::reboot_single_node(&node.name)),
+        Some(VoteRisk::TooFew(voters)) => Err(codes::reboot_loses_quorum(&node.name, voters)),
+        Some(VoteRisk::Changing) => Err(codes::reboot_voters_changing()),
+        Some(VoteRisk::Down(voter)) => Err(codes::reboot_voter_down(&voter.name, &node.name)),
+        Some(VoteRisk::InMaintenance(voter)) => {
+            Err(codes::reboot_voter_in_maintenance(&voter.name, &node.name))
         }
-        _ => {}
+        None => Ok(()),
     }
-    for voter in others() {
-        match state.nodes.get(voter) {
-            None => return Err(codes::reboot_voters_changing()),
-            Some(voter) if !voter.up => return Err(codes::reboot_voter_down(&voter.name, &node.name)),
-            // Its operator may switch it off at any time.
-            Some(voter) if voter.maintenance.is_some() => {
-                return Err(codes::reboot_voter_in_maintenance(&voter.name, &node.name));
-            }
-            Some(_) => {}
-        }
-    }
-    Ok(())
 }

@@ -1,11 +1,13 @@
 //! The replicated state: maps of records and the counters beside them. The maps are persistent data structures, so a
 //! clone is cheap and readers never delay apply.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use imbl::{OrdMap, OrdSet};
 use serde::{Deserialize, Serialize};
 
+use crate::records::accepted_risk::{AcceptedRisk, LossKind};
 use crate::records::access::Access;
 use crate::records::aggregate::Aggregate;
 use crate::records::cell::Top;
@@ -186,6 +188,9 @@ pub struct State {
     /// Empty before cluster version 7.
     #[serde(default, skip_serializing_if = "is_default")]
     pub fleet: Fleet,
+    /// Only for VMs that exist. Empty before cluster version 8.
+    #[serde(default, skip_serializing_if = "OrdMap::is_empty")]
+    pub accepted_risks: OrdMap<VmId, BTreeMap<LossKind, AcceptedRisk>>,
     pub window: Window,
     pub events: Ring,
 }

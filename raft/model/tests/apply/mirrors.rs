@@ -7,3 +7,4 @@ mod failover;
 mod healthy;
 mod members;
 mod site;
+mod switch_off;

@@ -100,3 +100,33 @@ fn alerts_are_read_and_written_unchanged() {
     let committed = committed("snapshot-alerts.mp", &bytes);
     assert_eq!((snapshot::decode(&committed).unwrap(), committed), (state, bytes));
 }
+
+#[test]
+fn problems_of_version_8_are_read_and_written_unchanged() {
+    let (leadership, resolve) = (Revision(40), Vec::new());
+    let raise = AlertKind::ALL
+        .iter()
+        .filter(|kind| kind.version() == 8)
+        .map(|kind| ((*kind, Subject::Cluster), "cause".into()))
+        .collect();
+    let problems =
+        Some(cell::CellProblems { failing: 1, warnings: 2, headlines: vec!["node n1 is down".into()] });
+    let report = ReportCell {
+        leadership,
+        cell: ClusterId(super::uuid(1)),
+        up: true,
+        summary: Some(cell::CellSummary { problems, ..Default::default() }),
+        known: Revision(7),
+        vms: Vec::new(),
+        gone: Vec::new(),
+        common: None,
+    };
+    for command in
+        [Command::ChangeAlerts(ChangeAlerts { leadership, raise, resolve }), Command::ReportCell(report)]
+    {
+        assert_eq!(command.needs_version(), 8);
+        let (name, entry) = (format!("entry-{}-problems.mp", command.name()), entry(command));
+        let committed = committed(&name, &entry.encode());
+        assert_eq!((Entry::decode(&committed).unwrap(), entry.encode()), (entry, committed));
+    }
+}

@@ -90,6 +90,7 @@ pub fn commands() -> Vec<Command> {
             up: true,
             summary: Some(CellSummary {
                 backups: None,
+                problems: None,
                 nodes: 3,
                 nodes_up: 2,
                 zones: BTreeMap::from([("bow".into(), zone)]),

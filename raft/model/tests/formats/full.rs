@@ -319,6 +319,7 @@ fn full() -> State {
     record.fault = Some(Fault { message: "it failed".into(), node: Some(NodeId(2)), at: Timestamp(8) });
     record.waiting_since = Some(Timestamp(9));
     record.recovery = Recovery {
+        was_real: false,
         failing_over: true,
         lost_host: Some("drain".into()),
         build_rounds: 2,
@@ -361,4 +362,15 @@ fn a_snapshot_of_records_with_every_field_is_read_and_written_unchanged() {
     let committed = committed("snapshot-5.mp", &bytes);
     assert_eq!(bytes, committed, "it is written differently");
     assert_eq!(snapshot::encode(&snapshot::decode(&committed).unwrap()), committed, "it is read differently");
+}
+
+#[test]
+fn snapshot_of_a_vm_that_was_real_is_read_and_written_unchanged() {
+    let mut state = full();
+    let id = *state.vms.keys().next().unwrap();
+    state.vms.get_mut(&id).unwrap().recovery.was_real = true;
+    let bytes = snapshot::encode(&state);
+    let committed = committed("snapshot-was-real.mp", &bytes);
+    assert!(snapshot::decode(&committed).unwrap().vms[&id].recovery.was_real);
+    assert_eq!(committed, bytes);
 }

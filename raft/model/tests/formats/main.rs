@@ -25,6 +25,7 @@ mod openstack;
 mod projects;
 mod resizes;
 mod restores;
+mod risks;
 mod rolling_reboot;
 mod rotation;
 mod samples;
@@ -189,6 +190,7 @@ fn snapshots_are_read_and_written_unchanged() {
         fleet::commands(),
         shutdown::commands(),
         iso::commands(),
+        risks::commands(),
     ]
     .concat();
     let is_later = |command: &Command| later.iter().any(|later| later.name() == command.name());

@@ -57,3 +57,10 @@ fn snapshot_with_a_migrating_drain_is_read_and_written_unchanged() {
     state.nodes.get_mut(&NodeId(1)).unwrap().drain = Some(drain);
     check("snapshot-migrating-drain.mp", &state);
 }
+
+#[test]
+fn snapshot_with_drained_vms_is_read_and_written_unchanged() {
+    let mut state = state_under(9, super::samples().into_iter().take(1));
+    state.nodes.get_mut(&NodeId(1)).unwrap().drained_vms.insert(vm());
+    check("snapshot-drained-vms.mp", &state);
+}

@@ -148,6 +148,7 @@ pub fn samples() -> Vec<Command> {
     samples.extend(super::fleet::commands());
     samples.extend(super::shutdown::commands());
     samples.extend(super::iso::commands());
+    samples.extend(super::risks::commands());
     samples.extend(copies::commands());
     samples.extend(super::migrations::commands());
     samples.extend(disk_snapshots::commands());
@@ -163,6 +164,7 @@ pub fn samples() -> Vec<Command> {
             | Command::ChangeFleet(_)
             | Command::ChangeShutdown(_)
             | Command::EjectIso(_)
+            | Command::ChangeRisks(_)
             | Command::PurgeVm(_)
             | Command::PurgeVolume(_)
             | Command::RestoreTrash(_)

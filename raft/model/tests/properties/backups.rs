@@ -3,7 +3,7 @@
 mod grace;
 
 use holm_model::alert::{AlertKind, Subject};
-use holm_model::alerts::{Readings, Verdict, verdict};
+use holm_model::alerts::{Readings, verdicts};
 use holm_model::backup::*;
 use holm_model::backups::{next_turns, runs};
 use holm_model::command::*;
@@ -237,12 +237,10 @@ impl Site {
 
     fn alerts(&self) -> Vec<AlertKind> {
         let readings = Readings { now: self.now, ..Readings::default() };
-        let kinds =
-            [AlertKind::BackupFailed, AlertKind::BackupCheckFailed, AlertKind::DrillFailed].into_iter();
-        kinds
-            .filter(|kind| {
-                verdict(&self.state, &readings, (*kind, Subject::Repository(REPOSITORY))) != Verdict::Clear
-            })
+        let found = verdicts(&self.state, &readings).into_iter();
+        found
+            .filter(|((_, subject), _)| *subject == Subject::Repository(REPOSITORY))
+            .map(|((kind, _), _)| kind)
             .collect()
     }
 }

@@ -3,6 +3,7 @@
 use holm_model::mirror::record::CopyState;
 use holm_model::names::qualified_name;
 use holm_model::node::Node;
+use holm_model::switch_off::only_current_copies;
 use holm_model::vm::{VmStatus, WantPower};
 use holm_model::{State, codes};
 
@@ -10,15 +11,9 @@ use super::verdict::Delay;
 
 /// Waits while a guest on another node may depend on the copy on `node`, for example because its own disk has failed.
 pub fn await_dispensable(state: &State, node: &Node) -> Result<(), Delay> {
-    let dependent = state.mirrors().find(|(vm, mirror)| {
-        vm.power.want == WantPower::On
-            && mirror.record.pair(node.id).is_some_and(|(own, other)| {
-                mirror.record.owner == Some(other.node)
-                    && matches!(other.state, CopyState::Dropped | CopyState::Joining)
-                    && own.state != CopyState::Dropped
-            })
-    });
-    dependent.map_or(Ok(()), |(vm, _)| {
+    // A stopped VM only waits for the end of the reboot.
+    let dependent = only_current_copies(state, node.id).find(|vm| vm.power.want == WantPower::On);
+    dependent.map_or(Ok(()), |vm| {
         Err(Delay::Waiting(codes::reboot_holds_last_copy(&qualified_name(&vm.project, &vm.name), &node.name)))
     })
 }

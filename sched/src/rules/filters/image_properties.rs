@@ -1,10 +1,13 @@
 //! Compares the needs of the image with the host: architecture, hypervisor and its version, machine mode, firmware;
 //! Nova's `ImagePropertiesFilter`. A node that does not report a property is refused to an image that asks for it,
 //! except for the version, as in Nova; a property without a value asks for nothing. A disk without a kernel needs
-//! firmware, whatever its properties: a node that says it has none would only fail to build it.
+//! firmware, whatever its properties: a node that says it has none would only fail to build it. The same holds for the
+//! boot helper. A real guest never moves to a node that simulates.
 
 use holm_model::codes;
+use holm_model::condition::BOOT_HELPER_MISSING;
 use holm_model::feasible::Refusal;
+use holm_model::hypervisors::simulates;
 use holm_model::image::ImageKind;
 use holm_model::node::version_number;
 
@@ -52,6 +55,16 @@ fn needs_firmware(request: &Request<'_>) -> bool {
 /// can tell.
 fn is_without_firmware(request: &Request<'_>, host: &Host<'_>) -> bool {
     needs_firmware(request) && reported(host, FIRMWARE) == Some("none")
+}
+
+/// Why the host cannot make the boot helper, if the VM needs it.
+fn missing_boot_helper<'h>(request: &Request<'_>, host: &'h Host<'_>) -> Option<&'h str> {
+    let report = host.node.report.as_ref().filter(|_| request.needs_boot_helper)?;
+    report.conditions.get(BOOT_HELPER_MISSING).map(|condition| condition.message.as_str())
+}
+
+fn would_simulate_real_guest(request: &Request<'_>, host: &Host<'_>) -> bool {
+    request.needs_real_hypervisor && simulates(host.node)
 }
 
 /// Property, capability and value wanted.
@@ -123,12 +136,22 @@ impl Filter for ImageProperties {
     }
 
     fn applies(&self, request: &Request<'_>) -> bool {
-        needs_firmware(request) || wanted(request).next().is_some() || wanted_version(request).is_some()
+        needs_firmware(request)
+            || request.needs_boot_helper
+            || request.needs_real_hypervisor
+            || wanted(request).next().is_some()
+            || wanted_version(request).is_some()
     }
 
     fn check(&self, request: &Request<'_>, host: &Host<'_>) -> Result<(), Refusal> {
         if is_without_firmware(request, host) {
             return Err(codes::no_firmware());
+        }
+        if would_simulate_real_guest(request, host) {
+            return Err(codes::obstacle_simulated_destination());
+        }
+        if let Some(reason) = missing_boot_helper(request, host) {
+            return Err(codes::labelled(&BOOT_HELPER_MISSING, &reason));
         }
         for (property, capability, value) in wanted(request) {
             let Some(has) = reported(host, capability) else {
@@ -147,6 +170,13 @@ impl Filter for ImageProperties {
                  boot from a kernel image with `holm vm create … --kernel IMAGE`"
                 .to_owned();
         }
+        if would_simulate_real_guest(request, host) {
+            return "give the node a real hypervisor. `holm node show NODE` shows why it simulates"
+                .to_owned();
+        }
+        if missing_boot_helper(request, host).is_some() {
+            return "install the packages for the boot helper, which `holm node show NODE` names".to_owned();
+        }
         "use an image that suits this node, or correct the property with \
          `holm image import FILE --property KEY=VALUE`. To see the node's capabilities, run \
          `holm node show NODE`"
@@ -158,6 +188,8 @@ impl Filter for ImageProperties {
             reported(host, capability).is_some_and(|has| offers(has, value))
         };
         !is_without_firmware(request, host)
+            && !would_simulate_real_guest(request, host)
+            && missing_boot_helper(request, host).is_none()
             && wanted(request).all(offers)
             && wanted_version(request).is_none_or(|wanted| {
                 host.summary().version == 0 || is_version(wanted, host.summary().version) == Some(true)

@@ -55,3 +55,13 @@ fn node_with_the_only_current_copy_is_not_rebooted() {
     assert!(site.decide(&Reboot));
     assert_eq!(site.turn().step, RebootStep::Requested);
 }
+
+#[test]
+fn request_is_withdrawn_when_the_other_copy_fails() {
+    let mut site = replicated(3, 2);
+    site.begin(OPTIONS);
+    proceed_to(&mut site, RebootStep::Requested);
+    site.cluster.drop_copy(site.vm, 3);
+    assert!(site.decide(&Reboot));
+    assert_eq!(site.turn().step, RebootStep::Draining);
+}

@@ -48,6 +48,9 @@ pub struct Recovery {
     /// The node whose drain stopped the VM; the VM is started again when that drain is over.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub stopped_for: Option<NodeId>,
+    /// The VM had a real guest when its last claim ended.
+    #[serde(skip_serializing_if = "is_default")]
+    pub was_real: bool,
 }
 
 impl Recovery {

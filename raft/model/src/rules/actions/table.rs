@@ -1,7 +1,8 @@
 //! The table of the actions that a VM allows in each phase.
 
 use super::Condition::{
-    self, Booted, CanRetry, InError, Off, On, StartsAfterDrain, StartsAfterJob, StartsAfterMigration,
+    self, Booted, CanRetry, InError, Off, OffOrStranded, On, StartsAfterDrain, StartsAfterJob,
+    StartsAfterMigration,
 };
 use super::Requirement::{
     self, DiskUnprotected, DisksMatch, DisksPresent, InCell, InRescue, NoIso, NoUnfinishedClone, NodeDown,
@@ -259,7 +260,7 @@ pub const TABLE: &[Row] = &[
         action: VmAction::Migrate,
         name: "migrate",
         phases: &[Running, Paused, Stopped],
-        conditional: &[(Failed, Off)],
+        conditional: &[(Failed, OffOrStranded)],
         requires: &[VolumesFilled, NoIso, NoUnfinishedClone, DisksMatch],
     },
 ];

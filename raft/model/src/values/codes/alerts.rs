@@ -28,4 +28,18 @@ codes! {
     alert_no_backup(vm, tag);
     alert_backup_current(vm);
     alert_backup_not_due(vm);
+    problem_of_node(node, causes);
+    problem_still_fenced();
+    problem_planned_absence(node);
+    problem_outage(node);
+    problem_vm_fits_nowhere(vm);
+    problem_vm_node_off(vm, node);
+    problem_vm_waits(vm, cause);
+    problem_restore_unfinished();
+    problem_no_failover(vm, cause);
+    problem_too_few_nodes(min);
+    problem_of_cell(cell, headlines);
+    problem_target_failing(target, cause);
+    problem_causes(causes);
+    problem_ended(name);
 }

@@ -12,6 +12,13 @@ codes! {
     shutdown_one_copy(vm);
     shutdown_vm_not_started(vm, cause);
     shutdown_cluster_recovered();
+    power_no_cycle(ups);
+    power_cycle_is_one_string(node);
+    power_cycle_has_no_program(node);
+    power_cycle_cuts_host(node);
+    power_ups_assumed(node, ups);
+    power_ups_unknown(node);
+    power_needs_upgrade();
     shutdown_more_problems();
     alert_on_battery(node, details);
     alert_power_back(node);

@@ -29,8 +29,17 @@ fn of_db(kind: AlertKind) -> AlertKey {
 
 /// The text of the problem, `undecided` or `clear`.
 fn verdict_at(site: &Site, key: AlertKey, disk_percent: &[(NodeId, u8)]) -> String {
-    let readings = Readings { now: site.now, disk_percent: disk_percent.iter().copied().collect() };
-    match alerts::verdict(&site.state, &readings, key) {
+    let readings = Readings {
+        now: site.now,
+        disk_percent: disk_percent.iter().copied().collect(),
+        without_quorum: None,
+    };
+    match alerts::verdicts(&site.state, &readings)
+        .into_iter()
+        .find(|it| it.0 == key)
+        .map_or(Verdict::Clear, |it| it.1)
+    {
+        Verdict::Expected(_) => "expected".into(),
         Verdict::Problem(message) => message.worded(),
         Verdict::Undecided => "undecided".into(),
         Verdict::Clear => "clear".into(),
@@ -126,6 +135,7 @@ fn cordoned_node_still_has_its_copy() {
     node.enabled = false;
     site.state.nodes.insert(B, node);
     assert_eq!(site.protection(), replication::ProtectionState::Degraded);
+    assert!(verdict(&site, of_db(AlertKind::FailoverImpaired)).starts_with("VM db cannot fail over: "));
     assert_eq!(verdict(&site, of_db(VmUnprotected)), "clear");
 }
 
@@ -138,7 +148,7 @@ fn maintenance_explains_an_absence_for_one_hour() {
     site.state.nodes.insert(B, node);
     site.set_up(B, false);
     let keys = [(NodeDown, Subject::Node(B)), of_db(VmUnprotected)];
-    assert_eq!(keys.map(|key| verdict(&site, key)), ["undecided", "undecided"]);
+    assert_eq!(keys.map(|key| verdict(&site, key)), ["expected", "expected"]);
     site.now = site.now.after_ms(HOUR_MS);
     assert!(verdict(&site, keys[0]).starts_with("node b is down."));
     assert!(verdict(&site, keys[1]).starts_with("VM db is not protected"));
@@ -221,4 +231,13 @@ fn repeated_report_of_a_quorum_loss_records_one_alert() {
         site.done(Command::ReportQuorumLoss(ReportQuorumLoss { node: B, since: Timestamp(5) }));
     }
     assert_eq!(awaited(&site, "ops"), [1]);
+}
+
+#[test]
+fn active_vm_whose_state_is_unknown_is_stuck() {
+    let (mut site, key) = (watched(), of_db(AlertKind::VmStuck));
+    assert_eq!(verdict(&site, key), "clear");
+    let observed = site.state.vms.get_mut(&DB).unwrap().observed.as_mut().unwrap();
+    observed.state = holm_model::vm::ObservedState::Unknown { reason: "its VMM hangs".into() };
+    assert_eq!(verdict(&site, key), "VM db is stuck: its VMM hangs. Run `holm vm show db`");
 }

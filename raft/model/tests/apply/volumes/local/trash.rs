@@ -192,7 +192,7 @@ fn schedule_without_space_deletes_its_oldest_snapshot_and_raises_an_alert() {
     .unwrap();
     let key = (alert::AlertKind::SnapshotsFailing, alert::Subject::Vm(vm_id(1)));
     let is_failing = |state: &State| {
-        matches!(alerts::verdict(state, &Default::default(), key), alerts::Verdict::Problem(_))
+        problems::all(state, &Default::default()).iter().any(|it| (it.kind, it.subject) == key)
     };
     scheduled(&mut state, 1, 1, operation::JobResult::Done);
     scheduled(&mut state, 2, 2, operation::JobResult::Done);

@@ -1,0 +1,72 @@
+//! The output for the risks of VMs.
+
+use holm_api::risk::{LossKind, LossRisk, RiskStatus, VmRisk};
+use holm_api::text::{Now, count};
+
+use super::{Record, field, indented, optional, project};
+use crate::output::table;
+
+impl Record for VmRisk {
+    const COLUMNS: &'static [&'static str] =
+        &["NAME", "STATUS", "NODE LOST", "DISK LOST", "SITE LOST", "DRILL"];
+    const SPARE: &'static [&'static str] = &["DISK LOST", "DRILL"];
+
+    fn name(&self) -> String {
+        self.name.clone()
+    }
+
+    fn row(&self, now: Now) -> Vec<String> {
+        let of = |loss: LossKind| self.losses.iter().find(|it| it.loss == loss);
+        let mut row = vec![self.name.clone(), self.status.as_str().to_owned()];
+        row.extend(LossKind::ALL.map(|loss| of(loss).map_or("unknown", |it| it.summary.as_str()).to_owned()));
+        row.push(of(LossKind::Site).and_then(|it| drill(it, now)).unwrap_or_default());
+        row
+    }
+
+    fn detail(&self, now: Now) -> String {
+        let head = [field("VM", &self.name), project(&self.project), field("Status", self.status.as_str())];
+        let mut parts = vec![table::fields(&head)];
+        parts.extend(self.losses.iter().map(|risk| section(risk, now)));
+        parts.join("\n")
+    }
+
+    fn footer(risks: &[Self]) -> Vec<String> {
+        let line = |status: RiskStatus, what: &str| {
+            let vms = risks.iter().filter(|it| it.status == status).count();
+            (vms > 0).then(|| format!("{} {what}. For details, run `holm risk show NAME`.", count(vms, "VM")))
+        };
+        let lines = [
+            line(RiskStatus::Lapsed, "with a worse risk than was accepted"),
+            line(RiskStatus::AtRisk, "at risk"),
+            line(RiskStatus::Unknown, "in cells, which this list does not assess"),
+        ];
+        lines.into_iter().flatten().collect()
+    }
+}
+
+/// None if the result does not depend on a backup.
+fn drill(risk: &LossRisk, now: Now) -> Option<String> {
+    risk.backup_at.as_ref()?;
+    Some(
+        risk.drilled_at.as_ref().map_or_else(|| "not proved".to_owned(), |at| format!("{} ago", now.age(at))),
+    )
+}
+
+fn section(risk: &LossRisk, now: Now) -> String {
+    let place = risk.repository.as_ref().map(|name| format!(", in {name}")).unwrap_or_default();
+    let status = match risk.status {
+        RiskStatus::Lapsed => "lapsed, because the risk has become worse or the VM has a new volume",
+        status => status.as_str(),
+    };
+    let accepted =
+        risk.acceptance.as_ref().map(|it| format!("{} ago by {}: {}", now.age(&it.at), it.actor, it.reason));
+    let fields = table::fields(&[
+        field("Result", &risk.summary),
+        field("Status", status),
+        optional("Backup", risk.backup_at.as_ref().map(|at| format!("{} ago{place}", now.age(at)))),
+        optional("Drill", drill(risk, now)),
+        optional("Accepted", accepted),
+        field("Details", risk.reasons.join("\n")),
+    ]);
+    format!("If the {} is lost:\n{}", risk.loss.as_str(), indented(&fields))
+}

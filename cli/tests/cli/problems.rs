@@ -1,0 +1,201 @@
+//! Causes each kind of problem, and follows its headline through the check, a webhook and an email, and then to its end.
+
+mod site;
+
+use std::collections::BTreeSet;
+
+use self::site::Step::{Holm, InCell, Kill, Settings, Shell, Start, Try, Ups};
+use self::site::{Case, Site};
+
+const HOST: &[Case] = &[
+    Case {
+        cause: &[Shell(r#"echo "echo '{\"smart_status\":{\"passed\":false}}'" > n1/smartctl"#)],
+        problems: &[("disk-failing", "node n1 has a failing disk", true)],
+        cure: &[Shell("rm n1/smartctl")],
+    },
+    Case {
+        cause: &[Shell(
+            r#"echo "echo '{\"nvme_smart_health_information_log\":{\"critical_warning\":0,\"percentage_used\":100}}'" > n1/smartctl"#,
+        )],
+        problems: &[("disk-worn", "node n1 has a worn disk", false)],
+        cure: &[Shell("rm n1/smartctl")],
+    },
+    Case {
+        cause: &[Holm("alert policy set --disk-percent 1")],
+        problems: &[("disk-filling", "node n1 is low on disk space", false)],
+        cure: &[Holm("alert policy set --disk-percent 100")],
+    },
+    Case {
+        cause: &[Shell("mv n1/vms n1/away; mkdir n1/vms")],
+        problems: &[("node-unusable", "node n1 has a fault", true)],
+        cure: &[Shell("rm -r n1/vms; mv n1/away n1/vms")],
+    },
+    Case {
+        cause: &[Shell(
+            "mkdir -p n1/vms/volumes; echo data > n1/vms/volumes/01900000-0000-7000-8000-000000000001.img",
+        )],
+        problems: &[
+            ("disk-unrecorded", "node n1 has disks that differ from their records", true),
+            ("node-degraded", "node n1 needs attention", true),
+        ],
+        cure: &[Shell("rm n1/vms/volumes/*.img")],
+    },
+];
+
+const VMS: &[Case] = &[
+    Case {
+        cause: &[
+            Holm("alert target create broken --webhook REFUSING"),
+            Try("vm create lost --image debian --memory 64M --selector rack=none --on-no-host fail"),
+        ],
+        problems: &[
+            ("vm-failed", "VM lost has failed", true),
+            ("alerts-failing", "cluster dev cannot deliver alerts", true),
+        ],
+        cure: &[Holm("vm delete lost"), Holm("alert target delete broken")],
+    },
+    Case {
+        cause: &[
+            Holm("vm create db --image debian --memory 64M --disk 1G"),
+            Holm("alert policy set --backup-max-age 1s"),
+        ],
+        problems: &[("backup-too-old", "VM db needs a backup", false)],
+        cure: &[Holm("alert policy set --backup-max-age 1h")],
+    },
+    Case {
+        cause: &[
+            Holm("backup repository create nas @/nas"),
+            Holm("backup create db"),
+            Holm("vm set db --metadata drill-expect=READY --metadata drill-timeout=1s"),
+            Try("backup drill db"),
+            Shell("mv nas away"),
+            Try("backup create db"),
+            Try("backup check"),
+        ],
+        problems: &[
+            ("drill-failed", "VM db has failed its restore drill", true),
+            ("backup-failed", "repository nas has a failed backup", true),
+            ("backup-check-failed", "repository nas has failed its check", true),
+        ],
+        cure: &[
+            Shell("mv away nas"),
+            Holm("vm set db --tag no-drill"),
+            Holm("backup create db"),
+            Holm("backup check"),
+        ],
+    },
+    Case {
+        cause: &[Holm("snapshot schedule db --every 1d --keep 3"), Shell("rm n1/vms/*/root.img")],
+        problems: &[
+            ("disk-missing", "VM db is missing a disk", true),
+            ("snapshots-failing", "VM db gets no snapshots", true),
+        ],
+        cure: &[Holm("vm rebuild db --image debian")],
+    },
+];
+
+const CELLS: &[Case] = &[
+    Case {
+        cause: &[InCell("vm create far --image debian --memory 64M --selector rack=none --no-wait")],
+        problems: &[("cell-unhealthy", "cell berlin reports problems", true)],
+        cure: &[InCell("vm delete far")],
+    },
+    Case {
+        cause: &[InCell("dev down --keep")],
+        problems: &[("cell-down", "cell berlin is unreachable", true)],
+        cure: &[InCell("dev up")],
+    },
+];
+
+const NODES: &[Case] = &[
+    Case {
+        cause: &[
+            Holm("cluster policy set --lease-ttl 9s --margin 2s"),
+            Holm("node label n3 rack=a"),
+            Holm(
+                "vm create till --image debian --memory 64M --availability failover --disk-loss recreate --selector rack=a",
+            ),
+            Kill(3),
+        ],
+        problems: &[
+            ("node-down", "node n3 is down", true),
+            ("vm-failed-over", "VM till is failing over", false),
+            ("vm-stuck", "VM till is stuck", true),
+        ],
+        cure: &[Start],
+    },
+    Case {
+        cause: &[Holm("vm stop till --force"), Kill(2), Kill(3)],
+        problems: &[("no-quorum", "node n1 has no quorum", true)],
+        cure: &[Start],
+    },
+    Case {
+        cause: &[Holm("node remove n2")],
+        problems: &[("failover-impaired", "VM till cannot fail over", true)],
+        cure: &[Holm("vm delete till")],
+    },
+];
+
+const POWER: &[Case] = &[
+    Case {
+        cause: &[Settings("[ups]\nname = 'otherUPS'\ncycle_command = 'upscmd -p secret'")],
+        problems: &[
+            ("ups-unreadable", "node n1 cannot read its UPS", true),
+            ("power-at-risk", "cluster dev is not prepared for a power failure", false),
+        ],
+        cure: &[Settings("[ups]\nname = 'UPS'")],
+    },
+    Case {
+        cause: &[Ups("OL RB")],
+        problems: &[("ups-battery-worn", "node n1 needs a new UPS battery", true)],
+        cure: &[Ups("OL")],
+    },
+    // A low battery does not wait for the policy.
+    Case {
+        cause: &[Holm("alert policy set --delay 1h --group 1h"), Ups("OB LB")],
+        problems: &[("on-battery", "node n1 has lost mains power", true)],
+        cure: &[Ups("OL"), Holm("alert policy set --delay 0 --group 0")],
+    },
+];
+
+#[test]
+fn every_kind_has_a_case() {
+    let cases = [HOST, VMS, CELLS, NODES, POWER].into_iter().flatten();
+    let covered: BTreeSet<_> = cases.flat_map(|case| case.problems).map(|problem| problem.0).collect();
+    let all = holm_api::check::AlertKind::ALL.iter().map(|kind| kind.as_str());
+    // It needs DRBD, so the lab's proof `no-kvm` has its case.
+    assert_eq!(Vec::from_iter(all.filter(|kind| !covered.contains(kind))), ["vm-unprotected"]);
+}
+
+#[test]
+fn problems_of_a_host() {
+    Site::new("problems of a host", 1).inspect(|site| site.follow(HOST));
+}
+
+#[test]
+fn problems_of_vms_and_backups() {
+    Site::new("problems of VMs", 1).inspect(|site| site.follow(VMS));
+}
+
+#[test]
+fn problems_of_cells() {
+    Site::new("problems of cells", 1).and_then(Site::with_cell).inspect(|site| site.follow(CELLS));
+}
+
+#[test]
+fn problems_of_nodes() {
+    Site::new("problems of nodes", 3).inspect(|site| site.follow(NODES));
+}
+
+#[test]
+fn problems_of_the_power() {
+    Site::new("problems of the power", 1).and_then(Site::with_ups).inspect(|site| site.follow(POWER));
+}
+
+#[test]
+fn node_that_is_off_for_maintenance_is_only_a_note() {
+    let Some(site) = Site::new("a node in maintenance", 3) else { return };
+    site.perform(&[Holm("node maintenance n3 on"), Kill(3)]);
+    site.until_listed(("node-down", "node n3 is down", false));
+    site.cluster.dev.check();
+}

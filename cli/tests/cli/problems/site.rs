@@ -1,0 +1,151 @@
+//! A cluster that sends its alerts to a webhook and by email, and the steps that cause and cure its problems.
+
+use std::fs;
+use std::process::Command;
+
+use holm_api::AlertState::{Firing, Resolved};
+use holm_api::check::{Finding, HealthProblem, Level};
+use holm_harness::ups::Ups;
+use holm_testing::{send_signal, skip, until_some};
+use nix::sys::signal::Signal;
+
+use crate::alerts::receivers::{Hook, MailServer};
+use crate::cluster::{Cluster, succeeded};
+
+/// The kind, the headline, and whether it fails the check.
+type Expected = (&'static str, &'static str, bool);
+
+pub struct Case {
+    pub cause: &'static [Step],
+    pub problems: &'static [Expected],
+    pub cure: &'static [Step],
+}
+
+pub enum Step {
+    /// `REFUSING` stands for a webhook that accepts nothing.
+    Holm(&'static str),
+    /// A command that fails.
+    Try(&'static str),
+    InCell(&'static str),
+    /// `n1` is the data directory of that node.
+    Shell(&'static str),
+    /// Restarts `n1` with this section. `UPS` stands for the name of the UPS.
+    Settings(&'static str),
+    Ups(&'static str),
+    Kill(usize),
+    Start,
+}
+
+pub struct Site {
+    pub cluster: Cluster,
+    cell: Option<Cluster>,
+    ups: Option<Ups>,
+    hook: Hook,
+    refusing: Hook,
+    mail: MailServer,
+}
+
+fn cluster(nodes: u8) -> Option<Cluster> {
+    let cluster = Cluster::down()?;
+    cluster.good(&format!("dev up --nodes {nodes} --hypervisor simulated"));
+    fs::write(cluster.path("debian.raw"), vec![7; 1 << 20]).unwrap();
+    cluster.good("image import @/debian.raw");
+    Some(cluster)
+}
+
+impl Site {
+    pub fn new(test: &str, nodes: u8) -> Option<Self> {
+        let (mail, cluster, hook, refusing) =
+            (MailServer::start(test)?, cluster(nodes)?, Hook::start(), Hook::start());
+        refusing.respond_with(503);
+        fs::create_dir(cluster.path("nas")).unwrap();
+        std::os::unix::fs::symlink(cluster.data_dir(&"n1".into()), cluster.path("n1")).unwrap();
+        cluster.good("alert policy set --delay 0 --group 0 --disk-percent 100");
+        cluster.good(&format!("alert target create hook --webhook {}", hook.url()));
+        cluster.good(&format!("alert target create mail --email a@example.com --smtp {}", mail.address));
+        Some(Self { cluster, cell: None, ups: None, hook, refusing, mail })
+    }
+
+    pub fn with_cell(self) -> Option<Self> {
+        let cell = cluster(1)?;
+        cell.good(&format!("cell join {} --name berlin", self.cluster.good("cell token create").trim()));
+        Some(Self { cell: Some(cell), ..self })
+    }
+
+    pub fn with_ups(self) -> Option<Self> {
+        if !nix::unistd::geteuid().is_root() {
+            skip("problems of the power", "needs root");
+            return None;
+        }
+        Some(Self { ups: Some(Ups::start("problems of the power")?), ..self })
+    }
+
+    pub fn follow(&self, cases: &[Case]) {
+        for case in cases {
+            self.perform(case.cause);
+            let listed: Vec<_> = case.problems.iter().map(|expected| self.until_listed(*expected)).collect();
+            let table = String::from_utf8(self.cluster.run("check").stdout).unwrap();
+            for it in &listed {
+                assert!(table.contains(&it.headline), "{table}");
+                assert_eq!(self.hook.wait(&it.kind, &it.name, Firing).1.headline, it.headline);
+                self.mail.wait(&[&it.headline]);
+                let advised = self.cluster.run(&it.action.command[1..].join(" "));
+                assert!(advised.status.success() || it.kind == "no-quorum", "{it:?}: {advised:?}");
+            }
+            self.perform(case.cure);
+            for it in &listed {
+                self.mail.wait(&[&self.hook.wait(&it.kind, &it.name, Resolved).1.headline]);
+                until_some("the end in the check", || self.check(&it.headline).0.is_none().then_some(()));
+            }
+        }
+    }
+
+    pub fn until_listed(&self, (kind, headline, fails): Expected) -> HealthProblem {
+        let (finding, code) = until_some(headline, || {
+            let (finding, code) = self.check(headline);
+            finding.zip(code)
+        });
+        let problem = finding.problem.unwrap();
+        assert_eq!((problem.kind.as_str(), finding.level == Level::Wrong), (kind, fails));
+        assert!(!fails || code == 1, "the check exits with {code} for {kind}");
+        problem
+    }
+
+    /// The finding with this headline, and the exit code.
+    fn check(&self, headline: &str) -> (Option<Finding>, Option<i32>) {
+        let output = self.cluster.run("check -o json");
+        let findings: Vec<Finding> = serde_json::from_slice(&output.stdout).unwrap();
+        (
+            findings.into_iter().find(|it| it.problem.as_ref().is_some_and(|it| it.headline == headline)),
+            output.status.code(),
+        )
+    }
+
+    pub fn perform(&self, steps: &[Step]) {
+        let cluster = &self.cluster;
+        for step in steps {
+            match step {
+                Step::Holm(line) => drop(cluster.good(&line.replace("REFUSING", &self.refusing.url()))),
+                Step::Try(line) => cluster.bad(line, &[]),
+                Step::InCell(line) => drop(self.cell.as_ref().unwrap().good(line)),
+                Step::Shell(script) => drop(succeeded(
+                    script,
+                    Command::new("sh").args(["-ec", script]).current_dir(cluster.path("")).output().unwrap(),
+                )),
+                Step::Settings(section) => {
+                    let (file, section) = (
+                        cluster.path("n1/holmd.toml"),
+                        section.replace("UPS", &self.ups.as_ref().unwrap().name),
+                    );
+                    let before = fs::read_to_string(&file).unwrap();
+                    fs::write(file, format!("{}\n{section}\n", before.split("[ups]").next().unwrap()))
+                        .unwrap();
+                    self.perform(&[Step::Kill(1), Step::Start]);
+                }
+                Step::Ups(status) => self.ups.as_ref().unwrap().set(status),
+                Step::Kill(node) => send_signal(cluster.dev.pid(node - 1), Signal::SIGKILL),
+                Step::Start => drop(cluster.good("dev up")),
+            }
+        }
+    }
+}

@@ -1,0 +1,28 @@
+//! The number of problems of each kind. A scrape contacts no other node, so only this node's disk is measured.
+
+use std::collections::BTreeMap;
+
+use holm_model::alert::AlertKind;
+use holm_model::alerts::Readings;
+
+use super::text::Text;
+use crate::app::App;
+use crate::ops::usage::current::own_disk_percent;
+
+pub fn render(text: &mut Text, app: &App) {
+    let own = app.raft.node_id();
+    let readings = Readings {
+        now: app.raft.now(),
+        disk_percent: own_disk_percent(app).map(|used| (own, used)).into_iter().collect(),
+        without_quorum: app.raft.status().borrow().leader.is_none().then_some(own),
+    };
+    let mut counts: BTreeMap<_, u64> =
+        AlertKind::ALL.iter().map(|kind| ((*kind, kind.severity()), 0)).collect();
+    for problem in holm_model::problems::all(&app.raft.state().state, &readings) {
+        *counts.entry((problem.kind, problem.severity)).or_default() += 1;
+    }
+    text.family("holm_problems", "gauge", "Problems of the cluster, by kind and severity.");
+    for ((kind, severity), count) in counts {
+        text.sample("holm_problems", &[("kind", &kind.as_str()), ("severity", &severity.as_str())], count);
+    }
+}

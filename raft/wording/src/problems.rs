@@ -1,0 +1,111 @@
+//! The headline and the next action of each kind of problem.
+
+use holm_model::alert::{AlertKind, Subject};
+use holm_model::names::qualified_name;
+
+/// The command of `holm` that leads on from a problem. It changes nothing.
+enum Action {
+    /// Shows the subject.
+    Show,
+    /// These words, followed by the subject's name.
+    OnSubject(&'static str),
+    Run(&'static str),
+}
+
+/// The present and the past form of the headline, and the action.
+fn describe(kind: AlertKind) -> (&'static str, &'static str, Action) {
+    use Action::{OnSubject, Run, Show};
+    match kind {
+        AlertKind::NoQuorum => ("has no quorum", "had no quorum", Run("cluster status")),
+        AlertKind::NodeDown => ("is down", "was down", Show),
+        AlertKind::NodeUnusable => ("has a fault", "had a fault", Show),
+        AlertKind::CellDown => ("is unreachable", "was unreachable", Show),
+        AlertKind::DiskFilling => {
+            ("is low on disk space", "was low on disk space", Run("vm top --sort disk"))
+        }
+        AlertKind::VmFailed => ("has failed", "had failed", Show),
+        AlertKind::VmFailedOver => ("is failing over", "failed over", Show),
+        AlertKind::VmUnprotected => {
+            ("has lost its second copy", "had lost its second copy", OnSubject("vm copies show"))
+        }
+        AlertKind::BackupTooOld => ("needs a backup", "needed a backup", OnSubject("risk show")),
+        AlertKind::DiskMissing => ("is missing a disk", "was missing a disk", Show),
+        AlertKind::SnapshotsFailing => ("gets no snapshots", "got no snapshots", Show),
+        AlertKind::BackupFailed => {
+            ("has a failed backup", "had a failed backup", Run("backup status --all-projects"))
+        }
+        AlertKind::BackupCheckFailed => ("has failed its check", "had failed its check", Show),
+        AlertKind::DrillFailed => (
+            "has failed its restore drill",
+            "had failed its restore drill",
+            Run("backup status --all-projects"),
+        ),
+        AlertKind::OnBattery => ("has lost mains power", "had lost mains power", Show),
+        AlertKind::NodeDegraded => ("needs attention", "needed attention", Show),
+        AlertKind::DiskFailing => ("has a failing disk", "had a failing disk", Show),
+        AlertKind::DiskWorn => ("has a worn disk", "had a worn disk", Show),
+        AlertKind::DiskUnrecorded => {
+            ("has disks that differ from their records", "had disks that differed from their records", Show)
+        }
+        AlertKind::UpsUnreadable => ("cannot read its UPS", "could not read its UPS", Show),
+        AlertKind::UpsBatteryWorn => ("needs a new UPS battery", "needed a new UPS battery", Show),
+        AlertKind::PowerAtRisk => (
+            "is not prepared for a power failure",
+            "was not prepared for a power failure",
+            Run("cluster shutdown --dry-run"),
+        ),
+        AlertKind::VmStuck => ("is stuck", "was stuck", Show),
+        AlertKind::FailoverImpaired => ("cannot fail over", "could not fail over", OnSubject("risk show")),
+        AlertKind::CellUnhealthy => ("reports problems", "reported problems", Show),
+        AlertKind::AlertsFailing => {
+            ("cannot deliver alerts", "could not deliver alerts", Run("alert target list"))
+        }
+    }
+}
+
+/// A problem and the name of its subject.
+pub struct Topic<'a> {
+    pub kind: AlertKind,
+    pub subject: Subject,
+    pub name: &'a str,
+    /// The project of a VM.
+    pub project: Option<&'a str>,
+}
+
+impl Topic<'_> {
+    /// A few words that contain no free text, and so are safe in the header of an email.
+    pub fn headline(&self) -> String {
+        self.sentence(describe(self.kind).0)
+    }
+
+    pub fn resolved_headline(&self) -> String {
+        self.sentence(describe(self.kind).1) + " (resolved)"
+    }
+
+    /// The words of the command to run next.
+    pub fn command(&self) -> Vec<String> {
+        let (words, takes_name) = match describe(self.kind).2 {
+            Action::Show => (self.noun_and_command().1, self.subject != Subject::Cluster),
+            Action::OnSubject(words) => (words, true),
+            Action::Run(words) => (words, false),
+        };
+        let project = self.project.into_iter().flat_map(|project| ["--project", project]);
+        let subject = [self.name].into_iter().chain(project).filter(|_| takes_name);
+        ["holm"].into_iter().chain(words.split(' ')).chain(subject).map(str::to_owned).collect()
+    }
+
+    fn sentence(&self, predicate: &str) -> String {
+        let name = self.project.map_or_else(|| self.name.to_owned(), |it| qualified_name(it, self.name));
+        format!("{} {name} {predicate}", self.noun_and_command().0)
+    }
+
+    fn noun_and_command(&self) -> (&'static str, &'static str) {
+        match self.subject {
+            Subject::Node(_) => ("node", "node show"),
+            Subject::Cell(_) => ("cell", "cell show"),
+            Subject::Vm(_) => ("VM", "vm show"),
+            Subject::Repository(_) => ("repository", "backup repository show"),
+            Subject::Cluster => ("cluster", "cluster status"),
+        }
+    }
+}

@@ -1,0 +1,207 @@
+//! Finds the backup that would serve a VM best after a loss, and each reason to doubt it.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::{Ipv4Addr, Ipv6Addr};
+
+use holm_model::accepted_risk::{DataAtRisk, LossKind, Weakness};
+use holm_model::backup::{Backup, DAY_MS, GRACE_VERSION, Location, Repository};
+use holm_model::backups::{is_backup_of, lineage};
+use holm_model::disk_series::{in_backup, of_disk, of_image};
+use holm_model::names::qualified_name;
+use holm_model::vm::Vm;
+use holm_model::{State, Timestamp, VmId};
+
+use super::prospect::Prospect;
+
+/// The age limit without one in the alert policy. A daily schedule has missed a whole run by then.
+const OLD_MS: u64 = 2 * DAY_MS;
+
+pub struct Catalog<'a> {
+    state: &'a State,
+    now: Timestamp,
+    by_vm: BTreeMap<VmId, Vec<&'a Backup>>,
+}
+
+impl<'a> Catalog<'a> {
+    pub fn new(state: &'a State, now: Timestamp) -> Self {
+        let mut by_vm: BTreeMap<VmId, Vec<&Backup>> = BTreeMap::new();
+        for (vm, backup) in state.vault.catalog.values().filter_map(|it| Some((it.vm()?, it))) {
+            by_vm.entry(vm).or_default().push(backup);
+        }
+        Self { state, now, by_vm }
+    }
+
+    /// A backup without doubts goes before a newer one with doubts.
+    pub fn best(&self, vm: &Vm, loss: LossKind) -> Prospect {
+        let saved = lineage(self.state, vm.id).filter_map(|id| self.by_vm.get(&id)).flatten().copied();
+        let saved: Vec<&Backup> = saved.filter(|it| is_backup_of(self.state, it, vm)).collect();
+        let stored = saved.iter().filter_map(|backup| self.stored(vm, backup, loss));
+        let best = stored.chain(self.downloaded(vm, &saved)).min_by_key(|it| {
+            let is_old = it.exposure.weaknesses.contains(&Weakness::OldBackup);
+            (it.exposure.data, is_old, it.repository.is_none(), Reverse(it.backup_at))
+        });
+        let mut best = best.unwrap_or_else(|| {
+            let mut none = Prospect::losing(DataAtRisk::All);
+            let lack = if saved.is_empty() { "no backup" } else { "no intact backup of its present disks" };
+            none.note(format!("the VM has {lack}. {}", self.advice(vm)));
+            none
+        });
+        if saved.iter().any(|it| it.damage.is_some() && Some(it.content.taken_at) > best.backup_at) {
+            best.note("a damaged backup does not count. To see it, run `holm backup list`");
+        }
+        best
+    }
+
+    fn advice(&self, vm: &Vm) -> String {
+        if self.state.vault.repositories.is_empty() {
+            return "Set up backups with `holm backup repository create`".to_owned();
+        }
+        let name = qualified_name(&vm.project, &vm.name);
+        format!("Run `holm backup create {name}`, and check that a schedule covers the VM")
+    }
+
+    fn since(&self, vm: &Vm, at: Timestamp, is_partial: bool) -> Prospect {
+        let mut prospect = Prospect { backup_at: Some(at), ..Prospect::losing(DataAtRisk::SinceBackup) };
+        let limit_ms = match self.state.alerts.policy.backup_max_age_s {
+            0 => OLD_MS,
+            seconds => u64::from(seconds) * 1_000,
+        };
+        if self.now.since_ms(at) > limit_ms {
+            prospect.weaken(Weakness::OldBackup, format!("the backup is old. {}", self.advice(vm)));
+        }
+        if is_partial {
+            let reason =
+                format!("the backup lacks a disk that was added or replaced later. {}", self.advice(vm));
+            prospect.weaken(Weakness::PartialBackup, reason);
+        }
+        prospect
+    }
+
+    /// The number of the present local disks of `vm` that `backup` has, and the number that it lacks.
+    fn coverage(&self, vm: &Vm, backup: &Backup) -> (usize, usize) {
+        let (disks, series) = (self.state.local_disks_of(vm), in_backup(backup));
+        let has = disks.iter().filter(|disk| series.contains(&of_disk(self.state, disk.id))).count();
+        (has, disks.len() - has)
+    }
+
+    fn stored(&self, vm: &Vm, backup: &Backup, loss: LossKind) -> Option<Prospect> {
+        let (state, (has, lacks)) = (self.state, self.coverage(vm, backup));
+        if backup.damage.is_some() || (has == 0 && lacks > 0) {
+            return None;
+        }
+        let repository = state.vault.repositories.get(&backup.repository)?;
+        let mut prospect = self.since(vm, backup.content.taken_at, lacks > 0);
+        prospect.repository = Some(repository.id);
+        doubt_repository(&mut prospect, repository, loss);
+        let own = vm.claim.as_ref().map(|claim| claim.node);
+        if loss == LossKind::Site || !state.nodes.values().any(|node| node.up && Some(node.id) != own) {
+            self.doubt_without_cluster(&mut prospect, vm, backup, repository);
+        }
+        self.add_drill(&mut prospect, vm, backup);
+        Some(prospect)
+    }
+
+    /// The repository's key and the images are lost with the last node.
+    fn doubt_without_cluster(
+        &self,
+        prospect: &mut Prospect,
+        vm: &Vm,
+        backup: &Backup,
+        repository: &Repository,
+    ) {
+        let (state, name, content) = (self.state, &repository.name, &backup.content);
+        if !repository.is_sheet_confirmed {
+            let first =
+                if state.version() < GRACE_VERSION { "`holm cluster upgrade`, and then " } else { "" };
+            let confirm = format!("`holm backup repository set {name} --test-passphrase`");
+            let reason = format!(
+                "a restore would need the recovery sheet, which is not confirmed. Run {first}{confirm}"
+            );
+            prospect.weaken(Weakness::UnconfirmedSheet, reason);
+        }
+        let images = vm.spec.kernel.iter().chain([&vm.spec.image]).filter_map(|id| state.images.get(id));
+        let images: BTreeSet<_> = images.filter_map(|image| of_image(&image.sha256)).collect();
+        if !content.left_out.is_empty() && images.iter().any(|image| !content.series.contains(image)) {
+            let reason = format!("the backup lacks {}. {}", content.left_out.join(", "), self.advice(vm));
+            prospect.weaken(Weakness::MissingImage, reason);
+        }
+    }
+
+    fn add_drill(&self, prospect: &mut Prospect, vm: &Vm, backup: &Backup) {
+        let vault = &self.state.vault;
+        let Some(results) = vault.results.get(&vm.id) else { return };
+        if let Some(cause) = &results.drill_failure {
+            let name = qualified_name(&vm.project, &vm.name);
+            let reason =
+                format!("the latest drill failed: {cause}. To repeat it, run `holm backup drill {name}`");
+            prospect.weaken(Weakness::FailedDrill, reason);
+            return;
+        }
+        let proved = results.proved_backup.and_then(|id| vault.catalog.get(&(backup.repository, id)));
+        if proved.is_some_and(|it| it.damage.is_none() && self.coverage(vm, it).1 == 0) {
+            prospect.drilled_at = results.drill_passed_at;
+        }
+    }
+
+    fn downloaded(&self, vm: &Vm, saved: &[&Backup]) -> Option<Prospect> {
+        let state = self.state;
+        let at = if state.version() < GRACE_VERSION {
+            // Such a cluster has one time for both kinds of backup.
+            state
+                .backups
+                .get(&vm.id)
+                .copied()
+                .filter(|at| saved.iter().all(|it| it.content.taken_at < *at))?
+        } else {
+            *state.vault.exported_at.get(&vm.id)?
+        };
+        let is_partial = state.local_volumes_of(vm).any(|(volume, _)| volume.created_at > at);
+        let mut prospect = self.since(vm, at, is_partial);
+        prospect.weaken(
+            Weakness::Downloaded,
+            "the backup was made with `holm vm backup`. Holm cannot check where its files are, or which disks they have",
+        );
+        Some(prospect)
+    }
+}
+
+fn doubt_repository(prospect: &mut Prospect, repository: &Repository, loss: LossKind) {
+    let Repository { name, location, problems, writer, .. } = repository;
+    let lost = loss.as_str();
+    let doubt = match location {
+        Location::Directory(_) => Some("is a directory"),
+        Location::Bucket(bucket) => is_local(&bucket.endpoint).then_some("has a local address"),
+    };
+    match doubt {
+        Some(doubt) => prospect.weaken(
+            Weakness::UnknownPlace,
+            format!(
+                "the repository `{name}` {doubt}, so it may be lost with the {lost}. If it is stored elsewhere, accept this risk"
+            ),
+        ),
+        None => prospect.note(format!("this assumes that the S3 store of `{name}` is not lost with the {lost}")),
+    }
+    if problems.is_unreadable || problems.is_ahead || problems.check.is_some() || problems.backup.is_some() {
+        let reason = format!("the repository has a problem. Run `holm backup repository show {name}`");
+        prospect.weaken(Weakness::UnverifiedStore, reason);
+    } else if writer.is_none() {
+        let reason = format!("this cluster only reads `{name}`, so another one may have removed the backup");
+        prospect.weaken(Weakness::UnverifiedStore, reason);
+    }
+}
+
+/// Whether a URL has a host that exists only within a private network.
+fn is_local(url: &str) -> bool {
+    let rest = url.split_once("://").map_or(url, |(_, rest)| rest).to_ascii_lowercase();
+    if let Some((address, _)) = rest.strip_prefix('[').and_then(|it| it.split_once(']')) {
+        return !address.parse::<Ipv6Addr>().is_ok_and(|it| (0x2000..0x4000).contains(&it.segments()[0]));
+    }
+    let host = rest.split([':', '/']).next().unwrap_or_default();
+    match host.parse::<Ipv4Addr>() {
+        Ok(address) => address.is_private() || address.is_loopback() || address.is_link_local(),
+        Err(_) => host
+            .rsplit_once('.')
+            .is_none_or(|(_, top)| ["arpa", "home", "internal", "lan", "local", "localhost"].contains(&top)),
+    }
+}

@@ -1,0 +1,64 @@
+//! The predicted result of one loss for one VM.
+
+use std::collections::BTreeSet;
+
+use holm_model::accepted_risk::{DataAtRisk, Exposure, Weakness};
+use holm_model::{RepositoryId, Timestamp};
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Prospect {
+    pub returns: Return,
+    pub exposure: Exposure,
+    /// The time of the backup that the VM would need.
+    pub backup_at: Option<Timestamp>,
+    pub repository: Option<RepositoryId>,
+    /// When a drill last restored the VM's present disks from that repository.
+    pub drilled_at: Option<Timestamp>,
+    /// The causes and assumptions, with their next steps.
+    pub reasons: Vec<String>,
+}
+
+/// Whether a VM runs again without a person.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Return {
+    ByItself,
+    WithNewDisk,
+    StaysDown,
+}
+
+impl Prospect {
+    pub(super) fn losing(data: DataAtRisk) -> Self {
+        Self {
+            returns: Return::StaysDown,
+            exposure: Exposure { data, weaknesses: BTreeSet::new() },
+            backup_at: None,
+            repository: None,
+            drilled_at: None,
+            reasons: Vec::new(),
+        }
+    }
+
+    pub(super) fn loses(&mut self, at_least: DataAtRisk) {
+        self.exposure.data = self.exposure.data.max(at_least);
+    }
+
+    pub(super) fn note(&mut self, reason: impl Into<String>) {
+        self.reasons.push(reason.into());
+    }
+
+    pub(super) fn weaken(&mut self, weakness: Weakness, reason: impl Into<String>) {
+        self.loses(match weakness {
+            Weakness::NoFailover => DataAtRisk::Nothing,
+            Weakness::OldBackup => DataAtRisk::SinceBackup,
+            Weakness::UnknownPlace
+            | Weakness::Downloaded
+            | Weakness::UnconfirmedSheet
+            | Weakness::UnverifiedStore
+            | Weakness::FailedDrill
+            | Weakness::MissingImage => DataAtRisk::Unknown,
+            Weakness::PartialBackup => DataAtRisk::SomeDisks,
+        });
+        self.exposure.weaknesses.insert(weakness);
+        self.note(reason);
+    }
+}
