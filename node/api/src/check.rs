@@ -55,6 +55,9 @@ pub struct Finding {
     /// Whether the check could not find out. `level` shows whether that fails the check.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub unknown: bool,
+    /// Whether it only describes a feature that is not available.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub tip: bool,
     /// The entry of `GET /v1/problems` that this finding shows. Absent for tips, and for comparisons of the nodes' responses.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub problem: Option<HealthProblem>,
@@ -70,6 +73,7 @@ impl Finding {
             level,
             message: message.into(),
             unknown: false,
+            tip: false,
             problem: None,
             about: Vec::new(),
         }
@@ -82,6 +86,10 @@ impl Finding {
     fn about(mut self, kind: AlertKind, name: &str) -> Self {
         self.about.push((kind, Some(name.to_owned())));
         self
+    }
+
+    fn into_tip(self) -> Self {
+        Self { tip: true, ..self }
     }
 
     fn summing_up(self, kind: AlertKind) -> Self {

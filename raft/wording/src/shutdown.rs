@@ -3,7 +3,8 @@
 pub const TEXTS: &[(&str, &str)] = &[
     (
         "cluster_shut_down",
-        "the cluster is being shut down, or is shut down. To start its VMs again, run `holm cluster shutdown --cancel`",
+        "the cluster is being shut down, or is shut down. To start its VMs again, run `holm cluster shutdown --cancel`. \
+         After a low battery, they start by themselves",
     ),
     (
         "shutdown_not_running",

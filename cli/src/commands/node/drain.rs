@@ -17,7 +17,7 @@ use crate::client::path;
 use crate::commands::Context;
 use crate::commands::vm::seconds;
 use crate::error::Error;
-use crate::output::record::drain::{left_in_words, snapshot_losses, switch_off_warning};
+use crate::output::record::drain::{drain_warning, left_in_words, snapshot_losses};
 use crate::output::record::migrating_drain::{restarted_guests, staying_volumes};
 use crate::output::record::name_among_all;
 use crate::output::{Output, Record, text, warn};
@@ -67,7 +67,7 @@ pub async fn drain(cx: &Context, typed: &Drain) -> Result<(), Error> {
     let begun = send_with_pinned_choice(cx, &typed.node, typed.how, send).await?;
     if typed.dry_run {
         cx.output.one(&begun)?;
-        warn(switch_off_warning(None).filter(|_| begun.switch_off.is_none()).as_slice());
+        warn(drain_warning(None).filter(|_| begun.switch_off.is_none()).as_slice());
         return migrating_drain::check_plan(&begun);
     }
     warn(&snapshot_losses(&begun));
@@ -75,7 +75,7 @@ pub async fn drain(cx: &Context, typed: &Drain) -> Result<(), Error> {
         None => {
             warn(staying_volumes(&begun).as_slice());
             warn(restarted_guests(&begun).as_slice());
-            warn(switch_off_warning(begun.switch_off.as_ref()).as_slice());
+            warn(drain_warning(begun.switch_off.as_ref()).as_slice());
             cx.output.done(&begun, &format!("drain of {} accepted: {}", begun.node, left_in_words(&begun)))
         }
         Some(limit) => wait(cx, begun, limit).await,
@@ -157,7 +157,7 @@ pub async fn wait(cx: &Context, begun: DrainProgress, limit: Duration) -> Result
         outcome = watch(cx, &mut last) => {
             outcome?;
             warn(staying_volumes(&last).as_slice());
-            warn(switch_off_warning(last.switch_off.as_ref()).as_slice());
+            warn(drain_warning(last.switch_off.as_ref()).as_slice());
             return migrating_drain::finish(cx, &last, &drained(&last, start.elapsed()));
         }
         () = sleep(limit) => format!("the wait timed out after {}", text::short(limit)),

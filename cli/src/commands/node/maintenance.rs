@@ -12,7 +12,7 @@ use crate::client::path;
 use crate::commands::vm::seconds;
 use crate::commands::{Context, operation};
 use crate::error::Error;
-use crate::output::record::drain::{snapshot_losses, switch_off_warning};
+use crate::output::record::drain::{drain_warning, snapshot_losses};
 use crate::output::{text, warn};
 
 /// The pause between two checks of a copy that is catching up.
@@ -57,7 +57,7 @@ async fn begin(cx: &Context, typed: &Maintenance) -> Result<(), Error> {
     };
     let node = drain::send_with_pinned_choice(cx, &typed.node, typed.how, send).await?;
     let Some(limit) = typed.wait.up_to(LIMIT) else {
-        warn(switch_off_warning(node.switch_off.as_ref()).as_slice());
+        warn(drain_warning(node.switch_off.as_ref()).as_slice());
         return cx.output.done(&node, &format!("node {} is in maintenance, and is being drained", node.name));
     };
     let target = path::of("nodes", &node.id.to_string(), "/drain")?;

@@ -60,13 +60,13 @@ pub fn switch_off(advice: &SwitchOff) -> String {
 
 /// The warning for a node that must stay on. Earlier releases send no advice.
 pub fn switch_off_warning(advice: Option<&SwitchOff>) -> Option<String> {
-    let Some(advice) = advice else {
-        return Some(
-            "this release of holmd cannot tell whether the node may go off. Run `holm check` first"
-                .to_owned(),
-        );
-    };
-    (!advice.safe).then(|| switch_off(advice))
+    advice.filter(|advice| !advice.safe).map(switch_off)
+}
+
+/// The same for an operator who prepares to switch a node off, and must not take silence for consent.
+pub fn drain_warning(advice: Option<&SwitchOff>) -> Option<String> {
+    let unknown = "this release of holmd cannot tell whether the node may go off. Run `holm check` first";
+    if advice.is_some() { switch_off_warning(advice) } else { Some(unknown.to_owned()) }
 }
 
 /// A sentence for each VM that loses snapshots by its move.

@@ -52,9 +52,11 @@ run holm alert policy set --delay 0 --group 0
 
 note_synced
 run cut_power "$primary"
+powerless=$primary
 until_so 120 "an alert reports the lost copy" grep -q 'VM db has lost its second copy' /lab/out/webhook
-grep 'VM db has lost its second copy' <(holm check) || fail "the check lacks the alert's headline"
+{ holm check || true; } | grep 'VM db has lost its second copy' || fail "the check lacks the alert's headline"
 run power_on "$primary"
+powerless=
 run on "$primary" rmmod kvm_amd
 on "$primary" start_holmd
 until_so 300 "$primary reports that KVM is missing" lacks_kvm "$primary" true

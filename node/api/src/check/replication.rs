@@ -107,6 +107,7 @@ fn prerequisites(nodes: &[Node], lacks_node: bool, needs_wireguard: bool) -> Vec
         true => finding(Level::Wrong, format!("replicated VMs cannot use {}: {cause}", listed(&names))),
         false => {
             finding(Level::Note, format!("`--copies 2` is not available on {}: {cause}", listed(&names)))
+                .into_tip()
         }
     };
     by_cause.into_iter().map(line).collect()

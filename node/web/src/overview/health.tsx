@@ -9,7 +9,7 @@ import { count } from '../text/units';
 import { Badge } from '../widgets/badge';
 import { Icon } from '../widgets/icon';
 import { Prose } from '../widgets/prose';
-import { bySeverity, isTip, toneOf } from './severity';
+import { bySeverity, toneOf } from './severity';
 
 /** A node that stops responding causes no event while the cluster has no quorum. */
 const REFRESH_MS = 5000;
@@ -55,8 +55,7 @@ export function Verdict({ report }: { report: CheckReport }): VNode {
 
 /** The worst findings come first. Tips and passed checks are folded away, except for the quorum. */
 export function Findings({ report }: { report: CheckReport }): VNode {
-  const isFolded = (finding: Finding): boolean =>
-    isTip(finding) || (finding.level === 'ok' && finding.check !== 'quorum');
+  const isFolded = (finding: Finding): boolean => finding.tip || (finding.level === 'ok' && finding.check !== 'quorum');
   const folded = report.findings.filter(isFolded);
   const shown = bySeverity(report.findings.filter((finding) => !isFolded(finding)));
   return (

@@ -15,10 +15,3 @@ export function bySeverity(findings: Finding[]): Finding[] {
   const place = ({ check }: Finding): number => (CHECKS.includes(check) ? CHECKS.indexOf(check) : CHECKS.length);
   return findings.toSorted((a, b) => TONES.indexOf(toneOf(a)) - TONES.indexOf(toneOf(b)) || place(a) - place(b));
 }
-
-/** Notes of these checks need no action, such as those about features that are not in use. */
-const TIPS = ['copies', 'guests', 'smart'];
-
-export function isTip({ level, check, problem }: Finding): boolean {
-  return level === 'note' && !problem && TIPS.includes(check);
-}

@@ -74,3 +74,14 @@ fn differences_and_plain_text_are_reported() {
         assert!(found[2].1.ends_with("in plain text. To encrypt them, run `holm access close`"), "{found:?}");
     }
 }
+
+#[test]
+fn unused_drbd_is_a_tip_and_an_outdated_copy_is_not() {
+    let vms = vec![replicated("resynchronising", Some("why"), "outdated")];
+    let findings =
+        evaluate(&Observations { vms, nodes: vec![without_drbd(&[])], policy: None, ..super::healthy() });
+    assert_eq!(
+        Vec::from_iter(findings.iter().filter(|it| it.check == "copies").map(|it| it.tip)),
+        [false, true]
+    );
+}
