@@ -110,7 +110,9 @@ async fn drain_waits_until_the_last_vm_has_left() {
     })
     .await;
     let (code, stdout, stderr) = run(&["--endpoint", &endpoint, "node", "drain", "n1"]).await;
-    assert_eq!((code, stderr.as_str()), (0, ""));
+    let of_older_daemon =
+        "warning: this release of holmd cannot tell whether the node may go off. Run `holm check` first\n";
+    assert_eq!((code, stderr.as_str()), (0, of_older_daemon));
     assert!(stdout.starts_with("node n1 is drained after"), "{stdout}");
     assert!(stdout.contains("No VMs are running on it"), "{stdout}");
     drop(server);
