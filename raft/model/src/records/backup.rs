@@ -1,6 +1,6 @@
 //! Backups that the cluster makes itself: repositories, schedules, their operations, and the catalogue of backups.
 //!
-//! The log decides which files of a repository count. See `raft/restic/README.md` for the protocol.
+//! The log decides which files of a repository count. See `node/backups/restic/README.md` for the protocol.
 
 mod removed;
 mod repository;

@@ -3,7 +3,7 @@
 //! The chunks are synthetic. There are as many as in the real disks and all differ, but each has only 8 bytes.
 //! Each step runs in its own process.
 
-#[path = "../../../../node/src/allocator.rs"]
+#[path = "../../../../src/allocator.rs"]
 mod allocator;
 mod store;
 
