@@ -31,15 +31,15 @@ use self::networks::HostNetworks;
 use self::recognition::OwnStorage;
 use self::replication_links::ReplicationLinks;
 use self::transfers::Transfers;
+use crate::access::rate_limit::RateLimiter;
+use crate::access::web_origin::OwnOrigins;
 use crate::audit::Audit;
-pub use crate::error_chain::chain;
-use crate::guest_hold;
+pub use crate::diagnostics::error_chain::chain;
+use crate::host::guest_hold;
 use crate::lease::Current;
 use crate::peer::links::Links;
-use crate::rate_limit::RateLimiter;
 use crate::usage::Usage;
 use crate::web::Web;
-use crate::web_origin::OwnOrigins;
 
 /// State that the daemon's parts share; made once, by the wiring.
 pub struct App {
@@ -124,7 +124,8 @@ impl App {
         origins: OwnOrigins,
         web: Web,
     ) -> Self {
-        let drbd = holm_vmm::drbd::Drbd::new(hypervisor.vm_root(), run_dir, crate::hypervisor::vmm_user());
+        let drbd =
+            holm_vmm::drbd::Drbd::new(hypervisor.vm_root(), run_dir, crate::host::hypervisor::vmm_user());
         Self {
             mirrors: Mirrors::new(drbd),
             raft,

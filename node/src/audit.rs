@@ -1,6 +1,6 @@
 //! The audit log of this node: two files in the data directory with a line of JSON for each request, `audit.log` for writes and
 //! `refusals.log` for refused requests. A flood of refusals drives out no record of a write, since it has a file of its own, and
-//! is recorded in part only (`crate::rate_limit`). The log never holds a body or a secret. No request waits for it.
+//! is recorded in part only (`crate::access::rate_limit`). The log never holds a body or a secret. No request waits for it.
 
 pub mod notes;
 mod read;
@@ -23,9 +23,9 @@ use uuid::Uuid;
 pub use self::read::{Key, Page, Selection};
 pub use self::record::Record;
 use self::record::line;
-use crate::clock::timestamp;
-use crate::log::{FLUSH_TIMEOUT, Log};
-use crate::rate_limit::RateLimiter;
+use crate::access::rate_limit::RateLimiter;
+use crate::diagnostics::log::{FLUSH_TIMEOUT, Log};
+use crate::host::clock::timestamp;
 
 /// Number of refusals from one address that are recorded however fast they come, and of further ones each second.
 const BURST: u32 = 100;

@@ -21,8 +21,8 @@ pub use self::sections::{
     HypervisorChoice, HypervisorConfig, InventoryConfig, Listen, LogConfig, LogFormat, NetworksConfig,
     WebConfig,
 };
-use crate::redact::settings;
-use crate::web_origin::{OwnOrigins, Service};
+use crate::access::web_origin::{OwnOrigins, Service};
+use crate::diagnostics::redact::settings;
 
 /// The default data directory, which the systemd units use.
 pub const DEFAULT_DATA_DIR: &str = "/var/lib/holm";

@@ -54,4 +54,4 @@ pub use self::project::Project;
 pub use self::read::{READ_TIMEOUT, Snapshot};
 pub use self::stream::{ByteStream, discard};
 pub use self::write::{Accepted, Basis, Build, attempt, perform, perform_until_current};
-pub use crate::clock::timestamp;
+pub use crate::host::clock::timestamp;

@@ -79,7 +79,7 @@ impl Usage {
         let (sender, receiver) = oneshot::channel();
         self.call(Box::new(move |history| {
             if !sender.is_closed() {
-                drop(sender.send(history.read(crate::clock::now().0 / 1000, subject, with_hours)));
+                drop(sender.send(history.read(crate::host::clock::now().0 / 1000, subject, with_hours)));
             }
         }));
         tokio::time::timeout(TIMEOUT, receiver).await.ok()?.ok()
@@ -89,7 +89,7 @@ impl Usage {
     pub async fn save(&self) {
         let (sender, receiver) = oneshot::channel();
         self.call(Box::new(move |history| {
-            history.save(crate::clock::now().0 / 1000);
+            history.save(crate::host::clock::now().0 / 1000);
             let _ = sender.send(());
         }));
         if !matches!(tokio::time::timeout(TIMEOUT, receiver).await, Ok(Ok(()))) {

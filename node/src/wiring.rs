@@ -25,9 +25,12 @@ use tokio_util::task::TaskTracker;
 use self::tasks::{essential, essential_until_done};
 use crate::app::{App, Shared};
 use crate::audit::Audit;
+use crate::background::{alerts, event_log, leader};
 use crate::config::{Config, FILE};
+use crate::diagnostics::log;
+use crate::host::{hypervisor, systemd};
 use crate::web::Page;
-use crate::{alerts, cells, event_log, http, hypervisor, leader, listen, log, systemd};
+use crate::{cells, http, listen};
 
 /// How often the daemon checks whether `holmd recover` has written a plan.
 const PLAN_POLL: Duration = Duration::from_millis(500);
@@ -103,8 +106,8 @@ pub async fn serve(
     essential(&tasks, &stop, "connections to the top", cells::dial::run(app.clone(), router, stop.clone()));
     essential(&tasks, &stop, "cells", cells::supervisor::run(app.clone(), stop.clone()));
     essential(&tasks, &stop, "images of cells", cells::prefetch::run(app.clone(), stop.clone()));
-    essential(&tasks, &stop, "site files", crate::sites::run(app.clone(), stop.clone()));
-    essential(&tasks, &stop, "rollouts", crate::rollouts::run(app.clone(), stop.clone()));
+    essential(&tasks, &stop, "site files", crate::background::sites::run(app.clone(), stop.clone()));
+    essential(&tasks, &stop, "rollouts", crate::background::rollouts::run(app.clone(), stop.clone()));
     essential(&tasks, &stop, "alerts", alerts::run(app.clone(), data_dir.to_owned()));
     essential(&tasks, &stop, "audit log", app.audit.clone().follow(app.raft.clone(), stop.clone()));
     essential(&tasks, &stop, "event log", event_log::run(app.raft.clone(), stop.clone()));

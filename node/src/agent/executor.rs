@@ -14,7 +14,7 @@ use super::images::{self, Images};
 use super::plan::Report;
 use super::report::Reporter;
 use crate::app::Shared;
-use crate::propose::{PROPOSE_TIMEOUT, propose};
+use crate::consensus::propose::{PROPOSE_TIMEOUT, propose};
 
 /// Access to everything that steps need.
 #[derive(Clone)]

@@ -13,8 +13,8 @@ use tokio_util::sync::CancellationToken;
 
 use super::plan::{alive, is_foreign};
 use crate::app::Shared;
-use crate::error_chain::chain;
-use crate::propose::{PROPOSE_TIMEOUT, propose};
+use crate::consensus::propose::{PROPOSE_TIMEOUT, propose};
+use crate::diagnostics::error_chain::chain;
 
 /// Pause between two checks of the VMs that are still alive.
 const PERIOD: Duration = Duration::from_millis(500);

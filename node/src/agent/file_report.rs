@@ -15,8 +15,8 @@ use tokio_util::sync::CancellationToken;
 
 use crate::app::storage::file_gib;
 use crate::app::{App, Shared};
-use crate::error_chain::chain;
-use crate::propose::propose;
+use crate::consensus::propose::propose;
+use crate::diagnostics::error_chain::chain;
 
 /// How often the files are compared, unless something indicates a difference sooner.
 const PERIOD: Duration = Duration::from_secs(5);

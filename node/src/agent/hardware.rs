@@ -16,8 +16,8 @@ use super::mirror::gate::{self, Use};
 use super::plan::{Guest, HardwareTarget, satisfies};
 use super::{guest_hardware, hardware_interfaces, volumes};
 use crate::app::networks::Interfaces;
-use crate::error_chain::chain;
-use crate::propose::propose;
+use crate::consensus::propose::propose;
+use crate::diagnostics::error_chain::chain;
 
 /// The pause before the second attempt. It doubles up to the maximum.
 const PAUSE: Duration = Duration::from_secs(2);

@@ -12,7 +12,7 @@ use super::executor::Executor;
 use super::guest_hardware;
 use super::plan::{HardwareTarget, Report};
 use crate::app::networks::Interfaces;
-use crate::error_chain::chain;
+use crate::diagnostics::error_chain::chain;
 
 /// The interfaces of `ports` that the guest lacks, and that a pending change has added since `confirmed`.
 fn requested(ports: &[Port], has: &Hardware, confirmed: &[Mac]) -> Vec<Mac> {

@@ -7,7 +7,7 @@ use holm_model::image::Image;
 use tokio_util::sync::CancellationToken;
 
 use crate::app::{App, Shared};
-use crate::error_chain::chain;
+use crate::diagnostics::error_chain::chain;
 
 /// Whether a record names these bytes.
 pub fn is_named(state: &State, sha256: &str) -> bool {

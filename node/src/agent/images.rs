@@ -22,9 +22,9 @@ use tokio_util::sync::CancellationToken;
 
 use super::image_deletions::{self, is_named};
 use crate::app::Shared;
-use crate::error_chain::chain;
+use crate::consensus::propose::propose;
+use crate::diagnostics::error_chain::chain;
 use crate::peer::{Peer, open_image};
-use crate::propose::propose;
 
 /// The store is compared with the records at least this often.
 const PERIOD: Duration = Duration::from_secs(30);

@@ -27,7 +27,7 @@ use super::images::Images;
 use super::migration;
 use crate::app::recognition::Recognition;
 use crate::app::{App, Shared};
-use crate::propose::propose;
+use crate::consensus::propose::propose;
 
 const BACKOFF_MAX: Duration = Duration::from_secs(15);
 

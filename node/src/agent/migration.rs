@@ -26,7 +26,7 @@ use holm_wording::Worded;
 pub use self::reservation::Names;
 use self::source::Source;
 use crate::app::Shared;
-use crate::propose::propose;
+use crate::consensus::propose::propose;
 
 /// The delay before a proposal is repeated. The guest may be paused meanwhile.
 const PROPOSAL_RETRY: Duration = Duration::from_millis(50);

@@ -12,8 +12,8 @@ use super::executor::{Executor, Failure, RetryState};
 use super::migration::Names;
 use super::mirror::gate::{self, Use};
 use super::plan::Migrating;
-use crate::error_chain::chain;
-use crate::propose::propose;
+use crate::consensus::propose::propose;
+use crate::diagnostics::error_chain::chain;
 
 /// A receiver that cannot be resumed for this long is ended, so that the VM boots from its disks.
 const RESUME_LIMIT: Duration = Duration::from_secs(60);

@@ -21,7 +21,7 @@ use tokio_util::sync::CancellationToken;
 use super::images::Images;
 use crate::app::Shared;
 use crate::app::mirrors::Gate;
-use crate::error_chain::chain;
+use crate::diagnostics::error_chain::chain;
 
 /// How often the node looks for copies that have no task.
 const PERIOD: Duration = Duration::from_secs(30);

@@ -19,7 +19,7 @@ use self::plan::{Delivery, Step, View};
 pub use self::transfer::receive;
 use self::transfer::report;
 use crate::app::{App, Shared};
-use crate::error_chain::chain;
+use crate::diagnostics::error_chain::chain;
 
 /// The files are compared with the state at least this often.
 const PERIOD: Duration = Duration::from_secs(10);

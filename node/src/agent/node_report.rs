@@ -29,11 +29,11 @@ use super::recovery_survey::RecoverySurvey;
 use super::replication_facts;
 use crate::app::Shared;
 use crate::app::recognition::Recognition;
-use crate::clock;
 use crate::config::{InventoryConfig, RebootConfig};
+use crate::consensus::propose::propose_after;
 use crate::health::{self, Facts, HostProbe, ProbePaths, SmartWatch};
-use crate::propose::propose_after;
-use crate::time_window::is_known_zone;
+use crate::host::clock;
+use crate::host::time_window::is_known_zone;
 
 /// How often the host is examined.
 const PERIOD: Duration = Duration::from_secs(10);

@@ -7,8 +7,8 @@ use holm_vmm::hypervisor::Error;
 
 use super::executor::{Executor, Failure};
 use super::plan::Report;
-use crate::error_chain::chain;
-use crate::propose::propose;
+use crate::consensus::propose::propose;
+use crate::diagnostics::error_chain::chain;
 
 impl Executor {
     pub(super) async fn pause(&self, vm: VmId, epoch: Epoch, run: u64) -> Result<(), Failure> {

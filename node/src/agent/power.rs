@@ -21,10 +21,10 @@ use self::readings::Latest;
 use super::reboot::execute;
 use crate::app::Shared;
 use crate::config::{Config, UpsConfig};
-use crate::guest_stop::{self, Patience};
-use crate::propose::propose;
-use crate::ups::Address;
-use crate::{clock, guest_hold};
+use crate::consensus::propose::propose;
+use crate::host::guest_stop::{self, Patience};
+use crate::host::ups::Address;
+use crate::host::{clock, guest_hold};
 
 const QUORUM_TIMEOUT: Duration = Duration::from_secs(1);
 /// The file in the run directory that has the boot and its [`Host`].

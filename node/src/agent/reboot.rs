@@ -15,7 +15,7 @@ use holm_raft::Handle;
 use holm_wording::Worded;
 use tokio_util::sync::CancellationToken;
 
-use crate::propose::{PROPOSE_TIMEOUT, propose};
+use crate::consensus::propose::{PROPOSE_TIMEOUT, propose};
 
 /// The pause before a read or a proposal is repeated.
 const RETRY: Duration = Duration::from_millis(500);
@@ -119,15 +119,15 @@ impl Attempt<'_> {
 pub(super) async fn execute(command: &[String]) -> Result<(), String> {
     let (first, arguments) = command.split_first().ok_or("the command is empty")?;
     // A command that was written as one string has its password here.
-    let program = crate::redact::settings::program(first);
+    let program = crate::diagnostics::redact::settings::program(first);
     tracing::info!(%program, "running a command that ends this boot of the host");
     let mut process = tokio::process::Command::new(first);
     // systemd's programs would send their own status to the daemon's socket.
     process.args(arguments).env_remove("NOTIFY_SOCKET").stdin(Stdio::null());
     let output = process.output().await.map_err(|error| format!("cannot run {program}: {error}"))?;
     let Some(code) = output.status.code().filter(|code| *code != 0) else { return Ok(()) };
-    let errors =
-        crate::redact::Redactor::of_command(command).redact(&String::from_utf8_lossy(&output.stderr));
+    let errors = crate::diagnostics::redact::Redactor::of_command(command)
+        .redact(&String::from_utf8_lossy(&output.stderr));
     let last = errors.lines().rfind(|line| !line.trim().is_empty());
     let last = last.map(|line| format!(": {}", holm_model::limits::clip(line.trim()))).unwrap_or_default();
     Err(format!("{program} exited with status {code}{last}"))

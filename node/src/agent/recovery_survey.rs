@@ -14,7 +14,7 @@ use holm_vmm::hypervisor::Observation;
 use super::orphans::{Orphans, stray};
 use super::plan::alive;
 use crate::app::App;
-use crate::error_chain::chain;
+use crate::diagnostics::error_chain::chain;
 
 /// Longest wait for the state of the new generation. A node with a new address receives it only after it has reported.
 const STATE_WAIT: Duration = Duration::from_secs(2);

@@ -8,8 +8,8 @@ use holm_model::{BootId, Reply, VmId};
 use holm_raft::Handle;
 use tokio::sync::{mpsc, oneshot};
 
-use crate::clock;
-use crate::propose::propose;
+use crate::consensus::propose::propose;
+use crate::host::clock;
 
 /// Most reports in one proposal.
 const BATCH: usize = 256;

@@ -8,7 +8,7 @@ use holm_model::{Command, Reply, SnapshotId};
 use tokio_util::sync::CancellationToken;
 
 use crate::app::{App, Shared};
-use crate::propose::propose;
+use crate::consensus::propose::propose;
 
 /// The clock can jump, so this task looks regularly instead of sleeping until the next snapshot.
 const PERIOD: Duration = Duration::from_secs(2);

@@ -22,9 +22,9 @@ use super::start_spec::{self, Boots};
 use super::{guest_hardware, images};
 use crate::app::networks::Interfaces;
 use crate::app::storage::file_gib;
-use crate::error_chain::chain;
+use crate::consensus::propose::{PROPOSE_TIMEOUT, propose};
+use crate::diagnostics::error_chain::chain;
 use crate::lease::Status;
-use crate::propose::{PROPOSE_TIMEOUT, propose};
 
 /// How long a start waits for the replica to apply the entries that a just renewed lease requires.
 const CATCH_UP: Duration = Duration::from_secs(2);

@@ -13,8 +13,8 @@ use holm_vmm::storage::Error;
 use tokio_util::sync::CancellationToken;
 
 use crate::app::{App, Shared};
-use crate::error_chain::chain;
-use crate::propose::propose;
+use crate::consensus::propose::propose;
+use crate::diagnostics::error_chain::chain;
 
 /// How often the free space and the age of the items are checked.
 const PERIOD: Duration = Duration::from_secs(2);

@@ -11,7 +11,7 @@ use holm_vmm::usage::Reader;
 use tokio_util::sync::CancellationToken;
 
 use crate::app::{App, Shared};
-use crate::clock;
+use crate::host::clock;
 use crate::usage::SAMPLER_THREAD;
 use crate::usage::rates::Sample;
 

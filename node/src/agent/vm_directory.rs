@@ -7,7 +7,7 @@ use holm_vmm::storage::{Error, Placement};
 
 use crate::app::App;
 use crate::app::storage::file_gib;
-use crate::error_chain::chain;
+use crate::diagnostics::error_chain::chain;
 
 /// The state of `vm` on this host, after its directory has the mark that the records give it.
 pub async fn observe(app: &App, vm: VmId) -> Observation {

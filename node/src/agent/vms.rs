@@ -19,7 +19,7 @@ use super::orphans::Orphans;
 use super::report::Reporter;
 use super::worker::{WorkerContext, is_expected, work};
 use crate::app::Shared;
-use crate::error_chain::chain;
+use crate::diagnostics::error_chain::chain;
 
 /// Every VM is observed at least this often, even without a change.
 const PERIOD: Duration = Duration::from_secs(5);

@@ -22,8 +22,8 @@ use super::images::Images;
 use super::orphans::Orphans;
 use super::trash::is_in_use;
 use crate::app::{App, Shared};
-use crate::error_chain::chain;
-use crate::propose::propose;
+use crate::consensus::propose::propose;
+use crate::diagnostics::error_chain::chain;
 
 /// How often the files are examined while no record changes.
 const PERIOD: Duration = Duration::from_secs(5);

@@ -13,8 +13,9 @@ use super::executor::{Executor, Failure, RetryState};
 use super::orphans::{Orphans, is_discarded, stray};
 use super::plan::{Migrating, PlanContext, Step, alive, plan, with_hardware};
 use super::start_order::StartOrder;
-use crate::error_chain::chain;
-use crate::{clock, lease};
+use crate::diagnostics::error_chain::chain;
+use crate::host::clock;
+use crate::lease;
 
 /// Pause after a step that failed or repeats, doubled up to the maximum.
 const BACKOFF: Duration = Duration::from_millis(250);

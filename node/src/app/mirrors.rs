@@ -10,7 +10,7 @@ use holm_vmm::drbd::{Drbd, Observed};
 use parking_lot::Mutex;
 use tokio::sync::{Notify, OwnedMutexGuard, watch};
 
-use crate::error_chain::chain;
+use crate::diagnostics::error_chain::chain;
 
 /// The longest time between two looks of a waiter, because the task may not run at all.
 const POLL: Duration = Duration::from_secs(1);

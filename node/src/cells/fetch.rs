@@ -16,9 +16,9 @@ use holm_wording::Worded;
 use super::exchange::{ImageState, WantedImage};
 use crate::app::Shared;
 use crate::app::fetches::Fetch;
-use crate::error_chain::chain;
+use crate::diagnostics::error_chain::chain;
+use crate::host::time_window::is_open;
 use crate::peer::{Peer, REFUSED, open_distant_image};
-use crate::time_window::is_open;
 
 /// How long the record of a fetched image may take.
 const RECORD_TIMEOUT: Duration = Duration::from_secs(10);

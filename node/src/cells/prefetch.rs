@@ -13,7 +13,7 @@ use tokio_util::sync::CancellationToken;
 use super::client::{CellClient, RequestError};
 use super::exchange::{ImageState, WantedImage};
 use crate::app::Shared;
-use crate::propose::propose;
+use crate::consensus::propose::propose;
 
 const CELLS_AT_ONCE: usize = 4;
 const PERIOD: Duration = Duration::from_secs(1);

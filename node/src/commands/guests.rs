@@ -10,8 +10,8 @@ use tokio::task::JoinSet;
 
 use crate::cli::{AllowGuests, StopGuests};
 use crate::config::Config;
-use crate::guest_stop::{Patience, Stopped, hold_and_stop};
-use crate::{guest_hold, hypervisor};
+use crate::host::guest_stop::{Patience, Stopped, hold_and_stop};
+use crate::host::{guest_hold, hypervisor};
 
 /// `holmd allow-guests`
 ///

@@ -15,7 +15,7 @@ use super::guests;
 use super::vm_storage::{self, is_mount_point};
 use crate::cli::Reset;
 use crate::config::{Config, FILE};
-use crate::hypervisor::{self, vm_dir};
+use crate::host::hypervisor::{self, vm_dir};
 
 /// `holmd reset`
 ///

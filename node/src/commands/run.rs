@@ -9,8 +9,8 @@ use holm_raft::Timing;
 
 use crate::cli::Run;
 use crate::config::Config;
-use crate::log;
-use crate::raft_thread::RaftThread;
+use crate::consensus::raft_thread::RaftThread;
+use crate::diagnostics::log;
 use crate::web::{EmbeddedFiles, Page};
 use crate::wiring::{End, LAST_ERROR, serve};
 

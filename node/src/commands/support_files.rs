@@ -10,9 +10,10 @@ use holm_api::support::SupportBundle;
 
 use super::output::print;
 use crate::config::{self, Config};
-use crate::redact::{Redactor, settings};
+use crate::diagnostics::host_logs;
+use crate::diagnostics::redact::{Redactor, settings};
+use crate::host::clock;
 use crate::wiring::LAST_ERROR;
-use crate::{clock, host_logs};
 
 pub fn run(data_dir: &Path, version: &str) -> Result<()> {
     let mut files = vec![("version.txt".to_owned(), format!("holmd {version}\n"))];

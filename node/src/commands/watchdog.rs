@@ -7,7 +7,7 @@ use holm_vmm::watchdog;
 
 use crate::cli::Watchdog;
 use crate::config::Config;
-use crate::log::{FLUSH_TIMEOUT, Log};
+use crate::diagnostics::log::{FLUSH_TIMEOUT, Log};
 
 /// Runs the watchdog. Single-threaded except for its log, so that it waits for nothing but the next check.
 pub fn run(args: Watchdog) -> Result<()> {

@@ -7,7 +7,7 @@ use holm_model::shutdown::{LIMIT_S_MAX, LIMIT_S_MIN};
 use serde::{Deserialize, Serialize};
 
 use super::error::Error;
-use crate::ups::{Address, Login};
+use crate::host::ups::{Address, Login};
 
 /// Whether and how a shutdown of the cluster may power this host off.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

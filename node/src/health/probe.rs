@@ -22,7 +22,7 @@ use super::facts::{Binaries, Disk, DiskAmount, Facts, Vmms, Watchdog};
 use super::links::{self, HostAddress, LinkWatch};
 use super::memory::MemoryWatch;
 use super::smart::SmartSource;
-use crate::{clock, guest_hold};
+use crate::host::{clock, guest_hold};
 
 /// A check of disks and processes that takes longer than this hangs on a disk.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(3);

@@ -21,7 +21,7 @@ use tokio::sync::watch;
 
 use self::devices::Kernel;
 use self::history::{History, Survey, Verdict};
-use crate::clock;
+use crate::host::clock;
 
 const PERIOD: Duration = Duration::from_secs(3600);
 /// Short, so that the note ends soon after the package is installed.

@@ -15,11 +15,12 @@ use holm_model::alerts::Readings;
 
 use crate::app::Shared;
 use crate::app::checks::Checks;
+use crate::diagnostics::problems;
+use crate::host::clock;
 use crate::http::cluster::{health, members};
 use crate::http::server::{Route, route};
 use crate::ops::usage::current;
 use crate::ops::{Result, admission, node_name, run_blocking, run_detached};
-use crate::{clock, problems};
 
 /// How long a check waits for a quorum.
 const QUORUM_TIMEOUT: Duration = Duration::from_secs(2);

@@ -17,12 +17,12 @@ use holm_macros::documented;
 use holm_model::node::Node;
 
 use crate::app::Shared;
+use crate::diagnostics::redact::Redactor;
 use crate::http::cells::relay::check_link;
 use crate::http::server::proxy::readdressed;
 use crate::http::server::{Named, Query, Route, route};
 use crate::ops::{self, Caller, Failure, Result, check_is_own, node_name, run_blocking, timestamp};
 use crate::peer;
-use crate::redact::Redactor;
 
 const PATH: &str = "/v1/support-bundle";
 const NODE_TIMEOUT: Duration = Duration::from_secs(20);
@@ -72,7 +72,7 @@ async fn support_bundle(
     Ok(Json(SupportBundle {
         cluster: state.cluster.as_ref().map(|cluster| cluster.name.clone()).unwrap_or_default(),
         collected_by: node_name(state, app.raft.node_id()),
-        collected_at: timestamp(crate::clock::now()),
+        collected_at: timestamp(crate::host::clock::now()),
         files: redacted(&app, files).await?,
         missing,
     })

@@ -6,7 +6,7 @@ use holm_vmm::lease::{Lease, LeaseId};
 use tokio::sync::watch;
 
 use super::holder::InForce;
-use crate::clock;
+use crate::host::clock;
 
 /// How long a shim may take to notice the end of a lease, even on a busy host.
 const OVERDUE_NS: u64 = 3_000_000_000;

@@ -15,9 +15,9 @@ use tokio_util::sync::CancellationToken;
 
 use super::current::Current;
 use super::holder::{Granted, Holder};
-use crate::clock;
-use crate::error_chain::chain;
-use crate::propose::propose;
+use crate::consensus::propose::propose;
+use crate::diagnostics::error_chain::chain;
+use crate::host::clock;
 
 /// Time between two heartbeats.
 const PERIOD: Duration = Duration::from_secs(1);

@@ -7,8 +7,8 @@ use holm_model::alert::{self as model, AlertKind, AlertTarget, Channel, Subject,
 use holm_model::{NodeId, State, codes};
 use holm_wording::{Topic, Worded};
 
-use crate::clock::timestamp;
-use crate::problems::identify;
+use crate::diagnostics::problems::identify;
+use crate::host::clock::timestamp;
 
 /// Most alerts that one message describes.
 pub const ALERTS_MAX: usize = 50;

@@ -9,7 +9,7 @@ use holm_trust::holder_of;
 use holm_trust::token::new_secret;
 
 use super::{Accepted, Basis, Failure, Intent, Result, checked_name, perform};
-use crate::access_token::TOKEN_PREFIX;
+use crate::access::access_token::TOKEN_PREFIX;
 use crate::app::App;
 
 /// Creates a token. Also returns its secret, unless the request is a repetition or the token is for a certificate.

@@ -16,7 +16,7 @@ use super::{
     Accepted, Basis, Build, Failure, Intent, Project, READ_TIMEOUT, Result, Snapshot, attempt, run_blocking,
 };
 use crate::app::Shared;
-use crate::clock;
+use crate::host::clock;
 
 /// The number of assessments of one write, if concurrent writes keep using capacity.
 pub const TRIES: u32 = 16;

@@ -1,4 +1,4 @@
-//! The requests about the backups that the cluster makes itself. `crate::backups` does the work on the repositories.
+//! The requests about the backups that the cluster makes itself. `crate::background::backups` does the work on the repositories.
 
 pub mod calendar;
 pub mod catalog;
@@ -22,7 +22,7 @@ use holm_restic::Error;
 
 use super::{Failure, Result};
 use crate::app::App;
-use crate::propose::propose;
+use crate::consensus::propose::propose;
 
 /// How much data a check reads by default.
 pub const CHECK_BYTES: u64 = 256 << 20;

@@ -13,7 +13,7 @@ use holm_sched::decide::reboot::{obstacles, obstacles_to_resuming};
 use holm_wording::Worded;
 
 use crate::app::App;
-use crate::clock;
+use crate::host::clock;
 use crate::ops::placement::dry_run::state_after;
 use crate::ops::vms::migrate::check_version;
 use crate::ops::{Accepted, Basis, Failure, Intent, Result, Snapshot, nodes, perform, run_blocking};

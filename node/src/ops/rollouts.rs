@@ -1,4 +1,4 @@
-//! The requests about rollouts, labels of cells and pushes of images. `crate::rollouts` does the work.
+//! The requests about rollouts, labels of cells and pushes of images. `crate::background::rollouts` does the work.
 
 pub mod orders;
 pub mod pushes;

@@ -148,7 +148,7 @@ fn progress(state: &State, shutdown: &Shutdown) -> String {
             format!("the cluster is shutting down{cause}, with {} still to stop", count(left, "VM"))
         }
         (ShutdownPhase::Off | ShutdownPhase::Starting, _)
-            if has_pending_cycle(state, crate::clock::now()) =>
+            if has_pending_cycle(state, crate::host::clock::now()) =>
         {
             format!(
                 "the cluster is shut down{cause}. {stopped} will start again when the UPS has switched off and on"

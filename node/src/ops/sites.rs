@@ -1,4 +1,4 @@
-//! The requests about site files. `crate::sites` carries the applications out.
+//! The requests about site files. `crate::background::sites` carries the applications out.
 
 pub mod assess;
 mod canonical;

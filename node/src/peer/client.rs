@@ -21,7 +21,7 @@ use hyper_util::rt::TokioIo;
 use nix::sys::socket::{setsockopt, sockopt};
 use tokio::net::TcpStream;
 
-use crate::access_token::TOKEN_PREFIX;
+use crate::access::access_token::TOKEN_PREFIX;
 
 /// The REST service of another daemon, and how the two authenticate each other.
 #[derive(Clone, Copy)]

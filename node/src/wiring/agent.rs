@@ -24,7 +24,7 @@ use crate::agent::{power, reboot};
 use crate::app::Shared;
 use crate::config::{Config, HypervisorChoice};
 use crate::health::{ProbePaths, SmartSource};
-use crate::hypervisor::{vm_dir, vmm_user};
+use crate::host::hypervisor::{vm_dir, vmm_user};
 use crate::lease;
 
 /// Nodes for development and tests must not report the disks of the machine that they share.
@@ -106,7 +106,7 @@ pub fn start(
             reboot::run(app.raft.clone(), boot_id, command.to_vec(), stop.clone()),
         );
     }
-    let _ = app.passwords.set(crate::redact::settings::passwords(config));
+    let _ = app.passwords.set(crate::diagnostics::redact::settings::passwords(config));
     let _ = app.settings.set(config.without_secrets());
     let networks = config.networks.enabled.then(|| holm_net::Settings {
         run_dir: config.run_dir.clone(),
@@ -141,7 +141,12 @@ pub fn start(
     );
     essential(tasks, stop, "incoming VMs", migration::incoming::run(app.clone(), stop.clone()));
     essential(tasks, stop, "snapshot schedules", snapshot_schedule::run(app.clone(), stop.clone()));
-    essential(tasks, stop, "backups", crate::backups::run(app.clone(), images.clone(), stop.clone()));
+    essential(
+        tasks,
+        stop,
+        "backups",
+        crate::background::backups::run(app.clone(), images.clone(), stop.clone()),
+    );
     essential(tasks, stop, "copies of snapshots", mirror_snapshots::run(app.clone(), stop.clone()));
     essential(tasks, stop, "volumes", volumes::run(app.clone(), orphans.clone(), stop.clone()));
     essential(tasks, stop, "VMs", vms::run(app.clone(), images, orphans, boot_id, stop.clone()));

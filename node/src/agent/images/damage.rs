@@ -5,7 +5,7 @@ use holm_model::image::Image;
 use holm_vmm::image_store::Error;
 
 use super::Images;
-use crate::propose::propose;
+use crate::consensus::propose::propose;
 
 impl Images {
     /// Stops using this node's file of `image`.

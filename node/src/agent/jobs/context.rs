@@ -17,8 +17,8 @@ use tokio_util::task::TaskTracker;
 use crate::agent::plan::alive;
 use crate::app::Shared;
 use crate::app::storage::has_data;
-use crate::error_chain::chain;
-use crate::propose::propose;
+use crate::consensus::propose::propose;
+use crate::diagnostics::error_chain::chain;
 
 /// The delay before another attempt. It doubles up to the maximum.
 pub const BACKOFF: Duration = Duration::from_millis(250);

@@ -10,7 +10,7 @@ use holm_vmm::storage::{self, Captured, Target};
 
 use super::context::{JobContext, JobError};
 use crate::agent::images::Images;
-use crate::error_chain::chain;
+use crate::diagnostics::error_chain::chain;
 
 /// Several clones can read one VM, but its guest can be paused for only one copy at a time.
 static CAPTURES: tokio::sync::Mutex<()> = tokio::sync::Mutex::const_new(());

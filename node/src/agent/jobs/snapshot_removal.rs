@@ -8,8 +8,8 @@ use holm_model::vm::Vm;
 use holm_model::{Command, Reply, SnapshotId, State, VmId};
 
 use crate::app::{App, Shared};
-use crate::error_chain::chain;
-use crate::propose::propose;
+use crate::consensus::propose::propose;
+use crate::diagnostics::error_chain::chain;
 
 /// The delay after a failure.
 const RETRY: Duration = Duration::from_secs(5);

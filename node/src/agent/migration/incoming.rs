@@ -23,7 +23,7 @@ use crate::agent::start_spec::{self, Boots};
 use crate::app::networks::Interfaces;
 use crate::app::transfers::{Channel, IncomingLink};
 use crate::app::{App, Shared};
-use crate::error_chain::chain;
+use crate::diagnostics::error_chain::chain;
 
 /// The time limit of each wait in the preparation.
 pub(super) const PREPARATION_LIMIT: Duration = Duration::from_secs(30);

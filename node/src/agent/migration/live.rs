@@ -18,7 +18,7 @@ use super::rounds::{Rounds, Verdict, has_time_for_round};
 use super::source::{CopyError, STALL_LIMIT, Source};
 use crate::agent::plan::has_reset;
 use crate::app::transfers::Channel;
-use crate::error_chain::chain;
+use crate::diagnostics::error_chain::chain;
 use crate::peer::bulk::Pacer;
 
 /// The time for which a destination may be unreachable at the beginning, as it is while its daemon restarts.

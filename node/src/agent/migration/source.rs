@@ -17,7 +17,7 @@ use super::incoming::PREPARATION_LIMIT;
 use super::reservation::{self, Names, POLL, until_observed};
 use crate::app::Shared;
 use crate::app::transfers::Channel;
-use crate::error_chain::chain;
+use crate::diagnostics::error_chain::chain;
 use crate::peer::bulk::{self, Pacer};
 
 /// A copy fails after this long without progress.

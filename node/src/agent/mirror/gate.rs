@@ -10,7 +10,7 @@ use holm_wording::Worded;
 use super::decide::{Local, View};
 use crate::app::App;
 use crate::app::mirrors::Turn;
-use crate::clock;
+use crate::host::clock;
 
 /// The use that a guest is about to make of the devices.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

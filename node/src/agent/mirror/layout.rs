@@ -14,7 +14,7 @@ use holm_vmm::drbd::{Content, LaidOutDisk, Layout, Observed, Origin, Peer};
 use crate::agent::images::Images;
 use crate::agent::replication_link;
 use crate::app::App;
-use crate::error_chain::chain;
+use crate::diagnostics::error_chain::chain;
 
 /// The layout of `mirror` on this node. Fetches the VM's image if the root disk is to be made from it.
 ///

@@ -23,8 +23,8 @@ use crate::agent::images::Images;
 use crate::agent::volumes;
 use crate::app::Shared;
 use crate::app::mirrors::{Gate, Turn};
-use crate::error_chain::chain;
-use crate::propose::propose;
+use crate::consensus::propose::propose;
+use crate::diagnostics::error_chain::chain;
 
 /// The longest time between two passes.
 const IDLE: Duration = Duration::from_secs(5);

@@ -13,9 +13,9 @@ use tokio_util::sync::CancellationToken;
 
 use super::plan::Delivery;
 use crate::app::{App, Shared};
-use crate::error_chain::chain;
+use crate::consensus::propose::propose;
+use crate::diagnostics::error_chain::chain;
 use crate::peer::bulk::{self, Pacer};
-use crate::propose::propose;
 
 const STORED: u8 = 1;
 /// The longest wait for the other node. It may have to write much cached data to a slow disk.

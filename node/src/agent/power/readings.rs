@@ -9,7 +9,7 @@ use tokio::sync::watch;
 
 use crate::app::Shared;
 use crate::config::UpsConfig;
-use crate::ups::{Address, Client, Report};
+use crate::host::ups::{Address, Client, Report};
 
 const PERIOD: Duration = Duration::from_secs(1);
 const UPS_LOGIN_FAILED: &str = "UpsLoginFailed";

@@ -13,7 +13,7 @@ use holm_trust::NodeKey;
 use super::peers::{Member, Peers, plain_ends};
 use crate::agent::peer_addresses::PeerAddresses;
 use crate::app::replication_links::{Ends, MeshHealth, Prepared};
-use crate::error_chain::chain;
+use crate::diagnostics::error_chain::chain;
 
 /// The state that is kept between checks.
 pub struct Host {

@@ -8,7 +8,7 @@ use hyper::Method;
 
 use super::error::MoveError;
 use crate::cells::client::{CellClient, RequestError, TIMEOUT, is_final};
-use crate::reserved_ports::is_reserved_everywhere;
+use crate::host::reserved_ports::is_reserved_everywhere;
 
 /// A network setting that another VM may have in the new cell. The number is the index of the interface.
 enum Setting {

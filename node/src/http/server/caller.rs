@@ -9,7 +9,7 @@ use holm_model::access::{Access, AccessMode, AccessRole};
 use holm_model::secret::Digest;
 use holm_model::{NodeId, Timestamp, limits};
 
-use crate::access_token::TOKEN_PREFIX;
+use crate::access::access_token::TOKEN_PREFIX;
 use crate::listen::Origin;
 use crate::ops::{Caller, Failure, Result};
 

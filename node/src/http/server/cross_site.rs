@@ -4,10 +4,10 @@
 use axum::http::{HeaderMap, HeaderValue, header};
 use holm_api::Code;
 
+use crate::access::web_origin::OwnOrigins;
 use crate::health::host_addresses;
 use crate::listen::Origin;
 use crate::ops::{Failure, Result};
-use crate::web_origin::OwnOrigins;
 
 /// Most characters of an `Origin` that a refusal and the audit log quote.
 const QUOTED_MAX: usize = 100;

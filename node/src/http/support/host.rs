@@ -8,9 +8,9 @@ use std::time::Duration;
 use holm_model::vm::Vm;
 
 use crate::app::Shared;
-use crate::host_logs::{self, printable, whole_lines};
+use crate::diagnostics::host_logs::{self, printable, whole_lines};
+use crate::diagnostics::redact::Redactor;
 use crate::http::cluster::health::own_health;
-use crate::redact::Redactor;
 
 /// With these limits, a node's files fit into one response.
 const VM_LOG_BYTES: u64 = 8 << 10;
@@ -22,7 +22,7 @@ pub async fn collect(app: &Shared) -> std::collections::BTreeMap<String, String>
     let mut files = vec![
         ("health.json".to_owned(), health),
         ("holmd.toml".to_owned(), app.settings.get().cloned().unwrap_or_default()),
-        ("holmd.log".to_owned(), crate::log::recent()),
+        ("holmd.log".to_owned(), crate::diagnostics::log::recent()),
     ];
     files.extend(host_logs::collect().await);
     let (published, root, node) = (app.raft.state(), app.hypervisor.vm_root().to_owned(), app.raft.node_id());

@@ -5,9 +5,9 @@ use holm_model::backup::{DAY_MS, Date, ScheduleSettings, TimeWindow};
 use jiff::ToSpan;
 use jiff::tz::TimeZone;
 
+pub use crate::host::time_window::is_open;
+use crate::host::time_window::{local, named_zone};
 use crate::ops::{Failure, Result};
-pub use crate::time_window::is_open;
-use crate::time_window::{local, named_zone};
 
 /// Parses `HH:MM` into minutes after midnight.
 pub fn parse_minute(field: &str, text: &str) -> Result<u16> {

@@ -10,8 +10,8 @@ use holm_model::{State, Timestamp, backup_alerts, disk_series};
 use holm_wording::Worded;
 
 use super::calendar;
+use crate::host::time_window::is_known_zone;
 use crate::ops::{timestamp, vm_name};
-use crate::time_window::is_known_zone;
 
 pub fn repository(state: &State, it: &Repository, now: Timestamp) -> api::BackupRepository {
     let bucket = if let Location::Bucket(bucket) = &it.location { Some(bucket) } else { None };

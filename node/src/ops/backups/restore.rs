@@ -1,4 +1,4 @@
-//! Begins a restore that the VM's node completes without a client. `crate::backups::restore` does that work.
+//! Begins a restore that the VM's node completes without a client. `crate::background::backups::restore` does that work.
 
 pub mod images;
 mod new_vm;

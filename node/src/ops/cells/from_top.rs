@@ -43,7 +43,7 @@ pub async fn report_changes(app: &Shared, query: UpdateQuery) -> Result<CellUpda
     let now = app.raft.now();
     run_blocking(move || {
         let mut update = updates::make(&published.state, &query);
-        update.summary.problems = Some(crate::problems::for_top(&published.state, now));
+        update.summary.problems = Some(crate::diagnostics::problems::for_top(&published.state, now));
         update
     })
     .await

@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use super::{enabled, random};
-use crate::access_token::TOKEN_PREFIX;
+use crate::access::access_token::TOKEN_PREFIX;
 use crate::app::App;
 use crate::ops::{Accepted, Basis, Failure, Intent, Result, perform};
 

@@ -9,7 +9,7 @@ use holm_wording::Worded;
 
 use super::explain::{explanation, none_fits};
 use super::{convert, refusals};
-use crate::clock;
+use crate::host::clock;
 use crate::ops::{Failure, Project, Result, admission, node_name, vm_name};
 
 /// Explains the first VM on every node and, with several VMs, the placement of each: `ids` in the order of `names`.

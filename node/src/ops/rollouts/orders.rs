@@ -11,10 +11,10 @@ use serde::{Deserialize, Serialize};
 
 use super::pushes::select;
 use crate::cells::exchange::{SiteOrder, WantedImage};
+use crate::host::time_window::HOST_ZONE;
 use crate::ops::backups::calendar;
 use crate::ops::sites::{check_head, file_failure};
 use crate::ops::{Failure, Project, Result};
-use crate::time_window::HOST_ZONE;
 
 /// The part of a rollout that its record stores. Fields are only added, with defaults.
 #[derive(Serialize, Deserialize)]

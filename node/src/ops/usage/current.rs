@@ -14,7 +14,7 @@ use uuid::Uuid;
 
 use super::remote;
 use crate::app::App;
-use crate::clock;
+use crate::host::clock;
 use crate::ops::timestamp;
 use crate::usage::rates::Sample;
 use crate::usage::series::{self, Figures};

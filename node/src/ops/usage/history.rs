@@ -11,7 +11,7 @@ use uuid::Uuid;
 use super::current::{cores, is_simulated, node_of};
 use super::remote;
 use crate::app::App;
-use crate::clock;
+use crate::host::clock;
 use crate::ops::{Failure, Result, node_name, timestamp};
 use crate::usage::series::{self, HOST};
 

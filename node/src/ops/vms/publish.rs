@@ -6,8 +6,8 @@ use holm_model::port::{Protocol, Publish};
 use holm_model::replication::{Transport, transport};
 use holm_model::{State, limits};
 
+use crate::host::reserved_ports::{parse, standard_use};
 use crate::ops::{Caller, Failure, Result};
-use crate::reserved_ports::{parse, standard_use};
 
 /// Checks that the caller may use `allow_reserved_ports`, if the request sets it.
 pub fn check_override(caller: &Caller, allow_reserved_ports: bool) -> Result<()> {

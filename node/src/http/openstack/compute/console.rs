@@ -5,7 +5,7 @@ use holm_model::vm::Vm;
 use holm_vmm::hypervisor;
 use serde_json::json;
 
-use crate::error_chain::chain;
+use crate::diagnostics::error_chain::chain;
 use crate::http::openstack::call::{Call, Reply, ok};
 use crate::http::openstack::fields::Fields;
 use crate::ops::vms::location::{Place, place};

@@ -128,6 +128,6 @@ fn item(raw_name: &[u8], inode: &Inode) -> BackupFile {
         _ => BackupFileKind::Other,
     };
     let modified_ms = u64::try_from(inode.modified_s).unwrap_or(0) * 1000;
-    let modified_at = crate::clock::timestamp(holm_model::Timestamp(modified_ms));
+    let modified_at = crate::host::clock::timestamp(holm_model::Timestamp(modified_ms));
     BackupFile { name: name(raw_name), kind, size_bytes: inode.bytes, modified_at }
 }

@@ -17,10 +17,10 @@ use tokio::runtime::Handle;
 use tokio_util::sync::CancellationToken;
 
 use crate::app::Shared;
+use crate::consensus::propose::propose;
 use crate::ops::backups::store::{Connection, on_thread};
 use crate::ops::backups::{calendar, command};
 use crate::ops::{Failure, READ_TIMEOUT, node_name};
-use crate::propose::propose;
 
 pub const BACKOFF: Duration = Duration::from_millis(250);
 /// Reports stay below the size limit of the log with lists of this length.

@@ -20,12 +20,12 @@ use super::progress::{Application, BUSY_LIMIT, readiness_of};
 use super::verification;
 use crate::cells::exchange::{ImageState, WantedImage};
 use crate::cells::fetch;
+use crate::host::time_window::{HOST_ZONE, is_known_zone};
 use crate::ops::backups::calendar;
 use crate::ops::sites::order::{pack, unpack};
 use crate::ops::sites::{self, assess, live, step};
 use crate::ops::vms::power;
 use crate::ops::{Failure, READ_TIMEOUT, Result, images};
-use crate::time_window::{HOST_ZONE, is_known_zone};
 
 /// The records of ownership in one entry of the log.
 const OWNED_AT_ONCE: usize = 100;

@@ -8,7 +8,7 @@ use std::time::Duration;
 use tokio::runtime::{Builder, Handle};
 use tokio::sync::oneshot;
 
-use crate::log;
+use crate::diagnostics::log;
 
 /// Longest wait for work on files when the thread ends.
 const GRACE: Duration = Duration::from_secs(1);

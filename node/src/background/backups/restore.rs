@@ -15,11 +15,11 @@ use holm_model::{Command, NodeId, State, VmId};
 use tokio::task::JoinSet;
 
 use crate::app::Shared;
+use crate::consensus::propose::propose;
 use crate::ops::backups::{catalog, files};
 use crate::ops::vms::disk::fetch;
 use crate::ops::vms::{power, restore, settings};
 use crate::ops::{Caller, Failure, Intent, Project, Result, operations, snapshots};
-use crate::propose::propose;
 
 const PERIOD: Duration = Duration::from_secs(1);
 const OUTAGE_PERIOD: Duration = Duration::from_secs(3);

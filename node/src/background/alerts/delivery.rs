@@ -13,8 +13,8 @@ use tokio_util::task::AbortOnDropHandle;
 
 use super::timing::{PERIOD, SEND_TIMEOUT, retry_pauses};
 use crate::app::{App, Shared};
+use crate::consensus::propose::propose;
 use crate::notify::{Outgoing, Sent, notice};
-use crate::propose::propose;
 
 /// How long one deferred recipient of an email can delay the next message to the others.
 const RECIPIENT_PATIENCE: Duration = Duration::from_secs(600);

@@ -8,8 +8,8 @@ use holm_model::command::{BackupChange, PurgeVm, ScheduleCause};
 use holm_model::{Command, Reply, State, Timestamp};
 
 use crate::app::App;
+use crate::consensus::propose::propose;
 use crate::ops::backups::{calendar, command};
-use crate::propose::propose;
 
 const PERIOD: Duration = Duration::from_secs(2);
 

@@ -1,5 +1,5 @@
 //! Powers off the guests of this host, the highest start order first. It works without the daemon and the cluster, by asking the shims
-//! directly. A [mark](crate::guest_hold) keeps the daemon from starting the guests again.
+//! directly. A [mark](crate::host::guest_hold) keeps the daemon from starting the guests again.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -13,9 +13,9 @@ use holm_model::vm::StopMode;
 use holm_vmm::hypervisor::{Hypervisor, InstanceState, Observation};
 use tokio::task::JoinSet;
 
-use crate::error_chain::chain;
-use crate::guest_hold::{hold_file, record_stopped};
-use crate::systemd;
+use crate::diagnostics::error_chain::chain;
+use crate::host::guest_hold::{hold_file, record_stopped};
+use crate::host::systemd;
 
 /// A start that was under way when the mark was made may end meanwhile, so there are several passes over the guests.
 const PASSES: usize = 3;

@@ -12,8 +12,8 @@ use sha2::{Digest, Sha256};
 
 use crate::agent::images::Images;
 use crate::app::chain;
-use crate::backups::cache;
-use crate::backups::turn::Turn;
+use crate::background::backups::cache;
+use crate::background::backups::turn::Turn;
 use crate::ops::backups::layout;
 use crate::ops::backups::store::on_thread;
 

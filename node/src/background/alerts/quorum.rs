@@ -15,8 +15,8 @@ use tokio_util::task::AbortOnDropHandle;
 
 use super::timing::{PERIOD, SEND_TIMEOUT, retry_pauses};
 use crate::app::App;
+use crate::consensus::propose::propose;
 use crate::notify::{Outgoing, Sent, notice};
-use crate::propose::propose;
 
 /// The file in the data directory.
 const FILE: &str = "quorum-lost.json";
@@ -38,7 +38,7 @@ pub async fn run(app: &App, data_dir: &Path) {
             continue;
         }
         // After a restart without a quorum, the log's clock is still that of the last entry.
-        let asked = (Instant::now(), app.raft.now().max(crate::clock::now()));
+        let asked = (Instant::now(), app.raft.now().max(crate::host::clock::now()));
         if !matches!(app.raft.read(READ_TIMEOUT).await, Err(ReadError { lags: false, removed: false, .. })) {
             silent_since = None;
             senders.clear();

@@ -17,6 +17,7 @@ use holm_wording::Worded;
 
 use super::turn::{Ending, Turn, failed};
 use crate::app::App;
+use crate::consensus::propose::propose;
 use crate::ops::backups::files;
 use crate::ops::backups::restore::from_repository;
 use crate::ops::backups::restore::images::is_of_drill;
@@ -24,7 +25,6 @@ use crate::ops::images::lost;
 use crate::ops::vms::disk::fetch::{Mode, fetch};
 use crate::ops::vms::{create, power};
 use crate::ops::{Caller, Intent, Project};
-use crate::propose::propose;
 
 /// The key in a VM's metadata with the text that its console must show.
 const EXPECT_KEY: &str = "drill-expect";

@@ -1,0 +1,5 @@
+//! The rules on who may send requests to this node, and how often.
+
+pub mod access_token;
+pub mod rate_limit;
+pub mod web_origin;

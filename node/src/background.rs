@@ -1,0 +1,8 @@
+//! The work that continues without a request. Each task reads the cluster state, so another node or a new process can take over.
+
+pub mod alerts;
+pub mod backups;
+pub mod event_log;
+pub mod leader;
+pub mod rollouts;
+pub mod sites;

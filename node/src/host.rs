@@ -1,0 +1,10 @@
+//! This machine's operating system, hardware and guest processes.
+
+pub mod clock;
+pub mod guest_hold;
+pub mod guest_stop;
+pub mod hypervisor;
+pub mod reserved_ports;
+pub mod systemd;
+pub mod time_window;
+pub mod ups;
