@@ -6,7 +6,8 @@ mod install;
 
 use std::time::{Duration, Instant};
 
-use holm_api::check::{Finding, Level, evaluate};
+use holm_api::check::{Finding, Level};
+use holm_check::evaluate;
 use tokio::time::sleep;
 
 use super::{Context, addresses};

@@ -7,8 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use holm_api::rollout::{
     ResumeRollout, Rollout, RolloutPlan, RolloutRow, RolloutState, StartRollout, UndoRollout,
 };
-use holm_api::site::Site;
 use holm_api::{Cell, Image, ListQuery, ProjectListQuery, text};
+use holm_site_file::Site;
 use hyper::Method;
 use serde::Serialize;
 

@@ -6,9 +6,10 @@ pub mod follow;
 use std::time::Duration;
 
 use holm_api::site::{
-    ApplyOptions, ApplySite, ExportQuery, Link, Site, SiteExport, SitePlan, SiteSource, SiteStatus, Stage,
+    ApplyOptions, ApplySite, ExportQuery, Link, SiteExport, SitePlan, SiteSource, SiteStatus, Stage,
 };
 use holm_api::{Deleted, ListQuery, text};
+use holm_site_file::Site;
 use hyper::Method;
 
 use self::file::SiteFile;
@@ -55,7 +56,7 @@ pub async fn run(cx: &Context, verb: Verb) -> Result<(), Error> {
 }
 
 pub fn schema() -> Result<(), Error> {
-    output::print(&output::json(&holm_api::site::schema()))
+    output::print(&output::json(&holm_site_file::schema()))
 }
 
 pub async fn export(cx: &Context, typed: args::Export) -> Result<(), Error> {

@@ -19,6 +19,7 @@ const TESTS: &[&str] = &[
     "--test",
     "sched",
     "--test",
+    "rules",
     "shapes",
 ];
 /// Variable from which `proptest` reads its seed.

@@ -1,26 +1,11 @@
-//! The rules of `holm check` and `GET /v1/check`. The CLI and the node each collect [`Observations`], and [`evaluate`] turns
-//! them into findings without I/O.
+//! The findings of `GET /v1/check`, and the list of problems.
 
-mod alerts;
-mod backups;
-mod disks;
-mod evaluate;
-mod failover;
-mod hypervisor_builds;
-mod merge;
-mod observations;
 mod problems;
-mod recovery;
-mod replication;
-mod restores;
-mod snapshots;
 
 pub use holm_model::alert::AlertKind;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-pub use self::evaluate::all as evaluate;
-pub use self::observations::{NodeResponse, Observations};
 pub use self::problems::{HealthProblem, NextAction, PROBLEMS_PER_KIND_MAX, ProblemList, Severity};
 use crate::Timestamp;
 
@@ -63,7 +48,7 @@ pub struct Finding {
     pub problem: Option<HealthProblem>,
     /// The problems that this finding describes, by kind and name. Without a name, it sums up several subjects.
     #[serde(skip)]
-    about: Vec<(AlertKind, Option<String>)>,
+    pub about: Vec<(AlertKind, Option<String>)>,
 }
 
 impl Finding {
@@ -79,20 +64,20 @@ impl Finding {
         }
     }
 
-    fn unknown(check: &str, level: Level, message: impl Into<String>) -> Self {
+    pub fn unknown(check: &str, level: Level, message: impl Into<String>) -> Self {
         Self { unknown: true, ..Self::new(check, level, message) }
     }
 
-    fn about(mut self, kind: AlertKind, name: &str) -> Self {
+    pub fn about(mut self, kind: AlertKind, name: &str) -> Self {
         self.about.push((kind, Some(name.to_owned())));
         self
     }
 
-    fn into_tip(self) -> Self {
+    pub fn into_tip(self) -> Self {
         Self { tip: true, ..self }
     }
 
-    fn summing_up(self, kind: AlertKind) -> Self {
+    pub fn summing_up(self, kind: AlertKind) -> Self {
         Self { about: vec![(kind, None)], ..self }
     }
 

@@ -1,139 +1,233 @@
-//! Site files: their format, and the plan that makes a cluster match one. All of it is pure.
-//!
-//! ```text
-//! text ─ yaml ─► tree ─ read ─► Site ─┐
-//!                                     ├─ plan ─► changes for people, steps for the leader, the new ownership
-//! state ─ (node) ─► live records ─────┘
-//! ```
-//!
-//! One table in `format` drives the reader, the export, the comparison and the JSON Schema.
+//! The REST types about site files.
 
-mod format;
-mod plan;
-mod read;
-mod requests;
-mod schema;
-mod steps;
-mod write;
-mod yaml;
+use std::collections::BTreeMap;
 
-use serde::{Deserialize, Serialize};
-
-pub use self::plan::{Live, Plan, just_created, plan};
-pub use self::read::{Parsed, read};
-pub use self::requests::{
-    Action, ApplyOptions, ApplySite, Effect, ExportQuery, Link, LocalEdits, SiteChange, SiteExport, SitePlan,
-    SiteSource, SiteStatus,
-};
-pub use self::schema::schema;
-pub use self::steps::{Step, VmStep, Work};
-pub use self::write::to_yaml;
-use crate::backups::CreateBackupSchedule;
-use crate::{CreateNetwork, CreateSecurityGroup, CreateVm, CreateVolume, SetSnapshotSchedule};
 pub use holm_model::site::{Readiness, Stage};
+use serde::{Deserialize, Serialize};
+use utoipa::{IntoParams, ToSchema};
 
-/// Largest site file, and largest total of the files that it names.
-pub const FILE_BYTES_MAX: usize = 2 << 20;
+use crate::time::Timestamp;
 
-/// A site file whose variables and files are filled in.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Site {
+/// A site file with everything that it refers to.
+#[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct SiteSource {
+    /// The YAML text, of at most 2 MiB.
+    pub text: String,
+    #[serde(default)]
+    pub variables: BTreeMap<String, String>,
+    /// The text of each file that it names, by the path as it is written there. No response includes these.
+    #[serde(default)]
+    pub files: BTreeMap<String, String>,
+}
+
+/// The changes that an application may make beyond the live ones.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields, default)]
+pub struct ApplyOptions {
+    pub allow_restart: bool,
+    /// Allows replacing a root disk with another image.
+    pub allow_rebuild: bool,
+    /// Allows deleting a VM and creating it again.
+    pub allow_replace: bool,
+    /// Allows deleting the file's records that it no longer has. Volumes always stay.
+    pub prune: bool,
+    pub local_edits: LocalEdits,
+}
+
+/// What becomes of the settings that were changed in the cluster since the file was applied.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum LocalEdits {
+    /// The application is refused.
+    #[default]
+    Refuse,
+    Keep,
+    Revert,
+}
+
+/// Body of `POST /v1/sites` and `POST /v1/site-plan`.
+#[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct ApplySite {
+    pub source: SiteSource,
+    #[serde(default)]
+    pub options: ApplyOptions,
+}
+
+/// The differences between a file and a cluster.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct SitePlan {
     pub name: String,
-    pub project: Option<String>,
-    pub records: Vec<Declared>,
+    pub project: String,
+    pub changes: Vec<SiteChange>,
+    /// The number of existing records that the file would begin to own.
+    pub adopted: usize,
+    /// Why an application with these options would be refused. Empty if it would begin.
+    pub obstacles: Vec<String>,
+    /// Why the cluster could not lose any one node afterwards. Empty if it could, and if no VM changes.
+    pub node_loss: Vec<String>,
+    /// Whether it can lose any one node now.
+    pub survives_node_loss_now: bool,
+    pub warnings: Vec<String>,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Declared {
-    pub line: usize,
-    pub record: Record,
+/// One difference.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct SiteChange {
+    /// The section and the name, such as `vms/db`.
+    pub record: String,
+    /// The record's line in the file. Null for a deletion.
+    pub line: Option<usize>,
+    pub action: Action,
+    /// Null if the whole record is created or deleted.
+    pub setting: Option<String>,
+    /// Null for the default, and for user data.
+    pub from: Option<String>,
+    pub to: Option<String>,
+    pub effect: Effect,
+    /// Whether the cluster's value was changed after the file had set it.
+    pub is_local_edit: bool,
+    /// Why the change does not fit, or is refused.
+    pub reason: Option<String>,
 }
 
-/// A record in the form of the request that creates it.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Record {
-    Link(Link),
-    Image(SiteImage),
-    Network(CreateNetwork),
-    SecurityGroup(CreateSecurityGroup),
-    Volume(CreateVolume),
-    Vm(Box<SiteVm>),
-    BackupSchedule(CreateBackupSchedule),
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[schema(as = SiteAction)]
+#[serde(rename_all = "kebab-case")]
+pub enum Action {
+    Create,
+    #[default]
+    Update,
+    /// The VM's root disk is replaced with another image.
+    Rebuild,
+    /// The VM is deleted and created again.
+    Replace,
+    Delete,
+    /// A local edit stays.
+    Keep,
 }
 
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
-pub struct SiteImage {
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[schema(as = SiteEffect)]
+#[serde(rename_all = "kebab-case")]
+pub enum Effect {
+    #[default]
+    Live,
+    Restart,
+    DestroysData,
+    DoesNotFit,
+    Refused,
+}
+
+impl SiteChange {
+    /// For example `VM db: memory`.
+    pub fn subject(&self) -> String {
+        self.setting
+            .as_ref()
+            .map_or_else(|| label(&self.record), |setting| format!("{}: {setting}", label(&self.record)))
+    }
+
+    /// Why `options` do not allow this change.
+    pub fn obstacle(&self, options: ApplyOptions) -> Option<String> {
+        let why = match (self.action, self.effect) {
+            (Action::Keep, _) => return None,
+            (_, Effect::DoesNotFit) => {
+                format!("does not fit: {}", self.reason.as_deref().unwrap_or_default())
+            }
+            (_, Effect::Refused) => format!("is refused: {}", self.reason.as_deref().unwrap_or_default()),
+            _ if self.is_local_edit && options.local_edits == LocalEdits::Refuse => {
+                let how = if self.action == Action::Create { "deleted or renamed" } else { "changed" };
+                format!("was {how} in the cluster. Add --keep-edits or --revert-edits, or change the file")
+            }
+            (Action::Delete, _) if !options.prune => {
+                "is no longer in the file. To delete it, add --prune".to_owned()
+            }
+            (Action::Replace, _) if !options.allow_replace => {
+                "can change only in a new VM. To delete the VM and create it again, add --allow-replace"
+                    .to_owned()
+            }
+            (Action::Rebuild, _) if !options.allow_rebuild => {
+                "replaces the root disk. Add --allow-rebuild".to_owned()
+            }
+            (Action::Update, Effect::Restart) if !options.allow_restart => {
+                "needs a restart. Add --allow-restart".to_owned()
+            }
+            _ => return None,
+        };
+        Some(format!(
+            "{}{} {why}",
+            self.line.map(|line| format!("line {line}: ")).unwrap_or_default(),
+            self.subject()
+        ))
+    }
+}
+
+/// A site file that was applied, and its latest application.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct SiteStatus {
+    /// The same as the name.
+    pub id: String,
     pub name: String,
-    /// Where the CLI gets the image if the cluster lacks it.
-    pub source: Option<String>,
-    pub sha256: Option<String>,
-    pub properties: std::collections::BTreeMap<String, String>,
-}
-
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct SiteVm {
-    pub request: CreateVm,
-    pub snapshot_schedule: Option<SetSnapshotSchedule>,
-    pub readiness: Option<Readiness>,
-}
-
-/// A problem of a file, at a line that counts from 1.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct FileError {
-    pub line: usize,
+    pub project: String,
+    /// The number of records that the file owns.
+    pub records: usize,
+    /// Distinguishes the applications of the file.
+    pub application: u64,
+    pub stage: Stage,
+    /// The present step, or the result.
     pub message: String,
+    pub warnings: Vec<String>,
+    /// The number of the top's rollout that the application belongs to.
+    pub rollout: Option<u32>,
+    pub actor: String,
+    pub requested_at: Timestamp,
+    pub ended_at: Option<Timestamp>,
+    pub revision: u64,
 }
 
-impl FileError {
-    pub fn new(line: usize, message: impl Into<String>) -> Self {
-        Self { line, message: message.into() }
-    }
+/// Query of `GET /v1/site-export`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, IntoParams)]
+#[serde(deny_unknown_fields, default)]
+#[into_params(parameter_in = Query)]
+pub struct ExportQuery {
+    /// The name in the file. The default is that of the project's only site file, or else `site`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub name: Option<String>,
+    /// Includes the MAC addresses, and the addresses on private networks.
+    pub with_addresses: bool,
 }
 
-impl std::fmt::Display for FileError {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "line {}: {}", self.line, self.message)
-    }
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct SiteExport {
+    /// The YAML text.
+    pub text: String,
+    /// The things that the text leaves out.
+    pub warnings: Vec<String>,
 }
 
-impl Record {
-    /// The key of the file that the record is under.
-    pub fn section(&self) -> &'static str {
-        match self {
-            Self::Link(_) => "link",
-            Self::Image(_) => "images",
-            Self::Network(_) => "networks",
-            Self::SecurityGroup(_) => "security_groups",
-            Self::Volume(_) => "volumes",
-            Self::Vm(_) => "vms",
-            Self::BackupSchedule(_) => "backup_schedules",
-        }
-    }
+/// The use of a site's link by backups to S3 stores and by images from the top.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[schema(as = SiteLink)]
+#[serde(deny_unknown_fields, default)]
+pub struct Link {
+    /// Null for no limit.
+    pub bandwidth_bytes_per_s: Option<u64>,
+    /// The time of day for these transfers, such as `22:00-06:00`. Null for any time.
+    pub window: Option<String>,
+    /// The time zone of the window. The default is `UTC`.
+    pub time_zone: Option<String>,
+}
 
-    pub fn name(&self) -> &str {
-        match self {
-            Self::Link(_) => "link",
-            Self::Image(it) => &it.name,
-            Self::Network(it) => &it.name,
-            Self::SecurityGroup(it) => &it.name,
-            Self::Volume(it) => &it.name,
-            Self::Vm(it) => &it.request.name,
-            Self::BackupSchedule(it) => &it.name,
-        }
-    }
-
-    /// For example `vms/db`.
-    pub fn key(&self) -> String {
-        format!("{}/{}", self.section(), self.name())
-    }
+/// One record of a section in words, such as `security group` for `security_groups`.
+pub fn noun(section: &str) -> String {
+    if section == "vms" { "VM".to_owned() } else { section.trim_end_matches('s').replace('_', " ") }
 }
 
 /// The record with this key in words, such as `VM db`.
 pub fn label(key: &str) -> String {
-    let (section, name) = key.split_once('/').unwrap_or_default();
-    match format::section(section) {
-        Some(section) if section.is_list => format!("{} {name}", section.noun),
+    match key.split_once('/') {
+        Some((section, name)) if section != "link" => format!("{} {name}", noun(section)),
         _ => "the link".to_owned(),
     }
 }

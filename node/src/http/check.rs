@@ -9,7 +9,8 @@ use std::time::{Duration, Instant};
 
 use axum::Json;
 use axum::extract::State;
-use holm_api::check::{CheckReport, Observations, ProblemList, evaluate};
+use holm_api::check::{CheckReport, ProblemList};
+use holm_check::{Observations, evaluate};
 use holm_macros::documented;
 use holm_model::alerts::Readings;
 

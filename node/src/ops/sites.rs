@@ -9,12 +9,13 @@ pub mod order;
 pub mod step;
 
 use holm_api::Code;
-use holm_api::site::{ApplySite, FileError, SitePlan, SiteSource, SiteStatus};
+use holm_api::site::{ApplySite, SitePlan, SiteSource, SiteStatus};
 use holm_model::access::AccessRole;
 use holm_model::command::{FleetChange, SiteChange};
 use holm_model::reply::Kind;
 use holm_model::site::Site;
 use holm_model::{Command, State};
+use holm_site_file::FileError;
 
 use self::order::Order;
 use super::{
@@ -42,15 +43,15 @@ pub fn file_failure(error: FileError) -> Failure {
 }
 
 /// Reads a file that is meant for `project`.
-pub async fn read(source: &SiteSource, project: &Project) -> Result<holm_api::site::Site> {
+pub async fn read(source: &SiteSource, project: &Project) -> Result<holm_site_file::Site> {
     let source = source.clone();
     let site =
-        run_blocking(move || holm_api::site::read(&source.text, &source.variables, &source.files)).await?;
+        run_blocking(move || holm_site_file::read(&source.text, &source.variables, &source.files)).await?;
     let site = site.map_err(file_failure)?;
     check_head(&site, project).map(|()| site)
 }
 
-pub fn check_head(site: &holm_api::site::Site, project: &Project) -> Result<()> {
+pub fn check_head(site: &holm_site_file::Site, project: &Project) -> Result<()> {
     super::checked_name(&site.name).map_err(|failure| Failure {
         code: Code::InvalidField,
         field: None,

@@ -4,8 +4,8 @@ use std::io;
 use std::time::Instant;
 
 use axum::body::Body;
-use holm_api::check::NodeResponse;
 use holm_api::text::Now;
+use holm_check::NodeResponse;
 use holm_model::NodeId;
 use holm_trust::Trust;
 use hyper::Request;

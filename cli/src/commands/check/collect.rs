@@ -4,11 +4,11 @@ use std::time::{Duration, Instant};
 
 use futures::future::join_all;
 use holm_api::backups::{BackupRepository, BackupStatus};
-use holm_api::check::{NodeResponse, Observations};
 use holm_api::{
     AccessMode, AccessStatus, Checkpoint, Cluster, Code, ListQuery, Node, ProjectListQuery, ReadQuery,
     SchedulerPolicy, Vm, VmListQuery,
 };
+use holm_check::{NodeResponse, Observations};
 use tokio::time::sleep;
 
 use crate::client::credentials::Credentials;

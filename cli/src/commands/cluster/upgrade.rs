@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use holm_api::check::NodeResponse;
 use holm_api::{AccessStatus, Cluster, ListQuery, Node, Upgrade};
+use holm_check::NodeResponse;
 use hyper::Method;
 
 use crate::commands::Context;

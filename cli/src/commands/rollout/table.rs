@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use holm_api::rollout::RolloutRow;
-use holm_api::site::{FILE_BYTES_MAX, FileError};
+use holm_site_file::{FILE_BYTES_MAX, FileError};
 
 use crate::commands::site::file::read_text;
 use crate::error::Error;

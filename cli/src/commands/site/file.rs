@@ -4,8 +4,9 @@ use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use holm_api::site::{FILE_BYTES_MAX, Parsed, Record, Site, SiteSource};
+use holm_api::site::SiteSource;
 use holm_api::{catalog, user_data};
+use holm_site_file::{FILE_BYTES_MAX, Parsed, Record, Site};
 
 use crate::args::image::{Import, Mirror};
 use crate::args::site::File;

@@ -3,7 +3,6 @@
 
 mod access;
 mod backup;
-mod check;
 mod cluster;
 #[allow(dead_code)] // The tests of the CLI use the others.
 mod fixtures;
@@ -21,7 +20,6 @@ mod rollout;
 mod scheduling;
 mod session;
 mod settings;
-mod site;
 mod ssh_key;
 mod text;
 mod usage;

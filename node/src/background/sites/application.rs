@@ -8,12 +8,13 @@
 use std::collections::BTreeMap;
 use std::time::Instant;
 
-use holm_api::site::{Action, Plan, Site, Step, VmStep, Work, label};
+use holm_api::site::{Action, label};
 use holm_api::{Code, StopVm};
 use holm_model::Revision;
 use holm_model::command::{SiteChange, SiteReport};
 use holm_model::site::{Owned, Progress, Stage};
 use holm_model::vm::WantPower;
+use holm_site_file::{Plan, Site, Step, VmStep, Work};
 
 use super::handle::{Handle, PAUSE, is_transient, overtaken};
 use super::progress::{Application, BUSY_LIMIT, readiness_of};
@@ -232,7 +233,7 @@ impl Application<'_> {
                     .records
                     .iter()
                     .find(|it| it.record.name() == step.name() && it.record.key() == step.record);
-                let owned = declared.map(|it| holm_api::site::just_created(id, &it.record));
+                let owned = declared.map(|it| holm_site_file::just_created(id, &it.record));
                 self.report(SiteReport::Own {
                     records: vec![(step.record.clone(), owned)],
                     changing: Vec::new(),

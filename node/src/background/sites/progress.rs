@@ -2,11 +2,11 @@
 
 use std::time::{Duration, Instant};
 
-use holm_api::site::{Record, Site};
 use holm_api::{Code, text};
 use holm_model::command::{SiteChange, SiteReport};
 use holm_model::site::{Progress, Readiness, Stage};
 use holm_model::{ImageId, Revision, State, VmId};
+use holm_site_file::{Record, Site};
 
 use super::handle::{Handle, PAUSE, overtaken};
 use crate::ops::sites::order::Order;

@@ -3,13 +3,13 @@
 use std::collections::BTreeSet;
 use std::time::Instant;
 
-use holm_api::site::Site;
 use holm_api::{Code, RebootVm};
 use holm_model::State;
 use holm_model::command::SiteReport;
 use holm_model::replication::{ProtectionState, protection};
 use holm_model::site::Stage;
 use holm_model::vm::{Vm, VmStatus, WantPower};
+use holm_site_file::Site;
 use holm_wording::Worded;
 
 use super::progress::{Application, BUSY_LIMIT, readiness_of};

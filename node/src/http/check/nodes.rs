@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use holm_api::Health;
-use holm_api::check::NodeResponse;
+use holm_check::NodeResponse;
 use holm_model::node::Node;
 use holm_model::{NodeId, State};
 

@@ -2,9 +2,9 @@
 
 use std::ops::Bound::Unbounded;
 
-use holm_api::check::Observations;
 use holm_api::text::{Now, name_among_all};
 use holm_api::{ListQuery, Vm, VmListQuery};
+use holm_check::Observations;
 use holm_model::State;
 
 use crate::app::App;

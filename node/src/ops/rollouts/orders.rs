@@ -4,9 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use holm_api::Code;
 use holm_api::rollout::{RolloutRow, StartRollout};
-use holm_api::site::{ApplyOptions, ApplySite, LocalEdits, Parsed, Record, SiteSource};
+use holm_api::site::{ApplyOptions, ApplySite, LocalEdits, SiteSource};
 use holm_model::rollout::TARGETS_MAX;
 use holm_model::{ClusterId, State};
+use holm_site_file::{Parsed, Record};
 use serde::{Deserialize, Serialize};
 
 use super::pushes::select;

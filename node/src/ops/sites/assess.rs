@@ -3,15 +3,14 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use holm_api::site::{
-    Action, Effect, Plan, Record, Site, SiteChange, SiteImage, SitePlan, Step, VmStep, Work,
-};
+use holm_api::site::{Action, Effect, SiteChange, SitePlan};
 use holm_api::{Code, CreateVm};
 use holm_model::command::{CreateImage, ReleaseCause, Released};
 use holm_model::image::ImageKind;
 use holm_model::policy::NPlusOne;
 use holm_model::vm::VmStatus;
 use holm_model::{Command, ImageId, State, VmId};
+use holm_site_file::{Plan, Record, Site, SiteImage, Step, VmStep, Work};
 use holm_wording::Worded;
 use parking_lot::Mutex;
 
@@ -41,7 +40,7 @@ pub async fn compare(
             .map(|it| it.owned.clone().into_iter().collect())
             .unwrap_or_default();
         // An undo needs the earlier images, and the cell evicts unused ones by itself.
-        let plan = holm_api::site::plan(
+        let plan = holm_site_file::plan(
             &site,
             &live::records(&state, &project, &site.name),
             &owned,
@@ -229,7 +228,7 @@ fn expected_image(
 /// Only the file's use of an image tells its kind before the import.
 fn guessed_kind(order: &Order, image: &str) -> ImageKind {
     let source = &order.request.source;
-    let records = holm_api::site::read(&source.text, &source.variables, &source.files)
+    let records = holm_site_file::read(&source.text, &source.variables, &source.files)
         .map(|site| site.records)
         .unwrap_or_default();
     let boots_it = |vm: &CreateVm| {

@@ -1,7 +1,7 @@
 //! Fills in the defaults of a file's records, and spells their values as the cluster does, so that they can be compared as text.
 
 use holm_api::backups::CreateBackupSchedule;
-use holm_api::site::{Readiness, Record, Site, SiteVm, label};
+use holm_api::site::{Readiness, label};
 use holm_api::{CreateNetwork, NewSecurityRule, PatchNetwork, PortRequest, user_data};
 use holm_model::disk_snapshot::DEFAULT_MAX_PAUSE_S;
 use holm_model::network::{DEFAULT_NETWORK, Network, NetworkKind};
@@ -9,6 +9,7 @@ use holm_model::port::Mac;
 use holm_model::reply::Kind;
 use holm_model::security_group::Direction;
 use holm_model::{SecurityGroupId, State};
+use holm_site_file::{Record, Site, SiteVm};
 
 use super::{link, live};
 use crate::cells::exchange::WantedImage;

@@ -3,14 +3,13 @@
 use std::collections::BTreeMap;
 
 use holm_api::backups::CreateBackupSchedule;
-use holm_api::site::{
-    Declared, ExportQuery, Link, Live, Record, Site, SiteExport, SiteImage, SiteVm, label, to_yaml,
-};
+use holm_api::site::{ExportQuery, Link, SiteExport, label};
 use holm_api::{CreateNetwork, CreateSecurityGroup, CreateVm, CreateVolume, NewSecurityRule, SecurityRule};
 use holm_model::State;
 use holm_model::network::{Network, NetworkKind};
 use holm_model::project::DEFAULT;
 use holm_model::vm::{Vm, VmStatus, WantPower};
+use holm_site_file::{Declared, Live, Record, Site, SiteImage, SiteVm, to_yaml};
 
 use super::link;
 use crate::ops::backups::render;
@@ -240,7 +239,7 @@ pub fn before(state: &State, project: &Project, wanted: &Site) -> String {
 
 /// The file of an undo, in which the disks that have grown since keep their size, because they cannot shrink.
 pub fn with_present_sizes(state: &State, project: &Project, before: &str) -> Result<String> {
-    let mut site = holm_api::site::read(before, &BTreeMap::new(), &BTreeMap::new())
+    let mut site = holm_site_file::read(before, &BTreeMap::new(), &BTreeMap::new())
         .map_err(|error| Failure::new(holm_api::Code::InvalidField, error.to_string()))?;
     let live = records(state, project, &site.name);
     for Declared { record, .. } in &mut site.records {

@@ -1,13 +1,13 @@
 //! Makes one step of a plan with the operation that a user's request would call. A rehearsal runs the same code.
 
 use holm_api::backups::CreateBackupSchedule;
-use holm_api::site::{Step, VmStep, Work};
 use holm_api::{
     Code, CreateSecurityGroup, CreateVm, ImageChoice, PatchSecurityGroup, PatchVm, PatchVmNetworks,
     PortRequest, ResizeVolume, SetVmNetworks, VolumeAttachment,
 };
 use holm_model::State;
 use holm_model::vm::{Vm, VmStatus};
+use holm_site_file::{Step, VmStep, Work};
 
 use super::{link, live};
 use crate::app::Shared;

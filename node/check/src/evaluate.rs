@@ -1,0 +1,51 @@
+//! Turns the responses of all nodes into findings, without I/O.
+
+use holm_api::check::{Finding, Level};
+
+use crate::cluster::{access, cells, clocks, leader, membership, quorum, states, versions};
+use crate::nodes::{conditions, endpoints, hypervisors, limits, nodes, without_smart_data};
+use crate::observations::Observations;
+use crate::vms::vms;
+use crate::{failover, recovery};
+
+/// Evaluates every check.
+pub fn all(observed: &Observations) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    findings.extend(endpoints(observed));
+    findings.extend(nodes(observed));
+    findings.extend(membership(observed));
+    findings.push(quorum(observed));
+    findings.push(leader(observed));
+    findings.push(versions(observed));
+    findings.push(states(observed));
+    findings.push(clocks(observed));
+    findings.extend(hypervisors(observed));
+    findings.extend(conditions(observed));
+    let shutdown = observed.cluster.as_ref().and_then(|cluster| cluster.shutdown.clone());
+    findings.extend(shutdown.map(|progress| Finding::new("shutdown", Level::Note, progress)));
+    findings.extend(limits(observed));
+    findings.extend(without_smart_data(observed));
+    findings.extend(failover::all(observed));
+    findings.extend(recovery::all(observed));
+    findings.extend(crate::replication::all(&observed.vms, &observed.nodes, observed.policy.as_ref()));
+    findings.extend(crate::disks::differences(observed));
+    findings.extend(vms(observed));
+    findings.extend(crate::restores::unfinished(observed));
+    findings.extend(crate::alerts::failing_targets(observed));
+    findings.extend(crate::backups::all(observed));
+    findings.extend(crate::snapshots::failing_schedules(observed));
+    findings.extend(access(observed));
+    findings.extend(cells(observed));
+    findings.extend(
+        observed.warnings.iter().map(|warning| Finding::new("scheduler", Level::Note, warning.clone())),
+    );
+    for (check, cause) in &observed.unread {
+        findings.retain(|it| it.check != *check || it.level != Level::Ok);
+        findings.push(Finding::unknown(
+            check,
+            Level::Wrong,
+            format!("could not find out: {cause}. Repeat the check"),
+        ));
+    }
+    crate::merge::with_problems(findings, observed.problems.as_ref())
+}

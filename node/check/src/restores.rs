@@ -1,0 +1,20 @@
+//! Finds VMs that cannot start because their restore is unfinished.
+
+use holm_api::check::{Finding, Level};
+
+use crate::observations::Observations;
+
+pub fn unfinished(observed: &Observations) -> Vec<Finding> {
+    let findings = observed.vms.iter().filter_map(|vm| {
+        let restore = vm.awaited_restore()?;
+        // A move between cells continues by itself.
+        let level = if restore.place.is_some() { Level::Wrong } else { Level::Note };
+        let next_step = restore.next_step.as_deref().unwrap_or_default();
+        Some(Finding::new(
+            "restores",
+            level,
+            format!("the restore of VM {} is unfinished. {next_step}", vm.name),
+        ))
+    });
+    findings.collect()
+}

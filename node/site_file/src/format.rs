@@ -1,0 +1,289 @@
+//! The keys of a site file. Each has the name of the API's field without its unit, and takes the CLI's units.
+
+use Shape::{BitRate, Choice, Duration, File, Flag, List, Map, Pairs, Size, Text, Whole};
+use holm_api::quantity::{GIB, MIB};
+
+pub const VERSION: &str = "1";
+
+#[derive(Debug)]
+pub enum Shape {
+    Text,
+    Flag,
+    Whole,
+    /// In these many bytes.
+    Size(u64),
+    Duration,
+    BitRate,
+    Choice(&'static [&'static str]),
+    /// The path of a file, whose text is the value.
+    File,
+    List(&'static Shape),
+    /// Keys that the user chooses.
+    Pairs,
+    /// A text stands for a map with only its first key.
+    Map(&'static [Field]),
+}
+
+/// How the setting of an existing record changes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Role {
+    Live,
+    /// Only a new record can have another value.
+    Fixed,
+    /// It is not compared.
+    Initial,
+}
+
+#[derive(Debug)]
+pub struct Field {
+    pub key: &'static str,
+    pub api: &'static str,
+    pub shape: Shape,
+    pub help: &'static str,
+    pub role: Role,
+    pub is_required: bool,
+    /// Whether the cluster's value counts if the file omits the key.
+    pub is_open: bool,
+    /// Whether an empty or false value differs from none.
+    pub keeps_empty: bool,
+    pub default: &'static str,
+}
+
+pub struct Section {
+    pub key: &'static str,
+    pub is_list: bool,
+    pub fields: &'static [Field],
+}
+
+const fn field(key: &'static str, shape: Shape, help: &'static str) -> Field {
+    Field {
+        key,
+        api: key,
+        shape,
+        help,
+        role: Role::Live,
+        is_required: false,
+        is_open: false,
+        keeps_empty: false,
+        default: "",
+    }
+}
+
+impl Field {
+    const fn api(self, api: &'static str) -> Self {
+        Self { api, ..self }
+    }
+
+    const fn fixed(self) -> Self {
+        Self { role: Role::Fixed, ..self }
+    }
+
+    const fn initial(self) -> Self {
+        Self { role: Role::Initial, ..self }
+    }
+
+    const fn required(self) -> Self {
+        Self { is_required: true, ..self }
+    }
+
+    const fn open(self) -> Self {
+        Self { is_open: true, ..self }
+    }
+
+    const fn even_empty(self) -> Self {
+        Self { keeps_empty: true, ..self }
+    }
+
+    const fn or(self, default: &'static str) -> Self {
+        Self { default, ..self }
+    }
+}
+
+const TEXTS: Shape = List(&Text);
+const NAME: Field = field("name", Text, "The name, which is unique within its section.").required().initial();
+
+const LINK: &[Field] = &[
+    field("bandwidth", Size(1), "Bytes per second for backups and images together, such as 500K.")
+        .api("bandwidth_bytes_per_s"),
+    field("window", Text, "The time of day for these transfers, such as 22:00-06:00."),
+    field("time_zone", Text, "The time zone of the window.").or("UTC"),
+];
+
+const IMAGE: &[Field] = &[
+    NAME,
+    field(
+        "source",
+        Text,
+        "A file, a URL or a name from the catalogue. It is imported if the cluster lacks the image.",
+    )
+    .initial(),
+    field("sha256", Text, "The digest of the image's file.").fixed().open(),
+    field("properties", Pairs, "Properties to set. The others stay.").open(),
+];
+
+const NETWORK: &[Field] = &[
+    NAME,
+    field("kind", Choice(&["nat", "bridge"]), "A private network, or the site's LAN.").fixed().or("nat"),
+    field("subnet", Text, "Such as 10.90.0.0/16.").fixed().open(),
+    field("gateway", Text, "The router of a LAN.").fixed(),
+    field("range", Text, "The addresses of a LAN that Holm assigns.").fixed(),
+    field("device", Text, "The bridge or interface of each node.").fixed(),
+    field("vlan", Whole, "The VLAN on that device.").fixed(),
+    field("ipv6", Flag, "Whether a private network has IPv6."),
+    field("subnet6", Text, "Its IPv6 subnet.").open(),
+    field("resolvers", TEXTS, "DNS servers."),
+    field("domain", Text, "The search domain."),
+    field("encrypted", Flag, "Whether the traffic between nodes is encrypted.").open().even_empty(),
+    field("force", Flag, "Creates the network although it conflicts with the hosts' configuration.")
+        .initial(),
+];
+
+const RULE: &[Field] = &[
+    field("direction", Choice(&["ingress", "egress"]), "Towards the guest, or from it.").required(),
+    field("family", Choice(&["ipv4", "ipv6"]), "Limits the rule to one family."),
+    field("protocol", Text, "Such as tcp, udp or icmp."),
+    field("ports", Text, "Such as 443 or 8000-8100."),
+    field("remote_subnet", Text, "The addresses of the other end."),
+    field("remote_group", Text, "The security group of the other end."),
+    field("description", Text, "One line of text."),
+];
+
+const SECURITY_GROUP: &[Field] = &[
+    NAME,
+    field("description", Text, "One line of text."),
+    field("rules", List(&Map(RULE)), "The allowed connections. Without this key, all outgoing ones.")
+        .even_empty(),
+];
+
+const VOLUME: &[Field] = &[
+    NAME,
+    field("size", Size(GIB), "The size of a local volume, which can only grow.").api("size_gib").open(),
+    field("image", Text, "The image that a new local volume is filled from.").initial(),
+    field("path", Text, "The storage of a shared volume.").fixed(),
+    field("read_only", Flag, "Whether a shared volume is read-only.").fixed(),
+    field("lock", Choice(&["none", "persistent-reservation"]), "The lock of a shared volume.")
+        .fixed()
+        .or("none"),
+];
+
+pub const INTERFACE: &[Field] = &[
+    field("network", Text, "The name of the network.").required().initial(),
+    field("ip", Text, "A fixed address.").open(),
+    field("mac", Text, "A fixed MAC address.").open(),
+    field("security_groups", TEXTS, "Without any, all connections pass."),
+    field("ingress_limit", BitRate, "Towards the guest, such as 100Mbit.").api("ingress_bits_per_s"),
+    field("egress_limit", BitRate, "From the guest.").api("egress_bits_per_s"),
+    field("extra_addresses", TEXTS, "Further addresses that the guest may use."),
+];
+
+const TOLERATION: &[Field] = &[
+    field("key", Text, "The key of the taint."),
+    field("value", Text, "The value of the taint.").even_empty(),
+    field("effect", Choice(&["NoSchedule", "PreferNoSchedule"]), "The effect of the taint."),
+];
+
+const MAX_PAUSE: Field =
+    field("max_pause", Duration, "The longest pause of a guest.").api("max_pause_s").or("1m");
+
+const SNAPSHOT_SCHEDULE: &[Field] = &[
+    field("every", Duration, "The time between two snapshots.").api("every_s").required(),
+    field("keep", Whole, "The number of snapshots to keep.").required(),
+    MAX_PAUSE,
+];
+
+const READINESS: &[Field] = &[
+    field("port", Whole, "A TCP port of the guest that must accept a connection.").required(),
+    field("path", Text, "An HTTP path on that port that must respond with a status from 200 to 399."),
+    field("timeout", Duration, "The time that the guest may take. The default is 5m.").api("timeout_s"),
+];
+
+const VM: &[Field] = &[
+    NAME,
+    field("description", Text, "One line of text."),
+    field("image", Text, "Another image replaces the root disk.").required(),
+    field("kernel", Text, "A kernel image that boots the disk.").fixed(),
+    field("cmdline", Text, "The kernel command line.").fixed(),
+    field("flavor", Text, "Gives the sizes that the other keys omit.").open(),
+    field("vcpus", Whole, "The default is 1."),
+    field("memory", Size(MIB), "Such as 2G.").api("memory_mib"),
+    field("disk", Size(GIB), "The size of the root disk, such as 20G.").api("disk_gib").open().even_empty(),
+    field("volumes", TEXTS, "The attached volumes."),
+    field("networks", List(&Map(INTERFACE)), "Without this key, the network `default`.").even_empty(),
+    field("publish", TEXTS, "Ports of the nodes that lead to the VM, such as 8080:80."),
+    field("allow_reserved_ports", Flag, "Allows ports that the nodes need themselves.").initial(),
+    field("availability", Choice(&["pinned", "failover"]), "Whether the VM moves when its node fails.")
+        .or("pinned"),
+    field("copies", Whole, "The number of nodes that store its disks.").or("1"),
+    field("disk_loss", Choice(&["refuse", "recreate"]), "Whether a lost root disk is built again.")
+        .or("refuse"),
+    field("restart_policy", Choice(&["never", "on-failure", "always"]), "When a stopped guest starts again.")
+        .or("never"),
+    field("start_order", Whole, "Its place in the start order."),
+    field("start_delay", Duration, "The delay after the VMs before it.").api("start_delay_s"),
+    field("node", Text, "The only node for a new VM.").initial(),
+    field("on_no_host", Choice(&["queue", "fail"]), "Whether a new VM waits for capacity.")
+        .initial()
+        .or("queue"),
+    field("availability_zone", Text, "The zone of its nodes.").fixed(),
+    field("node_selector", TEXTS, "Requirements for the labels of its node, such as disk=nvme.").fixed(),
+    field("tolerations", List(&Map(TOLERATION)), "The taints that it tolerates.").fixed(),
+    field("group", Text, "Its server group.").fixed(),
+    field("different_host", TEXTS, "VMs that a new VM must not share a node with.").initial(),
+    field("same_host", TEXTS, "VMs that a new VM must share a node with.").initial(),
+    field("near", Text, "A subnet that must contain its node.").fixed(),
+    field("priority", Whole, "VMs with a higher one are placed first.").fixed(),
+    field("preemptible", Flag, "Whether it may be evicted.").fixed(),
+    field("ssh_keys", TEXTS, "Public keys that may log in.").fixed().open(),
+    field("keypairs", TEXTS, "Key pairs that may log in.").initial(),
+    field("user_data", Text, "Text for cloud-init. Put secrets into `user_data_file` instead.")
+        .fixed()
+        .open(),
+    field("user_data_file", File, "A file with the user data, relative to this one.")
+        .api("user_data")
+        .initial(),
+    field("password_hash", Text, "The hash of its console password.").fixed().open(),
+    field("tags", TEXTS, "Its tags."),
+    field("metadata", Pairs, "Pairs for your own use."),
+    field("protected", Flag, "Refuses its deletion and its rebuild."),
+    field("off", Flag, "Creates the VM without starting it.").initial(),
+    field("snapshot_schedule", Map(SNAPSHOT_SCHEDULE), "Takes snapshots regularly."),
+    field("readiness", Map(READINESS), "The test that the guest must pass after a change.").initial(),
+];
+
+const KEEP: &[Field] = &[
+    field("last", Whole, "The newest backups."),
+    field("daily", Whole, "One backup of each of these many days."),
+    field("weekly", Whole, "One backup of each of these many weeks."),
+    field("monthly", Whole, "One backup of each of these many months."),
+];
+
+const BACKUP_SCHEDULE: &[Field] = &[
+    NAME,
+    field("repository", Text, "You can omit it if there is only one.").open(),
+    field("at", TEXTS, "Times of day, such as 02:00.").required(),
+    field("time_zone", Text, "Such as Europe/Berlin.").or("UTC"),
+    field("project", Text, "Limits the schedule to one project."),
+    field("vms", TEXTS, "Limits the schedule to these VMs."),
+    field("keep", Map(KEEP), "The default is 14 daily and 6 monthly backups."),
+    MAX_PAUSE,
+    field("check_read", Size(1), "The data that each check reads.").api("check_bytes").or("256M"),
+    field("drill_every", Duration, "The time between two drills. 0 turns them off.")
+        .api("drill_every_s")
+        .even_empty()
+        .or("7d"),
+];
+
+/// In the order in which records depend on each other.
+pub const SECTIONS: &[Section] = &[
+    Section { key: "link", is_list: false, fields: LINK },
+    Section { key: "images", is_list: true, fields: IMAGE },
+    Section { key: "networks", is_list: true, fields: NETWORK },
+    Section { key: "security_groups", is_list: true, fields: SECURITY_GROUP },
+    Section { key: "volumes", is_list: true, fields: VOLUME },
+    Section { key: "vms", is_list: true, fields: VM },
+    Section { key: "backup_schedules", is_list: true, fields: BACKUP_SCHEDULE },
+];
+
+pub fn section(key: &str) -> Option<&'static Section> {
+    SECTIONS.iter().find(|section| section.key == key)
+}

@@ -1,0 +1,103 @@
+//! The records that a site file declares.
+
+use holm_api::backups::CreateBackupSchedule;
+use holm_api::site::{Link, Readiness};
+use holm_api::{CreateNetwork, CreateSecurityGroup, CreateVm, CreateVolume, SetSnapshotSchedule};
+use serde::{Deserialize, Serialize};
+
+/// Largest site file, and largest total of the files that it names.
+pub const FILE_BYTES_MAX: usize = 2 << 20;
+
+/// A site file whose variables and files are filled in.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Site {
+    pub name: String,
+    pub project: Option<String>,
+    pub records: Vec<Declared>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Declared {
+    pub line: usize,
+    pub record: Record,
+}
+
+/// A record in the form of the request that creates it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Record {
+    Link(Link),
+    Image(SiteImage),
+    Network(CreateNetwork),
+    SecurityGroup(CreateSecurityGroup),
+    Volume(CreateVolume),
+    Vm(Box<SiteVm>),
+    BackupSchedule(CreateBackupSchedule),
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct SiteImage {
+    pub name: String,
+    /// Where the CLI gets the image if the cluster lacks it.
+    pub source: Option<String>,
+    pub sha256: Option<String>,
+    pub properties: std::collections::BTreeMap<String, String>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct SiteVm {
+    pub request: CreateVm,
+    pub snapshot_schedule: Option<SetSnapshotSchedule>,
+    pub readiness: Option<Readiness>,
+}
+
+/// A problem of a file, at a line that counts from 1.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct FileError {
+    pub line: usize,
+    pub message: String,
+}
+
+impl FileError {
+    pub fn new(line: usize, message: impl Into<String>) -> Self {
+        Self { line, message: message.into() }
+    }
+}
+
+impl std::fmt::Display for FileError {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "line {}: {}", self.line, self.message)
+    }
+}
+
+impl Record {
+    /// The key of the file that the record is under.
+    pub fn section(&self) -> &'static str {
+        match self {
+            Self::Link(_) => "link",
+            Self::Image(_) => "images",
+            Self::Network(_) => "networks",
+            Self::SecurityGroup(_) => "security_groups",
+            Self::Volume(_) => "volumes",
+            Self::Vm(_) => "vms",
+            Self::BackupSchedule(_) => "backup_schedules",
+        }
+    }
+
+    pub fn name(&self) -> &str {
+        match self {
+            Self::Link(_) => "link",
+            Self::Image(it) => &it.name,
+            Self::Network(it) => &it.name,
+            Self::SecurityGroup(it) => &it.name,
+            Self::Volume(it) => &it.name,
+            Self::Vm(it) => &it.request.name,
+            Self::BackupSchedule(it) => &it.name,
+        }
+    }
+
+    /// For example `vms/db`.
+    pub fn key(&self) -> String {
+        format!("{}/{}", self.section(), self.name())
+    }
+}
