@@ -10,6 +10,8 @@ use holm_model::{Command, State};
 
 /// Most changes in one command.
 const CHANGES_MAX: usize = 500;
+/// Longest wait for a backup that is overdue.
+const CATCH_UP_MS_MAX: u64 = 120_000;
 
 /// The timers of one term of leadership.
 #[derive(Debug, Default)]
@@ -38,7 +40,7 @@ impl AlertWatch {
             let earlier = before.get(&key).filter(|(_, is_problem)| *is_problem == problem.is_some());
             let since_ms = earlier.map_or(steady_ms, |(since_ms, _)| *since_ms);
             self.contradictions.insert(key, (since_ms, problem.is_some()));
-            let is_due = steady_ms.saturating_sub(since_ms) >= delay_ms(state, key.0);
+            let is_due = steady_ms.saturating_sub(since_ms) >= delay_ms(state, key.0, problem.is_some());
             if !is_due || change.raise.len() + change.resolve.len() >= CHANGES_MAX {
                 continue;
             }
@@ -56,9 +58,13 @@ fn can_raise(state: &State, kind: AlertKind) -> bool {
     kind.version() <= state.version() && (kind != AlertKind::AlertsFailing || state.alerts.targets.len() > 1)
 }
 
-fn delay_ms(state: &State, kind: AlertKind) -> u64 {
+fn delay_ms(state: &State, kind: AlertKind, begins: bool) -> u64 {
     match kind {
         _ if alerts::is_urgent(state, kind) => 0,
+        // A site that was switched off makes its missed backups when it starts. They get 1% of the maximum age.
+        AlertKind::BackupTooOld if begins => {
+            CATCH_UP_MS_MAX.min(u64::from(state.alerts.policy.backup_max_age_s) * 10)
+        }
         // These cannot come and go quickly.
         AlertKind::VmFailedOver | AlertKind::BackupTooOld => 0,
         _ => u64::from(state.alerts.policy.delay_s) * 1_000,

@@ -7,7 +7,7 @@ use holm_model::command::CreateAlertTarget;
 use holm_model::secret::Secret;
 use holm_sched::controllers::AlertWatch;
 
-use crate::cluster::{Cluster, MEDIUM};
+use crate::cluster::{Cluster, MEDIUM, SMALL_VM};
 
 fn watched() -> Cluster {
     let mut cluster = Cluster::of(&[MEDIUM; 2]);
@@ -56,4 +56,13 @@ fn new_leader_does_not_repeat_an_alert() {
     let mut next = AlertWatch::default();
     assert_eq!([0, 60_000].map(|ms| firing_at(&mut cluster, &mut next, ms)), [1, 1]);
     assert_eq!(cluster.state.alerts.last_id, 1);
+}
+
+#[test]
+fn site_that_was_off_gets_time_for_its_missed_backups() {
+    let (mut cluster, mut watch) = (watched(), AlertWatch::default());
+    let vm = cluster.vm(SMALL_VM);
+    cluster.state.backups.insert(vm, cluster.now);
+    cluster.now = cluster.now.after_ms(3 * 86_400_000);
+    assert_eq!([0, 119_999, 120_000].map(|ms| firing_at(&mut cluster, &mut watch, ms)), [0, 0, 1]);
 }
