@@ -69,7 +69,14 @@ async fn restore_vm(cx: &Context, typed: &Restore, begun: Operation) -> Result<(
 async fn until_restored(cx: &Context, record: &str, limit: Option<Duration>) -> Result<Volume, Error> {
     let start = Instant::now();
     loop {
-        let volume: Volume = cx.client.get(record).await?;
+        let found =
+            cx.client.find::<Volume>(record).await?.filter(|it| {
+                ![status::MISSING, status::LOST, status::DELETING].contains(&it.status.as_str())
+            });
+        let volume = found.ok_or_else(|| Error::Failed {
+            detail: "the volume was not restored, because it or its file was deleted meanwhile".to_owned(),
+            hint: Some("`holm events` shows the cause. A full node deletes its trash".to_owned()),
+        })?;
         let Some(limit) = limit.filter(|_| volume.status == status::RESTORING) else { return Ok(volume) };
         if let Some(fault) = &volume.problem {
             return Err(Error::failed(format!("volume {} was not restored: {fault}", volume.name)));

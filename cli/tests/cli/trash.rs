@@ -102,3 +102,25 @@ fn each_project_has_its_own_trash() {
     run(&site, "trash empty --project shop");
     assert_eq!(stored(&site, "deleted"), item);
 }
+
+#[test]
+fn restore_of_a_volume_ends_when_its_item_has_given_way() {
+    let Some(site) = Site::new() else { return };
+    for line in [
+        "volume create data --size 1G",
+        "vm attach web data",
+        "vm detach web data",
+        "volume delete data --delete-data",
+    ] {
+        run(&site, line);
+    }
+    let id = stored(&site, "deleted");
+    let item =
+        site.disk("web").ancestors().map(|dir| dir.join("trash").join(&id)).find(|dir| dir.exists()).unwrap();
+    // The node cannot begin without the file, and reports the item only when its directory is gone.
+    std::fs::read_dir(&item).unwrap().for_each(|file| std::fs::remove_file(file.unwrap().path()).unwrap());
+    assert!(site.dev.bad(&["trash", "restore", &id]).contains("was not restored"));
+    std::fs::remove_dir(&item).unwrap();
+    until("the item is gone", || items(&site).is_empty());
+    assert_eq!(run(&site, "volume list -o name"), "");
+}

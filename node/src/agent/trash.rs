@@ -22,6 +22,8 @@ const PERIOD: Duration = Duration::from_secs(2);
 const BURST: Duration = Duration::from_millis(50);
 /// Most entries in each list of one report.
 const BATCH: usize = 256;
+/// The first cluster version in which an item can be gone during its restore.
+const ABANDONS_RESTORES_VERSION: u32 = 8;
 
 /// Runs until cancelled.
 pub async fn run(app: Shared, stop: CancellationToken) {
@@ -112,10 +114,27 @@ fn step(
         },
         Stage::Stored if stored.binary_search(&item.id).is_err() => report.gone.push(item.id),
         Stage::Stored if state.expiry_of(item).is_some_and(|at| at <= now) => report.expired.push(item.id),
+        Stage::Restoring
+            if stored.binary_search(&item.id).is_err() && is_awaited_in_vain(&storage, state, item.id) =>
+        {
+            report.gone.push(item.id)
+        }
         Stage::Stored | Stage::Restoring => {}
         Stage::Deleting => storage.delete_trash(item).map(|()| report.gone.push(item.id))?,
     }
     Ok(())
+}
+
+/// Whether volumes wait for an item, and none has got its file. A job that restores a VM fails by itself.
+fn is_awaited_in_vain(storage: &Storage, state: &State, item: TrashId) -> bool {
+    let mut waiting = state
+        .volumes
+        .values()
+        .filter(|it| it.file.from_trash.is_some_and(|file| file.item == item))
+        .peekable();
+    state.version() >= ABANDONS_RESTORES_VERSION
+        && waiting.peek().is_some()
+        && waiting.all(|it| matches!(storage.volume_path(it.id.into()).try_exists(), Ok(false)))
 }
 
 /// Moves the files of a pending item that no other task moves. Returns whether all its files have left their places.

@@ -7,7 +7,7 @@ use uuid::Uuid;
 use super::{compare, reports, rewind, steps};
 use crate::history::Outcome;
 use crate::history::disks::{
-    Batch, Change, Content, Disk, Observation, Saved, Step, Trouble, Vm, Volume, World,
+    Batch, Call, Change, Content, Disk, Observation, Saved, Step, Trouble, Vm, Volume, World,
 };
 
 /// The image that every run begins with.
@@ -145,7 +145,10 @@ impl Model {
     fn closest_outcome(self, batch: &Batch) -> (Self, Vec<String>) {
         let mut models = vec![self];
         for Step { call, outcome, .. } in &batch.steps {
-            let unchanged = if outcome.is_info() { models.clone() } else { Vec::new() };
+            // The restore of a volume is only accepted, and its item can give way before its node begins.
+            let may_give_way = matches!((call, &batch.trouble), (Call::RestoreTrash { item, .. }, Some(Trouble::Full { node, .. }))
+                if models[0].item(*item).is_some_and(|it| matches!(it, Discarded::Volume(_)) && it.node() == node));
+            let unchanged = if outcome.is_info() || may_give_way { models.clone() } else { Vec::new() };
             if !matches!(outcome, Outcome::Fail(_)) {
                 // The rules for steps report a success that was impossible.
                 models.retain_mut(|model| {

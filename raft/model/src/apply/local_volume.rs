@@ -16,7 +16,7 @@ use crate::records::vm::Vm;
 use crate::records::volume::{FileProblem, Volume, VolumeFile, VolumeLock};
 use crate::rules::actions::VmAction;
 use crate::values::codes;
-use crate::values::id::{DiskId, NodeId, VolumeId};
+use crate::values::id::{DiskId, NodeId, TrashId, VolumeId};
 use crate::values::limits;
 use crate::values::reply::{Kind, Outcome, Reason};
 
@@ -230,6 +230,21 @@ impl Cx<'_> {
             self.put_local_volume(volume, disk);
         }
         Ok(Outcome::Volume(c.id))
+    }
+
+    /// Ends the restores from an item that gave way before its node knew of them. A volume that they created is removed.
+    pub(super) fn abandon_volume_restores(&mut self, item: TrashId) {
+        let restores = self.state.volumes.values().filter_map(|it| Some((it.id, it.file.from_trash?)));
+        for (id, file) in restores.filter(|(_, file)| file.item == item).collect::<Vec<_>>() {
+            let Ok((mut volume, Some(disk))) = self.volume_and_disk(id) else { continue };
+            self.end_volume_restore(file, false);
+            if volume.file.confirmed_gib == 0 {
+                self.forget_local_volume(&volume, &disk);
+            } else {
+                (volume.file.from_trash, volume.file.problem) = (None, Some(FileProblem::Missing));
+                self.put_local_volume(volume, disk);
+            }
+        }
     }
 
     fn forget_local_volume(&mut self, volume: &Volume, disk: &Disk) {

@@ -76,6 +76,9 @@ impl Cx<'_> {
             }
         }
         for id in &c.gone {
+            if self.knows(9) && self.state.trash.get(id).is_some_and(|it| it.node == c.node) {
+                self.abandon_volume_restores(*id);
+            }
             let item =
                 self.state.trash.get(id).filter(|it| it.node == c.node && it.stage != Stage::Restoring);
             let Some(item) = item else { continue };
