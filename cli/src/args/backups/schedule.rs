@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use clap::{Args, Subcommand};
 
-use crate::args::value::{Wait, bytes, count, duration};
+use crate::args::value::{Wait, bytes, count, duration, whole};
 
 #[derive(Debug, Subcommand)]
 pub enum Verb {
@@ -12,6 +12,8 @@ pub enum Verb {
     ///
     /// Without a --keep option, it keeps 14 daily and 6 monthly backups of each VM.
     Create(Box<Create>),
+    /// Change some settings of a schedule, and keep the others.
+    Set(Box<Set>),
     /// List the schedules.
     List,
     /// Show a schedule and the result of its latest run.
@@ -79,4 +81,52 @@ pub struct Create {
     /// Replace all settings of an existing schedule with this name.
     #[arg(long)]
     pub replace: bool,
+}
+
+#[derive(Debug, Args)]
+pub struct Set {
+    /// The name of the schedule.
+    pub name: String,
+    /// The repository for future backups.
+    #[arg(long, value_name = "NAME")]
+    pub repository: Option<String>,
+    /// The time of day, such as 02:00. Repeat the option for several runs a day.
+    #[arg(long, value_name = "HH:MM", value_delimiter = ',')]
+    pub at: Vec<String>,
+    /// The time zone, such as Europe/Berlin.
+    #[arg(long, value_name = "ZONE")]
+    pub time_zone: Option<String>,
+    /// Back up only this VM. You can repeat the option. This replaces the present list.
+    #[arg(long = "vm", value_name = "VM")]
+    pub vms: Vec<String>,
+    /// Back up only the VMs of this project.
+    #[arg(long, value_name = "PROJECT")]
+    pub only_project: Option<String>,
+    /// Keep the newest N backups.
+    #[arg(long, value_name = "N", value_parser = whole::<u32>)]
+    pub keep_last: Option<u32>,
+    /// Keep the newest backup of each of the last N days that have one.
+    #[arg(long, value_name = "N", value_parser = whole::<u32>)]
+    pub keep_daily: Option<u32>,
+    /// Keep the newest backup of each of the last N weeks that have one.
+    #[arg(long, value_name = "N", value_parser = whole::<u32>)]
+    pub keep_weekly: Option<u32>,
+    /// Keep the newest backup of each of the last N months that have one.
+    #[arg(long, value_name = "N", value_parser = whole::<u32>)]
+    pub keep_monthly: Option<u32>,
+    /// The maximum time for which a guest is paused if its node's file system cannot clone the disk.
+    #[arg(long, value_name = "DURATION", value_parser = duration)]
+    pub max_pause: Option<Duration>,
+    /// How much data the check after each run reads.
+    #[arg(long, value_name = "SIZE", value_parser = bytes)]
+    pub check_read: Option<u64>,
+    /// The time between two drills, each of which downloads one whole VM.
+    #[arg(long, value_name = "DURATION", value_parser = duration)]
+    pub drill_every: Option<Duration>,
+    /// Run no drills.
+    #[arg(long, conflicts_with = "drill_every")]
+    pub no_drills: bool,
+    /// Back up all VMs of all projects again.
+    #[arg(long, conflicts_with_all = ["vms", "only_project"])]
+    pub all_vms: bool,
 }

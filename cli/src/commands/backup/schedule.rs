@@ -1,11 +1,13 @@
 //! `holm backup schedule …`
 
-use holm_api::backups::{BackupRepository, BackupSchedule, CreateBackupSchedule, Retention};
+use holm_api::backups::{
+    BackupRepository, BackupSchedule, CreateBackupSchedule, PatchBackupSchedule, Retention,
+};
 use holm_api::{Deleted, ListQuery, Operation};
 use hyper::Method;
 
 use super::{begin, time_zone};
-use crate::args::backups::schedule::{Create, Verb};
+use crate::args::backups::schedule::{Create, Set, Verb};
 use crate::client::path;
 use crate::commands::Context;
 use crate::commands::vm::power::seconds;
@@ -20,6 +22,7 @@ const LOOK: &str = "holm backup schedule list";
 pub async fn run(cx: &Context, verb: Verb) -> Result<(), Error> {
     match verb {
         Verb::Create(typed) => create(cx, *typed).await,
+        Verb::Set(typed) => set(cx, *typed).await,
         Verb::List => cx
             .output
             .list(&cx.client.list::<BackupSchedule>("/v1/backup-schedules", &ListQuery::default()).await?),
@@ -65,6 +68,34 @@ async fn create(cx: &Context, typed: Create) -> Result<(), Error> {
         false => None,
     };
     let it: BackupSchedule = cx.client.write(Method::POST, "/v1/backup-schedules", &body, LOOK).await?;
+    report(cx, it, old).await
+}
+
+async fn set(cx: &Context, typed: Set) -> Result<(), Error> {
+    let drill_every_s = typed.drill_every.map(|time| seconds("--drill-every", time)).transpose()?;
+    let body = PatchBackupSchedule {
+        repository: typed.repository,
+        at: Some(typed.at).filter(|times| !times.is_empty()),
+        time_zone: typed.time_zone,
+        vms: Some(typed.vms).filter(|vms| typed.all_vms || typed.only_project.is_some() || !vms.is_empty()),
+        project: typed.only_project.or(typed.all_vms.then(String::new)),
+        keep_last: typed.keep_last,
+        keep_daily: typed.keep_daily,
+        keep_weekly: typed.keep_weekly,
+        keep_monthly: typed.keep_monthly,
+        max_pause_s: typed.max_pause.map(|time| seconds("--max-pause", time)).transpose()?,
+        check_bytes: typed.check_read,
+        drill_every_s: drill_every_s.or(typed.no_drills.then_some(0)),
+    };
+    if body == PatchBackupSchedule::default() {
+        return Err(Error::usage("no setting was given", "add an option, for example `--at 03:00`"));
+    }
+    let target = path::of(COLLECTION, &typed.name, "")?;
+    let old = cx.client.find(&target).await?;
+    report(cx, cx.client.write(Method::PATCH, &target, &body, LOOK).await?, old).await
+}
+
+async fn report(cx: &Context, it: BackupSchedule, old: Option<BackupSchedule>) -> Result<(), Error> {
     if let Some(old) = old.filter(|old| keeps_less(it.keep, old.keep)) {
         output::note(&format!(
             "warning: the schedule kept {} before. The backups beyond the new numbers expire in its next run",

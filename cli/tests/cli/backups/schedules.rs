@@ -258,3 +258,15 @@ fn top_shows_the_age_of_a_cells_backups_and_does_not_make_them() {
     until_some("the top knows the backups", || (shown()["vms_without_backup"] == 0).then_some(()));
     assert!(shown()["oldest_backup_at"].is_string());
 }
+
+#[test]
+fn set_changes_only_the_given_settings_of_a_schedule() {
+    let Some(site) = Site::new(1) else { return };
+    site.use_directory();
+    let mut expected =
+        site.json("backup schedule create daily --at 03:00 --time-zone Asia/Tokyo --vm db --no-drills");
+    let changed = site.json("backup schedule set daily --keep-daily 30");
+    (expected["keep"]["daily"], expected["revision"]) = (30.into(), changed["revision"].clone());
+    assert_eq!(changed, expected);
+    assert_eq!(site.json("backup schedule set daily --all-vms")["vms"].to_string(), "[]");
+}

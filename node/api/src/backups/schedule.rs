@@ -71,3 +71,26 @@ pub struct CreateBackupSchedule {
     #[serde(default)]
     pub replace: bool,
 }
+
+/// Body of `PATCH /v1/backup-schedules/{schedule}`. A setting that you omit keeps its value.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct PatchBackupSchedule {
+    /// The backups in the former repository stay there.
+    pub repository: Option<String>,
+    /// Between 1 and 24 times of day, as `HH:MM`.
+    pub at: Option<Vec<String>>,
+    pub time_zone: Option<String>,
+    /// Empty for all projects.
+    pub project: Option<String>,
+    /// Replaces the list. Empty for all VMs.
+    pub vms: Option<Vec<String>>,
+    pub keep_last: Option<u32>,
+    pub keep_daily: Option<u32>,
+    pub keep_weekly: Option<u32>,
+    pub keep_monthly: Option<u32>,
+    pub max_pause_s: Option<u32>,
+    pub check_bytes: Option<u64>,
+    /// 0 turns drills off.
+    pub drill_every_s: Option<u32>,
+}

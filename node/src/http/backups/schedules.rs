@@ -1,7 +1,8 @@
 //! `/v1/backup-schedules`
 
 use axum::extract::State;
-use holm_api::backups::{BackupSchedule, CreateBackupSchedule};
+use axum::http::StatusCode;
+use holm_api::backups::{BackupSchedule, CreateBackupSchedule, PatchBackupSchedule};
 use holm_api::{Deleted, List, ListQuery, Operation, ReadQuery};
 use holm_macros::documented;
 use holm_model::State as Model;
@@ -11,7 +12,7 @@ use crate::app::Shared;
 use crate::http::operations::begun;
 use crate::http::server::{
     Answer, Change, DeleteRequest, Keys, ListRequest, Listed, MatchHeader, Named, NoBody, Record, Route,
-    ShowRequest, View, WriteHeaders, created, route,
+    ShowRequest, View, WriteHeaders, changed, created, route,
 };
 use crate::ops::backups::{render, schedules};
 use crate::ops::{Project, Result};
@@ -21,6 +22,7 @@ pub fn routes() -> Vec<Route> {
         route!(create_schedule, Administrator, Cluster),
         route!(list_schedules, Reader, Cluster),
         route!(show_schedule, Reader, Cluster),
+        route!(update_schedule, Administrator, Cluster),
         route!(delete_schedule, Administrator, Cluster),
         route!(run_schedule, Administrator, Cluster),
     ]
@@ -53,6 +55,19 @@ async fn list_schedules(request: ListRequest<BackupSchedule>) -> Result<Answer<L
     responses((status = 200, body = BackupSchedule)))]
 async fn show_schedule(request: ShowRequest<BackupSchedule>) -> Result<Answer<BackupSchedule>> {
     request.answer().await
+}
+
+/// Change some settings of a backup schedule.
+#[documented(patch, path = "/v1/backup-schedules/{schedule}", tag = "backups",
+    params(("schedule" = String, Path, description = "Name"), WriteHeaders, MatchHeader), request_body = PatchBackupSchedule,
+    responses((status = 200, body = BackupSchedule)))]
+async fn update_schedule(
+    State(app): State<Shared>,
+    name: Named,
+    change: Change<PatchBackupSchedule>,
+) -> Result<Answer<BackupSchedule>> {
+    let accepted = schedules::update(&app, &change.intent, &name, &change.body).await?;
+    changed(&app, &change.intent, StatusCode::OK, &accepted)
 }
 
 /// Delete a backup schedule.

@@ -46,6 +46,10 @@ impl Cx<'_> {
             BackupChange::PutSchedule { name, repository, settings, replace } => {
                 self.put_schedule(name, *repository, settings, *replace)
             }
+            BackupChange::ChangeSchedule { name, repository, settings, expected } => {
+                self.unchanged_schedule(name, Some(*expected))?;
+                self.put_schedule(name, *repository, settings, true)
+            }
             BackupChange::DeleteSchedule { name, expected } => self.delete_schedule(name, *expected),
             BackupChange::RunSchedule { name, cause, date } => self.run_schedule(name, *cause, *date),
             BackupChange::BeginRun { repository, request } => self.begin_requested_run(*repository, request),

@@ -75,12 +75,25 @@ pub enum BackupChange {
         id: RepositoryId,
         key_file: Digest,
     },
+    /// Replaces the settings of a schedule, unless another request has changed it.
+    ChangeSchedule {
+        name: String,
+        repository: RepositoryId,
+        settings: ScheduleSettings,
+        expected: Revision,
+    },
 }
 
 impl BackupChange {
     pub(super) fn needs_version_8(&self) -> bool {
         let Self::ReportTurn { report, .. } = self else {
-            return matches!(self, Self::Undelete { .. } | Self::SetGrace { .. } | Self::IssueSheet { .. });
+            return matches!(
+                self,
+                Self::Undelete { .. }
+                    | Self::SetGrace { .. }
+                    | Self::IssueSheet { .. }
+                    | Self::ChangeSchedule { .. }
+            );
         };
         match report {
             BackupReport::Surveyed { .. } | BackupReport::End(TurnEnd::StoreFull(_)) => true,

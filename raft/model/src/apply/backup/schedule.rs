@@ -75,15 +75,23 @@ impl Cx<'_> {
         Ok(Outcome::BackupSchedule(name.to_owned()))
     }
 
+    pub(super) fn unchanged_schedule(
+        &self,
+        name: &str,
+        expected: Option<Revision>,
+    ) -> Result<&Schedule, Reason> {
+        let schedule =
+            self.state.vault.schedules.get(name).ok_or_else(|| not_found(Kind::BackupSchedule, name))?;
+        check_expected(expected, schedule.revision)?;
+        Ok(schedule)
+    }
+
     pub(super) fn delete_schedule(
         &mut self,
         name: &str,
         expected: Option<Revision>,
     ) -> Result<Outcome, Reason> {
-        let schedule =
-            self.state.vault.schedules.get(name).ok_or_else(|| not_found(Kind::BackupSchedule, name))?;
-        check_expected(expected, schedule.revision)?;
-        let repository = schedule.repository;
+        let repository = self.unchanged_schedule(name, expected)?.repository;
         self.state.vault.schedules.remove(name);
         // No later run would clear them.
         if self.state.vault.schedules_of(repository).next().is_none() {

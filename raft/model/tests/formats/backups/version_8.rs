@@ -18,7 +18,9 @@ fn every_addition_needs_version_8_and_is_written_unchanged() {
     ];
     let reports =
         reports.map(|report| BackupChange::ReportTurn { operation: OPERATION, sequence: 1, report });
-    for (number, command) in changes.into_iter().chain(reports).map(command).enumerate() {
+    let BackupChange::PutSchedule { name, repository, settings, .. } = put_schedule() else { panic!() };
+    let changed = BackupChange::ChangeSchedule { name, repository, settings, expected: Revision(3) };
+    for (number, command) in changes.into_iter().chain(reports).chain([changed]).map(command).enumerate() {
         assert_eq!(command.needs_version(), 8);
         let (name, entry) = (format!("entry-ChangeBackups-grace-{number}.mp"), entry(command));
         let committed = committed(&name, &entry.encode());
