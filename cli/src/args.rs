@@ -14,6 +14,7 @@ pub mod delete;
 pub mod dev;
 pub mod flavor;
 pub mod group;
+mod guidance;
 pub mod image;
 pub mod invocation;
 pub mod keypair;
@@ -36,6 +37,7 @@ pub mod shutdown;
 pub mod site;
 pub mod snapshot;
 pub mod support;
+mod topics;
 pub mod trash;
 pub mod ui;
 pub mod usage;
@@ -75,9 +77,11 @@ impl Cli {
     /// A mistake in the arguments, or the requested help, in clap's words.
     pub fn typed(version: &'static str) -> Result<Self, clap::Error> {
         let mut command = with_brief_help(with_negative_values(Self::command().version(version)));
-        let matches = command.try_get_matches_from_mut(std::env::args_os())?;
         let words: Vec<String> =
             std::env::args_os().map(|word| word.to_string_lossy().into_owned()).collect();
+        let matches = command
+            .try_get_matches_from_mut(std::env::args_os())
+            .map_err(|error| guidance::with_tip(error, &words))?;
         let mut invocation = Invocation::new(&command, &matches, &words);
         if std::env::var_os("HOLM_PROJECT").is_some_and(|project| !project.is_empty()) {
             invocation = invocation.with_variable("project", "HOLM_PROJECT");
@@ -105,7 +109,7 @@ fn with_negative_values(command: Command) -> Command {
 pub fn with_brief_help(mut command: Command) -> Command {
     // The commands have the options of every command only after this.
     command.build();
-    command.mut_subcommands(brief)
+    topics::with_topics(command.mut_subcommands(brief))
 }
 
 fn brief(command: Command) -> Command {
@@ -264,7 +268,7 @@ pub enum Noun {
     /// Manage access tokens, TLS and the audit log.
     #[command(subcommand)]
     Access(access::Verb),
-    /// Let OpenStack clients, such as `openstack`, Ansible and Terraform, use this cluster.
+    /// Let OpenStack clients, such as Ansible and Terraform, use this cluster.
     #[command(subcommand)]
     Openstack(openstack::Verb),
     /// Log in to a cluster with the login that `holm access token create` prints.
@@ -295,7 +299,7 @@ pub enum Noun {
     ///
     /// The exit code is 1 if a problem is found.
     Check,
-    /// Collect versions, checks, events and logs from all nodes into one file without secrets.
+    /// Collect the checks, events and logs of all nodes into one file without secrets.
     ///
     /// This also works while the cluster has no quorum.
     SupportBundle(support::SupportBundle),

@@ -49,3 +49,26 @@ fn endpoints_are_repeated_or_separated_by_commas() {
     let cli = Cli::try_parse_from(["holm", "check", "--endpoint", "a:1,b:2", "--endpoint", "c:3"]).unwrap();
     assert_eq!(cli.global.endpoints, ["a:1", "b:2", "c:3"]);
 }
+
+#[test]
+fn every_command_is_under_one_topic() {
+    let mut command = with_brief_help(Cli::command());
+    let help = command.render_help().to_string();
+    for name in command.get_subcommands().filter(|it| !it.is_hide_set()).map(Command::get_name) {
+        assert_eq!(help.matches(&format!("\n  {name} ")).count(), 1, "{name}");
+    }
+}
+
+#[test]
+fn words_of_other_products_lead_to_the_right_command() {
+    for (typed, advised) in [
+        ("holm vm create web --cores=2", "use --vcpus"),
+        ("holm vm snapshot web", "holm snapshot create VM"),
+        ("holm --project shop vm restart web", "holm vm reboot VM"),
+        ("holm vm set web --memory 2G", "holm vm resize VM"),
+    ] {
+        let words: Vec<String> = typed.split(' ').map(str::to_owned).collect();
+        let text = guidance::with_tip(Cli::try_parse_from(&words).unwrap_err(), &words).to_string();
+        assert!(text.contains(advised) && text.matches("tip:").count() == 1, "{text}");
+    }
+}
