@@ -4,7 +4,7 @@
 mod access;
 mod backup;
 mod cluster;
-#[allow(dead_code)] // The tests of the CLI use the others.
+#[allow(dead_code, unused_imports)] // Other crates use the others.
 mod fixtures;
 mod frame;
 mod image_kind;

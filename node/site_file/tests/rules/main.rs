@@ -4,7 +4,6 @@ mod planning;
 
 use std::collections::BTreeMap;
 
-use holm_api::site::*;
 use holm_site_file::*;
 
 const FILE: &str = "version: 1
