@@ -38,6 +38,7 @@ pub use crate::diagnostics::error_chain::chain;
 use crate::host::guest_hold;
 use crate::lease::Current;
 use crate::peer::links::Links;
+use crate::tasks::Health;
 use crate::usage::Usage;
 use crate::web::Web;
 
@@ -72,6 +73,8 @@ pub struct App {
     pub backup_fetches: BackupFetches,
     /// The resource use of this host and its VMs.
     pub usage: Usage,
+    /// The background tasks that keep failing.
+    pub tasks: Health,
     /// Connections that the cells of this cluster have opened to this node.
     pub links: Arc<Links>,
     /// Images that this node fetches from the top.
@@ -144,6 +147,7 @@ impl App {
             transfers: Arc::default(),
             backup_fetches: BackupFetches::default(),
             usage: Usage::default(),
+            tasks: Health::from_environment(),
             links: Arc::default(),
             fetches: Mutex::default(),
             requests: Mutex::new(RateLimiter::new(REQUESTS_AT_ONCE, REQUESTS_A_SECOND)),

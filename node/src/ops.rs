@@ -35,6 +35,7 @@ pub mod replication;
 pub mod risks;
 pub mod rollouts;
 pub mod security_groups;
+mod setback;
 pub mod shutdown;
 pub mod sites;
 pub mod snapshots;

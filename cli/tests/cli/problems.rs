@@ -64,6 +64,15 @@ const VMS: &[Case] = &[
     },
     Case {
         cause: &[
+            Holm("snapshot create db old"),
+            Shell("cd n1/vms/*/snapshots; id=$(ls); rm -r $id; touch $id"),
+            Holm("snapshot delete db old --no-wait"),
+        ],
+        problems: &[("task-failing", "node n1 has a failing background task", true)],
+        cure: &[Shell("rm n1/vms/*/snapshots/*")],
+    },
+    Case {
+        cause: &[
             Holm("backup repository create nas @/nas"),
             Holm("backup create db"),
             Holm("vm set db --metadata drill-expect=READY --metadata drill-timeout=1s"),

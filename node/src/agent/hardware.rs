@@ -18,10 +18,9 @@ use super::{guest_hardware, hardware_interfaces, volumes};
 use crate::app::networks::Interfaces;
 use crate::consensus::propose::propose;
 use crate::diagnostics::error_chain::chain;
+use crate::tasks::Backoff;
 
-/// The pause before the second attempt. It doubles up to the maximum.
-const PAUSE: Duration = Duration::from_secs(2);
-const PAUSE_MAX: Duration = Duration::from_secs(60);
+const BACKOFF: Backoff = Backoff::new(Duration::from_secs(2), Duration::from_secs(60));
 /// A busy VMM or a storage that is not ready counts as a failure only in this attempt and later ones.
 const PATIENT_ATTEMPTS: u32 = 3;
 /// How long an attempt waits until DRBD has the new disks and sizes.
@@ -51,7 +50,7 @@ impl Executor {
         let outcome = self.attempt(&state, record, target, count).await;
 
         // The report can cancel this step, so the attempt is recorded first.
-        let pause = PAUSE.saturating_mul(2u32.saturating_pow(count - 1)).min(PAUSE_MAX);
+        let pause = BACKOFF.pause_after(count);
         let next_at = (!matches!(outcome, Outcome::Unchanged)).then(|| Instant::now() + pause);
         *last = Some(Attempt { target, count, next_at });
         match outcome {

@@ -25,6 +25,7 @@ use crate::app::Shared;
 use crate::consensus::propose::propose;
 use crate::diagnostics::error_chain::chain;
 use crate::peer::{Peer, open_image};
+use crate::tasks::{Attempt, Backoff, Retry, Setback};
 
 /// The store is compared with the records at least this often.
 const PERIOD: Duration = Duration::from_secs(30);
@@ -226,6 +227,7 @@ pub async fn run(images: Images, stop: CancellationToken) {
     let mut state = images.app.raft.watch_part(|before, now| before.images.ptr_eq(&now.images));
     let mut seen: BTreeSet<ImageId> = BTreeSet::new();
     let mut period = tokio::time::interval(PERIOD);
+    let mut retry = Retry::new(&images.app.tasks, "the copying of images".to_owned(), Backoff::STANDARD);
     loop {
         tokio::select! {
             () = stop.cancelled() => return,
@@ -234,25 +236,33 @@ pub async fn run(images: Images, stop: CancellationToken) {
         }
         let current = state.borrow_and_update().clone();
         let ids: BTreeSet<ImageId> = current.state.images.keys().copied().collect();
+        if ids.is_empty() {
+            retry.record(Ok(()));
+        }
         if ids == seen {
             continue;
         }
-        compare(&images, &current.state, &stop).await;
+        retry.record(compare(&images, &current.state, &stop).await);
         // Images that no holder could send are tried again with the period, not with every change of the state.
         seen = ids;
     }
 }
 
-async fn compare(images: &Images, state: &State, stop: &CancellationToken) {
+async fn compare(images: &Images, state: &State, stop: &CancellationToken) -> Attempt {
+    let mut attempt = Ok(());
     let me = images.app.raft.node_id();
     let needed = needed_on(state, me);
     for image in state.images.values() {
         if stop.is_cancelled() {
-            return;
+            return attempt;
         }
         let here = match needed.contains(&image.id) {
             true => match images.ensure(image, |_| async {}).await {
                 Err(Error::Deleted(_)) => continue,
+                Err(error @ (Error::Disk { .. } | Error::Transfer { .. })) if !error.is_transient() => {
+                    attempt = Err(Setback::Failed(chain(&error)));
+                    false
+                }
                 ensured => ensured.is_ok(),
             },
             false => images.app.images.contains(&image.sha256) && !image.is_placeholder(),
@@ -266,6 +276,7 @@ async fn compare(images: &Images, state: &State, stop: &CancellationToken) {
     images.app.images.remove_partials_older_than(UNUSED_AGE);
     evict(images).await;
     drop_orphans(images);
+    attempt
 }
 
 /// Gives up the copies that this node does not need. The log accepts each loss first, so two nodes never drop the last copies.

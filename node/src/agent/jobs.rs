@@ -9,27 +9,24 @@ mod snapshot;
 mod snapshot_removal;
 mod trash;
 
-use std::collections::HashMap;
-use std::time::Duration;
-
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use holm_model::command::FinishJob;
+use holm_model::names::qualified_name;
 use holm_model::operation::{Job, JobResult};
-use holm_model::vm::Vm;
+use holm_model::vm::{ObservedState, Vm};
 use holm_model::{Command, Epoch, OperationId, Reply, SnapshotId, State, VmId};
-use tokio::task::JoinSet;
+use holm_wording::Worded;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-use self::context::{BACKOFF, JobContext, JobError};
+use self::context::{JobContext, JobError};
 use super::images::Images;
 use super::migration;
 use crate::app::recognition::Recognition;
 use crate::app::{App, Shared};
-use crate::consensus::propose::propose;
-
-const BACKOFF_MAX: Duration = Duration::from_secs(15);
+use crate::consensus::propose::propose_until_answered;
+use crate::tasks::{Backoff, Retry, Setback, Supervisor};
 
 /// Does the work of one job. Each kind has one arm.
 fn perform<'a>(cx: &'a JobContext, images: &'a Images, job: &'a Job) -> BoxFuture<'a, Result<(), JobError>> {
@@ -45,7 +42,7 @@ fn perform<'a>(cx: &'a JobContext, images: &'a Images, job: &'a Job) -> BoxFutur
 }
 
 /// The work of one task.
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Task {
     Job(VmId, OperationId),
     RemoveSnapshot(VmId, SnapshotId),
@@ -58,6 +55,16 @@ impl Task {
         let (Self::Job(vm, _) | Self::RemoveSnapshot(vm, _) | Self::Migrate(vm, _)) = self;
         vm
     }
+
+    fn name(self, state: &State) -> String {
+        let vm = &state.vms[&self.vm()];
+        let vm = qualified_name(&vm.project, &vm.name);
+        match self {
+            Self::Job(_, operation) => format!("operation {operation} on VM {vm}"),
+            Self::RemoveSnapshot(..) => format!("the deletion of a snapshot of VM {vm}"),
+            Self::Migrate(..) => format!("the migration of VM {vm}"),
+        }
+    }
 }
 
 /// Starts a task for each job of this node, for each VM that is migrating away, and for each VM with deleted snapshots, until cancelled.
@@ -66,7 +73,7 @@ pub async fn run(app: Shared, images: Images, stop: CancellationToken) {
         before.operations.ptr_eq(&now.operations) && before.snapshots.ptr_eq(&now.snapshots)
     });
     let mut caught_up = app.watch_caught_up();
-    let (mut tasks, mut running) = (JoinSet::new(), HashMap::new());
+    let mut tasks = Supervisor::<Task>::new(&app.tasks, Backoff::STANDARD);
     // An earlier process, or a task that panicked, may have worked on the reservations up to this revision.
     let mut first_revision = None;
     loop {
@@ -76,19 +83,24 @@ pub async fn run(app: Shared, images: Images, stop: CancellationToken) {
         if is_current {
             first_revision.get_or_insert(state.revision);
         }
-        for task in if is_current { wanted(&app, state) } else { Vec::new() } {
-            if may_begin(state, task, &running) {
+        let wanted = if is_current { wanted(&app, state) } else { Vec::new() };
+        tasks.forget_unless(|task| wanted.contains(task));
+        for task in wanted {
+            if may_begin(state, task, &tasks) {
+                let name = task.name(state);
                 let work = match task {
-                    Task::Job(_, operation) => run_job(app.clone(), images.clone(), operation).boxed(),
+                    Task::Job(_, operation) => {
+                        run_job(app.clone(), images.clone(), operation, name.clone()).map(Ok).boxed()
+                    }
                     Task::RemoveSnapshot(vm, snapshot) => {
                         snapshot_removal::run(app.clone(), vm, snapshot).boxed()
                     }
                     Task::Migrate(vm, to) => {
                         let was_interrupted = first_revision.is_some_and(|first| to.0 <= first);
-                        migration::run(app.clone(), vm, to, was_interrupted).boxed()
+                        migration::run(app.clone(), vm, to, was_interrupted).map(Ok).boxed()
                     }
                 };
-                running.insert(tasks.spawn(work).id(), task);
+                tasks.start(task, name, work);
             }
         }
         drop(published);
@@ -96,14 +108,10 @@ pub async fn run(app: Shared, images: Images, stop: CancellationToken) {
             () = stop.cancelled() => return,
             changed = states.changed() => if changed.is_err() { return },
             Ok(()) = caught_up.changed() => {}
-            Some(ended) = tasks.join_next_with_id() => {
-                if let Err(error) = &ended {
-                    tracing::error!(%error, "a job panicked");
-                    first_revision = None;
-                    tokio::time::sleep(BACKOFF).await;
-                }
-                running.remove(&ended.map_or_else(|error| error.id(), |(id, ())| id));
-            }
+            // A migration pauses only after a panic.
+            task = tasks.changed() => if matches!(task, Task::Migrate(..)) && !tasks.is_due(&task) {
+                first_revision = None;
+            },
         }
     }
 }
@@ -120,25 +128,25 @@ fn wanted(app: &App, state: &State) -> Vec<Task> {
 }
 
 /// A task waits for the tasks of its VM's ended operations, which may still be writing files. A migration runs alone.
-fn may_begin(state: &State, task: Task, running: &HashMap<tokio::task::Id, Task>) -> bool {
+fn may_begin(state: &State, task: Task, tasks: &Supervisor<Task>) -> bool {
     let vm = task.vm();
     let is_exclusive =
         |other: Task| other.vm() == vm && [task, other].iter().any(|it| matches!(it, Task::Migrate(..)));
     let is_ending = |other| matches!(other, Task::Job(of, id) if of == vm && !is_running(state, id));
-    !running.values().any(|other| *other == task || is_ending(*other) || is_exclusive(*other))
+    tasks.is_due(&task) && !tasks.running().any(|other| is_ending(*other) || is_exclusive(*other))
 }
 
 fn is_running(state: &State, operation: OperationId) -> bool {
     state.operations.get(&operation).is_some_and(|operation| operation.is_running())
 }
 
-async fn run_job(app: Shared, images: Images, operation: OperationId) {
+async fn run_job(app: Shared, images: Images, operation: OperationId, name: String) {
     let mut states = app.raft.watch();
     let ended = async move { drop(states.wait_for(|now| !is_running(&now.state, operation)).await) };
     let blocking = TaskTracker::new();
     tokio::select! {
         () = ended => {}
-        () = work(&app, &images, operation, &blocking) => {}
+        () = work(&app, &images, operation, name, &blocking) => {}
     }
     blocking.close();
     blocking.wait().await;
@@ -146,15 +154,14 @@ async fn run_job(app: Shared, images: Images, operation: OperationId) {
 }
 
 /// Repeats the job until the cluster has its result. The caller drops this future when the operation has ended.
-async fn work(app: &Shared, images: &Images, operation: OperationId, blocking: &TaskTracker) {
-    let mut backoff = BACKOFF;
+async fn work(app: &Shared, images: &Images, operation: OperationId, name: String, blocking: &TaskTracker) {
+    let mut retry = Retry::new(&app.tasks, name, Backoff::STANDARD);
     loop {
-        match attempt(app, images, operation, blocking).await {
+        let setback = match attempt(app, images, operation, blocking).await {
             Ok(result) => finish(app, operation, result).await,
-            Err(reason) => tracing::warn!(%operation, reason, "a job was interrupted and will be repeated"),
-        }
-        tokio::time::sleep(backoff).await;
-        backoff = (backoff * 2).min(BACKOFF_MAX);
+            Err(setback) => setback,
+        };
+        retry.pause_after(Err(setback)).await;
     }
 }
 
@@ -164,9 +171,9 @@ async fn attempt(
     images: &Images,
     operation: OperationId,
     blocking: &TaskTracker,
-) -> Result<JobResult, String> {
+) -> Result<JobResult, Setback> {
     app.storage.until_examined().await;
-    let (cx, job) = JobContext::read(app, operation, blocking).await?;
+    let (cx, job) = JobContext::read(app, operation, blocking).await.map_err(Setback::Waiting)?;
     // Read this first, or an examination that ends in between would fail the job.
     let is_pending = *app.storage.watch().borrow() == Recognition::Pending;
     let performed = match app.storage_problem() {
@@ -176,23 +183,29 @@ async fn attempt(
     };
     match performed {
         Ok(()) => Ok(JobResult::Done),
-        Err(JobError::Retry(reason)) => Err(reason),
+        Err(JobError::Retry(reason)) if is_explained(cx.state(), &cx.vm) => Err(Setback::Explained(reason)),
+        Err(JobError::Retry(reason)) => Err(Setback::Failed(reason)),
         // The disks may already be the new ones, so only a success can describe them.
-        Err(JobError::Failed(reason) | JobError::NoSpace(reason)) if cx.is_committing() => Err(reason),
+        Err(JobError::Failed(reason) | JobError::NoSpace(reason)) if cx.is_committing() => {
+            Err(Setback::Failed(reason))
+        }
         Err(JobError::NoSpace(reason)) if cx.state().has_trash() => Ok(JobResult::NoSpace { reason }),
         Err(JobError::Failed(reason) | JobError::NoSpace(reason)) => Ok(JobResult::Failed { reason }),
     }
 }
 
-/// Proposes the result until the cluster responds.
-async fn finish(app: &App, operation: OperationId, result: JobResult) {
+/// Whether another problem may be the cause. A job can need an image or a copy from any node.
+fn is_explained(state: &State, vm: &Vm) -> bool {
+    state.nodes.values().any(|node| !node.up)
+        || vm.observed.as_ref().is_some_and(|it| matches!(it.state, ObservedState::Unknown { .. }))
+}
+
+/// Proposes the result, and returns only if the cluster refuses it.
+async fn finish(app: &App, operation: OperationId, result: JobResult) -> Setback {
     let command = Command::FinishJob(FinishJob { operation, node: app.raft.node_id(), result });
-    loop {
-        match propose(&app.raft, command.clone()).await {
-            Some(Reply::Rejected(_)) => return,
-            // The work must not be repeated while this node has yet to apply the result.
-            Some(_) => std::future::pending().await,
-            None => tokio::time::sleep(BACKOFF).await,
-        }
+    match propose_until_answered(&app.raft, command).await {
+        Reply::Rejected(reason) => Setback::Failed(reason.worded()),
+        // The work must not be repeated while this node has yet to apply the result.
+        Reply::Done(_) | Reply::Duplicate(_) => std::future::pending().await,
     }
 }

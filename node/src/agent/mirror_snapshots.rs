@@ -9,10 +9,10 @@ mod transfer;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use futures::FutureExt;
 use holm_model::{SnapshotId, VmId};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
-use tokio_util::task::AbortOnDropHandle;
 
 pub use self::plan::sender_of;
 use self::plan::{Delivery, Step, View};
@@ -20,14 +20,14 @@ pub use self::transfer::receive;
 use self::transfer::report;
 use crate::app::{App, Shared};
 use crate::diagnostics::error_chain::chain;
+use crate::tasks::{Attempt, Backoff, Setback, Supervisor};
 
 /// The files are compared with the state at least this often.
 const PERIOD: Duration = Duration::from_secs(10);
 /// Finding the mirrors reads all VMs, so one pass serves all changes of this period.
 const BURST: Duration = Duration::from_millis(200);
-/// The delay after a failed delivery. It doubles up to the maximum.
-const BACKOFF: Duration = Duration::from_secs(1);
-const BACKOFF_MAX: Duration = Duration::from_secs(300);
+/// The pauses after failed deliveries.
+const BACKOFF: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(300));
 
 /// Runs until cancelled.
 pub async fn run(app: Shared, stop: CancellationToken) {
@@ -42,7 +42,8 @@ async fn keep(app: &Shared) {
         return;
     }
     let mut states = app.raft.watch();
-    let (mut files, mut outbox) = (Files::default(), Outbox::default());
+    let mut files = Files::default();
+    let mut outbox = Outbox { wanted: Vec::new(), tasks: Supervisor::new(&app.tasks, BACKOFF), latest: None };
     let mut due = Instant::now();
     loop {
         states.mark_unchanged();
@@ -51,11 +52,11 @@ async fn keep(app: &Shared) {
             outbox.set_wanted(files.check(app, views).await);
             due = Instant::now() + PERIOD;
         }
-        let retry_at = outbox.begin_next(app).unwrap_or(due);
+        outbox.begin_next(app);
         let earliest = Instant::now() + BURST;
         tokio::select! {
-            () = tokio::time::sleep_until(due.min(retry_at)) => {}
-            () = outbox.until_attempt_ends() => {}
+            () = tokio::time::sleep_until(due) => {}
+            _ = outbox.tasks.changed() => {}
             Ok(()) = states.changed() => tokio::time::sleep_until(earliest).await,
         }
     }
@@ -131,50 +132,50 @@ async fn delete(app: &App, vm: VmId, snapshot: SnapshotId) {
 }
 
 /// The snapshots that this node has to send.
-#[derive(Default)]
 struct Outbox {
-    /// The earliest time of the next attempt, and the delay after that attempt.
-    wanted: BTreeMap<Delivery, (Instant, Duration)>,
-    /// Dropping the handle ends the attempt.
-    running: Option<(Delivery, AbortOnDropHandle<Result<(), String>>)>,
+    wanted: Vec<Delivery>,
+    tasks: Supervisor<Delivery>,
+    latest: Option<Delivery>,
 }
 
 impl Outbox {
     fn set_wanted(&mut self, deliveries: Vec<Delivery>) {
-        let before = std::mem::take(&mut self.wanted);
-        let schedule = |delivery| before.get(&delivery).copied().unwrap_or((Instant::now(), BACKOFF));
-        self.wanted = deliveries.into_iter().map(|delivery| (delivery, schedule(delivery))).collect();
-        self.running = self.running.take().filter(|(delivery, _)| self.wanted.contains_key(delivery));
+        self.tasks.cancel_unless(|delivery| deliveries.contains(delivery));
+        self.wanted = deliveries;
     }
 
-    /// Begins the attempt that has been due for longest, or returns the time at which one is due.
-    fn begin_next(&mut self, app: &Shared) -> Option<Instant> {
-        let next = self.wanted.iter().min_by_key(|(_, (at, _))| *at).filter(|_| self.running.is_none());
-        let (&delivery, &(at, _)) = next?;
-        if at > Instant::now() {
-            return Some(at);
-        }
-        let attempt = AbortOnDropHandle::new(tokio::spawn(transfer::send(app.clone(), delivery)));
-        self.running = Some((delivery, attempt));
-        None
+    /// The deliveries take turns, so that failing ones do not block the others.
+    fn begin_next(&mut self, app: &Shared) {
+        let is_idle = self.tasks.running().next().is_none();
+        let due = self.wanted.iter().copied().filter(|it| is_idle && self.tasks.is_due(it));
+        let Some(next) = due.min_by_key(|it| (Some(*it) <= self.latest, *it)) else { return };
+        let vm = app
+            .raft
+            .state()
+            .state
+            .vms
+            .get(&next.vm)
+            .map_or_else(|| next.vm.to_string(), |vm| vm.name.clone());
+        let name = format!("the transfer of a snapshot of VM {vm} to its other node");
+        self.tasks.start(next, name, deliver(app.clone(), next).boxed());
+        self.latest = Some(next);
     }
+}
 
-    async fn until_attempt_ends(&mut self) {
-        let Some((delivery, attempt)) = &mut self.running else { return std::future::pending().await };
-        let (delivery, outcome) = (*delivery, attempt.await.unwrap_or_else(|error| Err(error.to_string())));
-        self.running = None;
-        let Some((at, backoff)) = self.wanted.get_mut(&delivery) else { return };
-        let Delivery { vm, snapshot, to } = delivery;
-        match outcome {
-            // The replica may not show the report of the other member yet.
-            Ok(()) => *at = Instant::now() + PERIOD,
-            Err(reason) => {
-                // The first attempt can arrive before the other member has applied the snapshot's record.
-                if *backoff > BACKOFF {
-                    tracing::warn!(%vm, %snapshot, %to, reason, "cannot copy a snapshot to the other node, retrying");
-                }
-                (*at, *backoff) = (Instant::now() + *backoff, (*backoff * 2).min(BACKOFF_MAX));
-            }
+async fn deliver(app: Shared, delivery: Delivery) -> Attempt {
+    let sent = transfer::send(app.clone(), delivery).await;
+    let published = app.raft.state();
+    let receiver = published.state.nodes.get(&delivery.to);
+    Err(match sent {
+        // The replica may not show the report of the other member yet.
+        Ok(()) => Setback::Unfinished(PERIOD),
+        Err(cause)
+            if receiver.is_some_and(|it| it.up && it.refusing_condition().is_none())
+                && app.lease.live().is_some() =>
+        {
+            Setback::Failed(cause)
         }
-    }
+        // Without a lease, this node is probably cut off, and its record of the receiver is outdated.
+        Err(cause) => Setback::Explained(cause),
+    })
 }

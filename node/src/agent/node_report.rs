@@ -7,7 +7,9 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use holm_model::command::{Command, ReportNode};
-use holm_model::condition::{CLONE_QUIET_MS, DISK_READ_ONLY, STORAGE_UNRECOGNISED};
+use holm_model::condition::{
+    CLONE_QUIET_MS, DISK_FULL, DISK_HUNG, DISK_READ_ONLY, STORAGE_UNRECOGNISED, TASK_FAILING,
+};
 use holm_model::host_devices::Offer;
 use holm_model::node::{HypervisorFacts, NodeReport};
 use holm_model::reply::Done;
@@ -48,6 +50,10 @@ pub const DISK_RESERVE_GIB: u64 = 10;
 const GIB: u64 = 1 << 30;
 /// Directory in which the kernel describes the host.
 const SYSFS: &str = "/sys";
+const FILES_UNREADABLE: &str = "VmFilesUnreadable";
+/// These make many tasks fail, which are then not reported separately.
+const STORAGE_FAULTS: [&str; 5] =
+    [DISK_FULL, DISK_HUNG, DISK_READ_ONLY, STORAGE_UNRECOGNISED, FILES_UNREADABLE];
 
 /// Facts about the node that do not change while the daemon runs.
 #[derive(Clone, Debug)]
@@ -82,6 +88,7 @@ pub async fn run(app: Shared, here: NodeSettings, drbd: Drbd, found: Arc<Orphans
     let migration = MigrationProbe::new(&app).await;
     let mut storage = app.storage.watch();
     let mut power = app.power.subscribe();
+    let mut tasks = app.tasks.watch();
     let mut inputs = app.raft.watch_part(|before, now| {
         before.version() == now.version()
             && hypervisor_facts::has_same_inputs(before, now)
@@ -154,6 +161,7 @@ pub async fn run(app: Shared, here: NodeSettings, drbd: Drbd, found: Arc<Orphans
             () = smart.changed() => {}
             Ok(()) = storage.changed() => {}
             Ok(()) = power.changed() => {}
+            Ok(()) = tasks.changed() => {}
         }
     }
 }
@@ -225,7 +233,10 @@ async fn next_report(
         found.insert(if known.state.has_trash() { STORAGE_UNRECOGNISED } else { DISK_READ_ONLY }, problem);
     }
     found.extend(app.power.borrow().clone());
-    found.extend(app.storage.unreadable_files.lock().clone().map(|problem| ("VmFilesUnreadable", problem)));
+    found.extend(app.storage.unreadable_files.lock().clone().map(|problem| (FILES_UNREADABLE, problem)));
+    if !STORAGE_FAULTS.iter().any(|name| found.contains_key(name)) {
+        found.extend(app.tasks.problem().map(|problem| (TASK_FAILING, problem)));
+    }
     if let Some(window) = known.state.fleet.link.window.as_ref().filter(|it| !is_known_zone(&it.time_zone)) {
         let message = format!(
             "the time zone {} is unknown, so the window of the link uses UTC. Update the package tzdata, or set \

@@ -15,6 +15,7 @@ use tokio_util::sync::CancellationToken;
 use crate::app::{App, Shared};
 use crate::consensus::propose::propose;
 use crate::diagnostics::error_chain::chain;
+use crate::tasks::{Attempt, Backoff, Retry, Setback};
 
 /// How often the free space and the age of the items are checked.
 const PERIOD: Duration = Duration::from_secs(2);
@@ -29,44 +30,49 @@ const ABANDONS_RESTORES_VERSION: u32 = 8;
 pub async fn run(app: Shared, stop: CancellationToken) {
     let mut states =
         app.raft.watch_part(|before, now| before.trash.ptr_eq(&now.trash) && before.policy == now.policy);
-    let mut delay = BURST;
+    let mut backoff = Backoff::new(BURST, PERIOD);
+    let mut retry = Retry::new(&app.tasks, "the cleanup of the trash".to_owned(), Backoff::STANDARD);
     loop {
         states.mark_unchanged();
         tokio::select! {
             () = stop.cancelled() => return,
-            () = pass(&app) => {}
+            // One failing item must not delay the others, so the pause is not used.
+            attempt = pass(&app) => { retry.record(attempt); }
         }
         let is_waiting = app.raft.state().state.pending_trash_on(app.raft.node_id()).next().is_some();
-        delay = if is_waiting { PERIOD.min(delay * 2) } else { PERIOD };
+        let delay = if is_waiting { backoff.next_pause() } else { PERIOD };
         tokio::select! {
             () = stop.cancelled() => return,
-            changed = states.changed() => if changed.is_err() { return } else { delay = BURST / 2 },
+            changed = states.changed() => if changed.is_err() { return } else { backoff.reset() },
             () = tokio::time::sleep(delay) => continue,
         }
         tokio::time::sleep(BURST).await;
     }
 }
 
-async fn pass(app: &Shared) {
+async fn pass(app: &Shared) -> Attempt {
     if !app.caught_up() || !app.raft.state().state.has_trash() {
-        return;
+        return Ok(());
     }
     let (shared, files_lock) = (app.clone(), app.transfers.lock_volume_files().await);
     let work = holm_vmm::task::spawn_blocking(move || {
         let _files_lock = files_lock;
-        converge(&shared)
+        let mut attempt = Ok(());
+        (converge(&shared, &mut attempt), attempt)
     });
-    if let Ok(Some(report)) = work.await {
+    let (report, attempt) = work.await.map_err(|error| Setback::Failed(error.to_string()))?;
+    if let Some(report) = report {
         let proposed = propose(&app.raft, Command::ReportTrash(report)).await;
         // The next pass must not take the files of a deleted item for those of a lost one.
         if proposed.is_some() {
             let _ = app.raft.read(PERIOD).await;
         }
     }
+    attempt
 }
 
 /// Does the work of each item, and returns the report if it has any news.
-fn converge(app: &App) -> Option<ReportTrash> {
+fn converge(app: &App, attempt: &mut Attempt) -> Option<ReportTrash> {
     let (storage, me, published) = (app.hypervisor.storage(), app.raft.node_id(), app.raft.state());
     let state = &published.state;
     if app.storage_problem().is_some() {
@@ -74,11 +80,11 @@ fn converge(app: &App) -> Option<ReportTrash> {
         return None;
     }
     storage.offer_trash(state.trash_on(me));
-    let stored = storage.trash().ok()?;
+    let stored = storage.trash().inspect_err(|error| *attempt = Err(Setback::Failed(chain(error)))).ok()?;
     let mut report = ReportTrash { node: me, ..ReportTrash::default() };
     for item in state.trash_on(me) {
         if let Err(error) = step(app, state, item, &stored, app.raft.now(), &mut report) {
-            tracing::warn!(item = %item.id, error = chain(&error), "cannot change an item of the trash");
+            *attempt = Err(Setback::Failed(format!("item {}: {}", item.id, chain(&error))));
         }
     }
     // The list comes before this state, so a directory is never newer than its item.

@@ -1,4 +1,4 @@
-//! The supervisor: runs a worker for every VM that is claimed by this node, migrates to it or has files here, and wakes it when its
+//! Runs a worker for every VM that is claimed by this node, migrates to it or has files here, and wakes it when its
 //! record or its host state changes. Workers that wait for a lease, or for their turn, are woken when either may have
 //! changed.
 
@@ -10,26 +10,23 @@ use futures::FutureExt;
 use holm_model::trash::Source;
 use holm_model::{BootId, State, VmId};
 use tokio::sync::{Notify, Semaphore};
-use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
 use super::executor::Executor;
 use super::images::Images;
 use super::orphans::Orphans;
 use super::report::Reporter;
-use super::worker::{WorkerContext, is_expected, work};
+use super::worker::{WorkerContext, is_expected, task_name, work};
 use crate::app::Shared;
 use crate::diagnostics::error_chain::chain;
+use crate::tasks::{Backoff, Supervisor};
 
 /// Every VM is observed at least this often, even without a change.
 const PERIOD: Duration = Duration::from_secs(5);
 /// Number of VMs that start at the same time.
 const PARALLEL_STARTS: usize = 8;
-
-struct Worker {
-    task: tokio::task::Id,
-    wake: Arc<Notify>,
-}
+/// The pauses before a worker that has panicked is replaced.
+const BACKOFF: Backoff = Backoff::new(Duration::from_millis(250), PERIOD);
 
 /// Supervises the workers, until cancelled. Running VMs are left alone when it ends.
 pub async fn run(app: Shared, images: Images, orphans: Arc<Orphans>, boot: BootId, stop: CancellationToken) {
@@ -37,10 +34,10 @@ pub async fn run(app: Shared, images: Images, orphans: Arc<Orphans>, boot: BootI
     let starts = Arc::new(Semaphore::new(PARALLEL_STARTS));
     let executor = Executor { app: app.clone(), reporter, images, starts };
     let context = Arc::new(WorkerContext::new(executor, boot, orphans));
-    let mut supervisor = Supervisor {
+    let mut workers = Workers {
         context,
-        workers: HashMap::new(),
-        tasks: JoinSet::new(),
+        wakers: HashMap::new(),
+        tasks: Supervisor::new(&app.tasks, BACKOFF),
         may_start: false,
         seen: State::default(),
     };
@@ -61,31 +58,31 @@ pub async fn run(app: Shared, images: Images, orphans: Arc<Orphans>, boot: BootI
                     return;
                 }
                 state.mark_unchanged();
-                supervisor.state_changed();
+                workers.state_changed();
             }
-            Some(vm) = changes.recv() => supervisor.wake(vm),
-            Ok(vm) = transfers.recv() => supervisor.wake(vm),
-            _ = period.tick() => supervisor.look_at_all().await,
+            Some(vm) = changes.recv() => workers.wake(vm),
+            Ok(vm) = transfers.recv() => workers.wake(vm),
+            _ = period.tick() => workers.look_at_all().await,
             // VMs that a rebooted host had before wait for exactly this.
-            Ok(()) = caught_up.changed() => supervisor.look_at_all().await,
-            Ok(()) = lease.changed() => supervisor.look_at_all().await,
-            Ok(()) = storage.changed() => supervisor.look_at_all().await,
-            Some(ended) = supervisor.tasks.join_next() => supervisor.ended(ended),
+            Ok(()) = caught_up.changed() => workers.look_at_all().await,
+            Ok(()) = lease.changed() => workers.look_at_all().await,
+            Ok(()) = storage.changed() => workers.look_at_all().await,
+            vm = workers.tasks.changed() => workers.ended(vm),
         }
     }
 }
 
-struct Supervisor {
+struct Workers {
     context: Arc<WorkerContext>,
-    workers: HashMap<VmId, Worker>,
-    tasks: JoinSet<VmId>,
+    wakers: HashMap<VmId, Arc<Notify>>,
+    tasks: Supervisor<VmId>,
     /// Whether failover VMs could start here at the last check.
     may_start: bool,
     /// The state for whose records the workers were last woken.
     seen: State,
 }
 
-impl Supervisor {
+impl Workers {
     fn app(&self) -> &Shared {
         &self.context.executor.app
     }
@@ -95,7 +92,7 @@ impl Supervisor {
         let me = self.app().raft.node_id();
         let before = std::mem::replace(&mut self.seen, published.state.clone());
         for vm in published.state.vms.changes_since(&before.vms).filter_map(|(before, now)| now.or(before)) {
-            if self.workers.contains_key(&vm.id) || is_expected(&published.state, me, vm.id) {
+            if self.wakers.contains_key(&vm.id) || is_expected(&published.state, me, vm.id) {
                 self.wake(vm.id);
             }
         }
@@ -103,7 +100,7 @@ impl Supervisor {
             if let Some(Source::Placement { vm, .. }) =
                 item.filter(|item| item.node == me).map(|item| item.source)
             {
-                self.workers.get(&vm).into_iter().for_each(|worker| worker.wake.notify_one());
+                self.wakers.get(&vm).into_iter().for_each(|wake| wake.notify_one());
             }
         }
         let lease = self.app().lease.status(published.log_index);
@@ -118,6 +115,8 @@ impl Supervisor {
         match self.app().hypervisor.vms().await {
             Ok(found) => {
                 self.context.adoption.found(&found);
+                let (published, me) = (self.app().raft.state(), self.app().raft.node_id());
+                self.tasks.forget_unless(|vm| found.contains(vm) || is_expected(&published.state, me, *vm));
                 found.into_iter().for_each(|vm| self.wake(vm));
             }
             Err(error) => {
@@ -126,33 +125,26 @@ impl Supervisor {
         }
         let published = self.app().raft.state();
         published.state.vms_on(self.app().raft.node_id()).for_each(|vm| self.wake(vm.id));
-        self.workers.values().for_each(|worker| worker.wake.notify_one());
+        self.wakers.values().for_each(|wake| wake.notify_one());
         self.state_changed();
     }
 
     fn wake(&mut self, vm: VmId) {
-        let worker = self.workers.entry(vm).or_insert_with(|| {
-            let wake = Arc::new(Notify::new());
-            let task = self.tasks.spawn(work(self.context.clone(), vm, wake.clone()).map(move |()| vm)).id();
-            Worker { task, wake }
-        });
-        worker.wake.notify_one();
+        if self.tasks.is_due(&vm) {
+            let (wake, name) = (Arc::new(Notify::new()), task_name(&self.app().raft.state().state, vm));
+            self.tasks.start(vm, name, work(self.context.clone(), vm, wake.clone()).map(Ok).boxed());
+            self.wakers.insert(vm, wake);
+        }
+        if let Some(wake) = self.wakers.get(&vm) {
+            wake.notify_one();
+        }
     }
 
-    /// Removes an ended worker. If it panicked, its VM may still need one: the next period starts a new worker.
-    fn ended(&mut self, ended: Result<VmId, tokio::task::JoinError>) {
-        match ended {
-            Ok(vm) => {
-                self.workers.remove(&vm);
-                // The state may have changed between the worker's last look and now.
-                if is_expected(&self.app().raft.state().state, self.app().raft.node_id(), vm) {
-                    self.wake(vm);
-                }
-            }
-            Err(error) => {
-                tracing::error!(%error, "a VM worker panicked");
-                self.workers.retain(|_, worker| worker.task != error.id());
-            }
+    fn ended(&mut self, vm: VmId) {
+        self.wakers.remove(&vm);
+        // The worker has panicked, or the state may have changed since its last look.
+        if is_expected(&self.app().raft.state().state, self.app().raft.node_id(), vm) {
+            self.wake(vm);
         }
     }
 }

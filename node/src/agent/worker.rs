@@ -3,9 +3,10 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use holm_model::names::qualified_name;
 use holm_model::{BootId, NodeId, State, VmId};
 use holm_raft::Published;
-use holm_vmm::hypervisor::{ExitCause, InstanceState, Observation};
+use holm_vmm::hypervisor::{Error, ExitCause, InstanceState, Observation};
 use tokio::sync::{Notify, watch};
 
 use super::adopt::Adoption;
@@ -16,10 +17,10 @@ use super::start_order::StartOrder;
 use crate::diagnostics::error_chain::chain;
 use crate::host::clock;
 use crate::lease;
+use crate::tasks::{Backoff, Retry, Setback};
 
-/// Pause after a step that failed or repeats, doubled up to the maximum.
-const BACKOFF: Duration = Duration::from_millis(250);
-const BACKOFF_MAX: Duration = Duration::from_secs(15);
+/// The longest wait without a wake-up.
+const WAIT_MAX: Duration = Duration::from_secs(15);
 /// How often a VM that waits for its turn asks again.
 const TURN: Duration = Duration::from_millis(500);
 /// A VM whose state cannot be observed for longer than this is reported as unknown.
@@ -165,7 +166,7 @@ pub async fn work(context: Arc<WorkerContext>, vm: VmId, wake: Arc<Notify>) {
     let mut again = context.again.subscribe();
     let mut retry = RetryState::default();
     let mut last: Option<Step> = None;
-    let mut backoff = BACKOFF;
+    let mut attempts = Retry::new(&app.tasks, task_name(&app.raft.state().state, vm), Backoff::STANDARD);
     let mut unknown_since: Option<Instant> = None;
     loop {
         let observed = super::vm_directory::observe(app, vm).await;
@@ -191,19 +192,21 @@ pub async fn work(context: Arc<WorkerContext>, vm: VmId, wake: Arc<Notify>) {
                     context.order.forget(vm);
                     return;
                 }
-                (last, backoff) = (None, BACKOFF);
+                last = None;
+                attempts.record(Ok(()));
                 wake.notified().await;
                 continue;
             }
             step @ (Step::Wait(_) | Step::WaitForTurn) => {
                 tracing::debug!(%vm, ?step, "waiting");
+                attempts.forget_old_failures();
                 if let Observation::Unknown { reason } = &observed {
                     let since = *unknown_since.get_or_insert_with(Instant::now);
                     if since.elapsed() >= UNKNOWN_AFTER {
                         executor.report_unknown(vm, reason.clone()).await;
                     }
                 }
-                let pause = if step == Step::WaitForTurn { TURN } else { BACKOFF_MAX };
+                let pause = if step == Step::WaitForTurn { TURN } else { WAIT_MAX };
                 tokio::select! {
                     () = wake.notified() => {}
                     _ = again.changed() => {}
@@ -236,16 +239,29 @@ pub async fn work(context: Arc<WorkerContext>, vm: VmId, wake: Arc<Notify>) {
         {
             context.had_turn(vm);
         }
-        if let Err(error) = &performed {
-            tracing::warn!(%vm, ?step, error = %chain(error), "a step for a VM failed and will be retried");
-        }
-        if performed.is_err() || repeated {
-            let _ = tokio::time::timeout(backoff, wake.notified()).await;
-            backoff = (backoff * 2).min(BACKOFF_MAX);
-        } else {
-            backoff = BACKOFF;
+        let pause = match performed {
+            Ok(()) if repeated => attempts.next_pause(),
+            Ok(()) => attempts.record(Ok(())),
+            Err(failure) => attempts.record(Err(setback(&app.raft.state().state, vm, &step, &failure))),
+        };
+        if !pause.is_zero() {
+            let _ = tokio::time::timeout(pause, wake.notified()).await;
         }
         last = Some(step);
+    }
+}
+
+pub fn task_name(state: &State, vm: VmId) -> String {
+    let name = state.vms.get(&vm).map_or_else(|| vm.to_string(), |it| qualified_name(&it.project, &it.name));
+    format!("the management of VM {name}")
+}
+
+/// A requested step has a deadline, after which the VM is reported as stuck. Other work on files has none.
+fn setback(state: &State, vm: VmId, step: &Step, failure: &Failure) -> Setback {
+    let has_deadline = state.vms.get(&vm).is_some_and(|it| it.task_state.is_some());
+    match failure {
+        Failure::Hypervisor(Error::Io { .. }) if !has_deadline => Setback::Failed(chain(failure)),
+        _ => Setback::Explained(format!("{step:?}: {}", chain(failure))),
     }
 }
 
@@ -275,8 +291,6 @@ async fn superseded(wake: &Notify, step: &Step, next: impl Fn() -> Step) {
 
 #[cfg(test)]
 mod tests {
-    use holm_vmm::hypervisor::Error;
-
     use super::*;
 
     #[test]

@@ -12,20 +12,19 @@ mod schedule;
 mod snapshot;
 mod turn;
 
-use std::collections::HashMap;
 use std::time::Duration;
 
 use futures::FutureExt;
-use holm_model::OperationId;
 use holm_model::backup::Task;
 use holm_model::backups::next_turns;
-use tokio::task::JoinSet;
+use holm_model::{OperationId, RepositoryId};
 use tokio_util::sync::CancellationToken;
 
 use self::turn::Turn;
 use crate::agent::images::Images;
 use crate::app::Shared;
 use crate::ops::backups::calendar;
+use crate::tasks::{Attempt, Backoff, Supervisor};
 
 /// The clock can jump, so times are compared regularly instead of being waited for.
 const PERIOD: Duration = Duration::from_secs(2);
@@ -46,9 +45,9 @@ async fn take_turns(app: &Shared, images: &Images) {
     let mut states = app.raft.watch_part(|before, now| {
         now.vault.repositories.is_empty() || before.operations.ptr_eq(&now.operations)
     });
-    let (mut tasks, mut running) = (JoinSet::new(), HashMap::new());
+    let mut tasks = Supervisor::<(RepositoryId, bool)>::new(&app.tasks, Backoff::STANDARD);
     loop {
-        let published = app.raft.state();
+        let (published, mut wanted) = (app.raft.state(), Vec::new());
         for repository in published.state.vault.repositories.values().filter(|_| app.caught_up()) {
             let is_open = calendar::is_open(
                 holm_model::link::of_repository(&published.state, repository).window.as_ref(),
@@ -56,33 +55,26 @@ async fn take_turns(app: &Shared, images: &Images) {
             );
             for (operation, node) in next_turns(&published.state, repository.id, is_open) {
                 let queue = (repository.id, operation.backup_run().is_some_and(|run| run.task.is_drill()));
-                if node == app.raft.node_id() && !running.values().any(|busy| *busy == queue) {
-                    running.insert(
-                        tasks.spawn(take_turn(app.clone(), images.clone(), operation.id).boxed()).id(),
-                        queue,
-                    );
+                if node == app.raft.node_id() {
+                    wanted.push(queue);
+                    let name = format!("the work on backup repository {}", repository.name);
+                    tasks.start(queue, name, take_turn(app.clone(), images.clone(), operation.id).boxed());
                 }
             }
         }
         drop(published);
+        tasks.forget_unless(|queue| wanted.contains(queue));
         tokio::select! {
             Ok(()) = states.changed() => {}
             () = tokio::time::sleep(PERIOD) => {}
-            Some(ended) = tasks.join_next_with_id() => {
-                if let Err(error) = &ended {
-                    tracing::error!(%error, "the work on a backup repository panicked");
-                    tokio::time::sleep(PERIOD).await;
-                }
-                running.remove(&ended.map_or_else(|error| error.id(), |(id, ())| id));
-            }
+            _ = tasks.changed() => {}
         }
     }
 }
 
-async fn take_turn(app: Shared, images: Images, operation: OperationId) {
-    let Some(turn) = Turn::begin(&app, operation).await else {
-        return tokio::time::sleep(turn::BACKOFF).await;
-    };
+/// A turn records its own failure, which is a problem of the repository.
+async fn take_turn(app: Shared, images: Images, operation: OperationId) -> Attempt {
+    let turn = Turn::begin(&app, operation).await?;
     let work = match turn.run.task.clone() {
         Task::Save(save) => save::next(&turn, &images, save).boxed(),
         Task::Check { read_bytes, suspect } => maintenance::check(&turn, read_bytes, suspect).boxed(),
@@ -91,4 +83,5 @@ async fn take_turn(app: Shared, images: Images, operation: OperationId) {
         Task::Drill(task) => drill::run(&turn, task).boxed(),
     };
     turn.perform(work).await;
+    Ok(())
 }

@@ -2,7 +2,7 @@
 //!
 //! A cell takes each ticket once, so a new leader simply asks every cell again.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use futures::FutureExt;
@@ -11,7 +11,6 @@ use holm_model::rollout::Rollout;
 use holm_model::rollouts::{assignments, is_watched, next_move};
 use holm_model::site::{Progress, Stage, Ticket};
 use holm_model::{ClusterId, State};
-use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
 use crate::app::Shared;
@@ -22,6 +21,7 @@ use crate::ops::rollouts::refusal;
 use crate::ops::sites::command;
 use crate::ops::sites::order::unpack;
 use crate::ops::{Project, Result, run_blocking};
+use crate::tasks::{Backoff, Supervisor};
 
 const ACTOR: &str = "controller/rollouts";
 const PERIOD: Duration = Duration::from_millis(250);
@@ -49,17 +49,15 @@ pub async fn run(app: Shared, stop: CancellationToken) {
 }
 
 async fn drive(app: &Shared) {
-    let (mut calls, mut busy, mut contacts) =
-        (JoinSet::new(), HashMap::<tokio::task::Id, Key>::new(), BTreeMap::<Key, Contact>::new());
+    let mut calls = Supervisor::<Key>::new(&app.tasks, Backoff::REMOTE);
+    let mut contacts = BTreeMap::<Key, Contact>::new();
     loop {
         let is_idle = app.raft.state().state.fleet.rollouts.is_empty();
-        tokio::time::sleep(if is_idle { PERIOD * 4 } else { PERIOD }).await;
-        while let Some(ended) = calls.try_join_next_with_id() {
-            busy.remove(&ended.map_or_else(|error| error.id(), |(id, ())| id));
-        }
+        calls.run_for(if is_idle { PERIOD * 4 } else { PERIOD }).await;
         let (state, leads) = (app.raft.state().state.clone(), app.raft.status().borrow().leading);
         let Some(top) = state.cluster.as_ref().filter(|_| leads && app.caught_up()).map(|cluster| cluster.id)
         else {
+            calls.forget_unless(|_| false);
             continue;
         };
         let moving: Vec<u32> = state
@@ -85,15 +83,14 @@ async fn drive(app: &Shared) {
             let about = (ticket, rollout.is_held(), target.progress.clone());
             let known = contacts.remove(&key).filter(|contact| contact.about == about);
             let mut contact = known.unwrap_or(Contact { about, since: now, next_at: now });
-            if contact.next_at <= now
-                && busy.len() < CALLS_AT_ONCE
-                && !busy.values().any(|other| *other == key)
-            {
+            if contact.next_at <= now && calls.is_due(&key) && calls.running().count() < CALLS_AT_ONCE {
                 contact.next_at = now + (contact.since.elapsed() / 10).clamp(PAUSE, PAUSE_MAX);
-                busy.insert(calls.spawn(call(app.clone(), state.clone(), cell, ticket).boxed()).id(), key);
+                let name = format!("rollout {} in cell {}", rollout.number, target.name);
+                calls.start(key, name, call(app.clone(), state.clone(), cell, ticket).map(Ok).boxed());
             }
             watched.insert(key, contact);
         }
+        calls.forget_unless(|key| watched.contains_key(key));
         contacts = watched;
     }
 }

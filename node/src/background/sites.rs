@@ -14,12 +14,12 @@ use std::collections::BTreeMap;
 use futures::FutureExt;
 use holm_model::site::Site;
 use holm_model::{Revision, State};
-use tokio::task::{AbortHandle, JoinSet};
 use tokio_util::sync::CancellationToken;
 
 use self::handle::{Handle, PAUSE};
 use crate::app::{App, Shared};
 use crate::ops::Project;
+use crate::tasks::{Attempt, Backoff, Setback, Supervisor};
 
 /// Each has the revision at which it was requested.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -32,31 +32,23 @@ enum Duty {
 /// Runs until cancelled.
 pub async fn run(app: Shared, stop: CancellationToken) {
     let mut states = app.raft.watch_part(|before, now| before.fleet.sites.ptr_eq(&now.fleet.sites));
-    let (mut tasks, mut running) = (JoinSet::new(), BTreeMap::<Duty, AbortHandle>::new());
+    let mut tasks = Supervisor::<Duty>::new(&app.tasks, Backoff::new(PAUSE, PAUSE * 15));
     loop {
         let published = app.raft.state();
         let duties = duties(&app, &published.state);
-        running.retain(|duty, task| {
-            let stays = duties.contains_key(duty) && !task.is_finished();
-            if !stays {
-                task.abort();
-            }
-            stays
-        });
+        tasks.cancel_unless(|duty| duties.contains_key(duty));
         for (duty, site) in duties {
-            running
-                .entry(duty)
-                .or_insert_with(|| tasks.spawn(perform_duty(app.clone(), duty, site.clone()).boxed()));
+            if tasks.is_due(&duty) {
+                let name = format!("the application of site file {}", site.name);
+                tasks.start(duty, name, perform_duty(app.clone(), duty, site.clone()).boxed());
+            }
         }
         drop(published);
         tokio::select! {
             () = stop.cancelled() => return,
             Ok(()) = states.changed() => {}
             () = tokio::time::sleep(PAUSE) => {}
-            Some(ended) = tasks.join_next() => if ended.is_err_and(|error| error.is_panic()) {
-                tracing::error!("the work on a site file panicked");
-                tokio::time::sleep(PAUSE).await;
-            },
+            _ = tasks.changed() => {}
         }
     }
 }
@@ -80,15 +72,14 @@ fn duties<'a>(app: &App, state: &'a State) -> BTreeMap<Duty, &'a Site> {
     duties
 }
 
-async fn perform_duty(app: Shared, duty: Duty, site: Site) {
+async fn perform_duty(app: Shared, duty: Duty, site: Site) -> Attempt {
     let site = Handle { app, project: Project::default().of_record(&site.project), name: site.name };
     let done = match duty {
         Duty::Apply(number) => application::run(&site, number).boxed().await,
         Duty::Update(number) => update::run(&site, number).boxed().await,
         Duty::StartStoppedVm(number) => application::start_stopped_vm(&site, number).boxed().await,
     };
-    if let Err(failure) = done {
-        tracing::debug!(site = site.name, why = failure.detail, "the work on a site file will be repeated");
-    }
-    tokio::time::sleep(PAUSE).await;
+    done?;
+    // This node may not have applied the end of the duty yet.
+    Err(Setback::Unfinished(PAUSE))
 }

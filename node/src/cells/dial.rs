@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 
 use axum::Router;
 use axum::body::Body;
+use futures::FutureExt;
 use holm_model::cell::Top;
 use holm_model::command::SetTop;
 use holm_model::secret::{Digest, Secret};
@@ -31,6 +32,7 @@ use super::exchange::{LINK, PROTOCOL};
 use crate::app::Shared;
 use crate::listen::{HeldBody, Origin};
 use crate::peer::{Peer, Timeouts};
+use crate::tasks::{Attempt, Backoff, Supervisor};
 
 /// Number of idle connections to each node of the top.
 const IDLE: usize = 2;
@@ -39,8 +41,8 @@ const MOST: usize = 64;
 /// An idle connection ends after this long, and a fresh one takes its place: routers forget silent connections.
 const SILENCE: Duration = Duration::from_secs(60);
 /// Pauses between tries to reach a node of the top.
-const PAUSE: Duration = Duration::from_millis(500);
-const PAUSE_MAX: Duration = Duration::from_secs(15);
+const BACKOFF: Backoff = Backoff::new(Duration::from_millis(500), Duration::from_secs(15));
+const TIMEOUT: Duration = Duration::from_secs(15);
 /// The top has removed this cell if all its nodes have refused it for so long.
 const REMOVED_AFTER: Duration = Duration::from_secs(20);
 
@@ -85,12 +87,14 @@ fn endpoint_of(top: Option<&Top>) -> Option<(ClusterId, &[String], Option<Digest
 
 async fn link_to_all(app: &Shared, top: &Top, router: &Router) {
     tracing::info!(top = top.name, "connecting to the top of this cell");
-    let (mut nodes, refusals) = (JoinSet::new(), Arc::new(Refusals::default()));
-    for address in &top.addresses {
-        nodes.spawn(link_to(app.clone(), address.clone(), top.clone(), router.clone(), refusals.clone()));
+    let (mut links, refusals) = (Supervisor::new(&app.tasks, BACKOFF), Arc::new(Refusals::default()));
+    loop {
+        for (index, address) in top.addresses.iter().enumerate() {
+            let link = link_to(app.clone(), address.clone(), top.clone(), router.clone(), refusals.clone());
+            links.start(index, format!("the connection to the top at {address}"), link.boxed());
+        }
+        links.changed().await;
     }
-    while nodes.join_next().await.is_some() {}
-    std::future::pending::<()>().await;
 }
 
 /// Numbers of connections to one node of the top.
@@ -136,16 +140,17 @@ async fn leave(app: &Shared, top: &Top) {
     let actor = Actor { name: "top".to_owned(), project: String::new() };
     let (seen, command) = (app.raft.state().state.revision, Command::SetTop(SetTop { top: None }));
     let proposal = Proposal { key: None, seen, actor, command };
-    if let Err(error) = app.raft.propose(proposal, PAUSE_MAX).await {
+    if let Err(error) = app.raft.propose(proposal, TIMEOUT).await {
         tracing::debug!(%error, "cannot record that this cluster has left its top. Holm will try again");
     }
 }
 
-async fn link_to(app: Shared, address: String, top: Top, router: Router, refusals: Arc<Refusals>) {
+/// Never returns. The top reports a cell that cannot connect.
+async fn link_to(app: Shared, address: String, top: Top, router: Router, refusals: Arc<Refusals>) -> Attempt {
     let counts = watch::Sender::new(ConnectionCounts::default());
     let mut wanted = counts.subscribe();
     let mut served = JoinSet::new();
-    let mut pause = PAUSE;
+    let mut backoff = BACKOFF;
     loop {
         let needs_one = |counts: &ConnectionCounts| counts.open - counts.busy < IDLE && counts.open < MOST;
         tokio::select! {
@@ -154,7 +159,7 @@ async fn link_to(app: Shared, address: String, top: Top, router: Router, refusal
         }
         match dial(&address, &top).await {
             Ok(connection) => {
-                pause = PAUSE;
+                backoff.reset();
                 refusals.0.lock().clear();
                 let open = CountGuard::new(&counts, |counts| &mut counts.open);
                 served.spawn(serve(connection, router.clone(), counts.clone(), open));
@@ -164,11 +169,7 @@ async fn link_to(app: Shared, address: String, top: Top, router: Router, refusal
                 if error.kind() == io::ErrorKind::PermissionDenied && refusals.are_final(&address, &top) {
                     leave(&app, &top).await;
                 }
-                tokio::select! {
-                    () = tokio::time::sleep(pause) => {}
-                    () = app.stopping.cancelled() => return,
-                }
-                pause = (pause * 2).min(PAUSE_MAX);
+                backoff.wait().await;
             }
         }
     }
@@ -179,7 +180,7 @@ async fn dial(address: &str, top: &Top) -> io::Result<Upgraded> {
     let peer = Peer::Top { address, fingerprint: top.fingerprint, secret: &secret };
     let request = Request::get(LINK).header(CONNECTION, "upgrade").header(UPGRADE, PROTOCOL);
     let request = request.body(Body::empty()).map_err(io::Error::other)?;
-    let response = peer.send(request, Timeouts { response: PAUSE_MAX, ..Timeouts::DEFAULT }).await?;
+    let response = peer.send(request, Timeouts { response: TIMEOUT, ..Timeouts::DEFAULT }).await?;
     match response.status() {
         StatusCode::SWITCHING_PROTOCOLS => hyper::upgrade::on(response).await.map_err(io::Error::other),
         StatusCode::UNAUTHORIZED => {

@@ -19,14 +19,12 @@ use crate::app::fetches::Fetch;
 use crate::diagnostics::error_chain::chain;
 use crate::host::time_window::is_open;
 use crate::peer::{Peer, REFUSED, open_distant_image};
+use crate::tasks::Backoff;
 
 /// How long the record of a fetched image may take.
 const RECORD_TIMEOUT: Duration = Duration::from_secs(10);
 /// A transfer ends when the image was not asked for during this time. Its bytes stay for a later one.
 const PATIENCE: Duration = Duration::from_secs(300);
-/// The pause after a broken transfer. It doubles while no byte arrives.
-const PAUSE: Duration = Duration::from_secs(1);
-const PAUSE_MAX: Duration = Duration::from_secs(30);
 /// A transfer fails after this many refusals in a row, of which the first may come from a node that lags behind.
 const REFUSALS_MAX: u32 = 6;
 
@@ -135,7 +133,7 @@ fn is_wanted(app: &Shared, sha256: &str) -> bool {
 async fn fetch(app: &Shared, wanted: &WantedImage) -> Result<(), String> {
     // Keeps the bytes until their record is here.
     let _import = app.imports.begin(&wanted.sha256);
-    let (mut pause, mut reached_bytes, refusals) = (PAUSE, 0, AtomicU32::new(0));
+    let (mut backoff, mut reached_bytes, refusals) = (Backoff::REMOTE, 0, AtomicU32::new(0));
     for attempt in 0.. {
         let top = app
             .raft
@@ -155,9 +153,11 @@ async fn fetch(app: &Shared, wanted: &WantedImage) -> Result<(), String> {
                     "the transfer of an image from the top will continue"
                 );
                 let is_link_good = at_bytes > reached_bytes || refusals.load(Relaxed) > 0;
-                pause = if is_link_good { PAUSE } else { (pause * 2).min(PAUSE_MAX) };
+                if is_link_good {
+                    backoff.reset();
+                }
                 reached_bytes = at_bytes;
-                tokio::time::sleep(pause).await;
+                backoff.wait().await;
             }
             Err(error) => {
                 return Err(format!(

@@ -18,6 +18,8 @@ pub enum TaskOutcome {
     Deleted,
     /// The outcome is open: try again.
     Again(String),
+    /// The cell has refused a task that cannot be given up: try again.
+    Failed(String),
     /// The cell prepares it, and says how far it is: try again.
     Progress(String),
     /// A step of the move that began at this revision.
@@ -36,7 +38,7 @@ impl TaskOutcome {
         let vm = task.vm()?;
         let report = |report: ReportCell| Some(Command::ReportCell(ReportCell { leadership, ..report }));
         match self {
-            Self::Done | Self::Again(_) => None,
+            Self::Done | Self::Again(_) | Self::Failed(_) => None,
             Self::Refused(message) => {
                 let message = message.as_str().into();
                 Some(Command::RefuseCellVm(RefuseCellVm { leadership, vm, cell, message }))

@@ -1,15 +1,15 @@
 //! Runs on the leader of a top. For each cell, it polls for updates and runs the pending tasks. It records the results in the log,
 //! so a new leader continues where this one stopped.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
+use futures::FutureExt;
 use holm_model::cell_vm::MovePhase;
 use holm_model::command::{MoveStep, ReportCell, ReportCellMove};
 use holm_model::{ClusterId, Command, Revision, State, VmId};
 use holm_sched::cells::{CellTask, pending_tasks};
-use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
 use super::client::CellClient;
@@ -17,6 +17,7 @@ use super::exchange::{CellUpdate, UPDATES, UpdateQuery};
 use super::outcome::TaskOutcome;
 use super::updates::{UpdateTracker, empty_report};
 use crate::app::{App, Shared};
+use crate::tasks::{Attempt, Backoff, Setback, Supervisor};
 
 /// The actor of what the top does about its cells.
 const ACTOR: &str = "controller/cells";
@@ -28,6 +29,7 @@ const GRACE: Duration = Duration::from_secs(5);
 const DOWN_AFTER: Duration = Duration::from_secs(10);
 /// Pause after a question without an answer, and before a task is tried again.
 const PAUSE: Duration = Duration::from_secs(1);
+const BACKOFF: Backoff = Backoff::new(PAUSE, Duration::from_secs(5));
 /// Time between two reports of progress: each is an entry of the log.
 const PROGRESS: Duration = Duration::from_secs(2);
 const PROGRESS_CHECK: Duration = Duration::from_secs(5);
@@ -36,33 +38,31 @@ const TASKS_AT_ONCE: usize = 16;
 /// Most VMs that leave one cell at the same time.
 const MOVES_AT_ONCE: usize = 2;
 
+/// The VM of a task, and whether the task is its move.
+type Key = (Option<VmId>, bool);
+
 /// Supervises the cells while this process leads their top, until cancelled.
 pub async fn run(app: Shared, stop: CancellationToken) {
     let mut states = app.raft.watch_part(|before, now| before.cells.cells.ptr_eq(&now.cells.cells));
     let mut status = app.raft.status();
-    let mut tasks: BTreeMap<ClusterId, tokio::task::JoinHandle<()>> = BTreeMap::new();
+    let mut tasks = Supervisor::<ClusterId>::new(&app.tasks, BACKOFF);
     loop {
-        let cells: BTreeSet<ClusterId> = match status.borrow_and_update().leading {
-            true => states.borrow_and_update().state.cells.cells.keys().copied().collect(),
-            false => BTreeSet::new(),
-        };
-        tasks.retain(|cell, task| {
-            let stays = cells.contains(cell) && !task.is_finished();
-            if !stays {
-                task.abort();
+        let leads = status.borrow_and_update().leading;
+        let cells = states.borrow_and_update().state.cells.cells.clone();
+        tasks.cancel_unless(|cell| leads && cells.contains_key(cell));
+        for cell in cells.values() {
+            if leads && tasks.is_due(&cell.id) {
+                let name = format!("the supervision of cell {}", cell.name);
+                tasks.start(cell.id, name, supervise(app.clone(), cell.id).map(Ok).boxed());
             }
-            stays
-        });
-        for cell in cells {
-            tasks.entry(cell).or_insert_with(|| tokio::spawn(supervise(app.clone(), cell)));
         }
         tokio::select! {
             () = stop.cancelled() => break,
             changed = states.changed() => if changed.is_err() { break },
             changed = status.changed() => if changed.is_err() { break },
+            _ = tasks.changed() => {}
         }
     }
-    tasks.values().for_each(|task| task.abort());
 }
 
 /// Supervises one cell for as long as this process leads.
@@ -140,47 +140,41 @@ async fn propose(app: &Shared, command: Command) -> bool {
 /// Runs the tasks in the cell.
 async fn run_tasks(app: &Shared, client: &CellClient) {
     let mut states = app.raft.watch();
-    let mut under_way: JoinSet<Attempt> = JoinSet::new();
-    // A copy of a disk takes long, and delays no other task.
-    let (mut busy, mut moving) = (BTreeSet::new(), BTreeSet::new());
-    let mut resting: BTreeMap<Option<VmId>, Instant> = BTreeMap::new();
-    // Why each move is repeated, so that the log has each reason once.
-    let mut delays: BTreeMap<Option<VmId>, String> = BTreeMap::new();
+    let mut tasks = Supervisor::<Key>::new(&app.tasks, BACKOFF);
     loop {
         let state = states.borrow_and_update().state.clone();
+        let moves = tasks.running().filter(|(_, is_move)| *is_move).count();
+        // A copy of a disk takes long, and delays no other task.
+        let (mut free_moves, mut free_others) =
+            (MOVES_AT_ONCE - moves, TASKS_AT_ONCE + moves - tasks.running().count());
+        let mut wanted = BTreeSet::new();
         for task in pending_tasks(&state, client.cell) {
-            let (places, all) = match task {
-                CellTask::Move(_) => (&mut moving, MOVES_AT_ONCE),
-                _ => (&mut busy, TASKS_AT_ONCE),
-            };
-            let rests = resting.get(&task.vm()).is_some_and(|until| *until > Instant::now());
-            if !rests && places.len() < all && places.insert(task.vm()) {
-                let client = client.to(client.cell);
-                under_way.spawn(run_task(app.clone(), client, state.clone(), task));
+            let is_move = matches!(task, CellTask::Move(_));
+            let (key, free) =
+                ((task.vm(), is_move), if is_move { &mut free_moves } else { &mut free_others });
+            wanted.insert(key);
+            if *free > 0 && tasks.is_due(&key) {
+                *free -= 1;
+                let work = run_task(app.clone(), client.to(client.cell), state.clone(), task);
+                tasks.start(key, task_name(&state, client.cell, task), work.boxed());
             }
         }
-        resting.retain(|_, until| *until > Instant::now());
-        let first = resting.values().min().copied().map(tokio::time::Instant::from_std);
+        tasks.forget_unless(|key| wanted.contains(key));
         tokio::select! {
             changed = states.changed() => if changed.is_err() { return },
-            Some(ended) = under_way.join_next() => if let Ok(Attempt { vm, is_move, pause, delay }) = ended {
-                let before = delays.remove(&vm);
-                if let (Some(why), Some(id)) = (delay.filter(|_| is_move), vm) {
-                    if before.as_ref() != Some(&why) {
-                        tracing::info!(vm = %id, why, "retrying a step of a move to another cell");
-                    }
-                    delays.insert(vm, why);
-                }
-                if is_move { moving.remove(&vm) } else { busy.remove(&vm) };
-                resting.insert(vm, Instant::now() + pause);
-            },
-            () = async {
-                match first {
-                    Some(first) => tokio::time::sleep_until(first).await,
-                    None => std::future::pending().await,
-                }
-            } => {}
+            _ = tasks.changed() => {}
         }
+    }
+}
+
+fn task_name(state: &State, cell: ClusterId, task: CellTask) -> String {
+    let cell = state.cells.cells.get(&cell).map_or_else(|| cell.to_string(), |it| it.name.clone());
+    let vm = task.vm().and_then(|vm| state.cells.vms().get(&vm)).map(|vm| vm.name()).unwrap_or_default();
+    match task {
+        CellTask::Share => format!("the copying of shared records to cell {cell}"),
+        CellTask::HandOver(_) => format!("the creation of VM {vm} in cell {cell}"),
+        CellTask::TakeBack(_) | CellTask::Delete(_) => format!("the removal of VM {vm} from cell {cell}"),
+        CellTask::Move(_) => format!("the move of VM {vm} between cells"),
     }
 }
 
@@ -235,24 +229,11 @@ async fn run_task(app: Shared, client: CellClient, state: State, task: CellTask)
         // The cell's next report may settle it.
         None => false,
     };
-    let pause = match &ended {
-        TaskOutcome::Progress(_) => PROGRESS,
-        _ if is_recorded => Duration::ZERO,
-        TaskOutcome::Again(why) => {
-            tracing::debug!(?task, why, "retrying a request to a cell");
-            PAUSE
-        }
-        _ => PAUSE,
-    };
-    let delay = if let TaskOutcome::Again(why) = ended { Some(why) } else { None };
-    Attempt { vm: task.vm(), is_move: matches!(task, CellTask::Move(_)), pause, delay }
-}
-
-/// A task that was tried, and the pause before another try if that is needed.
-struct Attempt {
-    vm: Option<VmId>,
-    is_move: bool,
-    pause: Duration,
-    /// Why the task must be repeated.
-    delay: Option<String>,
+    match ended {
+        TaskOutcome::Progress(_) => Err(Setback::Unfinished(PROGRESS)),
+        _ if is_recorded => Ok(()),
+        TaskOutcome::Again(why) => Err(Setback::Waiting(why)),
+        TaskOutcome::Failed(why) => Err(Setback::Failed(why)),
+        _ => Err(Setback::Unfinished(PAUSE)),
+    }
 }

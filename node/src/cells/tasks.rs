@@ -31,18 +31,25 @@ impl CellClient {
             RequestError::Refused(problem) if is_final(&problem) && !vm.is_built() => {
                 TaskOutcome::Refused(describe_refusal(&problem))
             }
+            RequestError::Refused(problem) if is_final(&problem) => {
+                TaskOutcome::Failed(describe_refusal(&problem))
+            }
             RequestError::Refused(problem) => TaskOutcome::Again(describe_refusal(&problem)),
             RequestError::Unreachable(why) => TaskOutcome::Again(why),
         })
     }
 
     async fn share(&self, state: &State) -> TaskOutcome {
+        let (headers, records) =
+            ([(holm::CALLER, self.caller())], shared_records::for_cell(state, self.cell));
         match self
-            .post::<serde::de::IgnoredAny>(COMMON, &shared_records::for_cell(state, self.cell), TIMEOUT)
+            .request::<serde::de::IgnoredAny>(Method::POST, COMMON, &headers, Some(&records), TIMEOUT)
             .await
         {
             Ok(_) => TaskOutcome::Done,
-            Err(why) => TaskOutcome::Again(why),
+            Err(RequestError::Refused(problem)) if is_final(&problem) => TaskOutcome::Failed(problem.detail),
+            Err(RequestError::Refused(problem)) => TaskOutcome::Again(problem.detail),
+            Err(RequestError::Unreachable(why)) => TaskOutcome::Again(why),
         }
     }
 

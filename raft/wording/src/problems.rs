@@ -43,6 +43,7 @@ fn describe(kind: AlertKind) -> (&'static str, &'static str, Action) {
         AlertKind::OnBattery => ("has lost mains power", "had lost mains power", Show),
         AlertKind::NodeDegraded => ("needs attention", "needed attention", Show),
         AlertKind::DiskFailing => ("has a failing disk", "had a failing disk", Show),
+        AlertKind::TaskFailing => ("has a failing background task", "had a failing background task", Show),
         AlertKind::DiskWorn => ("has a worn disk", "had a worn disk", Show),
         AlertKind::DiskUnrecorded => {
             ("has disks that differ from their records", "had disks that differed from their records", Show)

@@ -46,7 +46,8 @@ pub struct Site {
 }
 
 fn cluster(nodes: u8) -> Option<Cluster> {
-    let cluster = Cluster::down()?;
+    let mut cluster = Cluster::down()?;
+    cluster.variables.push(("HOLMD_TASK_PATIENCE", "1s".to_owned()));
     cluster.good(&format!("dev up --nodes {nodes} --hypervisor simulated"));
     fs::write(cluster.path("debian.raw"), vec![7; 1 << 20]).unwrap();
     cluster.good("image import @/debian.raw");

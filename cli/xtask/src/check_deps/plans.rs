@@ -116,6 +116,7 @@ pub const PLANS: &[Plan] = &[
                 "host/systemd",
                 "host/time_window",
                 "host/ups",
+                "tasks",
                 "access/web_origin",
             ],
             &[

@@ -17,18 +17,16 @@ use tokio_util::task::TaskTracker;
 use crate::agent::plan::alive;
 use crate::app::Shared;
 use crate::app::storage::has_data;
-use crate::consensus::propose::propose;
+use crate::consensus::propose::propose_until_answered;
 use crate::diagnostics::error_chain::chain;
 
-/// The delay before another attempt. It doubles up to the maximum.
-pub const BACKOFF: Duration = Duration::from_millis(250);
 const READ_TIMEOUT: Duration = Duration::from_secs(3);
 /// Time between two looks at the progress of a copy, or at a guest that is shutting down.
 const POLL: Duration = Duration::from_millis(50);
 
 /// Why an attempt ended without success.
 pub enum JobError {
-    /// The cause may pass, so the job is repeated. The text is for the daemon's log.
+    /// The cause may pass, so the job is repeated.
     Retry(String),
     /// The operation fails with this reason. After [`JobContext::commit`], the job is repeated instead.
     Failed(String),
@@ -216,12 +214,9 @@ impl JobContext {
 
     /// Proposes a command that is safe to repeat, until the cluster responds. A refusal fails the job.
     pub async fn propose(&self, command: Command) -> Result<(), JobError> {
-        loop {
-            match propose(&self.app.raft, command.clone()).await {
-                Some(Reply::Rejected(reason)) => return Err(JobError::Failed(reason.worded())),
-                Some(_) => return Ok(()),
-                None => tokio::time::sleep(BACKOFF).await,
-            }
+        match propose_until_answered(&self.app.raft, command).await {
+            Reply::Rejected(reason) => Err(JobError::Failed(reason.worded())),
+            Reply::Done(_) | Reply::Duplicate(_) => Ok(()),
         }
     }
 

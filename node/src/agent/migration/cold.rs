@@ -15,10 +15,10 @@ use super::reservation::until_observed;
 use super::source::{CopyError, STALL_LIMIT, Source};
 use crate::agent::plan::alive;
 use crate::app::transfers::Channel;
+use crate::tasks::Backoff;
 
-/// The delay before another connection. It doubles up to the maximum.
-const BACKOFF: Duration = Duration::from_millis(100);
-const BACKOFF_MAX: Duration = Duration::from_secs(2);
+/// The pauses before another connection.
+const BACKOFF: Backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(2));
 
 /// Returns when the epoch is sealed, no VMM exists, and the destination has all disks.
 pub async fn send(source: &Source) -> Result<(), Message> {
@@ -52,8 +52,7 @@ pub async fn send(source: &Source) -> Result<(), Message> {
             "a migration was interrupted and will resume"
         );
         source.step(Step::Reconnecting);
-        tokio::time::sleep(backoff).await;
-        backoff = (backoff * 2).min(BACKOFF_MAX);
+        backoff.wait().await;
     }
 }
 

@@ -1,40 +1,41 @@
 //! On the leader: sends each target the changes that it has yet to receive. Each target has its own task, so a slow one
 //! delays no other.
 
-use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
+use futures::FutureExt;
 use holm_model::alert::{AlertTarget, Channel};
 use holm_model::alerts::is_urgent;
 use holm_model::command::{Delivered, ReportDelivery};
 use holm_model::{Command, Message, Revision, State};
 use tokio::time::sleep;
-use tokio_util::task::AbortOnDropHandle;
 
-use super::timing::{PERIOD, SEND_TIMEOUT, retry_pauses};
+use super::timing::{BACKOFF, PERIOD, SEND_TIMEOUT};
 use crate::app::{App, Shared};
-use crate::consensus::propose::propose;
+use crate::consensus::propose::{propose, propose_until_answered};
 use crate::notify::{Outgoing, Sent, notice};
+use crate::tasks::{Attempt, Supervisor};
 
 /// How long one deferred recipient of an email can delay the next message to the others.
 const RECIPIENT_PATIENCE: Duration = Duration::from_secs(600);
 
 pub async fn run(app: &Shared) {
-    let mut tasks: BTreeMap<(String, Revision), AbortOnDropHandle<()>> = BTreeMap::new();
+    let mut tasks = Supervisor::<(String, Revision)>::new(&app.tasks, BACKOFF);
     loop {
-        let mut before = std::mem::take(&mut tasks);
-        for target in app.raft.state().state.alerts.targets.values() {
-            let key = (target.name.clone(), target.revision);
-            let start = || AbortOnDropHandle::new(tokio::spawn(serve(app.clone(), target.name.clone())));
-            let task = before.remove(&key).unwrap_or_else(start);
-            tasks.insert(key, task);
+        let published = app.raft.state();
+        let targets = &published.state.alerts.targets;
+        tasks.cancel_unless(|(name, revision)| targets.get(name).is_some_and(|it| it.revision == *revision));
+        for AlertTarget { name, revision, .. } in targets.values() {
+            let work = serve(app.clone(), name.clone()).boxed();
+            tasks.start((name.clone(), *revision), format!("the delivery to alert target {name}"), work);
         }
-        drop(before);
-        sleep(PERIOD).await;
+        drop(published);
+        tasks.run_for(PERIOD).await;
     }
 }
 
-async fn serve(app: Shared, name: String) {
+/// Never returns. A failed delivery is a problem of the target.
+async fn serve(app: Shared, name: String) -> Attempt {
     loop {
         collect(&app, &name).await;
         deliver(&app, &name).await;
@@ -101,7 +102,8 @@ impl Batch {
 /// Tries until the target accepts the changes. Until it has a part of them, each attempt adds the latest ones.
 async fn deliver(app: &App, name: &str) {
     let mut begun: Option<Batch> = None;
-    for pause in retry_pauses() {
+    let mut backoff = BACKOFF;
+    loop {
         let published = app.raft.state();
         let Some(target) = published.state.alerts.targets.get(name).cloned() else { return };
         let mut batch = begun.take().unwrap_or_else(|| Batch::of(app, &target, &published.state));
@@ -114,13 +116,11 @@ async fn deliver(app: &App, name: &str) {
             report_failure(app, &target, problem).await;
         } else {
             let report = report(&target, Some(batch.delivered), sent.problem());
-            while propose(&app.raft, report.clone()).await.is_none() {
-                sleep(PERIOD).await;
-            }
+            propose_until_answered(&app.raft, report).await;
             return;
         }
         begun = Some(batch).filter(Batch::has_begun);
-        sleep(pause).await;
+        backoff.wait().await;
     }
 }
 

@@ -13,7 +13,7 @@ use holm_vmm::durable::{self, Sync};
 use tokio::time::{sleep, timeout};
 use tokio_util::task::AbortOnDropHandle;
 
-use super::timing::{PERIOD, SEND_TIMEOUT, retry_pauses};
+use super::timing::{BACKOFF, PERIOD, SEND_TIMEOUT};
 use crate::app::App;
 use crate::consensus::propose::propose;
 use crate::notify::{Outgoing, Sent, notice};
@@ -74,14 +74,14 @@ async fn record(app: &App, since: Timestamp) -> bool {
 }
 
 async fn send(target: AlertTarget, outgoing: Outgoing) {
-    for pause in retry_pauses() {
-        let Sent::Failed(problem) = outgoing.send(&target.channel, SEND_TIMEOUT).await else { return };
+    let mut backoff = BACKOFF;
+    while let Sent::Failed(problem) = outgoing.send(&target.channel, SEND_TIMEOUT).await {
         tracing::warn!(
             target = target.name,
             problem,
             "cannot report the loss of the quorum. This node keeps trying"
         );
-        sleep(pause).await;
+        backoff.wait().await;
     }
 }
 

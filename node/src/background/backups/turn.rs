@@ -17,12 +17,13 @@ use tokio::runtime::Handle;
 use tokio_util::sync::CancellationToken;
 
 use crate::app::Shared;
-use crate::consensus::propose::propose;
+use crate::consensus::propose::{propose, propose_until_answered};
 use crate::ops::backups::store::{Connection, on_thread};
 use crate::ops::backups::{calendar, command};
 use crate::ops::{Failure, READ_TIMEOUT, node_name};
+use crate::tasks::Setback;
 
-pub const BACKOFF: Duration = Duration::from_millis(250);
+const WINDOW_POLL: Duration = Duration::from_millis(250);
 /// Reports stay below the size limit of the log with lists of this length.
 pub const IDS_MAX: usize = 10_000;
 
@@ -44,20 +45,28 @@ pub struct Turn {
 }
 
 impl Turn {
-    /// None if the cluster does not give this node the turn.
-    pub async fn begin(app: &Shared, operation: OperationId) -> Option<Self> {
+    /// Requests the turn from the cluster.
+    pub async fn begin(app: &Shared, operation: OperationId) -> Result<Self, Setback> {
         let node = app.raft.node_id();
-        let Reply::Done(_) = propose(&app.raft, command(BackupChange::BeginTurn { operation, node })).await?
-        else {
-            return None;
-        };
-        let published = app.raft.read(READ_TIMEOUT).await.ok()?;
-        let run = published.state.operations.get(&operation)?.backup_run()?.clone();
-        Some(Self {
+        let not_given = || Setback::Waiting("the cluster has not given this node the turn".to_owned());
+        match propose(&app.raft, command(BackupChange::BeginTurn { operation, node })).await {
+            Some(Reply::Done(_)) => {}
+            Some(Reply::Rejected(reason)) => return Err(Setback::Failed(reason.worded())),
+            Some(Reply::Duplicate(_)) | None => return Err(not_given()),
+        }
+        let published = app.raft.read(READ_TIMEOUT).await.map_err(|_| not_given())?;
+        let run = published
+            .state
+            .operations
+            .get(&operation)
+            .and_then(|it| it.backup_run())
+            .ok_or_else(not_given)?
+            .clone();
+        Ok(Self {
             app: app.clone(),
             operation,
-            sequence: run.turn.filter(|turn| turn.node == node)?.sequence,
-            connection: Connection::of(app, &published.state, run.repository, true).ok()?,
+            sequence: run.turn.filter(|turn| turn.node == node).ok_or_else(not_given)?.sequence,
+            connection: Connection::of(app, &published.state, run.repository, true)?,
             run: Arc::new(run),
             published,
             tracker: Arc::new(app.raft.track_progress(operation, Progress::at(Step::ReadingIndex))),
@@ -159,12 +168,9 @@ impl Turn {
     /// Proposes a report until the cluster responds.
     pub async fn report(&self, report: BackupReport) -> Result<(), Reason> {
         let change = BackupChange::ReportTurn { operation: self.operation, sequence: self.sequence, report };
-        loop {
-            match propose(&self.app.raft, command(change.clone())).await {
-                Some(Reply::Rejected(reason)) => return Err(reason),
-                Some(_) => return Ok(()),
-                None => tokio::time::sleep(BACKOFF).await,
-            }
+        match propose_until_answered(&self.app.raft, command(change)).await {
+            Reply::Rejected(reason) => Err(reason),
+            Reply::Done(_) | Reply::Duplicate(_) => Ok(()),
         }
     }
 
@@ -206,7 +212,7 @@ impl Turn {
     pub fn wait_for_window(&self) {
         while self.is_outside_window() && !self.ended.is_cancelled() {
             self.show_progress(Step::WaitingForRepository, 0, 0);
-            std::thread::sleep(BACKOFF);
+            std::thread::sleep(WINDOW_POLL);
         }
     }
 

@@ -32,6 +32,8 @@ pub const UPS_BATTERY_WORN: &str = "UpsBatteryWorn";
 pub const DISK_FAILING: &str = "DiskFailing";
 /// A physical disk has used up its rated wear.
 pub const DISK_WORN: &str = "DiskWorn";
+/// A background task of the daemon keeps failing.
+pub const TASK_FAILING: &str = "TaskFailing";
 /// The capability that names the disks without SMART data. A condition would make the scheduler avoid the node.
 pub const NO_SMART_DATA: &str = "no_smart_data";
 /// Two hosts report as this node. Found by the cluster.
@@ -62,6 +64,7 @@ pub fn problem_kind(condition: &str) -> Option<AlertKind> {
         UPS_BATTERY_WORN => AlertKind::UpsBatteryWorn,
         DISK_FAILING => AlertKind::DiskFailing,
         DISK_WORN => AlertKind::DiskWorn,
+        TASK_FAILING => AlertKind::TaskFailing,
         name if REFUSING.contains(&name) => AlertKind::NodeUnusable,
         _ => AlertKind::NodeDegraded,
     })

@@ -92,4 +92,5 @@ kinds! {
     FailoverImpaired: "failover-impaired", Critical, "failover", 8;
     CellUnhealthy: "cell-unhealthy", Critical, "cells", 8;
     AlertsFailing: "alerts-failing", Critical, "alerts", 8;
+    TaskFailing: "task-failing", Critical, "conditions", 8;
 }

@@ -39,6 +39,7 @@ fn rules(kind: AlertKind) -> &'static [Rule] {
         Kind::NodeDegraded
         | Kind::DiskFailing
         | Kind::DiskWorn
+        | Kind::TaskFailing
         | Kind::UpsUnreadable
         | Kind::UpsBatteryWorn => &[Rule::Node(nodes::conditions)],
         Kind::DiskFilling => &[Rule::Node(nodes::disk_filling)],
