@@ -2,7 +2,6 @@
 //! and the next step. Printed once, at the edge, by [`Error::print`].
 
 mod problem;
-mod units;
 
 use std::io::{self, Write};
 use std::path::PathBuf;
@@ -120,6 +119,7 @@ impl Error {
         match &mut self {
             Self::Problem(problem) => {
                 problem.detail = format!("{what}: {}", problem::detail(problem, Invocation::current()));
+                problem.field_error = None;
             }
             Self::Failed { detail, .. }
             | Self::Usage { detail, .. }
@@ -257,6 +257,8 @@ mod tests {
             request_id: "r-17".into(),
             message_code: None,
             message_args: None,
+            field_error: None,
+            next_actions: Vec::new(),
             quota: None,
             hint: Some("choose another name, or delete the VM".into()),
         }))

@@ -57,7 +57,7 @@ pub struct App {
     pub lease: Arc<Current>,
     /// Imports that are storing images here.
     pub imports: Arc<Imports>,
-    /// The images that this node downloads from web servers.
+    /// The records of downloads that began before cluster version 8.
     pub image_downloads: ImageDownloads,
     /// The copies of replicated VMs on this host.
     pub mirrors: Mirrors,

@@ -2,7 +2,9 @@
 
 pub mod alerts;
 pub mod backups;
+pub mod downloads;
 pub mod event_log;
 pub mod leader;
 pub mod rollouts;
 pub mod sites;
+pub mod workflows;

@@ -75,10 +75,12 @@ async fn around(State(server): State<Arc<Server>>, mut request: Request, next: N
     DefaultBodyLimit::disable().apply(&mut request);
     let handle = |mut request| {
         server::take_project_from_path(&mut request);
-        match app.raft.state().state.cells.is_empty() {
+        let name_wait = server::wait::completion(&request);
+        let response = match app.raft.state().state.cells.is_empty() {
             true => next.run(request).left_future(),
             false => Box::pin(cells::to_cells(app.clone(), request, next)).right_future(),
-        }
+        };
+        response.map(name_wait)
     };
     let gate = |request| Box::pin(gate::gate(app, rights, request, handle));
     edge::edge(traffic, request, |request| openstack::around(request, gate)).await

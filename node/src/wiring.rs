@@ -107,7 +107,9 @@ pub async fn serve(
     essential(&tasks, &stop, "cells", cells::supervisor::run(app.clone(), stop.clone()));
     essential(&tasks, &stop, "images of cells", cells::prefetch::run(app.clone(), stop.clone()));
     essential(&tasks, &stop, "site files", crate::background::sites::run(app.clone(), stop.clone()));
+    essential(&tasks, &stop, "downloads", crate::background::downloads::run(app.clone(), stop.clone()));
     essential(&tasks, &stop, "rollouts", crate::background::rollouts::run(app.clone(), stop.clone()));
+    essential(&tasks, &stop, "workflows", crate::background::workflows::run(app.clone(), stop.clone()));
     essential(&tasks, &stop, "alerts", alerts::run(app.clone(), data_dir.to_owned()));
     essential(&tasks, &stop, "audit log", app.audit.clone().follow(app.raft.clone(), stop.clone()));
     essential(&tasks, &stop, "event log", event_log::run(app.raft.clone(), stop.clone()));

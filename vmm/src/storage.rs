@@ -5,6 +5,7 @@
 //! <root>/<vm>/snapshots/<snapshot>/<disk>.img     read-only
 //! <root>/volumes/<disk>.img
 //! <root>/trash/<item>/                            see `disposal`
+//! <root>/restores/<operation>/                    disks that are being downloaded, see `new_disk`
 //! <root>/storage.json                             the identity of this file system
 //! <root>/copies/<vm>/{root.img,snapshots/}        used instead for a replicated VM, and independent of its epoch
 //!

@@ -137,6 +137,8 @@ pub enum Verb {
     ///
     /// To continue an interrupted restore, run the command again.
     Restore(Box<backup::Restore>),
+    /// Give up the disks that a VM has lost, so that it no longer awaits a restore.
+    AcceptLoss(Target),
     /// Clear the task of a VM that is stuck.
     ///
     /// The next report from the VM's node sets its status. Tasks time out automatically, so you should not normally

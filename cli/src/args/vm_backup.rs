@@ -37,7 +37,8 @@ pub struct Backup {
 #[derive(Debug, Args)]
 pub struct Restore {
     /// The folder of one backup, as printed by `holm vm backup`. To restore a VM's latest backup, give the parent
-    /// folder. For a backup in a repository, use `holm backup restore`.
+    /// folder. For a backup in a repository, use `holm backup restore`. The VM stays in the project of the backup, unless
+    /// you add --project.
     #[arg(value_name = "BACKUP", required_unless_present = "abandon")]
     pub from: Option<String>,
     /// The name of the VM to create, or to overwrite with --replace-disk [default: the name in the backup].

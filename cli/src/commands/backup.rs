@@ -5,6 +5,7 @@ mod extract;
 pub mod recover;
 mod repository;
 mod restore;
+mod restore_all;
 mod schedule;
 
 use std::time::Duration;

@@ -12,7 +12,7 @@ mod set;
 mod show;
 mod source;
 
-pub use self::import::{download_and_import, import, is_held};
+pub use self::import::{download_and_import, import};
 pub use self::source::Source;
 use super::{Context, named};
 use crate::args::image::Verb;

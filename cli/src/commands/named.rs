@@ -48,6 +48,8 @@ impl ResolvedName {
             message_args: None,
             hint: Some(format!("use `--project {of}`")),
             quota: None,
+            field_error: None,
+            next_actions: Vec::new(),
         }
     }
 }

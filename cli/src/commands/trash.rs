@@ -40,7 +40,7 @@ async fn restore(cx: &Context, typed: &Restore) -> Result<(), Error> {
     let begun: TrashRestore = cx.client.write(Method::POST, &target, &body, "holm trash list").await?;
     warn(&begun.warnings);
     if let Some(operation) = begun.operation {
-        return restore_vm(cx, typed, operation).await;
+        return Box::pin(restore_vm(cx, typed, operation)).await;
     }
     for id in begun.volumes {
         let volume =

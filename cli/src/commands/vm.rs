@@ -1,5 +1,6 @@
 //! `holm vm …`
 
+mod accept_loss;
 mod attach;
 pub mod backup;
 mod console;
@@ -7,6 +8,7 @@ mod copies;
 pub(super) mod copy;
 mod create;
 mod delete;
+mod download;
 mod evacuate;
 mod explain;
 mod guest;
@@ -81,6 +83,7 @@ pub async fn run(cx: &Context, verb: Verb) -> Result<(), Error> {
         Verb::Move(typed) => move_to_cell::run(cx, &typed).boxed_local().await,
         Verb::Backup(typed) => backup::run(cx, &typed).boxed_local().await,
         Verb::Restore(typed) => restore::run(cx, &typed).boxed_local().await,
+        Verb::AcceptLoss(typed) => accept_loss::run(cx, &typed).boxed_local().await,
         Verb::ResetState(typed) => evacuate::reset_state(cx, &typed).boxed_local().await,
     }
 }

@@ -1,33 +1,11 @@
 //! Words a problem of the REST API for the command line, with options instead of fields and with advice for `holm`.
 //!
-//! The `code` and the `field` of the problem select the wording. The API puts `FIELD: ` before a detail about one field,
-//! and refers to other fields by their names. Any other text passes unchanged.
+//! The `code`, `field` and `field_error` of the problem select the wording. Identifiers of other fields become their options,
+//! and any other text passes unchanged.
 
 use holm_api::{Code, Problem};
 
-use super::units::with_units;
 use crate::args::invocation::Invocation;
-
-/// A detail that begins with one of these words continues a sentence whose subject is the field.
-const VERBS: [&str; 17] = [
-    "must",
-    "is",
-    "are",
-    "has",
-    "can",
-    "cannot",
-    "may",
-    "does",
-    "needs",
-    "requires",
-    "contains",
-    "applies",
-    "names",
-    "lists",
-    "exceeds",
-    "includes",
-    "specifies",
-];
 
 /// The description of `problem`.
 pub fn detail(problem: &Problem, invocation: &Invocation) -> String {
@@ -39,17 +17,12 @@ pub fn detail(problem: &Problem, invocation: &Invocation) -> String {
     if problem.code == Code::UnknownField {
         return format!("the node runs an older release, which does not support {name}");
     }
-    let (has_prefix, rest) =
-        match problem.detail.strip_prefix(field).and_then(|rest| rest.strip_prefix([':', ' '])) {
-            Some(rest) => (problem.detail[field.len()..].starts_with(':'), rest.trim_start()),
-            None => (false, problem.detail.as_str()),
-        };
-    let continues = rest.split(' ').next().is_some_and(|word| VERBS.contains(&word));
-    if !has_prefix && !continues {
+    // An older daemon sends only the detail, in which the field's name gives the unit. The option gets its own line.
+    let Some(error) = &problem.field_error else {
         return with_options(&problem.detail, problem.code, invocation);
-    }
-    let rest = with_units(field, &with_options(rest, problem.code, invocation));
-    match (continues, argument.is_option()) {
+    };
+    let rest = with_options(&error.text, problem.code, invocation);
+    match (error.continues_name, argument.is_option()) {
         (true, _) => format!("{name} {rest}"),
         (false, true) => format!("{name}: {rest}"),
         (false, false) => rest,
@@ -125,35 +98,27 @@ mod tests {
 
     #[test]
     fn details_name_options_instead_of_fields() {
-        for (line, field, sent, shown) in [
-            ("vm create", "count", "count: must be at least 1", "--count must be at least 1"),
-            ("vm create", "atomic", "atomic: needs `count`", "--atomic needs --count"),
-            ("vm create", "name", "name: must not be a number", "<NAME> must not be a number"),
-            ("vm create", "networks[0].ip", "networks[0].ip: 1.2 is short", "--ip: 1.2 is short"),
-            ("vm create", "availability", "set `disk_loss: recreate`", "set `--disk-loss recreate`"),
-            (
-                "vm create --kernel image",
-                "kernel",
-                "kernel: `image` is a disk",
-                "--kernel: `image` is a disk",
-            ),
-            ("vm create", "image", "image `x` does not exist", "image `x` does not exist"),
-            (
-                "vm backup",
-                "max_pause_s",
-                "is 0, must be 1 to 3600",
-                "--max-pause is 0 seconds, must be 1 second to 1 hour",
-            ),
-            (
-                "node set-inventory",
-                "inventory",
-                "inventory: VCPU: min_unit, total.",
-                "VCPU: --min-unit, total.",
-            ),
-            ("vm stop", "id", "id: is `taken", "id: is `taken"),
+        for (line, field, text, continues_name, shown) in [
+            ("vm create", "count", "must be at least 1", true, "--count must be at least 1"),
+            ("vm create", "count", "muss positiv sein", true, "--count muss positiv sein"),
+            ("vm create", "atomic", "needs `count`", true, "--atomic needs --count"),
+            ("vm create", "name", "must not be a number", true, "<NAME> must not be a number"),
+            ("vm create", "networks[0].ip", "1.2 is short", false, "--ip: 1.2 is short"),
+            ("vm create", "count", "set `disk_loss: recreate`", false, "--count: set `--disk-loss recreate`"),
+            ("vm create --kernel image", "kernel", "`image` is a disk", false, "--kernel: `image` is a disk"),
+            ("node set-inventory", "inventory", "VCPU: min_unit, total.", false, "VCPU: --min-unit, total."),
+            ("vm stop", "id", "is `taken", true, "id: is `taken"),
         ] {
-            assert_eq!(detail(&problem(Code::InvalidField, field, sent), &invocation(line)), shown);
+            let mut sent = problem(Code::InvalidField, field, &format!("{field}: {text}"));
+            sent.field_error = Some(holm_api::problem::FieldError { text: text.to_owned(), continues_name });
+            assert_eq!(detail(&sent, &invocation(line)), shown);
         }
+    }
+
+    #[test]
+    fn detail_of_an_older_daemon_keeps_its_field() {
+        let sent = problem(Code::InvalidField, "max_pause_s", "max_pause_s: must be 1 to 3600");
+        assert_eq!(detail(&sent, &invocation("vm backup")), "max_pause_s: must be 1 to 3600");
     }
 
     #[test]

@@ -89,6 +89,7 @@ fn undelivered_alerts_survive_the_leader_and_arrive_in_one_message() {
     let (notice, alert) = hook.wait("vm-failed", "lost", Firing);
     assert_eq!(alert.description, MARKUP);
     assert_ne!(notice.node, leader);
+    assert!(run(&dev, "alert list -o json").contains("lost › "), "the web page has no link for the alert");
     assert_eq!(hook.wait("node-down", &leader, Firing).0.id, notice.id);
 
     run(&dev, "dev up");

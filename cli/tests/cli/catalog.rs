@@ -1,7 +1,7 @@
 //! Images from the catalogue, from a mirror that has the distributions' layouts and formats of checksum files.
 
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use serde_json::Value;
 use sha2::{Digest, Sha256, Sha512};
@@ -36,6 +36,43 @@ fn publish(entry: &Value) {
     fs::write(place("checksum_path"), sums).unwrap();
 }
 
+async fn serve(root: PathBuf) -> WebServer {
+    WebServer::start(move |_, head| match fs::read(root.join(&head.request()["GET /".len()..])) {
+        Ok(file) => response(200, "", &file),
+        Err(_) => response(404, "", b""),
+    })
+    .await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn cluster_downloads_the_image_of_a_new_vm() {
+    let Some(dev) = Dev::new() else { return };
+    let directory = tempfile::tempdir().unwrap();
+    let server = serve(directory.path().to_owned()).await;
+    // Every request for an official address ends at this proxy, which forwards none.
+    let proxy = WebServer::start(|_, _| response(403, "", b"")).await;
+    let (mirror, proxy_url) = (format!("http://{}", server.address), format!("http://{}", proxy.address));
+    let guard = ("https_proxy", proxy_url.as_str());
+    let up = dev.holm_with(
+        &["dev", "up", "--nodes", "1", "--hypervisor", "simulated"],
+        &[("HOLM_IMAGE_MIRROR", &mirror), guard],
+    );
+    assert!(up.status.success(), "{}", stderr(&up));
+    let entries =
+        json(&dev.good(&["image", "catalog", "--mirror", directory.path().to_str().unwrap(), "-o", "json"]));
+    entries.as_array().or(entries["items"].as_array()).unwrap().iter().for_each(publish);
+    let create = |size: [&str; 2]| {
+        dev.holm_with(&["vm", "create", "web", "--image", "debian:13", size[0], size[1]], &[guard])
+    };
+
+    assert!(stderr(&create(["--flavor", "huge"])).contains("there is no flavor `huge`"));
+    assert!(server.take().is_empty());
+    let created = create(["--memory", "64M"]);
+    assert!(String::from_utf8_lossy(&created.stdout).contains("VM web is ACTIVE"), "{}", stderr(&created));
+    assert_eq!((server.take().len(), proxy.take().len()), (2, 0));
+    assert!(dev.good(&["operation", "list", "--kind", "download"]).contains("debian-13"));
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn catalogue_images_are_verified_and_imported_on_first_use() {
     let Some(dev) = Dev::new() else { return };
@@ -49,13 +86,7 @@ async fn catalogue_images_are_verified_and_imported_on_first_use() {
         assert_eq!(image["name"], name.replace(':', "-"));
     }
 
-    let root = directory.path().join("debian");
-    let server =
-        WebServer::start(move |_, head| match fs::read(root.join(&head.request()["GET /".len()..])) {
-            Ok(file) => response(200, "", &file),
-            Err(_) => response(404, "", b""),
-        })
-        .await;
+    let server = serve(directory.path().join("debian")).await;
     let debian = format!("debian=http://{}/", server.address);
     let create = |name, more: &[&str]| {
         let args =

@@ -25,6 +25,8 @@ async fn report(dev: &Dev) -> CheckReport {
 fn comparable(mut findings: Vec<Finding>) -> Vec<Finding> {
     findings.retain(|finding| finding.check != "endpoints");
     for finding in &mut findings {
+        // Only the route has places in the web page.
+        finding.next_actions.clear();
         if ["states", "conditions"].contains(&finding.check.as_str()) {
             finding.message.clear();
         }

@@ -102,6 +102,17 @@ impl Dev {
         Pid::from_raw(i32::try_from(pid).expect("process ids fit"))
     }
 
+    pub fn kill_daemons(&self) {
+        for node in self.nodes() {
+            let pid = node["process"]["pid"].as_i64().unwrap_or(0);
+            // Only processes that still work in our directory.
+            let command = std::fs::read_to_string(format!("/proc/{pid}/cmdline")).unwrap_or_default();
+            if command.contains(&self.path().display().to_string()) {
+                let _ = kill(Pid::from_raw(i32::try_from(pid).unwrap_or(0)), Signal::SIGKILL);
+            }
+        }
+    }
+
     fn logs(&self) -> String {
         let log =
             |node: &Value| std::fs::read_to_string(node["log"].as_str().unwrap_or("")).unwrap_or_default();
@@ -114,14 +125,7 @@ impl Drop for Dev {
         if self.path().exists() {
             self.holm(&["dev", "down"]);
         }
-        for node in self.nodes() {
-            let pid = node["process"]["pid"].as_i64().unwrap_or(0);
-            // Only processes that still work in our directory.
-            let command = std::fs::read_to_string(format!("/proc/{pid}/cmdline")).unwrap_or_default();
-            if command.contains(&self.path().display().to_string()) {
-                let _ = kill(Pid::from_raw(i32::try_from(pid).unwrap_or(0)), Signal::SIGKILL);
-            }
-        }
+        self.kill_daemons();
     }
 }
 

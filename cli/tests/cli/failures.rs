@@ -110,6 +110,7 @@ async fn a_refusal_is_exit_code_1_with_the_clusters_words() {
         let body = json!({
             "type": "urn:holm:problem:invalid_field", "title": "A field is not acceptable", "status": 422,
             "code": "invalid_field", "detail": "memory_mib is 15, must be even", "field": "memory_mib",
+            "field_error": {"text": "is 15 MiB, must be even", "continues_name": true},
             "request_id": "r-9", "hint": "use an even number",
         });
         Act::Answer(422, "application/problem+json", body.to_string())

@@ -16,6 +16,7 @@ mod downloads;
 mod failures;
 mod images;
 mod install;
+mod interruptions;
 mod iso;
 mod keep_running;
 mod killed;

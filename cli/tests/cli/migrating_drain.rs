@@ -5,7 +5,7 @@ use std::process::Output;
 use serde_json::json;
 
 use crate::program::test_server::Act;
-use crate::program::{cluster, code, outcome, stderr, stdout};
+use crate::program::{cluster, cluster_that_counts, code, outcome, stderr, stdout};
 use crate::vm_backup::Site;
 
 fn holm(site: &Site, line: &str) -> Output {
@@ -128,4 +128,25 @@ async fn finished_drain_fails_if_it_restarted_a_guest() {
     assert_eq!(status, 1, "{errors}");
     assert!(errors.contains("restarted 1 guest whose memory was lost in the migration: db"), "{errors}");
     assert!(errors.contains("node n1 is drained"), "{errors}");
+}
+
+#[tokio::test]
+async fn rebalance_requests_the_move_that_needed_freed_capacity() {
+    let (_server, endpoint) = cluster_that_counts(|before, _| {
+        let vm = ["a", "b"][before];
+        let moved = json!({
+            "vm": vm, "vm_id": "00000000-0000-0000-0000-000000000001", "from": "n1", "to": "n2", "gain": 2,
+        });
+        let begun = json!({
+            "imbalance": 1, "imbalance_after": 1, "moves": [moved], "planned": 2 - before, "staying": [],
+            "applied": true, "refused": [], "revision": 7,
+        });
+        Act::json(202, &begun)
+    })
+    .await;
+    let (status, printed, errors) =
+        outcome(&["--endpoint", &endpoint, "cluster", "rebalance", "--migrate", "--apply", "--max-moves=2"])
+            .await;
+    assert_eq!(status, 0, "{errors}");
+    assert!(printed.starts_with("migrated 2 VMs"), "{printed}");
 }

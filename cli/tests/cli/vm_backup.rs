@@ -109,7 +109,7 @@ fn vm_comes_back_with_its_disk_settings_and_addresses_after_it_was_deleted() {
 
     site.write_disk("web", "spoilt");
     let refused = site.dev.bad(&["vm", "restore", &first, "--replace-disk"]);
-    assert!(refused.contains("first with `holm vm stop web`"), "{refused}");
+    assert!(refused.contains("`holm vm stop web`"), "{refused}");
     site.dev.good(&["vm", "stop", "web", "--force"]);
     site.dev.good(&["project", "create", "shop"]);
     let of_shop =

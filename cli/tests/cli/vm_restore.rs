@@ -182,7 +182,7 @@ fn only_conflicting_items_are_left_out_and_each_is_named() {
         .collect();
     assert_eq!(
         named,
-        ["network lab", "--different-host gone", "published port 8443:443", "address 10.71.0.7"],
+        ["network lab", "--different-host gone", "address 10.71.0.7", "published port 8443:443"],
         "{messages}"
     );
     let after = site.vm("till");

@@ -7,15 +7,15 @@ use std::sync::mpsc;
 use std::thread;
 use std::time::Duration;
 
+use holm_testing::until_some;
 use serde_json::Value;
 
 use crate::vm_backup::Site;
 
-/// Bytes that the command sends at each step: before the disk, within it, before the start and before it closes the restore.
+/// Bytes that the command sends at each step: before the disk, within it, and when it begins to wait.
 const BEFORE_DISK: &[u8] = b"/disk HTTP";
 pub const WITHIN_DISK: &[u8] = &[0x28, 0xb5, 0x2f, 0xfd];
-const BEFORE_START: &[u8] = b"/start HTTP";
-const BEFORE_CLOSE: &[u8] = b"DELETE /v1";
+const AFTER_DISK: &[u8] = b"GET /v1/operations/";
 
 /// Runs a restore through a relay, and kills it as soon as it has sent `cut`. The bytes after that never arrive.
 pub fn kill_at(site: &Site, cut: &'static [u8], args: &[&str]) {
@@ -92,12 +92,10 @@ fn killed_restore_of_a_new_vm_is_continued_or_abandoned() {
     let share = site.share();
     let group = format!("{share}/web");
     site.save("web", &share);
-    for cut in [BEFORE_DISK, WITHIN_DISK, BEFORE_START, BEFORE_CLOSE] {
+    for cut in [BEFORE_DISK, WITHIN_DISK] {
         site.dev.good(&["vm", "delete", "web"]);
         kill_at(&site, cut, &[&group]);
-        if [BEFORE_DISK, WITHIN_DISK].contains(&cut) {
-            assert_is_held(&site, &share);
-        }
+        assert_is_held(&site, &share);
         assert_repetition_finishes(&site, &[&group]);
     }
     let refusal = site.dev.bad(&["vm", "restore", &group]);
@@ -105,7 +103,7 @@ fn killed_restore_of_a_new_vm_is_continued_or_abandoned() {
 
     kill_at(&site, BEFORE_DISK, &[&group, "--name", "copy"]);
     let messages = site.restore(&[&group, "--name", "copy"]);
-    assert!(messages.contains("without these settings of the backup: MAC address"), "{messages}");
+    assert!(messages.contains("is restored without MAC address"), "{messages}");
     assert!(messages.contains("user data is not run again"), "{messages}");
 
     kill_at(&site, BEFORE_DISK, &[&group, "--name", "unwanted"]);
@@ -124,13 +122,16 @@ fn killed_replacement_of_a_disk_is_continued_or_abandoned() {
         site.write_disk("web", "spoilt");
         kill_at(&site, cut, &args);
     };
-    for cut in [WITHIN_DISK, BEFORE_START, BEFORE_CLOSE] {
-        spoil_and_kill(cut);
-        if cut == WITHIN_DISK {
-            assert_is_held(&site, &share);
-        }
-        assert_repetition_finishes(&site, &args);
-    }
+    spoil_and_kill(WITHIN_DISK);
+    assert_is_held(&site, &share);
+    assert_repetition_finishes(&site, &args);
+
+    spoil_and_kill(AFTER_DISK);
+    until_some("the cluster has started the VM", || {
+        Some(site.vm("web")).filter(|vm| vm["status"] == "ACTIVE" && vm["restore"].is_null())
+    });
+    site.assert_disk("web", "what the guest wrote");
+
     spoil_and_kill(WITHIN_DISK);
     site.dev.good(&["vm", "restore", "--abandon", "web"]);
     site.dev.good(&["vm", "start", "web"]);

@@ -59,7 +59,9 @@ fn evacuated_vm_gets_the_volume_of_its_backup_as_a_new_one() {
     send_signal(dev.pid(2), Signal::SIGKILL);
     until("the node is down", || show(&dev, "vm", "web")["node_up"] == false);
     run(&dev, "vm detach web data --no-wait");
-    run(&dev, "vm evacuate web --confirm-node-off");
+    let evacuated = dev.holm_with(&["vm", "evacuate", "web", "--confirm-node-off"], &[]);
+    let warned = stderr(&evacuated);
+    assert!(evacuated.status.success() && warned.contains("its new disk lacks their data"), "{warned}");
     run(&dev, "vm stop web --force");
 
     let restored = dev.holm_with(&["vm", "restore", folder.trim(), "--replace-disk"], &[]);

@@ -38,6 +38,9 @@ pub struct Alert {
     pub resolved_at: Option<Timestamp>,
     /// How the problem ended, as plain text.
     pub resolution: Option<String>,
+    /// The places in the web page for the commands in `resolution` and `message`. Alert targets do not receive them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub next_actions: Vec<crate::check::NextAction>,
 }
 
 /// Whether the problem of an alert still exists.

@@ -5,6 +5,7 @@ mod files;
 mod repository;
 mod restore;
 mod schedule;
+mod site;
 
 pub use holm_model::backup::{GRACE_VERSION, Protection, RemovalCause, Retention};
 
@@ -13,3 +14,4 @@ pub use self::files::*;
 pub use self::repository::*;
 pub use self::restore::*;
 pub use self::schedule::*;
+pub use self::site::*;

@@ -46,6 +46,9 @@ pub struct Finding {
     /// The entry of `GET /v1/problems` that this finding shows. Absent for tips, and for comparisons of the nodes' responses.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub problem: Option<HealthProblem>,
+    /// The places in the web page for the commands in `message`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub next_actions: Vec<NextAction>,
     /// The problems that this finding describes, by kind and name. Without a name, it sums up several subjects.
     #[serde(skip)]
     pub about: Vec<(AlertKind, Option<String>)>,
@@ -60,6 +63,7 @@ impl Finding {
             unknown: false,
             tip: false,
             problem: None,
+            next_actions: Vec::new(),
             about: Vec::new(),
         }
     }

@@ -19,6 +19,8 @@ pub const SHA256: &str = "holm-sha256";
 pub const REVISION: &str = "holm-revision";
 /// Response header that is `true` if this response repeats the result of an earlier request with the same key.
 pub const DUPLICATE: &str = "holm-duplicate";
+/// Header of every response with status 202: a path to read until its `state` is no longer `running`.
+pub const WAIT: &str = "holm-wait";
 /// Response header that is `stale` if the node responded from its local state without contacting the leader.
 pub const CONSISTENCY: &str = "holm-consistency";
 /// Response header with the id under which the daemon logs the request. A problem has the same id in `request_id`.

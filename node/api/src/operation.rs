@@ -12,12 +12,61 @@ use uuid::Uuid;
 use crate::query::{Consistency, ListQuery};
 use crate::time::Timestamp;
 
+macro_rules! kinds {
+    ($($kind:ident $name:literal;)*) => {
+        /// The kinds of operations that this release knows. Responses have them as strings.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+        pub enum OperationKind {
+            $($kind,)*
+        }
+
+        impl OperationKind {
+            pub const ALL: &[Self] = &[$(Self::$kind,)*];
+
+            pub fn as_str(self) -> &'static str {
+                match self {
+                    $(Self::$kind => $name,)*
+                }
+            }
+        }
+    };
+}
+
+kinds! {
+    Restore "restore";
+    Snapshot "snapshot";
+    SnapshotRestore "snapshot-restore";
+    Clone "clone";
+    Rebuild "rebuild";
+    Image "image";
+    TrashRestore "trash-restore";
+    Migration "migration";
+    Resync "resync";
+    Verify "verify";
+    Backup "backup";
+    BackupCheck "backup-check";
+    BackupPrune "backup-prune";
+    BackupDrill "backup-drill";
+    BackupScan "backup-scan";
+    Drain "drain";
+    Return "return";
+    Evacuation "evacuation";
+    Rebalance "rebalance";
+    RollingReboot "rolling-reboot";
+    Shutdown "shutdown";
+    KeyRotation "key-rotation";
+    Move "move";
+    SiteApplication "site-application";
+    Rollout "rollout";
+    SiteRestore "site-restore";
+    Download "download";
+}
+
 /// A long job, such as the restore of a VM.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Operation {
     pub id: Uuid,
-    /// `restore`, `snapshot`, `snapshot-restore`, `clone`, `rebuild`, `image`, `migration`, `resync` or `verify`. Later
-    /// releases add more kinds.
+    /// For example, `restore`, `snapshot`, `migration` or `drain`. Later releases add more kinds.
     pub kind: String,
     pub description: String,
     pub project: String,
@@ -39,6 +88,9 @@ pub struct Operation {
     pub next_step: Option<String>,
     /// The command that continues the operation, if it is waiting for the client.
     pub continue_command: Option<String>,
+    /// The places in the web page for the commands in `result`, `warnings` and `next_step`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub next_actions: Vec<crate::check::NextAction>,
     /// Whether the operation can be cancelled without `force`.
     pub may_cancel: bool,
     /// Null while the operation is running.
@@ -54,8 +106,9 @@ pub struct Operation {
 /// The record that an operation works on. It may have been deleted since.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct OperationTarget {
-    /// `vm`. Later releases add more kinds.
+    /// For example, `vm`, `node` or `cluster`. Later releases add more kinds.
     pub kind: String,
+    /// For a node, a site file or a rollout, the id of the cluster.
     pub id: Uuid,
     pub name: String,
 }
@@ -82,6 +135,58 @@ pub struct OperationResult {
     pub args: BTreeMap<String, String>,
     /// A description of the result.
     pub message: String,
+}
+
+/// The fields that every path in `Holm-Wait` returns. An operation has them too.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct WaitStatus {
+    pub state: OperationState,
+    /// Null when the work has finished.
+    pub progress: Option<OperationProgress>,
+    /// What to do if the work makes no progress.
+    pub next_step: Option<String>,
+    /// Null while the work is running.
+    pub result: Option<OperationResult>,
+}
+
+impl WaitStatus {
+    pub fn running(step: &str, message: impl Into<String>) -> Self {
+        let progress = OperationProgress {
+            step: step.to_owned(),
+            message: message.into(),
+            done_bytes: 0,
+            total_bytes: None,
+        };
+        Self { state: OperationState::Running, progress: Some(progress), next_step: None, result: None }
+    }
+
+    pub fn ended(state: OperationState, code: &str, message: impl Into<String>) -> Self {
+        let result =
+            OperationResult { code: code.to_owned(), args: BTreeMap::new(), message: message.into() };
+        Self { state, progress: None, next_step: None, result: Some(result) }
+    }
+
+    pub fn succeeded(message: impl Into<String>) -> Self {
+        Self::ended(OperationState::Succeeded, "succeeded", message)
+    }
+
+    pub fn failed(code: &str, message: impl Into<String>) -> Self {
+        Self::ended(OperationState::Failed, code, message)
+    }
+
+    pub fn advise(self, next_step: Option<String>) -> Self {
+        Self { next_step, ..self }
+    }
+}
+
+/// Query of `GET /v1/waits/{wait}`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, IntoParams)]
+#[serde(deny_unknown_fields, default)]
+#[into_params(parameter_in = Query)]
+pub struct WaitQuery {
+    /// The cell that does the work. `Holm-Wait` includes it where it is needed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub cell: Option<String>,
 }
 
 /// Body of `POST /v1/operations/{operation}/cancel`.

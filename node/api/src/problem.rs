@@ -8,6 +8,8 @@ use utoipa::openapi::RefOr;
 use utoipa::openapi::schema::{ObjectBuilder, Schema, Type};
 use utoipa::{PartialSchema, ToSchema};
 
+use crate::check::NextAction;
+
 /// The media type of [`Problem`].
 pub const MEDIA_TYPE: &str = "application/problem+json";
 
@@ -40,6 +42,21 @@ pub struct Problem {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<Object>)]
     pub message_args: Option<serde_json::Value>,
+    /// The refusal without the name of `field`. Absent if `detail` is not about the value of one field.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub field_error: Option<FieldError>,
+    /// The places in the web page for the commands in `detail` and `hint`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub next_actions: Vec<NextAction>,
+}
+
+/// The refusal of a field, for a client that has its own name for that field.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct FieldError {
+    /// For example, `must be between 1 second and 1 hour`. Amounts have their units.
+    pub text: String,
+    /// Whether the field's name is the subject of `text`. Otherwise `text` is a whole sentence.
+    pub continues_name: bool,
 }
 
 /// The project's limit that a request would exceed.

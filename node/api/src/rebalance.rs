@@ -16,8 +16,8 @@ pub struct Rebalance {
     pub imbalance_after: f64,
     /// Planned moves, the greatest gain first. An applied plan lists only the moves that were started.
     pub moves: Vec<PlannedMove>,
-    /// Number of moves in the plan. Each request starts only a few moves, and only to nodes with free capacity. Repeat
-    /// the request for the rest.
+    /// Number of moves in the plan. A request starts moves only to nodes with free capacity, and only a few unless they
+    /// are migrations. Repeat the request for the rest.
     #[serde(default)]
     pub planned: u64,
     /// VMs of earlier moves that have not arrived yet.

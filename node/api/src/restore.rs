@@ -1,17 +1,15 @@
 //! Restores of VMs: the request that begins one, its record, and the identity that a VM takes from a backup.
 
-pub mod fit;
-pub mod identity;
 mod incomplete;
 
-use holm_model::vm::{GuestProfile, Unattended};
+use holm_model::vm::GuestProfile;
 pub use holm_model::vm::{LostData, PREDECESSORS_MAX, UNKNOWN_DIGEST};
 pub use holm_wording::shell_word;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 use uuid::Uuid;
 
-pub use self::incomplete::{import_command, loss_warning, unbootable_warning};
+pub use self::incomplete::{import_command, loss_warning};
 use crate::backup::VmBackup;
 use crate::time::Timestamp;
 
@@ -48,9 +46,6 @@ pub struct BeginRestore {
     /// The virtual hardware of a VM that the restore creates. The default is that of a new VM.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub profile: Option<GuestProfile>,
-    /// Only the node sets this, after it has checked that the caller may read the backup in `place`.
-    #[serde(skip)]
-    pub unattended: Option<Unattended>,
 }
 
 /// A local volume in a backup.
@@ -165,20 +160,4 @@ impl VmBackup {
         let earlier = self.predecessors.iter().filter(|earlier| **earlier != nearest);
         std::iter::once(&nearest).chain(earlier).take(PREDECESSORS_MAX).cloned().collect()
     }
-}
-
-/// Warns about volumes that have another name than in the backup, and about those that the backup does not contain.
-pub fn volume_warnings(backup: &VmBackup, vm: &str, restore: &Restore) -> impl Iterator<Item = String> {
-    let why = if restore.created_vm { ", because its name is taken" } else { "" };
-    let renamed = backup.volumes.iter().zip(&restore.volumes).filter(|(saved, name)| saved.name != **name);
-    let renamed = renamed.map(move |(saved, name)| {
-        format!(
-            "volume {} of the backup is restored as volume {name}{why}. The guest sees the same serial number, {}",
-            saved.name, saved.serial
-        )
-    });
-    let kept = restore.kept_volumes.iter();
-    renamed.chain(kept.map(move |name| {
-        format!("volume {name} of VM {vm} is not in the backup, and keeps its current data")
-    }))
 }

@@ -36,6 +36,9 @@ pub struct LossRisk {
     pub drilled_at: Option<Timestamp>,
     /// The causes and assumptions, with their next steps.
     pub reasons: Vec<String>,
+    /// The places in the web page for the commands in `reasons`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub next_actions: Vec<crate::check::NextAction>,
     /// The acceptance, even if it has lapsed.
     pub acceptance: Option<RiskAcceptance>,
 }

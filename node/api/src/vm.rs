@@ -351,6 +351,9 @@ pub struct Vm {
     /// The identity that the VM has taken from a backup.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub origin: Option<Origin>,
+    /// Present from the loss of the VM's disks until a restore succeeds, or a user gives them up.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lost_disks: Option<Box<crate::backups::LostDisks>>,
     /// The VM's other requirements for its node.
     #[serde(default)]
     pub scheduling: Scheduling,
@@ -439,6 +442,9 @@ pub struct Fault {
     /// Name of the node on which the error occurred, if any.
     pub node: Option<String>,
     pub at: Timestamp,
+    /// The places in the web page for the commands in `message`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub next_actions: Vec<crate::check::NextAction>,
 }
 
 /// Last report of a node about a VM.

@@ -38,10 +38,19 @@ pub enum Record {
 #[serde(default)]
 pub struct SiteImage {
     pub name: String,
-    /// Where the CLI gets the image if the cluster lacks it.
+    /// A file, a URL or a name from the catalogue. It is used if the cluster lacks the image.
     pub source: Option<String>,
     pub sha256: Option<String>,
     pub properties: std::collections::BTreeMap<String, String>,
+}
+
+impl SiteImage {
+    /// The source, if it is a file on the client's machine.
+    pub fn path(&self) -> Option<&str> {
+        self.source
+            .as_deref()
+            .filter(|source| !source.contains("://") && !holm_api::catalog::is_catalog_name(source))
+    }
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

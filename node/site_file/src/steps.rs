@@ -21,7 +21,7 @@ pub struct Step {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Work {
     SetLink(Link),
-    /// The client or the top provides the file.
+    /// The file comes before the steps, from the client, from the top or from a download.
     ImportImage(SiteImage),
     PatchImage(PatchImage),
     CreateNetwork(CreateNetwork),

@@ -137,7 +137,7 @@ fn may_begin(state: &State, task: Task, tasks: &Supervisor<Task>) -> bool {
 }
 
 fn is_running(state: &State, operation: OperationId) -> bool {
-    state.operations.get(&operation).is_some_and(|operation| operation.is_running())
+    state.operations.get(&operation).is_some_and(|operation| state.is_at_work(operation))
 }
 
 async fn run_job(app: Shared, images: Images, operation: OperationId, name: String) {

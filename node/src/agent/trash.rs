@@ -166,7 +166,7 @@ fn take_in(app: &App, state: &State, item: &TrashItem) -> Result<bool, Error> {
             }
         }
         Source::Replaced(operation) => {
-            let is_running = state.operations.get(&operation).is_some_and(|it| it.is_running());
+            let is_running = state.operations.get(&operation).is_some_and(|it| state.is_at_work(it));
             return Ok(
                 !is_running && item.disks.first().is_none_or(|disk| storage.is_settled(VmId(disk.id.0)))
             );

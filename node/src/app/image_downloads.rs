@@ -1,26 +1,39 @@
-//! The images that this node downloads, and its latest finished downloads. A restart of the daemon ends and forgets them.
+//! The records of downloads that began before cluster version 8. The log of such a cluster cannot hold them, so only this process has them.
 
-use std::sync::Arc;
+use holm_model::{OperationId, Proposal, Reply, State, Timestamp};
+use tokio::sync::watch;
 
-use holm_api::image_download::{ImageDownload, ImageDownloadState, StartImageDownload};
-use parking_lot::Mutex;
-use tokio_util::sync::CancellationToken;
+/// Only the `downloads` of this state are used.
+#[derive(Default)]
+pub struct ImageDownloads(watch::Sender<State>);
 
-pub struct Job {
-    pub shown: Mutex<ImageDownload>,
-    /// The request with its secrets, which `shown` lacks.
-    pub request: StartImageDownload,
-    /// The idempotency key of the request that began it.
-    pub key: holm_model::IdempotencyKey,
-    /// A cancelled download is no longer listed, but counts against the limit until its connection has closed.
-    pub cancelled: CancellationToken,
-}
+impl ImageDownloads {
+    pub fn contains(&self, id: OperationId) -> bool {
+        self.0.borrow().download(id).is_some()
+    }
 
-impl Job {
-    pub fn is_running(&self) -> bool {
-        matches!(self.shown.lock().state, ImageDownloadState::Downloading | ImageDownloadState::Importing)
+    pub fn watch(&self) -> watch::Receiver<State> {
+        self.0.subscribe()
+    }
+
+    /// Changes these records by the rules of the replicated ones.
+    pub fn apply(&self, cluster: &State, now: Timestamp, proposal: Proposal) -> Reply {
+        let (mut copy, mut reply) = (cluster.clone(), None);
+        self.0.send_modify(|own| {
+            copy.downloads = own.downloads.clone();
+            reply = Some(holm_model::apply_hypothetically(&mut copy, now, proposal));
+            own.downloads = copy.downloads;
+        });
+        reply.expect("the closure has run")
+    }
+
+    /// A copy of the cluster's state that also has these records.
+    pub fn added_to(&self, cluster: &State) -> State {
+        let (mut all, own) = (cluster.clone(), self.0.borrow());
+        if !own.downloads.is_empty() {
+            let known = own.downloads.values().filter(|it| cluster.has_project(&it.project));
+            all.downloads = (0_u64..).zip(known.chain(cluster.downloads.values()).cloned()).collect();
+        }
+        all
     }
 }
-
-/// The oldest comes first.
-pub type ImageDownloads = Mutex<Vec<Arc<Job>>>;

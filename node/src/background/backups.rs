@@ -9,6 +9,7 @@ mod restore;
 mod save;
 mod scan;
 mod schedule;
+mod site;
 mod snapshot;
 mod turn;
 
@@ -31,7 +32,8 @@ const PERIOD: Duration = Duration::from_secs(2);
 
 /// Runs until cancelled.
 pub async fn run(app: Shared, images: Images, stop: CancellationToken) {
-    let work = futures::future::join4(
+    let work = futures::future::join5(
+        site::run(&app),
         take_turns(&app, &images),
         restore::run(&app),
         schedule::run(&app),

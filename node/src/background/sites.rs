@@ -4,6 +4,7 @@
 
 mod application;
 mod handle;
+mod images;
 mod progress;
 mod readiness;
 mod update;

@@ -93,7 +93,7 @@ impl CellClient {
         self.post_for(&wanted.project, IMAGE, wanted, TIMEOUT).await
     }
 
-    pub(super) async fn find<T: DeserializeOwned>(&self, path: &str) -> Result<Option<T>, RequestError> {
+    pub async fn find<T: DeserializeOwned>(&self, path: &str) -> Result<Option<T>, RequestError> {
         let headers = [(holm::CALLER, self.caller())];
         match self.request(Method::GET, path, &headers, None::<&()>, TIMEOUT).await {
             Ok(found) => Ok(Some(found)),

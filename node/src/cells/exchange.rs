@@ -1,6 +1,7 @@
 //! What a top and its cells say to each other, as JSON. The two may be of different releases: fields are only added, with
 //! defaults.
 
+use holm_api::VmBackup;
 use holm_api::site::ApplySite;
 use holm_model::backup::TimeWindow;
 use holm_model::cell::{AsOf, CellSummary};
@@ -165,6 +166,21 @@ pub enum ImageState {
     Fetching(u64),
     /// The window of its link is closed. Only a prefetch gets this.
     Waiting,
+}
+
+/// Asks a cell to create the copy of a VM that moves there.
+#[derive(Clone, Serialize, Deserialize)]
+pub struct RestoreCopy {
+    pub record: VmBackup,
+    /// The ids that the record's images have in that cell.
+    pub images: Vec<ImageId>,
+}
+
+/// The value of a setting, such as an address, that a cell cannot give to the copy of a VM.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct RefusedValue {
+    pub value: String,
+    pub reason: String,
 }
 
 /// Asks a cell to have nothing of a VM, now and later.

@@ -26,7 +26,7 @@ use hyper::header::IF_MATCH;
 use serde::de::IgnoredAny;
 
 use self::error::MoveError;
-use self::repeat::{CREATE_TRIES, POLL_INTERVAL, create_key, key};
+use self::repeat::{CREATE_KEYS, POLL_INTERVAL, create_key, key};
 use super::client::{CellClient, RequestError, TIMEOUT, describe_refusal, is_final};
 use super::exchange::{Release, Released, TakeBack, TakenBack, VM};
 use super::outcome::TaskOutcome;
@@ -190,7 +190,7 @@ impl CellClient {
         let headers = [(holm::PROJECT, vm.project().to_owned()), (holm::CALLER, there.caller())];
         let take_back = format!("{VM}/{}/take-back", vm.id);
         let mut taken = TakenBack::Gone;
-        for n in 0..CREATE_TRIES {
+        for n in 0..CREATE_KEYS {
             let asked =
                 TakeBack { key: create_key(vm, moving, n), seen: moving.seen_there, even_if_built: false };
             taken = there.request(Method::POST, &take_back, &headers, Some(&asked), TIMEOUT).await?;

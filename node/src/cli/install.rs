@@ -104,8 +104,8 @@ pub struct Init {
     /// Name of the cluster.
     #[arg(long, default_value = "holm", value_name = "NAME")]
     pub cluster: String,
-    /// Restore the cluster from a file that `holm cluster backup` wrote. Prompts for the passphrase unless
-    /// HOLM_BACKUP_PASSPHRASE is set.
+    /// Restore the cluster from a file that `holm cluster backup` wrote, or that you downloaded through REST. Prompts
+    /// for the passphrase of an encrypted file unless HOLM_BACKUP_PASSPHRASE is set.
     #[arg(long, value_name = "FILE", conflicts_with = "cluster")]
     pub restore: Option<PathBuf>,
     /// File that contains the passphrase of the backup.

@@ -56,9 +56,11 @@ pub fn run(mut args: Init) -> Result<()> {
 fn restore(file: &Path, passphrase: Option<&Path>, node: &Node, config: &Config) -> Result<()> {
     let data_dir = &node.data_dir;
     let bytes = std::fs::read(file).with_context(|| format!("cannot read --restore {}", file.display()))?;
-    let passphrase = passphrase::read(passphrase, false)?;
-    let Backup { taken_at, state } =
-        Backup::open(&bytes, &passphrase).with_context(|| format!("cannot restore {}", file.display()))?;
+    let backup = match Backup::downloaded(&bytes) {
+        Some(backup) => backup,
+        None => Backup::open(&bytes, &passphrase::read(passphrase, false)?),
+    };
+    let Backup { taken_at, state } = backup.with_context(|| format!("cannot restore {}", file.display()))?;
     holm_raft::generation::forget_unstarted(data_dir)
         .with_context(|| format!("cannot repeat the restore in {}", data_dir.display()))?;
     prepare(node, config, state.access.mode != AccessMode::Open || state.access.authority.is_some(), None)?;
@@ -73,10 +75,10 @@ fn restore(file: &Path, passphrase: Option<&Path>, node: &Node, config: &Config)
         Some(_) => "create a token with `holm node token create` and run `holmd join` on each".to_owned(),
         None => format!("run `holmd join --seed {peer_addr}` on each"),
     };
-    let has_backups = state.vault.catalog.values().any(|backup| backup.vm().is_some());
+    let has_backups = !state.vault.repositories.is_empty();
     let rebuild = match has_backups {
         true => "Then `holm backup restore --all` restores the VMs with their images",
-        false => "Then `holm vm start VM` rebuilds each VM from its image",
+        false => "Then `holm vm restore FOLDER` restores each VM that was backed up to files",
     };
     let images = match state.images.is_empty() || has_backups {
         true => "",

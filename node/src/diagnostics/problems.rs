@@ -65,6 +65,7 @@ fn shown(it: &Problem) -> HealthProblem {
         action: NextAction {
             command: topic(it).command(),
             page: page.iter().map(|part| (*part).to_owned()).collect(),
+            ..NextAction::default()
         },
         kind: it.kind.as_str().to_owned(),
         severity: it.severity,

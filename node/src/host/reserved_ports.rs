@@ -27,8 +27,3 @@ pub fn standard_use(port: &Publish) -> Option<String> {
     };
     Some(purpose.to_owned())
 }
-
-/// Whether every cluster refuses to publish a port, such as `22:22`.
-pub fn is_reserved_everywhere(port: &str) -> bool {
-    parse(port).is_none_or(|port| standard_use(&port).is_some())
-}

@@ -78,6 +78,10 @@ impl Listed for Alert {
         let wanted = view.state.alerts.all().filter(|alert| is_wanted(alert.resolution.is_some()));
         let by_id: BTreeMap<_, _> = wanted.map(|alert| (alert.id, alert)).collect();
         let page = by_id.into_iter().filter(move |(id, _)| std::ops::RangeBounds::contains(&keys, id));
-        Ok(page.map(|(id, alert)| (id, notice::shown(alert))))
+        Ok(page.map(|(id, alert)| {
+            let shown = notice::shown(alert);
+            let next_actions = ops::next_actions::of(shown.resolution.iter().chain([&shown.message]));
+            (id, Self { next_actions, ..shown })
+        }))
     }
 }

@@ -4,11 +4,21 @@ mod catalog;
 mod files;
 mod images;
 mod repositories;
+mod restores;
 mod schedules;
+mod site;
 
 use super::server::Route;
 
 pub fn routes() -> Vec<Route> {
-    [repositories::routes(), schedules::routes(), catalog::routes(), files::routes(), images::routes()]
-        .concat()
+    [
+        repositories::routes(),
+        schedules::routes(),
+        catalog::routes(),
+        restores::routes(),
+        files::routes(),
+        site::routes(),
+        images::routes(),
+    ]
+    .concat()
 }

@@ -105,6 +105,9 @@ async fn renew(app: &Shared, checks: &mut Checks) -> Result<CheckReport> {
             ..records::observe(&app, &published.state)?
         });
         states::mark_if_incomplete(&mut findings, &comparison);
+        for finding in &mut findings {
+            finding.next_actions = crate::ops::next_actions::of([&finding.message]);
+        }
         Ok(findings)
     });
     let report = CheckReport { node, checked_at, findings: findings.await??, revision };

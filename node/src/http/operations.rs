@@ -6,8 +6,10 @@ use std::str::FromStr;
 
 use axum::extract::State;
 use axum::http::StatusCode;
+use holm_api::operation::{WaitQuery, WaitStatus};
 use holm_api::{
-    CancelOperation, CancelOperationQuery, Code, List, Operation, OperationListQuery, OperationQuery,
+    CancelOperation, CancelOperationQuery, Code, Consistency, List, Operation, OperationListQuery,
+    OperationQuery,
 };
 use holm_macros::documented;
 use holm_model::reply::{Kind, Outcome};
@@ -18,11 +20,15 @@ use crate::http::server::page::Page;
 use crate::http::server::{
     Answer, Change, MatchHeader, Named, ProjectHeader, Query, Route, WriteHeaders, route,
 };
-use crate::ops::operations::{self, Renderer};
-use crate::ops::{Accepted, Failure, Project, Result, Snapshot};
+use crate::ops::{Accepted, Failure, Project, Result, Snapshot, operations, waits};
 
 pub fn routes() -> Vec<Route> {
-    vec![route!(list, Reader, Project), route!(show, Reader, Project), route!(cancel, Operator, Project)]
+    vec![
+        route!(list, Reader, Project),
+        route!(show, Reader, Project),
+        route!(cancel, Operator, Project),
+        route!(wait, Reader, Project),
+    ]
 }
 
 /// List running and recently finished operations, oldest first.
@@ -38,12 +44,12 @@ async fn list(
     let snapshot = Snapshot::take(&app.raft, query.consistency).await?;
     let (state, keys) = (snapshot.state(), page.keys());
     let matches = operations::list(state, &project, &query)?.into_iter();
-    let rest =
-        matches.map(|found| (Marker(found.began, found.id), found)).filter(|(key, _)| keys.contains(key));
-    let List { items, next, revision } = page.cut(state.revision, rest);
-    let renderer = Renderer::new(&app.raft, state, &items).await;
-    let items = items.iter().map(|operation| renderer.render(operation)).collect();
-    Ok(Answer::read(&snapshot, List { items, next, revision }))
+    let rest = matches
+        .map(|found| (Marker(found.began, OperationId(found.operation.id)), found.operation))
+        .filter(|(key, _)| keys.contains(key));
+    let mut list = page.cut(state.revision, rest);
+    operations::add_progress(&app.raft, state, &mut list.items).await;
+    Ok(Answer::read(&snapshot, list))
 }
 
 /// Show an operation with its progress or its result.
@@ -58,9 +64,30 @@ async fn show(
 ) -> Result<Answer<Operation>> {
     refuse_cell(query.cell.as_deref())?;
     let snapshot = Snapshot::take(&app.raft, query.consistency).await?;
-    let operation = operations::find(snapshot.state(), &project, &prefix)?;
-    let shown = Renderer::new(&app.raft, snapshot.state(), &[operation]).await.render(operation);
-    Ok(Answer::read(&snapshot, shown).etag(operation.revision.0))
+    // Before cluster version 8, only its node has the record of a download.
+    let state = Box::new(app.image_downloads.added_to(snapshot.state()));
+    let mut shown = operations::find(&state, &project, &prefix)?;
+    operations::add_progress(&app.raft, &state, std::slice::from_mut(&mut shown)).await;
+    let revision = shown.revision;
+    Ok(Answer::read(&snapshot, shown).etag(revision))
+}
+
+/// Show whether a request without an operation has reached its goal.
+///
+/// Take the path from the header `Holm-Wait`. The result describes the current state, so a later request can change it.
+#[documented(get, path = "/v1/waits/{wait}", tag = "operations",
+    params(("wait" = String, Path, description = "An opaque token"), WaitQuery, ProjectHeader),
+    responses((status = 200, body = WaitStatus)))]
+async fn wait(
+    State(app): State<Shared>,
+    project: Project,
+    Named(token): Named,
+    Query(query): Query<WaitQuery>,
+) -> Result<Answer<WaitStatus>> {
+    refuse_cell(query.cell.as_deref())?;
+    let snapshot = Snapshot::take(&app.raft, Consistency::Linearizable).await?;
+    let status = waits::check(&app, snapshot.state(), &project, &token).await?;
+    Ok(Answer::read(&snapshot, status))
 }
 
 /// Cancel a running operation. Cancelling a restore stops its upload, and deletes a VM that the restore created. An operation that
@@ -79,9 +106,11 @@ async fn cancel(
     refuse_cell(query.cell.as_deref())?;
     let (id, accepted) = operations::cancel(&app, &intent, &prefix, body).await?;
     let state = &accepted.published.state;
-    let operation = state.operations.get(&id).ok_or_else(|| Failure::gone(Kind::Operation, &accepted))?;
-    let shown = Renderer::new(&app.raft, state, &[operation]).await.render(operation);
-    Ok(Answer::accepted(StatusCode::OK, &accepted, shown).etag(operation.revision.0))
+    let shown = operations::show(&app.raft, state, id)
+        .await
+        .ok_or_else(|| Failure::gone(Kind::Operation, &accepted))?;
+    let revision = shown.revision;
+    Ok(Answer::accepted(StatusCode::OK, &accepted, shown).etag(revision))
 }
 
 /// The response to a write that has begun an operation.
@@ -98,10 +127,13 @@ pub async fn begun_with(
     warnings: Vec<String>,
 ) -> Result<Answer<Operation>> {
     let state = &accepted.published.state;
-    let operation = state.operations.get(&id).ok_or_else(|| Failure::gone(Kind::Operation, accepted))?;
-    let mut shown = Renderer::new(&app.raft, state, &[operation]).await.render(operation);
+    let mut shown = operations::show(&app.raft, state, id.0)
+        .await
+        .ok_or_else(|| Failure::gone(Kind::Operation, accepted))?;
     shown.warnings.extend(warnings);
-    Ok(Answer::accepted(StatusCode::ACCEPTED, accepted, shown).location(format!("/v1/operations/{id}")))
+    Ok(Answer::accepted(StatusCode::ACCEPTED, accepted, shown)
+        .operation(id.0)
+        .location(format!("/v1/operations/{id}")))
 }
 
 /// A request that names an existing cell does not reach these handlers.

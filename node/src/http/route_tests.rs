@@ -39,7 +39,7 @@ fn every_write_takes_an_idempotency_key_and_every_operation_can_fail() {
             let is_upload = path.starts_with("/v1/uploads/")
                 || ["/v1/vms/{vm}/disk", "/v1/vms/{vm}/restore/fetch", "/v1/backups/{backup}/images"]
                     .contains(&path.as_str());
-            // Sessions and downloads are not part of the cluster state.
+            // Sessions are not part of the cluster state, and dismissing a download twice does no harm.
             let is_local = operation["tags"][0] == "sessions" || path == "/v1/image-downloads/{download}";
             // A test changes nothing in the cluster.
             let is_test = ["/v1/alert-targets/{target}/test", "/v1/backup-repositories/{repository}/test"]
@@ -73,6 +73,21 @@ fn every_documented_operation_states_its_role() {
                 ["role", "scope"].map(|key| operation["x-holm-rights"][key].as_str().unwrap());
             let rights = format!("{} {path} {role} {scope}", method.to_uppercase());
             assert!(reviewed.lines().any(|line| line.starts_with(&rights)), "{rights}");
+        }
+    }
+}
+
+#[test]
+fn every_accepted_request_has_a_way_to_wait() {
+    let document = serde_json::to_value(openapi::document(&routes())).unwrap();
+    for (path, item) in document["paths"].as_object().unwrap() {
+        for (method, operation) in item.as_object().unwrap() {
+            let Some(accepted) = operation["responses"].get("202") else { continue };
+            assert!(accepted["headers"]["Holm-Wait"].is_object(), "{method} {path}");
+            let body = accepted["content"]["application/json"]["schema"]["$ref"].as_str().unwrap_or_default();
+            let is_operation = body.ends_with("/Operation") || body.ends_with("/ImageDownload");
+            let has_rule = super::server::wait::rule(&method.to_uppercase(), path).is_some();
+            assert!(is_operation || has_rule, "{method} {path} needs a rule in server/wait.rs");
         }
     }
 }

@@ -28,6 +28,7 @@ pub mod route;
 pub mod session;
 pub mod traffic;
 pub mod upgrade;
+pub mod wait;
 pub mod websocket;
 
 pub use self::answer::Answer;

@@ -9,6 +9,7 @@ mod copies;
 mod copy;
 pub mod create;
 pub mod disk;
+pub mod evacuations;
 pub mod flavors;
 mod guest;
 pub mod interfaces;
@@ -39,6 +40,7 @@ pub fn routes() -> Vec<Route> {
         guest::routes(),
         tunnel::routes(),
         networks::routes(),
+        evacuations::routes(),
         interfaces::routes(),
         attachments::routes(),
         backup::routes(),

@@ -25,8 +25,10 @@ pub fn refusal() -> Response<Body> {
         detail: "this cluster is closed and accepts only TLS connections".to_owned(),
         field: None,
         request_id: Uuid::now_v7().to_string(),
-message_code: None,
-message_args: None,
+        message_code: None,
+        message_args: None,
+        field_error: None,
+        next_actions: Vec::new(),
         hint: Some(
             "run `holm login` with a login from `holm access token create NAME --role ROLE`. Root on a node needs no login"
                 .to_owned(),

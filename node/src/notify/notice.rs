@@ -39,6 +39,7 @@ pub fn shown(alert: &model::Alert) -> Alert {
         since: timestamp(alert.since),
         resolved_at: resolution.map(|resolution| timestamp(resolution.at)),
         resolution: resolution.map(|resolution| resolution.message.worded()),
+        next_actions: Vec::new(),
     }
 }
 
@@ -108,6 +109,7 @@ fn about_sender(
         since: timestamp(since),
         resolved_at: None,
         resolution: None,
+        next_actions: Vec::new(),
     }
 }
 

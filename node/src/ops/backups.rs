@@ -7,8 +7,8 @@ pub mod files;
 pub mod layout;
 pub mod render;
 pub mod repositories;
-pub mod restore;
 pub mod schedules;
+pub mod site;
 pub mod store;
 
 use holm_api::Code;

@@ -1,5 +1,6 @@
 //! The cells of this cluster.
 
+pub mod arrival;
 pub mod from_top;
 pub mod top;
 pub mod vms;

@@ -1,6 +1,7 @@
 //! The failure of an operation: a code, the reason, the field at fault and the next step. Each API renders it in
 //! its own format.
 
+use holm_api::problem::FieldError;
 use holm_api::{Code, QuotaExceeded};
 use holm_model::reply::Kind;
 use holm_model::{Message, Reason, limits, names};
@@ -18,6 +19,8 @@ pub struct Failure {
     /// The coded form of `detail`, if the cluster refused the request.
     pub message: Option<Box<Message>>,
     pub field: Option<String>,
+    /// Whether the name of `field` is the subject of the text that follows it in `detail`.
+    pub continues_name: bool,
     pub hint: Option<String>,
     /// The limits and usage, in a `quota_exceeded` failure.
     pub quota: Option<Box<QuotaExceeded>>,
@@ -33,15 +36,39 @@ impl Failure {
             detail: detail.into(),
             message: None,
             field: None,
+            continues_name: false,
             hint: None,
             quota: None,
             duplicate: false,
         }
     }
 
-    /// The failure of a request whose `field` has a bad value.
+    /// The failure of a request whose `field` has a bad value. `message` continues the field's name, as in `must be at least
+    /// 1`, or begins with a quoted value. For any other message, add [`Self::own_sentence`].
     pub fn invalid(field: &str, message: impl std::fmt::Display) -> Self {
-        Self::new(Code::InvalidField, format!("{field}: {message}")).field(field)
+        let message = message.to_string();
+        let continues_name = !message.starts_with(['"', '`']);
+        Self { continues_name, ..Self::new(Code::InvalidField, format!("{field}: {message}")).field(field) }
+    }
+
+    /// States that the message about a field has its own subject, as in `several VMs cannot share one id`.
+    pub fn own_sentence(self) -> Self {
+        Self { continues_name: false, ..self }
+    }
+
+    /// The message about the field, unless a caller has made it part of another detail.
+    pub fn field_error(&self) -> Option<FieldError> {
+        let field = self.field.as_deref()?;
+        let text = self.detail.strip_prefix(field)?.strip_prefix(": ")?;
+        let Some(message) = &self.message else {
+            return Some(FieldError { text: text.to_owned(), continues_name: self.continues_name });
+        };
+        // A sentence from before cluster version 6 needs the field's name for the unit of its amounts.
+        let coded = message.as_coded()?;
+        Some(FieldError {
+            text: holm_wording::with_units(field, coded).unwrap_or_else(|| text.to_owned()),
+            continues_name: holm_wording::continues_name(coded),
+        })
     }
 
     /// The failure of a request whose query parameter `field` has a bad value.

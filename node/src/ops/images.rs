@@ -4,7 +4,7 @@ mod appliance;
 pub mod blank;
 pub mod changes;
 pub mod download;
-pub mod from_web;
+pub mod downloads;
 pub mod import;
 mod inspect;
 pub mod lost;
@@ -50,6 +50,7 @@ pub fn find_for_vm<'a>(state: &'a Model, project: &str, field: &str, name: &str)
         {
             let name = &queued.name;
             return Failure::invalid(field, format!("image `{name}` is queued, and has no file yet"))
+                .own_sentence()
                 .hint(format!("upload its file, for example with `holm image import FILE --name {name}`"));
         }
         let unknown = Failure::unknown_reference(field, Kind::Image, stored_name);

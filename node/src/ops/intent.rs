@@ -1,22 +1,25 @@
 //! The context of a write: the caller, the project, the idempotency key and the preconditions.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use holm_api::Code;
 use holm_model::access::AccessRole;
 use holm_model::reply::Done;
 use holm_model::{Actor, Command, IdempotencyKey, Proposal, Reason, Reply, Revision, State, secret};
+use holm_raft::{Handle, Published};
 use sha2::{Digest, Sha256};
 
 use super::caller::Caller;
 use super::failure::{Failure, Result};
 use super::project::Project;
+use super::read::READ_TIMEOUT;
 
 /// How long a write may take, elections included, before its outcome is called unknown.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A copy of the state that a series of writes is tried on.
-pub type Rehearsal = std::sync::Arc<parking_lot::Mutex<State>>;
+pub type Rehearsal = Arc<parking_lot::Mutex<State>>;
 
 /// How the client wants a write to be made.
 #[derive(Clone, Debug)]
@@ -117,6 +120,14 @@ impl Intent {
     pub(super) fn once_more(&self, why: &str) -> Self {
         let key = secret::Digest::of(format!("{why}: {}", self.key.key).as_bytes()).to_string();
         Self { key: IdempotencyKey { key, ..self.key.clone() }, ..self.clone() }
+    }
+
+    /// The state that the write would change: that of its rehearsal, or a linearizable read.
+    pub async fn read(&self, raft: &Handle) -> Result<Arc<Published>> {
+        match &self.rehearsal {
+            Some(copy) => Ok(Arc::new(Published { log_index: 0, state: copy.lock().clone() })),
+            None => Ok(raft.read(READ_TIMEOUT).await?),
+        }
     }
 
     /// The user and project that the write acts for.

@@ -107,6 +107,7 @@ fn shown_loss(state: &State, vm: &Vm, loss: LossKind, prospect: Prospect, now: T
         backup_at: prospect.backup_at.map(timestamp),
         repository: repository.map(|it| it.name.clone()),
         drilled_at: prospect.drilled_at.map(timestamp),
+        next_actions: crate::ops::next_actions::of(&prospect.reasons),
         reasons: prospect.reasons,
         acceptance: accepted.map(|it| RiskAcceptance {
             reason: it.reason.clone(),
@@ -141,6 +142,7 @@ pub fn of_cell_vm(vm: &CellVm) -> VmRisk {
         drilled_at: None,
         reasons: vec![format!("the VM belongs to a cell. To query that cell, run `holm risk show {name}`")],
         acceptance: None,
+        next_actions: Vec::new(),
     };
     VmRisk {
         id: vm.id.0,

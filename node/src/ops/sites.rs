@@ -5,6 +5,7 @@ mod canonical;
 pub mod from_top;
 pub mod link;
 pub mod live;
+pub mod missing_images;
 pub mod order;
 pub mod step;
 

@@ -9,6 +9,7 @@ fn condition(condition: Condition) -> &'static str {
     match condition {
         Condition::On => "if it is on",
         Condition::Off => "if it is off",
+        Condition::OffOrLost => "if it is off or lost",
         Condition::OffOrStranded => "if it is off or waits for a hypervisor",
         Condition::Booted => "while the guest runs",
         Condition::CanRetry => "if it is off or failed to build",
@@ -23,6 +24,7 @@ fn requirement(requirement: &Requirement) -> &'static str {
     match requirement {
         Requirement::Unprotected => "The VM is not protected.",
         Requirement::VolumesFilled => "Volumes from images have their data.",
+        Requirement::UnprotectedOrEmpty => "The VM is not protected, or has lost its disks.",
         Requirement::DiskUnprotected => "The VM has no protected disk.",
         Requirement::NodeDown => "The VM's node is down.",
         Requirement::NoUnfinishedClone => "The VM is not being cloned.",

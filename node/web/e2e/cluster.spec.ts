@@ -65,6 +65,11 @@ test('a dead node is reported, evacuated and removed from another node', async (
   await chooseFromMenu(pageHead(page), 'Remove');
   await submit(page, 'Remove n3');
   await expect(page.getByRole('main').getByRole('listitem')).toHaveCount(2);
+
+  await page.goto(cluster.url('vms/web'));
+  await link(page, 'Give up the lost data').click();
+  await submit(page, 'Give up the lost data');
+  await expect(page.getByText('This VM awaits its restore')).toBeHidden();
 });
 
 test('the cluster is shut down and frozen, and explains why it cannot reboot', async ({ page, newCluster }) => {
@@ -126,7 +131,7 @@ test('a project gets a quota, which a flavor then exceeds', async ({ page, clust
   await field(page, 'Flavor').selectOption('large');
   await button(page, 'Create VM').click();
   const refusal = page.getByRole('dialog').getByRole('alert');
-  await expect(refusal).toContainText('memory in MiB');
+  await expect(refusal).toContainText('holm quota list shows the limits and the usage');
   await link(refusal, 'Projects').click();
   await link(page, 'Set quota lab').click();
   await field(page, 'Memory').fill('');

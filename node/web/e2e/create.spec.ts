@@ -151,7 +151,6 @@ test('the node downloads images from the catalogue and from a URL, and verifies 
       'till',
     ]);
 
-    // A cancelled download counts until its connection has closed.
     const start = (name: string): Promise<{ id: string }> =>
       cluster.api('POST', '/v1/image-downloads', { name, source: `${server}${SLOW_PATH}` });
     for (const name of ['a', 'b', 'c', 'd']) await start(name);
@@ -162,6 +161,8 @@ test('the node downloads images from the catalogue and from a URL, and verifies 
     await link(page, 'Cancel a').click();
     await submit(page, 'Cancel download');
     await expect(link(page, 'Cancel a')).toHaveCount(0);
-    await expect(start('e')).rejects.toThrow('already downloading 4 images');
+    // A cancelled download counts until its connection has closed.
+    const { id } = await start('e');
+    await expect.poll(() => cluster.api('GET', `/v1/operations/${id}`)).toMatchObject({ progress: { step: 'queued' } });
   });
 });

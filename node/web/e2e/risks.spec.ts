@@ -9,7 +9,7 @@ test('an accepted risk lapses when the VM gets a volume @sample', async ({ page,
   await expect(status).toHaveText('at risk');
 
   await link(page, 'Review web').click();
-  await expect(page.getByRole('dialog')).toContainText('The VM has no backup');
+  await expect(page.getByRole('dialog')).toContainText('the VM has no backup');
   await field(page, 'Reason').fill('disposable');
   await expect(command(page)).toHaveText('holm risk accept web --loss node,disk,site --reason disposable');
   await expectAccessible(page);

@@ -10,6 +10,7 @@ mod aggregate;
 mod alert;
 mod alert_target;
 mod attachment;
+mod availability;
 mod backup;
 mod cell;
 mod cell_move;
@@ -22,6 +23,7 @@ mod common;
 mod context;
 mod described;
 mod disk_snapshot;
+mod download;
 mod drain;
 mod empty_network;
 mod fence;
@@ -62,6 +64,7 @@ mod report;
 mod rescue;
 mod resize;
 mod restore;
+mod restore_completion;
 mod restored_volumes;
 mod risk;
 mod rolling_reboot;
@@ -78,7 +81,9 @@ mod vm;
 mod vm_actions;
 mod vm_image;
 mod volume;
+mod workflow;
 
+pub use self::availability::{Available, PortSetting};
 use self::common::Tables;
 use self::context::Cx;
 pub use self::generation::{begin_generation, restore};
@@ -116,8 +121,12 @@ pub fn apply(state: &mut State, entry: &Entry) -> Applied {
     let (actor, seen) = (&proposal.actor, proposal.seen);
     let rules = entry.rules;
     let common = Tables::of(state);
+    let vms_before = workflow::watched_vms(state);
     let mut cx = Cx { state, at, actor, seen, revision, rules, events: Vec::new() };
     let result = cx.dispatch(&proposal.command);
+    if let Ok(outcome) = &result {
+        cx.follow_workflows(&proposal.command, outcome, vms_before.as_ref());
+    }
     let events: Vec<_> = cx.events.into_iter().map(Shared::new).collect();
     if common.is_some_and(|before| !before.are_those_of(state)) {
         state.cells.common_changed = revision;
@@ -269,7 +278,7 @@ impl Cx<'_> {
             Command::ResizeVm(c) => self.resize_vm(c),
             Command::ResizeCellVm(c) => self.resize_cell_vm(c),
             Command::ReportHardware(c) => self.report_hardware(c),
-            Command::BeginRestore(c) => self.begin_restore(c),
+            Command::BeginRestore(c) => self.begin_restore_in_place(c),
             Command::CloseRestore(c) => self.close_restore(c),
             Command::AdvanceOperation(c) => self.advance_operation(c),
             Command::CancelOperation(c) => self.cancel_operation(c),
@@ -336,7 +345,9 @@ impl Cx<'_> {
             Command::ChangeFleet(c) => self.change_fleet(c),
             Command::EjectIso(c) => self.eject_iso(c),
             Command::ChangeShutdown(c) => self.change_shutdown(c),
+            Command::ChangeDownload(c) => self.change_download(c),
             Command::ChangeRisks(c) => self.change_risks(c),
+            Command::ChangeWorkflow(c) => self.change_workflow(*c),
         }
     }
 }

@@ -10,6 +10,7 @@ mod cell;
 mod cluster;
 mod copy;
 mod disk_snapshot;
+mod download;
 mod encoding;
 mod fleet;
 mod group;
@@ -34,6 +35,7 @@ mod version;
 mod vm;
 mod vm_actions;
 mod volume;
+mod workflow;
 
 use serde::{Deserialize, Serialize};
 
@@ -47,7 +49,8 @@ pub use self::alert::{
     ReportQuorumLoss, SetAlertPolicy,
 };
 pub use self::backup::{
-    BackupChange, BackupReport, BackupRequest, Checked, NewRepository, ScheduleCause, TurnEnd,
+    BackupChange, BackupReport, BackupRequest, Checked, NewRepository, ScheduleCause, SiteRestoreChange,
+    SiteRestoreStep, TurnEnd,
 };
 pub use self::cell::{
     AddCell, CellVmReport, ChooseCells, ChosenCell, CopyCommon, CreateCellVms, DeleteCellVm, LendQuota,
@@ -62,6 +65,7 @@ pub use self::disk_snapshot::{
     CreateSnapshot, DeleteSnapshot, NewSchedule, RestoreSnapshot, RunSnapshotSchedule, SetSnapshotSchedule,
     SnapshotCaptured, SnapshotRemoved,
 };
+pub use self::download::{ChangeDownload, DownloadChange};
 pub use self::fleet::{FleetChange, NewRollout, RolloutChange, SiteChange, SiteReport};
 pub use self::group::{CreateGroup, DeleteGroup, UpdateGroup};
 pub use self::image::{CreateImage, QueueImage, ReportImage, UpdateImage};
@@ -103,6 +107,7 @@ pub use self::volume::{
     AttachVolume, CreateLocalVolume, CreateVolume, CreateVolumeFromImage, DeleteVolume, DetachVolume,
     ReportVolume, ResizeVolume, VolumeReport,
 };
+pub use self::workflow::WorkflowChange;
 use crate::records::flavor::Size;
 use crate::values::id::{ClusterId, FlavorId, ImageId, Incarnation, NodeId, Revision, Timestamp};
 use crate::values::version::RULES;
@@ -344,6 +349,8 @@ pub enum Command {
     EjectIso(EjectIso),
     ChangeShutdown(ShutdownChange),
     ChangeRisks(RiskChange),
+    ChangeDownload(ChangeDownload),
+    ChangeWorkflow(WorkflowChange),
 }
 
 /// Names the cluster and its first node. Refused when the cluster already has a name.

@@ -15,12 +15,14 @@ mod values;
 pub use apply::{Applied, apply, apply_hypothetically, begin_generation, changed_metadata, restore};
 pub use command::{Actor, Command, Entry, IdempotencyKey, Proposal};
 pub use records::description;
+pub use records::download;
 pub use records::{
     access, aggregate, cell, cell_vm, cluster_policy, condition, device_request, disk, flavor, free_capacity,
     group, guest, host_devices, image, migration_facts, network, node, openstack, operation, policy, port,
     project, scheduling, token_expiry, vm, volume,
 };
 pub use rules::hypervisors;
+pub use rules::lost_disks;
 pub use rules::{actions, extra_specs, feasible, migration, names, quota, required_node, resize};
 pub use rules::{power, power_setup};
 pub use state::event::Event;
@@ -46,3 +48,4 @@ pub use {records::rolling_reboot, rules::rebootable, rules::switch_off};
 pub use {records::rollout, records::site, rules::image_holders, rules::link, rules::rollouts};
 pub use {records::security_group, rules::firewall, rules::reachability};
 pub use {records::shutdown, rules::guests};
+pub use {records::workflow, rules::workflows};

@@ -9,6 +9,7 @@ mod copies;
 mod description;
 mod disk_snapshots;
 pub mod disks;
+mod downloads;
 pub mod event;
 mod flavors;
 pub mod fleet;
@@ -38,6 +39,7 @@ pub mod table;
 mod trash;
 mod volumes;
 pub mod window;
+pub mod workflows;
 
 pub use replicated::{Cluster, Leadership, State};
 pub use trash::{Disposal, TRASH_VERSION};

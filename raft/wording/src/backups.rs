@@ -119,4 +119,55 @@ pub const TEXTS: &[(&str, &str)] = &[
     ("alert_repository_deleted", "backup repository {name} was removed from the cluster"),
     ("alert_backups_not_failing", "the backups of VM {vm} are no longer failing"),
     ("alert_drills_not_failing", "the drills of VM {vm} are no longer failing"),
+    (
+        "lost_vm_empty",
+        "VM {vm} has lost its disks, and awaits its restore. {advice}. To give the data up instead, run \
+         `holm vm accept-loss {vm}`",
+    ),
+    (
+        "lost_vm_new_disk",
+        "VM {vm} has lost its disks, and its new disk lacks their data. {advice}. To give that data up \
+         instead, run `holm vm accept-loss {vm}`",
+    ),
+    (
+        "lost_vm_restoring",
+        "VM {vm} has lost its disks, and its restore has not finished. Follow it with `holm operation \
+         wait {operation}`",
+    ),
+    (
+        "advice_restore_backup",
+        "To get the data back, run `holm backup restore {backup} --name {vm}{project|project option}`",
+    ),
+    (
+        "advice_replace_from_backup",
+        "To get the data back, stop the VM and run `holm backup restore {backup} --replace-disk --name \
+         {vm}{project|project option}`",
+    ),
+    (
+        "advice_salvage_backup",
+        "All its backups are damaged. To get the readable data, run `holm backup restore {backup} \
+         --salvage --name salvaged{project|project option}`",
+    ),
+    (
+        "advice_restore_files",
+        "The VM was backed up to files. Stop it if it runs, and give their folder to `holm vm restore \
+         FOLDER --replace-disk --name {vm}{project|project option}`",
+    ),
+    ("advice_no_backup", "The cluster has no record of a backup of this VM"),
+    (
+        "advice_root_from_backup",
+        "Check the node's storage, because the fault ends when the file is back. If the guest still runs, \
+         save its data from inside the guest first. {advice}. A snapshot or an item of `holm trash list` \
+         may have the disk. `holm vm rebuild {vm}` gives it a new disk without its data",
+    ),
+    (
+        "advice_volume_from_backup",
+        "Check the node's storage, because the fault ends when the file is back. {advice}. A snapshot may \
+         have the volume. To continue without it, run `holm vm detach {vm} {volume}`",
+    ),
+    (
+        "site_restore_running",
+        "the site is already being restored with other options. Wait for that with `holm operation wait \
+         {operation}`",
+    ),
 ];

@@ -97,6 +97,10 @@ pub const TEXTS: &[(&str, &str)] = &[
     ("move_vm_deleted", "the VM was deleted in its cell"),
     ("move_vm_deleting", "the VM is being deleted"),
     ("move_target_down", "the target cell does not respond"),
+    (
+        "move_target_outdated",
+        "the target cell needs Holm 0.5.0 or later. Upgrade its nodes, run `holm cluster upgrade` there, and repeat the move",
+    ),
     ("move_copy_deleted", "the copy of the VM was deleted in the target cell"),
     ("move_vm_changed", "the VM was changed in its cell during the move"),
     ("move_vm_started", "the VM was started as the move began. Repeat the move"),

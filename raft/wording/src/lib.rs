@@ -13,6 +13,7 @@ mod copy_placement;
 mod descriptions;
 mod destinations;
 mod disks;
+mod field_text;
 mod fields;
 mod filters;
 mod fleet;
@@ -46,6 +47,7 @@ use holm_model::message::Templates;
 use holm_model::version::rules_of;
 use holm_model::{Message, State};
 
+pub use self::field_text::{amount, continues_name, with_units};
 pub use self::problems::Topic;
 pub use self::styles::shell_word;
 

@@ -2,6 +2,18 @@
 
 pub const TEXTS: &[(&str, &str)] = &[
     (
+        "download_committing",
+        "the file is complete, and is being imported. Wait for the image, and then delete it",
+    ),
+    (
+        "too_many_downloads",
+        "the cluster already has {max} unfinished downloads. Wait for one, or cancel one. `holm operation list` lists them",
+    ),
+    (
+        "vm_awaits_download",
+        "VM `{vm}` was already requested, and will be created when its image has arrived. Run `holm operation wait {operation}`",
+    ),
+    (
         "operation_finished",
         "operation {operation} has already finished with the state `{state}`. `holm operation show {operation}` shows its result",
     ),
@@ -12,6 +24,22 @@ pub const TEXTS: &[(&str, &str)] = &[
          {operation} --force`",
     ),
     ("restore_needs_vm_off", "VM `{vm}` is not off. Stop it with `holm vm stop {vm}`"),
+    (
+        "restore_advice_to_wait",
+        "Wait with `holm operation wait {operation}`, or give up with `holm operation cancel {operation}`",
+    ),
+    (
+        "restored_vm_not_started",
+        "VM {vm} has its restored disks and settings, but was not seen running: {cause}. Check it with `holm vm show {vm}`",
+    ),
+    (
+        "restored_disks_left",
+        "VM {vm} left node `{node}` before it was seen running, and no longer has its restored disks. Restore it again",
+    ),
+    ("start_after_shutdown", "the cluster is shut down, and starts the VM when it returns"),
+    ("start_interrupted", "the VM was stopped"),
+    ("start_not_admitted", "the failover capacity was not checked. Start the VM yourself"),
+    ("start_not_awaited", "`{by}` cancelled the wait for its start"),
     ("restoring_from", "from VM {source}"),
     ("restore_unfinished", "the restore of VM `{vm}` is unfinished. {advice}"),
     (

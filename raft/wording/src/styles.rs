@@ -43,13 +43,13 @@ fn capitalised(text: &str) -> String {
 }
 
 /// The duration in the largest unit that divides it.
-fn duration(seconds: i128) -> String {
+pub fn duration(seconds: i128) -> String {
     let unit = UNITS.into_iter().find(|(length, _)| seconds > 0 && seconds % length == 0);
     let (length, name) = unit.unwrap_or((1, "second"));
     count(seconds / length, name)
 }
 
-fn count(number: i128, noun: &str) -> String {
+pub fn count(number: i128, noun: &str) -> String {
     format!("{number} {noun}{}", if number == 1 { "" } else { "s" })
 }
 

@@ -75,3 +75,27 @@ fn an_unknown_code_is_shown_with_its_arguments() {
     assert_eq!(empty.render(&codes::mac_in_use(&"52:54", &"web")), "mac in use (mac: 52:54; vm: web)");
     assert_eq!(empty.render(&codes::last_node()), "last node");
 }
+
+#[test]
+fn every_own_sentence_is_a_code() {
+    for code in crate::field_text::OWN_SENTENCES {
+        assert!(TEMPLATES.get(code).is_some(), "{code}");
+    }
+}
+
+#[test]
+fn amounts_get_the_largest_unit() {
+    for (field, value, shown) in [
+        ("ttl_s", 315_360_000, "10 years"),
+        ("lease_ttl_ms", 0, "0 seconds"),
+        ("lease_ttl_ms", 1, "1 millisecond"),
+        ("lease_ttl_ms", 8400, "8.4 seconds"),
+        ("lease_ttl_ms", 600_000, "10 minutes"),
+        ("bandwidth_bytes_per_s", 65_536, "64 KiB/s"),
+        ("memory_mib", 16_777_216, "16 TiB"),
+        ("disk_gib", 0, "0 GiB"),
+        ("count", 60, "60"),
+    ] {
+        assert_eq!(crate::amount(field, value), shown);
+    }
+}

@@ -39,7 +39,8 @@ pub const TEXTS: &[(&str, &str)] = &[
     ("volume_being_deleted", "volume `{volume}` is being deleted"),
     (
         "volume_lost",
-        "volume `{volume}` was lost when its node `{node}` was removed. Detach the volume if a VM has it, and run \
+        "volume `{volume}` was lost when its node `{node}` was removed. A restore of its VM brings it back. \
+         Otherwise, detach the volume if a VM has it, and run \
          `holm volume delete {volume} --delete-data`",
     ),
     (
@@ -77,7 +78,7 @@ pub const TEXTS: &[(&str, &str)] = &[
     ("vm_volume_stored_on", "its volume `{volume}` is stored on node `{node}`"),
     (
         "vm_volume_lost",
-        "its volume `{volume}` was lost with node `{node}`. To continue without the volume, run \
+        "its volume `{volume}` was lost with node `{node}`. Restore a backup that contains it. To continue without the volume, run \
          `holm vm detach {vm} {volume}`",
     ),
     ("vm_needs_other_node", "the VM cannot run on this node, because {reason}"),

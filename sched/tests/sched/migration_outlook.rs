@@ -300,6 +300,15 @@ fn no_vm_is_evicted_for_capacity_that_a_migration_will_free() {
 }
 
 #[test]
+fn all_migrations_of_a_rebalance_are_due_at_once() {
+    let mut cluster = Cluster::of(&[MEDIUM; 6]);
+    (0..12).for_each(|n| _ = cluster.small_on(1 + n % 3));
+    let policy = Policy::default();
+    let plan = rebalance_by(&cluster.state, &policy, Bounds { max_moves: 6, min_gain: 1 }, Method::Migrate);
+    assert_eq!(due(&cluster.state, &policy, &plan).len(), 6);
+}
+
+#[test]
 fn rebalance_by_migration_moves_running_pinned_vms_once() {
     let mut cluster = Cluster::of(&[MEDIUM; 2]);
     (0..4).for_each(|_| _ = cluster.small_on(1));

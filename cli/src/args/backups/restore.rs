@@ -6,18 +6,22 @@ use crate::args::value::BoundedWait;
 
 #[derive(Debug, Args)]
 pub struct Restore {
-    /// The name of a VM for its newest intact backup, or the id of a backup.
+    /// The name of a VM for its newest intact backup, or the id of a backup. The VM stays in the project of the backup,
+    /// unless you add --project.
     #[arg(value_name = "VM|ID", required_unless_present = "all")]
     pub backup: Option<String>,
-    /// Restore every VM of every project that is missing or has lost its node. The record of a lost VM is replaced.
+    /// Restore every VM of every project that is missing or has lost its node.
     #[arg(long, conflicts_with_all = ["backup", "name", "replace_disk", "node"])]
     pub all: bool,
     /// The name of the VM to create, or to overwrite with --replace-disk [default: the name in the backup].
     #[arg(long, value_name = "NAME")]
     pub name: Option<String>,
-    /// Overwrite the root disk and the local volumes of the existing VM. The VM must be off.
+    /// Overwrite the root disk and the local volumes of the existing VM. The VM must be off, unless you add --stop.
     #[arg(long)]
     pub replace_disk: bool,
+    /// With --replace-disk, shut the VM down first.
+    #[arg(long, requires = "replace_disk", conflicts_with = "all")]
+    pub stop: bool,
     /// Use only the backups in this repository.
     #[arg(long, value_name = "NAME")]
     pub repository: Option<String>,

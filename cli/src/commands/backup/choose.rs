@@ -54,7 +54,7 @@ async fn find(
 }
 
 /// Chooses among the backups of one VM, and warns about each newer one that is damaged.
-pub fn newest_intact(mut backups: Vec<Backup>) -> Result<Backup, Error> {
+fn newest_intact(mut backups: Vec<Backup>) -> Result<Backup, Error> {
     // Sequence numbers order the backups within a repository, and only dates can do that between repositories.
     backups.sort_by_key(|backup| std::cmp::Reverse(backup.sequence));
     let is_first_intact = |backup: &&Backup| {

@@ -100,8 +100,11 @@ fn check_is_ours(file: &Path) -> Result<(), Error> {
 pub fn verify(global: &Global, typed: &backup::BackupVerb) -> Result<(), Error> {
     let backup::BackupVerb::Verify { file, passphrase_file } = typed;
     let bytes = fs::read(file).map_err(Error::file("read", file))?;
-    let passphrase = ask(passphrase_file.as_deref(), false)?;
-    let content = Backup::open(&bytes, &passphrase).map_err(|error| unusable(file, &error))?;
+    let content = match Backup::downloaded(&bytes) {
+        Some(backup) => backup,
+        None => Backup::open(&bytes, &ask(passphrase_file.as_deref(), false)?),
+    };
+    let content = content.map_err(|error| unusable(file, &error))?;
     Output::new(global.output).one(&Content::of(&content, file, bytes.len()))
 }
 

@@ -1,5 +1,5 @@
 //! `holm cluster rebalance`: shows the plan, and begins it with `--apply`. Migrations are followed to their end, and the
-//! rest of the plan is then requested, because the cluster begins only a few moves at a time.
+//! rest of the plan is then requested, because a move that depends on another cannot be queued before that one has ended.
 
 use std::time::Duration;
 

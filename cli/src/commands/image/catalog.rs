@@ -43,6 +43,17 @@ pub fn complete(typed: &Import) -> Result<Import, Error> {
     Ok(typed)
 }
 
+/// Whether `--image` names a missing image of the catalogue, and this machine has neither a mirror nor a file for it.
+pub async fn is_for_cluster(cx: &Context, typed: &str, mirror: &Mirror) -> Result<bool, Error> {
+    if catalog::find(typed).is_none()
+        || mirror.places.iter().any(|it| !it.is_empty())
+        || Path::new(typed).exists()
+    {
+        return Ok(false);
+    }
+    Ok(cx.client.find::<Image>(&path::of("images", &stored_name(typed), "")?).await?.is_none())
+}
+
 /// The name of the stored image that `--image` refers to. An image from the catalogue is imported if the project does not have it.
 ///
 /// # Errors

@@ -1,10 +1,9 @@
 //! `holm node maintenance`: a drain before the work on a host, and the return of its VMs afterwards.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use holm_api::{BeginMaintenance, DisplacedVm, DrainProgress, MigrateVm, Node, Operation};
+use holm_api::{BeginMaintenance, DrainProgress, Node, Operation};
 use hyper::Method;
-use tokio::time::sleep;
 
 use super::drain::{self, LIMIT};
 use crate::args::node::{Drain, DrainOptions, Maintenance, Switch};
@@ -13,10 +12,8 @@ use crate::commands::vm::seconds;
 use crate::commands::{Context, operation};
 use crate::error::Error;
 use crate::output::record::drain::{drain_warning, snapshot_losses};
+use crate::output::record::operation::accepted;
 use crate::output::{text, warn};
-
-/// The pause between two checks of a copy that is catching up.
-const PAUSE: Duration = Duration::from_secs(1);
 
 pub async fn run(cx: &Context, typed: &Maintenance) -> Result<(), Error> {
     let how = typed.how;
@@ -37,6 +34,7 @@ pub async fn run(cx: &Context, typed: &Maintenance) -> Result<(), Error> {
             "--reason, --timeout, --pinned, --migrate and --dry-run can be used only with `on`",
             format!("run `holm node maintenance {} off` without these options", typed.node),
         )),
+        Switch::Off if typed.return_vms => Box::pin(return_vms(cx, typed)).await,
         Switch::Off => Box::pin(end(cx, typed)).await,
     }
 }
@@ -81,10 +79,6 @@ async fn end(cx: &Context, typed: &Maintenance) -> Result<(), Error> {
         },
         Err(error) => return Err(error),
     };
-    if typed.return_vms {
-        cx.output.tell(&sentence);
-        return Box::pin(return_vms(cx, &node)).await;
-    }
     let offer = match node.displaced_vms.len() {
         0 => String::new(),
         count => format!("\nTo migrate {} back, run `{}`", text::count(count, "VM"), return_command(&node)),
@@ -100,63 +94,13 @@ async fn read(cx: &Context, node: &str) -> Result<Node, Error> {
     cx.client.get(&path::of("nodes", node, "")?).await
 }
 
-/// Gives each VM one attempt, as a rolling reboot does.
-async fn return_vms(cx: &Context, node: &Node) -> Result<(), Error> {
-    let mut failures = Vec::new();
-    for vm in &node.displaced_vms {
-        match Box::pin(return_vm(cx, &node.name, vm)).await {
-            Ok(()) => {}
-            Err(error @ (Error::Failed { .. } | Error::Problem(_))) => {
-                failures.push(format!("{}: {error}", vm.name))
-            }
-            Err(error) => return Err(error),
-        }
-    }
-    if !failures.is_empty() {
-        let count = text::count(failures.len(), "VM");
-        return Err(Error::Failed {
-            detail: format!("{count} did not return to {}:\n  {}", node.name, failures.join("\n  ")),
-            hint: Some(format!(
-                "to try again, run `{}`. If a VM cannot migrate live, run `holm vm migrate VM --node {} --cold`",
-                return_command(node),
-                node.name
-            )),
-        });
-    }
-    let sentence = match node.displaced_vms.len() {
-        0 => format!("the cluster has no record of VMs that could return to {}", node.name),
-        count => format!("{} returned to {}", text::count(count, "VM"), node.name),
+async fn return_vms(cx: &Context, typed: &Maintenance) -> Result<(), Error> {
+    let target = path::of("nodes", &typed.node, "/return-vms")?;
+    let begun: Operation = cx.client.write(Method::POST, &target, &(), "holm operation list").await?;
+    let Some(limit) = typed.wait.up_to(Duration::MAX) else {
+        return cx.output.done(&begun, &accepted(&begun));
     };
-    cx.output.done(&read(cx, &node.name).await?, &sentence)
-}
-
-async fn return_vm(cx: &Context, node: &str, vm: &DisplacedVm) -> Result<(), Error> {
-    let when = if vm.awaits_copy { " when its copy has caught up" } else { "" };
-    cx.output.tell(&format!("{}: migrating to {node}{when}", vm.name));
-    let start = Instant::now();
-    loop {
-        let displaced = read(cx, node).await?.displaced_vms;
-        let Some(now) = displaced.iter().find(|other| other.id == vm.id) else { return Ok(()) };
-        if !now.awaits_copy || start.elapsed() >= LIMIT {
-            break;
-        }
-        // The wait for an earlier migration has taken over the signal.
-        tokio::select! {
-            () = sleep(PAUSE) => {}
-            _ = tokio::signal::ctrl_c() => {
-                let detail = format!("you interrupted the wait for the copy of VM {}", vm.name);
-                return Err(Error::OutcomeUnknown { detail, hint: Some("to continue, repeat the command".into()) });
-            }
-        }
-    }
-    let (target, look) =
-        (path::of("vms", &vm.id.to_string(), "/migrate")?, format!("holm vm show {}", vm.name));
-    let body = MigrateVm {
-        node: Some(node.to_owned()),
-        cold: false,
-        max_pause_ms: None,
-        bandwidth_bytes_per_s: None,
-    };
-    let begun: Operation = cx.client.write(Method::POST, &target, &body, &look).await?;
-    operation::wait::until_succeeded(cx, begun, Duration::MAX).await.map(drop)
+    let done = operation::wait::until_succeeded(cx, begun, limit).await?;
+    cx.output
+        .done(&read(cx, &typed.node).await?, &done.result.map(|result| result.message).unwrap_or_default())
 }

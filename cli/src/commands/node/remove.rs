@@ -29,15 +29,16 @@ pub async fn run(cx: &Context, typed: &Remove) -> Result<(), Error> {
     let lost = match lost.as_slice() {
         [] => String::new(),
         names => format!(
-            ". These VMs lost their disks: {}. Use `holm backup restore --all` or `holm vm restore` to restore their \
-             backups, or `holm vm start` to rebuild a VM from its image",
+            ". These VMs lost their disks: {}. Restore them before you start them. `holm backup restore --all` uses \
+             the repositories, and `holm vm show NAME` names the backup of one VM",
             names.join(", ")
         ),
     };
     let lost_volumes = match volumes.as_slice() {
         [] => String::new(),
         names => format!(
-            ". These volumes are lost: {}. Detach them, and delete them with `holm volume delete NAME --delete-data`",
+            ". These volumes are lost: {}. A restore of their VMs brings them back. Otherwise, detach them and \
+             delete them with `holm volume delete NAME --delete-data`",
             names.join(", ")
         ),
     };

@@ -13,7 +13,7 @@ use crate::client::events::Events;
 use crate::commands::Context;
 use crate::error::Error;
 use crate::output::record::operation::{progress, short_id, summary};
-use crate::output::{note, text};
+use crate::output::{note, text, warn};
 use crate::progress::Progress;
 
 /// The time between two reads doubles from this value up to [`POLL`].
@@ -27,6 +27,7 @@ const LINE_EVERY: Duration = Duration::from_secs(30);
 pub async fn run(cx: &Context, typed: &Wait) -> Result<(), Error> {
     let operation = read(cx, &typed.target.operation, typed.target.cell.as_deref()).await?;
     let done = until_succeeded(cx, operation, typed.timeout.unwrap_or(Duration::MAX)).await?;
+    warn(&done.warnings);
     cx.output.done(&done, &summary(&done))
 }
 

@@ -5,7 +5,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use holm_api::site::SiteSource;
-use holm_api::{catalog, user_data};
+use holm_api::user_data;
 use holm_site_file::{FILE_BYTES_MAX, Parsed, Record, Site};
 
 use crate::args::image::{Import, Mirror};
@@ -79,11 +79,11 @@ impl SiteFile {
         self.source.clone()
     }
 
-    /// Adds the file's name to a refusal that begins with a line.
+    /// Adds the file's name to a refusal of its contents, which names no field of the request.
     pub fn about(&self, error: Error) -> Error {
         match &error {
             Error::Problem(problem)
-                if problem.detail.starts_with("line ") || problem.detail.starts_with("for cell ") =>
+                if problem.code == holm_api::Code::InvalidField && problem.field.is_none() =>
             {
                 error.about(&self.name)
             }
@@ -123,7 +123,7 @@ impl SiteFile {
             let Some(source) = image.source.as_ref().filter(|_| is_missing(&image.name)) else { continue };
             let mirrors = std::env::var("HOLM_IMAGE_MIRROR").unwrap_or_default();
             let typed = Import {
-                source: if is_path(source) {
+                source: if image.path().is_some() {
                     self.dir.join(source).display().to_string()
                 } else {
                     source.clone()
@@ -149,7 +149,7 @@ impl SiteFile {
     pub async fn check_sources(&self, cx: &Context, site: &Site) -> Result<(), Error> {
         for declared in &site.records {
             let Record::Image(image) = &declared.record else { continue };
-            let Some(source) = image.source.as_ref().filter(|source| is_path(source)) else { continue };
+            let Some(source) = image.path() else { continue };
             let stored = cx
                 .client
                 .find::<holm_api::Image>(&crate::client::path::of("images", &image.name, "")?)
@@ -173,8 +173,4 @@ impl SiteFile {
         }
         Ok(())
     }
-}
-
-fn is_path(source: &str) -> bool {
-    !source.contains("://") && !catalog::is_catalog_name(source)
 }

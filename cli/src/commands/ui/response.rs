@@ -57,6 +57,8 @@ fn problem(code: Code, detail: String, hint: &str) -> Response<Body> {
         quota: None,
         message_code: None,
         message_args: None,
+        field_error: None,
+        next_actions: Vec::new(),
     };
     json(problem.status, MEDIA_TYPE, &problem)
 }

@@ -46,7 +46,9 @@ pub async fn clone(cx: &Context, typed: &typed::CloneVm) -> Result<(), Error> {
 pub async fn until_filled(cx: &Context, begun: Operation, limit: Duration) -> Result<(), Error> {
     let new = path::of("vms", &begun.target.id.to_string(), "")?;
     let Err(error) = operation::wait::until_succeeded(cx, begun, limit).await else { return Ok(()) };
-    if let (Error::Failed { .. }, Ok(Some(vm))) = (&error, cx.client.find::<Vm>(&new).await) {
+    if let (Error::Failed { .. }, Ok(Some(vm))) = (&error, cx.client.find::<Vm>(&new).await)
+        && vm.status == holm_api::VmStatus::Deleting
+    {
         let _ = wait::until_gone(cx, vm, REMOVAL).await;
     }
     Err(error)

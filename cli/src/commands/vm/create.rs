@@ -10,7 +10,7 @@ use hyper::Method;
 use serde::de::DeserializeOwned;
 
 use super::wait::{self, Goal};
-use super::{copies, iso, networks, password, set, user_data};
+use super::{copies, download, iso, networks, password, set, user_data};
 use crate::args::vm_create::{Create, OnNoHost as Typed};
 use crate::client::path;
 use crate::commands::{Context, image, ssh_keys};
@@ -28,6 +28,15 @@ pub async fn run(cx: &Context, typed: Create) -> Result<(), Error> {
     path::of("vms", &typed.name, "")?;
     let mirror = typed.mirror.clone();
     let mut body = request(typed)?;
+    if !dry_run
+        && image::catalog::is_for_cluster(cx, &body.image, &mirror).await?
+        && let Some((mut vms, failed)) = Box::pin(download::create(cx, &body)).await?
+    {
+        return match body.count {
+            Some(_) => Box::pin(many(cx, vms, failed, goal, Instant::now(), limit)).await,
+            None => Box::pin(one(cx, vms.remove(0), goal, Instant::now(), limit)).await,
+        };
+    }
     if body.iso.is_some() {
         Box::pin(iso::complete(cx, &mut body, dry_run)).await?;
     } else {
@@ -43,10 +52,15 @@ pub async fn run(cx: &Context, typed: Create) -> Result<(), Error> {
     if body.count.is_some() {
         let created: CreatedVms = send(cx, TARGET, &body, "holm vm list").await?;
         user_data::warn_of_others(body.user_data.as_deref(), &created.warnings);
-        return Box::pin(many(cx, created, goal, start, limit)).await;
+        let failed = refusals(&created);
+        return Box::pin(many(cx, created.items, failed, goal, start, limit)).await;
     }
     let vm: Vm = send(cx, TARGET, &body, &look).await?;
     user_data::warn_of_others(body.user_data.as_deref(), &vm.warnings);
+    Box::pin(one(cx, vm, goal, start, limit)).await
+}
+
+async fn one(cx: &Context, vm: Vm, goal: Goal, start: Instant, limit: Option<Duration>) -> Result<(), Error> {
     let Some(limit) = limit else {
         return cx.output.done(&vm, &format!("VM {} accepted ({})", vm.name, vm.status));
     };
@@ -163,15 +177,15 @@ fn sentence(vm: &Vm, took: Duration) -> String {
 /// Waits for the created VMs one after another; a VM that fails does not hide the others.
 async fn many(
     cx: &Context,
-    created: CreatedVms,
+    vms: Vec<Vm>,
+    mut failed: Option<Error>,
     goal: Goal,
     start: Instant,
     limit: Option<Duration>,
 ) -> Result<(), Error> {
-    let mut failed = refusals(&created);
-    let mut ended = Vec::with_capacity(created.items.len());
+    let mut ended = Vec::with_capacity(vms.len());
     let mut limit = limit;
-    for vm in created.items {
+    for vm in vms {
         let Some(left) = limit.map(|limit| limit.saturating_sub(start.elapsed())) else {
             ended.push(vm);
             continue;

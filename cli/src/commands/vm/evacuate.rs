@@ -2,8 +2,9 @@
 
 use std::time::Instant;
 
+use holm_api::evacuation::{EvacuateVms, EvacuatedVms};
 use holm_api::vm::EvacuateVm;
-use holm_api::{Availability, Vm, VmListQuery, VmStatus};
+use holm_api::{Availability, Code, Vm, VmListQuery, VmStatus};
 use hyper::Method;
 
 use super::wait::{self, Goal};
@@ -13,6 +14,7 @@ use crate::client::path;
 use crate::commands::Context;
 use crate::commands::named::{self, ResolvedName};
 use crate::error::Error;
+use crate::output::warn;
 
 pub async fn run(cx: &Context, typed: &Evacuate) -> Result<(), Error> {
     let (start, limit) = (Instant::now(), typed.wait.limit());
@@ -25,13 +27,22 @@ pub async fn run(cx: &Context, typed: &Evacuate) -> Result<(), Error> {
         }
     };
     let body = EvacuateVm { confirm_node_off: typed.confirm_node_off };
-    for ResolvedName { id, name, .. } in which(cx, typed).await? {
+    let mut unsent = which(cx, typed).await?;
+    if let Some(all) = send_together(cx, typed, &unsent).await? {
+        for refusal in all.refused {
+            refuse(Error::Failed { detail: refusal.detail, hint: refusal.hint });
+        }
+        accepted.extend(all.items);
+        unsent.clear();
+    }
+    for ResolvedName { id, name, .. } in unsent {
         let target = path::of("vms", &id, "/evacuate")?;
         match cx.client.write::<Vm>(Method::POST, &target, &body, &format!("holm vm show {name}")).await {
             Ok(vm) => accepted.push(vm),
             Err(error) => refuse(error),
         }
     }
+    accepted.iter().for_each(|vm| warn(&vm.warnings));
     for vm in accepted {
         let Some(limit) = limit.filter(|_| vm.status == VmStatus::Build) else {
             cx.output.done(&vm, &format!("VM {} is evacuated ({})", vm.name, vm.status))?;
@@ -46,6 +57,27 @@ pub async fn run(cx: &Context, typed: &Evacuate) -> Result<(), Error> {
         }
     }
     refused.map_or(Ok(()), Err)
+}
+
+/// Evacuates the VMs of a node with one request. None for named VMs, which may be in cells, and with an older daemon.
+async fn send_together(
+    cx: &Context,
+    typed: &Evacuate,
+    vms: &[ResolvedName],
+) -> Result<Option<EvacuatedVms>, Error> {
+    if typed.node.is_none() || vms.len() < 2 {
+        return Ok(None);
+    }
+    let vms = vms.iter().map(|vm| vm.id.parse().expect("a listed VM has a UUID")).collect();
+    let body = EvacuateVms { vms, confirm_node_off: typed.confirm_node_off };
+    match cx
+        .client
+        .write::<EvacuatedVms>(Method::POST, "/v1/evacuations", &body, "holm vm list --all-projects")
+        .await
+    {
+        Err(Error::Problem(problem)) if problem.code == Code::NoSuchRoute => Ok(None),
+        response => response.map(Some),
+    }
 }
 
 /// The VMs to evacuate.

@@ -1,167 +1,154 @@
-//! `holm vm restore`: begins an operation in the cluster, sends the disk, starts the VM, and closes the restore.
+//! `holm vm restore`: chooses a backup in a folder, sends its record, its images and its disks, and waits.
 //!
-//! The cluster keeps the VM off until the disk has arrived. Every step follows from the VM's record, so the same command
-//! continues a restore at whichever step it was interrupted.
+//! The cluster plans and completes the restore. It also recognises a repeated request, and continues the same operation.
 
 mod abandon;
-mod begin;
 mod choose;
-mod create;
 mod disk;
-mod fetch;
-mod identity;
+mod follow;
 mod images;
-mod settings;
+mod old_cluster;
 mod source;
-mod volumes;
 
+use std::path::Path;
 use std::time::Instant;
 
-use holm_api::restore::{loss_warning, unbootable_warning};
-use holm_api::vm::Power;
-use holm_api::{Code, Vm, VmBackup, VmStatus};
+use holm_api::backups::{Backup, PLACE_PREFIX, RestoreBackup};
+use holm_api::restores::{CreateRestore, RestorePlan, RestoreUpload};
+use holm_api::{Code, Operation, Vm};
 use hyper::Method;
 
-use self::begin::Begun;
-use self::source::Medium;
-pub use self::source::Source;
-use super::wait::{self, Goal};
+use self::choose::Destination;
+use self::source::Source;
+use crate::args::value::BoundedWait;
 use crate::args::vm_backup::Restore;
 use crate::client::path;
 use crate::commands::Context;
+use crate::commands::vm::backup::catalog::Entry;
 use crate::error::Error;
-use crate::output::{self, text};
+use crate::output::{self, Output};
+
+const LOOK: &str = "holm operation list";
 
 pub async fn run(cx: &Context, typed: &Restore) -> Result<(), Error> {
     if let Some(vm) = &typed.abandon {
         return Box::pin(abandon::run(cx, vm)).await;
     }
     let from = typed.from.as_deref().expect("the parser requires a backup without --abandon");
-    Box::pin(from_source(cx, typed, Source::open(cx, from).await?)).await
+    let Restore { replace_disk, off, from_vm, .. } = *typed;
+    let (name, node) = (typed.name.clone(), typed.node.clone());
+    let options = RestoreBackup { name, node, replace_disk, off, from_vm, ..RestoreBackup::default() };
+    if let Some(reference) = from.strip_prefix(PLACE_PREFIX).filter(|_| !Path::new(from).exists()) {
+        let backup: Backup = cx.client.get(&path::of("backups", reference, "")?).await?;
+        return Box::pin(from_repository(cx, &backup, &options, typed.wait)).await;
+    }
+    let source = Source::open(cx, from).await?;
+    let cx = &in_project(cx, &source.newest().project);
+    Box::pin(from_files(cx, typed, &source, options)).await.map_err(|error| explained(cx, error))
 }
 
-/// Restores as `typed` says, except that it reads `source`.
-pub async fn from_source(cx: &Context, typed: &Restore, source: Source) -> Result<(), Error> {
-    let started = Instant::now();
-    check_project(cx, typed, source.newest())?;
-    let begun = Box::pin(begin::run(cx, typed, &source)).await?;
-    let backup = &begun.entry.kept.backup;
-    if let Some(restore) = &begun.vm.restore {
-        output::note(&format!("the restore of VM {} is operation {}", begun.vm.name, restore.operation));
-        holm_api::restore::volume_warnings(backup, &begun.vm.name, restore).for_each(|text| warn(&text));
+/// Has the cluster restore a backup of one of its repositories.
+pub async fn from_repository(
+    cx: &Context,
+    backup: &Backup,
+    options: &RestoreBackup,
+    wait: BoundedWait,
+) -> Result<(), Error> {
+    let (cx, started) = (&in_project(cx, backup.project.as_ref().unwrap_or(&cx.project)), Instant::now());
+    let target = path::of("backups", &backup.reference(), "/restore")?;
+    let begun = cx.client.for_store().write(Method::POST, &target, options, LOOK).await;
+    let operation: Operation = begun.map_err(|error| explained(cx, error))?;
+    let followed = Box::pin(async {
+        follow::announce(&operation);
+        let Some(limit) = wait.limit() else { return follow::report_begun(cx, &operation).await };
+        Box::pin(follow::until_placed(cx, &operation, limit)).await?;
+        let vm = Box::pin(follow::until_done(cx, &operation, limit)).await?;
+        follow::report(cx, &vm, follow::taken_at(&operation), started)
+    });
+    follow::unless_interrupted(cx, &operation, followed).await
+}
+
+async fn from_files(
+    cx: &Context,
+    typed: &Restore,
+    source: &Source,
+    options: RestoreBackup,
+) -> Result<(), Error> {
+    let (started, here) = (Instant::now(), Destination::read(cx).await?);
+    let name = typed.name.as_ref().unwrap_or(&source.newest().vm.name);
+    let present: Option<Box<Vm>> = cx.client.find(&path::of("vms", name, "")?).await?;
+    let entry = choose::entry(source, &here, typed, present.as_deref())?;
+    let (record, body) = (&entry.kept.backup, request(source, entry, options));
+    let in_cell = present.as_ref().is_some_and(|vm| vm.cell.is_some()) && typed.replace_disk;
+    let target = if in_cell { path::of("vms", name, "/restore")? } else { "/v1/restores".to_owned() };
+    let plan: Box<RestorePlan> = cx.client.dry_run(&target, &body, LOOK, true).await?;
+    if !in_cell {
+        let cx = &for_project(cx, &plan.project);
+        Box::pin(images::send(cx, source, record, &plan.missing_images)).await?;
+        if !here.tracks_restores {
+            let vm = Box::pin(old_cluster::restore_untracked(cx, typed, source, entry, &body)).await?;
+            return follow::report(cx, &vm, &record.taken_at.0, started);
+        }
     }
-    let mut vm = match give_disk(cx, typed, &source, &begun).await {
-        Ok(vm) => vm,
-        Err(error) => return Err(Box::pin(abandon::after_failure(cx, &begun, error)).await),
+    let operation: Operation = cx.client.for_store().write(Method::POST, &target, &body, LOOK).await?;
+    if present.and_then(|vm| vm.restore).is_some_and(|restore| restore.operation == operation.id) {
+        output::note(&format!("continuing the restore of VM {name} as of {}", record.taken_at));
+    }
+    follow::announce(&operation);
+    let limit = typed.wait.limit();
+    Box::pin(follow::until_placed(cx, &operation, limit.unwrap_or(super::wait::PLACING))).await?;
+    let operation = Box::pin(disk::send_awaited(cx, source, entry, operation)).await?;
+    if plan.needs_client {
+        Box::pin(old_cluster::complete(cx, typed, record, follow::vm_of(cx, &operation).await?)).await?;
+    }
+    let vm = match limit {
+        Some(limit) => {
+            follow::unless_interrupted(cx, &operation, Box::pin(follow::until_done(cx, &operation, limit)))
+                .await?
+        }
+        None => follow::vm_of(cx, &operation).await?,
     };
-    // The losses come from the VM's record, so a command that continues an interrupted salvage reports them too.
-    let salvaged = vm.restore.clone().filter(|restore| !restore.losses.is_empty());
-    salvaged.iter().flat_map(|it| &it.losses).for_each(|lost| warn(&loss_warning(lost)));
-    if begun.created_vm {
-        vm = Box::pin(settings::complete(cx, backup, vm)).await?;
-    }
-    if matches!(source.medium, Medium::Repository(_))
-        && let Some(image) = Box::pin(images::missing_for_boot(cx, backup)).await?
-    {
-        warn(&unbootable_warning(&vm.name, &image));
-    } else if !typed.off && backup.was_on && salvaged.is_none() {
-        vm = start(cx, vm).await?;
-        if let Some(limit) = typed.wait.limit() {
-            vm = wait::until(cx, vm, Goal::Running, limit).await?;
-        }
-    }
-    if vm.restore.is_some() {
-        match abandon::close(cx, &vm).await {
-            Ok(closed) => vm = closed,
-            Err(error) => warn(&format!("the restore is complete, but its record was not closed: {error}")),
-        }
-    }
-    let (name, status, node) = (&vm.name, vm.status, vm.node.as_deref().unwrap_or("?"));
-    let (taken_at, took) = (&backup.taken_at, text::short(started.elapsed()));
-    if let Some(holm_api::Restore { operation, .. }) = salvaged {
-        return Err(Error::Failed {
-            detail: format!(
-                "VM {name} was restored as of {taken_at}, but some of its data is lost. It is {status}"
-            ),
-            hint: Some(format!(
-                "check its file systems before you use it. `holm operation show {operation}` lists the lost ranges"
-            )),
-        });
-    }
-    cx.output
-        .done(&vm, &format!("VM {name} restored as of {taken_at}; it is {status} on {node} after {took}"))
+    follow::report(cx, &vm, &record.taken_at.0, started)
 }
 
-fn warn(text: &str) {
-    output::note(&format!("warning: {text}"));
-}
-
-fn check_project(cx: &Context, typed: &Restore, backup: &VmBackup) -> Result<(), Error> {
-    if backup.project == cx.project {
-        return Ok(());
-    }
-    if typed.replace_disk && !cx.is_project_chosen {
-        let detail = format!(
-            "the backup is of VM `{}` in project `{}`, not in `{}`",
-            backup.vm.name, backup.project, cx.project
-        );
-        let hint = format!("add `--project {}` to restore the disk in that project", backup.project);
-        return Err(Error::Failed { detail, hint: Some(hint) });
-    }
-    output::note(&format!(
-        "the VM was in project {}, and is restored in project {}. Use --project to choose another project",
-        backup.project, cx.project
-    ));
-    Ok(())
-}
-
-/// Waits until the VM has a node, and sends its disk unless that has arrived already.
-async fn give_disk(cx: &Context, typed: &Restore, source: &Source, begun: &Begun<'_>) -> Result<Vm, Error> {
-    let mut vm = begun.vm.clone();
-    if vm.status == VmStatus::Build && vm.power == Power::Off {
-        vm = wait::until(cx, vm, Goal::Off, typed.wait.limit().unwrap_or(wait::PLACING)).await?;
-    }
-    let kept = &begun.entry.kept;
-    let has_disk = |vm: &Vm| {
-        vm.restore.as_ref().is_some_and(|restore| !restore.awaits_disk && begin::is_of(restore, &kept.backup))
-    };
-    if kept.files().is_empty() || has_disk(&vm) {
-        return Ok(vm);
-    }
-    // The VM may have changed its node meanwhile, and then has another operation for the same backup.
-    let restore = vm.restore.as_ref().filter(|restore| begin::is_of(restore, &kept.backup));
-    let operation = restore.or(begun.vm.restore.as_ref()).map(|restore| restore.operation);
-    let sent = match &source.medium {
-        Medium::Store { store, .. } => disk::send(cx, store, &begun.entry.folder, kept, &vm, operation).await,
-        Medium::Repository(backup) => fetch::run(cx, backup, &vm, operation, source.salvages).await,
-    };
-    match (sent, reread(cx, &vm).await) {
-        (Ok(()), now) => now,
-        // Only the response was lost, or the upload of an interrupted command arrived first.
-        (Err(_), Ok(now)) if has_disk(&now) => Ok(now),
-        (Err(error), _) => Err(error),
+fn request(source: &Source, Entry { kept, .. }: &Entry, options: RestoreBackup) -> CreateRestore {
+    let (disk, volume_files) = (kept.disk.clone(), kept.volume_files.clone());
+    let upload = RestoreUpload { place: Some(source.recorded_place()), disk, volume_files };
+    let name = options.name.or_else(|| Some(source.newest().vm.name.clone()));
+    CreateRestore {
+        backup: None,
+        record: Some(Box::new(kept.backup.clone())),
+        upload,
+        options: RestoreBackup { name, ..options },
     }
 }
 
-/// Starts the VM, unless an interrupted command has done that.
-async fn start(cx: &Context, vm: Vm) -> Result<Vm, Error> {
-    let target = path::of("vms", &vm.id.to_string(), "/start")?;
-    match cx.client.write::<Vm>(Method::POST, &target, &(), &format!("holm vm show {}", vm.name)).await {
-        Ok(started) => {
-            output::warn(&started.warnings);
-            Ok(started)
-        }
-        Err(error) if has_code(&error, Code::WrongState) => {
-            Some(reread(cx, &vm).await?).filter(|now| now.power == Power::On).ok_or(error)
-        }
-        Err(error) => Err(error),
+/// The context for the project of the backup, unless the user has named another.
+fn in_project(cx: &Context, of_backup: &str) -> Context {
+    for_project(cx, if cx.is_project_chosen { cx.project.as_str() } else { of_backup })
+}
+
+fn for_project(cx: &Context, project: &str) -> Context {
+    Context {
+        client: cx.client.for_project(Some(project)),
+        output: Output::new(cx.output.format),
+        project: project.to_owned(),
+        is_project_chosen: cx.is_project_chosen,
+        context: cx.context.clone(),
     }
 }
 
-async fn reread(cx: &Context, vm: &Vm) -> Result<Vm, Error> {
-    cx.client.get(&path::of("vms", &vm.id.to_string(), "")?).await
-}
-
-fn has_code(error: &Error, code: Code) -> bool {
-    matches!(error, Error::Problem(problem) if problem.code == code)
+fn explained(cx: &Context, error: Error) -> Error {
+    let Error::Problem(mut problem) = error else { return error };
+    if matches!(problem.code, Code::NoSuchRoute | Code::MethodNotAllowed) {
+        let detail = "the node runs an earlier release, which cannot plan a restore".to_owned();
+        let hint = "upgrade the node, or restore the VM with the `holm` of that release";
+        return Error::Failed { detail, hint: Some(hint.to_owned()) };
+    }
+    if problem.field.as_deref() == Some("Holm-Project") && !cx.is_project_chosen {
+        problem.detail = format!("the backup is of a VM in project {}, but {}", cx.project, problem.detail);
+        let otherwise = problem.hint.take().map(|hint| format!(". Otherwise, {hint}")).unwrap_or_default();
+        problem.hint = Some(format!("to restore it in another project, add --project{otherwise}"));
+    }
+    Error::Problem(problem)
 }

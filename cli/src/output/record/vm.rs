@@ -74,6 +74,7 @@ impl Record for Vm {
                     format!("{}. After the installation, run `holm vm eject {}`", iso.name, self.name)
                 }),
             ),
+            optional("Lost disks", self.lost_disks.as_ref().map(|lost| lost.message.clone())),
             optional("Restore", restore(self)),
             optional("In this step", in_step(self, now)),
             field("Power", format!("should be {power} (run {})", self.run)),
@@ -167,6 +168,7 @@ impl Record for Vm {
         let stuck =
             records.iter().filter(|vm| vm.pending.as_ref().is_some_and(|pending| pending.obstacle.is_some()));
         lines.extend(stuck.filter_map(super::pending::notice));
+        lines.extend(records.iter().filter_map(|vm| Some(vm.lost_disks.as_ref()?.message.clone())));
         lines.extend(records.iter().filter_map(|vm| {
             let next_step = vm.awaited_restore()?.next_step.as_ref()?;
             Some(format!("The restore of VM {} is unfinished. {next_step}", vm.name))

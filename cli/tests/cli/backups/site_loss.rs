@@ -69,27 +69,33 @@ fn site_returns_on_a_new_machine_and_writes_only_after_the_takeover() {
     }
     site.create_vm("till --project shop");
     site.create_vm("retired");
+    site.create_vm("grown");
     let till = site.write("shop/till", 2 << 20, 5000);
     site.good("backup schedule run nightly");
     site.good("vm delete retired");
     until_some("the VM is gone", || (!site.good("vm list").contains("retired")).then_some(()));
     site.good("backup schedule run nightly");
     site.until_idle();
-    // The saved state does not list this backup.
+    // The saved state does not list this backup, and has the earlier settings.
+    site.good("vm resize grown --disk 2G");
+    site.good("vm set grown --tag later");
     let (db, address) = (site.write("db", 2 << 20, 5000), site.json("vm show db")["ports"].clone());
-    site.good("backup create db");
+    site.good("backup create db grown");
 
     site.good("backup recover @/nas --to @/state");
     let _node = new_node(&mut site);
     site.bad("backup restore --all", &["holm node remove n1 --confirm-node-off"]);
     site.good("node remove n1 --confirm-node-off");
-    site.good("backup restore --all");
+    let first = site.command("backup restore --all").output().unwrap();
+    let told = String::from_utf8_lossy(&first.stderr).into_owned();
+    assert!(told.contains("grows to 2 GiB") && told.contains("differ in the backup: tags."), "{told}");
+    succeeded("the restore", first);
     assert_disk(&site, "db", &db);
     assert_disk(&site, "shop/till", &till);
     assert_eq!(site.json("vm show db")["ports"][0]["mac"], address[0]["mac"]);
     assert_eq!(
         (site.list("vm list --all-projects").len(), site.good("volume list -o name")),
-        (2, "data\n".to_owned())
+        (3, "data\n".to_owned())
     );
     assert!(site.list("backup status")[0]["last_backup_at"].is_string());
     let again = site.command("backup restore --all").output().unwrap();

@@ -52,5 +52,5 @@ drain
 reboot_both
 run holm operation list
 same "results of all migrations" \
-    "$(holm operation list -o json | jq -r '[.[] | "\(.details.mode) \(.state)"] | unique | join(", ")')" "live succeeded"
+    "$(holm operation list --kind migration -o json | jq -r '[.[] | "\(.details.mode) \(.state)"] | unique | join(", ")')" "live succeeded"
 no_differences

@@ -29,7 +29,7 @@ pub struct FetchProgress {
     pub lost_bytes: u64,
 }
 
-/// Body of `POST /v1/backups/{backup}/restore`.
+/// Body of `POST /v1/backups/{backup}/restore`, and the options of `POST /v1/restores`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct RestoreBackup {
@@ -45,6 +45,15 @@ pub struct RestoreBackup {
     /// operation fails with the result `data_lost`, and its `warnings` list the ranges.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub salvage: bool,
+    /// With `replace_disk`, shuts a running VM down first. Needs cluster version 8.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub stop: bool,
+    /// The id of the VM in the backup. With it, `replace_disk` may overwrite the disks of another VM.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub from_vm: Option<Uuid>,
+    /// The project of the restored VM. The default is the header `Holm-Project`, and without that the project of the backup.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub project: Option<String>,
 }
 
 /// The images for a VM that is created from a backup.

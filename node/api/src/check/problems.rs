@@ -33,14 +33,24 @@ pub struct HealthProblem {
     pub headline: String,
     /// The cause and the next step, as plain text.
     pub message: String,
+    /// Its command changes nothing.
     pub action: NextAction,
 }
 
-/// Where to continue with a problem.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+/// Where to continue after a message.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct NextAction {
-    /// The words of a command. It changes nothing.
+    /// The words of a command. In `next_actions`, it can change data, be incomplete, or have placeholders in capitals.
     pub command: Vec<String>,
-    /// The parts of a path in the web page.
+    /// The parts of a path in the web page. A VM is named as in the command.
     pub page: Vec<String>,
+    /// The text of a link to that place. Every entry of `next_actions` has one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub label: Option<String>,
+    /// The form to open there.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub form: Option<String>,
+    /// The record for which the form opens, if the path does not name it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub target: Option<String>,
 }

@@ -21,13 +21,6 @@ impl VmBackup {
     }
 }
 
-pub fn unbootable_warning(vm: &str, image: &str) -> String {
-    format!(
-        "VM {vm} stays off, because it boots from image {image}, which no running node has. Import that image again, and then \
-         run `holm vm start {vm}`"
-    )
-}
-
 /// Lists the first and the last byte of each lost range.
 pub fn loss_warning(lost: &LostData) -> String {
     let disk =

@@ -103,7 +103,7 @@ impl Setting {
     }
 
     /// The name, followed by `value` unless that is a flag, a long text or a secret.
-    pub(super) fn describe(self, value: &str) -> String {
+    pub fn describe(self, value: &str) -> String {
         match self {
             Self::Preemptible
             | Self::Failover

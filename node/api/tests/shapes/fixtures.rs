@@ -83,6 +83,7 @@ pub fn building() -> Vm {
         migration: None,
         restore: None,
         origin: None,
+        lost_disks: None,
         pending: None,
         rescue: None,
         iso: None,
@@ -212,7 +213,7 @@ pub fn failed() -> Vm {
         name: "bad".into(),
         status: VmStatus::Error,
         task_state: None,
-        fault: Some(Fault { message, node: Some("n1".into()), at: at("11:59:50") }),
+        fault: Some(Fault { message, node: Some("n1".into()), at: at("11:59:50"), next_actions: Vec::new() }),
         excluded: vec![HostReason {
             node: "n1".into(),
             node_id: 1,
@@ -377,6 +378,7 @@ pub fn failing_over() -> Vm {
             message: "its node `n2` did not answer and was fenced".into(),
             node: Some("n2".into()),
             at: at("11:59:30"),
+            next_actions: Vec::new(),
         }),
         ..building()
     }

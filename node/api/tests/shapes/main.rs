@@ -15,7 +15,6 @@ mod placement;
 mod problems;
 mod quantity;
 mod requests;
-mod restore;
 mod rollout;
 mod scheduling;
 mod session;

@@ -22,6 +22,8 @@ fn shape_of_a_problem_is_stable() {
         message_args: None,
         hint: None,
         quota: None,
+        field_error: None,
+        next_actions: Vec::new()
     });
 }
 
@@ -46,6 +48,8 @@ fn a_problem_about_a_quota_has_the_numbers() {
             used: 7,
             limit: 8,
         }),
+        field_error: None,
+        next_actions: Vec::new()
     });
 }
 

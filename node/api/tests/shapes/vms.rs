@@ -34,6 +34,7 @@ fn vm() -> Vm {
         migration: None,
         restore: None,
         origin: None,
+        lost_disks: None,
         pending: None,
         rescue: None,
         ports: Vec::new(),
@@ -92,6 +93,7 @@ fn vm() -> Vm {
             message: "out of memory".to_owned(),
             node: Some("n2".to_owned()),
             at: at(3),
+            next_actions: Vec::new(),
         }),
         observed: Some(vm::Observed {
             state: vm::ObservedState::Progress,

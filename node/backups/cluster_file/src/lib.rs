@@ -12,6 +12,8 @@ use holm_model::{State, snapshot};
 
 /// Largest state that is unpacked, in bytes: far beyond what a cluster can hold.
 const STATE_BYTES: u64 = 4 << 30;
+/// Only a few markers of MessagePack precede the magic text of a snapshot.
+const MAGIC_OFFSET_MAX: usize = 16;
 
 /// A cluster's state, and when it was saved.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -66,6 +68,20 @@ impl Backup {
         packed.write_all(snapshot).expect("memory takes all bytes");
         let packed = packed.finish().expect("memory takes all bytes");
         Ok((encryption::encrypt(&packed, passphrase, work), Self { taken_at: at(mtime), state }))
+    }
+
+    /// Reads the unencrypted response of `GET /v1/cluster/backup`, whose time is that of its latest event. None for other files.
+    pub fn downloaded(file: &[u8]) -> Option<Result<Self, Error>> {
+        let magic = snapshot::MAGIC.as_bytes();
+        file.windows(magic.len()).take(MAGIC_OFFSET_MAX).find(|bytes| *bytes == magic)?;
+        Some(match decode(file) {
+            Ok(state) => {
+                let seconds = state.events.last().map_or(0, |event| event.at.0 / 1_000);
+                Ok(Self { taken_at: at(u32::try_from(seconds).unwrap_or(u32::MAX)), state })
+            }
+            Err(Error::Foreign) => Err(Error::Damaged),
+            Err(error) => Err(error),
+        })
     }
 
     /// Reads and checks a backup.
@@ -129,6 +145,14 @@ mod tests {
         assert!(matches!(Backup::open(&changed, "a b c"), Err(Error::Damaged)));
         assert!(matches!(Backup::open(b"PK\x03\x04 something else", "a b c"), Err(Error::Foreign)));
         assert!(matches!(Backup::open(b"", "a b c"), Err(Error::Foreign)));
+    }
+
+    #[test]
+    fn download_is_read_without_a_passphrase_and_only_whole() {
+        let file = snapshot::encode(&state());
+        assert_eq!(Backup::downloaded(&file).unwrap().unwrap().state, state());
+        assert!(matches!(Backup::downloaded(&file[..file.len() - 1]), Some(Err(Error::Damaged))));
+        assert!(Backup::downloaded(br#"{"code": "forbidden"}"#).is_none());
     }
 
     #[test]

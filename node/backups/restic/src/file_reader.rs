@@ -107,6 +107,11 @@ impl FileReader {
         self.offsets.last().copied().unwrap_or(0)
     }
 
+    /// Continues at `offset`, where a piece of an earlier reading of this file has ended.
+    pub fn resume_at(&mut self, offset: u64) {
+        self.next = self.offsets.partition_point(|start| *start < offset);
+    }
+
     /// The next part of the file. None at its end.
     pub fn next_piece(&mut self) -> Result<Option<Piece>> {
         let piece = (self.next < self.chunks.len()).then(|| self.piece(self.next, AHEAD)).transpose()?;

@@ -75,7 +75,7 @@ impl JobContext {
         let found = state
             .operations
             .get(&id)
-            .filter(|found| found.is_running() && found.node == Some(app.raft.node_id()));
+            .filter(|found| state.is_at_work(found) && found.node == Some(app.raft.node_id()));
         let found = found.and_then(|operation| {
             let vm = state.vms.get(&operation.vm()?)?;
             Some((operation.job()?.clone(), operation.is_committing, vm.clone(), vm.claim.as_ref()?.epoch))

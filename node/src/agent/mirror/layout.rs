@@ -66,8 +66,11 @@ fn needs_new_root(app: &App, state: &State, vm: &Vm) -> bool {
 async fn root_content(images: &Images, state: &State, vm: &Vm) -> Result<Content, String> {
     let image = state.images.get(&vm.spec.image).ok_or("the VM's image no longer exists")?;
     // Such a VM never runs on this disk, because its restore either replaces the disk or deletes the VM.
-    let awaits_root =
-        state.awaited_restore(vm).is_some_and(|(_, it)| it.created_vm && it.request.disk_sha256.is_some());
+    // A lost VM must get its data even if its image is lost too.
+    let is_lost = holm_model::lost_disks::awaits_restore(state, vm);
+    let awaits_root = state
+        .awaited_restore(vm)
+        .is_some_and(|(_, it)| (it.created_vm || is_lost) && it.request.disk_sha256.is_some());
     if image.kind == ImageKind::Kernel || awaits_root && !state.holds_image(image) {
         return Ok(Content::Blank);
     }

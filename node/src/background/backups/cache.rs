@@ -10,6 +10,7 @@ use holm_vmm::baseline::Baselines;
 
 use crate::app::App;
 use crate::ops::backups::store::cache_dir;
+use crate::ops::vms::disk::fetch::remove_unused_downloads;
 
 /// Baselines must give way soon when a guest fills the disk.
 const SWEEP_PERIOD: Duration = Duration::from_secs(5);
@@ -59,6 +60,7 @@ pub async fn run(app: &App) {
             });
         });
         let _ = sweeping.await;
+        remove_unused_downloads(app).await;
         Box::pin(super::drill::remove_unused_images(app)).await;
     }
 }

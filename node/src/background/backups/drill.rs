@@ -4,26 +4,25 @@
 
 use std::time::{Duration, Instant};
 
-use holm_api::{BackupImage, BeginRestore, CreateVm, Origin, VmBackup, text};
-use holm_model::alert::NO_BACKUP_TAG;
+use holm_api::backups::RestoreBackup;
+use holm_api::{BackupImage, VmBackup, text};
 use holm_model::backup::{Backup, Drill};
 use holm_model::command::{DeleteImage, TurnEnd};
 use holm_model::image::PROTECTED;
 use holm_model::node::HypervisorKind;
-use holm_model::operation::Step;
-use holm_model::vm::{Availability, Vm, VmStatus, WantPower};
-use holm_model::{Command, ImageId, VmId};
+use holm_model::operation::{Operation, OperationResult, Step};
+use holm_model::vm::{Vm, VmStatus, WantPower};
+use holm_model::{Command, ImageId, State, VmId};
 use holm_wording::Worded;
 
 use super::turn::{Ending, Turn, failed};
 use crate::app::App;
 use crate::consensus::propose::propose;
 use crate::ops::backups::files;
-use crate::ops::backups::restore::from_repository;
-use crate::ops::backups::restore::images::is_of_drill;
 use crate::ops::images::lost;
+use crate::ops::restores::{self, Disks, Purpose, Request, is_of_drill};
 use crate::ops::vms::disk::fetch::{Mode, fetch};
-use crate::ops::vms::{create, power};
+use crate::ops::vms::power;
 use crate::ops::{Caller, Intent, Project};
 
 /// The key in a VM's metadata with the text that its console must show.
@@ -56,8 +55,13 @@ pub async fn run(turn: &Turn, drill: Drill) -> Ending {
     }
     if !turn.state().vms.contains_key(&drill.vm) {
         let images = Box::pin(image_ids(turn, &intent(), &drill, &record)).await?;
-        let request = request(&drill, backup, &record, images);
-        create::create_with_id(app, &intent(), drill.vm, &request).await.map_err(failed)?;
+        let request = Request {
+            record: record.clone(),
+            disks: Disks::Repository(backup.clone()),
+            options: RestoreBackup::default(),
+            purpose: Purpose::Drill { id: drill.vm, images },
+        };
+        Box::pin(restores::begin(app, &intent(), request)).await.map_err(failed)?;
     }
     turn.show_progress(Step::WaitingForNode, 0, 0);
     let vm = until(turn, drill.vm, PLACEMENT_LIMIT, None).await?;
@@ -78,10 +82,18 @@ pub async fn run(turn: &Turn, drill: Drill) -> Ending {
         };
         fetch(app, &caller, drill.vm, operation, backup, Mode::Drill, report).await.map_err(failed)?;
     }
-    if vm.power.want == WantPower::Off {
+    // Before cluster version 8, a restore does not include the start.
+    let is_completed =
+        restore_of(&app.raft.state().state, drill.vm).is_some_and(|it| it.completion().is_some());
+    if vm.power.want == WantPower::Off && !is_completed {
         power::start(app, &intent(), &drill.vm.to_string()).await.map_err(failed)?;
     }
     boot(turn, &drill, backup, &record).await
+}
+
+fn restore_of(state: &State, vm: VmId) -> Option<&Operation> {
+    let restores = state.operations.values().filter(|it| it.vm() == Some(vm) && it.restore().is_some());
+    restores.max_by_key(|it| it.began)
 }
 
 async fn boot(turn: &Turn, drill: &Drill, backup: &Backup, record: &VmBackup) -> Ending {
@@ -129,6 +141,10 @@ async fn until(turn: &Turn, id: VmId, limit: Duration, text: Option<&str>) -> Re
             let cause = vm.fault.as_ref().map(|fault| fault.message.worded()).unwrap_or_default();
             return Err(TurnEnd::Failed(format!("the temporary VM has failed: {cause}")));
         }
+        let end = restore_of(&turn.app.raft.state().state, id).and_then(|it| it.end.clone());
+        if let Some(OperationResult::Incomplete { remains }) = end.map(|end| end.result) {
+            return Err(TurnEnd::Failed(remains.worded()));
+        }
         let is_ready = match text {
             None => vm.claim.is_some() && vm.task_state.is_none() || vm.power.want == WantPower::On,
             Some(text) => {
@@ -144,43 +160,13 @@ async fn until(turn: &Turn, id: VmId, limit: Duration, text: Option<&str>) -> Re
     Ok(None)
 }
 
-/// The VM with its disks and its size, and without anything that it could take from the original: networks, shared volumes, devices.
-fn request(drill: &Drill, backup: &Backup, record: &VmBackup, images: Vec<String>) -> CreateVm {
-    let (name, mut images) = (Drill::name_of(drill.vm), images.into_iter());
-    let origin = Origin {
-        instance_id: Some(record.guest_instance_id()),
-        skips_user_data: true,
-        predecessors: Vec::new(),
-    };
-    let mut restore = BeginRestore { origin, ..from_repository(backup, record) };
-    for (at, volume) in restore.volumes.iter_mut().enumerate() {
-        volume.name = format!("{name}-{}", at + 1);
-    }
-    CreateVm {
-        image: images.next().unwrap_or_default(),
-        kernel: images.next(),
-        vcpus: record.vm.vcpus,
-        memory_mib: record.vm.memory_mib,
-        disk_gib: record.vm.disk_gib,
-        cmdline: record.vm.cmdline.clone(),
-        availability: Some(Availability::Pinned),
-        networks: Some(Vec::new()),
-        description: format!("Temporary VM of a drill of VM {}", drill.source_name),
-        tags: vec![NO_BACKUP_TAG.to_owned()],
-        off: true,
-        restore: Some(restore),
-        name,
-        ..CreateVm::default()
-    }
-}
-
 /// The images of the temporary VM. A disk whose image was deleted gets a temporary record without a file.
 async fn image_ids(
     turn: &Turn,
     intent: &Intent,
     drill: &Drill,
     record: &VmBackup,
-) -> Result<Vec<String>, TurnEnd> {
+) -> Result<Vec<ImageId>, TurnEnd> {
     let (state, own, mut ids) = (turn.state(), ImageId(drill.vm.0), Vec::new());
     let project = &state.operations[&turn.operation].project;
     for saved in &record.images {
@@ -201,7 +187,7 @@ async fn image_ids(
             temporary.properties.remove(PROTECTED);
             lost::record(&turn.app, intent, own, temporary).await.map_err(failed)?;
         }
-        ids.push(found.map_or(own, |image| image.id).to_string());
+        ids.push(found.map_or(own, |image| image.id));
     }
     Ok(ids)
 }

@@ -65,6 +65,9 @@ async fn read_source(turn: &Turn, id: VmId, item: Item) -> Result<Source, TurnEn
         None if vm.recovery.failing_over => return Err(later("it is failing over".to_owned())),
         None => return Err(TurnEnd::Skipped("it has no node, and therefore no disk to read".to_owned())),
     };
+    if holm_model::lost_disks::is_empty(state, vm) {
+        return Err(TurnEnd::Skipped("it has lost its disks, and awaits its restore".to_owned()));
+    }
     if !node.up {
         let cause = format!("its node {} is down", node_name(state, node.id));
         return Err(if state.fails_over(vm) { later(cause) } else { TurnEnd::Failed(cause) });

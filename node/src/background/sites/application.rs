@@ -19,8 +19,6 @@ use holm_site_file::{Plan, Site, Step, VmStep, Work};
 use super::handle::{Handle, PAUSE, is_transient, overtaken};
 use super::progress::{Application, BUSY_LIMIT, readiness_of};
 use super::verification;
-use crate::cells::exchange::{ImageState, WantedImage};
-use crate::cells::fetch;
 use crate::host::time_window::{HOST_ZONE, is_known_zone};
 use crate::ops::backups::calendar;
 use crate::ops::sites::order::{pack, unpack};
@@ -93,6 +91,7 @@ impl Application<'_> {
         let file = sites::read(&self.order.request.source, &self.site.project).await?;
         if self.progress.stage < Stage::Applying {
             Box::pin(self.fetch_images()).await?;
+            Box::pin(self.download_images(&file)).await?;
             Box::pin(self.begin(&file)).await?;
         }
         let (mut made, mut has_failed_before) = (Vec::new(), None);
@@ -140,26 +139,6 @@ impl Application<'_> {
                 }
             }
         }
-    }
-
-    async fn fetch_images(&mut self) -> Result<()> {
-        for image in self.order.images.clone() {
-            let wanted = WantedImage { is_prefetch: true, ..image };
-            loop {
-                let fetched = fetch::ensure_named(&self.site.app, &wanted).await;
-                let message = match fetched.map_err(|why| Failure::new(Code::WrongState, why))? {
-                    ImageState::Held(_) => break,
-                    // Each change of this text is an entry in the logs of the cell and the top.
-                    ImageState::Fetching(bytes) => {
-                        format!("image {}: {} %", wanted.name, bytes * 20 / wanted.size_bytes.max(1) * 5)
-                    }
-                    ImageState::Waiting => format!("image {} waits for the window of the link", wanted.name),
-                };
-                self.show(Stage::Fetching, message).await?;
-                tokio::time::sleep(PAUSE / 4).await;
-            }
-        }
-        Ok(())
     }
 
     /// Waits until the changes may begin, and checks all of them.

@@ -74,7 +74,7 @@ impl CellClient {
         there: &CellClient,
         path: &str,
         ports: &[holm_api::Port],
-        restore: Option<BeginRestore>,
+        restore: BeginRestore,
     ) -> Result<(), MoveError> {
         // A cell of an earlier release has no options, and does not know the parameter.
         let target = match ports.iter().any(has_options) {
@@ -96,19 +96,17 @@ impl CellClient {
         there: &CellClient,
         path: &str,
         mut source: Source,
-        restore: Option<BeginRestore>,
+        mut restore: BeginRestore,
     ) -> Result<(), RequestError> {
         let backup = source.record().await.map_err(|error| RequestError::Unreachable(error.to_string()))?;
         if !backup.volumes.is_empty() {
             let error = source.fail("the VM has local volumes, which cannot move to another cell".to_owned());
             return Err(RequestError::Unreachable(error.to_string()));
         }
-        if let Some(mut restore) = restore {
-            // Only now is it known whether there is a disk. A restore without one releases the copy at once.
-            restore.disk_sha256.take_if(|_| backup.disk_bytes.is_none());
-            let (path, headers) = (format!("{path}/restore"), [(holm::CALLER, there.caller())]);
-            there.request::<IgnoredAny>(Method::PUT, &path, &headers, Some(&restore), TIMEOUT).await?;
-        }
+        // Only now is it known whether there is a disk. A restore without one releases the copy at once.
+        restore.disk_sha256.take_if(|_| backup.disk_bytes.is_none());
+        let (target, headers) = (format!("{path}/restore"), [(holm::CALLER, there.caller())]);
+        there.request::<IgnoredAny>(Method::PUT, &target, &headers, Some(&restore), TIMEOUT).await?;
         let Some(total) = backup.disk_bytes else { return Ok(()) };
         self.copied.total.store(total, Ordering::Relaxed);
         self.copied.done.store(0, Ordering::Relaxed);

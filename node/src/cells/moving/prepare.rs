@@ -1,31 +1,31 @@
 //! Creates the copy of a moving VM in its new cell, off and without a disk, while the VM still runs.
 //!
-//! The copy keeps every setting that the new cell accepts. If that cell refuses the VM's addresses or published ports, the copy is
-//! created without them, and they are then added one by one. Only the refused ones are lost, and each is named. A VM never
-//! moves without its security groups and bandwidth limits.
+//! That cell plans the copy as a restore. It leaves out only the addresses and published ports that it cannot offer, and the move
+//! names each of them. A VM never moves without its security groups and bandwidth limits.
 
 use std::time::{Duration, Instant};
 
-use holm_api::{BeginRestore, Code, CreateVm, Vm, VmBackup, header as holm};
+use holm_api::restore::CLUSTER_VERSION;
+use holm_api::{BeginRestore, Cluster, Code, Vm, VmBackup, header as holm};
 use holm_model::cell_vm::{CellMove, CellVm};
 use holm_model::vm::VmStatus;
-use holm_model::{State, codes};
+use holm_model::{ImageId, State, codes};
 use hyper::Method;
 use serde::de::IgnoredAny;
 
 use super::error::MoveError;
 use super::identity::Arrival;
-use super::repeat::{CREATE_TRIES, POLL_INTERVAL, create_key};
-use super::settings;
-use crate::cells::client::{CellClient, RequestError, TIMEOUT, describe_refusal, is_final};
-use crate::cells::exchange::VM;
+use super::repeat::{POLL_INTERVAL, create_key};
+use super::{interfaces, settings};
+use crate::cells::client::{CellClient, RequestError, TIMEOUT};
+use crate::cells::exchange::{RefusedValue, RestoreCopy, VM};
 
 /// Longest wait until the new cell has given the copy a host.
 const PLACEMENT_TIMEOUT: Duration = Duration::from_secs(60);
 
 impl CellClient {
     /// Makes sure that `there` has a copy of the VM on a host. Returns the settings that the copy lacks, one sentence each, and
-    /// the restore that gives it its disk, if that cell tracks restores.
+    /// the restore that gives it its disk.
     pub(super) async fn prepare(
         &self,
         there: &CellClient,
@@ -34,9 +34,14 @@ impl CellClient {
         moving: &CellMove,
         record: &Vm,
         recipe: &VmBackup,
-    ) -> Result<(Vec<String>, Option<BeginRestore>), MoveError> {
+    ) -> Result<(Vec<String>, BeginRestore), MoveError> {
         let path = format!("/v1/vms/{}", vm.id);
-        let arrival = Arrival { record, recipe, is_tracked: there.tracks_restores().await? };
+        let arrival = Arrival { record, recipe };
+        // A restore would raise the version of an older cell.
+        if there.find::<Cluster>("/v1/cluster").await?.is_none_or(|cluster| cluster.version < CLUSTER_VERSION)
+        {
+            return Err(MoveError::abandon(codes::move_target_outdated()));
+        }
         match there.find::<Vm>(&path).await? {
             // The VM has left that cell a moment ago.
             Some(former) if former.status == VmStatus::Deleting && former.node_up != Some(false) => {
@@ -44,14 +49,15 @@ impl CellClient {
             }
             Some(_) => {}
             None => {
-                let request = self.request_for_copy(there, state, record, recipe).await?;
-                there.create_copy(vm, moving, arrival.hold(request)).await?;
+                // A cell of an earlier release refuses this, before any image crosses its link.
+                there.refused_values(&arrival).await?;
+                let images = self.bring_images(there, state, record, recipe).await?;
+                there.create_copy(vm, moving, &RestoreCopy { record: arrival.description(), images }).await?;
             }
         }
         let copy = there.until_placed(&path).await?;
-        let mut changes = there.add_network_settings(&path, &record.ports, copy.ports.clone()).await?;
-        // A move never raises the version of a cell.
-        if let Some(schedule) = record.snapshot_schedule.as_ref().filter(|_| arrival.is_tracked) {
+        let mut changes = there.network_changes(moving, &arrival, &copy).await?;
+        if let Some(schedule) = &record.snapshot_schedule {
             there.copy_schedule(&path, schedule.request()).await?;
         }
         let copy =
@@ -63,84 +69,68 @@ impl CellClient {
         Ok((changes, arrival.restore(&copy)))
     }
 
-    /// Brings the VM's images to `there`, and returns the request that creates the copy from them.
-    async fn request_for_copy(
+    /// Brings the VM's images to `there`, and returns their ids in that cell.
+    async fn bring_images(
         &self,
         there: &CellClient,
         state: &State,
         record: &Vm,
         recipe: &VmBackup,
-    ) -> Result<CreateVm, MoveError> {
+    ) -> Result<Vec<ImageId>, MoveError> {
         let mut images = Vec::new();
         for (image, here) in recipe.images.iter().zip([&record.image].into_iter().chain(&record.kernel)) {
             let brought = self.bring_image(there, state, &record.project, image, here.id).await;
             let brought =
                 brought.map_err(|error| error.about(|why| codes::move_image_failed(&image.name, why)));
-            images.push(brought?.to_string());
+            images.push(ImageId(brought?));
         }
-        let mut images = images.into_iter();
-        // A flavor of its former cell alone is not known there; the sizes are in the request.
-        let flavor = state.find_flavor(&recipe.vm.flavor);
-        Ok(CreateVm {
-            image: images.next().unwrap_or_default(),
-            kernel: images.next(),
-            flavor: flavor.map(|flavor| flavor.name.clone()).unwrap_or_default(),
-            node: None,
-            off: true,
-            // Protection would prevent the move from writing the disk.
-            protected: false,
-            ..recipe.request()
-        })
+        Ok(images)
     }
 
-    /// Has this cell create the VM under the id that it has, without the kinds of settings that the cell refuses.
+    /// Has this cell begin the restore that creates the VM under the id that it has.
     async fn create_copy(
         &self,
         vm: &CellVm,
         moving: &CellMove,
-        mut request: CreateVm,
+        request: &RestoreCopy,
     ) -> Result<(), MoveError> {
-        let mut attempt = 0;
-        loop {
-            let headers = [
-                (holm::IDEMPOTENCY_KEY, create_key(vm, moving, attempt)),
-                (holm::SEEN, moving.seen_there.to_string()),
-                (holm::PROJECT, vm.project().to_owned()),
-                (holm::CALLER, self.caller()),
-            ];
-            let path = format!("{VM}/{}", vm.id);
-            let problem = match self
-                .request::<IgnoredAny>(Method::POST, &path, &headers, Some(&request), TIMEOUT)
-                .await
-            {
-                Ok(_) => return Ok(()),
-                Err(RequestError::Refused(problem)) if is_final(&problem) => problem,
-                Err(error) => return Err(error.into()),
-            };
-            // A request of an earlier leader may have created it meanwhile.
-            if self.find::<IgnoredAny>(&format!("/v1/vms/{}", vm.id)).await?.is_some() {
-                return Ok(());
-            }
-            match problem.field.as_deref() {
-                // The cell refuses this before it uses the key.
-                Some("flavor") if !request.flavor.is_empty() => {
-                    request.flavor.clear();
-                    continue;
-                }
-                Some("ip") => request.networks.iter_mut().flatten().for_each(|port| port.ip = None),
-                Some("mac") => request.networks.iter_mut().flatten().for_each(|port| port.mac = None),
-                Some("extra_addresses") => {
-                    request.networks.iter_mut().flatten().for_each(|port| port.extra_addresses = None);
-                }
-                Some("publish") => request.publish.clear(),
-                _ if problem.code == Code::KeyReused => {}
-                _ => return Err(MoveError::abandon(describe_refusal(&problem))),
-            }
-            attempt += 1;
-            if attempt == CREATE_TRIES {
-                return Err(MoveError::abandon(describe_refusal(&problem)));
-            }
+        let headers = [
+            (holm::IDEMPOTENCY_KEY, create_key(vm, moving, 0)),
+            (holm::SEEN, moving.seen_there.to_string()),
+            (holm::PROJECT, vm.project().to_owned()),
+            (holm::CALLER, self.caller()),
+        ];
+        let path = format!("{VM}/{}/restore", vm.id);
+        let created = self.request::<IgnoredAny>(Method::POST, &path, &headers, Some(request), TIMEOUT).await;
+        let Err(error) = created else { return Ok(()) };
+        // A request of an earlier leader may have created it meanwhile.
+        self.find::<IgnoredAny>(&format!("/v1/vms/{}", vm.id)).await?.map(drop).ok_or_else(|| refusal(error))
+    }
+
+    /// The values that this cell cannot give to its copy of the VM.
+    async fn refused_values(&self, arrival: &Arrival<'_>) -> Result<Vec<RefusedValue>, MoveError> {
+        let path = format!("{VM}/{}/conflicts", arrival.record.id);
+        self.post_for(&arrival.record.project, &path, &arrival.description(), TIMEOUT).await.map_err(refusal)
+    }
+
+    /// Names each address and port that the `copy` in this cell lacks, with the reason.
+    async fn network_changes(
+        &self,
+        moving: &CellMove,
+        arrival: &Arrival<'_>,
+        copy: &Vm,
+    ) -> Result<Vec<String>, MoveError> {
+        let changed = || MoveError::abandon(codes::move_networks_changed());
+        let losses = interfaces::losses(&arrival.record.ports, &copy.ports).ok_or_else(changed)?;
+        // A recorded loss stays valid after its conflict has ended.
+        if let Some(recorded) =
+            losses.iter().map(|loss| loss.recorded_in(&moving.changes)).collect::<Option<Vec<_>>>()
+        {
+            return Ok(recorded);
         }
+        // Without a conflict, the VM got the setting after its copy was created.
+        let refused = self.refused_values(arrival).await?;
+        losses.iter().map(|loss| loss.explained_by(&refused).ok_or_else(changed)).collect()
     }
 
     /// Waits until the copy has a host, and returns its record.
@@ -165,5 +155,15 @@ impl CellClient {
                 }
             }
         }
+    }
+}
+
+/// Cells of 0.4.0 and earlier lack the routes for the restore of a copy.
+fn refusal(error: RequestError) -> MoveError {
+    match error {
+        RequestError::Refused(problem) if problem.code == Code::NoSuchRoute => {
+            MoveError::abandon(codes::move_target_outdated())
+        }
+        error => error.into(),
     }
 }

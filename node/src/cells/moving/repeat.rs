@@ -5,9 +5,9 @@ use std::time::Duration;
 use holm_model::cell_vm::{CellMove, CellVm};
 
 pub const POLL_INTERVAL: Duration = Duration::from_millis(300);
-/// Number of idempotency keys under which a move may create its copy: one, and one each after a refused address, extra
-/// address, MAC and port.
-pub const CREATE_TRIES: usize = 5;
+/// Number of idempotency keys that an abandoned move uses up. A move creates its copy under the first one, but a leader of
+/// 0.4.0 may have sent requests with the others.
+pub const CREATE_KEYS: usize = 5;
 
 pub fn key(what: &str, vm: &CellVm, moving: &CellMove) -> String {
     format!("cell-{what}-{}-{}", vm.id, moving.began)

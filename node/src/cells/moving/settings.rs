@@ -17,8 +17,8 @@ use crate::cells::client::{CellClient, RequestError, TIMEOUT, is_final};
 enum Handling {
     /// The copy gets the latest value after its disk (`metadata.rs`).
     CopiedLast,
-    /// `interfaces.rs` adds the values that the new cell accepts, and reports the others.
-    Negotiated,
+    /// `interfaces.rs` reports the values that the new cell refuses.
+    OfInterface,
     /// The new cell cannot offer the same value. The text describes the change.
     Reported(String),
     /// The VM was changed after its copy was created.
@@ -30,7 +30,7 @@ fn handling(Difference { setting, before, after }: &Difference) -> Handling {
     match setting {
         Setting::Description | Setting::Tag | Setting::Metadata | Setting::Protection => Handling::CopiedLast,
         Setting::Mac | Setting::Address | Setting::ExtraAddress | Setting::PublishedPort => {
-            Handling::Negotiated
+            Handling::OfInterface
         }
         Setting::Image | Setting::Kernel => {
             Handling::Reported(format!("image `{was}` is named `{now}` in the new cell"))
@@ -117,7 +117,7 @@ impl CellClient {
         let (mut reports, mut changed) = (Vec::new(), Vec::new());
         for difference in original.differences(&Settings::of_vm(copy).with(Setting::ImageDigest, digests)) {
             match handling(&difference) {
-                Handling::CopiedLast | Handling::Negotiated => {}
+                Handling::CopiedLast | Handling::OfInterface => {}
                 Handling::Reported(report) => reports.push(report),
                 Handling::Abandon => changed.push(difference),
             }

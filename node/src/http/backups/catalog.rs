@@ -5,21 +5,19 @@ use std::ops::RangeBounds;
 
 use axum::extract::State;
 use axum::http::StatusCode;
-use holm_api::backups::{
-    Backup, BackupListQuery, BackupStatus, CreateBackup, DeleteBackupQuery, RestoreBackup,
-};
+use holm_api::backups::{Backup, BackupListQuery, BackupStatus, CreateBackup, DeleteBackupQuery};
 use holm_api::{Deleted, List, Operation, ProjectListQuery, ReadQuery};
 use holm_macros::documented;
 use holm_model::backups::covers;
 use holm_model::names::qualified_name;
 
 use crate::app::Shared;
-use crate::http::operations::{begun, begun_with};
+use crate::http::operations::begun;
 use crate::http::server::{
     Answer, Change, Keys, ListRequest, Listed, Named, NoBody, ProjectHeader, Query, Route, View,
     WriteHeaders, route,
 };
-use crate::ops::backups::{catalog, render, restore};
+use crate::ops::backups::{catalog, render};
 use crate::ops::{Project, Result, Snapshot};
 
 pub fn routes() -> Vec<Route> {
@@ -30,7 +28,6 @@ pub fn routes() -> Vec<Route> {
         route!(delete_backup, Administrator, Cluster),
         route!(undelete_backup, Administrator, Cluster),
         route!(drill_backup, Operator, Project),
-        route!(restore_backup, Operator, Project),
         route!(list_status, Reader, Project),
     ]
 }
@@ -109,23 +106,6 @@ async fn drill_backup(
     change: Change<NoBody>,
 ) -> Result<Answer<Operation>> {
     begun(&app, &catalog::drill(&app, &change.intent, &name).await?).await
-}
-
-/// Restore a backup as a new VM, or give its disks to the VM that it was made of.
-///
-/// The VM's node completes the restore without the client, and starts the VM if it was running. `warnings` names each setting
-/// that the VM does not get. If the cluster lacks the VM's image, the node imports it from the backup before it responds.
-#[documented(post, path = "/v1/backups/{backup}/restore", tag = "backups",
-    params(("backup" = String, Path, description = "Id or its first digits, optionally after `REPOSITORY:`"), WriteHeaders),
-    request_body = RestoreBackup,
-    responses((status = 202, body = Operation)))]
-async fn restore_backup(
-    State(app): State<Shared>,
-    name: Named,
-    change: Change<RestoreBackup>,
-) -> Result<Answer<Operation>> {
-    let begun = Box::pin(restore::begin(&app, &change.intent, &name, &change.body)).await?;
-    begun_with(&app, &begun.accepted, begun.operation, begun.warnings).await
 }
 
 /// List the VMs with their latest backups and drills.

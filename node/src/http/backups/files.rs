@@ -28,7 +28,7 @@ pub fn routes() -> Vec<Route> {
 
 /// Get the settings of the VM in a backup, including its user data.
 ///
-/// The body is the file `vm.json`, from which `holm backup restore` creates the VM.
+/// The body is the file `vm.json`, from which a restore creates the VM.
 #[documented(get, path = "/v1/backups/{backup}/record", tag = "backups",
     params(("backup" = String, Path, description = "Id or its first digits, optionally after `REPOSITORY:`"), ProjectHeader),
     responses((status = 200, body = Object)))]

@@ -8,8 +8,8 @@ use holm_macros::documented;
 use crate::app::Shared;
 use crate::http::server::{Change, Named, NoBody, ProjectHeader, Route, route};
 use crate::ops::Result;
-use crate::ops::backups::restore::images;
 use crate::ops::backups::{description, files};
+use crate::ops::restores::images;
 
 pub fn routes() -> Vec<Route> {
     vec![route!(restore_images, Operator, Project)]

@@ -23,7 +23,8 @@ const VM: &str = "/v1/vms/{vm}";
 /// Passes a request on if it is about a VM or an operation of a cell.
 pub async fn to_cells(app: Shared, request: Request, next: Next) -> Response {
     let route = request.extensions().get::<MatchedPath>().map(|route| route.as_str().to_owned());
-    if route.as_deref().is_some_and(|route| route.starts_with(operations::PATH)) {
+    if route.as_deref().is_some_and(|route| route.starts_with(operations::PATH) || route == operations::WAITS)
+    {
         return operations::to_cell(&app, request, next).await.unwrap_or_else(IntoResponse::into_response);
     }
     // The rest comes from the path, because the route has placeholders instead of names.

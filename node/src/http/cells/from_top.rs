@@ -13,14 +13,14 @@ use holm_model::site::Progress;
 
 use crate::app::Shared;
 use crate::cells::exchange::{
-    COMMON, CellUpdate, GENERATION, IMAGE, ImageState, Release, Released, SITE, SITE_PLAN, SiteCall,
-    SiteOrder, TakeBack, TakenBack, UPDATES, UpdateQuery, VM, WantedImage,
+    COMMON, CellUpdate, GENERATION, IMAGE, ImageState, RefusedValue, Release, Released, RestoreCopy, SITE,
+    SITE_PLAN, SiteCall, SiteOrder, TakeBack, TakenBack, UPDATES, UpdateQuery, VM, WantedImage,
 };
 use crate::cells::fetch;
 use crate::http::server::{Change, LargeChange, NoBody, Route, route};
 use crate::http::vms::create::render;
 use crate::listen::Origin;
-use crate::ops::cells::from_top;
+use crate::ops::cells::{arrival, from_top};
 use crate::ops::{Caller, Failure, Project, Result, sites};
 
 /// Most bytes of what a top writes for all its cells: some ten thousand records of each kind.
@@ -36,6 +36,8 @@ pub fn routes() -> Vec<Route> {
         route!(POST, SITE_PLAN, plan_site, Administrator, Cluster),
         route!(GET, &format!("{VM}/{{vm}}"), describe, Operator, Project),
         route!(POST, &format!("{VM}/{{vm}}"), create, Operator, Project),
+        route!(POST, &format!("{VM}/{{vm}}/restore"), restore_copy, Administrator, Cluster),
+        route!(POST, &format!("{VM}/{{vm}}/conflicts"), conflicts, Administrator, Cluster),
         route!(POST, &format!("{VM}/{{vm}}/release"), release, Operator, Project),
         route!(POST, &format!("{VM}/{{vm}}/take-back"), give_back, Operator, Project),
     ]
@@ -120,6 +122,29 @@ async fn create(
     let generation = headers.get(GENERATION).and_then(|text| text.to_str().ok()?.parse::<u32>().ok());
     let Change { body, intent } = change;
     render(from_top::create(&app, &intent, vm, generation, body).await?, &intent.project, false)
+}
+
+/// Creates the copy of a VM that moves here.
+async fn restore_copy(
+    State(app): State<Shared>,
+    Extension(origin): Extension<Origin>,
+    Path(vm): Path<VmId>,
+    LargeChange(change): LargeChange<RestoreCopy>,
+) -> Result<Json<NoBody>> {
+    check(origin)?;
+    Box::pin(arrival::begin(&app, &change.intent, vm, change.body)).await?;
+    Ok(Json(NoBody {}))
+}
+
+/// Reports why that copy lacks settings of its VM.
+async fn conflicts(
+    State(app): State<Shared>,
+    Extension(origin): Extension<Origin>,
+    Path(vm): Path<VmId>,
+    LargeChange(change): LargeChange<VmBackup>,
+) -> Result<Json<Vec<RefusedValue>>> {
+    check(origin)?;
+    arrival::conflicts(&app, &change.intent, vm, change.body).await.map(Json)
 }
 
 /// Says how to make a VM again, for a move to another cell. The disk is not part of it.

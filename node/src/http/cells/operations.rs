@@ -23,6 +23,7 @@ use crate::http::server::proxy::readdressed;
 use crate::ops::{Failure, Project, READ_TIMEOUT, Result, cells, operations};
 
 pub const PATH: &str = "/v1/operations";
+pub const WAITS: &str = "/v1/waits/{wait}";
 /// Time limit for a cell to report whether it has an operation. `holm` must get the result within 5 s.
 const SEARCH_TIMEOUT: Duration = Duration::from_secs(3);
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(15);
@@ -36,7 +37,7 @@ struct Choice {
     vm: Option<String>,
 }
 
-/// Passes a request below [`PATH`] on if it is about a cell.
+/// Passes a request below [`PATH`] or for [`WAITS`] on if it is about a cell.
 pub async fn to_cell(app: &Shared, request: Request, next: Next) -> Result<Response> {
     let (mut parts, body) = request.into_parts();
     match choose(app, &mut parts).await? {
@@ -51,6 +52,9 @@ async fn choose(app: &Shared, parts: &mut Parts) -> Result<Option<Cell>> {
     let local = app.raft.state();
     if let Some(name) = choice.cell {
         return Ok(local.state.cells.find(&name).cloned());
+    }
+    if !parts.uri.path().starts_with(PATH) {
+        return Ok(None);
     }
     let Some(prefix) = parts.uri.path().split('/').nth(3) else {
         let Some(vm) = choice.vm else { return Ok(None) };

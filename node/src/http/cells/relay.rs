@@ -16,6 +16,7 @@ use http_body_util::{BodyExt, Limited};
 use crate::app::Shared;
 use crate::http::server::proxy::{readdressed, relay};
 use crate::http::server::session::Session;
+use crate::http::server::wait::Pending;
 use crate::http::vms::convert;
 use crate::ops::placement::explain_cells::steps;
 use crate::ops::{Failure, Result, timestamp};
@@ -112,6 +113,7 @@ pub async fn pass_on(
         links::Error::Lost(_) => lost(error.to_string()),
     })?;
     let mut response = relay(app, ours, session, response);
+    response.extensions_mut().insert(Pending::Relayed(cell.id, vm.id));
     response.headers_mut().remove(holm::REVISION);
     if let Ok(revision) = HeaderValue::from_str(&Revision(state.revision.0).to_string()) {
         response.headers_mut().insert(holm::REVISION, revision);

@@ -20,7 +20,8 @@ pub fn routes() -> Vec<Route> {
 
 /// Download the cluster state at one revision, including its keys.
 ///
-/// `holm cluster backup` encrypts and saves this data. It does not include images or the disks of VMs.
+/// `holm cluster backup` encrypts and saves this data. `holmd init --restore` also accepts it unencrypted.
+/// It does not include images or the disks of VMs.
 #[documented(get, path = "/v1/cluster/backup", tag = "cluster",
     responses((status = 200, body = Vec<u8>, content_type = "application/octet-stream")))]
 async fn save(

@@ -8,16 +8,19 @@ use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use holm_api::{
-    BeginMaintenance, Code, Consistency, DrainAction, DrainNode, DrainProgress, DrainQuery, Node, ReadQuery,
+    BeginMaintenance, Code, Consistency, DrainAction, DrainNode, DrainProgress, DrainQuery, Node, Operation,
+    ReadQuery,
 };
 use holm_macros::documented;
 use holm_model::reply::Kind;
+use holm_model::workflow::Task;
 use holm_model::{State as Model, VmId, node, switch_off};
 use holm_sched::Policy;
 use holm_sched::drain_outlook::DrainOutlook;
 
 use super::{convert, maintenance, migrating_drain};
 use crate::app::Shared;
+use crate::http::operations::begun_with;
 use crate::http::server::{
     Answer, Change, MatchHeader, Named, NoBody, Query, Record, Route, WriteHeaders, changed, route,
 };
@@ -31,6 +34,7 @@ pub fn routes() -> Vec<Route> {
         route!(cancel_drain, Administrator, Cluster),
         route!(begin_maintenance, Administrator, Cluster),
         route!(end_maintenance, Administrator, Cluster),
+        route!(return_vms, Administrator, Cluster),
     ]
 }
 
@@ -132,7 +136,7 @@ async fn begin_maintenance(
 /// End maintenance of a node.
 ///
 /// The node accepts VMs again, and the VMs that its drain stopped are started. To return the VMs that have left,
-/// migrate each of `displaced_vms` to the node.
+/// use `POST /v1/nodes/{node}/return-vms`.
 #[documented(delete, path = "/v1/nodes/{node}/maintenance", tag = "nodes",
     params(("node" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
     responses((status = 200, body = Node)))]
@@ -143,6 +147,24 @@ async fn end_maintenance(
 ) -> Result<Answer<Node>> {
     let accepted = ops::nodes::drain::end_maintenance(&app, &intent, &name).await?;
     changed(&app, &intent, StatusCode::OK, &accepted)
+}
+
+/// End any maintenance of a node, and migrate its `displaced_vms` back.
+///
+/// Each VM gets one attempt. A VM with two copies first waits until they are equal.
+#[documented(post, path = "/v1/nodes/{node}/return-vms", tag = "nodes",
+    params(("node" = String, Path, description = "Name or id"), WriteHeaders),
+    responses((status = 202, body = Operation)))]
+async fn return_vms(
+    State(app): State<Shared>,
+    name: Named,
+    Change { intent, .. }: Change<NoBody>,
+) -> Result<Answer<Operation>> {
+    let accepted = ops::nodes::drain::return_vms(&app, &intent, &name).await?;
+    let task = Node::changed(&accepted.done.outcome).map(Task::Return);
+    let workflow = accepted.published.state.workflows.of_entry(accepted.done.revision, task);
+    let id = workflow.ok_or_else(|| Failure::gone(Kind::Operation, &accepted))?.id;
+    begun_with(&app, &accepted, id, Vec::new()).await
 }
 
 /// The result of a dry run. `after` is the state in which the drain has just begun.

@@ -5,7 +5,7 @@ use holm_model::State;
 use holm_model::node::Node;
 use holm_model::replication::{ProtectionState, protection};
 use holm_model::switch_off::{self, Advice};
-use holm_model::vm::VmStatus;
+use holm_model::workflows::displaced;
 use holm_wording::Worded;
 
 use crate::ops::vm_name;
@@ -27,14 +27,11 @@ pub fn advice(state: &State, node: &Node, is_current: bool) -> Option<SwitchOff>
 }
 
 pub fn displaced_vms(state: &State, node: &Node) -> Vec<DisplacedVm> {
-    let vms = node.drained_vms.iter().filter_map(|id| state.vms.get(id));
-    vms.filter(|vm| {
-        vm.status != VmStatus::Deleting && vm.claim.as_ref().is_some_and(|claim| claim.node != node.id)
-    })
-    .map(|vm| DisplacedVm {
-        id: vm.id.0,
-        name: vm_name(state, vm.id),
-        awaits_copy: protection(state, vm).is_some_and(|it| it.state == ProtectionState::Resynchronising),
-    })
-    .collect()
+    displaced(state, node)
+        .map(|vm| DisplacedVm {
+            id: vm.id.0,
+            name: vm_name(state, vm.id),
+            awaits_copy: protection(state, vm).is_some_and(|it| it.state == ProtectionState::Resynchronising),
+        })
+        .collect()
 }

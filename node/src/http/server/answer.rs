@@ -5,7 +5,9 @@ use axum::response::{IntoResponse, Response};
 use holm_api::{Deleted, header as holm};
 use holm_model::Revision;
 use serde::Serialize;
+use uuid::Uuid;
 
+use super::wait::Pending;
 use crate::ops::{Accepted, Snapshot};
 
 /// An answer with status 2xx, and the facts that its headers carry.
@@ -18,6 +20,7 @@ pub struct Answer<T> {
     location: Option<String>,
     stale: bool,
     duplicate: bool,
+    pending: Option<Pending>,
 }
 
 impl<T> Answer<T> {
@@ -31,6 +34,7 @@ impl<T> Answer<T> {
             location: None,
             stale: snapshot.stale,
             duplicate: false,
+            pending: None,
         }
     }
 
@@ -44,18 +48,26 @@ impl<T> Answer<T> {
             location: None,
             stale: false,
             duplicate: accepted.duplicate,
+            pending: (status == StatusCode::ACCEPTED)
+                .then(|| Pending::Write(accepted.done.clone(), accepted.published.clone())),
         }
     }
 
     /// The same answer with another body.
     pub fn map<U>(self, convert: impl FnOnce(T) -> U) -> Answer<U> {
-        let Self { status, body, revision, etag, location, stale, duplicate } = self;
-        Answer { status, body: convert(body), revision, etag, location, stale, duplicate }
+        let Self { status, body, revision, etag, location, stale, duplicate, pending } = self;
+        Answer { status, body: convert(body), revision, etag, location, stale, duplicate, pending }
     }
 
     /// Sets `ETag` to the revision of the record in the body; clients send it back in `If-Match`.
     pub fn etag(mut self, revision: u64) -> Self {
         self.etag = Some(revision);
+        self
+    }
+
+    /// Names the operation that `Holm-Wait` leads to.
+    pub fn operation(mut self, id: Uuid) -> Self {
+        self.pending = Some(Pending::Operation(id));
         self
     }
 
@@ -83,8 +95,8 @@ impl Answer<Deleted> {
 
 impl<T: Serialize> IntoResponse for Answer<T> {
     fn into_response(self) -> Response {
-        let Self { status, body, revision, etag, location, stale, duplicate } = self;
-        Answer { status, body: (), revision, etag, location, stale, duplicate }
+        let Self { status, body, revision, etag, location, stale, duplicate, pending } = self;
+        Answer { status, body: (), revision, etag, location, stale, duplicate, pending }
             .with_body(serde_json::to_vec(&body))
     }
 }
@@ -108,6 +120,9 @@ impl Answer<()> {
         }
         if self.duplicate {
             headers.insert(holm::DUPLICATE, HeaderValue::from_static("true"));
+        }
+        if let Some(pending) = self.pending {
+            response.extensions_mut().insert(pending);
         }
         response
     }

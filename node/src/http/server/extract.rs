@@ -198,7 +198,7 @@ fn bad_body(error: serde_path_to_error::Error<serde_json::Error>) -> Failure {
         return Failure::new(Code::UnknownField, message.clone()).field(field);
     }
     if let Some(field) = quoted(&message, "missing field") {
-        return Failure::new(Code::MissingField, format!("{field}: is required")).field(field);
+        return Failure::missing(field, "is required");
     }
     let named = quoted(&message, "duplicate field").map(str::to_owned);
     let field = named.unwrap_or(path);
@@ -209,8 +209,7 @@ fn refuse_repeated_keys(bytes: &[u8]) -> Result<()> {
     let mut again = serde_json::Deserializer::from_slice(bytes);
     serde_path_to_error::deserialize::<_, Unique>(&mut again).map_err(|error| {
         let field = error.path().to_string();
-        Failure::new(Code::InvalidField, format!("{field}: is given twice. Specify it only once"))
-            .field(field)
+        Failure::invalid(&field, "is given twice. Specify it only once")
     })?;
     Ok(())
 }

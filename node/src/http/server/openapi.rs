@@ -7,6 +7,7 @@ use axum::http::StatusCode;
 use holm_api::Problem;
 use holm_api::problem::MEDIA_TYPE;
 use utoipa::OpenApi as _;
+use utoipa::openapi::header::HeaderBuilder;
 use utoipa::openapi::path::Operation;
 use utoipa::openapi::{Content, OpenApi, Ref, RefOr, Response};
 
@@ -49,6 +50,11 @@ fn complete(operation: &mut Operation) {
         {
             response.description = reason(status).to_owned();
         }
+    }
+    if let Some(RefOr::T(accepted)) = operation.responses.responses.get_mut("202") {
+        let text = "A path that returns the fields of `WaitStatus`. Read it until `state` is not `running`.";
+        let header = HeaderBuilder::new().description(Some(text)).build();
+        accepted.headers.insert("Holm-Wait".to_owned(), RefOr::T(header));
     }
     let mut problem = Response::new("The request failed");
     let content = Content::new(Some(Ref::from_schema_name("Problem")));

@@ -4,19 +4,22 @@
 use axum::body::Body;
 use axum::http::{HeaderValue, Response, StatusCode, header};
 use axum::response::IntoResponse;
-use holm_api::problem::MEDIA_TYPE;
+use holm_api::problem::{FieldError, MEDIA_TYPE};
 use holm_api::{Code, Problem, header as holm, message};
 use holm_model::limits;
 
-use crate::ops::Failure;
+use crate::ops::{Failure, next_actions};
 
 fn problem(failure: &Failure, request_id: &str) -> Problem {
+    let detail = clipped(&failure.detail);
     Problem {
         kind: format!("urn:holm:problem:{}", failure.code),
         title: failure.code.title().to_owned(),
         status: failure.code.status(),
         code: failure.code,
-        detail: clipped(&failure.detail),
+        next_actions: next_actions::of(std::iter::once(&detail).chain(&failure.hint)),
+        detail,
+        field_error: failure.field_error().map(|error| FieldError { text: clipped(&error.text), ..error }),
         field: failure.field.as_deref().map(clipped),
         request_id: request_id.to_owned(),
         hint: failure.hint.clone(),
@@ -103,4 +106,49 @@ pub fn no_such_route(path: &str) -> Failure {
 pub fn method_not_allowed(method: &str, path: &str) -> Failure {
     Failure::new(Code::MethodNotAllowed, format!("`{path}` does not support the method {method}"))
         .hint("the `Allow` header lists the methods of this path")
+}
+
+#[cfg(test)]
+mod tests {
+    use holm_model::reply::Kind;
+    use holm_model::{Message, Reason, codes};
+
+    use super::*;
+
+    fn refused(field: &str, message: Message) -> Failure {
+        Reason::Invalid { field: field.to_owned(), message }.into()
+    }
+
+    #[test]
+    fn field_error_comes_from_the_constructor_or_the_code() {
+        for (failure, text, continues_name) in [
+            (Failure::missing("image", "is required"), "is required", true),
+            (Failure::invalid("ip", "`1.2` is short"), "`1.2` is short", false),
+            (Failure::invalid("count", "VMs need ids").own_sentence(), "VMs need ids", false),
+            (Failure::unknown_reference("vm", Kind::Vm, "web"), "there is no VM `web`", false),
+            (refused("ip", codes::no_free_mac()), "all MAC addresses are in use", false),
+            (
+                refused("ttl_s", codes::too_large(&7200, &60)),
+                "must be at most 1 minute, but is 2 hours",
+                true,
+            ),
+        ] {
+            let expected = FieldError { text: text.to_owned(), continues_name };
+            assert_eq!(problem(&failure, "").field_error, Some(expected));
+        }
+    }
+
+    #[test]
+    fn replaced_detail_has_no_field_error() {
+        let failure =
+            Failure { detail: "no VM was created".to_owned(), ..Failure::missing("image", "is required") };
+        assert_eq!(problem(&failure, "").field_error, None);
+    }
+
+    #[test]
+    fn command_of_a_hint_is_a_next_action() {
+        let actions = problem(&Failure::not_found(Kind::Image, "debian"), "").next_actions;
+        let expected = serde_json::json!([{"command": ["holm", "image", "list"], "page": ["images"], "label": "Images"}]);
+        assert_eq!(serde_json::json!(actions), expected);
+    }
 }

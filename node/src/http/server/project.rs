@@ -5,7 +5,6 @@ use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderValue};
 use holm_api::{Code, header as holm};
 use holm_model::limits;
-use holm_wording::Worded;
 
 use crate::ops::{Caller, Failure, Project, Result};
 
@@ -47,7 +46,7 @@ fn named(headers: &HeaderMap) -> Result<Option<String>> {
     let Ok(name) = value.to_str() else { return bad(format!("`{HEADER}` is not text")) };
     match limits::name(HEADER, name) {
         Ok(()) => Ok(Some(name.to_owned())),
-        Err(reason) => bad(reason.worded()),
+        Err(reason) => Err(Failure { code: Code::InvalidHeader, ..reason.into() }),
     }
 }
 

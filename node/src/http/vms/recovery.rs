@@ -12,13 +12,14 @@ use super::convert;
 use crate::app::{App, Shared};
 use crate::http::server::{Answer, Change, MatchHeader, Named, NoBody, Route, WriteHeaders, changed, route};
 use crate::ops::admission::Admitted;
-use crate::ops::vms::settings;
+use crate::ops::vms::{lost, settings};
 use crate::ops::{Failure, Intent, Result};
 
 pub fn routes() -> Vec<Route> {
     vec![
         route!(patch, Operator, Project),
         route!(evacuate, Operator, Project),
+        route!(accept_loss, Operator, Project),
         route!(reset_state, Operator, Project),
     ]
 }
@@ -51,6 +52,17 @@ async fn evacuate(State(app): State<Shared>, name: Named, change: Change<Evacuat
     let before = app.raft.state();
     let admitted = settings::evacuate(&app, &intent, &name, &body).await?;
     render(&app, &intent, StatusCode::ACCEPTED, &before, admitted)
+}
+
+/// Give up the disks that a VM has lost.
+///
+/// The VM then no longer awaits its restore. No backup is deleted.
+#[documented(post, path = "/v1/vms/{vm}/accept-loss", tag = "vms",
+    params(("vm" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
+    responses((status = 200, body = Vm)))]
+async fn accept_loss(State(app): State<Shared>, name: Named, change: Change<NoBody>) -> Result<Answer<Vm>> {
+    let accepted = lost::accept(&app, &change.intent, &name).await?;
+    changed::<Vm>(&app, &change.intent, StatusCode::OK, &accepted)
 }
 
 /// Reset the task state of a VM that is stuck.

@@ -14,13 +14,22 @@ pub fn volume(state: &State, volume: &Volume) -> api::Volume {
     let disk = state.disk_of_volume(volume.id);
     let node = disk.and_then(|disk| state.nodes.get(disk.nodes.first()?));
     let users: Vec<&Vm> = state.users_of_volume(volume.id).collect();
+    let status = match status_of(volume, disk.map_or(0, |disk| disk.size_gib), &users) {
+        api::volume::status::AVAILABLE | api::volume::status::IN_USE if volume.file.lacks_data => {
+            api::volume::status::LOST
+        }
+        other => other,
+    };
+    let empty = volume.file.lacks_data.then(|| {
+        format!("volume `{}` has lost its data, and is empty until a restore of its VM succeeds", volume.name)
+    });
     api::Volume {
         id: volume.id.0,
         name: volume.name.clone(),
         project: volume.project.clone(),
         kind: if volume.is_local() { VolumeKind::Local } else { VolumeKind::Shared },
-        status: status_of(volume, disk.map_or(0, |disk| disk.size_gib), &users).to_owned(),
-        problem: volume.problem(node.map_or("", |node| &node.name)).map(|problem| problem.worded()),
+        status: status.to_owned(),
+        problem: volume.problem(node.map_or("", |node| &node.name)).map(|problem| problem.worded()).or(empty),
         size_gib: disk.map(|disk| disk.size_gib),
         node: node.map(|node| node.name.clone()),
         node_up: node.map(|node| node.up),

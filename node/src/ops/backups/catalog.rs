@@ -124,7 +124,7 @@ pub async fn create(app: &App, intent: &Intent, body: &CreateBackup) -> Result<A
     intent.require(if body.all { AccessRole::Administrator } else { AccessRole::Operator })?;
     intent.refuse_if_match()?;
     if body.all != body.vms.is_empty() {
-        return Err(Failure::invalid("vms", "name at least one VM, or back up all of them"));
+        return Err(Failure::invalid("vms", "name at least one VM, or back up all of them").own_sentence());
     }
     let max_pause_s = max_pause_s(body.max_pause_s)?;
     perform(&app.raft, intent, Basis::Fresh, |state| {

@@ -6,7 +6,7 @@ use holm_model::alert::{AlertKind, NO_BACKUP_TAG};
 use holm_model::backup::{Backup, GRACE_VERSION, Location, Repository, Schedule};
 use holm_model::backups::covers;
 use holm_model::vm::Vm;
-use holm_model::{State, Timestamp, backup_alerts, disk_series};
+use holm_model::{State, Timestamp, backup_alerts, disk_series, lost_disks};
 use holm_wording::Worded;
 
 use super::calendar;
@@ -73,7 +73,6 @@ pub fn schedule(state: &State, it: &Schedule) -> api::BackupSchedule {
 
 pub fn backup(state: &State, it: &Backup) -> api::Backup {
     let (content, repository) = (&it.content, &state.vault.repositories[&it.repository]);
-    let saved = &repository.saved_vms;
     let removed = state.vault.removed.get(&(it.repository, it.id));
     api::Backup {
         id: it.id.to_string(),
@@ -82,7 +81,7 @@ pub fn backup(state: &State, it: &Backup) -> api::Backup {
         vm: content.vm.as_ref().map(|vm| vm.name.clone()),
         vm_id: it.vm().map(|vm| vm.0),
         project: content.vm.as_ref().map(|vm| vm.project.clone()),
-        vm_was_deleted: it.vm().is_some_and(|vm| it.sequence < saved.sequence && !saved.ids.contains(&vm)),
+        vm_was_deleted: state.vault.was_deleted(it),
         schedule: content.schedule.clone(),
         taken_at: timestamp(content.taken_at),
         data_bytes: content.data_bytes,
@@ -113,7 +112,7 @@ pub fn status(state: &State, vm: &Vm) -> api::BackupStatus {
         schedules: state.vault.schedules.values().filter(is_covered).map(|it| it.name.clone()).collect(),
         last_backup_at: state.backups.get(&vm.id).copied().map(timestamp),
         last_drill_at: state.vault.results.get(&vm.id).and_then(|it| it.drill_passed_at).map(timestamp),
-        problems: vm_problems(state, vm),
+        problems: vm_problems(state, vm).into_iter().chain(unrestored(state, vm)).collect(),
         lost_disk_backup: disk_series::lost_root(state, vm).map(|backup| backup.id.to_string()),
     }
 }
@@ -127,6 +126,7 @@ pub fn all_problems(state: &State, now: Timestamp) -> Vec<String> {
         .values()
         .flat_map(|it| repository_problems(state, it, now))
         .chain(of_vms)
+        .chain(state.vault.lost.keys().filter_map(|vm| unrestored(state, &state.vms[vm])))
         .collect()
 }
 
@@ -179,4 +179,12 @@ fn repository_problems(state: &State, it: &Repository, now: Timestamp) -> Vec<St
 fn vm_problems(state: &State, vm: &Vm) -> Vec<String> {
     let kinds = [AlertKind::BackupFailed, AlertKind::DrillFailed];
     kinds.into_iter().filter_map(|kind| Some(backup_alerts::of_vm(state, kind, vm)?.worded())).collect()
+}
+
+/// The problem of a lost VM that a backup can solve.
+fn unrestored(state: &State, vm: &Vm) -> Option<String> {
+    let message = lost_disks::describe(state, vm)?;
+    let has_backup =
+        state.vault.exported_at.contains_key(&vm.id) || lost_disks::backup_of(state, vm, None).is_some();
+    has_backup.then(|| message.worded())
 }

@@ -108,7 +108,10 @@ pub async fn update(
         return Err(Failure::invalid("remove_window", "cannot be combined with a new window"));
     }
     if body.grace_s.is_some_and(|grace_s| grace_s > GRACE_S_MAX) {
-        return Err(Failure::invalid("grace_s", format!("must be at most {GRACE_S_MAX} seconds")));
+        return Err(Failure::invalid(
+            "grace_s",
+            format!("must be at most {}", holm_wording::amount("grace_s", GRACE_S_MAX.into())),
+        ));
     }
     let published = app.raft.read(READ_TIMEOUT).await?;
     let old = find_repository(&published.state, name)?;

@@ -15,6 +15,7 @@ use crate::app::{App, Shared};
 use crate::cells::exchange::{CellUpdate, Release, Released, TakeBack, TakenBack, UpdateQuery};
 use crate::cells::{take_back, updates};
 use crate::ops::vms::create::{Created, create_for_top};
+use crate::ops::vms::lost;
 use crate::ops::vms::recipe::recipe;
 use crate::ops::{Caller, Failure, Intent, Project, READ_TIMEOUT, Result, run_blocking};
 
@@ -100,6 +101,8 @@ pub async fn describe(app: &App, project: &Project, vm: VmId) -> Result<VmBackup
     let published = app.raft.read(READ_TIMEOUT).await?;
     let record = published.state.vms.get(&vm).ok_or_else(|| Failure::not_found(Kind::Vm, &vm.to_string()))?;
     actions::check(&published.state, VmAction::Move, record)?;
+    // The record of the loss and the backups would stay in this cell.
+    lost::check_has_data(&published.state, record)?;
     // A top of an earlier release does not check this, and its move would delete the snapshots.
     if !record.snapshots.ids.is_empty() {
         let detail = format!("VM `{}` has snapshots, which cannot move to another cell", record.name);

@@ -41,9 +41,9 @@ pub async fn ensure(app: &Shared, intent: &Intent) -> Result<ImageId> {
     };
     // Another request may have imported it meanwhile.
     find(app, intent, &sha256).await?.ok_or_else(|| {
-        let failure = imported
-            .err()
-            .unwrap_or_else(|| Failure::invalid("iso", format!("the image `{NAME}` was deleted")));
+        let failure = imported.err().unwrap_or_else(|| {
+            Failure::invalid("iso", format!("the image `{NAME}` was deleted")).own_sentence()
+        });
         failure.hint(format!(
             "a VM with an ISO needs Holm's own image `{NAME}`. If you have an image of that name, rename it"
         ))

@@ -48,6 +48,8 @@ pub struct Import {
     turn: Option<UploadLock>,
     queued: Option<ImageId>,
     is_declared_raw: bool,
+    /// The id of the image, unless a queued or lost image gets the file.
+    pub id: ImageId,
 }
 
 /// Validates an import before its file is received.
@@ -74,7 +76,17 @@ pub async fn prepare(app: &App, intent: Intent, image: NewImage) -> Result<Prepa
         return Err(Reason::NameTaken { kind: Kind::Image, name: query.name }.into());
     }
     let queued = queued.or(state.find_queued_image(intent.project.name(), &query.name).map(|image| image.id));
-    Ok(Prepared::New(Box::new(Import { query, sha256, properties, intent, turn, queued, is_declared_raw })))
+    let id = ImageId(Uuid::now_v7());
+    Ok(Prepared::New(Box::new(Import {
+        query,
+        sha256,
+        properties,
+        intent,
+        turn,
+        queued,
+        is_declared_raw,
+        id,
+    })))
 }
 
 /// Imports a file that this node reads itself.
@@ -136,7 +148,7 @@ async fn store(
     }
     inspected.properties.extend(import.properties.clone());
     let warnings = std::mem::take(&mut inspected.warnings);
-    Ok((record(app, intent, name, import.queued, inspected).await?, warnings))
+    Ok((record(app, intent, name, import.queued, import.id, inspected).await?, warnings))
 }
 
 /// Makes images of all disks of an archive except the first, which it returns. The first image therefore exists only if all do, and a
@@ -160,7 +172,7 @@ async fn store_further_disks(app: &App, import: &Import, found: Appliance) -> Re
         }
     }
     for (name, disk) in missing {
-        record(app, &import.intent.once_more(name), name, None, disk).await?;
+        record(app, &import.intent.once_more(name), name, None, ImageId(Uuid::now_v7()), disk).await?;
     }
     Ok(disks.remove(0))
 }
@@ -171,12 +183,13 @@ async fn record(
     intent: &Intent,
     name: &str,
     queued: Option<ImageId>,
+    new_id: ImageId,
     inspected: Inspected,
 ) -> Result<Accepted> {
     let Inspected { verified, kind, disk, properties, .. } = inspected;
     let _import = app.imports.begin(&verified.stored().sha256);
     let stored = VerifiedUpload::store(verified).await.map_err(store_failure)?;
-    let id = queued.unwrap_or_else(|| ImageId(Uuid::now_v7()));
+    let id = queued.unwrap_or(new_id);
     let create = if queued.is_some() { Command::FillImage } else { Command::CreateImage };
     let node = app.raft.node_id();
     perform(&app.raft, intent, Basis::Local, |state| {

@@ -39,6 +39,7 @@ pub fn check(kind: &NetworkKind, hosts: &[Host]) -> Result<()> {
             let message =
                 format!("{subnet} overlaps {}, a subnet that node `{node}` uses itself", own.trunc());
             Err(Failure::invalid("subnet", message)
+                .own_sentence()
                 .hint(format!("choose another `--subnet`, or omit it to get a free one. {OVERRIDE}")))
         }
         NetworkKind::Bridge(bridge) => check_range(bridge, hosts).and_then(|()| check_device(bridge, hosts)),
@@ -56,7 +57,7 @@ pub fn check_subnet6(subnet: Option<Ipv6Net>, hosts: &[Host]) -> Result<()> {
             let message = format!("{subnet} overlaps {own}, a subnet that node `{node}` uses itself");
             let hint = "choose another `--subnet6`, or use `--ipv6 on` to get a free one. An administrator can set it \
                         anyway with `--force`";
-            return Err(Failure::invalid("subnet6", message).hint(hint));
+            return Err(Failure::invalid("subnet6", message).own_sentence().hint(hint));
         }
     }
     Ok(())
@@ -93,7 +94,7 @@ fn check_device(Bridge { device, vlan, .. }: &Bridge, hosts: &[Host]) -> Result<
         1 => String::new(),
         _ => format!("`holm network bridge-config {device} --node NODE` prints it for the other nodes. "),
     };
-    Err(Failure::invalid("device", message).hint(format!(
+    Err(Failure::invalid("device", message).own_sentence().hint(format!(
         "put {device} into a bridge in the host's own configuration, then repeat this command. {OVERRIDE}. \
          {others}The configuration for node `{first}` is:\n\n{config}"
     )))

@@ -1,11 +1,11 @@
 //! Requests drains and maintenance. The leader's drain controller carries them out.
 
-use holm_api::{BeginMaintenance, DrainNode};
+use holm_api::{BeginMaintenance, Code, DrainNode};
 use holm_model::access::AccessRole;
-use holm_model::command::{DrainRequest, SetNodeDrain, SetNodeMaintenance};
+use holm_model::command::{DrainRequest, SetNodeDrain, SetNodeMaintenance, WorkflowChange};
 use holm_model::reply::Kind;
 use holm_model::vm::{Availability, DEFAULT_STOP_TIMEOUT_S, Vm};
-use holm_model::{Command, State as Model, limits, node};
+use holm_model::{Command, State as Model, limits, node, workflow};
 use holm_sched::drain_outlook::may_run;
 
 use super::find;
@@ -91,6 +91,25 @@ pub async fn end_maintenance(app: &App, intent: &Intent, name: &str) -> Result<A
             drain: None,
             expected,
         }))
+    })
+    .await
+}
+
+/// Ends any maintenance, and begins the return of the VMs that the latest drain has moved.
+pub async fn return_vms(app: &App, intent: &Intent, name: &str) -> Result<Accepted> {
+    intent.require(AccessRole::Administrator)?;
+    intent.refuse_if_match()?;
+    perform(&app.raft, intent, Basis::Fresh, |state| {
+        let node = find(state, name)?;
+        if state.version() < workflow::VERSION {
+            let detail = "a cluster before version 8 has no record of the VMs that could return";
+            let hint = format!(
+                "run `holm node maintenance {0} off`, and then `holm vm migrate VM --node {0}`",
+                node.name
+            );
+            return Err(Failure::new(Code::WrongState, detail).hint(hint));
+        }
+        Ok(Command::ChangeWorkflow(WorkflowChange::BeginReturn(node.id)))
     })
     .await
 }

@@ -25,6 +25,10 @@ impl<'a> Renderer<'a> {
         Self { state, progress: if is_running { raft.progress().await } else { ProgressView::default() } }
     }
 
+    pub fn with(state: &'a State, progress: ProgressView) -> Self {
+        Self { state, progress }
+    }
+
     pub fn render(&self, operation: &Operation) -> api::Operation {
         let Operation { id, project, target, actor, .. } = operation;
         let progress = operation.is_running().then(|| self.progress(operation));
@@ -50,15 +54,15 @@ impl<'a> Renderer<'a> {
             continue_command: for_client
                 .and_then(Operation::continue_command)
                 .map(|command| command.worded()),
-            may_cancel: operation.is_running() && operation.can_be_undone() && !is_resync(operation),
+            may_cancel: operation.is_running()
+                && (operation.can_be_undone() || self.state.awaits_start(operation))
+                && !is_resync(operation),
             result: operation.end.as_ref().map(|end| result(self.state, operation, &end.result)),
             started_at: timestamp(operation.started_at),
             finished_at: operation.end.as_ref().map(|end| timestamp(end.at)),
             revision: operation.revision.0,
-            warnings: operation.backup_run().map_or_else(
-                || operation.losses().iter().map(api::restore::loss_warning).collect(),
-                backups::omissions,
-            ),
+            warnings: operation.backup_run().map_or_else(|| restore_warnings(operation), backups::omissions),
+            next_actions: Vec::new(),
         }
     }
 
@@ -73,6 +77,13 @@ impl<'a> Renderer<'a> {
             operation.migration().and_then(|found| migrations::recorded_step(operation, found))
         {
             return Progress::at(step);
+        }
+        if self.state.awaits_start(operation) {
+            return Progress::at(Step::BootingGuest);
+        }
+        let vm = operation.completion().and_then(|_| self.state.vms.get(&operation.vm()?));
+        if vm.is_some_and(|vm| vm.is_powering_off()) {
+            return Progress::at(Step::StoppingVm);
         }
         let idle = match operation.work {
             _ if !self.progress.covers(node) => Step::Unknown,
@@ -106,8 +117,12 @@ impl<'a> Renderer<'a> {
             }
             Some(node) if is_resync(operation) => Some(format!("Node `{node}` is down. Start it")),
             Some(node) => Some(format!("Node `{node}` is down. Start it, {cancel}")),
+            None if self.stays_without_node(operation) && self.state.version() >= 8 => Some(
+                "The VM has lost its node and its disk. Repeat the restore to place it on another node"
+                    .to_owned(),
+            ),
             None if self.stays_without_node(operation) => Some(format!(
-                "The VM has lost its node and its disk. Delete it with `holm vm delete {}`, and then run `holm vm restore` \
+                "The VM has lost its node and its disk. Delete it with `holm vm delete {}`, and then repeat the restore \
                  without --replace-disk",
                 target.id
             )),
@@ -118,6 +133,11 @@ impl<'a> Renderer<'a> {
             None => None,
         }
     }
+}
+
+fn restore_warnings(operation: &Operation) -> Vec<String> {
+    let losses = operation.losses().iter().map(api::restore::loss_warning);
+    losses.chain(operation.notes().iter().map(Worded::worded)).collect()
 }
 
 /// A resynchronisation cannot be cancelled.
@@ -201,6 +221,7 @@ fn result(state: &State, operation: &Operation, result: &OperationResult) -> api
             ("migration_failed", vec![("reason", reason.worded())])
         }
         OperationResult::GuestRestarted { node } => ("guest_restarted", vec![("node", node.clone())]),
+        OperationResult::Incomplete { .. } => ("incomplete", vec![]),
         OperationResult::Recovered => ("recovered", vec![]),
         OperationResult::CopyInterrupted => ("copy_interrupted", vec![]),
         OperationResult::SourceLeftNode { node } => ("source_left_node", vec![("node", node.clone())]),
@@ -228,7 +249,13 @@ pub fn result_message(state: &State, operation: &Operation, result: &OperationRe
                 _ if restore.lost_disk => {
                     "has lost its disk with its node. If you start it, it gets a new disk from its image"
                 }
+                (false, false) if operation.vm().is_some_and(|vm| state.vault.lost.contains_key(&vm)) => {
+                    "still awaits its restore"
+                }
                 (false, false) => "keeps the disk that it had",
+                (false, true) if operation.starts_vm => {
+                    "is off, and has either its previous disk or the restored one"
+                }
                 (false, true) => "has either its previous disk or the restored one",
             },
         ),
@@ -263,6 +290,7 @@ pub fn result_message(state: &State, operation: &Operation, result: &OperationRe
         OperationResult::CopyInterrupted => {
             format!("A copy became unavailable, or the VM changed its node. VM {name} {undone}")
         }
+        OperationResult::Incomplete { remains } => remains.worded(),
         OperationResult::Recovered => format!(
             "The cluster was recovered, and the result of the operation was lost. Check the data of VM {name} before you repeat it"
         ),

@@ -73,8 +73,8 @@ fn to_policy(sent: &api::SetSchedulerPolicy) -> Result<model::policy::SchedulerP
     let mut policy = model::policy::SchedulerPolicy::default();
     let sent = sent.clone();
     if let Some(name) = sent.filters.iter().flatten().find(|name| ALWAYS.contains(&name.as_str())) {
-        let message = format!("filters: must not list {name}, which always runs after the listed filters");
-        return Err(Failure::new(api::Code::InvalidField, message).field("filters"));
+        let message = format!("must not list {name}, which always runs after the listed filters");
+        return Err(Failure::invalid("filters", message));
     }
     if let Some(weighers) = sent.weighers {
         let one = |(name, multiplier): (String, f64)| {

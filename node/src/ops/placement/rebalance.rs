@@ -148,7 +148,9 @@ fn migration(body: &StartRebalance) -> Result<Option<MigrationRequest>> {
     }
     let max_pause_ms = body.max_pause_ms.unwrap_or(DEFAULT_MAX_PAUSE_MS);
     if !(1..=MAX_PAUSE_MS_MAX).contains(&max_pause_ms) {
-        let detail = format!("must be between 1 and {MAX_PAUSE_MS_MAX}, not {max_pause_ms}");
+        let [most, given] =
+            [MAX_PAUSE_MS_MAX, max_pause_ms].map(|it| holm_wording::amount("max_pause_ms", it));
+        let detail = format!("must be between 1 millisecond and {most}, not {given}");
         return Err(Failure::invalid("max_pause_ms", detail));
     }
     Ok(body.migrate.then(|| MigrationRequest {

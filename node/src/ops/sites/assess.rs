@@ -5,16 +5,16 @@ use std::sync::Arc;
 
 use holm_api::site::{Action, Effect, SiteChange, SitePlan};
 use holm_api::{Code, CreateVm};
-use holm_model::command::{CreateImage, ReleaseCause, Released};
-use holm_model::image::ImageKind;
+use holm_model::command::{ReleaseCause, Released};
 use holm_model::policy::NPlusOne;
 use holm_model::vm::VmStatus;
-use holm_model::{Command, ImageId, State, VmId};
-use holm_site_file::{Plan, Record, Site, SiteImage, Step, VmStep, Work};
+use holm_model::{Command, State, VmId};
+use holm_site_file::{Plan, Record, Site, Step, VmStep, Work};
 use holm_wording::Worded;
 use parking_lot::Mutex;
 
 use super::canonical::{canonical, in_file_terms};
+use super::missing_images::{download_of, expected_image};
 use super::order::Order;
 use super::{live, step};
 use crate::app::Shared;
@@ -52,7 +52,8 @@ pub async fn compare(
     planned.await?
 }
 
-/// With `expects_imports`, an image that has a source counts as present.
+/// An image that the cluster can download counts as present. With `expects_imports`, every image with a source does, because a client can
+/// import it before it applies the file.
 pub async fn assess(
     app: &Shared,
     state: &State,
@@ -167,7 +168,8 @@ async fn try_step(
     let state = rehearsed();
     let write = |command: Command| perform(&app.raft, intent, Basis::Local, move |_| Ok(command.clone()));
     if let Work::ImportImage(image) = &step.work
-        && let Some(create) = expected_image(app, order, image, expects_imports)
+        && let Some(create) =
+            expected_image(app, order, image, expects_imports || download_of(order, image)?.is_some())
     {
         return write(Command::CreateImage(create)).await.map(drop);
     }
@@ -191,52 +193,6 @@ async fn try_step(
         write(release).await?;
     }
     Ok(())
-}
-
-/// The image that the top will provide, or a stand-in for the one that the client will import.
-fn expected_image(
-    app: &Shared,
-    order: &Order,
-    image: &SiteImage,
-    expects_imports: bool,
-) -> Option<CreateImage> {
-    let stand_in = CreateImage {
-        id: ImageId(uuid::Uuid::now_v7()),
-        name: image.name.clone(),
-        kind: ImageKind::RawDisk,
-        size_bytes: 1,
-        sha256: image.sha256.clone().unwrap_or_else(|| "0".repeat(64)),
-        holder: app.raft.node_id(),
-        properties: image.properties.clone(),
-        disk: None,
-    };
-    match order.images.iter().find(|it| it.name == image.name) {
-        Some(it) => Some(CreateImage {
-            kind: it.kind,
-            size_bytes: it.size_bytes,
-            disk: it.disk.clone(),
-            properties: it.properties.clone(),
-            ..stand_in
-        }),
-        None if expects_imports && !order.is_from_top && image.source.is_some() => {
-            Some(CreateImage { kind: guessed_kind(order, &image.name), ..stand_in })
-        }
-        None => None,
-    }
-}
-
-/// Only the file's use of an image tells its kind before the import.
-fn guessed_kind(order: &Order, image: &str) -> ImageKind {
-    let source = &order.request.source;
-    let records = holm_site_file::read(&source.text, &source.variables, &source.files)
-        .map(|site| site.records)
-        .unwrap_or_default();
-    let boots_it = |vm: &CreateVm| {
-        vm.kernel.as_deref() == Some(image)
-            || vm.image == image && vm.kernel.is_none() && (vm.cmdline.is_some() || vm.disk_gib == Some(0))
-    };
-    let is_kernel = records.iter().any(|it| matches!(&it.record, Record::Vm(vm) if boots_it(&vm.request)));
-    if is_kernel { ImageKind::Kernel } else { ImageKind::RawDisk }
 }
 
 /// A readiness check that can never pass would undo every update.

@@ -142,8 +142,9 @@ fn vm(state: &State, project: &str, it: &mut SiteVm, has_default_network: bool) 
     request.ssh_keys = guest::keys(state, project, request)?;
     request.keypairs.clear();
     let checked = request.user_data.as_deref().map(user_data::check).transpose();
-    request.user_data =
-        checked.map_err(|refusal| Failure::invalid("user_data", refusal))?.map(|read| read.text);
+    request.user_data = checked
+        .map_err(|refusal| Failure::invalid("user_data", refusal).own_sentence())?
+        .map(|read| read.text);
     request.password_hash = guest::password_hash(request)?;
     request.publish =
         publish::read_all("publish", &request.publish)?.iter().map(ToString::to_string).collect();
@@ -172,17 +173,21 @@ fn readiness(it: &Readiness) -> Result<()> {
         path.starts_with('/') && path.len() <= 1024 && path.bytes().all(|byte| byte.is_ascii_graphic())
     };
     if it.port == 0 {
-        return Err(Failure::invalid("readiness", "the port must be between 1 and 65535"));
+        return Err(Failure::invalid("readiness", "the port must be between 1 and 65535").own_sentence());
     }
     if !it.path.iter().all(is_path) {
         return Err(Failure::invalid(
             "readiness",
             "the path must begin with `/`, and have at most 1024 visible ASCII characters",
-        ));
+        )
+        .own_sentence());
     }
     match it.timeout_s.is_none_or(|time| (1..=READINESS_TIMEOUT_S_MAX).contains(&time)) {
         true => Ok(()),
-        false => Err(Failure::invalid("readiness", "the timeout must be between 1 second and 1 hour")),
+        false => {
+            Err(Failure::invalid("readiness", "the timeout must be between 1 second and 1 hour")
+                .own_sentence())
+        }
     }
 }
 

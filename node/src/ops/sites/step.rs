@@ -25,7 +25,7 @@ pub async fn make(app: &Shared, intent: &Intent, state: &State, step: &Step) -> 
         Work::PatchNetwork(body) => return Ok(Box::pin(networks::update(app, intent, name, body)).await?.1),
         Work::ImportImage(_) => {
             let failure = Failure::new(Code::UnknownReference, "the cluster does not have this image");
-            return Err(failure.hint("give it a `source`, or import it with `holm image import`"));
+            return Err(failure.hint("give it a URL or a name from the catalogue as its `source`, or import it with `holm image import`"));
         }
         Work::SetLink(body) => drop(link::set(app, intent, body).await?),
         Work::PatchImage(body) => {

@@ -30,7 +30,9 @@ const PARTS: usize = 4;
 pub fn pause_limit(max_pause_s: Option<u32>) -> Result<Duration> {
     let max_pause_s = max_pause_s.unwrap_or(MAX_PAUSE_S);
     if !(1..=MAX_PAUSE_S_MOST).contains(&max_pause_s) {
-        let message = format!("must be between 1 and {MAX_PAUSE_S_MOST} seconds, not {max_pause_s}");
+        let [most, given] =
+            [MAX_PAUSE_S_MOST, max_pause_s].map(|it| holm_wording::amount("max_pause_s", it.into()));
+        let message = format!("must be between 1 second and {most}, not {given}");
         return Err(Failure::invalid_query("max_pause_s", message));
     }
     Ok(Duration::from_secs(max_pause_s.into()))

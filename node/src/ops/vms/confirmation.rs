@@ -30,7 +30,8 @@ pub async fn resize(app: &Shared, intent: &Intent, name: &str, flavor: &str) -> 
             return Err(Failure::invalid(
                 "flavor",
                 format!("VM `{}` already has the flavor `{}`", vm.name, flavor.name),
-            ));
+            )
+            .own_sentence());
         }
         Ok(Command::ResizeVm(ResizeVm {
             vm: vm.id,

@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use holm_api::{Code, Consistency, CreateVm, Explanation, RefusedVm};
+use holm_api::{Code, CreateVm, Explanation, RefusedVm};
 use holm_model::access::AccessRole;
 use holm_model::reply::Outcome;
 use holm_model::{Command, State as Model, VmId, command, limits, names};
@@ -88,7 +88,7 @@ pub async fn create(app: &Shared, intent: &Intent, body: &CreateVm) -> Result<Cr
 /// Explains what [`create`] would do, without changing anything.
 pub async fn explain(app: &App, intent: &Intent, body: &CreateVm) -> Result<(Snapshot, Explanation)> {
     let batch = Batch::of(app, intent, body).await?;
-    let snapshot = Snapshot::take(&app.raft, Consistency::Linearizable).await?;
+    let snapshot = Snapshot::of(intent.read(&app.raft).await?);
     // A dry run imports no blank disk, so the installer takes its place.
     let body = &CreateVm { image: body.iso.clone().unwrap_or_else(|| body.image.clone()), ..body.clone() };
     let command = batch.command(snapshot.state(), &intent.project, body)?;
@@ -117,7 +117,7 @@ pub async fn create_for_top(app: &Shared, intent: &Intent, id: VmId, mut body: C
         body.allow_reserved_ports = true;
     }
     if body.count.is_some() {
-        return Err(Failure::invalid("count", "several VMs cannot share one id"));
+        return Err(Failure::invalid("count", "several VMs cannot share one id").own_sentence());
     }
     let build = |state: &Model| {
         Ok(match create_here::to_command(state, &intent.project, &[id], &names, &body)? {
@@ -128,17 +128,8 @@ pub async fn create_for_top(app: &Shared, intent: &Intent, id: VmId, mut body: C
     admit(app, intent, &body, &names, &build).await
 }
 
-/// Creates a VM on the nodes of this cluster, with an id that the state has reserved for it.
-pub async fn create_with_id(app: &Shared, intent: &Intent, id: VmId, body: &CreateVm) -> Result<Created> {
-    let names = names(body)?;
-    admit(app, intent, body, &names, &|state| {
-        create_here::to_command(state, &intent.project, &[id], &names, body)
-    })
-    .await
-}
-
 /// Creates VMs on the nodes of this cluster, if the N+1 policy admits them.
-async fn admit(
+pub async fn admit(
     app: &Shared,
     intent: &Intent,
     body: &CreateVm,
@@ -207,7 +198,7 @@ fn names(body: &CreateVm) -> Result<Vec<String>> {
     Ok(names)
 }
 
-fn check(body: &CreateVm) -> Result<()> {
+pub fn check(body: &CreateVm) -> Result<()> {
     metadata::of_new_vm(body).check()?;
     replication::check_creation(body)?;
     if guest::password_hash(body)?.is_some() && body.iso.is_some() {

@@ -3,25 +3,24 @@
 //! If a restore awaits the disk, the upload is the work of that operation. It reports progress, stops when the operation is
 //! cancelled, and completes the operation even if the client has gone by then.
 
+mod download;
 pub mod fetch;
 mod receive;
+mod target;
 
 use std::time::Duration;
 
 use futures::FutureExt;
 use holm_api::Code;
 use holm_model::access::AccessRole;
-use holm_model::actions::{self, VmAction};
 use holm_model::command::{BeginRestore, CloseRestore, Milestone};
-use holm_model::image::Image;
 use holm_model::operation::{Progress, Step};
-use holm_model::vm::{LostData, RestoreRequest, RestoredVolume, Vm, VmStatus, WantPower};
-use holm_model::{Actor, Command, Disposal, Epoch, OperationId, Proposal, Reply, State, VmId};
+use holm_model::vm::{LostData, RestoreRequest, Vm};
+use holm_model::{Actor, Command, Disposal, OperationId, Proposal, Reply, VmId};
 use holm_raft::ProgressTracker;
 use holm_vmm::storage::{self, Placement, Staged};
 
-use self::receive::Part;
-use super::restore;
+use self::target::{Target, check_storage};
 use crate::app::{App, Shared, chain};
 use crate::ops::stream::ByteStream;
 use crate::ops::{Caller, Failure, READ_TIMEOUT, Result, operations, run_detached};
@@ -95,15 +94,23 @@ async fn commit(
                 begin_restore(&app, &actor, &target, &digest).await?
             }
         };
+        until_off(&app, target.vm, operation).await;
         // Apply accepts this only while the operation is running, so the VM is still off and on this node.
         operations::advance(&app, &actor, operation, Milestone::Commit, losses).await?;
         let published = app.raft.read(READ_TIMEOUT).await?;
-        let running = published.state.operations.get(&operation).filter(|it| it.is_running());
+        let running = published.state.operations.get(&operation).filter(|it| published.state.is_at_work(it));
         let disposal = running.map_or(Disposal::NOTHING, |it| published.state.disposal_by(it));
         store(&app, &target, unpacked, disposal).await?;
         operations::advance(&app, &actor, operation, Milestone::Succeed, Vec::new()).await
     })
     .await
+}
+
+/// Waits until the VM has been stopped or built, or no longer awaits these disks.
+async fn until_off(app: &App, vm: VmId, operation: OperationId) {
+    let is_busy = |vm: &Vm| vm.operation == Some(operation) && vm.task_state.is_some();
+    let mut states = app.raft.watch();
+    drop(states.wait_for(|now| !now.state.vms.get(&vm).is_some_and(is_busy)).await);
 }
 
 /// Checks a VM again that no operation has kept off during the upload.
@@ -130,6 +137,7 @@ async fn begin_restore(app: &App, actor: &Actor, target: &Target, digest: &str) 
     let origin = app.raft.state().state.vms.get(&target.vm).and_then(|vm| vm.origin.as_deref().cloned());
     let request = RestoreRequest {
         unattended: None,
+        completion: None,
         source: target.vm,
         taken_at: String::new(),
         place: None,
@@ -158,7 +166,7 @@ async fn write(app: &App, actor: &Actor, command: Command) -> Result<()> {
 
 /// Makes `staged` the VM's disks.
 async fn store(app: &App, target: &Target, staged: Staged, disposal: Disposal) -> Result<()> {
-    let Target { vm, epoch, .. } = *target;
+    let Target { vm, epoch, operation, .. } = *target;
     let placement = Placement { vm, epoch, cluster: app.raft.identity().cluster };
     check_storage(app)?;
     let storage = app.hypervisor.storage();
@@ -166,7 +174,13 @@ async fn store(app: &App, target: &Target, staged: Staged, disposal: Disposal) -
         app.until_disks_are_offline(vm).await.map_err(|cause| Failure::new(Code::WrongState, cause))?;
     let committed = holm_vmm::task::spawn_blocking(move || {
         let _turn = turn;
-        storage.commit(placement, staged, &disposal)
+        let committed = storage.commit(placement, staged, &disposal);
+        if committed.is_ok()
+            && let Some(Err(error)) = operation.map(|id| storage.remove_partial_restore(id))
+        {
+            tracing::warn!(%vm, %error, "cannot remove the download directory of a restore");
+        }
+        committed
     });
     let committed = committed.await;
     let committed = committed.map_err(|error| Failure::new(Code::Internal, error.to_string()))?;
@@ -178,131 +192,4 @@ async fn store(app: &App, target: &Target, staged: Staged, disposal: Disposal) -
     })?;
     tracing::info!(%vm, %epoch, "stored the restored disk");
     Ok(())
-}
-
-fn check_storage(app: &App) -> Result<()> {
-    app.storage_problem().map_or(Ok(()), |problem| Err(Failure::new(Code::WrongState, problem)))
-}
-
-/// A placement whose disk may be replaced.
-struct Target {
-    vm: VmId,
-    name: String,
-    project: String,
-    epoch: Epoch,
-    /// The disks in the order of the upload.
-    parts: Vec<Part>,
-    /// The restore that awaits this disk.
-    operation: Option<OperationId>,
-    packed_bytes: Option<u64>,
-    has_finished_restore: bool,
-}
-
-impl Target {
-    fn check_awaits(&self, id: OperationId) -> Result<()> {
-        if self.operation == Some(id) {
-            return Ok(());
-        }
-        let detail =
-            format!("operation {id} is not running on VM `{}`, so the disk was not replaced", self.name);
-        Err(Failure::new(Code::WrongState, detail).hint(format!("check `holm operation show {id}`")))
-    }
-
-    async fn read(app: &App, vm: VmId, digest: &str) -> Result<Self> {
-        app.storage.until_examined().await;
-        let published = app.raft.read(READ_TIMEOUT).await?;
-        let state = &published.state;
-        let record = state.vms.get(&vm);
-        let record = record.ok_or_else(|| Failure::new(Code::NotFound, format!("VM {vm} was deleted")))?;
-        let name = record.name.clone();
-        let refuse = |reason: &str, hint: String| {
-            let detail = format!("VM `{name}` {reason}, so its disk cannot be replaced");
-            Err(Failure::new(Code::WrongState, detail).hint(hint))
-        };
-        let claim = record.claim.as_ref().filter(|claim| claim.node == app.raft.node_id());
-        let Some(claim) = claim else { return refuse("is no longer on this node", "try again".to_owned()) };
-        actions::check(state, VmAction::Restore, record)?;
-        check_storage(app)?;
-        let placement = Placement { vm, epoch: claim.epoch, cluster: app.raft.identity().cluster };
-        app.hypervisor
-            .storage()
-            .check_directory(placement)
-            .map_err(|error| Failure::new(Code::WrongState, chain(&error)))?;
-        if record.status == VmStatus::Deleting || record.recovery.vacate.is_some() {
-            return refuse("is leaving its node", format!("check `holm vm show {name}`"));
-        }
-        if record.power.want == WantPower::On || record.task_state.is_some() {
-            return refuse("is not off", format!("stop it with `holm vm stop {name}`"));
-        }
-        if let Some(job) = state.operation_on(record).filter(|operation| operation.job().is_some()) {
-            return refuse("has a running operation", format!("wait with `holm operation wait {}`", job.id));
-        }
-        let awaited = state.awaited_restore(record);
-        let mut parts = match awaited {
-            Some((_, restore)) => volume_parts(state, record, &restore.request.volumes)?,
-            // A client of an earlier release sends only the root disk, and would not mention the volumes.
-            None if state.local_volumes_of(record).next().is_some() => {
-                let hint = "restore it with the current release of `holm`. Over REST, begin with `PUT /v1/vms/{vm}/restore`";
-                return refuse("has local volumes that this client does not restore", hint.to_owned());
-            }
-            None if record.mirror.is_some() => {
-                let hint = "restore it with the current release of `holm`. Over REST, begin with `PUT /v1/vms/{vm}/restore`";
-                return refuse("has two copies", hint.to_owned());
-            }
-            None => Vec::new(),
-        };
-        if awaited.is_none_or(|(_, restore)| restore.request.disk_sha256.is_some()) {
-            let disk_bytes = disk_bytes(state, record);
-            if disk_bytes == 0 {
-                return refuse("has no root disk", "create the VM with --disk".to_owned());
-            }
-            let (label, sha256) = ("the disk".to_owned(), digest.to_owned());
-            parts.push(Part { disk: vm.into(), label, disk_bytes, packed_bytes: None, sha256 });
-        }
-        let expected = awaited.and_then(|(_, restore)| restore.request.disk_sha256.as_deref());
-        if expected.is_some_and(|expected| !expected.eq_ignore_ascii_case(digest)) {
-            return refuse(
-                "awaits the disk of another backup",
-                restore::advice(state, record).unwrap_or_default(),
-            );
-        }
-        Ok(Self {
-            vm,
-            name,
-            project: record.project.clone(),
-            epoch: claim.epoch,
-            parts,
-            operation: awaited.map(|(operation, _)| operation.id),
-            packed_bytes: awaited.and_then(|(_, restore)| restore.request.packed_bytes),
-            has_finished_restore: record.restored.is_some(),
-        })
-    }
-}
-
-/// The volumes of `vm` that get the data of `saved`.
-fn volume_parts(state: &State, vm: &Vm, saved: &[RestoredVolume]) -> Result<Vec<Part>> {
-    let part = |one: &RestoredVolume| {
-        let disk =
-            state.volume_for_restore(vm, one, saved).and_then(|volume| state.disk_of_volume(volume.id));
-        let disk = disk.ok_or_else(|| {
-            Failure::new(
-                Code::WrongState,
-                format!("VM `{}` no longer has the volume `{}`", vm.name, one.name),
-            )
-        })?;
-        Ok(Part {
-            disk: disk.id,
-            label: format!("volume `{}`", one.name),
-            disk_bytes: disk.size_gib << 30,
-            packed_bytes: Some(one.packed_bytes),
-            sha256: one.sha256.clone(),
-        })
-    };
-    saved.iter().map(part).collect()
-}
-
-/// Size of the VM's root disk, or 0 if it has none.
-pub fn disk_bytes(state: &State, vm: &Vm) -> u64 {
-    let of_image = state.images.get(&vm.spec.image).map_or(0, Image::disk_bytes);
-    (vm.spec.size.disk_gib << 30).max(of_image)
 }

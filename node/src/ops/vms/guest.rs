@@ -76,8 +76,9 @@ pub fn guest(state: &Model, project: &str, body: &CreateVm, image: &Image) -> Re
     let mut seen = std::collections::BTreeSet::new();
     ssh_keys.retain(|key| seen.insert(key.clone()));
     let user_data = body.user_data.as_deref().map(user_data::check).transpose();
-    let user_data =
-        user_data.map_err(|refusal| Failure::invalid("user_data", refusal))?.map(|read| read.text);
+    let user_data = user_data
+        .map_err(|refusal| Failure::invalid("user_data", refusal).own_sentence())?
+        .map(|read| read.text);
     let seed = GuestSeed { ssh_keys, user_data, password_hash: password_hash(body)? };
     let restore = body.restore.as_ref().map(|restore| Box::new(to_request(restore)));
     let metadata = super::metadata::of_new_vm(body);
@@ -156,11 +157,14 @@ pub fn with_published(state: &Model, mut ports: Vec<NewPort>, publish: Vec<Publi
 pub fn port(state: &Model, project: &str, present: &[Port], wanted: &PortRequest) -> Result<NewPort> {
     let network = state.find_usable_network(project, &wanted.network);
     let network = network.ok_or_else(|| match state.find_empty_network(project, &wanted.network) {
-        Some(empty) if empty.project == project => Failure::invalid(
-            "networks",
-            format!("network `{}` has no subnet yet", empty.name),
-        )
-        .hint(format!("add one with `openstack subnet create` or `holm network create {}`", empty.name)),
+        Some(empty) if empty.project == project => {
+            Failure::invalid("networks", format!("network `{}` has no subnet yet", empty.name))
+                .own_sentence()
+                .hint(format!(
+                    "add one with `openstack subnet create` or `holm network create {}`",
+                    empty.name
+                ))
+        }
         _ => Failure::unknown_reference("networks", Kind::Network, &wanted.network),
     })?;
     let mac = wanted.mac.as_deref().map(|text| text.trim().parse()).transpose();

@@ -8,7 +8,7 @@ use super::create_in_cell::{Destination, destination};
 use super::{change, power};
 use crate::app::{App, Shared};
 use crate::ops::admission::Admitted;
-use crate::ops::{Failure, Intent, READ_TIMEOUT, Result, images};
+use crate::ops::{Failure, Intent, Result, images};
 
 /// Checks the fields of a request that decide the content of the root disk.
 pub(super) async fn check(app: &App, intent: &Intent, body: &CreateVm) -> Result<()> {
@@ -27,7 +27,7 @@ pub(super) async fn check(app: &App, intent: &Intent, body: &CreateVm) -> Result
         return Err(Failure::missing("disk_gib", "is required for a VM with an ISO")
             .hint("add `--disk 20G`, for example"));
     }
-    let published = app.raft.read(READ_TIMEOUT).await?;
+    let published = intent.read(&app.raft).await?;
     if destination(&published.state, body)? != Destination::Here {
         return Err(Failure::invalid("iso", "cannot be sent to a cell")
             .hint("run this command on a node of that cell"));
@@ -44,9 +44,11 @@ pub(super) fn find<'a>(state: &'a State, project: &str, name: &str) -> Result<&'
             Err(Failure::invalid("iso", format!("`{name}` cannot boot with UEFI, and VMs have no BIOS"))
                 .hint("use the publisher's ISO for UEFI"))
         }
-        None => Err(Failure::invalid("iso", format!("image `{name}` is not known to be an ISO")).hint(
-            "use --image for a disk image. If an earlier release has imported the ISO, import it again",
-        )),
+        None => Err(Failure::invalid("iso", format!("image `{name}` is not known to be an ISO"))
+            .own_sentence()
+            .hint(
+                "use --image for a disk image. If an earlier release has imported the ISO, import it again",
+            )),
     }
 }
 

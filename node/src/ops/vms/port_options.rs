@@ -57,14 +57,14 @@ pub fn read_extra_address(text: &str) -> Result<ExtraAddress> {
     let (address, whole) = (subnet.addr(), subnet.trunc());
     if address.is_multicast() {
         let message = format!("{address} is a multicast address. Guests can send to it, but never from it");
-        return Err(Failure::invalid("extra_addresses", message));
+        return Err(Failure::invalid("extra_addresses", message).own_sentence());
     }
     if subnet != whole {
         let message = format!(
             "{subnet} is an address with a prefix. Write {address} for this one address, or {whole} to let the guest \
              use every address of that subnet"
         );
-        return Err(Failure::invalid("extra_addresses", message));
+        return Err(Failure::invalid("extra_addresses", message).own_sentence());
     }
     Ok(ExtraAddress { subnet, mac: mac.map_err(|error| Failure::invalid("extra_addresses", error))? })
 }

@@ -12,7 +12,7 @@ use crate::ops::{Failure, Intent, Result};
 /// Starts a VM that is off, or schedules a VM again that found no node.
 pub async fn start(app: &Shared, intent: &Intent, name: &str) -> Result<Admitted> {
     let stop = StopMode::Graceful { timeout_s: DEFAULT_STOP_TIMEOUT_S };
-    set_power(app, intent, name, WantPower::On, false, stop).await
+    set_power(app, intent, name, WantPower::On, false, stop).await.map(super::lost::with_warnings)
 }
 
 pub async fn stop(app: &Shared, intent: &Intent, name: &str, body: &StopVm) -> Result<Admitted> {
@@ -76,10 +76,10 @@ pub(super) fn stop_mode(
 pub fn check_stop_timeout(timeout_s: Option<u32>) -> Result<()> {
     let most = limits::STOP_TIMEOUT_S_MAX;
     match timeout_s {
-        Some(timeout_s) if timeout_s == 0 || timeout_s > most => Err(Failure::invalid(
-            "timeout_s",
-            format!("must be between 1 and {most} seconds, not {timeout_s}"),
-        )),
+        Some(timeout_s) if timeout_s == 0 || timeout_s > most => {
+            let [most, given] = [most, timeout_s].map(|it| holm_wording::amount("timeout_s", it.into()));
+            Err(Failure::invalid("timeout_s", format!("must be between 1 second and {most}, not {given}")))
+        }
         _ => Ok(()),
     }
 }

@@ -49,7 +49,7 @@ fn refuse<'a>(
     };
     let (protocol, number) = port.key();
     let message = format!("port {number} of the nodes is reserved for {purpose} ({number}/{protocol})");
-    Err(Failure::invalid("publish", message).hint(
+    Err(Failure::invalid("publish", message).own_sentence().hint(
         "publish another port of the nodes, such as 2222:22. An administrator can publish this port with \
          `--allow-reserved-ports`",
     ))
@@ -82,6 +82,7 @@ pub fn patched(mut ports: Vec<Publish>, patch: &PatchVmNetworks) -> Result<Vec<P
         let Some(found) = ports.iter().find(names_it) else {
             let hint = if published.is_empty() { "no ports" } else { &published };
             return Err(Failure::invalid("unpublish", format!("the VM does not publish {}", text.trim()))
+                .own_sentence()
                 .hint(format!("the VM publishes {hint}")));
         };
         closed.push(*found);
@@ -96,6 +97,7 @@ pub fn patched(mut ports: Vec<Publish>, patch: &PatchVmNetworks) -> Result<Vec<P
                     "publish_add",
                     format!("{port} conflicts with the VM's port {other}"),
                 )
+                .own_sentence()
                 .hint(format!("to replace it, add `--unpublish {other}`")));
             }
         }

@@ -73,7 +73,8 @@ pub fn to_request(body: &BeginRestore) -> vm::RestoreRequest {
         },
         volumes: body.volumes.iter().map(volume).collect(),
         profile: body.profile,
-        unattended: body.unattended,
+        unattended: None,
+        completion: None,
     }
 }
 

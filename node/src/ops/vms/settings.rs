@@ -61,6 +61,7 @@ pub async fn evacuate(app: &Shared, intent: &Intent, name: &str, body: &Evacuate
         Command::EvacuateVm(command::EvacuateVm { vm, confirm_node_off, admitted: None, expected })
     })
     .await
+    .map(super::lost::with_warnings)
 }
 
 /// Clears a task state that does not end.

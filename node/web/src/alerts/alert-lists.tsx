@@ -6,6 +6,7 @@ import { spacedWords } from '../text/plain-words';
 import { number } from '../text/units';
 import { Badge } from '../widgets/badge';
 import { Icon } from '../widgets/icon';
+import { NextActions } from '../widgets/next-actions';
 import { Section } from '../widgets/page';
 import { Prose, Time } from '../widgets/prose';
 
@@ -72,6 +73,7 @@ function AlertItem({ alert }: { alert: Alert }): VNode {
           {alert.resolution && 'The alert was: '}
           <Prose text={alert.message} />
         </p>
+        <NextActions actions={alert.next_actions} />
         <p class="muted">
           {alert.resolved_at ? 'From' : 'Since'} <Time at={alert.since} />
           {alert.resolved_at && (

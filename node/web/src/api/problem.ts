@@ -1,4 +1,4 @@
-import type { ProblemDocument } from './types';
+import type { NextAction, ProblemDocument } from './types';
 
 /** The codes of the API, and those of failures for which there is no response. */
 export type ProblemCode = ProblemDocument['code'] | 'no_response' | 'in_page';
@@ -12,6 +12,7 @@ export class Problem extends Error {
     readonly response?: Response,
     /** The code of the message, which is more specific than `code`. */
     readonly messageCode?: string,
+    readonly actions?: NextAction[],
   ) {
     super(detail);
   }
@@ -37,8 +38,10 @@ export function noResponse(): Problem {
 
 export async function problemOf(response: Response): Promise<Problem> {
   const body: Partial<ProblemDocument> | null = await response.json().catch(() => null);
-  if (body?.code && body.detail)
-    return new Problem(body.code, body.detail, body.hint ?? undefined, response, body.message_code ?? undefined);
+  if (body?.code && body.detail) {
+    const { code, detail, hint, message_code, next_actions } = body;
+    return new Problem(code, detail, hint ?? undefined, response, message_code ?? undefined, next_actions);
+  }
   // A reverse proxy in front of the node can send any body.
   return new Problem(
     response.status >= 500 ? 'no_response' : 'in_page',

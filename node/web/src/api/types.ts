@@ -41,6 +41,7 @@ export type LostCopy = Schemas['LostCopy'];
 export type Member = Schemas['Member'];
 export type Move = Schemas['Move'];
 export type Network = Schemas['Network'];
+export type NextAction = Schemas['NextAction'];
 export type Operation = Schemas['Operation'];
 export type OrphanFiles = Schemas['OrphanFiles'];
 export type Port = Schemas['Port'];

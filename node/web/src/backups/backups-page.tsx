@@ -9,6 +9,7 @@ import { ButtonLink, CreateLink, Empty, Loaded, Page } from '../widgets/page';
 import { BackUpPanel } from './backup-panels';
 import { Coverage } from './coverage';
 import { DeletedBackups } from './deleted-backups';
+import { RestoreSitePanel } from './lost-vms';
 import { Repositories } from './repositories';
 import { useRepositories } from './repository-state';
 import { RepositoryWarnings } from './repository-warnings';
@@ -39,6 +40,8 @@ function AllBackups(): VNode {
   const seesCluster = may('GET /v1/backup-repositories');
   const repositories = useRepositories();
   const schedules = useQuery(seesCluster ? 'schedules' : null, (signal) => list('/v1/backup-schedules', { signal }));
+  const names = repositories.data?.map(({ name }) => name) ?? [];
+  const canRestore = may('POST /v1/site-restores') && names.length > 0;
   const canBackUp = may('POST /v1/backup-schedules') && repositories.data?.some(({ read_only }) => !read_only);
   return (
     <Page
@@ -49,6 +52,7 @@ function AllBackups(): VNode {
           {repositories.data?.some(({ deleted_backups }) => deleted_backups) && (
             <ButtonLink href={href(['backups', 'deleted'])} label="Expired and deleted" />
           )}
+          {canRestore && <ButtonLink href={panelHref('restore-site')} label="Restore all lost VMs" />}
           {canBackUp && <ButtonLink href={panelHref('back-up')} label="Back up all VMs now" />}
         </>
       }
@@ -72,6 +76,7 @@ function AllBackups(): VNode {
         <Coverage />
       )}
       {canBackUp && param('do') === 'back-up' && <BackUpPanel />}
+      {canRestore && param('do') === 'restore-site' && <RestoreSitePanel repositories={names} />}
     </Page>
   );
 }
@@ -79,7 +84,11 @@ function AllBackups(): VNode {
 function AlertsReminder(): VNode | null {
   const { data: targets } = useQuery('alert-targets', (signal) => list('/v1/alert-targets', { signal }));
   return targets?.length === 0 ? (
-    <Callout tone="info" text="Nobody is told if a backup fails. To get a message, open `holm alert target create`." />
+    <Callout
+      tone="info"
+      text="Nobody is told if a backup fails. To get a message, add an alert target."
+      actions={[{ label: 'Alerts', page: ['alerts'] }]}
+    />
   ) : null;
 }
 

@@ -1,9 +1,7 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import { list, read, write } from '../api/client';
-import { asProblem, Problem } from '../api/problem';
-import { pause } from '../api/transport';
-import type { Backup, Operation, Vm } from '../api/types';
+import { list, write } from '../api/client';
+import type { Backup, Vm } from '../api/types';
 import { useQuery } from '../live/query';
 import { follow } from '../operations/follow';
 import { homeProject, may } from '../session/session';
@@ -23,78 +21,50 @@ import { ofBackup, referenceOf } from './backup-panels';
 
 /** The node first imports the VM's image from the backup, if the cluster lacks it. */
 const LIMIT_MS = 60 * 60_000;
-/** Longer than the time that Holm gives any guest to shut down. */
-const STOP_LIMIT_MS = 6 * 60_000;
-/** The refusals for a running VM, and for a paused or starting one. */
-const NEEDS_STOP: (string | undefined)[] = ['restore_needs_vm_off', 'action_not_allowed'];
-
-async function shutDown({ id, name }: Vm): Promise<void> {
-  const deadline = performance.now() + STOP_LIMIT_MS;
-  let vm = await write('post', '/v1/vms/{vm}/stop', { path: { vm: id }, body: {} });
-  while (vm.task_state) {
-    if (performance.now() > deadline)
-      throw new Problem('in_page', `${name} has not stopped yet, so its disks were not replaced.`, 'Check its node.');
-    await pause(500);
-    vm = await read('/v1/vms/{vm}', { path: { vm: id } });
-  }
-}
 
 /** `name` is the name that the VM has now, or had last. */
 export function RestoreBackupPanel({ backup, name: ownName, vm }: { backup: Backup; name: string; vm?: Vm }): VNode {
   const projects = useQuery(may('GET /v1/projects') ? 'projects' : null, (signal) =>
     list('/v1/projects', { signal }),
   ).data;
-  const ownProject = vm?.project ?? projects?.find(({ name }) => name === backup.project)?.name ?? homeProject();
+  const isProjectGone = projects?.every(({ name }) => name !== backup.project);
+  const ownProject = vm?.project ?? (isProjectGone ? undefined : backup.project) ?? homeProject();
   const { values, bind } = useDraft({
-    mode: 'new',
+    mode: (vm?.lost_disks?.has_new_disk === false ? 'replace' : 'new') as string,
     name: vm ? `${ownName.slice(0, 54)}-restored` : ownName,
     project: ownProject,
     off: false,
     salvage: false,
   });
   const trashMs = useTrashMs();
-  const [step, setStep] = useState<string>();
-  useLeaveWarning(step !== undefined);
+  const [isSending, setSending] = useState(false);
+  useLeaveWarning(isSending);
   const replaced = values.mode === 'replace' ? vm : undefined;
   const { name, project } = replaced ?? values;
-  const mustStop = replaced?.power === 'on';
+  const mustStop = replaced?.power === 'on' && Boolean(replaced.node);
 
-  function begin(): Promise<Operation> {
-    setStep('Reading the repository…');
-    const body = { name, replace_disk: Boolean(replaced), off: values.off, ...(values.salvage && { salvage: true }) };
-    return write('post', '/v1/backups/{backup}/restore', {
+  async function submit(): Promise<undefined> {
+    const url = location.href;
+    const body = {
+      name,
+      replace_disk: Boolean(replaced),
+      off: values.off,
+      ...(mustStop && { stop: true }),
+      ...(values.salvage && { salvage: true }),
+      ...(project !== backup.project && { project }),
+    };
+    setSending(true);
+    const operation = await write('post', '/v1/backups/{backup}/restore', {
       ...ofBackup(backup),
       project,
       body,
       limitMs: LIMIT_MS,
       retryLimitMs: LIMIT_MS,
-    });
-  }
-
-  async function submit(): Promise<undefined> {
-    const url = location.href;
-    let hasStopped = false;
-    try {
-      const operation = await begin().catch(async (error) => {
-        // This refusal comes after the others, so the VM is not stopped for a restore that is impossible.
-        if (!replaced || !mustStop || !NEEDS_STOP.includes(asProblem(error).messageCode)) throw error;
-        setStep(`Shutting down ${name}…`);
-        await shutDown(replaced);
-        hasStopped = true;
-        return begin();
-      });
-      // The differences are reported now, because the restore continues after the page is closed.
-      notify(`Restoring ${name}.`, operation.warnings);
-      follow({ ...operation, warnings: [] });
-      if (location.href === url) navigate(href(['vms', operation.target.id]));
-    } catch (error) {
-      const { code, message, hint } = asProblem(error);
-      throw hasStopped
-        ? new Problem(code, message, `${hint ? `${hint}. ` : ''}${name} was shut down, and is still off.`)
-        : error;
-    } finally {
-      setStep(undefined);
-    }
+    }).finally(() => setSending(false));
+    // The differences are reported now, because the restore continues after the page is closed.
+    notify(`Restoring ${name}.`, operation.warnings);
+    follow(operation, operation.warnings);
+    if (location.href === url) navigate(href(['vms', operation.target.id]));
   }
 
   const restore = holm('backup restore', [referenceOf(backup)], {
@@ -111,9 +81,9 @@ export function RestoreBackupPanel({ backup, name: ownName, vm }: { backup: Back
       submitLabel={replaced ? 'Replace disks' : 'Restore'}
       isDestructive={Boolean(replaced)}
       status={
-        step && (
+        isSending && (
           <p class="muted" role="status">
-            {step}
+            Reading the repository…
           </p>
         )
       }
@@ -145,7 +115,7 @@ export function RestoreBackupPanel({ backup, name: ownName, vm }: { backup: Back
           text={[
             `${name} loses all changes since the backup.`,
             trashText('the present disks', trashMs),
-            mustStop && 'Holm shuts the VM down first.',
+            mustStop && 'Holm shuts the VM down first, and starts it again if the backup cannot be read.',
           ]}
         />
       ) : (
@@ -157,6 +127,15 @@ export function RestoreBackupPanel({ backup, name: ownName, vm }: { backup: Back
             use.
           </p>
         </>
+      )}
+      {project === 'default' && backup.project && backup.project !== project && (
+        <Callout
+          tone="warn"
+          text={[
+            `The backup is from project ${backup.project}.`,
+            'If project default lacks its image, Holm imports it there, and every project can read it.',
+          ]}
+        />
       )}
       <CheckField
         label="Leave the VM off"

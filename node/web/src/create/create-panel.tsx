@@ -64,7 +64,7 @@ export function CreateVmPanel(): VNode {
   const fields = { draft, offers, resolved };
   const [transfer, setTransfer] = useState<Transfer>();
   const closed = useAbortOnClose();
-  useLeaveWarning(transfer !== undefined);
+  useLeaveWarning(transfer?.verb === 'Sent');
 
   const body = {
     ...createRequest(values, resolved),
@@ -131,7 +131,7 @@ export function CreateVmPanel(): VNode {
 }
 
 function PlacementPreview({ plan: { data, problem } }: { plan: Query<Explanation> }): VNode | null {
-  if (problem) return <Callout tone="warn" text={[problem.message, problem.hint]} />;
+  if (problem) return <Callout tone="warn" text={[problem.message, problem.hint]} actions={problem.actions} />;
   if (!data) return null;
   const warnings = data.warnings ?? [];
   const fitting = data.hosts.filter((host) => host.verdict !== 'refuses');

@@ -2,6 +2,7 @@
 
 import { read, write } from '../api/client';
 import { Problem } from '../api/problem';
+import type { CreateVm } from '../api/types';
 import { downloadImage } from '../images/download';
 import type { Transfer } from '../images/transfer-progress';
 import { uploadImage } from '../images/upload';
@@ -19,23 +20,28 @@ export interface Listener {
   signal: AbortSignal;
 }
 
-async function importImage(draft: VmDraft, name: string, { onTransfer, signal }: Listener): Promise<string[]> {
-  const { source, project, file } = draft;
-  if (source === FROM_FILE && file) {
-    const show = (doneBytes: number): void => onTransfer({ verb: 'Sent', doneBytes, totalBytes: file.size });
-    show(0);
-    return (await uploadImage({ file, name, project, sha256: '' }, show, signal)).warnings ?? [];
-  }
-  const body =
+/** One request, which the cluster completes even if the page is closed. */
+async function downloadAndCreate(
+  draft: VmDraft,
+  name: string,
+  vm: CreateVm,
+  listener: Listener,
+): Promise<string | undefined> {
+  const { source, project } = draft;
+  const from =
     source === FROM_URL ? { source: draft.address, name, checksum: draft.checksum || undefined } : { source };
-  return downloadImage(project, body, ({ done_bytes, total_bytes }) =>
-    onTransfer({ verb: 'Downloaded', doneBytes: done_bytes, totalBytes: total_bytes }),
+  const ended = await downloadImage(project, { ...from, vm }, ({ done_bytes, total_bytes }) =>
+    listener.onTransfer({ verb: 'Downloaded', doneBytes: done_bytes, totalBytes: total_bytes }),
   );
+  if (ended.result === 'vm_refused') listener.onDone({ source: name });
+  if (ended.failure) throw new Problem('in_page', ended.failure);
+  notify(`Imported image ${name}, and creating ${draft.name}.`, ended.warnings);
+  return ended.created_vms?.[0];
 }
 
 /** Returns the id of the VM. */
 export async function createVm(draft: VmDraft, resolved: Resolved, listener: Listener): Promise<string | undefined> {
-  const { project } = draft;
+  const { project, file } = draft;
   const passwordHash = draft.password && !resolved.isIso ? await hashPassword(draft.password) : undefined;
   if (draft.network === NEW_LAN_NETWORK) {
     const { name, warnings } = await write('post', '/v1/networks', {
@@ -45,8 +51,17 @@ export async function createVm(draft: VmDraft, resolved: Resolved, listener: Lis
     notify(`Created network ${name}.`, warnings);
     listener.onDone({ network: name });
   }
+  const body = { ...createRequest(draft, resolved), password_hash: passwordHash };
   if (!resolved.isImageStored) {
-    notify(`Imported image ${resolved.imageName}.`, await importImage(draft, resolved.imageName, listener));
+    if (draft.source !== FROM_FILE || !file) return downloadAndCreate(draft, resolved.imageName, body, listener);
+    const show = (doneBytes: number): void => listener.onTransfer({ verb: 'Sent', doneBytes, totalBytes: file.size });
+    show(0);
+    const { warnings } = await uploadImage(
+      { file, name: resolved.imageName, project, sha256: '' },
+      show,
+      listener.signal,
+    );
+    notify(`Imported image ${resolved.imageName}.`, warnings);
     listener.onDone({ source: resolved.imageName });
     // The name of the file was only a guess about its content.
     if (isIso(await read('/v1/images/{image}', { path: { image: resolved.imageName }, project })) !== resolved.isIso) {
@@ -57,7 +72,6 @@ export async function createVm(draft: VmDraft, resolved: Resolved, listener: Lis
       );
     }
   }
-  const body = { ...createRequest(draft, resolved), password_hash: passwordHash };
   const created = await write('post', '/v1/vms', { project, body });
   notify(`Creating ${draft.name}.`, created.warnings);
   return ('items' in created ? created.items[0] : created)?.id;

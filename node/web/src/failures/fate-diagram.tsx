@@ -5,7 +5,7 @@ import { href } from '../shell/router';
 import { count, number } from '../text/units';
 import { Badge, type Tone } from '../widgets/badge';
 import { Icon } from '../widgets/icon';
-import { MessageSubject, Prose } from '../widgets/prose';
+import { Prose } from '../widgets/prose';
 import type { Fate, Outcome } from './fates';
 
 const NAMES_PER_GROUP = 24;
@@ -78,9 +78,7 @@ function Lane({ title, fates }: { title: string; fates: Fate[] }): VNode {
               </div>
               <Badge label={label} tone={tone} />
               <p class="muted">
-                <MessageSubject.Provider value={{ vm: group.length === 1 ? group[0]?.name : undefined }}>
-                  <Prose text={why} />
-                </MessageSubject.Provider>
+                <Prose text={why} />
               </p>
             </div>
           );

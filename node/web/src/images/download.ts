@@ -1,7 +1,7 @@
-// Has the node download an image, and follows that work.
+// Has the cluster download an image, and follows that work.
 
 import { read, write } from '../api/client';
-import { asProblem, Problem } from '../api/problem';
+import { asProblem } from '../api/problem';
 import { pause } from '../api/transport';
 import type { CatalogImage, ImageDownload, StartImageDownload } from '../api/types';
 
@@ -33,30 +33,26 @@ export function addressArgument(address: string): string {
   return address === '' || /[@?]/.test(address) ? 'URL' : address;
 }
 
-/** Resolves when the image exists. Returns the warnings of its import. */
+/** Resolves when the download has ended, even if it has failed. The cluster does not need the page to stay open. */
 export async function downloadImage(
   project: string,
   body: StartImageDownload,
   onProgress: (download: ImageDownload) => void,
-): Promise<string[]> {
+): Promise<ImageDownload> {
   let download = await write('post', '/v1/image-downloads', { project, body });
   while (download.state === 'downloading' || download.state === 'importing') {
     onProgress(download);
     await pause(POLL_MS);
     download = await latest(download);
   }
-  if (download.state === 'failed') throw new Problem('in_page', download.failure ?? 'The download failed.');
-  return download.warnings;
+  return download;
 }
 
 async function latest(known: ImageDownload): Promise<ImageDownload> {
   try {
-    const { items } = await read('/v1/image-downloads', { project: known.project });
-    const found = items.find(({ id }) => id === known.id);
-    if (found) return found;
+    return await read('/v1/image-downloads/{download}', { path: { download: known.id }, project: known.project });
   } catch (error) {
     if (asProblem(error).isTemporary) return known;
     throw error;
   }
-  throw new Problem('in_page', `The download of ${known.name} was cancelled, or its node has restarted.`, 'Try again.');
 }

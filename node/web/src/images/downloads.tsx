@@ -31,10 +31,10 @@ function isRunning({ state }: ImageDownload): boolean {
   return state === 'downloading' || state === 'importing';
 }
 
-/** The downloads of the node that serves the page. A successful one is listed only if it has warnings. */
+/** A successful download is listed only if it has warnings. */
 export function Downloads(): VNode | null {
   const { project } = everyProject();
-  // Downloads cause no events. Opening or closing a form reads them again.
+  // Progress causes no events. Opening or closing a form also reads the downloads again.
   const { data } = useQuery(
     `downloads ${param('do')}`,
     async (signal) => (await read('/v1/image-downloads', { project, signal })).items,
@@ -54,6 +54,7 @@ export function Downloads(): VNode | null {
         columns={[
           { title: 'Name', cell: ({ name }) => <span class="name">{name}</span> },
           projectColumn(shown),
+          { title: 'For VM', cell: ({ vm }) => vm ?? '' },
           { title: 'State', cell: ({ state }) => <Badge label={state} tone={state === 'failed' ? 'bad' : 'info'} /> },
           {
             title: 'Details',
@@ -93,7 +94,7 @@ export function Downloads(): VNode | null {
         >
           <p>
             {isRunning(doomed)
-              ? `The node discards the part of ${doomed.name} that it has.`
+              ? `The node discards the part of ${doomed.name} that it has.${doomed.vm ? ` VM ${doomed.vm} is not created.` : ''}`
               : `This only removes ${doomed.name} from the list of downloads.`}
           </p>
         </ConfirmPanel>

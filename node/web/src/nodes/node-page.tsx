@@ -37,11 +37,16 @@ export function NodePage({ name }: { name: string }): VNode {
               <Callout
                 tone={node.maintenance ? 'info' : 'bad'}
                 title={`${node.name} has not responded since ${moment(node.up_changed_at)}`}
+                actions={
+                  node.maintenance
+                    ? []
+                    : [{ label: `${node.name} › Replace`, page: ['nodes', node.name], form: 'replace' }]
+                }
                 text={
                   node.maintenance
                     ? 'It is in maintenance, so this causes no failover.'
                     : [
-                        `Check its power and network, and that holmd is running. If it is permanently lost, run \`holm node replace ${node.name}\`.`,
+                        'Check its power and network, and that holmd is running. If it is permanently lost, replace it.',
                         node.fence &&
                           `On ${moment(node.fence.since)}, Holm gave up waiting and allowed its failover VMs to start on other nodes.`,
                       ]

@@ -14,7 +14,8 @@ function report({ state, description, result, next_step }: Operation, warnings: 
   else notifyFailure(`${description}: ${state}.`, result?.message, next_step, ...warnings);
 }
 
-export function follow({ id, cell, description, warnings = [] }: Operation): void {
+/** The warnings in `shown` are not repeated. */
+export function follow({ id, cell, description, warnings = [] }: Operation, shown: string[] = []): void {
   const refresher = new Refresher(async (signal) => {
     try {
       const operation = await read('/v1/operations/{operation}', {
@@ -23,7 +24,8 @@ export function follow({ id, cell, description, warnings = [] }: Operation): voi
         signal,
       });
       if (operation.state === 'running') return POLL_MS;
-      report(operation, [...new Set([...warnings, ...(operation.warnings ?? [])])]);
+      const unseen = [...warnings, ...(operation.warnings ?? [])].filter((warning) => !shown.includes(warning));
+      report(operation, [...new Set(unseen)]);
     } catch (error) {
       const problem = asProblem(error);
       if (problem.isTemporary || problem.code === 'cell_unreachable') return POLL_MS;

@@ -8,6 +8,7 @@ import { notify } from '../shell/notices';
 import { href, panelHref, param } from '../shell/router';
 import { holm } from '../text/command';
 import { Badge, type Tone } from '../widgets/badge';
+import { NextActions } from '../widgets/next-actions';
 import { Empty, Loaded, Page } from '../widgets/page';
 import { FormPanel } from '../widgets/panel';
 import { Prose, Time } from '../widgets/prose';
@@ -28,7 +29,7 @@ export function OperationsPage(): VNode {
   const canCancel = may('POST /v1/operations/{operation}/cancel');
   const target = query.data?.find((operation) => operation.id === param('on'));
   return (
-    <Page title="Operations" summary="Long jobs, such as migrations, snapshots and restores">
+    <Page title="Operations" summary="Long jobs, such as drains, migrations and restores">
       <Loaded query={query}>
         {(operations) =>
           operations.length === 0 ? (
@@ -88,6 +89,7 @@ function Details({ operation }: { operation: Operation }): VNode {
           <Prose text={operation.next_step} />
         </p>
       )}
+      {!operation.cell && <NextActions actions={operation.next_actions} />}
     </>
   );
 }
@@ -112,7 +114,7 @@ function CancelPanel({ operation: { id, cell, description, project } }: { operat
       onSubmit={submit}
     >
       <p class="strong">{description}</p>
-      <p>The work done so far is discarded. Holm refuses if it is too late to cancel safely.</p>
+      <p>Unfinished work is discarded, and finished steps stay. Holm refuses if it is too late to cancel safely.</p>
     </FormPanel>
   );
 }

@@ -8,6 +8,7 @@ import { href } from '../shell/router';
 import { count } from '../text/units';
 import { Badge } from '../widgets/badge';
 import { Icon } from '../widgets/icon';
+import { NextActions } from '../widgets/next-actions';
 import { Prose } from '../widgets/prose';
 import { bySeverity, toneOf } from './severity';
 
@@ -72,6 +73,7 @@ export function Findings({ report }: { report: CheckReport }): VNode {
                 <span class="hidden">{level}: </span>
                 {problem && !message.startsWith(problem.headline) && <strong>{problem.headline}: </strong>}
                 <Prose text={message} />
+                <NextActions actions={finding.next_actions?.filter((action) => action.page.length > 0)} />
               </p>
               {page ? (
                 <a class="label" href={href(page)}>

@@ -8,9 +8,10 @@ import { notify } from '../shell/notices';
 import { holm } from '../text/command';
 import { Badge } from '../widgets/badge';
 import { CheckField, TextField } from '../widgets/fields';
+import { IsInCell, NextActions } from '../widgets/next-actions';
 import { Loaded } from '../widgets/page';
 import { FormPanel, InfoPanel } from '../widgets/panel';
-import { MessageSubject, Prose, Time } from '../widgets/prose';
+import { Prose, Time } from '../widgets/prose';
 import { STATUSES } from './status';
 
 /** Reads the VM again, because only that request reaches its cell. */
@@ -25,9 +26,9 @@ export function RiskPanel({ vm: { id, name, project, status } }: { vm: VmRisk })
   const losses = open.filter((loss) => !excluded[loss]);
   const title = `Risks of ${name}`;
   const details = (
-    <MessageSubject.Provider value={{ isInCell: status === 'unknown' }}>
+    <IsInCell.Provider value={status === 'unknown'}>
       <Loaded query={query}>{() => all.map((risk) => <Loss key={risk.loss} risk={risk} />)}</Loaded>
-    </MessageSubject.Provider>
+    </IsInCell.Provider>
   );
   if (!may('POST /v1/vms/{vm}/risk/accept')) return <InfoPanel title={title}>{details}</InfoPanel>;
 
@@ -76,7 +77,7 @@ export function RiskPanel({ vm: { id, name, project, status } }: { vm: VmRisk })
 }
 
 function Loss({
-  risk: { loss, status, summary, reasons, backup_at, drilled_at, acceptance },
+  risk: { loss, status, summary, reasons, next_actions, backup_at, drilled_at, acceptance },
 }: {
   risk: LossRisk;
 }): VNode {
@@ -95,6 +96,7 @@ function Loss({
           <Prose text={text} />.
         </p>
       ))}
+      <NextActions actions={next_actions} />
       {acceptance && (
         <p>
           Accepted by {acceptance.actor} (<Time at={acceptance.at} />

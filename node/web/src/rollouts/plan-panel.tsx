@@ -17,7 +17,6 @@ import { FileField, TextFileField } from '../widgets/file-fields';
 import { PairsField } from '../widgets/pairs-field';
 import { FormPanel } from '../widgets/panel';
 import { ProjectField } from '../widgets/project-field';
-import { FromCell } from '../widgets/prose';
 import { obstaclesOf, PlanView } from './plan-view';
 
 const FILE_MAX_BYTES = 2 * 2 ** 20;
@@ -123,9 +122,7 @@ export function PlanPanel(): VNode {
           Back to the settings
         </button>
       </p>
-      <FromCell>
-        <PlanView plan={planned.plan} />
-      </FromCell>
+      <PlanView plan={planned.plan} />
       {blocked > 0 && (
         <CheckField
           label={`Start although ${count(blocked, 'cell')} would fail`}

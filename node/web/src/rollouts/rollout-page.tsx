@@ -12,7 +12,7 @@ import { Callout } from '../widgets/callout';
 import { ConfirmPanel } from '../widgets/confirm-panel';
 import { CheckField } from '../widgets/fields';
 import { ButtonLink, Loaded, Page } from '../widgets/page';
-import { FromCell, Prose } from '../widgets/prose';
+import { Prose } from '../widgets/prose';
 import { SearchedTable } from '../widgets/searched-table';
 import { Stat } from '../widgets/stat';
 import { rolloutStatus, STAGE_TONES, succeededCells } from './stages';
@@ -40,13 +40,7 @@ export function RolloutPage({ id }: { id: string }): VNode {
       summary={current && `Site file ${current.site}, started by ${current.actor} on ${moment(current.started_at)}`}
       actions={actions}
     >
-      <Loaded query={query}>
-        {(rollout) => (
-          <FromCell>
-            <Progress rollout={rollout} />
-          </FromCell>
-        )}
-      </Loaded>
+      <Loaded query={query}>{(rollout) => <Progress rollout={rollout} />}</Loaded>
       {current && canChange && <SteerPanel key={param('do')} rollout={current} />}
     </Page>
   );

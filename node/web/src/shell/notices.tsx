@@ -2,6 +2,7 @@ import { signal } from '@preact/signals';
 import type { VNode } from 'preact';
 import type { Problem } from '../api/problem';
 import { Icon } from '../widgets/icon';
+import { type Action, NextActions } from '../widgets/next-actions';
 import { Prose } from '../widgets/prose';
 
 const SHOW_MS = 6000;
@@ -9,6 +10,7 @@ const SHOW_MS = 6000;
 interface Notice {
   tone: 'good' | 'warn' | 'bad';
   lines: string[];
+  actions?: Action[];
 }
 
 const notices = signal<Notice[]>([]);
@@ -32,8 +34,8 @@ export function notifyFailure(text: string, ...details: (string | null | undefin
   notices.value = [...notices.value, { tone: 'bad', lines: [text, ...details.flatMap((line) => line || [])] }];
 }
 
-export function notifyProblem(text: string, problem: Problem): void {
-  notifyFailure(text, problem.message, problem.hint);
+export function notifyProblem(text: string, { message, hint, actions }: Problem): void {
+  notices.value = [...notices.value, { tone: 'bad', lines: [text, message].concat(hint || []), actions }];
 }
 
 export function Notices(): VNode {
@@ -48,6 +50,7 @@ export function Notices(): VNode {
                 <Prose text={line} />
               </p>
             ))}
+            <NextActions actions={notice.actions} />
           </div>
           <button type="button" class="icon-button" aria-label="Dismiss" onClick={() => dismiss(notice)}>
             <Icon name="close" />

@@ -1,31 +1,26 @@
-// Replaces the API's internal terms in messages. Scripts rely on those messages, so the API keeps them.
-
-import { moment } from './units';
-
-const CLASSES: Record<string, string> = {
-  VCPU: 'vCPUs',
-  MEMORY_MB: 'memory in MiB',
-  DISK_GB: 'disk space in GiB',
-  VMS: 'VMs',
-};
-
-const UUID = /\b[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}\b/g;
+// Plain words for the API's codes and ids.
 
 export function isId(text: string): boolean {
-  return text.match(UUID)?.[0] === text;
+  return /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/.test(text);
 }
 
-export function className(resourceClass: string): string {
-  return Object.hasOwn(CLASSES, resourceClass) ? (CLASSES[resourceClass] as string) : resourceClass;
+interface Coded {
+  message: string;
+  message_code?: string | null;
+  message_args?: Record<string, unknown> | null;
 }
 
-/** `nameOf` gives the name of a record. Other ids become their last digits, because ids of one minute begin alike. */
-export function plainWords(text: string, nameOf: (id: string) => string | undefined): string {
-  return text
-    .replace(/(?:,| at(?: its)?) epoch \d+|(?<=[Pp]laced on \S+) at revision \d+/g, '')
-    .replace(/\b\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d+)?Z/g, (time) => moment(time))
-    .replace(/(?<![\w.-])(?:VCPU|MEMORY_MB|DISK_GB|VMS)(?![\w-])/g, className)
-    .replace(UUID, (id) => nameOf(id) ?? `…${id.slice(-6)}`);
+function idsIn(value: unknown): string[] {
+  if (typeof value === 'string') return isId(value) ? [value] : [];
+  return Object.values(value ?? {}).flatMap(idsIn);
+}
+
+/** An event without its epoch. Ids become their last digits, because ids of one minute begin alike. */
+export function eventDetails({ message, message_code: code, message_args: args }: Coded): string {
+  if (code === 'placed') return `on ${args?.node}`;
+  if (code === 'migration_reserved') return `to ${args?.node}`;
+  if (code === 'handed_over') return `from ${args?.from} to ${args?.to}`;
+  return idsIn(args).reduce((text, id) => text.replaceAll(id, `…${id.slice(-6)}`), message);
 }
 
 /** For names such as `DiskReadOnly` and `vm-failed-over`. */

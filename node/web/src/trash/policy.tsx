@@ -43,7 +43,8 @@ export function TrashPolicy(): VNode {
           ) : (
             <Callout
               tone="info"
-              text="The cluster has no trash yet. Upgrade all nodes, and run `holm cluster upgrade`."
+              text="The cluster has no trash yet. Upgrade all nodes, and then the cluster."
+              actions={[{ label: 'Upgrade cluster', page: ['nodes'], form: 'upgrade' }]}
             />
           )
         }

@@ -7,6 +7,7 @@ import { everyProject, may } from '../session/session';
 import { panelHref, panelTarget, param } from '../shell/router';
 import { count, gibibytes, listed } from '../text/units';
 import { Badge } from '../widgets/badge';
+import { BACKUPS, NextActions } from '../widgets/next-actions';
 import { Empty, Loaded, Page } from '../widgets/page';
 import { Time } from '../widgets/prose';
 import { RowAction, Table } from '../widgets/table';
@@ -56,7 +57,8 @@ export function TrashPage(): VNode {
             <Empty
               icon="trash"
               title="The trash is empty"
-              text="While the trash is on, you can restore deleted VMs, deleted volumes and replaced disks here. For an older VM, open `holm backup list`."
+              text="While the trash is on, you can restore deleted VMs, deleted volumes and replaced disks here. For an older VM, look in the backups."
+              action={<NextActions actions={[BACKUPS]} />}
             />
           ) : (
             <Items items={items} />

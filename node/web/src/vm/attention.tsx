@@ -2,6 +2,7 @@
 
 import type { VNode } from 'preact';
 import type { Vm } from '../api/types';
+import { LostDisks } from '../backups/lost-vms';
 import { may } from '../session/session';
 import { href, panelHref } from '../shell/router';
 import { isUnreachable, isWaiting } from '../vms/vm-state';
@@ -22,11 +23,13 @@ export function Attention({ vm }: { vm: Vm }): VNode {
   const { pending, replication, cell_move } = vm;
   return (
     <>
+      <LostDisks vm={vm} />
       {vm.fault && !isWaiting(vm) && (
         <Callout
           tone="bad"
           title={vm.status === 'ERROR' ? 'This VM has failed' : 'This VM had a failure'}
           text={vm.fault.message}
+          actions={vm.fault.next_actions}
         >
           {why}
         </Callout>

@@ -2,6 +2,7 @@ import type { VNode } from 'preact';
 import type { Vm } from '../api/types';
 import { useHistory } from '../live/history';
 import { actorName } from '../live/members';
+import { eventDetails } from '../text/plain-words';
 import { Empty, Loaded } from '../widgets/page';
 import { Prose, Time } from '../widgets/prose';
 import { Table } from '../widgets/table';
@@ -28,7 +29,7 @@ export function HistoryTab({ vm }: { vm: Vm }): VNode {
               columns={[
                 { title: 'Time', cell: (event) => <Time at={event.at} /> },
                 { title: 'Event', cell: (event) => <span class="name">{event.what.replaceAll('-', ' ')}</span> },
-                { title: 'Details', cell: (event) => <Prose text={event.message} /> },
+                { title: 'Details', cell: (event) => <Prose text={eventDetails(event)} /> },
                 { title: 'By', cell: (event) => <span class="muted">{actorName(event.actor)}</span> },
               ]}
             />

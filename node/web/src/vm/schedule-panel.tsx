@@ -7,6 +7,7 @@ import { vmCommand } from '../vms/vm-state';
 import { Callout } from '../widgets/callout';
 import { useDraft } from '../widgets/draft';
 import { CheckField, TextField } from '../widgets/fields';
+import { BACKUPS } from '../widgets/next-actions';
 import { FormPanel } from '../widgets/panel';
 
 export function SnapshotSchedulePanel({ vm }: { vm: Vm }): VNode {
@@ -67,7 +68,8 @@ export function SnapshotSchedulePanel({ vm }: { vm: Vm }): VNode {
       )}
       <Callout
         tone="info"
-        text="Snapshots are on the same node as the VM. To survive the loss of that node, schedule backups too (`holm backup schedule`)."
+        text="Snapshots are on the same node as the VM. To survive the loss of that node, schedule backups too."
+        actions={[BACKUPS]}
       />
     </FormPanel>
   );

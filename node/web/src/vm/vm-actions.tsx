@@ -5,6 +5,7 @@ import { write } from '../api/client';
 import { asProblem } from '../api/problem';
 import type { Vm } from '../api/types';
 import { BackUpPanel } from '../backups/backup-panels';
+import { AcceptLossPanel } from '../backups/lost-vms';
 import { notify, notifyProblem } from '../shell/notices';
 import { href, navigate, panelHref, param } from '../shell/router';
 import { isPowerAction, request } from '../vms/bulk';
@@ -61,6 +62,13 @@ const MORE: Action[] = [
     name: 'evacuate',
     label: 'Evacuate',
     Panel: ({ vm }) => <EvacuatePanel node={vm.node ?? 'its node'} vms={[vm]} />,
+    isDestructive: true,
+  },
+  {
+    name: 'accept-loss',
+    label: 'Give up lost data',
+    Panel: AcceptLossPanel,
+    isOffered: (vm) => Boolean(vm.lost_disks),
     isDestructive: true,
   },
   { name: 'rebuild', label: 'Rebuild', Panel: RebuildPanel, isDestructive: true },

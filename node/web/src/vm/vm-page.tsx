@@ -9,8 +9,8 @@ import { href } from '../shell/router';
 import { UsageCharts } from '../usage/usage-charts';
 import { isSimulated, needsRestart, statusOf } from '../vms/vm-state';
 import { Badge, SimulatedBadge } from '../widgets/badge';
+import { BACKUPS, IsInCell, NextActions, TRASH } from '../widgets/next-actions';
 import { Empty, Loaded, Page, Tabs } from '../widgets/page';
-import { MessageSubject } from '../widgets/prose';
 import { DisksTab } from './disks-tab';
 import { HistoryTab } from './history-tab';
 import { NetworkTab } from './network-tab';
@@ -42,11 +42,14 @@ export function VmPage({ nameOrId, tab }: { nameOrId: string; tab: string }): VN
           <Empty
             icon="search"
             title="This VM does not exist"
-            text="It may have been deleted. To get it back, open `holm trash list` or `holm backup list`."
+            text="It may have been deleted. To get it back, look in the trash or the backups."
             action={
-              <a class="button" href={parent.href}>
-                Show all VMs
-              </a>
+              <>
+                <NextActions actions={[TRASH, BACKUPS]} />
+                <a class="button" href={parent.href}>
+                  Show all VMs
+                </a>
+              </>
             }
           />
         ) : (
@@ -80,10 +83,10 @@ export function VmPage({ nameOrId, tab }: { nameOrId: string; tab: string }): VN
           isCurrent: one.View === View,
         }))}
       />
-      <MessageSubject.Provider value={{ vm: `${vm.project}/${vm.name}`, isInCell: Boolean(vm.cell) }}>
+      <IsInCell.Provider value={Boolean(vm.cell)}>
         <Loaded query={query}>{() => <View vm={vm} />}</Loaded>
         {canChange && <VmPanel vm={vm} />}
-      </MessageSubject.Provider>
+      </IsInCell.Provider>
     </Page>
   );
 }

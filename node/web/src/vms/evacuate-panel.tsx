@@ -6,8 +6,9 @@ import { notify, notifyFailure } from '../shell/notices';
 import { count, listed } from '../text/units';
 import { Callout } from '../widgets/callout';
 import { CheckField } from '../widgets/fields';
+import { BACKUPS } from '../widgets/next-actions';
 import { FormPanel } from '../widgets/panel';
-import { hasRootDisk, requestAll } from './bulk';
+import { hasRootDisk } from './bulk';
 import { vmCommand } from './vm-state';
 
 /** Places the VMs of a dead node again. */
@@ -24,19 +25,22 @@ export function EvacuatePanel({ node, vms: listedVms }: { node: string; vms: Vm[
   const subject = vms.length === 1 ? names(vms) : count(vms.length, 'VM');
 
   async function submit(): Promise<undefined> {
-    const send = (vm: Vm): Promise<Vm> =>
-      write('post', '/v1/vms/{vm}/evacuate', { path: { vm: vm.id }, body: { confirm_node_off: true } });
-    const { accepted, failed, unsent, warnings } = await requestAll(vms, send, () => undefined);
-    if (vms.length === 1 && failed[0]) throw failed[0].problem;
-    if (accepted.length === vms.length) notify(`Evacuating ${subject}.`, warnings);
-    else {
-      notifyFailure(
-        `Evacuating only ${accepted.length} of ${subject}.`,
-        ...failed.map(({ vm, problem }) => `${vm.name}: ${problem.message}${problem.hint ? ` (${problem.hint})` : ''}`),
-        unsent.length > 0 ? `No request was sent for ${names(unsent)}, because the cluster is unavailable.` : null,
-        ...warnings,
-      );
+    const [only] = vms;
+    // A single VM may be in a cell.
+    if (only && vms.length === 1) {
+      const body = { confirm_node_off: true };
+      const { warnings } = await write('post', '/v1/vms/{vm}/evacuate', { path: { vm: only.id }, body });
+      notify(`Evacuating ${subject}.`, warnings);
+      return;
     }
+    const body = { vms: vms.map(({ id }) => id), confirm_node_off: true };
+    const { items, refused } = await write('post', '/v1/evacuations', { body });
+    const warnings = items.flatMap((vm) => vm.warnings ?? []);
+    const reasons = refused.map(
+      ({ vm, detail, hint }) => `${names(vms.filter(({ id }) => id === vm))}: ${detail}${hint ? ` (${hint})` : ''}`,
+    );
+    if (refused.length === 0) notify(`Evacuating ${subject}.`, warnings);
+    else notifyFailure(`Evacuating only ${items.length} of ${subject}.`, ...reasons, ...warnings);
   }
 
   return (
@@ -56,7 +60,8 @@ export function EvacuatePanel({ node, vms: listedVms }: { node: string; vms: Vm[
         <Callout
           tone="bad"
           title={`These VMs get a new root disk without their data: ${names(losing)}`}
-          text={`Their disks exist only on ${node}. To keep the data, repair that node, or restore a backup instead (\`holm backup list\`).`}
+          text={`Their disks exist only on ${node}. To keep the data, repair that node, or restore a backup instead.`}
+          actions={[BACKUPS]}
         />
       )}
       <CheckField

@@ -8,6 +8,7 @@ import { here, panelHref, param, setParams } from '../shell/router';
 import { count, number } from '../text/units';
 import { ProblemCallout } from '../widgets/callout';
 import { Icon } from '../widgets/icon';
+import { BACKUPS, NextActions, TRASH } from '../widgets/next-actions';
 import { CreateLink, Empty, Loaded, Page } from '../widgets/page';
 import { isPowerAction, POWER_ACTIONS } from './bulk';
 import { BulkPanel } from './bulk-panel';
@@ -40,9 +41,10 @@ export function VmsPage(): VNode {
             <Empty
               icon="vm"
               title="No VMs yet"
+              action={canChange && <NextActions actions={[TRASH, BACKUPS]} />}
               text={
                 canChange
-                  ? 'Create a VM from a Linux distribution, your own image or an ISO. Holm chooses a node for it. To get a deleted VM back, open `holm trash list` or `holm backup list`.'
+                  ? 'Create a VM from a Linux distribution, your own image or an ISO. Holm chooses a node for it. To get a deleted VM back, look in the trash or the backups.'
                   : 'Your role can view VMs, but not create them.'
               }
             />

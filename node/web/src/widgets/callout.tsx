@@ -1,6 +1,7 @@
 import type { ComponentChildren, VNode } from 'preact';
 import type { Problem } from '../api/problem';
 import { Icon } from './icon';
+import { type Action, NextActions } from './next-actions';
 import { Prose } from './prose';
 
 interface CalloutProps {
@@ -8,10 +9,11 @@ interface CalloutProps {
   title?: string;
   /** One paragraph, or several. Empty ones are left out. */
   text?: string | (string | null | undefined | false)[];
+  actions?: Action[];
   children?: ComponentChildren;
 }
 
-export function Callout({ tone, title, text, children }: CalloutProps): VNode {
+export function Callout({ tone, title, text, actions, children }: CalloutProps): VNode {
   const lines = [text].flat().flatMap((line) => line || []);
   return (
     <div class={`callout ${tone}`}>
@@ -27,6 +29,7 @@ export function Callout({ tone, title, text, children }: CalloutProps): VNode {
             <Prose text={line} />
           </p>
         ))}
+        <NextActions actions={actions} />
         {children}
       </div>
     </div>
@@ -36,7 +39,7 @@ export function Callout({ tone, title, text, children }: CalloutProps): VNode {
 export function ProblemCallout({ problem, title }: { problem: Problem; title?: string }): VNode {
   return (
     <div role="alert">
-      <Callout tone="bad" title={title} text={[problem.message, problem.hint]} />
+      <Callout tone="bad" title={title} text={[problem.message, problem.hint]} actions={problem.actions} />
     </div>
   );
 }

@@ -3,17 +3,19 @@
 mod coverage;
 mod expiry;
 mod findings;
+mod loss;
 mod removal;
 mod repository;
 mod run;
 mod schedule;
 mod series;
+mod site;
 mod turn;
 
 pub(super) use self::repository::check_limits;
 use crate::apply::context::{Cx, check_expected, not_found};
 use crate::command::{BackupChange, DeleteVolume};
-use crate::records::backup::{Drill, Protection, Repository, VmResults};
+use crate::records::backup::{Drill, Protection, Repository, SiteEnd, VmResults};
 use crate::records::operation::OperationResult;
 use crate::records::vm::Vm;
 use crate::rules::backups::{is_backup_of, runs};
@@ -68,6 +70,8 @@ impl Cx<'_> {
                     Repository { key_file, is_sheet_confirmed: false, ..self.repository(id)?.clone() };
                 self.put_repository(repository, "sheet-issued")
             }
+            BackupChange::AcceptLoss { vm, expected } => self.accept_loss(*vm, *expected),
+            BackupChange::RestoreSite(change) => self.change_site_restore(change),
             BackupChange::BeginTurn { operation, node } => self.begin_backup_turn(*operation, *node),
             BackupChange::ReportTurn { operation, sequence, report } => {
                 self.report_backup_turn(*operation, *sequence, report)
@@ -79,6 +83,7 @@ impl Cx<'_> {
     pub(super) fn forget_backup_results(&mut self, vm: &Vm) {
         self.state.vault.results.remove(&vm.id);
         self.state.vault.exported_at.remove(&vm.id);
+        self.end_loss(vm.id);
         self.forget_series(vm.id);
         if self.state.vault.drill_vms.remove(&vm.id).is_none() {
             return;
@@ -133,6 +138,9 @@ impl Cx<'_> {
         for id in self.repository_ids() {
             self.repository_mut(id).writer = None;
             self.end_runs_of(id, &OperationResult::Recovered);
+        }
+        if let Some(site) = self.state.vault.running_site_restore().cloned() {
+            self.end_site_restore(site, SiteEnd::Recovered);
         }
         self.step_backup_clock(self.at, 0);
     }

@@ -4,7 +4,7 @@
 use crate::apply::context::{Cx, check_expected, invalid, not_found, wrong_state};
 use crate::command::{EvacuateVm, FenceNode, UnfenceNode};
 use crate::records::node::{Fence, Node};
-use crate::records::vm::{Fault, TaskState, Vm, VmStatus, WantPower};
+use crate::records::vm::{DiskLoss, Fault, TaskState, Vm, VmStatus, WantPower};
 use crate::rules::actions::VmAction;
 use crate::rules::feasible::may_be_fenced;
 use crate::rules::required_node::required_node;
@@ -137,6 +137,9 @@ impl Cx<'_> {
         if vm.power.want == WantPower::On {
             self.check_runs_nowhere(&vm, Some(claim.node))?;
             self.admit(c.admitted)?;
+        }
+        if vm.spec.policies.disk_loss != DiskLoss::Recreate {
+            self.record_loss(&vm);
         }
         self.lose_claim(&mut vm);
         if vm.status == VmStatus::Deleting {

@@ -74,9 +74,11 @@ pub fn begin_generation(
             cx.state.alerts.last_id += LOST_ALERTS;
         }
         cx.end_jobs_after_recovery();
+        cx.end_workflows_after_recovery();
         cx.distrust_trash();
         cx.stop_writing_backups();
         cx.stop_fleet_work();
+        cx.end_downloads_after_recovery();
         cx.doubt_mirrors();
         cx.date_vms_before_recovery();
         cx.hold_waiting_vms();

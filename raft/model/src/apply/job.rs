@@ -45,6 +45,15 @@ impl Cx<'_> {
 
     pub(super) fn finish_job(&mut self, c: &FinishJob) -> Result<Outcome, Reason> {
         let operation = self.running_operation(c.operation, None)?;
+        if self.state.awaits_start(&operation) {
+            return match &c.result {
+                JobResult::Failed { reason } if operation.starts_vm && operation.node == Some(c.node) => {
+                    self.give_up_start(&operation, &limits::clip(reason).into());
+                    Ok(Outcome::Operation(c.operation))
+                }
+                _ => Err(Reason::StaleReport),
+            };
+        }
         if let (Some(restore), JobResult::Failed { reason }) = (operation.restore(), &c.result)
             && restore.request.unattended.is_some()
             && operation.node == Some(c.node)
@@ -78,6 +87,16 @@ impl Cx<'_> {
     /// Ends a job or a migration whose VM still has its node, and stores the VM.
     pub(super) fn end_job(&mut self, operation: &Operation, result: OperationResult) {
         let mut vm = self.target_vm(operation);
+        if let Some(job @ Job::RestoreTrash(_)) = operation.job()
+            && result == OperationResult::Succeeded
+            && self.knows(9)
+        {
+            vm.operation = None;
+            self.record_job_result(&mut vm, job, &result);
+            let starts = operation.starts_vm || vm.power.want == WantPower::On;
+            self.start_restored_vm(&mut vm, operation, starts);
+            return self.put_vm(vm);
+        }
         let is_useless = !result.may_have_succeeded() && operation.job().is_some_and(Job::creates_vm);
         self.end_operation(&mut vm, result);
         if operation.starts_vm
@@ -99,10 +118,14 @@ impl Cx<'_> {
     /// Ends the jobs that replace disks, after a recovery that lost entries. Such a job may have finished long ago, and repeating
     /// it would overwrite everything that the guest has written since.
     pub(super) fn end_jobs_after_recovery(&mut self) {
-        let replaces =
-            |operation: &&Operation| operation.is_running() && operation.job().is_some_and(Job::needs_vm_off);
-        for operation in self.state.operations.values().filter(replaces).cloned().collect::<Vec<_>>() {
-            self.end_job(&operation, OperationResult::Recovered);
+        let at_work = self.state.operations.values().filter(|operation| self.state.is_at_work(operation));
+        for operation in at_work.cloned().collect::<Vec<_>>() {
+            if operation.job().is_some_and(Job::needs_vm_off) {
+                self.end_job(&operation, OperationResult::Recovered);
+            } else if operation.completion().is_some() && operation.restore().is_some_and(|it| !it.created_vm)
+            {
+                self.abandon_restore(&operation, OperationResult::Recovered);
+            }
         }
     }
 
@@ -115,7 +138,12 @@ impl Cx<'_> {
 
             Job::Clone(job) => self.end_clone_job(vm, job, result),
             Job::Rebuild(job) => self.end_rebuild_job(vm, job, result),
-            Job::RestoreTrash(job) => self.end_trash_job(vm, job, result),
+            Job::RestoreTrash(job) => {
+                if *result == OperationResult::Succeeded {
+                    self.end_loss_from_trash(vm.id, job);
+                }
+                self.end_trash_job(vm, job, result);
+            }
             Job::Image(_) => {}
         }
         if *result == OperationResult::Succeeded || result.may_have_succeeded() {

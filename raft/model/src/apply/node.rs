@@ -328,6 +328,7 @@ impl Cx<'_> {
     fn lose_vm(&mut self, id: crate::values::id::VmId, node: &Node) {
         // An incomplete clone ends with the claim of its source, which the caller may have ended first.
         let Some(mut vm) = self.state.vms.get(&id).cloned() else { return };
+        self.record_loss(&vm);
         self.end_claim(&mut vm);
         if vm.status == VmStatus::Deleting {
             self.forget_vm(&vm);

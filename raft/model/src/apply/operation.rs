@@ -56,13 +56,16 @@ impl Cx<'_> {
 
     pub(super) fn advance_operation(&mut self, c: &AdvanceOperation) -> Result<Outcome, Reason> {
         let operation = self.running_operation(c.operation, None)?;
-        if operation.node != Some(c.node) {
+        if operation.node != Some(c.node) || self.state.awaits_start(&operation) {
             return Err(Reason::StaleReport);
         }
         match (c.milestone, &operation.work) {
             // The node deletes the disk of a leaving VM, so a restore must not succeed there.
             (_, Work::Restore(_)) if self.target_vm(&operation).recovery.vacate.is_some() => {
                 return Err(wrong_state(codes::restore_while_leaving(&operation.target.name)));
+            }
+            _ if operation.completion().is_some() && self.target_vm(&operation).is_powering_off() => {
+                return Err(wrong_state(codes::restore_needs_vm_off(&operation.target.name)));
             }
             // These have their own commands.
             (_, Work::Migration(_) | Work::Mirror(_) | Work::Backup(_)) => return Err(Reason::StaleReport),
@@ -88,6 +91,10 @@ impl Cx<'_> {
 
     pub(super) fn cancel_operation(&mut self, c: &CancelOperation) -> Result<Outcome, Reason> {
         let operation = self.running_operation(c.operation, c.expected)?;
+        if self.state.awaits_start(&operation) {
+            self.give_up_start(&operation, &codes::start_not_awaited(&self.actor.name));
+            return Ok(Outcome::Operation(c.operation));
+        }
         if operation.is_committing && operation.migration().is_some() {
             return Err(wrong_state(codes::migration_handed_over(&operation.id, &operation.target.name)));
         }
@@ -122,6 +129,7 @@ impl Cx<'_> {
         let id = vm.id;
         self.end_operation(&mut vm, result);
         self.event(Kind::Vm, id, &vm.name, "restore-abandoned", "");
+        self.restart_on_former_disks(&mut vm, operation);
         self.put_vm(vm);
         if operation.restore().is_some_and(|restore| restore.created_vm) {
             let deleted = self.discard_vm(&DeleteVm { vm: id, expected: None });
@@ -148,14 +156,19 @@ impl Cx<'_> {
             }
             self.end_operation(vm, OperationResult::LeftNode { node: node.clone() });
         }
+        self.lose_starting_vm(vm, &node);
+        let was_stopped =
+            self.state.awaited_restore(vm).is_some_and(|(it, _)| it.starts_vm && !it.is_committing);
         let Some(restore) = self.lose_restored_disk(vm) else { return };
         let successor = Operation::id_for(vm.id.0, self.revision);
         self.end_operation(vm, OperationResult::NodeLost { node, successor });
         self.begin_operation(vm, Work::Restore(restore));
+        self.inherit_start(vm, was_stopped && vm.keeps_disks());
     }
 
     /// Removes the operations of a deleted project, so that a later project with its name does not see them.
     pub(super) fn remove_operations_of(&mut self, project: &str) {
+        self.remove_workflows_of(project);
         let operations = self.state.operations.values().filter(|operation| operation.project == project);
         for id in operations.map(|operation| operation.id).collect::<Vec<_>>() {
             self.state.operations.remove(&id);

@@ -73,6 +73,7 @@ impl Cx<'_> {
                 vm.root.adopted_from = Some(found.epoch);
             }
         }
+        self.end_loss(id);
         self.event(Kind::Vm, id, &vm.name, "adopted", codes::adopted_on(&self.name_of_node(c.node)));
         self.put_vm(vm);
         Ok(Outcome::Vm(id))

@@ -68,6 +68,7 @@ impl Cx<'_> {
         self.state.projects.remove(&name);
         self.remove_operations_of(&name);
         self.disown_trash_of(&name);
+        self.forget_downloads_of(&name);
         self.forget_sites_of(&name);
         self.event(Kind::Project, c.id, &name, "deleted", "");
         Ok(Outcome::Project(c.id))

@@ -4,6 +4,7 @@ use crate::apply::context::{Cx, wrong_state};
 use crate::apply::policy::subtract;
 use crate::apply::trash_intake::Leaving;
 use crate::command::{ReleaseCause, Released};
+use crate::records::operation::OperationResult;
 use crate::records::trash::Cause;
 use crate::records::vm::{
     Claim, Fault, HostReason, MAX_BUILD_HOSTS, RootDisk, TaskState, Vm, VmStatus, WantPower,
@@ -152,6 +153,7 @@ impl Cx<'_> {
     /// Removes the record of a VM that holds no claim.
     pub(super) fn forget_vm(&mut self, vm: &Vm) {
         debug_assert!(vm.claim.is_none(), "a claim outlives its VM");
+        self.end_awaiting_restore(vm, OperationResult::VmDeleted);
         self.trash_copies(vm, None);
         if vm.mirror.is_some() {
             let mut vm = vm.clone();
@@ -201,6 +203,7 @@ impl Cx<'_> {
             }
             self.settle_disk_fault(&mut vm);
         }
+        self.follow_restored_vm(&mut vm);
         vm.updated_at = self.at;
         vm.revision = self.revision;
         let task_before = self.state.vms.get(&vm.id).and_then(|before| before.task_state);

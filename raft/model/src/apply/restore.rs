@@ -1,6 +1,7 @@
 //! Restores: a VM stays off from the beginning of its restore until its node reports the disk.
 
 use crate::apply::context::{Cx, check_expected, invalid, wrong_state};
+use crate::apply::restore_completion::check_completion;
 use crate::apply::restored_volumes::check_saved_volumes;
 use crate::command::{BeginRestore, CancelOperation, CloseRestore};
 use crate::records::operation::{Operation, OperationResult, Work};
@@ -23,14 +24,7 @@ impl Cx<'_> {
         let mut vm = self.vm(c.vm)?;
         check_expected(c.expected, vm.revision)?;
         check_request(&c.request)?;
-        self.check_action(VmAction::Restore, &vm)?;
-        let name = &vm.name;
-        if vm.status == VmStatus::Deleting {
-            return Err(wrong_state(codes::vm_being_deleted(name)));
-        }
-        if vm.power.want == WantPower::On || vm.task_state.is_some() && vm.status != VmStatus::Build {
-            return Err(wrong_state(codes::restore_needs_vm_off(name)));
-        }
+        self.check_takes_restore(vm.clone(), &c.request)?;
         self.provide_volumes(&mut vm, &c.request.volumes)?;
         let created_vm = self.state.awaited_restore(&vm).is_some_and(|(_, restore)| restore.created_vm);
         // Otherwise the end of the drain would start the VM.
@@ -40,7 +34,22 @@ impl Cx<'_> {
         Ok(Outcome::Vm(c.vm))
     }
 
-    /// Begins or continues the operation for a checked request on a VM that is off. The caller stores the VM.
+    /// Checks the VM as it will be after any stop that the request includes.
+    fn check_takes_restore(&self, mut vm: Vm, request: &RestoreRequest) -> Result<(), Reason> {
+        if request.stops_vm() {
+            (vm.power.want, vm.task_state) = (WantPower::Off, None);
+        }
+        self.check_action(VmAction::Restore, &vm)?;
+        if vm.status == VmStatus::Deleting {
+            return Err(wrong_state(codes::vm_being_deleted(&vm.name)));
+        }
+        if vm.power.want == WantPower::On || vm.task_state.is_some() && vm.status != VmStatus::Build {
+            return Err(wrong_state(codes::restore_needs_vm_off(&vm.name)));
+        }
+        Ok(())
+    }
+
+    /// Begins or continues the operation for a checked request. The caller stores the VM.
     pub(super) fn open_restore(&mut self, vm: &mut Vm, request: &RestoreRequest, created_vm: bool) {
         let lost_disk = self.state.awaited_restore(vm).is_some_and(|(_, restore)| restore.lost_disk);
         let work =
@@ -51,9 +60,16 @@ impl Cx<'_> {
             self.change_operation(id).work = work;
         } else {
             vm.restored = None;
+            let was_stopped = self.state.awaited_restore(vm).is_some_and(|(earlier, _)| earlier.starts_vm);
             self.begin_operation(vm, work);
+            self.inherit_start(vm, was_stopped);
             self.event(Kind::Vm, vm.id, &vm.name, "restoring", codes::restoring_from(&request.source));
         }
+        if let Some(id) = vm.operation.filter(|_| request.stops_vm()) {
+            self.stop_for_operation(vm, id);
+        }
+        // This ends an earlier restore that still waits for the VM's start.
+        self.follow_restored_vm(vm);
         if let Some(profile) = request.profile.filter(|_| created_vm) {
             vm.spec.profile = profile;
         }
@@ -62,9 +78,10 @@ impl Cx<'_> {
         }
     }
 
-    /// Ends the VM's restore, if it has one, and gives the VM the identity of the restored disk. The caller stores the VM.
+    /// Records the disks of the VM's restore, if it has one, and gives the VM their identity. The caller stores the VM.
     pub(super) fn finish_restore(&mut self, vm: &mut Vm) {
         let Some((operation, restore)) = self.state.awaited_restore(vm) else { return };
+        let completed = operation.completion().map(|_| operation.clone());
         let origin = &restore.request.origin;
         vm.origin = (!is_default(origin)).then(|| Box::new(origin.clone()));
         // No command repeats a move between cells.
@@ -78,6 +95,9 @@ impl Cx<'_> {
         self.confirm_disks(vm, written);
         self.inherit_backups(vm);
         self.finish_restored_volumes(vm, &volumes);
+        if let Some(operation) = completed {
+            return self.complete_restore(vm, &operation);
+        }
         self.end_operation(vm, OperationResult::Succeeded);
         self.event(Kind::Vm, vm.id, &vm.name, "restored", "");
     }
@@ -143,6 +163,7 @@ pub(super) fn check_request(request: &RestoreRequest) -> Result<(), Reason> {
         return Err(invalid("disk_sha256", codes::not_a_disk_digest()));
     }
     check_saved_volumes(&request.volumes)?;
+    request.completion.iter().try_for_each(check_completion)?;
     let predecessors = &request.origin.predecessors;
     if predecessors.len() > PREDECESSORS_MAX {
         let count = predecessors.len();

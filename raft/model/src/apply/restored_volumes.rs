@@ -110,7 +110,7 @@ impl Cx<'_> {
         self.keep_serial(id, serial).file.awaits_restore = true;
     }
 
-    fn keep_serial(&mut self, id: VolumeId, serial: &str) -> &mut Volume {
+    pub(super) fn keep_serial(&mut self, id: VolumeId, serial: &str) -> &mut Volume {
         let volume = self.state.volumes.get_mut(&id).expect("the volume has just been created");
         volume.kept_serial = Some(serial.to_owned()).filter(|serial| *serial != volume.serial());
         volume

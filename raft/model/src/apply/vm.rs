@@ -261,7 +261,7 @@ impl Cx<'_> {
         let operation = self.state.operation_on(vm).filter(|operation| operation.starts_vm).map(|it| it.id);
         let by_drain = vm.recovery.stopped_for.take_if(|_| self.knows(8));
         if let Some(id) = operation {
-            self.change_operation(id).starts_vm = false;
+            self.cancel_start_after(id);
         }
         let by_shutdown = self.cancel_start_after_shutdown(vm);
         let was_planned = operation.is_some() || by_drain.is_some() || by_shutdown;

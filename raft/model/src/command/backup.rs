@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::records::backup::{
-    Backup, Content, Date, Limits, Location, Protection, SavedVms, ScheduleSettings,
+    Backup, Content, Date, Limits, Location, Protection, SavedVms, ScheduleSettings, SiteVm,
 };
 use crate::values::id::{NodeId, OperationId, RepositoryId, Revision, Timestamp, VmId, WriterId};
 use crate::values::secret::{Digest, Secret};
@@ -82,6 +82,37 @@ pub enum BackupChange {
         settings: ScheduleSettings,
         expected: Revision,
     },
+    /// Gives up the disks that a VM has lost.
+    AcceptLoss {
+        vm: VmId,
+        expected: Option<Revision>,
+    },
+    RestoreSite(SiteRestoreChange),
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum SiteRestoreChange {
+    Begin {
+        repository: Option<RepositoryId>,
+        off: bool,
+    },
+    /// The leader's next step, decided from the record at revision `seen`.
+    Advance {
+        id: OperationId,
+        seen: Revision,
+        step: SiteRestoreStep,
+    },
+    Cancel {
+        id: OperationId,
+        expected: Option<Revision>,
+    },
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum SiteRestoreStep {
+    Record(Vec<SiteVm>),
+    Finish,
+    Fail(String),
 }
 
 impl BackupChange {
@@ -93,6 +124,8 @@ impl BackupChange {
                     | Self::SetGrace { .. }
                     | Self::IssueSheet { .. }
                     | Self::ChangeSchedule { .. }
+                    | Self::AcceptLoss { .. }
+                    | Self::RestoreSite(_)
             );
         };
         match report {

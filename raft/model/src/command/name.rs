@@ -172,7 +172,9 @@ impl Command {
             Self::ChangeFleet(_) => "ChangeFleet",
             Self::EjectIso(_) => "EjectIso",
             Self::ChangeShutdown(_) => "ChangeShutdown",
+            Self::ChangeDownload(_) => "ChangeDownload",
             Self::ChangeRisks(_) => "ChangeRisks",
+            Self::ChangeWorkflow(_) => "ChangeWorkflow",
         }
     }
 }

@@ -14,11 +14,13 @@ impl Command {
     /// `tests/formats/version.rs` fails for a forgotten addition.
     pub fn needs_version(&self) -> u32 {
         match self {
+            Self::ChangeDownload(_) => 8,
             Self::RaiseVersion(raise) => raise.to,
+            Self::ChangeWorkflow(_) => 8,
             Self::ChangeRisks(_) => 8,
             Self::AdvanceOperation(advance) if !advance.losses.is_empty() => 8,
-            Self::BeginRestore(restore) if restore.request.salvages() => 8,
-            Self::CreateVm(vm) if vm.guest.restore.as_ref().is_some_and(|it| it.salvages()) => 8,
+            Self::BeginRestore(restore) if restore.request.needs_version_8() => 8,
+            Self::CreateVm(vm) if vm.guest.restore.as_ref().is_some_and(|it| it.needs_version_8()) => 8,
             Self::ChangeBackups(change) if change.needs_version_8() => 8,
             Self::ReportCell(report) if report.summary.as_ref().is_some_and(|it| it.problems.is_some()) => 8,
             Self::PurgeVm(_) | Self::PurgeVolume(_) | Self::RestoreTrash(_) | Self::EmptyTrash(_) => 7,

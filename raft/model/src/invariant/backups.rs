@@ -37,7 +37,8 @@ pub fn check(state: &State) -> Result<(), String> {
     if let Some((_, id)) = vault.removed.keys().find(|key| vault.catalog.contains_key(*key)) {
         return Err(format!("backup {id} is both listed and removed"));
     }
-    match vault.results.keys().chain(vault.exported_at.keys()).find(|vm| !state.vms.contains_key(*vm)) {
+    let mut vms = vault.results.keys().chain(vault.exported_at.keys()).chain(vault.lost.keys());
+    match vms.find(|vm| !state.vms.contains_key(*vm)) {
         Some(vm) => Err(format!("VM {vm} has results of backups, but does not exist")),
         None => Ok(()),
     }

@@ -13,7 +13,9 @@ pub fn check(state: &State) -> Result<(), String> {
         }
         let Some(vm) = operation.vm().filter(|_| operation.is_running()) else { continue };
         let refers = |vm: &Vm| {
-            vm.operation == Some(id) || vm.mirror.as_ref().is_some_and(|it| it.operation == Some(id))
+            vm.operation == Some(id)
+                || state.awaits_start(operation)
+                || vm.mirror.as_ref().is_some_and(|it| it.operation == Some(id))
         };
         let vm = state.vms.get(&vm).filter(|vm| refers(vm) && vm.status != VmStatus::Deleting);
         let vm = vm.ok_or_else(|| format!("operation {id}: its VM is deleted or does not refer to it"))?;
@@ -22,9 +24,10 @@ pub fn check(state: &State) -> Result<(), String> {
         }
     }
     for vm in state.vms.values() {
-        let running = vm.operation.map(|id| (id, OperationState::Running));
+        let running =
+            vm.operation.into_iter().chain(vm.recovery.starts_for).map(|id| (id, OperationState::Running));
         let restored = vm.restored.map(|restored| (restored.operation, OperationState::Succeeded));
-        for (id, expected) in running.into_iter().chain(restored) {
+        for (id, expected) in running.chain(restored) {
             let operation = state.operations.get(&id).filter(|operation| operation.vm() == Some(vm.id));
             // A salvage that has lost data is shown as failed, although the VM has its disks.
             if operation.map(|it| it.end.as_ref().map_or(OperationState::Running, |end| end.result.state()))

@@ -2,6 +2,7 @@
 //!
 //! The log decides which files of a repository count. See `node/backups/restic/README.md` for the protocol.
 
+mod loss;
 mod removed;
 mod repository;
 mod run;
@@ -11,6 +12,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+pub use self::loss::{Loss, SITE_RESTORES_MAX, SiteEnd, SiteRestore, SiteVm, SiteVmState};
 pub use self::removed::{GRACE_S_DEFAULT, GRACE_S_MAX, RemovalCause, Removed};
 pub use self::repository::{
     Bucket, Limits, Location, Problems, Protection, Repository, SavedVms, TimeWindow,

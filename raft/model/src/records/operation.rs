@@ -32,7 +32,7 @@ pub use self::migration::{
 pub use self::progress::{Progress, Step};
 use crate::records::backup::Run;
 use crate::records::mirror::MirrorWork;
-use crate::records::vm::Restore;
+use crate::records::vm::{Completion, Restore};
 use crate::values::id::{NodeId, OperationId, Revision, Timestamp, VmId};
 use crate::values::message::Message;
 use crate::values::reply::Kind;
@@ -137,6 +137,10 @@ pub enum OperationResult {
     },
     /// A copy was dropped or the VM changed its node. Holm begins the work again when both copies are available.
     CopyInterrupted,
+    /// The disks of a restore arrived, but its VM was not seen running. From cluster version 8.
+    Incomplete {
+        remains: Message,
+    },
 }
 
 /// The state of an operation, as users see it.
@@ -189,6 +193,15 @@ impl Operation {
         }
     }
 
+    pub fn completion(&self) -> Option<&Completion> {
+        self.restore()?.request.completion.as_ref()
+    }
+
+    /// The settings that a restore does not bring back.
+    pub fn notes(&self) -> &[Message] {
+        self.completion().map(|completion| completion.notes.as_slice()).unwrap_or_default()
+    }
+
     /// The operation's data, if it is a job.
     pub fn job(&self) -> Option<&Job> {
         match &self.work {
@@ -228,25 +241,6 @@ impl Operation {
 }
 
 impl Work {
-    /// The names of all kinds.
-    pub const KINDS: &[&str] = &[
-        "restore",
-        "snapshot",
-        "snapshot-restore",
-        "clone",
-        "rebuild",
-        "image",
-        "trash-restore",
-        "migration",
-        "resync",
-        "verify",
-        "backup",
-        "backup-check",
-        "backup-prune",
-        "backup-drill",
-        "backup-scan",
-    ];
-
     /// The name of the kind.
     pub fn kind(&self) -> &'static str {
         match self {
@@ -277,6 +271,7 @@ impl OperationResult {
             | Self::LeftNode { .. }
             | Self::Recovered
             | Self::CopyInterrupted
+            | Self::Incomplete { .. }
             | Self::MigrationFailed { .. }
             | Self::GuestRestarted { .. }
             | Self::SourceLeftNode { .. } => OperationState::Failed,

@@ -53,8 +53,8 @@ pub use self::power::{Power, StopMode, WantPower};
 pub use self::recovery::{Recovery, Vacate};
 pub use self::rescue::Rescue;
 pub use self::restore::{
-    Origin, PREDECESSORS_MAX, Predecessor, Restore, RestoreRequest, Restored, RestoredVolume, UNKNOWN_DIGEST,
-    Unattended,
+    Completion, Origin, PREDECESSORS_MAX, Predecessor, Restore, RestoreRequest, Restored, RestoredVolume,
+    UNKNOWN_DIGEST, Unattended,
 };
 pub use self::root::RootDisk;
 pub use self::spec::{Availability, DiskLoss, OnNoHost, RestartPolicy, VmPolicies, VmSpec};

@@ -112,6 +112,9 @@ pub struct VolumeFile {
     /// The file in the trash that becomes this volume, until the node has moved it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub from_trash: Option<TrashedFile>,
+    /// Whether this empty file replaces a lost one, until a restore fills it or a guest runs with it. From cluster version 8.
+    #[serde(skip_serializing_if = "is_default")]
+    pub lacks_data: bool,
 }
 
 /// One disk of an item in the trash.

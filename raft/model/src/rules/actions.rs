@@ -10,6 +10,7 @@ pub use self::table::{Row, TABLE, VmAction};
 use crate::records::vm::{TaskState, Vm, VmStatus, WantPower};
 use crate::rules::disk_faults::{obstacle_to_copy, obstacle_to_start, unrecognised_storage};
 use crate::rules::hypervisors::stranded;
+use crate::rules::lost_disks::{is_empty, needs_node};
 use crate::rules::names::qualified_name;
 use crate::state::replicated::State;
 use crate::values::codes;
@@ -25,6 +26,8 @@ pub enum Condition {
     Off,
     /// The VM should be off, or cannot start because the hypervisor of its node does not work.
     OffOrStranded,
+    /// The VM should be off, or has neither a node nor disks.
+    OffOrLost,
     /// The guest is running.
     Booted,
     /// The VM should be off, or has failed to build on a node.
@@ -44,6 +47,8 @@ pub enum Requirement {
     Unprotected,
     /// The VM is not protected, or it has no disk that it must keep.
     DiskUnprotected,
+    /// The VM is not protected, or it has lost its disks.
+    UnprotectedOrEmpty,
     NodeDown,
     InCell,
     InRescue,
@@ -78,6 +83,7 @@ impl Condition {
             Self::On => !is_off || vm.task_state == Some(TaskState::PoweringOff),
             Self::Off => is_off,
             Self::OffOrStranded => is_off || state.version() >= 8 && stranded(state, vm).is_some(),
+            Self::OffOrLost => is_off || needs_node(state, vm),
             Self::Booted => matches!(vm.status, VmStatus::Active | VmStatus::Paused),
             Self::CanRetry => is_off || !vm.excluded.is_empty(),
             Self::InError => vm.status == VmStatus::Error,
@@ -95,6 +101,7 @@ impl Requirement {
         match self {
             Self::Unprotected => !state.is_protected(vm),
             Self::DiskUnprotected => !state.is_protected(vm) || vm.spec.is_movable(),
+            Self::UnprotectedOrEmpty => !state.is_protected(vm) || is_empty(state, vm),
             Self::NodeDown => {
                 vm.claim.as_ref().and_then(|claim| state.nodes.get(&claim.node)).is_none_or(|node| !node.up)
             }
@@ -111,7 +118,9 @@ impl Requirement {
 
     fn refusal(self, state: &State, vm: &Vm, name: &str) -> Message {
         match self {
-            Self::Unprotected | Self::DiskUnprotected => codes::vm_protected(&name),
+            Self::Unprotected | Self::DiskUnprotected | Self::UnprotectedOrEmpty => {
+                codes::vm_protected(&name)
+            }
             Self::NodeDown => {
                 let node = vm.claim.as_ref().and_then(|claim| state.nodes.get(&claim.node));
                 codes::evacuated_node_is_up(&node.map_or("", |node| node.name.as_str()))

@@ -7,6 +7,7 @@ use crate::records::node_files::{Orphan, OrphanKind};
 use crate::records::trash::{Cause, Stage, TrashItem};
 use crate::records::vm::{DiskLoss, Fault, Vm, VmStatus, WantPower};
 use crate::records::volume::{FileProblem, Volume};
+use crate::rules::lost_disks::advice;
 use crate::rules::names::qualified_name;
 use crate::state::replicated::State;
 use crate::values::codes;
@@ -96,8 +97,10 @@ pub fn missing(state: &State, vm: &Vm, disk: &Disk) -> Message {
 /// Describes the missing root disk of `vm`, with the ways out.
 pub fn root_missing(state: &State, vm: &Vm) -> Message {
     let node = vm.claim.as_ref().map_or("", |claim| node_name(state, claim.node));
-    let next =
-        where_found(state, vm.id.into(), |_| true).unwrap_or_else(|| codes::advice_root_missing(&name(vm)));
+    let next = where_found(state, vm.id.into(), |_| true).unwrap_or_else(|| match state.version() >= 8 {
+        true => codes::advice_root_from_backup(&name(vm), &advice(state, vm)),
+        false => codes::advice_root_missing(&name(vm)),
+    });
     codes::root_disk_missing(&name(vm), &node, &next)
 }
 
@@ -110,7 +113,10 @@ fn volume_missing(state: &State, volume: &Volume, disk: &Disk) -> Message {
         };
     };
     // The file of an attached volume can be taken back only on the node of its VM.
-    let detach = || codes::advice_volume_missing(&name(user), &volume.name);
+    let detach = || match state.version() >= 8 {
+        true => codes::advice_volume_from_backup(&name(user), &volume.name, &advice(state, user)),
+        false => codes::advice_volume_missing(&name(user), &volume.name),
+    };
     let next = where_found(state, disk.id, |on| disk.nodes == [on]).unwrap_or_else(detach);
     codes::volume_file_elsewhere(&volume.name, &node, &next)
 }

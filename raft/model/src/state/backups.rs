@@ -3,7 +3,7 @@
 use imbl::OrdMap;
 use serde::{Deserialize, Serialize};
 
-use crate::records::backup::{Backup, Removed, Repository, Schedule, Series, VmResults};
+use crate::records::backup::{Backup, Loss, Removed, Repository, Schedule, Series, SiteRestore, VmResults};
 use crate::state::table::Table;
 use crate::values::defaults::is_default;
 use crate::values::id::{DiskId, OperationId, RepositoryId, Timestamp, VmId};
@@ -27,9 +27,25 @@ pub struct Backups {
     /// When a client last downloaded a backup of each VM.
     #[serde(default, skip_serializing_if = "is_default")]
     pub exported_at: OrdMap<VmId, Timestamp>,
+    /// The VMs that await their restore.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub lost: Table<VmId, Loss>,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub site_restores: Table<OperationId, SiteRestore>,
 }
 
 impl Backups {
+    /// At most one runs at a time.
+    pub fn running_site_restore(&self) -> Option<&SiteRestore> {
+        self.site_restores.values().find(|it| it.end.is_none())
+    }
+
+    /// Whether a later backup of the cluster state no longer lists the VM of `backup`.
+    pub fn was_deleted(&self, backup: &Backup) -> bool {
+        let saved = &self.repositories[&backup.repository].saved_vms;
+        backup.vm().is_some_and(|vm| backup.sequence < saved.sequence && !saved.ids.contains(&vm))
+    }
+
     pub fn find_repository(&self, name_or_id: &str) -> Option<&Repository> {
         self.repositories.values().find(|it| it.name == name_or_id || name_or_id.parse() == Ok(it.id))
     }

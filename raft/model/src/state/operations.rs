@@ -31,6 +31,17 @@ impl State {
         self.restore_with_id(vm.operation?)
     }
 
+    /// Whether `operation` is a restore whose disks have arrived, and which only waits until its VM runs.
+    pub fn awaits_start(&self, operation: &Operation) -> bool {
+        let vm = operation.vm().and_then(|vm| self.vms.get(&vm));
+        vm.is_some_and(|vm| vm.recovery.starts_for == Some(operation.id))
+    }
+
+    /// Whether the node of `operation` may still change files for it.
+    pub fn is_at_work(&self, operation: &Operation) -> bool {
+        operation.is_running() && !self.awaits_start(operation)
+    }
+
     /// The VM's restore, from its beginning until it is closed.
     pub fn restore_of(&self, vm: &Vm) -> Option<(&Operation, &Restore)> {
         self.awaited_restore(vm).or_else(|| self.restore_with_id(vm.restored?.operation))

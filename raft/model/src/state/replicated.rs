@@ -14,6 +14,7 @@ use crate::records::cell::Top;
 use crate::records::cluster_policy::{ClusterPolicy, Freeze};
 use crate::records::disk::Disk;
 use crate::records::disk_snapshot::Snapshot;
+use crate::records::download::Download;
 use crate::records::flavor::Flavor;
 use crate::records::group::ServerGroup;
 use crate::records::guest::{GuestSeed, Keypair};
@@ -41,6 +42,7 @@ use crate::state::nodes::Nodes;
 use crate::state::port_index::PortIndex;
 use crate::state::table::Table;
 use crate::state::window::Window;
+use crate::state::workflows::Workflows;
 use crate::values::defaults::is_default;
 use crate::values::id::{
     AggregateId, ClusterId, DiskId, FlavorId, GroupId, ImageId, Incarnation, NetworkId, NodeId, OperationId,
@@ -188,9 +190,15 @@ pub struct State {
     /// Empty before cluster version 7.
     #[serde(default, skip_serializing_if = "is_default")]
     pub fleet: Fleet,
+    /// Numbered in the order of their requests. Empty before cluster version 8.
+    #[serde(default, skip_serializing_if = "OrdMap::is_empty")]
+    pub downloads: OrdMap<u64, Download>,
     /// Only for VMs that exist. Empty before cluster version 8.
     #[serde(default, skip_serializing_if = "OrdMap::is_empty")]
     pub accepted_risks: OrdMap<VmId, BTreeMap<LossKind, AcceptedRisk>>,
+    /// Empty before cluster version 8.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub workflows: Workflows,
     pub window: Window,
     pub events: Ring,
 }

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use crate::command::{IdempotencyKey, Proposal};
 use crate::state::table::Table;
 use crate::values::id::Revision;
-use crate::values::reply::{Reason, Reply};
+use crate::values::reply::{Outcome, Reason, Reply};
 use crate::values::shared::Scoped;
 
 /// Length of the window in revisions.
@@ -85,6 +85,14 @@ impl Window {
     pub fn answer(&self, project: &str, key: &str) -> Option<(&str, &Reply)> {
         let answer = self.answers.get(&Scoped::of(project, key))?;
         Some((&answer.fingerprint, &answer.reply))
+    }
+
+    /// The project and the outcome of the request that took effect at `revision`, if its reply is still kept.
+    pub fn outcome_at(&self, revision: Revision) -> Option<(&str, &Outcome)> {
+        let key = self.by_revision.get(&revision)?;
+        let (project, _) = &**key;
+        let Reply::Done(done) = &self.answers.get(key)?.reply else { return None };
+        Some((project.as_str(), &done.outcome))
     }
 
     /// Number of replies that are kept.

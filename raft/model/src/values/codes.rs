@@ -193,6 +193,7 @@ codes! {
     move_vm_deleted();
     move_vm_deleting();
     move_target_down();
+    move_target_outdated();
     move_copy_deleted();
     move_vm_changed();
     move_vm_started();
@@ -458,12 +459,22 @@ codes! {
     rebalance_to(node);
 
     // Operations and restores.
+    download_committing();
+    too_many_downloads(max);
+    vm_awaits_download(vm, operation);
     operation_finished(operation, state);
     operation_committing(operation, vm);
     restore_needs_vm_off(vm);
     restoring_from(source);
     restore_unfinished(vm, advice);
     restore_created_vm(vm);
+    restore_advice_to_wait(operation);
+    restored_vm_not_started(vm, cause);
+    restored_disks_left(vm, node);
+    start_after_shutdown();
+    start_interrupted();
+    start_not_admitted();
+    start_not_awaited(by);
     restore_while_leaving(vm);
     restored_disk_fenced(vm);
     not_a_disk_digest();

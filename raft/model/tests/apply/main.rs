@@ -2,6 +2,7 @@
 
 mod access;
 mod boots;
+mod downloads;
 mod fleet;
 mod members;
 mod mirrors;

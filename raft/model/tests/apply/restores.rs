@@ -1,5 +1,9 @@
 //! A VM does not run before the disk of its restore has arrived, and then has the identity of that disk.
 
+mod completion;
+
+mod lost;
+
 use holm_model::command::*;
 use holm_model::flavor::Size;
 use holm_model::image::ImageKind;
@@ -167,6 +171,7 @@ impl Cluster {
 fn request() -> RestoreRequest {
     RestoreRequest {
         unattended: None,
+        completion: None,
         source: SOURCE,
         taken_at: "2027-01-31T02:00:00.000Z".into(),
         place: Some("/mnt/my nas/till".into()),

@@ -319,6 +319,7 @@ fn full() -> State {
     record.fault = Some(Fault { message: "it failed".into(), node: Some(NodeId(2)), at: Timestamp(8) });
     record.waiting_since = Some(Timestamp(9));
     record.recovery = Recovery {
+        starts_for: None,
         was_real: false,
         failing_over: true,
         lost_host: Some("drain".into()),

@@ -9,6 +9,7 @@ mod cells;
 mod clock;
 mod copies;
 mod disk_snapshots;
+mod downloads;
 mod fields;
 mod fleet;
 mod full;
@@ -36,6 +37,7 @@ mod trouble;
 mod version;
 mod vm_actions;
 mod volumes;
+mod workflows;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -190,7 +192,9 @@ fn snapshots_are_read_and_written_unchanged() {
         fleet::commands(),
         shutdown::commands(),
         iso::commands(),
+        downloads::commands(),
         risks::commands(),
+        workflows::commands(),
     ]
     .concat();
     let is_later = |command: &Command| later.iter().any(|later| later.name() == command.name());

@@ -3,7 +3,7 @@
 use holm_model::command::*;
 use holm_model::flavor::Size;
 use holm_model::operation::{End, Operation, OperationResult, OperationState, Work};
-use holm_model::vm::{LostData, Origin, Predecessor, RestoreRequest, Unattended};
+use holm_model::vm::{Completion, LostData, Origin, Predecessor, RestoreRequest, Unattended};
 use holm_model::*;
 
 use super::{check_snapshot, committed, entry, networks, steered, uuid, vm};
@@ -13,6 +13,7 @@ fn request() -> RestoreRequest {
     let predecessor = Predecessor { vm: source, cluster: "shop".into(), taken_at: Some(taken_at.clone()) };
     RestoreRequest {
         unattended: None,
+        completion: None,
         source,
         taken_at,
         place: Some("/mnt/nas/till".into()),
@@ -121,6 +122,12 @@ fn snapshot_with_a_restore_is_read_and_written_unchanged() {
     }
     state.vms.get_mut(&succeeded.vm().unwrap()).unwrap().operation = Some(OperationId(uuid(72)));
     check_snapshot("snapshot-operations.mp", &state);
+
+    let starting = state.vms.get_mut(&succeeded.vm().unwrap()).unwrap();
+    starting.recovery.starts_for = starting.operation.take();
+    let result = OperationResult::Incomplete { remains: codes::restored_disks_left(&"till", &"n1") };
+    state.operations.get_mut(&OperationId(uuid(73))).unwrap().end = Some(End { at: Timestamp(9), result });
+    check_snapshot("snapshot-restore-starting.mp", &state);
 }
 
 fn losses() -> Vec<LostData> {
@@ -128,12 +135,16 @@ fn losses() -> Vec<LostData> {
 }
 
 #[test]
-fn salvage_needs_version_8_and_is_written_unchanged() {
+fn salvage_and_completion_need_version_8_and_are_written_unchanged() {
+    let snapshot_schedule = Some(NewSchedule { every_s: 3600, keep: 3, max_pause_s: 60 });
+    let notes = vec![codes::former_image_deleted()];
+    let completion = Some(Completion { protects: true, snapshot_schedule, stops_vm: true, notes });
     let unattended = Some(Unattended { salvages: true, ..Unattended::default() });
     let (operation, milestone) = (OperationId(uuid(71)), Milestone::Commit);
     let commit = AdvanceOperation { operation, node: NodeId(1), milestone, losses: losses() };
     for (file, command) in [
         ("entry-CreateVm-restore-salvage.mp", create(RestoreRequest { unattended, ..request() })),
+        ("entry-CreateVm-restore-completion.mp", create(RestoreRequest { completion, ..request() })),
         ("entry-AdvanceOperation-losses.mp", Command::AdvanceOperation(commit)),
     ] {
         assert_eq!(command.needs_version(), 8);

@@ -148,7 +148,9 @@ pub fn samples() -> Vec<Command> {
     samples.extend(super::fleet::commands());
     samples.extend(super::shutdown::commands());
     samples.extend(super::iso::commands());
+    samples.extend(super::downloads::commands());
     samples.extend(super::risks::commands());
+    samples.extend(super::workflows::commands());
     samples.extend(copies::commands());
     samples.extend(super::migrations::commands());
     samples.extend(disk_snapshots::commands());
@@ -164,7 +166,9 @@ pub fn samples() -> Vec<Command> {
             | Command::ChangeFleet(_)
             | Command::ChangeShutdown(_)
             | Command::EjectIso(_)
+            | Command::ChangeDownload(_)
             | Command::ChangeRisks(_)
+            | Command::ChangeWorkflow(_)
             | Command::PurgeVm(_)
             | Command::PurgeVolume(_)
             | Command::RestoreTrash(_)

@@ -112,7 +112,11 @@ fn snapshot_with_a_lost_volume_is_read_and_written_unchanged() {
         is_deleting: false,
         problem,
         awaits_restore: false,
+        lacks_data: false,
         image: Some(holm_model::ImageId(uuid(5))),
     };
     check_snapshot("snapshot-local-volume.mp", &state);
+    state.volumes.get_mut(&VolumeId(uuid(16))).unwrap().file =
+        VolumeFile { lacks_data: true, ..VolumeFile::default() };
+    check_snapshot("snapshot-volume-without-data.mp", &state);
 }

@@ -24,7 +24,7 @@ pub struct BackupStep {
 }
 
 pub fn step() -> impl Strategy<Value = BackupStep> {
-    (0..16u8, 0..8u8).prop_map(|(action, variant)| BackupStep { action, variant })
+    (0..22u8, 0..8u8).prop_map(|(action, variant)| BackupStep { action, variant })
 }
 
 fn digest(n: u64) -> Digest {
@@ -128,6 +128,9 @@ pub fn command(BackupStep { action, variant }: BackupStep, state: &State, n: u64
         _ => BackupRequest::Drill { backup },
     };
     let change = match (action, variant) {
+        (16..18, _) => return crate::workflows::site_restore(variant, state),
+        (18..20, _) => return crate::workflows::download(variant, state, n),
+        (20.., _) => return crate::workflows::workflow(variant, state, n),
         _ if state.vault.repositories.is_empty() => new_repository(),
         (0, 0) => BackupChange::DeleteRepository { id: REPOSITORY, expected: None },
         (0, 1) => BackupChange::DeleteSchedule { name: "nightly".into(), expected: None },

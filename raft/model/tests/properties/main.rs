@@ -23,6 +23,7 @@ mod steps;
 mod trash;
 mod vm_actions;
 mod volumes;
+mod workflows;
 
 use std::collections::BTreeMap;
 
@@ -171,7 +172,7 @@ proptest! {
 
     #[test]
     fn any_history_keeps_the_invariants(
-        steps in proptest::collection::vec(prop_oneof![12 => step(), 1 => steps::security(), 3 => trash::step().prop_map(steps::Step::Trash), 5 => backups::step().prop_map(steps::Step::Backup)], 1..200)
+        steps in proptest::collection::vec(prop_oneof![12 => step(), 1 => steps::security(), 3 => trash::step().prop_map(steps::Step::Trash), 7 => backups::step().prop_map(steps::Step::Backup)], 1..200)
     ) {
         let mut state = begin();
         let mut other = state.clone();

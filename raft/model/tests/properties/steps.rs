@@ -467,6 +467,7 @@ fn guest(vm: u8) -> NewGuest {
 pub fn restore_request(has_disk: bool) -> vm::RestoreRequest {
     vm::RestoreRequest {
         unattended: None,
+        completion: None,
         source: vm_id(0),
         taken_at: "2027-01-31T02:00:00.000Z".into(),
         place: Some("/backups/web".into()),

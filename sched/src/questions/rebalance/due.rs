@@ -2,6 +2,8 @@
 //! that left their hosts all at once would stop together, find no room yet, and land anywhere. So few moves are under
 //! way at a time: each only while its host has room now, one VM of a group, and none that breaks N+1 if the policy
 //! refuses that. The rest is for the next plan, which begins from the new state.
+//!
+//! Migrations have their own queue, which limits how many run at a time, so their number has no limit here.
 
 use std::collections::BTreeSet;
 
@@ -52,7 +54,7 @@ pub fn due<'p>(state: &State, policy: &Policy, plan: &'p Plan) -> Vec<&'p Move> 
     let mut steady = refuses.then(|| GuardedState::of(state.clone()));
     let mut due = Vec::new();
     for planned in &plan.moves {
-        if due.len() >= at_once {
+        if !is_migration && due.len() >= at_once {
             break;
         }
         let Some(vm) = recorded.vms.get(&planned.vm) else { continue };

@@ -42,19 +42,6 @@ pub struct Catalog {
 }
 
 impl Catalog {
-    /// The catalogue of a place that is itself a backup.
-    pub fn of_one(kept: BackupRecord) -> Self {
-        let only = Entry {
-            folder: String::new(),
-            kept,
-            damage: None,
-            is_order_guessed: false,
-            position: 0,
-            stored: None,
-        };
-        Self { backups: vec![only], ..Self::default() }
-    }
-
     /// Reads the backups directly in `group`. If `group` is itself a backup, it is the only entry.
     pub fn read(store: &dyn Store, group: &str) -> io::Result<Self> {
         let mut folders: BTreeMap<String, Vec<File>> = BTreeMap::new();

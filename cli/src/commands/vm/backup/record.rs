@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::io::{self, Read, Write};
 
+pub use holm_api::restores::DiskFile;
 use holm_api::{VmBackup, backup};
 use serde::{Deserialize, Serialize};
 
@@ -17,14 +18,6 @@ pub const DISK: &str = "disk.raw.zst";
 pub const VOLUME: &str = "volume-";
 /// A longer record is none.
 const RECORD_MAX: u64 = 1 << 20;
-
-/// The disk as it was written.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct DiskFile {
-    pub bytes: u64,
-    /// In lower-case hex.
-    pub sha256: String,
-}
 
 /// The record of a backup.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -1,11 +1,12 @@
 //! Chooses a backup by the id of its VM and by its cluster. Names decide nothing, because clusters and VMs reuse them.
 
 use holm_api::restore::shell_word;
-use holm_api::{Vm, VmBackup};
+use holm_api::{Cluster, Vm, VmBackup};
 use uuid::Uuid;
 
 use super::source::Source;
 use crate::args::vm_backup::Restore;
+use crate::commands::Context;
 use crate::commands::vm::backup::catalog::Entry;
 use crate::commands::vm::backup::record::is_same_vm;
 use crate::error::Error;
@@ -22,13 +23,20 @@ pub struct Destination {
 }
 
 impl Destination {
+    pub async fn read(cx: &Context) -> Result<Self, Error> {
+        let Cluster { id, name, version, upgrade, .. } = cx.client.get("/v1/cluster").await?;
+        let possible = upgrade.filter(|it| it.waits_for.is_empty()).map_or(version, |it| it.version);
+        let tracks_restores = possible >= holm_api::restore::CLUSTER_VERSION;
+        Ok(Self { id, name, project: cx.project.clone(), tracks_restores })
+    }
+
     /// Whether the backup was made in this cluster. Backups of earlier releases record only the cluster's name.
-    pub fn made(&self, backup: &VmBackup) -> bool {
+    fn made(&self, backup: &VmBackup) -> bool {
         backup.cluster_id.map_or(backup.cluster == self.name, |id| id == self.id)
     }
 
     /// Whether the backup is of `vm`, or of a VM that it continues.
-    pub fn is_backup_of(&self, vm: &Vm, backup: &VmBackup) -> bool {
+    fn is_backup_of(&self, vm: &Vm, backup: &VmBackup) -> bool {
         // A VM in a cell is in another cluster than the one that answers.
         let is_own = backup.id == vm.id && (vm.cell.is_some() || self.made(backup));
         is_own
@@ -36,8 +44,49 @@ impl Destination {
     }
 }
 
+/// Whether `restore` reads `backup`.
+pub fn is_of(restore: &holm_api::Restore, backup: &VmBackup) -> bool {
+    restore.source == backup.id && restore.taken_at == backup.taken_at
+}
+
+/// The backup to restore. `present` is the VM that has the name already.
+pub fn entry<'a>(
+    source: &'a Source,
+    here: &Destination,
+    typed: &Restore,
+    present: Option<&Vm>,
+) -> Result<&'a Entry, Error> {
+    let Some(vm) = present else { return for_new_vm(source, here, typed, typed.from_vm) };
+    if let Some(entry) = repeated(source, here, typed, vm) {
+        return Ok(entry);
+    }
+    if typed.replace_disk {
+        return for_disk(source, here, typed, vm);
+    }
+    let unfinished =
+        vm.awaited_restore().map(|it| it.source).filter(|id| !backups(source, Some(*id)).is_empty());
+    for_new_vm(source, here, typed, typed.from_vm.or(unfinished))
+}
+
+/// The backup of the VM's restore, if this command repeats the one that began it. The folder may have a newer one by now.
+fn repeated<'a>(source: &'a Source, here: &Destination, typed: &Restore, vm: &Vm) -> Option<&'a Entry> {
+    let (restore, backups) = (vm.restore.as_ref()?, &source.catalog.backups);
+    let at =
+        backups.iter().rposition(|entry| is_of(restore, &entry.kept.backup) && entry.damage.is_none())?;
+    let is_same_place = source.is_one_backup() || *restore.place.as_ref()? == source.recorded_place();
+    // A VM that was backed up since has been in use, and the user wants a new restore.
+    let is_outdated =
+        !restore.awaits_disk && backups[at + 1..].iter().any(|entry| entry.kept.backup.id == vm.id);
+    // A user who leaves out --from-vm the second time no longer asks for another VM's data.
+    let may_overwrite = typed.from_vm.is_some() || here.is_backup_of(vm, &backups[at].kept.backup);
+    let is_repeated = (restore.created_vm || is_same_place && may_overwrite)
+        && typed.from_vm.is_none_or(|id| id == restore.source)
+        && !is_outdated;
+    is_repeated.then_some(&backups[at])
+}
+
 /// The backup whose disk replaces that of `vm`.
-pub fn for_disk<'a>(
+fn for_disk<'a>(
     source: &'a Source,
     here: &Destination,
     typed: &Restore,
@@ -66,7 +115,7 @@ pub fn for_disk<'a>(
 }
 
 /// The backup from which a VM is created, among those of the VM `from_vm` if one is given.
-pub fn for_new_vm<'a>(
+fn for_new_vm<'a>(
     source: &'a Source,
     here: &Destination,
     typed: &Restore,

@@ -7,15 +7,20 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use holm_api::restore::UNKNOWN_DIGEST;
-use holm_api::{Vm, header};
+use holm_api::{Code, Operation, OperationState, Vm, header};
 use tokio::sync::mpsc;
 use uuid::Uuid;
 
+use super::choose::is_of;
+use super::source::Source;
+use super::{abandon, follow};
 use crate::client::path;
 use crate::client::upload::counted;
-use crate::commands::Context;
-use crate::commands::vm::backup::record::{BackupRecord, join};
+use crate::commands::vm::backup::catalog::Entry;
+use crate::commands::vm::backup::record::join;
+use crate::commands::{Context, operation};
 use crate::error::Error;
+use crate::output::record::operation::summary;
 use crate::progress::Progress;
 use crate::store::{self, Store};
 
@@ -24,16 +29,51 @@ const CHUNK: usize = 256 << 10;
 /// Chunks that may wait for the network.
 const AHEAD: usize = 32;
 
+/// Sends the disks unless they have arrived. Returns the operation that has them.
+pub async fn send_awaited(
+    cx: &Context,
+    source: &Source,
+    entry: &Entry,
+    mut begun: Operation,
+) -> Result<Operation, Error> {
+    let target = follow::vm_path(&begun);
+    let awaiting =
+        |vm: &Vm| vm.awaited_restore().filter(|it| is_of(it, &entry.kept.backup)).map(|it| it.operation);
+    if let Some(vm) = cx.client.find::<Box<Vm>>(&target).await?
+        && let Some(id) = awaiting(&vm).filter(|_| !entry.kept.files().is_empty())
+    {
+        // A VM that has changed its node has another operation for the same backup.
+        begun.id = id;
+        let Err(error) = Box::pin(send(cx, source, entry, &vm, Some(id))).await else { return Ok(begun) };
+        if matches!(&error, Error::Problem(it) if matches!(it.code, Code::ChecksumMismatch | Code::InvalidField))
+        {
+            abandon::after_failure(cx, &vm, true).await;
+            return Err(error);
+        }
+        let now = cx.client.find::<Box<Vm>>(&target).await.unwrap_or(Some(vm));
+        if let Some(vm) = now.filter(|vm| awaiting(vm).is_some()) {
+            abandon::note_unfinished(&vm);
+            return Err(error);
+        }
+    }
+    // Either only the response was lost, or the operation's result explains more than a broken upload does.
+    let now = operation::read(cx, &begun.id.to_string(), begun.cell.as_deref()).await?;
+    match now.state {
+        OperationState::Running | OperationState::Succeeded => Ok(begun),
+        OperationState::Failed | OperationState::Cancelled => Err(Error::failed(summary(&now))),
+    }
+}
+
 pub async fn send(
     cx: &Context,
-    store: &Arc<dyn Store>,
-    folder: &str,
-    kept: &BackupRecord,
+    source: &Source,
+    entry: &Entry,
     vm: &Vm,
     operation: Option<Uuid>,
 ) -> Result<(), Error> {
+    let Entry { folder, kept, .. } = entry;
     let names: Vec<String> = kept.files().iter().map(|(name, _)| join(folder, name)).collect();
-    let (store, total_bytes) = (Arc::clone(store), kept.packed_bytes().unwrap_or(0));
+    let (store, total_bytes) = (Arc::clone(&source.store), kept.packed_bytes().unwrap_or(0));
     let failure = Arc::new(OnceLock::new());
     let sent = Arc::new(AtomicU64::new(0));
     let target = path::of("vms", &vm.id.to_string(), "/disk")?;

@@ -1,48 +1,41 @@
 //! The place that a restore reads: one backup, or a folder with all backups of the VMs that had one name.
 
-use std::path::Path;
 use std::sync::Arc;
 
 use holm_api::VmBackup;
-use holm_api::backups::{Backup, PLACE_PREFIX};
+use holm_api::backups::{Backup, BackupListQuery};
 use holm_api::restore::shell_word;
 
-use super::warn;
-use crate::client::path;
 use crate::commands::Context;
 use crate::commands::vm::backup::catalog::{Catalog, Entry};
-use crate::commands::vm::backup::record::{BackupRecord, DiskFile};
 use crate::commands::vm::backup::{blocking, cannot};
 use crate::error::Error;
+use crate::output::record::name_among_all;
+use crate::output::warn;
 use crate::store::{self, Store};
 
+/// The cluster stores places of at most this many characters, which have up to four bytes each.
+const PLACE_MAX: usize = 256;
+
 pub struct Source {
-    pub medium: Medium,
+    pub store: Arc<dyn Store>,
+    /// The place with the images, if there is one.
+    pub root: Option<String>,
     /// Holds at least one backup.
     pub catalog: Catalog,
-    /// Whether the node reads past the damage of a backup in a repository.
-    pub salvages: bool,
-}
-
-pub enum Medium {
-    /// This command reads the files. `root` is the place with the images, if there is one.
-    Store { store: Arc<dyn Store>, root: Option<String> },
-    /// The nodes read the backup with this reference.
-    Repository(String),
 }
 
 impl Source {
-    /// Opens a folder, or a backup in a repository of the cluster.
     pub async fn open(cx: &Context, place: &str) -> Result<Self, Error> {
-        match place.strip_prefix(PLACE_PREFIX).filter(|_| !Path::new(place).exists()) {
-            Some(reference) => {
-                Self::of_repository(cx, &cx.client.get(&path::of("backups", reference, "")?).await?).await
-            }
-            None => {
-                let place = place.to_owned();
-                blocking(move || Self::of_folder(&place)).await
-            }
+        let folder = place.to_owned();
+        let mut opened = blocking(move || Self::of_folder(&folder)).await;
+        if let Err(Error::Usage { hint, .. } | Error::Failed { hint, .. }) = &mut opened
+            && let Some(command) = command_for_repository(cx, place).await
+        {
+            *hint =
+                Some(format!("this command reads folders. For the backup in a repository, run `{command}`"));
         }
+        opened
     }
 
     fn of_folder(place: &str) -> Result<Self, Error> {
@@ -50,23 +43,21 @@ impl Source {
         let catalog = Catalog::read(&*store, "").map_err(cannot("read", &*store, ""))?;
         let is_one_backup = catalog.backups.iter().any(|entry| entry.folder.is_empty());
         let root = store::above(place, if is_one_backup { 2 } else { 1 });
-        let source = Self { medium: Medium::Store { store, root }, catalog, salvages: false };
+        let source = Self { store, root, catalog };
         if source.catalog.backups.is_empty() {
+            source.refuse_repository()?;
             source.latest(|_| true)?;
         }
         Ok(source)
     }
 
-    /// The restore gets the backup's id as the digest of each disk, which ties it to this backup.
-    pub async fn of_repository(cx: &Context, saved: &Backup) -> Result<Self, Error> {
-        let reference = saved.reference();
-        let backup: VmBackup =
-            cx.client.for_store().get(&path::of("backups", &reference, "/record")?).await?;
-        let file = |bytes| DiskFile { bytes, sha256: saved.id.clone() };
-        let (disk, volume_files) =
-            (backup.disk_bytes.map(|_| file(saved.data_bytes)), vec![file(0); backup.volumes.len()]);
-        let catalog = Catalog::of_one(BackupRecord { backup, disk, volume_files, order: None });
-        Ok(Self { medium: Medium::Repository(reference), catalog, salvages: false })
+    fn refuse_repository(&self) -> Result<(), Error> {
+        if self.catalog.incomplete.iter().all(|(folder, _)| folder != "keys") {
+            return Ok(());
+        }
+        let detail = format!("{} is a backup repository, not a folder of `holm vm backup`", self.place(""));
+        let hint = "run `holm backup list` to see its backups, and `holm backup restore VM` to restore one";
+        Err(Error::Failed { detail, hint: Some(hint.to_owned()) })
     }
 
     /// The last backup of any VM, for the name and project that all of them share.
@@ -81,10 +72,14 @@ impl Source {
 
     /// The absolute path or address of `folder`, which is empty for the source itself.
     pub fn place(&self, folder: &str) -> String {
-        match &self.medium {
-            Medium::Store { store, .. } => store.show(folder).trim_end_matches('/').to_owned(),
-            Medium::Repository(reference) => format!("{PLACE_PREFIX}{reference}"),
-        }
+        self.store.show(folder).trim_end_matches('/').to_owned()
+    }
+
+    /// The place as the cluster shows it in its advice. One that the cluster cannot store becomes a placeholder.
+    pub fn recorded_place(&self) -> String {
+        let place = self.place("");
+        let is_storable = place.chars().count() <= PLACE_MAX && !place.contains(char::is_control);
+        if is_storable { place } else { "BACKUP".to_owned() }
     }
 
     /// The latest usable backup that `is_wanted`. Warns about every newer one that is passed over.
@@ -94,9 +89,9 @@ impl Source {
         let (latest, warnings) = self.catalog.latest(&|folder| self.place(folder), |entry| {
             is_wanted(&entry.kept.backup) && entry.kept.disk.is_some() == needs_disk
         });
-        warnings.iter().for_each(|warning| warn(warning));
+        warn(&warnings);
         if let Some(last) = wanted().next_back().filter(|last| needs_disk && last.kept.disk.is_none()) {
-            warn(&format!("skipped the backup {}: it has no disk", self.place(&last.folder)));
+            warn(&[format!("skipped the backup {}: it has no disk", self.place(&last.folder))]);
         }
         latest.ok_or_else(|| {
             let hint = match self.catalog.deeper.first().and_then(|deeper| deeper.split('/').next()) {
@@ -115,4 +110,26 @@ impl Source {
             }
         })
     }
+}
+
+/// The command that the user meant, if `typed` names a VM, a backup or a repository in the cluster's catalogue.
+async fn command_for_repository(cx: &Context, typed: &str) -> Option<String> {
+    if typed.starts_with(['/', '.']) || typed.contains("://") {
+        return None;
+    }
+    let query = BackupListQuery { all_projects: true, ..BackupListQuery::default() };
+    let mut backups: Vec<Backup> = cx.client.list("/v1/backups", &query).await.ok()?;
+    backups.sort_by_key(|it| it.project.as_ref() != Some(&cx.project));
+    let words = backups.iter().find_map(|it| {
+        let (project, vm) = it.project.as_ref().zip(it.vm.as_ref())?;
+        let is_id = typed.len() >= 8 && (it.id.starts_with(typed) || it.reference().starts_with(typed));
+        if typed == it.repository {
+            Some(format!("VM --repository {typed}"))
+        } else if typed == vm || typed == format!("{project}/{vm}") {
+            Some(name_among_all(project, vm))
+        } else {
+            is_id.then(|| typed.to_owned())
+        }
+    })?;
+    Some(format!("holm backup restore {words}"))
 }

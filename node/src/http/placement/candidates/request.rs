@@ -118,7 +118,7 @@ fn amounts(text: &str) -> Result<Resources> {
         let Some((class, amount)) = item.split_once(':') else {
             let message =
                 format!("{item:?} is not in the form CLASS:AMOUNT. Write it as VCPU:2,MEMORY_MB:1024");
-            return Err(Failure::invalid_query("resources", message));
+            return Err(Failure::invalid_query("resources", message).own_sentence());
         };
         let class = ResourceClass::from(class.to_owned());
         limits::resource_class("resources", &class).map_err(in_query)?;
@@ -127,7 +127,7 @@ fn amounts(text: &str) -> Result<Resources> {
             _ => {
                 let message =
                     format!("the amount in {class}:{amount} must be a whole number from 1 to {AMOUNT_MAX}");
-                return Err(Failure::invalid_query("resources", message));
+                return Err(Failure::invalid_query("resources", message).own_sentence());
             }
         };
         if amounts.0.insert(class.clone(), amount).is_some() {
@@ -181,7 +181,8 @@ fn agree(traits: &[Demand]) -> Result<()> {
             return Err(Failure::invalid_query(
                 REQUIRED,
                 format!("{} is both required and forbidden", any.join(", ")),
-            ));
+            )
+            .own_sentence());
         }
     }
     Ok(())

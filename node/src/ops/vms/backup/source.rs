@@ -7,12 +7,13 @@ use holm_api::{Code, VmBackup, backup};
 use holm_model::actions::{self, VmAction};
 use holm_model::image::ImageKind;
 use holm_model::vm::Vm;
-use holm_model::{DiskId, Epoch, State as Model, VmId};
+use holm_model::{DiskId, Epoch, State as Model, VmId, lost_disks};
 use holm_vmm::hypervisor;
 use holm_vmm::storage::{Captured, Error, Progress};
 use holm_wording::Worded;
 
 use crate::app::{App, chain};
+use crate::ops::vms::lost;
 use crate::ops::vms::recipe::{has_interface_options, recipe};
 use crate::ops::{Failure, Project, Result};
 
@@ -45,6 +46,10 @@ impl Source {
             return Err(Failure::new(Code::WrongState, detail).hint("try again"));
         };
         actions::check(state, VmAction::Backup, record)?;
+        // After a failed restore, an empty backup would become the VM's newest one.
+        if lost_disks::is_empty(state, record) {
+            lost::check_has_data(state, record)?;
+        }
         let image = state.images.get(&record.spec.image);
         if image.is_some_and(|image| image.kind == ImageKind::Qcow2Disk && image.disk.is_none()) {
             let detail = format!("the disk of VM `{name}` is a qcow2 file that the first release created");

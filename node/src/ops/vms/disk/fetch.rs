@@ -8,17 +8,17 @@ use holm_api::backups::{FetchBackup, FetchProgress};
 use holm_model::access::AccessRole;
 use holm_model::backup::Backup;
 use holm_model::operation::{OperationResult, Progress, Step};
-use holm_model::vm::LostData;
 use holm_model::{OperationId, State, VmId};
-use holm_restic::{FileReader, Id, Piece, Reader};
-use holm_vmm::storage::{self, Staged, Storage};
+use holm_restic::{Id, Reader};
+use holm_vmm::storage;
 
-use super::receive::Part;
-use super::{Target, commit};
-use crate::app::{Shared, chain};
+use super::commit;
+use super::download::{Disks, Download, ReadError};
+use super::target::Target;
+use crate::app::{App, Shared, chain};
 use crate::ops::backups::catalog::find;
+use crate::ops::backups::report_damage;
 use crate::ops::backups::store::{Connection, on_thread};
-use crate::ops::backups::{layout, report_damage};
 use crate::ops::{Caller, Failure, Project, READ_TIMEOUT, Result, operations};
 
 /// A request waits this long for the end.
@@ -50,7 +50,9 @@ pub async fn poll(
     let total_bytes = backup.content.data_bytes;
     let done =
         move |lost_bytes| FetchProgress { done: true, done_bytes: total_bytes, total_bytes, lost_bytes };
-    if record.end.as_ref().is_some_and(|end| end.result == OperationResult::Succeeded) {
+    if state.awaits_start(record)
+        || record.end.as_ref().is_some_and(|end| end.result == OperationResult::Succeeded)
+    {
         return Ok(done(record.losses().iter().map(|lost| lost.bytes).sum()));
     }
     let mode = if body.salvage { Mode::Salvage } else { Mode::Exact };
@@ -100,17 +102,23 @@ pub async fn fetch(
     let connection = Connection::of(app, &app.raft.state().state, backup.repository, mode == Mode::Drill)?;
     let _cancel = connection.cancel_on_drop();
     let tracker = Arc::new(app.raft.track_progress(operation, Progress::at(Step::ReadingIndex)));
-    let (storage, parts, progress, id) =
-        (app.hypervisor.storage(), target.parts.clone(), Arc::clone(&tracker), Id(backup.id.0));
+    let progress = Arc::clone(&tracker);
+    let download = Download {
+        storage: app.hypervisor.storage(),
+        backup: Id(backup.id.0),
+        vm,
+        parts: target.parts.clone(),
+        volumes: volume_names(&app.raft.state().state, operation),
+        resumes: (mode != Mode::Salvage).then_some(operation),
+    };
     let total_bytes = backup.content.data_bytes;
     let chunk_sizes: Vec<u32> = backup.content.chunk_bytes.values().copied().collect();
-    let volumes = volume_names(&app.raft.state().state, operation);
     let reading = on_thread(move || {
         let mut file = Reader::new(&connection.open()?)?.into_files();
         if mode == Mode::Salvage {
             file.salvage(chunk_sizes);
         }
-        read(file, id, vm, &parts, &volumes, &storage, &|done_bytes| {
+        download.read(file, &|done_bytes| {
             progress.update(|now| {
                 *now = Progress { step: Step::ReceivingDisk, done_bytes, total_bytes: Some(total_bytes) }
             });
@@ -161,52 +169,17 @@ fn volume_names(state: &State, operation: OperationId) -> Vec<String> {
     restore.into_iter().flat_map(|it| &it.request.volumes).map(|volume| volume.name.clone()).collect()
 }
 
-struct Disks {
-    staged: Staged,
-    losses: Vec<LostData>,
-    /// The cause of the first loss.
-    damage: Option<holm_restic::Error>,
-}
-
-#[derive(Debug, thiserror::Error)]
-enum ReadError {
-    #[error(transparent)]
-    Repository(#[from] holm_restic::Error),
-    #[error(transparent)]
-    Storage(#[from] storage::Error),
-    #[error("{0} is too large")]
-    TooLarge(String),
-}
-
-/// `parts` has the volumes in the order of the backup.
-fn read(
-    mut file: FileReader,
-    id: Id,
-    vm: VmId,
-    parts: &[Part],
-    volumes: &[String],
-    storage: &Storage,
-    progress: &dyn Fn(u64),
-) -> std::result::Result<Disks, ReadError> {
-    let (mut losses, mut staged, mut done_bytes) = (Vec::new(), Staged::default(), 0);
-    for (at, part) in parts.iter().enumerate() {
-        file.switch_to(id, &layout::disk((part.disk != vm.into()).then_some(at)))?;
-        if file.file_bytes() > part.disk_bytes {
-            return Err(ReadError::TooLarge(part.label.clone()));
-        }
-        let mut disk = storage.new_disk(part.disk_bytes)?;
-        while let Some(piece) = file.next_piece()? {
-            match piece {
-                Piece::Zeros(length) => disk.skip(length),
-                Piece::Data(bytes) => {
-                    disk.write(&bytes)?;
-                    done_bytes += bytes.len() as u64;
-                    progress(done_bytes);
-                }
-            }
-        }
-        staged.add(part.disk, disk.into_file());
-        losses.extend(LostData::of(volumes.get(at).cloned(), file.lost()));
+/// Removes the downloaded data of the restores that have ended.
+pub async fn remove_unused_downloads(app: &App) {
+    let (storage, states) = (app.hypervisor.storage(), app.raft.watch());
+    let removing = holm_vmm::task::spawn_blocking(move || -> std::io::Result<()> {
+        // The list comes before the state, so a directory is never newer than its operation.
+        let (found, published) = (storage.partial_restores()?, states.borrow().clone());
+        let is_unused =
+            |id: &OperationId| published.state.operations.get(id).is_none_or(|it| !it.is_running());
+        found.into_iter().filter(is_unused).try_for_each(|id| storage.remove_partial_restore(id))
+    });
+    if let Ok(Err(error)) = removing.await {
+        tracing::warn!(%error, "cannot remove the downloaded data of a restore that has ended");
     }
-    Ok(Disks { staged, losses, damage: file.into_damage() })
 }

@@ -24,6 +24,7 @@ impl Cx<'_> {
         if has_lost_root {
             self.begin_series(id.into(), false);
         }
+        self.follow_loss(id);
     }
 
     /// Adds the VM to each schedule that names it, or names a VM that it was restored from.
@@ -106,6 +107,7 @@ impl Cx<'_> {
             }
             self.follow_in_schedules(id);
         }
+        self.record_existing_losses();
         self.recount_backups(vms);
     }
 }

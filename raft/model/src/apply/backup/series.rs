@@ -9,7 +9,8 @@ use crate::records::backup::Series;
 use crate::records::operation::Operation;
 use crate::records::vm::{Restore, Vm};
 use crate::rules::disk_series::continued_by;
-use crate::values::id::{DiskId, VmId};
+use crate::rules::lost_disks::is_of_new_disk;
+use crate::values::id::{DiskId, VmId, VolumeId};
 
 impl Cx<'_> {
     /// Records that the contents of a disk no longer descend from those in its backups.
@@ -18,12 +19,18 @@ impl Cx<'_> {
             // A log that was put back from a copy uses its revisions again.
             let seed = Uuid::from_u128(disk.0.as_u128() ^ u128::from(self.at.0));
             let id = DiskId(Operation::id_for(seed, self.revision).0);
-            self.state.vault.series.insert(disk, Series { id, is_restored });
+            let vault = &mut self.state.vault;
+            vault.series.insert(disk, Series { id, is_restored });
+            if let Some(loss) = vault.lost.get_mut(&VmId(disk.0)) {
+                let catalog = &vault.catalog;
+                loss.new_series.retain(|old| catalog.values().any(|it| it.content.series.contains(old)));
+                loss.new_series.insert(id);
+            }
         }
     }
 
     /// Gives each restored disk the series of its source, if that is the whole and newest backup of it. Any other disk begins
-    /// a new series, so that it does not displace a backup with data that it lacks.
+    /// a new series, so that it does not displace a backup with data that it lacks. This also ends the wait of a lost VM.
     pub(in crate::apply) fn continue_series(&mut self, vm: &Vm, Restore { request, losses, .. }: &Restore) {
         if !self.knows(9) {
             return;
@@ -32,11 +39,16 @@ impl Cx<'_> {
         let digest = request.disk_sha256.as_ref().or(request.volumes.first().map(|volume| &volume.sha256));
         let find = |id| state.vault.repositories.keys().find_map(|of| state.vault.catalog.get(&(*of, id)));
         let source = digest.and_then(|text| text.parse().ok()).and_then(find).filter(|_| losses.is_empty());
+        let ends_loss = losses.is_empty() && source.is_none_or(|it| !is_of_new_disk(state, vm, it));
         let saved = source.map(|backup| continued_by(state, backup, vm)).unwrap_or_default();
         let volume =
             |saved| state.volume_for_restore(vm, saved, &request.volumes).map(|it| DiskId::from(it.id));
         let root = (request.disk_sha256.is_some() || vm.spec.size.disk_gib == 0).then(|| vm.id.into());
-        let disks: Vec<_> = std::iter::once(root).chain(request.volumes.iter().map(volume)).collect();
+        let disks: Vec<Option<DiskId>> =
+            std::iter::once(root).chain(request.volumes.iter().map(volume)).collect();
+        for disk in disks.iter().skip(1).flatten() {
+            self.end_volume_loss(VolumeId(disk.0));
+        }
         for (at, disk) in disks.into_iter().enumerate() {
             match (disk, saved.get(at).copied().flatten()) {
                 (Some(disk), Some(id)) => {
@@ -45,6 +57,9 @@ impl Cx<'_> {
                 (Some(disk), None) => self.begin_series(disk, true),
                 (None, _) => {}
             }
+        }
+        if ends_loss {
+            self.end_loss(vm.id);
         }
         self.drop_unused_series();
     }

@@ -5,6 +5,7 @@
 use std::collections::BTreeSet;
 
 use super::Described;
+use crate::apply::availability::PortSetting;
 use crate::apply::context::Cx;
 use crate::command::NewPort;
 use crate::records::description::VmDescription;
@@ -37,8 +38,7 @@ impl Cx<'_> {
             preemptible: _,
             network_needs: _,
         } = &mut spec.scheduling;
-        let zone = Scheduling { availability_zone: availability_zone.clone(), ..Scheduling::default() };
-        if let Some(zone) = availability_zone.take_if(|_| self.check_scheduling(&zone).is_err()) {
+        if let Some(zone) = availability_zone.take_if(|zone| self.check_zone_exists(zone).is_err()) {
             changes.push(codes::described_zone_deleted(&zone));
         }
         if group.take_if(|group| self.own_group(*group).is_err()).is_some() {
@@ -79,8 +79,7 @@ impl Cx<'_> {
         changes: &mut Vec<Message>,
     ) {
         let Port { network, mac, ip, publish, options, slot: _ } = port;
-        let PortOptions { groups, ingress_bits_per_s, egress_bits_per_s, extra_addresses } = options;
-        let project = &self.actor.project;
+        let (groups, project) = (&options.groups, &self.actor.project);
         let exists =
             |id: &_| self.state.security_groups.get(id).is_some_and(|group| group.project == *project);
         let kept: BTreeSet<_> = groups.iter().copied().filter(exists).collect();
@@ -89,38 +88,21 @@ impl Cx<'_> {
         } else if kept != *groups {
             changes.push(codes::described_security_group_deleted(&network_name));
         }
-        let options = PortOptions {
-            groups: kept,
-            ingress_bits_per_s: *ingress_bits_per_s,
-            egress_bits_per_s: *egress_bits_per_s,
-            extra_addresses: Vec::new(),
+        let wanted = NewPort {
+            network: *network,
+            mac: new.keeps_identity.then_some(*mac),
+            ip: ip.filter(|_| new.keeps_identity),
+            publish: publish.clone(),
+            options: Some(PortOptions { groups: kept, ..options.clone() }),
         };
-        granted.push(NewPort { options: Some(options), ..NewPort::on(*network) });
-        // Changes the latest request, unless a new VM would be refused for that.
-        let mut request = |setting: Message, change: &dyn Fn(&mut NewPort)| {
-            let mut changed = granted.clone();
-            changed.last_mut().into_iter().for_each(change);
-            match self.new_ports(new.id, project, &changed) {
-                Ok(_) => *granted = changed,
-                Err(refusal) => {
-                    let cause = refusal.message().cloned().unwrap_or_default();
-                    changes.push(codes::setting_left_out(&setting, &cause));
-                }
-            }
-        };
-        if new.keeps_identity {
-            if let Some(address) = ip {
-                request(codes::its_ip_address(address), &|port| port.ip = *ip);
-            }
-            request(codes::its_mac_address(&mac.to_string()), &|port| port.mac = Some(*mac));
-        }
-        for published in publish {
-            request(codes::its_published_port(&published.to_string()), &|port| port.publish.push(*published));
-        }
-        for address in extra_addresses {
-            request(codes::its_extra_address(&address.to_string()), &|port| {
-                port.options.get_or_insert_default().extra_addresses.push(*address);
-            });
+        for (setting, refusal) in self.grant_port(new.id, granted, wanted) {
+            let setting = match setting {
+                PortSetting::Address(ip) => codes::its_ip_address(&ip),
+                PortSetting::Mac(mac) => codes::its_mac_address(&mac.to_string()),
+                PortSetting::Published(port) => codes::its_published_port(&port.to_string()),
+                PortSetting::Extra(address) => codes::its_extra_address(&address.to_string()),
+            };
+            changes.push(codes::setting_left_out(&setting, &refusal.message().cloned().unwrap_or_default()));
         }
     }
 }

@@ -22,7 +22,10 @@ impl Operation {
     /// How to continue or abandon the operation.
     pub fn advice(&self) -> Option<Message> {
         let (vm, project) = (&self.target.name, &self.project);
-        self.restore().map(|_| match self.continue_command() {
+        self.restore().map(|restore| match self.continue_command() {
+            _ if restore.request.unattended.is_some() && self.completion().is_some() => {
+                codes::restore_advice_to_wait(&self.id)
+            }
             Some(command) => codes::restore_advice(&command, vm, project),
             None => codes::restore_advice_for_move(vm, project),
         })

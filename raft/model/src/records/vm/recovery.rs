@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::records::vm::power::StopMode;
 use crate::values::defaults::is_default;
-use crate::values::id::{NodeId, Revision, Timestamp};
+use crate::values::id::{NodeId, OperationId, Revision, Timestamp};
 use crate::values::message::Message;
 
 /// Progress of a VM's recovery.
@@ -51,6 +51,9 @@ pub struct Recovery {
     /// The VM had a real guest when its last claim ended.
     #[serde(skip_serializing_if = "is_default")]
     pub was_real: bool,
+    /// The restore that has brought the VM's disks, and waits until it runs. From cluster version 8.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub starts_for: Option<OperationId>,
 }
 
 impl Recovery {

@@ -3,6 +3,8 @@
 //! A restore is an [operation](crate::operation), and its VM stays off while that is running. When the disk has arrived, the VM
 //! refers to the finished operation as [`Restored`], until `CloseRestore` or the end of its first run. That reference lets a
 //! repeated command recognise its own work. If the VM loses its node before it has run, another operation awaits the disk.
+//!
+//! A restore with a [`Completion`] needs no such reference, because its operation runs until the VM does.
 
 use serde::{Deserialize, Serialize};
 
@@ -10,6 +12,7 @@ use super::{GuestProfile, LostData, Power, Vm, WantPower};
 use crate::records::disk_snapshot::ScheduleSettings;
 use crate::values::defaults::is_default;
 use crate::values::id::{OperationId, VmId};
+use crate::values::message::Message;
 
 /// The digest of a disk whose sender does not know it in advance.
 pub const UNKNOWN_DIGEST: &str = "none";
@@ -53,7 +56,7 @@ pub struct RestoreRequest {
     /// Size of all packed disks, if the client has it in advance.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub packed_bytes: Option<u64>,
-    /// Whether the client leaves the VM off afterwards.
+    /// Whether the VM stays off afterwards.
     #[serde(default, skip_serializing_if = "is_default")]
     pub off: bool,
     /// The VM's origin from the moment that it has the disk.
@@ -68,9 +71,24 @@ pub struct RestoreRequest {
     /// Present if the VM's node completes the restore from the repository in `place`, without a client. From cluster version 7.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unattended: Option<Unattended>,
+    /// Present if the operation includes the VM's last settings and its start. From cluster version 8.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub completion: Option<Completion>,
 }
 
-/// The settings that the node gives a new VM after its disks, because an unfinished restore must be able to delete the VM.
+/// The steps of a restore before and after its disks, which apply performs.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Completion {
+    pub protects: bool,
+    /// A VM that has a schedule keeps its own.
+    pub snapshot_schedule: Option<ScheduleSettings>,
+    /// Whether a running VM is stopped first. It starts again if the restore ends before it has changed the disks.
+    pub stops_vm: bool,
+    /// The differences between the backup and the restored VM.
+    pub notes: Vec<Message>,
+}
+
+/// The options of the node that reads a repository. It applies the settings only if the restore has no [`Completion`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Unattended {
     pub protects: bool,
@@ -118,8 +136,12 @@ pub struct Predecessor {
 }
 
 impl RestoreRequest {
-    pub(crate) fn salvages(&self) -> bool {
-        self.unattended.is_some_and(|it| it.salvages)
+    pub(crate) fn needs_version_8(&self) -> bool {
+        self.completion.is_some() || self.unattended.is_some_and(|it| it.salvages)
+    }
+
+    pub(crate) fn stops_vm(&self) -> bool {
+        self.completion.as_ref().is_some_and(|it| it.stops_vm)
     }
 
     /// Whether this request is for the same backup as `earlier`. It may add that the backup has no disk.

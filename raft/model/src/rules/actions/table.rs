@@ -1,12 +1,12 @@
 //! The table of the actions that a VM allows in each phase.
 
 use super::Condition::{
-    self, Booted, CanRetry, InError, Off, OffOrStranded, On, StartsAfterDrain, StartsAfterJob,
+    self, Booted, CanRetry, InError, Off, OffOrLost, OffOrStranded, On, StartsAfterDrain, StartsAfterJob,
     StartsAfterMigration,
 };
 use super::Requirement::{
     self, DiskUnprotected, DisksMatch, DisksPresent, InCell, InRescue, NoIso, NoUnfinishedClone, NodeDown,
-    StorageRecognised, Unprotected, VolumesFilled,
+    StorageRecognised, Unprotected, UnprotectedOrEmpty, VolumesFilled,
 };
 use super::VmPhase::{
     self, Building, Copying, Deleting, Failed, Leaving, Migrating, Paused, Replacing, Rescued, Restoring,
@@ -159,8 +159,8 @@ pub const TABLE: &[Row] = &[
         action: VmAction::Restore,
         name: "restore",
         phases: &[Stopped, Restoring],
-        conditional: &[(Waiting, Off), (Unplaced, Off), (Building, Off), (Failed, Off)],
-        requires: &[Unprotected, NoUnfinishedClone, StorageRecognised],
+        conditional: &[(Waiting, OffOrLost), (Unplaced, OffOrLost), (Building, Off), (Failed, Off)],
+        requires: &[UnprotectedOrEmpty, NoUnfinishedClone, StorageRecognised],
     },
     Row {
         action: VmAction::Move,

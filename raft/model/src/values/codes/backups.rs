@@ -44,4 +44,15 @@ codes! {
     alert_repository_deleted(name);
     alert_backups_not_failing(vm);
     alert_drills_not_failing(vm);
+    lost_vm_empty(vm, advice);
+    lost_vm_new_disk(vm, advice);
+    lost_vm_restoring(vm, operation);
+    advice_restore_backup(backup, vm, project);
+    advice_replace_from_backup(backup, vm, project);
+    advice_salvage_backup(backup, project);
+    advice_restore_files(vm, project);
+    advice_no_backup();
+    advice_root_from_backup(vm, advice);
+    advice_volume_from_backup(vm, volume, advice);
+    site_restore_running(operation);
 }

@@ -1,5 +1,8 @@
 //! The additions of cluster version 8.
 
+use holm_model::backup::{Loss, SiteEnd, SiteRestore, SiteVm, SiteVmState};
+use holm_model::command::{SiteRestoreChange, SiteRestoreStep};
+
 use super::*;
 
 #[test]
@@ -20,7 +23,9 @@ fn every_addition_needs_version_8_and_is_written_unchanged() {
         reports.map(|report| BackupChange::ReportTurn { operation: OPERATION, sequence: 1, report });
     let BackupChange::PutSchedule { name, repository, settings, .. } = put_schedule() else { panic!() };
     let changed = BackupChange::ChangeSchedule { name, repository, settings, expected: Revision(3) };
-    for (number, command) in changes.into_iter().chain(reports).chain([changed]).map(command).enumerate() {
+    for (number, command) in
+        changes.into_iter().chain(reports).chain([changed]).chain(losses()).map(command).enumerate()
+    {
         assert_eq!(command.needs_version(), 8);
         let (name, entry) = (format!("entry-ChangeBackups-grace-{number}.mp"), entry(command));
         let committed = committed(&name, &entry.encode());
@@ -58,4 +63,57 @@ fn snapshot_with_a_grace_period_is_read_and_written_unchanged() {
     run.task =
         Task::Save(Save { released_backups: 1, full_at: Some(holm_model::Timestamp(1)), ..Save::default() });
     check("snapshot-backups-grace.mp", &state);
+}
+
+fn site_vm() -> SiteVm {
+    SiteVm {
+        project: "default".into(),
+        name: "web".into(),
+        vm: Some(vm()),
+        backup: Some((REPOSITORY, ID)),
+        operation: Some(OPERATION),
+        state: SiteVmState::Failed,
+        messages: vec!["text".into()],
+    }
+}
+
+fn losses() -> impl Iterator<Item = BackupChange> {
+    let (id, expected) = (OPERATION, Some(Revision(3)));
+    let advance = |step| SiteRestoreChange::Advance { id, seen: Revision(3), step };
+    let changes = [
+        SiteRestoreChange::Begin { repository: Some(REPOSITORY), off: true },
+        advance(SiteRestoreStep::Record(vec![site_vm()])),
+        advance(SiteRestoreStep::Finish),
+        advance(SiteRestoreStep::Fail("text".into())),
+        SiteRestoreChange::Cancel { id, expected },
+    ];
+    changes
+        .into_iter()
+        .map(BackupChange::RestoreSite)
+        .chain([BackupChange::AcceptLoss { vm: vm(), expected }])
+}
+
+#[test]
+fn snapshot_with_a_lost_vm_is_read_and_written_unchanged() {
+    let cluster = crate::samples().into_iter().take(1).chain([networks::disk_image(), vm_actions::create()]);
+    let mut state = state_under(9, cluster);
+    let (id, at) = (*state.vms.keys().next().unwrap(), Timestamp(5));
+    state
+        .vault
+        .lost
+        .insert(id, Loss { at, had_data: true, has_new_disk: true, new_series: [DiskId(uuid(204))].into() });
+    let site = SiteRestore {
+        id: OPERATION,
+        actor: "admin".into(),
+        repository: Some(REPOSITORY),
+        off: true,
+        scans: vec![OPERATION],
+        vms: [("web".to_owned(), site_vm())].into_iter().collect(),
+        began: Revision(2),
+        started_at: at,
+        end: Some((at, SiteEnd::Finished { awaiting: ["web".to_owned()].into() })),
+        revision: Revision(3),
+    };
+    state.vault.site_restores.insert(OPERATION, site);
+    check("snapshot-backups-lost.mp", &state);
 }

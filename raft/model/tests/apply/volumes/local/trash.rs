@@ -128,6 +128,21 @@ fn trash_counts_against_no_quota_and_a_restore_does() {
 }
 
 #[test]
+fn restore_from_the_trash_succeeds_when_its_vm_runs() {
+    let (mut state, item) = deleted();
+    tell(&mut state, restore(item)).unwrap();
+    let (vm, id) = (vm_id(1), state.vms[&vm_id(1)].operation.unwrap());
+    finish(&mut state, operation::JobResult::Done);
+    assert!(state.awaits_start(&state.operations[&id]));
+    let epoch = state.vms[&vm].claim.as_ref().unwrap().epoch;
+    let reports =
+        vec![VmReport { vm, epoch, run: 1, state: ObservedState::Running, armed_for: None, note: None }];
+    let report = ReportVms { node: NodeId(1), boot_id: BOOT, sequence: 2, reports };
+    tell(&mut state, Command::ReportVms(report)).unwrap();
+    assert_eq!(state.operations[&id].state(), operation::OperationState::Succeeded);
+}
+
+#[test]
 fn failed_restore_leaves_its_item_stored() {
     let (mut state, item) = deleted();
     tell(&mut state, restore(item)).unwrap();

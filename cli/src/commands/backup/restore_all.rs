@@ -1,0 +1,70 @@
+//! `holm backup restore --all`: requests the restore of the site, and waits for it.
+
+use std::time::Duration;
+
+use holm_api::backups::{RestoreSite, SiteRestore};
+use holm_api::{Code, Operation, Vm};
+use hyper::Method;
+
+use crate::args::backups::Restore;
+use crate::commands::Context;
+use crate::commands::operation::read;
+use crate::commands::operation::wait::until_succeeded;
+use crate::error::Error;
+use crate::output;
+use crate::output::record::name_among_all;
+use crate::output::record::operation::{accepted, summary};
+use crate::output::record::vm::place;
+
+pub async fn run(cx: &Context, typed: &Restore) -> Result<(), Error> {
+    let body = RestoreSite { repository: typed.repository.clone(), off: typed.off };
+    let begun = cx.client.write(Method::POST, "/v1/site-restores", &body, "holm operation list").await;
+    let begun: Operation = begun.map_err(of_older_node)?;
+    let Some(limit) = typed.wait.limit() else { return cx.output.done(&begun, &accepted(&begun)) };
+    let id = begun.id;
+    let ended = tokio::select! {
+        ended = Box::pin(until_succeeded(cx, begun.clone(), Duration::MAX)) => ended,
+        last = Box::pin(until_stalled(cx, begun, limit)) => Err(Error::OutcomeUnknown {
+            detail: format!("{}, but has made no progress within --timeout", summary(&last)),
+            hint: Some("`holm operation list --all-projects` shows each restore. Repeat this command to wait again".to_owned()),
+        }),
+    };
+    let printed = Box::pin(print_results(cx, id)).await;
+    cx.output.tell(&summary(&ended?));
+    printed
+}
+
+/// A site can take many hours, so `limit` applies only to a time without progress.
+async fn until_stalled(cx: &Context, mut last: Operation, limit: Duration) -> Operation {
+    loop {
+        tokio::time::sleep(limit).await;
+        match read(cx, &last.id.to_string(), None).await {
+            Ok(now) if now.progress != last.progress => last = now,
+            _ => return last,
+        }
+    }
+}
+
+async fn print_results(cx: &Context, id: uuid::Uuid) -> Result<(), Error> {
+    let site: SiteRestore = cx.client.get(&format!("/v1/site-restores/{id}")).await?;
+    for result in &site.vms {
+        output::warn(&result.messages);
+        if let Some(id) = result.id.filter(|_| result.state == "restored")
+            && let Some(vm) = cx.client.find::<Vm>(&format!("/v1/vms/{id}")).await?
+        {
+            let name = name_among_all(&vm.project, &vm.name);
+            cx.output.done(&vm, &format!("VM {name} restored. It is {} on {}", vm.status, place(&vm)))?;
+        }
+    }
+    Ok(())
+}
+
+fn of_older_node(error: Error) -> Error {
+    match error {
+        Error::Problem(problem) if problem.code == Code::NoSuchRoute => Error::Failed {
+            detail: "the node runs an older release, which cannot restore a site by itself".to_owned(),
+            hint: Some("upgrade the nodes, or use the `holm` command of their release".to_owned()),
+        },
+        other => other,
+    }
+}

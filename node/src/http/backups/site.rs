@@ -1,0 +1,40 @@
+//! `/v1/site-restores`
+
+use axum::extract::State;
+use holm_api::backups::{RestoreSite, SiteRestore};
+use holm_api::{Operation, ReadQuery};
+use holm_macros::documented;
+
+use crate::app::Shared;
+use crate::http::operations::begun;
+use crate::http::server::{Answer, Change, Named, Query, Route, WriteHeaders, route};
+use crate::ops::backups::site;
+use crate::ops::{Result, Snapshot};
+
+pub fn routes() -> Vec<Route> {
+    vec![route!(restore_site, Administrator, Cluster), route!(show_site_restore, Reader, Cluster)]
+}
+
+/// Restore every VM that has lost its disks or is missing.
+///
+/// The operation succeeds only if no VM awaits its data afterwards. It never replaces a disk. A repeated request returns the
+/// running operation, or continues with the VMs that remain.
+#[documented(post, path = "/v1/site-restores", tag = "backups", params(WriteHeaders),
+    request_body = RestoreSite,
+    responses((status = 202, body = Operation)))]
+async fn restore_site(State(app): State<Shared>, change: Change<RestoreSite>) -> Result<Answer<Operation>> {
+    begun(&app, &site::begin(&app, &change.intent, &change.body).await?).await
+}
+
+/// Show the result of a site restore for each VM.
+#[documented(get, path = "/v1/site-restores/{operation}", tag = "backups",
+    params(("operation" = String, Path, description = "The id of the operation"), ReadQuery),
+    responses((status = 200, body = SiteRestore)))]
+async fn show_site_restore(
+    State(app): State<Shared>,
+    name: Named,
+    Query(query): Query<ReadQuery>,
+) -> Result<Answer<SiteRestore>> {
+    let read = Snapshot::take(&app.raft, query.consistency).await?;
+    Ok(Answer::read(&read, site::shown(read.state(), &name)?))
+}

@@ -1,0 +1,91 @@
+//! Plans the restore of a VM that exists. It keeps its id and its settings.
+
+use holm_api::{Code, Origin};
+use holm_model::vm::{Completion, Restore, RestoreRequest, Vm, WantPower};
+use holm_model::{ImageId, State, VmId, lost_disks};
+
+use super::request::Request;
+use super::{identity, target, warnings};
+use crate::ops::{Failure, Result};
+
+pub fn plan(state: &State, request: &Request, vm: &Vm, notes: &mut Vec<String>) -> Result<RestoreRequest> {
+    let (Request { record, options, .. }, name) = (request, &vm.name);
+    let is_own = target::is_backup_of(state, vm, record);
+    let is_empty = lost_disks::is_empty(state, vm) || lost_disks::needs_node(state, vm);
+    if !is_own && options.from_vm.is_none() {
+        let detail = format!("the backup is of another VM than `{name}`");
+        return Err(Failure::new(Code::WrongState, detail).hint("restore it as a new VM with another name"));
+    }
+    if !is_empty {
+        check_can_take_disks(request, vm)?;
+    }
+    target::check_node_is_up(state, vm)?;
+    notes.extend(warnings::of_backup(state, record, &vm.project));
+    if !is_own {
+        notes.push(format!(
+            "VM {name} gets the disk of another VM: {} of cluster {}",
+            record.id, record.cluster
+        ));
+    }
+    if let Some(node) = &options.node {
+        notes.push(format!("VM {name} keeps its placement rules, so it is not restricted to node {node}"));
+    }
+    let (origin, new_machine) = identity::for_disk(state, request, vm, is_own);
+    let obstacle = warnings::boot_obstacle(state, request, &images_of(vm));
+    let mut awaited = request.awaited(state, origin);
+    awaited.off |= obstacle.is_some();
+    notes.extend([other_image(state, request, vm), new_machine, obstacle].into_iter().flatten());
+    let completion = Completion {
+        // The removal of its node has required the user to unprotect a lost VM.
+        protects: record.protected && lost_disks::awaits_restore(state, vm),
+        snapshot_schedule: None,
+        stops_vm: options.stop && !is_empty && (vm.power.want == WantPower::On || vm.task_state.is_some()),
+        notes: warnings::stored(notes),
+    };
+    Ok(request.stored(state, &awaited, completion))
+}
+
+/// The record of a restore after a repeated request. Until the disks arrive, the options of the latest request apply.
+pub fn continued(state: &State, request: &Request, vm: &Vm, restore: &Restore) -> RestoreRequest {
+    let earlier = restore.request.clone();
+    if state.awaited_restore(vm).is_none_or(|(operation, _)| operation.is_committing) {
+        return earlier;
+    }
+    // A client of an earlier release may have begun it.
+    let completion = earlier.completion.clone().unwrap_or_else(|| match restore.created_vm {
+        true => request.later_settings(state.vms.contains_key(&VmId(request.record.id))),
+        false => Completion::default(),
+    });
+    let now = request.stored(state, &request.awaited(state, Origin::default()), completion);
+    let off = now.off || warnings::boot_obstacle(state, request, &images_of(vm)).is_some();
+    RestoreRequest { off, unattended: now.unattended, completion: now.completion, ..earlier }
+}
+
+fn images_of(vm: &Vm) -> Vec<ImageId> {
+    vm.spec.kernel.into_iter().chain([vm.spec.image]).collect()
+}
+
+fn check_can_take_disks(Request { record, .. }: &Request, vm: &Vm) -> Result<()> {
+    if record.disk_bytes.is_none() && (record.vm.disk_gib != Some(0) || record.volumes.is_empty()) {
+        return Err(Failure::new(Code::WrongState, "the backup has no disk, because the VM had none")
+            .hint("choose a backup that was made after the VM first started"));
+    }
+    if vm.claim.is_none() {
+        return Err(Failure::new(Code::WrongState, format!("VM `{}` is on no node", vm.name))
+            .hint(format!("run `holm vm delete {}`, and then restore it without `replace_disk`", vm.id)));
+    }
+    Ok(())
+}
+
+/// The VM keeps its image when it gets the root disk of a backup from before a rebuild.
+fn other_image(state: &State, request: &Request, vm: &Vm) -> Option<String> {
+    let (saved, present) = (request.record.images.first()?, state.images.get(&vm.spec.image)?);
+    (saved.sha256 != present.sha256).then(|| {
+        format!(
+            "the disk in the backup was made from image {0}, but VM {1} keeps its current image {2}. Holm uses that image when \
+             it creates a new disk for the VM. To return to the earlier image, run `holm vm rebuild {1} --image {0}`, and repeat \
+             the restore",
+            saved.name, vm.name, present.name
+        )
+    })
+}

@@ -1,0 +1,128 @@
+//! The wait for a request that has no operation, such as the start of a VM.
+//!
+//! The cluster stores no record of a wait. Its token describes the goal, which any node compares with the current state. A client
+//! can make up a token, so each lookup checks the caller's project, and treats a hidden record as one that does not exist.
+
+mod records;
+mod vms;
+
+use base64::Engine;
+use base64::prelude::BASE64_URL_SAFE_NO_PAD;
+use holm_api::Code;
+use holm_api::operation::WaitStatus;
+use holm_model::workflow::{Ending, MovedVm, Task};
+use holm_model::{Epoch, ImageId, NodeId, Outcome, Revision, SnapshotId, State, VmId, VolumeId, workflows};
+use holm_sched::drain_outlook::is_done;
+use serde::{Deserialize, Serialize};
+
+pub use self::vms::VmGoal;
+use super::operations::workflow_status::status;
+use super::{Failure, Project, Result};
+use crate::app::Shared;
+
+/// The state in which a request is complete. Tokens contain these names, and outlive an upgrade.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Goal {
+    /// The write itself was all the work.
+    Done,
+    Vm(VmId, VmGoal),
+    /// All VMs in the outcome of the write are built or moved.
+    Batch,
+    SnapshotGone(SnapshotId),
+    VolumeGone(VolumeId),
+    VolumeReady(VolumeId),
+    /// This volume and all others from the same item of the trash.
+    VolumesRestored(VolumeId),
+    TrashEmptied,
+    Trashed,
+    StorageAccepted(NodeId),
+    Pushed(ImageId),
+    /// A workflow without a record, as before cluster version 8.
+    Workflow(Task),
+    Unknown,
+}
+
+/// The token for the write with this revision.
+pub fn token(revision: Revision, goal: Goal) -> String {
+    BASE64_URL_SAFE_NO_PAD.encode(serde_json::to_vec(&(revision, goal)).expect("a goal is plain data"))
+}
+
+/// Compares the goal of `token` with `state`, which must be a linearizable read.
+///
+/// # Errors
+/// `not_found` if this cluster cannot have issued the token.
+pub async fn check(app: &Shared, state: &State, project: &Project, token: &str) -> Result<WaitStatus> {
+    let bytes = BASE64_URL_SAFE_NO_PAD.decode(token).unwrap_or_default();
+    let wait =
+        serde_json::from_slice::<(Revision, Goal)>(&bytes).ok().filter(|wait| wait.0 <= state.revision);
+    let (revision, goal) = wait.ok_or_else(|| {
+        Failure::new(Code::NotFound, "this path does not describe a request to this cluster")
+            .hint("use the header `Holm-Wait` of the response unchanged")
+    })?;
+    if state.is_lost(Epoch(revision)) {
+        return Ok(WaitStatus::failed(
+            "recovered",
+            "The request was lost when the cluster was recovered. Send it again",
+        ));
+    }
+    let known = match goal {
+        Goal::Done => Some(records::complete()),
+        Goal::Vm(vm, goal) => Some(Box::pin(vms::current(app, state, project, vm, goal)).await),
+        Goal::Batch => batch(state, project, revision),
+        Goal::SnapshotGone(id) => {
+            Some(records::gone(project, state.snapshots.get(&id).map(|it| it.project.as_str())))
+        }
+        Goal::VolumeGone(id) => {
+            Some(records::gone(project, state.volumes.get(&id).map(|it| it.project.as_str())))
+        }
+        Goal::VolumeReady(id) => Some(records::volume_ready(state, project, id)),
+        Goal::VolumesRestored(first) => records::volumes_restored(state, project, revision, first),
+        Goal::TrashEmptied => Some(records::trash_emptied(state, project, revision)),
+        Goal::Workflow(task) => workflow(state, project, task, revision, &[]),
+        Goal::Trashed | Goal::StorageAccepted(_) | Goal::Pushed(_) if project.is_only() => None,
+        Goal::Trashed => Some(records::trashed(state, revision)),
+        Goal::StorageAccepted(node) => records::storage_accepted(state, node),
+        Goal::Pushed(image) => records::pushed(state, image),
+        Goal::Unknown => None,
+    };
+    Ok(known.unwrap_or_else(|| {
+        WaitStatus::failed(
+            "unknown",
+            "The cluster has no record of the result. Check the records that the request changed",
+        )
+    }))
+}
+
+fn batch(state: &State, project: &Project, revision: Revision) -> Option<WaitStatus> {
+    let (_, outcome) = project.visible(state.window.outcome_at(revision), |found| found.0)?;
+    if let Outcome::Vms { created, refused } = outcome {
+        return Some(vms::all_built(state, project, created, refused.len()));
+    }
+    let (task, vms) = workflows::rebalancing(state, revision, outcome)?;
+    workflow(state, project, task, revision, &workflows::advanced(state, &vms))
+}
+
+fn workflow(
+    state: &State,
+    project: &Project,
+    task: Task,
+    began: Revision,
+    vms: &[MovedVm],
+) -> Option<WaitStatus> {
+    let owner = match task {
+        Task::Move { vm, .. } => state.cells.vms().get(&vm).map(|vm| vm.project()),
+        Task::SiteApplication => workflows::site_of(state, began).map(|site| site.project.as_str()),
+        _ => None,
+    };
+    if project.is_only() && owner != Some(project.name()) {
+        return None;
+    }
+    let end = workflows::ending(state, task, began, vms, "").or_else(|| {
+        let Task::Drain(id) = task else { return None };
+        let node = state.nodes.get(&id)?;
+        is_done(state, node, node.drain?).then(|| workflows::drained(state, id))
+    });
+    // The work may have succeeded before its records were replaced.
+    let is_known = !matches!(end, Some(Ending::Cancelled(_) | Ending::Superseded));
+    is_known.then(|| status(state, task, began, vms, end.as_ref()))
+}

@@ -1,0 +1,153 @@
+//! The goals of requests about files: volumes, snapshots, the trash and images.
+
+use holm_api::OperationState;
+use holm_api::operation::WaitStatus;
+use holm_api::volume::status;
+use holm_model::disk_faults::lacks_storage;
+use holm_model::event::Since;
+use holm_model::trash::{Stage, TrashItem};
+use holm_model::volume::FileProblem;
+use holm_model::{ImageId, Kind, NodeId, Revision, State, VolumeId};
+
+use crate::ops::Project;
+use crate::ops::rollouts::pushes;
+use crate::ops::volumes::status::status_of;
+
+pub fn complete() -> WaitStatus {
+    WaitStatus::succeeded("The request is complete")
+}
+
+fn complete_unless(is_open: bool, work: &str) -> WaitStatus {
+    if is_open {
+        WaitStatus::running("waiting_for_node", format!("waiting for a node to {work}"))
+    } else {
+        complete()
+    }
+}
+
+/// `owner` is the project of the record, while that exists.
+pub fn gone(project: &Project, owner: Option<&str>) -> WaitStatus {
+    complete_unless(
+        owner.is_some_and(|owner| !project.is_only() || owner == project.name()),
+        "remove the files",
+    )
+}
+
+pub fn volume_ready(state: &State, project: &Project, id: VolumeId) -> WaitStatus {
+    let Some(volume) = project.visible(state.volumes.get(&id), |it| &it.project) else {
+        return WaitStatus::failed("target_deleted", "The volume no longer exists");
+    };
+    let users: Vec<_> = state.vms.values().filter(|vm| vm.uses_volume(id)).collect();
+    let size_gib = state.disk_of_volume(id).map_or(0, |disk| disk.size_gib);
+    let look = format!("Check it with `holm volume show {id}`");
+    let current = status_of(volume, size_gib, &users);
+    // A file that is being replaced counts as missing until it has arrived.
+    let is_replaced = current == status::RESTORING && volume.file.problem == Some(FileProblem::Missing);
+    if (volume.file.problem.is_some() && !is_replaced) || current == status::DELETING {
+        return WaitStatus::failed(
+            "failed",
+            format!("Volume {} has a problem, or is being deleted. {look}", volume.name),
+        );
+    }
+    if current != status::AVAILABLE && current != status::IN_USE {
+        return WaitStatus::running("waiting_for_node", current).advise(Some(look));
+    }
+    complete()
+}
+
+/// A failed restore removes the volumes that it created, so only the events of the write name them all.
+pub fn volumes_restored(
+    state: &State,
+    project: &Project,
+    revision: Revision,
+    first: VolumeId,
+) -> Option<WaitStatus> {
+    let Since::Events(mut events) = state.events.since(Revision(revision.0.saturating_sub(1))) else {
+        return unfinished(state, project, &[first]);
+    };
+    events.retain(|it| it.revision == revision);
+    let mut ids = vec![first];
+    let created = events.iter().filter(|it| it.kind == Kind::Volume);
+    ids.extend(created.filter_map(|it| it.id.parse().ok().map(VolumeId)));
+    let arriving = state.volumes.values().filter(|volume| {
+        volume.file.from_trash.is_some_and(|file| events.iter().any(|it| it.id == file.item.to_string()))
+    });
+    ids.extend(arriving.map(|volume| volume.id));
+    Some(unfinished(state, project, &ids).unwrap_or_else(complete))
+}
+
+/// The status of the first volume that is not ready.
+fn unfinished(state: &State, project: &Project, ids: &[VolumeId]) -> Option<WaitStatus> {
+    ids.iter().map(|id| volume_ready(state, project, *id)).find(|it| it.state != OperationState::Succeeded)
+}
+
+pub fn trash_emptied(state: &State, project: &Project, revision: Revision) -> WaitStatus {
+    let events = state.events.since(Revision(revision.0.saturating_sub(1)));
+    let is_meant = |item: &TrashItem| match &events {
+        Since::Events(events) => {
+            events.iter().take_while(|it| it.revision == revision).any(|it| it.id == item.id.to_string())
+        }
+        Since::Compacted { .. } => item.began <= revision && (item.stage == Stage::Deleting || !item.keeps),
+    };
+    let mut visible =
+        state.trash.values().filter(|item| !project.is_only() || item.project == project.name());
+    complete_unless(visible.any(is_meant), "remove the files")
+}
+
+pub fn trashed(state: &State, revision: Revision) -> WaitStatus {
+    complete_unless(
+        state.trash.values().any(|item| item.began == revision && item.stage == Stage::Pending),
+        "move the files",
+    )
+}
+
+pub fn storage_accepted(state: &State, node: NodeId) -> Option<WaitStatus> {
+    Some(complete_unless(lacks_storage(state.nodes.get(&node)?), "accept its file system"))
+}
+
+pub fn pushed(state: &State, image: ImageId) -> Option<WaitStatus> {
+    let cells = pushes::shown(state, state.images.get(&image)?).cells;
+    Some(match cells.iter().find(|push| !push.is_held) {
+        Some(push) => WaitStatus::running("fetching_image", format!("waiting for cell {}", push.cell)),
+        None => complete(),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use holm_model::volume::{TrashedFile, Volume, VolumeFile, VolumeLock};
+    use holm_model::{Timestamp, TrashId};
+    use uuid::Uuid;
+
+    use super::*;
+
+    #[test]
+    fn restore_is_complete_when_its_own_volumes_have_arrived() {
+        let [arrived, replaced, vanished] = [1, 2, 3].map(|number| VolumeId(Uuid::from_u128(number)));
+        let missing = VolumeFile {
+            problem: Some(FileProblem::Missing),
+            from_trash: Some(TrashedFile { item: TrashId(Uuid::nil()), disk: replaced.into() }),
+            ..VolumeFile::default()
+        };
+        let mut state = State::default();
+        for (id, file) in [(arrived, VolumeFile::default()), (replaced, missing)] {
+            let volume = Volume {
+                id,
+                project: "default".into(),
+                name: "data".into(),
+                path: String::new(),
+                read_only: false,
+                lock: VolumeLock::default(),
+                file,
+                kept_serial: None,
+                created_at: Timestamp(0),
+                revision: Revision(1),
+            };
+            state.volumes.insert(id, volume);
+        }
+        let open = |ids: &[VolumeId]| unfinished(&state, &Project::default(), ids).map(|it| it.state);
+        assert_eq!(open(&[arrived]), None);
+        assert_eq!(open(&[arrived, replaced]), Some(OperationState::Running));
+        assert_eq!(open(&[arrived, vanished]), Some(OperationState::Failed));
+    }
+}

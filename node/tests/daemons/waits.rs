@@ -1,0 +1,88 @@
+//! `Holm-Wait`, and workflows as operations.
+
+use hyper::Method;
+use serde_json::{Value, json};
+
+use crate::cells::{import_guest, listed, top_with_cells, until_listed};
+use crate::daemon::{Daemon, HttpResponse};
+
+fn path(response: HttpResponse) -> String {
+    response.expect(202).header("holm-wait").to_owned()
+}
+
+async fn end(daemon: &Daemon, path: &str) -> Value {
+    let ended = async |daemon: &Daemon| {
+        let status = daemon.get(path).await.expect(200).json;
+        (status["state"] != "running").then_some(status)
+    };
+    daemon.until("the work has ended", ended).await
+}
+
+async fn result(daemon: &Daemon, response: HttpResponse) -> Value {
+    end(daemon, &path(response)).await["result"]["message"].clone()
+}
+
+fn web() -> Value {
+    json!({"name": "web", "image": "guest", "memory_mib": 64})
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn workflows_keep_their_results_and_are_hidden_from_projects() {
+    let daemon = Daemon::first().await;
+    daemon.make_guest().await;
+    let created = path(daemon.post("/v1/vms", web()).await);
+    assert_eq!(end(&daemon, &created).await["result"]["message"], "The VM is ACTIVE");
+
+    // The only node has no destination for its VM.
+    let blocked = path(daemon.post("/v1/nodes/n1/drain", json!({"migrate": true})).await);
+    assert_eq!(path(daemon.post("/v1/nodes/n1/drain", json!({})).await), blocked);
+    assert_eq!(
+        daemon.post(&format!("{blocked}/cancel"), json!({})).await.expect(200).json["state"],
+        "cancelled"
+    );
+    daemon.get("/v1/nodes/n1/drain").await.expect(404);
+
+    let headers = [("idempotency-key", "once"), ("content-type", "application/json")];
+    let begin =
+        || daemon.send(Method::PUT, "/v1/nodes/n1/maintenance", &headers, r#"{"pinned": "keep"}"#.into());
+    let drain = path(begin().await);
+    assert_eq!(end(&daemon, &drain).await["kind"], "drain");
+    let back = path(daemon.post("/v1/nodes/n1/return-vms", json!({})).await);
+    assert_eq!(daemon.get("/v1/nodes/n1").await.json["enabled"], true);
+    assert_eq!(path(begin().await), drain);
+    for (operation, state) in [(&blocked, "cancelled"), (&drain, "succeeded"), (&back, "succeeded")] {
+        assert_eq!(end(&daemon, operation).await["state"], state);
+        daemon.post(&format!("{operation}/cancel"), json!({})).await.expect(409);
+    }
+
+    daemon.post("/v1/projects", json!({"name": "shop"})).await.expect(201);
+    for (project, code) in [("default", "succeeded"), ("shop", "vm_deleted")] {
+        let token = json!({"name": format!("of-{project}"), "role": "operator", "project": project});
+        let token = daemon.post("/v1/access-tokens", token).await.expect(201).json;
+        let bearer = format!("Bearer {}", token["token"].as_str().unwrap());
+        let read = async |path: &str| {
+            daemon.send(Method::GET, path, &[("authorization", &bearer)], Default::default()).await
+        };
+        assert_eq!(read("/v1/operations").await.json["items"], json!([]));
+        read(&drain).await.expect(404);
+        assert_eq!(read(&created).await.json["result"]["code"], code);
+    }
+    daemon.get("/v1/waits/nonsense").await.expect(404);
+
+    let id = daemon.get("/v1/vms/web").await.json["id"].clone();
+    let both = json!({"vms": ["00000000-0000-0000-0000-000000000001", id], "confirm_node_off": true});
+    let refused = daemon.post("/v1/evacuations", both).await.expect(200).json["refused"].clone();
+    assert_eq!(json!([refused[0]["code"], refused[1]["code"]]), json!(["not_found", "wrong_state"]));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn top_waits_for_the_vm_of_a_cell() {
+    let (top, cells) = top_with_cells(&["berlin"]).await;
+    import_guest(&cells[0]).await;
+    cells[0].post("/v1/vms", web()).await.expect(202);
+    until_listed(&top, &[listed("web", "berlin", "ACTIVE")]).await;
+    let stopped = top.post("/v1/vms/web/stop", json!({"force": true})).await;
+    assert_eq!(result(&top, stopped).await, "The VM is SHUTOFF");
+    assert_eq!(result(&top, top.delete("/v1/vms/web").await).await, "The VM is deleted");
+    top.get("/v1/vms/web").await.expect(404);
+}

@@ -1,0 +1,17 @@
+//! The command about workflows. Each is named by the revision that began it.
+
+use serde::{Deserialize, Serialize};
+
+use crate::values::id::{NodeId, Revision, VmId};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum WorkflowChange {
+    /// Ends any maintenance of the node, and begins the return of its VMs.
+    BeginReturn(NodeId),
+    /// The leader begins the migration of one VM of a return.
+    ReturnVm { began: Revision, vm: VmId },
+    /// The leader found that only VMs that may stay are left, when the workflow had the revision `seen`.
+    FinishDrain { began: Revision, seen: Revision },
+    /// Ends a return or a rebalancing, with the migrations that have not been handed over.
+    CancelMigrations(Revision),
+}

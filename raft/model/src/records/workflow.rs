@@ -1,0 +1,114 @@
+//! A workflow: an operation that is larger than one job of one VM, such as a drain.
+//!
+//! Most workflows do their work through other records, which a later request replaces. This record gives the work an id, and keeps
+//! its result. It never changes after its end. Clusters before version 8 have none.
+
+use serde::{Deserialize, Serialize};
+
+use crate::records::operation::Target;
+use crate::values::id::{ClusterId, NodeId, OperationId, Revision, Timestamp, VmId};
+use crate::values::message::Message;
+use crate::values::reply::Reason;
+
+/// The first cluster version that records workflows.
+pub const VERSION: u32 = 8;
+/// Number of finished workflows that the state keeps.
+pub const FINISHED_MAX: usize = 500;
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Workflow {
+    pub id: OperationId,
+    pub task: Task,
+    /// None if the work concerns the whole cluster.
+    pub project: Option<String>,
+    pub target: Target,
+    pub actor: String,
+    /// The revision that began the workflow. An entry begins at most one.
+    pub began: Revision,
+    pub started_at: Timestamp,
+    /// The VMs of an evacuation, a rebalancing or a return.
+    pub vms: Vec<MovedVm>,
+    /// The problems of a shutdown or a site file, the changes of a move, or the cells that a rollout has not reached.
+    pub notes: Vec<Message>,
+    pub end: Option<(Timestamp, Ending)>,
+    pub revision: Revision,
+}
+
+/// The kind of a workflow, with the records that show its progress.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Task {
+    Drain(NodeId),
+    /// The VMs that a drain has moved away migrate back.
+    Return(NodeId),
+    Evacuation(VmId),
+    /// `postponed` migrations of the plan could not be queued.
+    Rebalance {
+        migrates: bool,
+        postponed: u32,
+    },
+    /// By the revision that began the run. Each resumption is a new workflow.
+    RollingReboot(Revision),
+    Shutdown,
+    KeyRotation,
+    Move {
+        vm: VmId,
+        to: ClusterId,
+    },
+    SiteApplication,
+    Rollout {
+        number: u32,
+        is_undo: bool,
+    },
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Ending {
+    Succeeded,
+    /// By this caller.
+    Cancelled(String),
+    /// A later request replaced the work.
+    Superseded,
+    Failed(Message),
+    /// Some VMs have not arrived, or have not stopped.
+    Incomplete,
+    /// The guests with these names lost their memory in the migrations of a drain.
+    GuestsRestarted(Vec<String>),
+    TargetDeleted,
+    /// The cluster was recovered, and the result was lost.
+    Recovered,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MovedVm {
+    pub vm: VmId,
+    pub stage: MoveStage,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum MoveStage {
+    /// The leader has not begun the migration.
+    Queued,
+    Migrating(OperationId),
+    /// The VM is placed again. It is meant to leave the given node.
+    Placing(Option<NodeId>),
+    Arrived,
+    Refused(Reason),
+    NotMigrated(OperationId),
+    NotStarted(Message),
+    /// The VM was placed on its former node again.
+    Stayed,
+    Deleted,
+}
+
+impl MoveStage {
+    pub fn is_open(&self) -> bool {
+        matches!(self, Self::Queued | Self::Migrating(_) | Self::Placing(_))
+    }
+}
+
+impl Task {
+    /// Whether a repeated request continues the running workflow.
+    pub fn is_repeatable(self) -> bool {
+        matches!(self, Self::Drain(_) | Self::Return(_) | Self::KeyRotation | Self::Rollout { .. })
+    }
+}

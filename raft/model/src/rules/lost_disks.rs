@@ -1,0 +1,106 @@
+//! Decides whether a VM awaits its restore, and which backup has its data.
+
+use std::collections::BTreeMap;
+
+use crate::records::backup::{Backup, GRACE_VERSION, SiteEnd};
+use crate::records::operation::OperationState;
+use crate::records::vm::{Vm, VmStatus, WantPower};
+use crate::rules::backups::is_backup_of;
+use crate::rules::disk_series::in_backup;
+use crate::rules::names::qualified_name;
+use crate::state::replicated::State;
+use crate::values::codes;
+use crate::values::id::{DiskId, RepositoryId};
+use crate::values::message::Message;
+
+/// Whether the VM has lost its disks, and no user has given them up.
+pub fn awaits_restore(state: &State, vm: &Vm) -> bool {
+    state.vault.lost.contains_key(&vm.id)
+}
+
+/// Whether a restore must first place the VM.
+pub fn needs_node(state: &State, vm: &Vm) -> bool {
+    state.version() >= GRACE_VERSION
+        && vm.claim.is_none()
+        && !vm.keeps_disks()
+        && (!vm.waits() || awaits_restore(state, vm) && state.awaited_restore(vm).is_none())
+}
+
+/// Whether the VM lacks its data and has no other, so that a restore overwrites nothing.
+pub fn is_empty(state: &State, vm: &Vm) -> bool {
+    match state.vault.lost.get(&vm.id) {
+        Some(loss) => !loss.has_new_disk && (vm.claim.is_none() || vm.power.want == WantPower::Off),
+        // A restored state can be older than the VM's first placement.
+        None => {
+            needs_node(state, vm)
+                && vm.status == VmStatus::Error
+                && !state.vault.series.contains_key(&DiskId::from(vm.id))
+                && state.local_volumes_of(vm).all(|(_, disk)| disk.nodes.is_empty())
+        }
+    }
+}
+
+/// Whether `backup` is of a disk that `vm` got in place of the one that it awaits.
+pub fn is_of_new_disk(state: &State, vm: &Vm, backup: &Backup) -> bool {
+    let loss = state.vault.lost.get(&vm.id);
+    loss.is_some_and(|loss| in_backup(backup).first().is_some_and(|root| loss.new_series.contains(root)))
+}
+
+/// Sequence numbers order the backups within a repository, and only dates can do that between repositories.
+pub fn newest<'a>(backups: impl Iterator<Item = &'a Backup>) -> Option<&'a Backup> {
+    let mut of_each: BTreeMap<RepositoryId, &Backup> = BTreeMap::new();
+    for backup in backups {
+        if of_each.get(&backup.repository).is_none_or(|other| other.sequence < backup.sequence) {
+            of_each.insert(backup.repository, backup);
+        }
+    }
+    of_each.into_values().max_by_key(|it| it.content.taken_at)
+}
+
+/// The newest intact backup with the data of `vm`, or else the newest damaged one.
+pub fn backup_of<'a>(state: &'a State, vm: &Vm, repository: Option<RepositoryId>) -> Option<&'a Backup> {
+    let is_own = |it: &&Backup| {
+        repository.is_none_or(|id| id == it.repository)
+            && is_backup_of(state, it, vm)
+            && !is_of_new_disk(state, vm, it)
+    };
+    let own: Vec<&Backup> = state.vault.catalog.values().filter(is_own).collect();
+    newest(own.iter().copied().filter(|it| it.damage.is_none())).or_else(|| newest(own.iter().copied()))
+}
+
+/// The sentence that leads to the backup that `vm` has.
+pub fn advice(state: &State, vm: &Vm) -> Message {
+    let (name, project) = (&vm.name, &vm.project);
+    match backup_of(state, vm, None) {
+        Some(it) if it.damage.is_some() => codes::advice_salvage_backup(&it.short_id(), project),
+        Some(it) if stays_empty(state, vm) => codes::advice_restore_backup(&it.short_id(), name, project),
+        Some(it) => codes::advice_replace_from_backup(&it.short_id(), name, project),
+        None if state.vault.exported_at.contains_key(&vm.id) => codes::advice_restore_files(name, project),
+        None => codes::advice_no_backup(),
+    }
+}
+
+/// Whether the VM is empty, and is not about to get a new disk.
+pub fn stays_empty(state: &State, vm: &Vm) -> bool {
+    is_empty(state, vm) && (!vm.waits() || vm.power.want == WantPower::Off)
+}
+
+/// Describes the loss that `vm` has had, with the ways out. None if it awaits no data.
+pub fn describe(state: &State, vm: &Vm) -> Option<Message> {
+    state.vault.lost.get(&vm.id).filter(|loss| loss.had_data && vm.status != VmStatus::Deleting)?;
+    let name = qualified_name(&vm.project, &vm.name);
+    Some(match state.awaited_restore(vm).filter(|_| !needs_node(state, vm)) {
+        Some((operation, _)) => codes::lost_vm_restoring(&name, &operation.id),
+        None if stays_empty(state, vm) => codes::lost_vm_empty(&name, &advice(state, vm)),
+        None => codes::lost_vm_new_disk(&name, &advice(state, vm)),
+    })
+}
+
+/// A site restore succeeds only if no VM awaits its data.
+pub fn site_state(end: &SiteEnd) -> OperationState {
+    match end {
+        SiteEnd::Finished { awaiting } if awaiting.is_empty() => OperationState::Succeeded,
+        SiteEnd::Finished { .. } | SiteEnd::Failed { .. } | SiteEnd::Recovered => OperationState::Failed,
+        SiteEnd::Cancelled { .. } => OperationState::Cancelled,
+    }
+}

@@ -1,0 +1,201 @@
+//! Reads the end of a workflow from the records that do its work. Apply uses these rules, so a change needs a new cluster version.
+
+use crate::records::cell_vm::MovePhase;
+use crate::records::node::Node;
+use crate::records::operation::OperationState;
+use crate::records::rolling_reboot::RebootResult;
+use crate::records::rollout::RolloutState;
+use crate::records::shutdown::ShutdownPhase;
+use crate::records::site::{Site, Stage};
+use crate::records::vm::{Vm, VmStatus};
+use crate::records::workflow::{Ending, MoveStage, MovedVm, Task};
+use crate::rules::names::qualified_name;
+use crate::state::replicated::State;
+use crate::values::codes;
+use crate::values::id::{ClusterId, NodeId, Revision, VmId};
+use crate::values::message::Message;
+use crate::values::reply::{Moved, Outcome};
+
+/// The VMs that the node's latest drain has moved to other nodes.
+pub fn displaced<'a>(state: &'a State, node: &'a Node) -> impl Iterator<Item = &'a Vm> {
+    node.drained_vms.iter().filter_map(|id| state.vms.get(id)).filter(|vm| {
+        vm.status != VmStatus::Deleting && vm.claim.as_ref().is_some_and(|claim| claim.node != node.id)
+    })
+}
+
+/// The site whose latest application was requested at `began`.
+pub fn site_of(state: &State, began: Revision) -> Option<&Site> {
+    state.fleet.sites.values().find(|site| site.application.number == began)
+}
+
+/// The rebalancing that the entry `began` started with this outcome.
+pub fn rebalancing(state: &State, began: Revision, outcome: &Outcome) -> Option<(Task, Vec<MovedVm>)> {
+    let Outcome::Moved { begun, planned, refused } = outcome else { return None };
+    let migrations: Vec<_> =
+        state.operations.values().filter(|it| it.began == began && it.migration().is_some()).collect();
+    let stage = |moved: &Moved| match migrations.iter().find(|it| it.vm() == Some(moved.vm)) {
+        Some(migration) => MoveStage::Migrating(migration.id),
+        None => MoveStage::Placing(Some(moved.from)),
+    };
+    let mut vms: Vec<_> = begun.iter().map(|moved| MovedVm { vm: moved.vm, stage: stage(moved) }).collect();
+    vms.extend(
+        refused.iter().map(|(vm, reason)| MovedVm { vm: *vm, stage: MoveStage::Refused(reason.clone()) }),
+    );
+    let migrates = !migrations.is_empty();
+    // Without migrations, a request promises only the first few moves of its plan.
+    let postponed = if migrates { planned.saturating_sub(vms.len() as u32) } else { 0 };
+    Some((Task::Rebalance { migrates, postponed }, vms))
+}
+
+/// `vms` with the stages that they have reached in `state`.
+pub fn advanced(state: &State, vms: &[MovedVm]) -> Vec<MovedVm> {
+    vms.iter()
+        .map(|it| MovedVm { vm: it.vm, stage: last_stage(state, it).unwrap_or_else(|| it.stage.clone()) })
+        .collect()
+}
+
+fn last_stage(state: &State, moved: &MovedVm) -> Option<MoveStage> {
+    if !moved.stage.is_open() {
+        return None;
+    }
+    let Some(vm) = state.vms.get(&moved.vm).filter(|vm| vm.status != VmStatus::Deleting) else {
+        return Some(MoveStage::Deleted);
+    };
+    match moved.stage {
+        MoveStage::Migrating(id) => match state.operations.get(&id).map(|it| it.state()) {
+            Some(OperationState::Running) => None,
+            Some(OperationState::Succeeded) => Some(MoveStage::Arrived),
+            _ => Some(MoveStage::NotMigrated(id)),
+        },
+        MoveStage::Placing(from) if vm.task_state.is_none() && vm.recovery.vacate.is_none() => {
+            match vm.status {
+                VmStatus::Build => None,
+                VmStatus::Error => Some(MoveStage::NotStarted(
+                    vm.fault.as_ref().map(|it| it.message.clone()).unwrap_or_default(),
+                )),
+                _ if vm.claim.as_ref().is_some_and(|claim| Some(claim.node) == from) => {
+                    Some(MoveStage::Stayed)
+                }
+                _ => Some(MoveStage::Arrived),
+            }
+        }
+        _ => None,
+    }
+}
+
+/// How the work has ended, or none while it continues. `actor` made the latest change to `state`.
+pub fn ending(state: &State, task: Task, began: Revision, vms: &[MovedVm], actor: &str) -> Option<Ending> {
+    let cancelled = || Some(Ending::Cancelled(actor.to_owned()));
+    match task {
+        Task::Drain(id) => match state.nodes.get(&id) {
+            None => Some(Ending::TargetDeleted),
+            Some(node) if node.drain.is_none() => cancelled(),
+            Some(_) => state.vms_on(id).next().is_none().then(|| drained(state, id)),
+        },
+        Task::Return(_) | Task::Evacuation(_) => of_vms(vms, 0),
+        Task::Rebalance { postponed, .. } => of_vms(vms, postponed),
+        Task::RollingReboot(run) => match state.reboot.as_deref().filter(|it| it.began == run) {
+            None => Some(Ending::Superseded),
+            Some(run) => run.end.as_ref().map(|end| match &end.result {
+                RebootResult::Succeeded => Ending::Succeeded,
+                RebootResult::Failed { reason } => Ending::Failed(reason.clone()),
+                RebootResult::Cancelled { by } => Ending::Cancelled(by.clone()),
+            }),
+        },
+        Task::Shutdown => match state.shutdown.as_deref().filter(|it| it.began == began).map(|it| it.phase) {
+            Some(ShutdownPhase::Stopping) => None,
+            Some(ShutdownPhase::Off) if state.vms.values().any(|vm| vm.is_on() || vm.is_powering_off()) => {
+                Some(Ending::Incomplete)
+            }
+            Some(ShutdownPhase::Off) => Some(Ending::Succeeded),
+            Some(ShutdownPhase::Starting | ShutdownPhase::Ended) | None => cancelled(),
+        },
+        Task::KeyRotation => state.access.rotation.is_none().then_some(Ending::Succeeded),
+        Task::Move { vm, to } => of_move(state, vm, to, began),
+        Task::SiteApplication => match site_of(state, began).map(|site| &site.application.progress) {
+            None => Some(Ending::Superseded),
+            Some(progress) => match progress.stage {
+                Stage::Pending | Stage::Fetching | Stage::Waiting | Stage::Applying => None,
+                Stage::Succeeded => Some(Ending::Succeeded),
+                Stage::Failed => Some(Ending::Failed(progress.message.as_str().into())),
+                Stage::Skipped => Some(Ending::Superseded),
+            },
+        },
+        Task::Rollout { number, is_undo } => of_rollout(state, number, is_undo),
+    }
+}
+
+/// The result of a drain that has no more work to do.
+pub fn drained(state: &State, node: NodeId) -> Ending {
+    let restarted = state.operations.values().filter(|it| state.drain_that_restarted_guest(it) == Some(node));
+    let names: Vec<_> = restarted.map(|it| qualified_name(&it.project, &it.target.name)).collect();
+    if names.is_empty() { Ending::Succeeded } else { Ending::GuestsRestarted(names) }
+}
+
+fn of_vms(vms: &[MovedVm], postponed: u32) -> Option<Ending> {
+    let is_complete = postponed == 0 && vms.iter().all(|it| it.stage == MoveStage::Arrived);
+    vms.iter().all(|it| !it.stage.is_open()).then_some(if is_complete {
+        Ending::Succeeded
+    } else {
+        Ending::Incomplete
+    })
+}
+
+fn of_move(state: &State, vm: VmId, to: ClusterId, began: Revision) -> Option<Ending> {
+    let Some(vm) = state.cells.vms().get(&vm) else { return Some(Ending::TargetDeleted) };
+    match vm.moving.as_deref().filter(|moving| moving.began == began) {
+        Some(moving) => (moving.phase == MovePhase::Ended).then(|| {
+            let refusal = moving.refusals.iter().find(|refusal| refusal.cell == to);
+            Ending::Failed(refusal.map(|it| it.message.clone()).unwrap_or_default())
+        }),
+        None if vm.cell != Some(to) => Some(Ending::Superseded),
+        None if vm.task_state.is_some() => None,
+        None if vm.status == VmStatus::Error => Some(Ending::Incomplete),
+        None => Some(Ending::Succeeded),
+    }
+}
+
+fn of_rollout(state: &State, number: u32, is_undo: bool) -> Option<Ending> {
+    let Some(rollout) = state.fleet.rollouts.get(&number).filter(|it| it.is_undo == is_undo) else {
+        return Some(Ending::Superseded);
+    };
+    match rollout.state {
+        RolloutState::Running | RolloutState::Paused => None,
+        RolloutState::Done => Some(Ending::Succeeded),
+        RolloutState::Replaced => Some(Ending::Superseded),
+        RolloutState::Failed => {
+            let failed = rollout.targets.values().find(|it| it.progress.stage == Stage::Failed);
+            Some(Ending::Failed(
+                failed.map(|it| codes::rollout_cell(&it.name, &it.progress.message)).unwrap_or_default(),
+            ))
+        }
+    }
+}
+
+/// The notes that a workflow keeps with its result.
+pub fn notes(state: &State, task: Task, began: Revision) -> Vec<Message> {
+    let texts = |texts: &[String]| texts.iter().cloned().map(Message::from).collect::<Vec<_>>();
+    let notes = match task {
+        Task::Shutdown => {
+            state.shutdown.as_deref().filter(|it| it.began == began).map(|it| it.problems.clone())
+        }
+        Task::Move { vm, to } => {
+            state.cells.vms().get(&vm).filter(|it| it.cell == Some(to)).map(|it| texts(&it.move_changes))
+        }
+        Task::SiteApplication => site_of(state, began).map(|site| texts(&site.application.progress.notes)),
+        Task::Rollout { number, is_undo } => {
+            state.fleet.rollouts.get(&number).filter(|it| it.is_undo == is_undo).map(|rollout| {
+                let is_reached =
+                    |stage: Stage| stage == Stage::Succeeded || is_undo && stage == Stage::Skipped;
+                rollout
+                    .targets
+                    .values()
+                    .filter(|it| !is_reached(it.progress.stage))
+                    .map(|it| Message::from(it.name.as_str()))
+                    .collect()
+            })
+        }
+        _ => None,
+    };
+    notes.unwrap_or_default()
+}

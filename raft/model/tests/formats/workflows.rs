@@ -1,0 +1,73 @@
+//! The command and the records of workflows.
+
+use holm_model::command::WorkflowChange;
+use holm_model::operation::Target;
+use holm_model::workflow::{Ending, MoveStage, MovedVm, Task, Workflow};
+use holm_model::{ClusterId, Command, Entry, Kind, NodeId, OperationId, Reason, Revision, State, Timestamp};
+
+use super::{cells, committed, entry, uuid, vm};
+
+pub fn commands() -> Vec<Command> {
+    vec![Command::ChangeWorkflow(WorkflowChange::BeginReturn(NodeId(1)))]
+}
+
+#[test]
+fn steps_are_read_and_written_unchanged() {
+    let began = Revision(7);
+    for (name, change) in [
+        ("return", WorkflowChange::ReturnVm { began, vm: vm() }),
+        ("finish", WorkflowChange::FinishDrain { began, seen: Revision(8) }),
+        ("cancel", WorkflowChange::CancelMigrations(began)),
+    ] {
+        let entry = entry(Command::ChangeWorkflow(change));
+        let committed = committed(&format!("entry-ChangeWorkflow-{name}.mp"), &entry.encode());
+        assert_eq!((Entry::decode(&committed).unwrap(), entry.encode()), (entry, committed));
+    }
+}
+
+#[test]
+fn records_are_read_and_written_unchanged() {
+    let (id, node) = (OperationId(uuid(9)), NodeId(1));
+    let stages = [
+        MoveStage::Queued,
+        MoveStage::Migrating(id),
+        MoveStage::Placing(Some(node)),
+        MoveStage::Arrived,
+        MoveStage::Refused(Reason::StaleReport),
+        MoveStage::NotMigrated(id),
+        MoveStage::NotStarted("no kernel".into()),
+        MoveStage::Stayed,
+        MoveStage::Deleted,
+    ];
+    let samples = [
+        (Task::Drain(node), Some(Ending::GuestsRestarted(vec!["db".into()]))),
+        (Task::Return(node), Some(Ending::Succeeded)),
+        (Task::Evacuation(vm()), Some(Ending::Incomplete)),
+        (Task::Rebalance { migrates: true, postponed: 1 }, Some(Ending::Recovered)),
+        (Task::RollingReboot(Revision(3)), Some(Ending::Failed("too slow".into()))),
+        (Task::Shutdown, Some(Ending::Cancelled("admin".into()))),
+        (Task::KeyRotation, None),
+        (Task::Move { vm: vm(), to: ClusterId(uuid(8)) }, Some(Ending::TargetDeleted)),
+        (Task::SiteApplication, Some(Ending::Superseded)),
+        (Task::Rollout { number: 1, is_undo: true }, None),
+    ];
+    let mut state = State::default();
+    for ((task, end), began) in samples.into_iter().zip((1..).map(Revision)) {
+        let table = if end.is_some() { &mut state.workflows.finished } else { &mut state.workflows.running };
+        let workflow = Workflow {
+            id,
+            task,
+            project: Some("shop".into()),
+            target: Target { kind: Kind::Vm, id: vm().0, name: "db".into() },
+            actor: "admin".into(),
+            began,
+            started_at: Timestamp(4),
+            vms: stages.iter().cloned().map(|stage| MovedVm { vm: vm(), stage }).collect(),
+            notes: vec!["a note".into()],
+            end: end.map(|end| (Timestamp(5), end)),
+            revision: began,
+        };
+        table.insert(began, workflow);
+    }
+    cells::check("snapshot-workflows.mp", &state);
+}
