@@ -9,7 +9,9 @@ pub fn unfinished(observed: &Observations) -> Vec<Finding> {
         let restore = vm.awaited_restore()?;
         // A move between cells continues by itself.
         let level = if restore.place.is_some() { Level::Wrong } else { Level::Note };
-        let next_step = restore.next_step.as_deref().unwrap_or_default();
+        let next_step = restore.next_step.clone().unwrap_or_else(|| {
+            format!("To see its progress, run `holm operation show {}`", restore.operation)
+        });
         Some(Finding::new(
             "restores",
             level,

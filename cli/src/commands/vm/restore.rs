@@ -101,13 +101,9 @@ async fn from_files(
     if plan.needs_client {
         Box::pin(old_cluster::complete(cx, typed, record, follow::vm_of(cx, &operation).await?)).await?;
     }
-    let vm = match limit {
-        Some(limit) => {
-            follow::unless_interrupted(cx, &operation, Box::pin(follow::until_done(cx, &operation, limit)))
-                .await?
-        }
-        None => follow::vm_of(cx, &operation).await?,
-    };
+    let Some(limit) = limit else { return follow::report_begun(cx, &operation).await };
+    let vm = follow::unless_interrupted(cx, &operation, Box::pin(follow::until_done(cx, &operation, limit)))
+        .await?;
     follow::report(cx, &vm, &record.taken_at.0, started)
 }
 

@@ -82,6 +82,9 @@ fn interrupted_command_leaves_a_complete_restore() {
         assert!(messages.contains(part), "{messages}");
     }
 
+    let findings = String::from_utf8(site.run("check").stdout).unwrap();
+    assert!(findings.contains(&format!("`holm operation show {id}`")), "{findings}");
+
     site.good("node maintenance n1 off");
     site.good(&format!("operation wait {id}"));
     let vm = site.json("vm show db");
@@ -126,6 +129,20 @@ fn restore_stays_in_the_project_of_its_backup() {
     site.bad(&format!("vm restore {folder}"), &["there is no project `gone`", "add --project"]);
     site.bad("vm restore till", &["`holm backup restore beta/till`"]);
     site.bad("vm restore @/nas", &["is a backup repository", "`holm backup restore VM`"]);
+}
+
+#[test]
+fn advice_for_the_trash_names_an_image_that_was_imported_again() {
+    let Some(site) = Site::new(1) else { return };
+    site.use_directory();
+    let (_, folder) = site.save_twice("db");
+    site.good("vm delete db");
+    site.good("image delete debian");
+    let output = site.run(&format!("vm restore {folder} --no-wait"));
+    let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+    for part in ["--name NAME --image debian`", "VM db is being restored as of"] {
+        assert!(text.contains(part), "{text}");
+    }
 }
 
 #[test]

@@ -6,6 +6,7 @@ use holm_model::project::DEFAULT;
 use holm_model::trash::{Cause, Stage};
 use holm_model::{ImageId, Message, State, VmId};
 
+use super::images;
 use super::request::Request;
 use super::target::Target;
 use crate::ops::timestamp;
@@ -53,9 +54,16 @@ fn newer_in_trash(state: &State, record: &VmBackup, project: &str) -> Option<Str
     let item = newer
         .filter(|item| item.root().is_some())
         .max_by_key(|item| (item.cause == Cause::Deleted, item.began))?;
+    // An image that was deleted and imported again has another id.
+    let image_option = if state.images.contains_key(&item.vm.as_ref()?.spec.image) {
+        String::new()
+    } else {
+        let image = record.images.first().and_then(|saved| images::find(state, project, saved));
+        format!(" --image {}", image.map_or("IMAGE", |it| it.name.as_str()))
+    };
     Some(format!(
         "the trash has a copy of VM {} from {}, which may have newer data than this backup. To get it, run `holm trash restore \
-         {} --name NAME{}`",
+         {} --name NAME{image_option}{}`",
         item.name,
         timestamp(item.since),
         item.id,

@@ -2,6 +2,7 @@
 
 use std::time::{Duration, Instant};
 
+use holm_api::vm::Power;
 use holm_api::{CancelOperation, Deleted, Restore, Vm};
 use serde::de::IgnoredAny;
 
@@ -51,6 +52,7 @@ pub async fn run(cx: &Context, name: &str) -> Result<(), Error> {
         true => {
             "has lost its disk with its node. If you start it, it gets a new disk from its image".to_owned()
         }
+        false if vm.power == Power::On => "starts again on its previous disks".to_owned(),
         false => format!("is {}, and can be started again", vm.status),
     };
     cx.output.done(&vm, &format!("restore abandoned: VM {name} {outcome}"))
