@@ -176,7 +176,7 @@ impl From<Reason> for Failure {
             }
             Reason::InUse { kind: Kind::Node, .. } => new(Code::InUse).hint(
                 "move these VMs with `holm vm migrate VM` or `holm node drain NODE`, and delete the VMs that remain. \
-                 If the machine is permanently off, `holm node remove --confirm-node-off` (REST: \
+                 If the machine is permanently off, `holm node remove NODE --confirm-node-off` (REST: \
                  `?confirm_node_off=true`) abandons them",
             ),
             Reason::InUse { kind: Kind::Zone | Kind::Label, .. } => new(Code::InUse)

@@ -140,8 +140,8 @@ pub const TEXTS: &[(&str, &str)] = &[
     ),
     (
         "advice_replace_from_backup",
-        "To get the data back, stop the VM and run `holm backup restore {backup} --replace-disk --name \
-         {vm}{project|project option}`",
+        "To get the data back, stop the VM if it runs, and run `holm backup restore {backup} \
+         --replace-disk --name {vm}{project|project option}`",
     ),
     (
         "advice_salvage_backup",

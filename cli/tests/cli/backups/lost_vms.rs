@@ -37,6 +37,7 @@ fn site_restore_fails_until_no_vm_awaits_its_data() {
         site.good(line);
     }
     let _node = new_node(&mut site);
+    site.bad("node remove n1", &["`holm node remove NODE --confirm-node-off`"]);
     site.good("node remove n1 --confirm-node-off");
     let (lost, backup) = (site.json("vm show db"), site.backups("started").remove(0));
     assert!(site.good("vm show db").contains("awaits its restore"));
@@ -77,6 +78,24 @@ fn site_restore_fails_until_no_vm_awaits_its_data() {
     site.good(&format!("operation wait {}", begun["id"].as_str().unwrap()));
     assert_disk(&site, "db", &db);
     assert!(site.list("vm list").iter().all(|vm| vm["lost_disks"].is_null()));
+}
+
+#[test]
+fn accepted_loss_is_restored_without_deleting_the_vm() {
+    let Some(mut site) = Site::new(1) else { return };
+    site.use_directory();
+    let disk = site.write("db", 2 << 20, 5000);
+    for line in ["backup create --all", "dev down", "backup recover @/nas --to @/state"] {
+        site.good(line);
+    }
+    let _node = new_node(&mut site);
+    site.good("node remove n1 --confirm-node-off");
+    site.good("vm accept-loss db");
+    let warned = String::from_utf8(site.run("backup restore --all").stderr).unwrap();
+    assert!(warned.contains("stop the VM if it runs"), "{warned}");
+    site.bad("backup restore db", &["into VM db instead", "--replace-disk"]);
+    site.good("backup restore db --replace-disk");
+    assert_disk(&site, "db", &disk);
 }
 
 #[test]

@@ -58,7 +58,7 @@ pub fn find<'a>(state: &'a State, intent: &Intent, request: &Request) -> Result<
             return check_node_is_up(state, vm).map(|()| Target::Obsolete(vm));
         }
     }
-    if is_in_place { Ok(Target::InPlace(vm)) } else { Err(taken(state, vm)) }
+    if is_in_place { Ok(Target::InPlace(vm)) } else { Err(taken(state, vm, record)) }
 }
 
 fn has_same_disks(state: &State, request: &Request, earlier: &RestoreRequest) -> bool {
@@ -114,12 +114,14 @@ fn no_vm(state: &State, project: &str, request: &Request) -> Failure {
         .hint(hint)
 }
 
-fn taken(state: &State, vm: &Vm) -> Failure {
+fn taken(state: &State, vm: &Vm, record: &VmBackup) -> Failure {
     let (name, mut detail) = (&vm.name, format!("there is a VM `{}` already", vm.name));
     let hint = if let Some((operation, _)) = state.awaited_restore(vm) {
         detail += ", with another restore that is unfinished";
         let wait = || format!("wait for it with `holm operation wait {}`", operation.id);
         advice(state, vm).unwrap_or_else(wait)
+    } else if lost_disks::needs_node(state, vm) && is_backup_of(state, vm, record) {
+        format!("choose another name. To restore the backup into VM {name} instead, add `replace_disk`")
     } else if vm.claim.is_none() {
         format!(
             "choose another name. VM {name} has no node, so you can also run `holm vm delete {}` first",
