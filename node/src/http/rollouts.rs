@@ -17,6 +17,7 @@ use crate::http::server::{
     Route, ShowRequest, View, WriteHeaders, changed, created, route,
 };
 use crate::ops::rollouts::{self, pushes};
+use crate::ops::waits::{Goal, Push};
 use crate::ops::{Intent, Project, Result, Snapshot, images};
 
 pub fn routes() -> Vec<Route> {
@@ -128,11 +129,15 @@ async fn push_image(
 ) -> Result<Answer<ImagePushes>> {
     let accepted = pushes::push(&app, &change.intent, &name, &change.body).await?;
     let state = &accepted.published.state;
-    Ok(Answer::accepted(
-        StatusCode::ACCEPTED,
-        &accepted,
-        pushes::shown(state, images::find_readable(state, &change.intent.project, &name)?),
-    ))
+    let image = images::find_readable(state, &change.intent.project, &name)?;
+    let goal = if change.body.cancel {
+        Some(Goal::Done)
+    } else {
+        // The cells of a repeated request may be gone, and its result is then unknown.
+        let cells = pushes::select(state, &change.body.cells, &change.body.selector);
+        cells.ok().map(|cells| Goal::Pushed(Push::new(state, image.id, cells)))
+    };
+    Ok(Answer::accepted(StatusCode::ACCEPTED, &accepted, pushes::shown(state, image)).goal(goal))
 }
 
 /// Show the cells that an image is pushed to.

@@ -3,29 +3,35 @@
 //! The cluster stores no record of a wait. Its token describes the goal, which any node compares with the current state. A client
 //! can make up a token, so each lookup checks the caller's project, and treats a hidden record as one that does not exist.
 
+mod pushes;
 mod records;
+mod settings;
 mod vms;
 
 use base64::Engine;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
-use holm_api::Code;
 use holm_api::operation::WaitStatus;
+use holm_api::{Code, OperationState};
 use holm_model::workflow::{Ending, MovedVm, Task};
-use holm_model::{Epoch, ImageId, NodeId, Outcome, Revision, SnapshotId, State, VmId, VolumeId, workflows};
+use holm_model::{Epoch, NodeId, Outcome, Revision, SnapshotId, State, VmId, VolumeId, workflows};
 use holm_sched::drain_outlook::is_done;
 use serde::{Deserialize, Serialize};
 
+pub use self::pushes::Push;
+pub use self::settings::Setting;
 pub use self::vms::VmGoal;
 use super::operations::workflow_status::status;
 use super::{Failure, Project, Result};
 use crate::app::Shared;
 
 /// The state in which a request is complete. Tokens contain these names, and outlive an upgrade.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Goal {
     /// The write itself was all the work.
     Done,
     Vm(VmId, VmGoal),
+    /// The VM is reconfigured, and still has the setting.
+    Changed(VmId, Setting),
     /// All VMs in the outcome of the write are built or moved.
     Batch,
     SnapshotGone(SnapshotId),
@@ -36,7 +42,7 @@ pub enum Goal {
     TrashEmptied,
     Trashed,
     StorageAccepted(NodeId),
-    Pushed(ImageId),
+    Pushed(Push),
     /// A workflow without a record, as before cluster version 8.
     Workflow(Task),
     Unknown,
@@ -68,6 +74,14 @@ pub async fn check(app: &Shared, state: &State, project: &Project, token: &str) 
     let known = match goal {
         Goal::Done => Some(records::complete()),
         Goal::Vm(vm, goal) => Some(Box::pin(vms::current(app, state, project, vm, goal)).await),
+        Goal::Changed(id, setting) => Some(match project.visible(state.vms.get(&id), |vm| &vm.project) {
+            Some(vm) if !setting.holds(state, vm) => WaitStatus::ended(
+                OperationState::Cancelled,
+                "superseded",
+                "A later request replaced this change",
+            ),
+            _ => Box::pin(vms::current(app, state, project, id, VmGoal::Reconfigured)).await,
+        }),
         Goal::Batch => batch(state, project, revision),
         Goal::SnapshotGone(id) => {
             Some(records::gone(project, state.snapshots.get(&id).map(|it| it.project.as_str())))
@@ -82,7 +96,7 @@ pub async fn check(app: &Shared, state: &State, project: &Project, token: &str) 
         Goal::Trashed | Goal::StorageAccepted(_) | Goal::Pushed(_) if project.is_only() => None,
         Goal::Trashed => Some(records::trashed(state, revision)),
         Goal::StorageAccepted(node) => records::storage_accepted(state, node),
-        Goal::Pushed(image) => records::pushed(state, image),
+        Goal::Pushed(push) => Some(push.status(state)),
         Goal::Unknown => None,
     };
     Ok(known.unwrap_or_else(|| {

@@ -83,6 +83,26 @@ async fn top_waits_for_the_vm_of_a_cell() {
     until_listed(&top, &[listed("web", "berlin", "ACTIVE")]).await;
     let stopped = top.post("/v1/vms/web/stop", json!({"force": true})).await;
     assert_eq!(result(&top, stopped).await, "The VM is SHUTOFF");
+    let undone = top.post("/v1/vms/web/resize", json!({"memory_mib": 128})).await;
+    let kept = top.post("/v1/vms/web/resize", json!({"memory_mib": 64})).await;
+    assert_eq!(result(&top, undone).await, "A later request replaced this change");
+    assert_eq!(result(&top, kept).await, "The VM is SHUTOFF");
     assert_eq!(result(&top, top.delete("/v1/vms/web").await).await, "The VM is deleted");
     top.get("/v1/vms/web").await.expect(404);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn push_waits_for_its_own_cells_until_it_is_cancelled() {
+    let (top, mut cells) = top_with_cells(&["berlin", "hamburg"]).await;
+    cells[1].kill();
+    let push = async |cell: &str, cancel: bool| {
+        top.post("/v1/images/guest/pushes", json!({"cells": [cell], "cancel": cancel})).await
+    };
+    let away = path(push("hamburg", false).await);
+    for cancel in [false, true] {
+        assert_eq!(result(&top, push("berlin", cancel).await).await, "The request is complete");
+    }
+    assert_eq!(top.get(&away).await.json["state"], "running");
+    push("hamburg", true).await.expect(202);
+    assert_eq!(end(&top, &away).await["state"], "cancelled");
 }

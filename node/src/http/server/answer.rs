@@ -2,12 +2,13 @@
 
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
-use holm_api::{Deleted, header as holm};
-use holm_model::Revision;
+use holm_api::{Deleted, Vm, header as holm};
+use holm_model::{Revision, VmId};
 use serde::Serialize;
 use uuid::Uuid;
 
 use super::wait::Pending;
+use crate::ops::waits::{Goal, Setting};
 use crate::ops::{Accepted, Snapshot};
 
 /// An answer with status 2xx, and the facts that its headers carry.
@@ -71,10 +72,26 @@ impl<T> Answer<T> {
         self
     }
 
+    /// Names the goal that `Holm-Wait` leads to. Without one, the rule of the route applies.
+    pub fn goal(mut self, goal: Option<Goal>) -> Self {
+        if let Some(goal) = goal {
+            self.pending = Some(Pending::Goal(self.revision, goal));
+        }
+        self
+    }
+
     /// Sets `Location` to the path of the new record.
     pub fn location(mut self, path: String) -> Self {
         self.location = Some(path);
         self
+    }
+}
+
+impl Answer<Vm> {
+    /// `Holm-Wait` succeeds only while the VM has this setting.
+    pub fn setting(self, setting: Option<Setting>) -> Self {
+        let vm = VmId(self.body.id);
+        self.goal(setting.map(|setting| Goal::Changed(vm, setting)))
     }
 }
 

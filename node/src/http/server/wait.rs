@@ -44,6 +44,8 @@ const DELETED_AT_ONCE: &[&str] = &[
 #[derive(Clone)]
 pub enum Pending {
     Operation(Uuid),
+    /// A write whose goal depends on the body of the request.
+    Goal(Revision, Goal),
     /// A write, and a state that contains it. A repeated request has the same [`Done`].
     Write(Done, Arc<Published>),
     /// A request about a VM that the top passed to its cell.
@@ -51,7 +53,6 @@ pub enum Pending {
 }
 
 /// How a route without an operation in its response finds its goal.
-#[derive(Clone, Copy)]
 pub enum Rule {
     Fixed(Goal),
     Vm(VmGoal),
@@ -85,7 +86,9 @@ pub fn rule(method: &str, route: &str) -> Option<Rule> {
         (_, ["vms", "resize" | "attach" | "detach" | "interfaces"]) => Rule::Vm(VmGoal::Reconfigured),
         ("POST", ["vms", "move"]) => Rule::Move,
         ("POST", ["trash", "restore"]) => Rule::FromTrash,
-        ("POST", ["volumes", "resize"] | ["nodes", "accept-storage"] | ["images", "pushes"]) => Rule::Ready,
+        ("POST", ["volumes", "resize"] | ["nodes", "accept-storage"]) => Rule::Ready,
+        // The handler names the goal.
+        ("POST", ["images", "pushes"]) => Rule::Fixed(Goal::Unknown),
         ("POST", ["nodes", "drain"]) | ("PUT", ["nodes", "maintenance"]) => Rule::Drain,
         ("POST", ["rebalance"]) => Rule::Fixed(Goal::Batch),
         ("POST", ["cluster", "reboot"]) => Rule::Reboot,
@@ -125,7 +128,11 @@ fn path(method: &Method, route: &str, pending: Option<Pending>, response: &Respo
     match (pending, rule(method.as_str(), route)) {
         (Some(Pending::Operation(id)), _) => Some(format!("{OPERATIONS}{id}")),
         (Some(Pending::Write(done, published)), rule) => of_write(&published.state, &done, rule),
-        (Some(Pending::Relayed(_, vm)), Some(Rule::Vm(goal))) => {
+        (Some(Pending::Goal(revision, goal)), _) => Some(wait(revision, goal)),
+        // Only the cell's own wait has the setting that the request changed.
+        (Some(Pending::Relayed(_, vm)), Some(Rule::Vm(goal)))
+            if goal != VmGoal::Reconfigured || theirs.is_none() =>
+        {
             Some(wait(Revision::default(), Goal::Vm(vm, goal)))
         }
         (Some(Pending::Relayed(..)), Some(Rule::Fixed(Goal::Done))) => {
@@ -166,7 +173,6 @@ fn goal(state: &State, outcome: &Outcome, rule: Rule) -> Option<Goal> {
         (Rule::FromTrash, &Outcome::Volume(id)) => Goal::VolumesRestored(id),
         (Rule::Ready, &Outcome::Volume(id)) => Goal::VolumeReady(id),
         (Rule::Ready, &Outcome::Node(id)) => Goal::StorageAccepted(id),
-        (Rule::Ready, &Outcome::Image(id)) => Goal::Pushed(id),
         (Rule::Gone, &Outcome::Volume(id)) => Goal::VolumeGone(id),
         (Rule::Gone, &Outcome::Snapshot(id)) => Goal::SnapshotGone(id),
         _ => return None,

@@ -9,6 +9,7 @@ use crate::app::{App, Shared};
 use crate::http::server::{Answer, Change, MatchHeader, Named, Route, WriteHeaders, changed, route};
 use crate::ops::admission::Admitted;
 use crate::ops::vms::attachments;
+use crate::ops::waits::Setting;
 use crate::ops::{Intent, Result};
 
 pub fn routes() -> Vec<Route> {
@@ -29,7 +30,7 @@ async fn attach(
 ) -> Result<Answer<Vm>> {
     let Change { body, intent } = change;
     crate::audit::notes::name(holm_model::reply::Kind::Volume, &body.volume);
-    render(&app, &intent, attachments::attach(&app, &intent, &name, &body).await?)
+    render(&app, &intent, attachments::attach(&app, &intent, &name, &body).await?, &body.volume, true)
 }
 
 /// Detach a volume from a VM, and keep the volume.
@@ -46,11 +47,18 @@ async fn detach(
 ) -> Result<Answer<Vm>> {
     let Change { body, intent } = change;
     crate::audit::notes::name(holm_model::reply::Kind::Volume, &body.volume);
-    render(&app, &intent, attachments::detach(&app, &intent, &name, &body).await?)
+    render(&app, &intent, attachments::detach(&app, &intent, &name, &body).await?, &body.volume, false)
 }
 
-fn render(app: &App, intent: &Intent, admitted: Admitted) -> Result<Answer<Vm>> {
+fn render(
+    app: &App,
+    intent: &Intent,
+    admitted: Admitted,
+    volume: &str,
+    is_attached: bool,
+) -> Result<Answer<Vm>> {
     let mut answer = changed::<Vm>(app, intent, StatusCode::ACCEPTED, &admitted.accepted)?;
     answer.body.warnings = admitted.warnings;
-    Ok(answer)
+    let found = admitted.accepted.published.state.find_volume(&answer.body.project, volume);
+    Ok(answer.setting(found.map(|it| Setting::Volume { id: it.id, is_attached })))
 }

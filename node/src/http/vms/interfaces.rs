@@ -11,6 +11,7 @@ use crate::http::server::{
 };
 use crate::ops::vms::interfaces;
 use crate::ops::vms::networks::PortsChanged;
+use crate::ops::waits::Setting;
 use crate::ops::{Intent, Result};
 
 pub fn routes() -> Vec<Route> {
@@ -35,7 +36,7 @@ async fn attach_interface(
     change: Change<PortRequest>,
 ) -> Result<Answer<Vm>> {
     let Change { body, intent } = change;
-    render(&app, &intent, interfaces::attach(&app, &intent, &name, &body).await?)
+    render(&app, &intent, interfaces::attach(&app, &intent, &name, &body).await?, &body.network, true)
 }
 
 /// Change the security groups, bandwidth limits or extra addresses of an interface.
@@ -50,7 +51,7 @@ async fn patch_interface(
     change: Change<InterfaceOptions>,
 ) -> Result<Answer<Vm>> {
     let Change { body, intent } = change;
-    render(&app, &intent, interfaces::update(&app, &intent, &name, &network, &body).await?)
+    render(&app, &intent, interfaces::update(&app, &intent, &name, &network, &body).await?, &network, true)
 }
 
 /// Detach a network interface from a VM, also while it runs.
@@ -67,12 +68,22 @@ async fn detach_interface(
     change: Change<NoBody>,
 ) -> Result<Answer<Vm>> {
     let intent = change.intent;
-    render(&app, &intent, interfaces::detach(&app, &intent, &name, &network).await?)
+    render(&app, &intent, interfaces::detach(&app, &intent, &name, &network).await?, &network, false)
 }
 
-fn render(app: &App, intent: &Intent, ports: PortsChanged) -> Result<Answer<Vm>> {
+fn render(
+    app: &App,
+    intent: &Intent,
+    ports: PortsChanged,
+    network: &str,
+    is_attached: bool,
+) -> Result<Answer<Vm>> {
     let mut answer: Answer<Vm> = changed(app, intent, StatusCode::ACCEPTED, &ports.accepted)?;
     answer.body.closed_ports = ports.closed;
     answer.body.warnings = ports.warnings;
-    Ok(answer)
+    // An interface of the VM comes first, because a shared network can have the name of the project's own.
+    let own = answer.body.ports.iter().rfind(|port| is_attached && port.network == network);
+    let usable = ports.accepted.published.state.find_usable_network(&answer.body.project, network);
+    let id = own.map(|port| holm_model::NetworkId(port.network_id)).or(usable.map(|it| it.id));
+    Ok(answer.setting(id.map(|id| Setting::Interface { id, is_attached })))
 }

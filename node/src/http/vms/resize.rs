@@ -13,6 +13,7 @@ use holm_wording::Worded;
 use crate::app::Shared;
 use crate::http::server::{Answer, Change, MatchHeader, Named, Route, WriteHeaders, changed, route};
 use crate::listen::Origin;
+use crate::ops::waits::Setting;
 use crate::ops::{self, Result};
 
 pub fn routes() -> Vec<Route> {
@@ -37,7 +38,12 @@ async fn resize(
     let admitted = ops::vms::resize::resize(&app, &intent, &name, &body, origin == Origin::Top).await?;
     let mut answer = changed::<Vm>(&app, &intent, StatusCode::ACCEPTED, &admitted.accepted)?;
     answer.body.warnings = admitted.warnings;
-    Ok(answer)
+    let flavor = body.flavor.as_ref().map(|_| &answer.body.flavor);
+    let size = Setting::Size {
+        vcpus: body.vcpus.or(flavor.map(|it| it.vcpus)),
+        memory_mib: body.memory_mib.or(flavor.map(|it| it.memory_mib)),
+    };
+    Ok(answer.setting(Some(size)))
 }
 
 /// The changes of hardware that the node of `vm` has not completed.

@@ -1,4 +1,4 @@
-//! The goals of requests about files: volumes, snapshots, the trash and images.
+//! The goals of requests about files: volumes, snapshots and the trash.
 
 use holm_api::OperationState;
 use holm_api::operation::WaitStatus;
@@ -7,10 +7,9 @@ use holm_model::disk_faults::lacks_storage;
 use holm_model::event::Since;
 use holm_model::trash::{Stage, TrashItem};
 use holm_model::volume::FileProblem;
-use holm_model::{ImageId, Kind, NodeId, Revision, State, VolumeId};
+use holm_model::{Kind, NodeId, Revision, State, VolumeId};
 
 use crate::ops::Project;
-use crate::ops::rollouts::pushes;
 use crate::ops::volumes::status::status_of;
 
 pub fn complete() -> WaitStatus {
@@ -103,14 +102,6 @@ pub fn trashed(state: &State, revision: Revision) -> WaitStatus {
 
 pub fn storage_accepted(state: &State, node: NodeId) -> Option<WaitStatus> {
     Some(complete_unless(lacks_storage(state.nodes.get(&node)?), "accept its file system"))
-}
-
-pub fn pushed(state: &State, image: ImageId) -> Option<WaitStatus> {
-    let cells = pushes::shown(state, state.images.get(&image)?).cells;
-    Some(match cells.iter().find(|push| !push.is_held) {
-        Some(push) => WaitStatus::running("fetching_image", format!("waiting for cell {}", push.cell)),
-        None => complete(),
-    })
 }
 
 #[cfg(test)]
