@@ -23,7 +23,7 @@ pub struct Rebalance {
     /// The longest pause of a guest in a live migration [default: 2s].
     #[arg(long, value_name = "DURATION", value_parser = milliseconds, requires = "migrate", requires = "apply")]
     pub max_pause: Option<u64>,
-    /// Queue the migrations that are possible now, and return without waiting for them.
+    /// Queue the migrations, and return without waiting for them.
     #[arg(long, requires = "migrate", requires = "apply")]
     pub no_wait: bool,
 }

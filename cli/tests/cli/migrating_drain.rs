@@ -100,6 +100,25 @@ fn rebalance_migrates_running_pinned_vms_with_their_disks() {
 }
 
 #[test]
+fn rebalance_moves_a_server_group_in_one_operation_without_its_client() {
+    let Some(site) = Site::new() else { return };
+    good(&site, "group create apart --policy soft-anti-affinity");
+    good(&site, "node cordon n2");
+    for name in ["a", "b", "c"] {
+        good(&site, &format!("vm create {name} --image debian --memory 64M --disk 1G --group apart"));
+    }
+    good(&site, "node uncordon n2");
+    let line = "cluster rebalance --min-gain 0.01 --migrate --apply --max-pause 1m --no-wait -o json";
+    let begun: serde_json::Value = serde_json::from_str(&good(&site, line)).unwrap();
+    assert!(begun["moves"][1]["operation"].is_null(), "{begun}");
+    let done = good(&site, &format!("operation wait {}", begun["operation"].as_str().unwrap()));
+    assert!(done.contains("2 VMs moved"), "{done}");
+    let mut places = ["a", "b", "c"].map(|vm| place(&site, vm));
+    places.sort();
+    assert_eq!(places, ["n1 ACTIVE 1", "n2 ACTIVE 1", "n2 ACTIVE 1"]);
+}
+
+#[test]
 fn failed_rebalance_names_the_vms_that_it_migrated() {
     let Some(site) = Site::new() else { return };
     create_on_first_node(&site, &["a", "b", "c"]);
@@ -131,8 +150,10 @@ async fn finished_drain_fails_if_it_restarted_a_guest() {
 }
 
 #[tokio::test]
-async fn rebalance_requests_the_move_that_needed_freed_capacity() {
+async fn rebalance_asks_an_older_cluster_for_the_move_that_needed_freed_capacity() {
     let (_server, endpoint) = cluster_that_counts(|before, _| {
+        // The first request only reads the plan.
+        let before = before.saturating_sub(1);
         let vm = ["a", "b"][before];
         let moved = json!({
             "vm": vm, "vm_id": "00000000-0000-0000-0000-000000000001", "from": "n1", "to": "n2", "gain": 2,

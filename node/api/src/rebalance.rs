@@ -17,7 +17,7 @@ pub struct Rebalance {
     /// Planned moves, the greatest gain first. An applied plan lists only the moves that were started.
     pub moves: Vec<PlannedMove>,
     /// Number of moves in the plan. A request starts moves only to nodes with free capacity, and only a few unless they
-    /// are migrations. Repeat the request for the rest.
+    /// are migrations. Repeat the request for the rest, or use `whole_plan`.
     #[serde(default)]
     pub planned: u64,
     /// VMs of earlier moves that have not arrived yet.
@@ -29,6 +29,12 @@ pub struct Rebalance {
     pub applied: bool,
     /// Moves that were no longer possible when they were due to start.
     pub refused: Vec<RefusedMove>,
+    /// Whether the cluster accepts `whole_plan` for this plan.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub supports_whole_plan: bool,
+    /// Id of the operation that the request began. Clusters before version 8 have none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub operation: Option<Uuid>,
     pub revision: u64,
 }
 
@@ -80,6 +86,10 @@ pub struct StartRebalance {
     /// With `migrate`, the longest pause of a guest in a live migration. The default is 2000.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub max_pause_ms: Option<u64>,
+    /// With `migrate`, the cluster also makes the moves that must wait for others. The response lists them without an
+    /// `operation`. Needs cluster version 8.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub whole_plan: bool,
 }
 
 /// Query parameters for a rebalancing plan.

@@ -1,5 +1,5 @@
 //! On the leader, makes the steps of workflows that apply cannot decide: the end of a drain that leaves VMs on its node, and the
-//! moment at which a VM can return.
+//! moment at which a VM can return, or can make its move of a rebalancing.
 
 use std::time::Duration;
 
@@ -7,7 +7,9 @@ use holm_model::command::WorkflowChange;
 use holm_model::replication::{ProtectionState, protection};
 use holm_model::workflow::{MoveStage, Task, Workflow};
 use holm_model::{Command, State};
+use holm_sched::Policy;
 use holm_sched::drain_outlook::is_done;
+use holm_sched::rebalance::{self, Method, Move, Plan};
 use tokio_util::sync::CancellationToken;
 
 use crate::app::Shared;
@@ -70,6 +72,35 @@ fn next(state: &State, workflow: &Workflow) -> Option<WorkflowChange> {
             })?;
             Some(WorkflowChange::ReturnVm { began, vm: ready.id })
         }
+        Task::Rebalance { migrates: true, .. } => continue_rebalance(state, workflow),
         _ => None,
     }
+}
+
+fn continue_rebalance(state: &State, workflow: &Workflow) -> Option<WorkflowChange> {
+    let began = workflow.began;
+    let attempt = |vm| WorkflowChange::ContinueRebalance { began, vm, admitted: state.revision };
+    let mut plan = Plan { method: Method::Migrate, ..Plan::default() };
+    for moved in &workflow.vms {
+        let MoveStage::Planned { epoch, to, .. } = moved.stage else { continue };
+        let Some(vm) = state.vms.get(&moved.vm).filter(|vm| state.migration_of(vm).is_none()) else {
+            continue;
+        };
+        // Apply records why an outdated move is refused.
+        let Some(claim) = vm.claim.as_ref().filter(|claim| claim.epoch == epoch) else {
+            return Some(attempt(vm.id));
+        };
+        plan.moves.push(Move { vm: vm.id, name: vm.name.clone(), from: claim.node, to, gain: 0 });
+    }
+    if plan.moves.is_empty() {
+        return None;
+    }
+    if let Some(first) = rebalance::due(state, &Policy::of(&state.scheduler), &plan).first() {
+        return Some(attempt(first.vm));
+    }
+    // Any migration may still free the capacity or the server group.
+    state
+        .migrations()
+        .is_empty()
+        .then_some(WorkflowChange::AbandonRebalance { began, seen: workflow.revision })
 }

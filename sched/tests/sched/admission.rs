@@ -164,8 +164,14 @@ fn commands_that_take_room_on_another_node_are_judged() {
     let epoch = cluster.record(moved).claim.as_ref().expect("it is placed").epoch;
     let moves = vec![Relocation { vm: moved, epoch, to: NodeId(2), gain: 0 }];
     let planned = Some(1);
-    let move_it =
-        Command::MoveVms(MoveVms { migration: None, moves, stop: StopMode::Force, planned, admitted: None });
+    let move_it = Command::MoveVms(MoveVms {
+        later: Vec::new(),
+        migration: None,
+        moves,
+        stop: StopMode::Force,
+        planned,
+        admitted: None,
+    });
     assert_eq!(propose(&mut cluster, move_it.clone()).unwrap_err().len(), 1);
     let reply = cluster.apply(move_it);
     assert!(matches!(reply, Reply::Rejected(Reason::Unadmitted { .. })), "{reply:?}");
@@ -353,6 +359,7 @@ pub fn any_command(cluster: &mut Cluster, dice: &mut Dice) -> Command {
             let epoch = cluster.record(vm).claim.as_ref().map(|claim| claim.epoch).unwrap_or_default();
             let moves = vec![Relocation { vm, epoch, to, gain: 0 }];
             Command::MoveVms(MoveVms {
+                later: Vec::new(),
                 migration: None,
                 moves,
                 stop: StopMode::Force,

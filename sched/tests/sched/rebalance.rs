@@ -51,6 +51,7 @@ fn carry_out(cluster: &mut Cluster, plan: &Plan) {
         Relocation { vm: moved.vm, epoch, to: moved.to, gain: moved.gain }
     });
     let command = MoveVms {
+        later: Vec::new(),
         migration: None,
         moves: moves.collect(),
         stop: StopMode::Force,
@@ -121,6 +122,7 @@ fn vms_that_cannot_move_are_listed_with_the_reason() {
         let epoch = cluster.record(vm).claim.as_ref().expect("it is placed").epoch;
         let moves = vec![Relocation { vm, epoch, to: NodeId(2), gain: 0 }];
         let done = cluster.done(Command::MoveVms(MoveVms {
+            later: Vec::new(),
             migration: None,
             moves,
             stop: StopMode::Force,
@@ -222,6 +224,7 @@ fn begin(cluster: &mut Cluster) -> (usize, Vec<Moved>) {
     });
     let (moves, planned) = (moves.collect(), Some(plan.moves.len() as u32));
     let done = cluster.done(Command::MoveVms(MoveVms {
+        later: Vec::new(),
         migration: None,
         moves,
         stop: StopMode::Force,
@@ -305,8 +308,14 @@ fn a_move_beside_too_many_names_one_under_way() {
     let epoch = cluster.record(next).claim.as_ref().expect("it has not left").epoch;
     let told = |cluster: &mut Cluster| {
         let moves = vec![Relocation { vm: next, epoch, to: NodeId(3), gain: 0 }];
-        let moves =
-            MoveVms { migration: None, moves, stop: StopMode::Force, planned: Some(1), admitted: None };
+        let moves = MoveVms {
+            later: Vec::new(),
+            migration: None,
+            moves,
+            stop: StopMode::Force,
+            planned: Some(1),
+            admitted: None,
+        };
         match cluster.apply(Command::MoveVms(moves)) {
             Reply::Done(done) => match done.outcome {
                 Outcome::Moved { refused, .. } => refused.first().map(|(_, reason)| reason.worded()),
@@ -351,6 +360,7 @@ fn a_move_to_a_host_whose_room_is_taken_by_vms_on_their_way_is_refused() {
         };
         let (moves, stop) = (vms.iter().map(to).collect(), StopMode::Force);
         let done = cluster.done(Command::MoveVms(MoveVms {
+            later: Vec::new(),
             migration: None,
             moves,
             stop,

@@ -1,9 +1,9 @@
-//! `holm cluster rebalance`: shows the plan, and begins it with `--apply`. Migrations are followed to their end, and the
-//! rest of the plan is then requested, because a move that depends on another cannot be queued before that one has ended.
+//! `holm cluster rebalance`: shows the plan, and begins it with `--apply`. Migrations are followed to their end.
+//! A cluster before version 8 makes only the moves that can begin at once, so the command then requests the rest.
 
 use std::time::Duration;
 
-use holm_api::{PlannedMove, Rebalance, RebalanceQuery, StartRebalance};
+use holm_api::{OperationState, PlannedMove, Rebalance, RebalanceQuery, StartRebalance};
 use hyper::Method;
 
 use crate::args::rebalance;
@@ -18,10 +18,11 @@ pub async fn run(cx: &Context, typed: &rebalance::Rebalance) -> Result<(), Error
     if !typed.apply {
         return cx.output.one(&plan(cx, typed).await?);
     }
+    let whole_plan = typed.migrate && plan(cx, typed).await?.supports_whole_plan;
     if typed.migrate && !typed.no_wait {
-        return migrate(cx, typed).await;
+        return migrate(cx, typed, whole_plan).await;
     }
-    let begun = start(cx, typed, typed.max_moves).await?;
+    let begun = start(cx, typed, typed.max_moves, whole_plan).await?;
     cx.output.one(&begun)?;
     check_none_refused(&begun)
 }
@@ -32,20 +33,30 @@ async fn plan(cx: &Context, typed: &rebalance::Rebalance) -> Result<Rebalance, E
     cx.client.get(&path::with_query(TARGET, &query, &[])).await
 }
 
-async fn start(cx: &Context, typed: &rebalance::Rebalance, max_moves: u32) -> Result<Rebalance, Error> {
+async fn start(
+    cx: &Context,
+    typed: &rebalance::Rebalance,
+    max_moves: u32,
+    whole_plan: bool,
+) -> Result<Rebalance, Error> {
     let body = StartRebalance {
         max_moves: Some(max_moves),
         min_gain: Some(typed.min_gain),
         migrate: typed.migrate,
         max_pause_ms: typed.max_pause,
+        whole_plan,
     };
     cx.client.write(Method::POST, TARGET, &body, "holm vm list").await
 }
 
 /// Makes the migrations, and names those that succeeded even if another one fails.
-async fn migrate(cx: &Context, typed: &rebalance::Rebalance) -> Result<(), Error> {
+async fn migrate(cx: &Context, typed: &rebalance::Rebalance, whole_plan: bool) -> Result<(), Error> {
     let mut moves = Vec::new();
-    let outcome = make_moves(cx, typed, &mut moves).await;
+    let outcome = if whole_plan {
+        follow_whole_plan(cx, typed, &mut moves).await
+    } else {
+        make_moves(cx, typed, &mut moves).await
+    };
     let made = moves.iter().map(|moved| format!("\n  {}: from {} to {}", moved.vm, moved.from, moved.to));
     let made: String = made.collect();
     if outcome.is_err() && !moves.is_empty() {
@@ -65,6 +76,42 @@ async fn migrate(cx: &Context, typed: &rebalance::Rebalance) -> Result<(), Error
     cx.output.done(&Rebalance { moves, planned, imbalance_after, applied: true, ..last }, &sentence)
 }
 
+/// Lets the cluster make all moves, adds the finished ones to `moves`, and returns the balance afterwards.
+async fn follow_whole_plan(
+    cx: &Context,
+    typed: &rebalance::Rebalance,
+    moves: &mut Vec<PlannedMove>,
+) -> Result<Rebalance, Error> {
+    let mut begun = start(cx, typed, typed.max_moves, true).await?;
+    let Some(id) = begun.operation.map(|id| id.to_string()) else {
+        return if begun.planned == 0 { Ok(begun) } else { Err(cannot_begin(&begun)) };
+    };
+    let running = operation::read(cx, &id, None).await?;
+    let outcome = operation::wait::until_succeeded(cx, running, Duration::MAX).await;
+    // The result of the operation counts, even if its migrations can no longer be read.
+    let _ = link_successful_migrations(cx, &id, &mut begun.moves).await;
+    moves.extend(begun.moves.iter().filter(|it| outcome.is_ok() || it.operation.is_some()).cloned());
+    outcome?;
+    Ok(Rebalance { operation: begun.operation, ..plan(cx, typed).await? })
+}
+
+/// Leaves an `operation` in only those moves whose migration has succeeded.
+async fn link_successful_migrations(cx: &Context, id: &str, moves: &mut [PlannedMove]) -> Result<(), Error> {
+    for moved in &mut *moves {
+        moved.operation = None;
+    }
+    let whole = operation::read(cx, id, None).await?;
+    let Some(ids) = whole.details.get("migrations") else { return Ok(()) };
+    for id in ids.split(' ') {
+        let migration = operation::read(cx, id, None).await?;
+        let moved = moves.iter_mut().find(|it| it.vm_id == migration.target.id);
+        if let Some(moved) = moved.filter(|_| migration.state == OperationState::Succeeded) {
+            moved.operation = Some(migration.id);
+        }
+    }
+    Ok(())
+}
+
 /// Adds up to `--max-moves` finished migrations to `moves`, and returns the last plan. After a failure it only waits for the
 /// migrations that have begun, because the next plan would repeat the failed one.
 async fn make_moves(
@@ -74,7 +121,7 @@ async fn make_moves(
 ) -> Result<Rebalance, Error> {
     let mut left = typed.max_moves;
     loop {
-        let begun = start(cx, typed, left).await?;
+        let begun = start(cx, typed, left, false).await?;
         let mut failure: Option<Error> = None;
         for moved in &begun.moves {
             let Err(error) = wait_for(cx, moved).await else {

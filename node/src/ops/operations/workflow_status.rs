@@ -132,6 +132,9 @@ fn failure(state: &State, moved: &MovedVm) -> Option<String> {
         MoveStage::Queued | MoveStage::Migrating(_) | MoveStage::Placing(_) | MoveStage::Arrived => {
             return None;
         }
+        MoveStage::Planned { to, .. } => {
+            format!("The move of VM {name} to {} is no longer possible or useful", node_name(state, *to))
+        }
         MoveStage::Refused(reason) => format!("VM {name} could not move: {}", reason.worded()),
         MoveStage::NotMigrated(id) => {
             let result = state

@@ -29,7 +29,7 @@ pub fn render(state: &State, workflow: &Workflow) -> Rendered {
             id: target.id,
             name: target.name.clone(),
         },
-        details: Default::default(),
+        details: migrations(state, workflow).map(|ids| ("migrations".to_owned(), ids)).into_iter().collect(),
         actor: workflow.actor.clone(),
         node: match workflow.task {
             Task::Drain(node) | Task::Return(node) => Some(node_name(state, node)),
@@ -54,6 +54,19 @@ pub fn render(state: &State, workflow: &Workflow) -> Rendered {
         next_actions: Vec::new(),
     };
     Rendered { began: workflow.began, is_cluster_wide: workflow.project.is_none(), operation }
+}
+
+/// The ids of the migrations of a rebalancing, separated by spaces.
+fn migrations(state: &State, workflow: &Workflow) -> Option<String> {
+    let Task::Rebalance { migrates: true, .. } = workflow.task else { return None };
+    let ids: Vec<_> = state
+        .operations
+        .values()
+        .filter(|it| it.migration().is_some() && (workflow.began..=workflow.revision).contains(&it.began))
+        .filter(|it| workflow.vms.iter().any(|moved| it.vm() == Some(moved.vm)))
+        .map(|it| it.id.0.to_string())
+        .collect();
+    (!ids.is_empty()).then(|| ids.join(" "))
 }
 
 fn described(state: &State, workflow: &Workflow) -> (OperationKind, String) {

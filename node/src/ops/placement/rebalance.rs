@@ -53,11 +53,18 @@ pub async fn start(app: &App, intent: &Intent, body: &StartRebalance) -> Result<
     intent.refuse_if_match()?;
     let bounds = bounds(body.max_moves, body.min_gain)?;
     let (method, migration) = (method(body.migrate), migration(body)?);
+    let whole_plan = body.whole_plan;
     let mut tries = TRIES;
     loop {
         let snapshot = Snapshot::take(&app.raft, holm_api::Consistency::Linearizable).await?;
         if body.migrate {
             check_version(snapshot.state().version())?;
+        }
+        if whole_plan && !supports_whole_plan(snapshot.state(), method) {
+            return Err(Failure::invalid(
+                "whole_plan",
+                "needs `migrate` and cluster version 8 (see `holm cluster upgrade`)",
+            ));
         }
         if let Some(done) = intent.answered(snapshot.state())? {
             return begun(
@@ -70,7 +77,7 @@ pub async fn start(app: &App, intent: &Intent, body: &StartRebalance) -> Result<
         let published = snapshot.published();
         let (command, shown) = run_blocking(move || {
             let plan = planned(&published.state, bounds, method);
-            (command(&published.state, &plan, migration), shown(&published.state, &plan))
+            (command(&published.state, &plan, migration, whole_plan), shown(&published.state, &plan))
         })
         .await?;
         let Some(command) = command else {
@@ -112,7 +119,8 @@ async fn begun(accepted: Accepted, bounds: Bounds, method: Method) -> Result<Sta
         let these: BTreeSet<VmId> = begun.iter().map(|moved| moved.vm).collect();
         let under_way = moving(state).filter(|vm| !these.contains(vm)).count() as u64;
         let (moves, refused) = (moves.collect(), refused.collect());
-        Rebalance { moves, planned: of.into(), under_way, applied: true, refused, ..now }
+        let operation = state.workflows.all().find(|it| it.began == revision).map(|it| it.id.0);
+        Rebalance { moves, planned: of.into(), under_way, applied: true, refused, operation, ..now }
     });
     let rebalance = Rebalance { revision: accepted.done.revision.0, ..now.await? };
     Ok(Started::Moves(accepted, rebalance))
@@ -160,6 +168,10 @@ fn migration(body: &StartRebalance) -> Result<Option<MigrationRequest>> {
     }))
 }
 
+fn supports_whole_plan(state: &Model, method: Method) -> bool {
+    method == Method::Migrate && state.version() >= holm_model::workflow::VERSION
+}
+
 fn planned(state: &Model, bounds: Bounds, method: Method) -> Plan {
     rebalance_by(state, &Policy::of(&state.scheduler), bounds, method)
 }
@@ -172,12 +184,18 @@ fn moving(state: &Model) -> impl Iterator<Item = VmId> {
 }
 
 /// The command for the moves that may begin now; none if there are none.
-fn command(state: &Model, plan: &Plan, migration: Option<MigrationRequest>) -> Option<Command> {
+fn command(
+    state: &Model,
+    plan: &Plan,
+    migration: Option<MigrationRequest>,
+    whole_plan: bool,
+) -> Option<Command> {
     let due = holm_sched::rebalance::due(state, &Policy::of(&state.scheduler), plan);
     let one = |moved: &Move| {
         let epoch = state.vms.get(&moved.vm)?.claim.as_ref()?.epoch;
         Some(Relocation { vm: moved.vm, epoch, to: moved.to, gain: moved.gain })
     };
+    let later = plan.moves.iter().filter(|it| whole_plan && !due.contains(it)).filter_map(one).collect();
     let moves: Vec<Relocation> = due.into_iter().filter_map(one).collect();
     let stop = StopMode::Graceful { timeout_s: DEFAULT_STOP_TIMEOUT_S };
     let planned = u32::try_from(plan.moves.len()).ok();
@@ -187,6 +205,7 @@ fn command(state: &Model, plan: &Plan, migration: Option<MigrationRequest>) -> O
         planned,
         admitted: Some(state.revision),
         migration,
+        later,
     }))
 }
 
@@ -225,6 +244,8 @@ fn shown(state: &Model, plan: &Plan) -> Rebalance {
         staying: staying.into_values().collect(),
         applied: false,
         refused: Vec::new(),
+        supports_whole_plan: supports_whole_plan(state, plan.method),
+        operation: None,
         revision: state.revision.0,
     }
 }

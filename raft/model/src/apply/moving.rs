@@ -5,12 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::apply::context::{Cx, invalid, not_found, wrong_state};
 use crate::command::{BeginMigration, MoveVms, Relocation};
-use crate::records::operation::MigrationRequest;
+use crate::records::operation::{MigrationRequest, Operation};
 use crate::records::vm::{StopMode, TaskState, Vacate, Vm};
+use crate::records::workflow::{MoveStage, MovedVm};
 use crate::rules::feasible::{can_arrive, capacity, claim_of, feasible};
 use crate::rules::required_node::may_move;
 use crate::values::codes;
-use crate::values::id::{GroupId, NodeId};
+use crate::values::id::{GroupId, NodeId, Revision};
 use crate::values::limits;
 use crate::values::reply::{Kind, Moved, Outcome, Reason};
 use crate::values::resources::Resources;
@@ -57,6 +58,14 @@ impl Cx<'_> {
                 Err(reason) => refused.push((relocation.vm, reason)),
             }
         }
+        if c.migration.is_some() && !begun.is_empty() {
+            for relocation in &c.later {
+                match self.check_planned_migration(relocation) {
+                    Ok(moved) => begun.push(moved),
+                    Err(reason) => refused.push((relocation.vm, reason)),
+                }
+            }
+        }
         Ok(match c.planned {
             Some(planned) => Outcome::Moved { begun, planned, refused },
             None => Outcome::Placed { refused },
@@ -65,15 +74,36 @@ impl Cx<'_> {
 
     /// Queues the migration for one move. The reservation checks the node's capacity again, and limits the migrations at a time.
     fn move_by_migration(&mut self, c: &Relocation, options: MigrationRequest) -> Result<Moved, Reason> {
+        let moved = self.check_planned_migration(c)?;
+        let request = MigrationRequest { node: Some(c.to), ..options };
+        self.begin_migration(&BeginMigration { vm: c.vm, request, leadership: None, expected: None })?;
+        Ok(moved)
+    }
+
+    fn check_planned_migration(&self, c: &Relocation) -> Result<Moved, Reason> {
         let vm = self.vm(c.vm)?;
         if vm.spec.node.is_some() {
             return Err(wrong_state(codes::vm_cannot_move(&vm.name, &codes::move_fixed_node())));
         }
         let claim = vm.claim.as_ref().filter(|claim| claim.epoch == c.epoch);
         let from = claim.ok_or_else(|| wrong_state(codes::move_outdated(&vm.name)))?.node;
-        let request = MigrationRequest { node: Some(c.to), ..options };
-        self.begin_migration(&BeginMigration { vm: c.vm, request, leadership: None, expected: None })?;
         Ok(Moved { vm: c.vm, from, to: c.to, gain: c.gain })
+    }
+
+    /// Makes the only attempt at a migration that has waited for other moves.
+    pub(super) fn begin_planned_migration(
+        &mut self,
+        moved: &mut MovedVm,
+        admitted: Revision,
+    ) -> Result<(), Reason> {
+        let MoveStage::Planned { epoch, to, options } = moved.stage else { return Err(Reason::StaleReport) };
+        self.admit(Some(admitted))?;
+        moved.stage = match self.move_by_migration(&Relocation { vm: moved.vm, epoch, to, gain: 0 }, options)
+        {
+            Ok(_) => MoveStage::Migrating(Operation::id_for(moved.vm.0, self.revision)),
+            Err(reason) => MoveStage::Refused(reason),
+        };
+        Ok(())
     }
 
     /// VMs that are moving to a node and hold no claim there yet.

@@ -77,7 +77,17 @@ impl Cx<'_> {
                     vec![MovedVm { vm: c.vm, stage: MoveStage::Placing(None) }],
                 ));
             }
-            Command::MoveVms(_) => return rebalancing(state, self.revision, outcome),
+            Command::MoveVms(c) => {
+                let (task, mut vms) = rebalancing(state, self.revision, outcome)?;
+                for moved in vms.iter_mut().filter(|it| matches!(it.stage, MoveStage::Placing(_))) {
+                    if let Some((later, options)) =
+                        c.later.iter().find(|it| it.vm == moved.vm).zip(c.migration)
+                    {
+                        moved.stage = MoveStage::Planned { epoch: later.epoch, to: later.to, options };
+                    }
+                }
+                return Some((task, vms));
+            }
             Command::BeginReboot(_) | Command::ResumeReboot(_) => {
                 Task::RollingReboot(state.reboot.as_ref()?.began)
             }
@@ -187,6 +197,19 @@ impl Cx<'_> {
                     _ => return Err(Reason::StaleReport),
                 };
                 self.put_workflow(workflow, Some(end));
+            }
+            WorkflowChange::ContinueRebalance { began, vm, admitted } => {
+                let mut workflow = self.running_workflow(began)?;
+                let moved = workflow.vms.iter_mut().find(|it| it.vm == vm).ok_or(Reason::StaleReport)?;
+                self.begin_planned_migration(moved, admitted)?;
+                self.put_workflow(workflow, None);
+            }
+            WorkflowChange::AbandonRebalance { began, seen } => {
+                let workflow = self.running_workflow(began)?;
+                if workflow.revision != seen || !matches!(workflow.task, Task::Rebalance { .. }) {
+                    return Err(Reason::StaleReport);
+                }
+                self.put_workflow(workflow, Some(Ending::Incomplete));
             }
             WorkflowChange::CancelMigrations(began) => {
                 let (workflow, by) = (self.running_workflow(began)?, self.actor.name.clone());

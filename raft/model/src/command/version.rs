@@ -17,6 +17,7 @@ impl Command {
             Self::ChangeDownload(_) => 8,
             Self::RaiseVersion(raise) => raise.to,
             Self::ChangeWorkflow(_) => 8,
+            Self::MoveVms(moves) if !moves.later.is_empty() => 8,
             Self::ChangeRisks(_) => 8,
             Self::AdvanceOperation(advance) if !advance.losses.is_empty() => 8,
             Self::BeginRestore(restore) if restore.request.needs_version_8() => 8,

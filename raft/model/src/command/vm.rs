@@ -273,6 +273,9 @@ pub struct MoveVms {
     /// If set, each move is a migration with these options and with the node of the move.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub migration: Option<MigrationRequest>,
+    /// The migrations of the plan that must wait for others. The leader begins them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub later: Vec<Relocation>,
 }
 
 /// One move of a [`MoveVms`].

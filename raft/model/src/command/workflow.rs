@@ -14,4 +14,8 @@ pub enum WorkflowChange {
     FinishDrain { began: Revision, seen: Revision },
     /// Ends a return or a rebalancing, with the migrations that have not been handed over.
     CancelMigrations(Revision),
+    /// The leader begins a planned migration of a rebalancing, which it has checked at the revision `admitted`.
+    ContinueRebalance { began: Revision, vm: VmId, admitted: Revision },
+    /// The leader found that no planned migration can begin, when the workflow had the revision `seen`.
+    AbandonRebalance { began: Revision, seen: Revision },
 }

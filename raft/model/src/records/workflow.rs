@@ -5,8 +5,8 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::records::operation::Target;
-use crate::values::id::{ClusterId, NodeId, OperationId, Revision, Timestamp, VmId};
+use crate::records::operation::{MigrationRequest, Target};
+use crate::values::id::{ClusterId, Epoch, NodeId, OperationId, Revision, Timestamp, VmId};
 use crate::values::message::Message;
 use crate::values::reply::Reason;
 
@@ -98,11 +98,17 @@ pub enum MoveStage {
     /// The VM was placed on its former node again.
     Stayed,
     Deleted,
+    /// The migration waits for other moves of a rebalancing. It was planned for the placement `epoch`.
+    Planned {
+        epoch: Epoch,
+        to: NodeId,
+        options: MigrationRequest,
+    },
 }
 
 impl MoveStage {
     pub fn is_open(&self) -> bool {
-        matches!(self, Self::Queued | Self::Migrating(_) | Self::Placing(_))
+        matches!(self, Self::Queued | Self::Planned { .. } | Self::Migrating(_) | Self::Placing(_))
     }
 }
 

@@ -67,6 +67,10 @@ fn last_stage(state: &State, moved: &MovedVm) -> Option<MoveStage> {
             Some(OperationState::Succeeded) => Some(MoveStage::Arrived),
             _ => Some(MoveStage::NotMigrated(id)),
         },
+        // Another request has made this move.
+        MoveStage::Planned { to, .. } if vm.claim.as_ref().is_some_and(|claim| claim.node == to) => {
+            state.migration_of(vm).is_none().then_some(MoveStage::Arrived)
+        }
         MoveStage::Placing(from) if vm.task_state.is_none() && vm.recovery.vacate.is_none() => {
             match vm.status {
                 VmStatus::Build => None,

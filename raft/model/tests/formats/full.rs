@@ -109,6 +109,7 @@ fn entries() -> Vec<(&'static str, Command)> {
         (
             "MoveVms-full",
             Command::MoveVms(MoveVms {
+                later: Vec::new(),
                 migration: None,
                 moves: vec![Relocation { vm: vm(), epoch: epoch(), to: NodeId(2), gain: 12_500 }],
                 stop: force,

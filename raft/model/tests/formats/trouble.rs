@@ -61,6 +61,7 @@ pub fn commands() -> Vec<Command> {
         Command::SetClock(SetClock { leadership, by_ms: -3_600_000 }),
         Command::ShortenLease(ShortenLease { node, freeze: Revision(45) }),
         Command::MoveVms(MoveVms {
+            later: Vec::new(),
             migration: None,
             moves: vec![Relocation { vm: vm(), epoch: epoch(), to: NodeId(2), gain: 0 }],
             planned: None,

@@ -1,9 +1,12 @@
 //! The command and the records of workflows.
 
-use holm_model::command::WorkflowChange;
-use holm_model::operation::Target;
+use holm_model::command::{MoveVms, Relocation, WorkflowChange};
+use holm_model::operation::{MigrationRequest, Target};
+use holm_model::vm::StopMode;
 use holm_model::workflow::{Ending, MoveStage, MovedVm, Task, Workflow};
-use holm_model::{ClusterId, Command, Entry, Kind, NodeId, OperationId, Reason, Revision, State, Timestamp};
+use holm_model::{
+    ClusterId, Command, Entry, Epoch, Kind, NodeId, OperationId, Reason, Revision, State, Timestamp,
+};
 
 use super::{cells, committed, entry, uuid, vm};
 
@@ -17,12 +20,31 @@ fn steps_are_read_and_written_unchanged() {
     for (name, change) in [
         ("return", WorkflowChange::ReturnVm { began, vm: vm() }),
         ("finish", WorkflowChange::FinishDrain { began, seen: Revision(8) }),
+        ("continue", WorkflowChange::ContinueRebalance { began, vm: vm(), admitted: Revision(8) }),
+        ("abandon", WorkflowChange::AbandonRebalance { began, seen: Revision(8) }),
         ("cancel", WorkflowChange::CancelMigrations(began)),
     ] {
         let entry = entry(Command::ChangeWorkflow(change));
         let committed = committed(&format!("entry-ChangeWorkflow-{name}.mp"), &entry.encode());
         assert_eq!((Entry::decode(&committed).unwrap(), entry.encode()), (entry, committed));
     }
+}
+
+#[test]
+fn later_moves_need_version_8() {
+    let moves = vec![Relocation { vm: vm(), epoch: Epoch(Revision(3)), to: NodeId(1), gain: 5 }];
+    let command = Command::MoveVms(MoveVms {
+        later: moves.clone(),
+        moves,
+        stop: StopMode::Force,
+        planned: Some(2),
+        admitted: None,
+        migration: Some(MigrationRequest::default()),
+    });
+    assert_eq!(command.needs_version(), 8);
+    let entry = entry(command);
+    let committed = committed("entry-MoveVms-later.mp", &entry.encode());
+    assert_eq!((Entry::decode(&committed).unwrap(), entry.encode()), (entry, committed));
 }
 
 #[test]
@@ -38,6 +60,7 @@ fn records_are_read_and_written_unchanged() {
         MoveStage::NotStarted("no kernel".into()),
         MoveStage::Stayed,
         MoveStage::Deleted,
+        MoveStage::Planned { epoch: Epoch(Revision(3)), to: node, options: MigrationRequest::default() },
     ];
     let samples = [
         (Task::Drain(node), Some(Ending::GuestsRestarted(vec!["db".into()]))),

@@ -40,6 +40,7 @@ pub fn command_of(step: &Step, state: &State, n: u64) -> Command {
         Step::Move { vm, to } => {
             let (_, epoch, _) = claim(state, *vm, false);
             Command::MoveVms(MoveVms {
+                later: Vec::new(),
                 migration: None,
                 moves: vec![Relocation { vm: vm_id(*vm), epoch, to: *to, gain: 0 }],
                 planned: (vm % 2 == 0).then_some(1),

@@ -113,6 +113,8 @@ fn rebalances_are_printed_in_all_formats() {
     };
     let why = "it runs and is pinned, and there is no live migration: stop it first";
     let plan = Rebalance {
+        supports_whole_plan: false,
+        operation: None,
         imbalance: 35.36,
         imbalance_after: 27.01,
         moves: vec![moved],
