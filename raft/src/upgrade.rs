@@ -49,7 +49,11 @@ impl fmt::Display for UpgradeBlocker {
         match self.lags {
             BlockReason::OlderRelease => write!(f, "{name} runs an older release. Upgrade it"),
             BlockReason::Silent => {
-                write!(f, "{name} is not responding. Start it, or remove it with `holm node remove {name}`")
+                write!(
+                    f,
+                    "{name} is not responding. Start it, or remove it with `holm node remove {name}`. If it has VMs, \
+                     power it off before the removal, and add `--confirm-node-off`"
+                )
             }
         }
     }

@@ -57,7 +57,8 @@ async fn the_version_waits_for_members_that_do_not_know_it_or_do_not_answer() {
 
     cluster.stop(late).await;
     let start = format!(
-        "{name} is not responding. Start it, or remove it with `holm node remove {name}`. Then try again"
+        "{name} is not responding. Start it, or remove it with `holm node remove {name}`. If it has VMs, \
+         power it off before the removal, and add `--confirm-node-off`. Then try again"
     );
     assert_eq!(refusal(cluster.node(other)).await, start);
     cluster.start(late).await;

@@ -189,6 +189,7 @@ fn restore(room: &mut Room, before: &records::Records) -> anyhow::Result<()> {
     for name in ["node1", "node2", "node3", "node4", "node5", "node6", "node7"] {
         first.types(&format!("holm node remove {name} --confirm-node-off"))?;
     }
+    step("Starting a VM that has no disk. A VM with a disk needs `holm backup restore --all` first");
     first.types("holm vm start web")?;
     first.types("holm node list")?;
     first.types("holm vm list")?;

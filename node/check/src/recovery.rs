@@ -34,8 +34,9 @@ pub fn all(observed: &Observations) -> Vec<Finding> {
         vms(&|vm| vm.node_up == Some(false) && !is_blocked(vm) && vm.replication.is_none())
     {
         let message = format!(
-            "{number} cannot start on a node that is down: {names}. If the machine is permanently off, run `holm vm evacuate \
-             NAME --confirm-node-off`, which starts the VM elsewhere with a new disk"
+            "{number} cannot start on a node that is down: {names}. If the machine is permanently off, run `holm node remove \
+             NODE --confirm-node-off`, and restore its VMs with `holm backup restore --all` or, from files, `holm vm restore`. \
+             If a VM has no backup, `holm vm start NAME` then starts it elsewhere with a new disk"
         );
         findings.push(Finding::new(CHECK, Level::Note, message));
     }

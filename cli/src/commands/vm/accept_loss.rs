@@ -10,6 +10,12 @@ use crate::error::Error;
 
 pub async fn run(cx: &Context, typed: &Target) -> Result<(), Error> {
     let target = path::of("vms", &typed.vm, "/accept-loss")?;
+    let before: Vm = cx.client.get(&path::of("vms", &typed.vm, "")?).await?;
     let vm: Vm = cx.client.write(Method::POST, &target, &(), &format!("holm vm show {}", typed.vm)).await?;
-    cx.output.done(&vm, &format!("VM {} no longer awaits a restore. No backup was deleted", vm.name))
+    let result = if before.lost_disks.is_some() {
+        "no longer awaits a restore"
+    } else {
+        "has no lost data to give up"
+    };
+    cx.output.done(&vm, &format!("VM {} {result}. No backup was deleted", vm.name))
 }

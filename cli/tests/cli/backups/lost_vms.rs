@@ -74,6 +74,8 @@ fn site_restore_fails_until_no_vm_awaits_its_data() {
     site.good(advised(&site.json("vm show started")["lost_disks"]["message"]));
     assert_disk(&site, "started", &started);
     site.good("vm accept-loss scratch");
+    let repeated = String::from_utf8(site.run("vm accept-loss scratch").stdout).unwrap();
+    assert!(repeated.contains("VM scratch has no lost data to give up"), "{repeated}");
     let begun = site.json("backup restore --all --no-wait");
     site.good(&format!("operation wait {}", begun["id"].as_str().unwrap()));
     assert_disk(&site, "db", &db);

@@ -177,8 +177,9 @@ pub fn next_steps(found: &SurveyResults, missing: &[Member], is_complete: bool) 
     let _ = writeln!(
         text,
         "The cluster keeps the records of {lost}, including the VMs. On a host that returns, run `holmd recover \
-         --follow`. For each node that is permanently lost, run `holm node remove NAME --confirm-node-off`. Then `holm \
-         vm start VM` starts each of its VMs on another node, with a new disk. `holm check` lists the remaining steps."
+         --follow`. For each node that is permanently lost, run `holm node remove NAME --confirm-node-off`. Then restore \
+         its VMs before you start them, with `holm backup restore --all` or, from files, `holm vm restore`. If a VM has no \
+         backup, `holm vm start VM` starts it on another node with a new disk. `holm check` lists the remaining steps."
     );
     if !is_complete {
         text += &copies_in_doubt(&found.own.replicated_vms);

@@ -4,7 +4,7 @@ use holm_api as api;
 use holm_model::actions::{self, VmPhase};
 use holm_model::cell_vm::{CellPort, CellVm, MovePhase};
 use holm_model::vm::{ObservedState, TaskState, Vm, VmStatus, WantPower};
-use holm_model::{self as model, State};
+use holm_model::{self as model, State, codes};
 use holm_sched::controllers::overdue;
 use holm_wording::Worded;
 
@@ -177,6 +177,11 @@ pub fn cell_move(state: &State, vm: &CellVm) -> Option<api::CellMove> {
             format!("copying the {what}: {} %", done_bytes.saturating_mul(100) / total_bytes)
         }
         MovePhase::Switching { .. } => "switching to the copy".to_owned(),
+        MovePhase::Abandoning { message }
+            if [codes::move_vm_deleted(), codes::move_vm_deleting()].contains(message) =>
+        {
+            message.worded()
+        }
         MovePhase::Abandoning { message } => format!("the VM stays in its cell: {}", message.worded()),
         MovePhase::Ended => {
             moving.refusals.last().map(|refusal| refusal.message.worded()).unwrap_or_default()

@@ -6,7 +6,7 @@ use holm_model::cell_vm::MovePhase;
 use holm_model::rollout::RolloutState;
 use holm_model::workflow::{Ending, MoveStage, MovedVm, Task};
 use holm_model::workflows::site_of;
-use holm_model::{NodeId, Revision, State, VmId};
+use holm_model::{NodeId, Revision, State, VmId, codes};
 use holm_wording::Worded;
 
 use super::render::result_message;
@@ -46,6 +46,12 @@ pub fn status(
             return WaitStatus::failed(
                 "guest_restarted",
                 format!("{done}, but these guests lost their memory and were restarted: {names}"),
+            );
+        }
+        Ending::Failed(reason) if [codes::move_vm_deleted(), codes::move_vm_deleting()].contains(reason) => {
+            return WaitStatus::failed(
+                "target_deleted",
+                format!("The move ended because {}", reason.worded()),
             );
         }
         Ending::Failed(reason) if matches!(task, Task::Move { .. }) => {

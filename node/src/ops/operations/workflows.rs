@@ -6,7 +6,7 @@ use holm_model::access::AccessRole;
 use holm_model::command::{CancelReboot, FleetChange, SetNodeDrain, SiteChange, WorkflowChange};
 use holm_model::project::DEFAULT;
 use holm_model::workflow::{Task, Workflow};
-use holm_model::{Command, State};
+use holm_model::{Command, State, VmId, lost_disks};
 use holm_wording::Worded;
 
 use super::rendered::Rendered;
@@ -49,6 +49,7 @@ pub fn render(state: &State, workflow: &Workflow) -> Rendered {
             Task::Rollout { .. } if !notes.is_empty() => {
                 vec![format!("these cells had not applied the file: {}", notes.join(", "))]
             }
+            Task::Evacuation(vm) => loss_warning(state, workflow, vm).into_iter().collect(),
             _ => notes,
         },
         next_actions: Vec::new(),
@@ -67,6 +68,12 @@ fn migrations(state: &State, workflow: &Workflow) -> Option<String> {
         .map(|it| it.id.0.to_string())
         .collect();
     (!ids.is_empty()).then(|| ids.join(" "))
+}
+
+/// The warning is not stored, because its advice would be harmful after the restore.
+fn loss_warning(state: &State, evacuation: &Workflow, vm: VmId) -> Option<String> {
+    state.vault.lost.get(&vm).filter(|loss| loss.at <= evacuation.started_at)?;
+    Some(lost_disks::describe(state, state.vms.get(&vm)?)?.worded())
 }
 
 fn described(state: &State, workflow: &Workflow) -> (OperationKind, String) {
