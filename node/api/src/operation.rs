@@ -98,7 +98,7 @@ pub struct Operation {
     pub started_at: Timestamp,
     pub finished_at: Option<Timestamp>,
     pub revision: u64,
-    /// Warnings about the result. They are returned only by the request that begins the operation.
+    /// Warnings about the result. Some are returned only by the request that begins the operation.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<String>,
 }

@@ -40,7 +40,7 @@ test('a VM runs again although the tab is closed while its disks are replaced', 
   expect((await cluster.vm('till')).status).toBe('ACTIVE');
 });
 
-test('the page, the CLI and REST restore equal VMs', async ({ page, newCluster }) => {
+test('the page, the CLI and REST restore equal VMs', { tag: '@sample' }, async ({ page, newCluster }) => {
   const cluster = await newCluster(1);
   const backup = await backUpTill(cluster, '--protect --tag shop --publish 8080:80');
   const clients = [

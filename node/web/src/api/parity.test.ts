@@ -11,6 +11,8 @@ const EXEMPT: Record<string, RegExp> = {
   'These are the steps of a client that moves the data itself. The page lets the node do that.':
     /^(PUT|POST|DELETE) \/v1\/vms\/\{vm\}\/(disk|restore|restore\/fetch|backup\/stored)$/,
   'The restore that the page requests includes this step.': /^POST \/v1\/backups\/\{backup\}\/images$/,
+  'The page begins the same restore through the route of its backup.': /^POST \/v1\/restores$/,
+  'The form of a schedule shows all its settings, and replaces them together.': /^PATCH \/v1\/backup-schedules\//,
   'A site file names local files and images, and is applied from version control.': /^\w+ \/v1\/site(s|-plan)\b/,
   'These tune placement in large clusters, whose operators use scripts.':
     /^\w+ \/v1\/(aggregates|server-groups|scheduler|rebalance|quotas\/\{project\}\/cells)\b/,
