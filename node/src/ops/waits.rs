@@ -19,7 +19,7 @@ use serde::{Deserialize, Serialize};
 
 pub use self::pushes::Push;
 pub use self::settings::Setting;
-pub use self::vms::VmGoal;
+pub use self::vms::{System, VmGoal};
 use super::operations::workflow_status::status;
 use super::{Failure, Project, Result};
 use crate::app::Shared;

@@ -12,7 +12,7 @@ use holm_model::{ClusterId, Outcome, Revision, State, VmId};
 use holm_raft::Published;
 use uuid::Uuid;
 
-use crate::ops::waits::{Goal, VmGoal, token};
+use crate::ops::waits::{Goal, System, VmGoal, token};
 
 const OPERATIONS: &str = "/v1/operations/";
 
@@ -77,11 +77,10 @@ pub fn rule(method: &str, route: &str) -> Option<Rule> {
         ("POST", ["vms", "start" | "reboot" | "resume"]) => Rule::Vm(VmGoal::Running),
         ("POST", ["vms", "stop"]) => Rule::Vm(VmGoal::Off),
         ("POST", ["vms", "pause"]) => Rule::Vm(VmGoal::Paused),
+        ("POST", ["vms", "rescue"]) => Rule::Vm(VmGoal::Booted(System::Rescue)),
+        ("POST", ["vms", "unrescue"]) => Rule::Vm(VmGoal::Booted(System::Own)),
         ("POST", ["vms", "reset-state"]) => Rule::Vm(VmGoal::Reported),
-        (
-            "POST",
-            ["vms"] | ["vms", "evacuate" | "rescue" | "unrescue" | "eject"] | ["vms", "copies", "keep"],
-        )
+        ("POST", ["vms"] | ["vms", "evacuate" | "eject"] | ["vms", "copies", "keep"])
         | (_, ["from-top", "vms", ..]) => Rule::Vm(VmGoal::Settled),
         (_, ["vms", "resize" | "attach" | "detach" | "interfaces"]) => Rule::Vm(VmGoal::Reconfigured),
         ("POST", ["vms", "move"]) => Rule::Move,

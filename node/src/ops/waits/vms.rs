@@ -27,6 +27,16 @@ pub enum VmGoal {
     Reconfigured,
     /// As `Settled`, after a new report of the node.
     Reported,
+    /// The VM is on, and has booted this system.
+    Booted(System),
+}
+
+/// The system that a VM boots.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum System {
+    #[default]
+    Own,
+    Rescue,
 }
 
 /// The facts that decide about a goal.
@@ -36,6 +46,7 @@ struct Facts {
     status: Option<VmStatus>,
     task: Option<TaskState>,
     fault: Option<String>,
+    system: System,
     wants_pause: bool,
     awaits_report: bool,
     has_pending_change: bool,
@@ -56,6 +67,7 @@ pub async fn current(app: &Shared, state: &State, project: &Project, id: VmId, g
     let facts = Facts {
         status: Some(vm.status),
         task: vm.task_state,
+        system: if vm.rescue.is_some() { System::Rescue } else { System::Own },
         wants_pause: vm.pause_requested,
         awaits_report: vm.node.is_some() && vm.observed.is_none(),
         has_pending_change: vm.pending.is_some(),
@@ -98,6 +110,7 @@ fn own(vm: &Vm) -> Facts {
         status: Some(vm.status),
         task: vm.task_state,
         fault: vm.fault.as_ref().map(|fault| fault.message.worded()),
+        system: if vm.rescue.is_some() { System::Rescue } else { System::Own },
         wants_pause: vm.paused,
         awaits_report: vm.claim.is_some() && vm.observed.is_none(),
         has_pending_change: vm.pending.is_some(),
@@ -135,7 +148,15 @@ fn judge(id: VmId, vm: &Facts, goal: VmGoal) -> WaitStatus {
         },
         (VmGoal::Paused, VmStatus::Active) if vm.wants_pause => running("pausing"),
         (VmGoal::Running, VmStatus::Paused) if !vm.wants_pause => running("resuming"),
+        (VmGoal::Booted(system), VmStatus::Active | VmStatus::Paused) if system != vm.system => {
+            let message = match vm.system {
+                System::Own => "The rescue has ended, and the VM runs its own system",
+                System::Rescue => "A later request began another rescue",
+            };
+            WaitStatus::ended(OperationState::Cancelled, "superseded", message)
+        }
         (VmGoal::Running, VmStatus::Active)
+        | (VmGoal::Booted(_), VmStatus::Active | VmStatus::Paused)
         | (VmGoal::Off, VmStatus::Shutoff)
         | (VmGoal::Paused, VmStatus::Paused)
         | (
@@ -152,6 +173,22 @@ fn judge(id: VmId, vm: &Facts, goal: VmGoal) -> WaitStatus {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn rescue_and_its_end_succeed_only_if_the_requested_system_runs() {
+        for (wanted, system, status, expected) in [
+            (System::Rescue, System::Rescue, VmStatus::Active, "succeeded"),
+            (System::Rescue, System::Rescue, VmStatus::Shutoff, "failed"),
+            (System::Rescue, System::Own, VmStatus::Active, "cancelled"),
+            (System::Own, System::Own, VmStatus::Active, "succeeded"),
+            (System::Own, System::Own, VmStatus::Shutoff, "failed"),
+            (System::Own, System::Rescue, VmStatus::Active, "cancelled"),
+        ] {
+            let facts = Facts { status: Some(status), system, ..Facts::default() };
+            let found = judge(VmId::default(), &facts, VmGoal::Booted(wanted));
+            assert_eq!(found.state.as_str(), expected, "{wanted:?} {system:?} {status}");
+        }
+    }
 
     #[test]
     fn only_a_reached_goal_is_a_success() {
