@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use holm_api::OperationState;
 use holm_api::operation::WaitStatus;
+use holm_model::disk_faults::missing_disk;
 use holm_model::vm::{Obstacle, TaskState, Vm, VmStatus};
 use holm_model::{State, VmId};
 use holm_wording::Worded;
@@ -51,6 +52,7 @@ struct Facts {
     awaits_report: bool,
     has_pending_change: bool,
     failed_change: Option<String>,
+    missing_disk: Option<String>,
 }
 
 /// The top's record of a cell's VM can be older than the request, so this reads the VM from its cell.
@@ -66,6 +68,7 @@ pub async fn current(app: &Shared, state: &State, project: &Project, id: VmId, g
     };
     let facts = Facts {
         status: Some(vm.status),
+        missing_disk: None,
         task: vm.task_state,
         system: if vm.rescue.is_some() { System::Rescue } else { System::Own },
         wants_pause: vm.pause_requested,
@@ -95,7 +98,7 @@ pub fn all_built(state: &State, project: &Project, created: &[VmId], refused: us
 
 fn recorded(state: &State, project: &Project, id: VmId) -> Facts {
     if let Some(vm) = project.visible(state.vms.get(&id), |vm| &vm.project) {
-        return own(vm);
+        return Facts { missing_disk: missing_disk(state, vm).map(|it| it.worded()), ..own(vm) };
     }
     project.visible(state.cells.vms().get(&id), |vm| vm.project()).map_or_else(Facts::default, |vm| Facts {
         status: Some(vm.status),
@@ -111,6 +114,7 @@ fn own(vm: &Vm) -> Facts {
         task: vm.task_state,
         fault: vm.fault.as_ref().map(|fault| fault.message.worded()),
         system: if vm.rescue.is_some() { System::Rescue } else { System::Own },
+        missing_disk: None,
         wants_pause: vm.paused,
         awaits_report: vm.claim.is_some() && vm.observed.is_none(),
         has_pending_change: vm.pending.is_some(),
@@ -146,6 +150,9 @@ fn judge(id: VmId, vm: &Facts, goal: VmGoal) -> WaitStatus {
             Some(reason) => failed(format!("The VM could not be changed: {reason}. Its node keeps trying")),
             None => running("the change is pending, and may need a restart of the VM"),
         },
+        (VmGoal::Reconfigured, _) if vm.missing_disk.is_some() => {
+            failed(format!("The change is recorded, but {}", vm.missing_disk.as_deref().unwrap_or_default()))
+        }
         (VmGoal::Paused, VmStatus::Active) if vm.wants_pause => running("pausing"),
         (VmGoal::Running, VmStatus::Paused) if !vm.wants_pause => running("resuming"),
         (VmGoal::Booted(system), VmStatus::Active | VmStatus::Paused) if system != vm.system => {
@@ -173,6 +180,16 @@ fn judge(id: VmId, vm: &Facts, goal: VmGoal) -> WaitStatus {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn change_of_a_vm_without_its_disk_is_no_success() {
+        let facts = Facts {
+            status: Some(VmStatus::Shutoff),
+            missing_disk: Some("its disk is missing".into()),
+            ..Facts::default()
+        };
+        assert_eq!(judge(VmId::default(), &facts, VmGoal::Reconfigured).state.as_str(), "failed");
+    }
 
     #[test]
     fn rescue_and_its_end_succeed_only_if_the_requested_system_runs() {
