@@ -30,7 +30,7 @@ pub enum Goal {
     /// The write itself was all the work.
     Done,
     Vm(VmId, VmGoal),
-    /// The VM is reconfigured, and still has the setting.
+    /// The setting has taken effect, and the VM still has it.
     Changed(VmId, Setting),
     /// All VMs in the outcome of the write are built or moved.
     Batch,
@@ -80,7 +80,7 @@ pub async fn check(app: &Shared, state: &State, project: &Project, token: &str) 
                 "superseded",
                 "A later request replaced this change",
             ),
-            _ => Box::pin(vms::current(app, state, project, id, VmGoal::Reconfigured)).await,
+            _ => Box::pin(vms::current(app, state, project, id, setting.goal())).await,
         }),
         Goal::Batch => batch(state, project, revision),
         Goal::SnapshotGone(id) => {

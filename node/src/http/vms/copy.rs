@@ -4,12 +4,14 @@ use axum::extract::State;
 use axum::http::StatusCode;
 use holm_api::{CloneVm, CreateVmImage, ImageChoice, Operation, RebootVm, Vm};
 use holm_macros::documented;
+use holm_model::Outcome;
 
 use crate::app::{App, Shared};
 use crate::http::operations::begun;
 use crate::http::server::{Answer, Change, MatchHeader, Named, NoBody, Route, WriteHeaders, changed, route};
 use crate::ops::admission::Admitted;
 use crate::ops::vms::{copy, iso, reimage};
+use crate::ops::waits::Setting;
 use crate::ops::{Intent, Result};
 
 pub fn routes() -> Vec<Route> {
@@ -80,7 +82,13 @@ async fn rescue(
     name: Named,
     Change { body, intent }: Change<ImageChoice>,
 ) -> Result<Answer<Vm>> {
-    vm(&app, &intent, reimage::rescue(&app, &intent, &name.0, &body).await?)
+    let admitted = reimage::rescue(&app, &intent, &name.0, &body).await?;
+    let record = match &admitted.accepted.done.outcome {
+        Outcome::Vm(id) => admitted.accepted.published.state.vms.get(id),
+        _ => None,
+    };
+    let setting = record.and_then(|it| it.rescue.as_ref()).map(|it| Setting::Rescue(it.image));
+    Ok(vm(&app, &intent, admitted)?.setting(setting))
 }
 
 /// End the rescue of a VM. The temporary disk is deleted, and the VM boots from its root disk.

@@ -1,8 +1,10 @@
-//! The hardware that one request gives a VM. A later request can undo it before the node has acted.
+//! The hardware or rescue image that one request gives a VM. A later request can undo it before the node has acted.
 
 use holm_model::vm::Vm;
-use holm_model::{NetworkId, State, VolumeId};
+use holm_model::{ImageId, NetworkId, State, VolumeId};
 use serde::{Deserialize, Serialize};
+
+use super::vms::{System, VmGoal};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Setting {
@@ -19,19 +21,39 @@ pub enum Setting {
         id: NetworkId,
         is_attached: bool,
     },
+    Rescue(ImageId),
 }
 
 impl Setting {
+    /// The state in which the setting has taken effect.
+    pub fn goal(self) -> VmGoal {
+        match self {
+            Self::Size { .. } | Self::Volume { .. } | Self::Interface { .. } => VmGoal::Reconfigured,
+            Self::Rescue(_) => VmGoal::Booted(System::Rescue),
+        }
+    }
+
     pub fn holds(self, state: &State, vm: &Vm) -> bool {
         match self {
             Self::Size { vcpus, memory_mib } => {
                 vcpus.is_none_or(|count| count == vm.spec.size.vcpus)
                     && memory_mib.is_none_or(|mib| mib == vm.spec.size.memory_mib)
             }
+            Self::Rescue(image) => vm.rescue.as_ref().is_some_and(|it| it.image == image),
             Self::Volume { id, is_attached } => vm.spec.volumes.contains(&id) == is_attached,
             Self::Interface { id, is_attached } => {
                 state.ports_of(vm.id).iter().any(|port| port.network == id) == is_attached
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn rescue_image_takes_effect_only_when_it_boots() {
+        assert_eq!(Setting::Rescue(ImageId(uuid::Uuid::nil())).goal(), VmGoal::Booted(System::Rescue));
     }
 }
