@@ -30,6 +30,7 @@ mod risk;
 mod rolling_reboot;
 mod security_group;
 mod shutdown;
+mod site;
 mod trash;
 mod version;
 mod vm;
@@ -66,7 +67,7 @@ pub use self::disk_snapshot::{
     SnapshotCaptured, SnapshotRemoved,
 };
 pub use self::download::{ChangeDownload, DownloadChange};
-pub use self::fleet::{FleetChange, NewRollout, RolloutChange, SiteChange, SiteReport};
+pub use self::fleet::{FleetChange, NewRollout, RolloutChange};
 pub use self::group::{CreateGroup, DeleteGroup, UpdateGroup};
 pub use self::image::{CreateImage, QueueImage, ReportImage, UpdateImage};
 pub use self::member::{AddMember, Admission, RecordVoters};
@@ -93,6 +94,7 @@ pub use self::rolling_reboot::{
 };
 pub use self::security_group::{CreateSecurityGroup, DeleteSecurityGroup, UpdateSecurityGroup};
 pub use self::shutdown::{ShutdownChange, ShutdownStep};
+pub use self::site::{SiteChange, SiteReport};
 pub use self::trash::{
     AcceptStorage, AdoptOrphan, DeleteOrphan, EmptyTrash, PurgeVm, ReportFiles, ReportTrash, RestoreTrash,
     TrashContent,
