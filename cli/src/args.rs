@@ -125,8 +125,7 @@ fn brief(command: Command) -> Command {
     if takes("SIZE") {
         notes += "Write a SIZE as `512M`, `2G` or `1.5 GiB`. All units are binary.\n";
     }
-    notes +=
-        "For the global options (--endpoint, --context, --project, --stale, --output), run `holm --help`.";
+    notes += "For the global options (--endpoint, --context, --in-cell, --project, --stale, --output), run `holm --help`.";
     let hidden = |arg: clap::Arg| if arg.is_global_set() { arg.hide(true) } else { arg };
     command.mut_args(hidden).after_help(notes).mut_subcommands(brief)
 }
@@ -148,6 +147,12 @@ pub struct Global {
     // As above.
     #[arg(long, value_name = "NAME", global = true, help_heading = "Global options")]
     pub context: Option<String>,
+
+    /// Run the command in this cell, through its top. You must be an administrator of the top. The default is the
+    /// variable HOLM_IN_CELL.
+    // As above.
+    #[arg(long, value_name = "NAME", global = true, help_heading = "Global options")]
+    pub in_cell: Option<String>,
 
     /// The project in which to look up VMs, server groups, images, networks, key pairs and volumes. The default is
     /// the variable HOLM_PROJECT, or `default` if it is not set.

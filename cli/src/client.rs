@@ -51,6 +51,10 @@ struct Timeouts {
 
 const TIMEOUTS: Timeouts = Timeouts { answer: Duration::from_secs(3), grace: Duration::from_secs(2) };
 
+/// A request for a cell also crosses the site's link, and must outlast the election and reconnection of the cell's leader.
+const CELL_TIMEOUTS: Timeouts = Timeouts { answer: Duration::from_secs(8), grace: Duration::from_secs(4) };
+const CELL_RETRY_LIMIT: Duration = Duration::from_secs(30);
+
 /// How often a change is made again because somebody else changed the record meanwhile.
 const AMEND_TRIES: u32 = 10;
 
@@ -67,6 +71,8 @@ pub struct Client {
     has_login_endpoints: bool,
     /// Sent with every request when it is not the default one.
     project: Option<String>,
+    /// The cell to which the endpoints, which belong to its top, relay every request.
+    cell: Option<String>,
 }
 
 fn write_call(method: Method, target: &str, body: &impl Serialize, look: &str) -> Call {
@@ -91,6 +97,7 @@ impl Client {
             stale: false,
             has_login_endpoints: false,
             project: None,
+            cell: None,
         }
     }
 
@@ -114,6 +121,24 @@ impl Client {
         Self { project: name.map(str::to_owned), ..self }
     }
 
+    /// The same client for a cell of its cluster. The name must be valid in a path.
+    pub fn with_cell(self, cell: Option<String>) -> Self {
+        match cell.is_some() {
+            true => Self { cell, retry_limit: CELL_RETRY_LIMIT, timeouts: CELL_TIMEOUTS, ..self },
+            false => self,
+        }
+    }
+
+    /// The cell that serves the requests. Its nodes cannot be contacted at their own addresses.
+    pub fn cell(&self) -> Option<&str> {
+        self.cell.as_deref()
+    }
+
+    /// A new client that reaches the same cluster or cell through `endpoints`.
+    pub fn with_endpoints(&self, endpoints: Vec<Endpoint>) -> Self {
+        Self::new(endpoints).with_cell(self.cell.clone())
+    }
+
     /// The same client, but each request fails after `retry_limit`.
     pub fn with_retry_limit(self, retry_limit: Duration) -> Self {
         Self { retry_limit, ..self }
@@ -125,7 +150,7 @@ impl Client {
         Self {
             current,
             has_login_endpoints: self.has_login_endpoints,
-            ..Self::new(self.endpoints.clone()).with_project(name)
+            ..self.with_endpoints(self.endpoints.clone()).with_project(name)
         }
     }
 

@@ -51,10 +51,12 @@ use serde::de::DeserializeOwned;
 
 use self::destination::Settings;
 use crate::args::backup::Backup;
+use crate::args::invocation::Invocation;
 use crate::args::project::ListOfProject;
 use crate::args::{AzVerb, Cli, ClusterVerb, Format, Global, Noun, backups};
 use crate::client::Client;
 use crate::error::Error;
+use crate::in_cell;
 use crate::output::record::{DEFAULT_PROJECT, name_among_all};
 use crate::output::{Output, Record, note};
 
@@ -78,7 +80,7 @@ impl Context {
         let is_project_chosen = named.is_some();
         let project = named.or(chosen.project);
         let client = Client::new(chosen.endpoints).with_stale(global.stale).with_project(project.as_deref());
-        let client = client.with_login_endpoints(chosen.is_from_login);
+        let client = client.with_login_endpoints(chosen.is_from_login).with_cell(global.in_cell.clone());
         let project = project.unwrap_or_else(|| DEFAULT_PROJECT.to_owned());
         let output = Output::new(global.output);
         Ok(Self { client, output, project, is_project_chosen, context: chosen.context })
@@ -126,7 +128,12 @@ fn named_project(typed: Option<&str>, from_env: Option<String>) -> Result<Option
 /// # Errors
 /// Every failure that the operator has to know; its exit code is [`Error::exit_code`].
 pub async fn run(cli: Cli, version: &'static str) -> Result<(), Error> {
-    let global = cli.global;
+    let mut global = cli.global;
+    let command = match &cli.noun {
+        Noun::SupportBundle(typed) if typed.local => "support-bundle --local",
+        _ => Invocation::current().command(),
+    };
+    global.in_cell = in_cell::choose(command, global.in_cell.as_deref())?;
     if global.stale && !cli.noun.may_be_stale() {
         let hint = "--stale works only with `list`, `show`, `explain` and `cluster status`";
         return Err(Error::usage("--stale does not apply to this command", hint));
@@ -152,7 +159,9 @@ pub async fn run(cli: Cli, version: &'static str) -> Result<(), Error> {
                 if global.stale && global.output == Format::Table {
                     note(&format!(
                         "this output may be out of date. It shows the last state that {} applied",
-                        cx.client.answered()
+                        cx.client
+                            .cell()
+                            .map_or_else(|| cx.client.answered().to_string(), |cell| format!("cell {cell}"))
                     ));
                 }
                 addresses::follow(&cx).await;
@@ -165,6 +174,7 @@ pub async fn run(cli: Cli, version: &'static str) -> Result<(), Error> {
 /// Each command is boxed as a trait object. Otherwise the compiler would merge all commands into this future, and copy the code
 /// that drops it into several units.
 async fn run_with_cluster(cx: &Context, noun: Noun) -> Result<(), Error> {
+    in_cell::enter(&cx.client, cx.output.format).boxed_local().await?;
     match noun {
         Noun::Vm(verb) => vm::run(cx, verb).boxed_local().await,
         Noun::Node(verb) => node::run(cx, verb).boxed_local().await,

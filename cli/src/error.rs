@@ -150,8 +150,9 @@ impl Error {
 
     /// Prints the error for the operator, on stderr.
     pub fn print(&self, format: Format) {
+        let text = crate::in_cell::advice(&self.render(format));
         // If stderr is closed, nobody can read the error.
-        let _ = io::stderr().write_all(secrets::hide_passwords(&self.render(format)).as_bytes());
+        let _ = io::stderr().write_all(secrets::hide_passwords(&text).as_bytes());
     }
 
     fn render(&self, format: Format) -> String {

@@ -8,6 +8,7 @@ mod client;
 mod commands;
 mod contexts;
 mod error;
+mod in_cell;
 mod login;
 mod output;
 mod progress;

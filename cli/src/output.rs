@@ -125,6 +125,8 @@ impl Output {
     }
 
     fn fitted(&self, text: String) -> String {
+        // A folded command could not be recognised later.
+        let text = crate::in_cell::output(&text).unwrap_or(text);
         match self.width {
             Some(width) => fit::folded(&text, width),
             None => text,
@@ -175,7 +177,7 @@ pub fn yaml(value: &impl Serialize) -> String {
 /// # Errors
 /// When stdout cannot be written.
 pub fn print(text: &str) -> Result<(), Error> {
-    print_bytes(text.as_bytes())
+    print_bytes(crate::in_cell::output(text).as_deref().unwrap_or(text).as_bytes())
 }
 
 /// Writes to stdout, at once.
@@ -191,6 +193,11 @@ pub fn print_bytes(bytes: &[u8]) -> Result<(), Error> {
 
 /// Prints a note for the operator on stderr, apart from the output.
 pub fn note(text: &str) {
+    note_verbatim(&crate::in_cell::advice(text));
+}
+
+/// As [`note`], without adding `--in-cell` to commands.
+pub fn note_verbatim(text: &str) {
     // If stderr is closed, nobody can read the note.
     let _ = writeln!(io::stderr(), "{}", crate::secrets::hide_passwords(text));
 }

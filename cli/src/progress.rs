@@ -50,7 +50,7 @@ impl Progress {
     fn draw(&self, template: &str, message: &str) {
         let style = ProgressStyle::with_template(template).expect("the templates of this file are valid");
         self.0.set_style(style.progress_chars("##."));
-        self.0.set_message(message.to_owned());
+        self.0.set_message(crate::in_cell::advice(message));
     }
 }
 

@@ -9,13 +9,21 @@ use crate::output::text;
 /// # Errors
 /// When reading fails, and [`io::ErrorKind::FileTooLarge`] when there are more bytes.
 pub fn read(source: impl Read, max_bytes: u64) -> io::Result<String> {
+    read_bytes(source, max_bytes).map(|bytes| decode(&bytes))
+}
+
+/// Reads at most `max_bytes`.
+///
+/// # Errors
+/// As [`read`].
+pub fn read_bytes(source: impl Read, max_bytes: u64) -> io::Result<Vec<u8>> {
     let mut bytes = Vec::new();
     source.take(max_bytes + 1).read_to_end(&mut bytes)?;
     if bytes.len() as u64 > max_bytes {
         let why = format!("the file is too large (the limit is {})", text::bytes(max_bytes));
         return Err(io::Error::new(io::ErrorKind::FileTooLarge, why));
     }
-    Ok(decode(&bytes))
+    Ok(bytes)
 }
 
 /// Decodes UTF-8, or UTF-16 as PowerShell writes it. The result has no byte order mark, and its lines end with `\n`.

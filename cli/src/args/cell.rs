@@ -19,11 +19,20 @@ pub enum Verb {
     Join(Join),
     /// Show the top that this cluster has joined.
     Top,
+    /// Connect this cell to its top at another address, for example after the top was restored.
+    ///
+    /// The cell keeps its identity and its VMs. It changes only if the top accepts it at that address.
+    Reconnect(Reconnect),
+    /// Show or set further addresses at which the cells look for this top.
+    ///
+    /// Set them in advance. The cells then find a top that you restore at one of these addresses. They resolve a DNS
+    /// name again for each attempt.
+    Standby(Standby),
     /// Leave the top. The VMs stay in this cluster.
     Leave(Leave),
     /// List the cells of this cluster.
     List,
-    /// Show a cell and its capacity for new VMs.
+    /// Show a cell with its problems, its site files and its capacity for new VMs.
     Show(Target),
     /// Set or remove the labels by which rollouts select a cell.
     Label(Label),
@@ -107,4 +116,24 @@ pub struct Label {
     /// `KEY=VALUE` sets a label, and `KEY-` removes it.
     #[arg(required = true, value_name = "CHANGE", value_parser = super::value::key_change)]
     pub changes: Vec<(String, Option<String>)>,
+}
+
+#[derive(Debug, Args)]
+pub struct Reconnect {
+    /// A node of the top, as HOST or HOST:PORT.
+    pub address: String,
+    /// A token from `holm cell token create`, if the top and this cell no longer recognise each other. Use `-` to read it
+    /// from standard input.
+    #[arg(long)]
+    pub token: Option<String>,
+}
+
+#[derive(Debug, Args)]
+pub struct Standby {
+    /// The addresses that replace the present ones, each as HOST or HOST:PORT.
+    #[arg(value_name = "ADDRESS")]
+    pub addresses: Vec<String>,
+    /// Remove all standby addresses.
+    #[arg(long, conflicts_with = "addresses")]
+    pub clear: bool,
 }

@@ -151,6 +151,11 @@ impl Invocation {
         CURRENT.get().unwrap_or(&NONE)
     }
 
+    /// The words of the command without its arguments, such as `vm create`.
+    pub fn command(&self) -> &str {
+        &self.command
+    }
+
     /// Whether `word` is a value on the command line, such as the name of a VM.
     pub fn has_value(&self, word: &str) -> bool {
         self.arguments.iter().flat_map(|argument| &argument.values).any(|value| value == word)

@@ -20,6 +20,8 @@ const REQUESTS: &[(&str, &str, &str)] = &[
     ("cell drain", "patch /v1/cells/{}", "enabled drain"),
     ("cell join", "put /v1/top", ""),
     ("cell leave", "delete /v1/top", ""),
+    ("cell reconnect", "post /v1/top/reconnect", ""),
+    ("cell standby", "put /v1/cell-standby", ""),
     ("cell remove", "delete /v1/cells/{}", ""),
     ("cell token create", "post /v1/join-tokens", "replaces confirm_node_off for_cells"),
     ("cluster candidates", "get /v1/allocation-candidates", ""),

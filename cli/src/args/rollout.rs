@@ -30,33 +30,55 @@ pub enum Verb {
         #[arg(long)]
         skip_failed: bool,
     },
-    /// Return each cell to the settings and images that it had before the rollout.
+    /// Show the plan for reversing the changes of a rollout, and reverse them.
     ///
-    /// This deletes the VMs that the rollout has created, and rebuilds or restarts those that it has changed. Volumes keep
+    /// This deletes the VMs that the rollout has created, and restores the disks that it has deleted or replaced. Volumes keep
     /// their data.
-    Undo {
-        #[command(flatten)]
-        target: Target,
-        /// Do not wait for the windows of the cells.
-        #[arg(long)]
-        now: bool,
+    Undo(Undo),
+    /// Show the variables that the top stores for each cell.
+    Variables {
+        /// The name in the site file [default: the file of the latest rollout].
+        site: Option<String>,
     },
 }
 
 #[derive(Debug, Args)]
+pub struct Undo {
+    #[command(flatten)]
+    pub target: Target,
+    /// Do not wait for the windows of the cells.
+    #[arg(long)]
+    pub now: bool,
+    /// Only show the plan.
+    #[arg(long)]
+    pub dry_run: bool,
+    /// Begin although the plan has obstacles. Such a cell fails, and the others return.
+    #[arg(long)]
+    pub ignore_plan: bool,
+    /// Let a cell return although the data of a deleted or replaced disk is gone.
+    #[arg(long)]
+    pub accept_data_loss: bool,
+}
+
+#[derive(Debug, Args)]
 pub struct Target {
-    /// The number of the rollout.
-    #[arg(default_value = "latest")]
-    pub rollout: String,
+    /// The number of the rollout [default: latest].
+    pub rollout: Option<String>,
 }
 
 #[derive(Debug, Args)]
 pub struct Release {
     #[command(flatten)]
     pub source: File,
-    /// A CSV file with a column `cell`, and one column for each variable [default: all cells].
+    /// A CSV file with a column `cell`, and one column for each variable [default: all cells, with their stored variables].
     #[arg(long, value_name = "FILE")]
     pub cells: Option<PathBuf>,
+    /// Drop the variables that the top has stored from earlier CSV files.
+    #[arg(long)]
+    pub reset: bool,
+    /// After the last wave, also give the file to each cell that joins or begins to meet --selector.
+    #[arg(long)]
+    pub follow: bool,
     /// Include only the cells with this label, such as region=north. Can be repeated.
     #[arg(long, value_name = "REQUIREMENT")]
     pub selector: Vec<Requirement>,
@@ -83,6 +105,9 @@ pub struct Start {
     /// Start although the plan has obstacles. Such a cell fails unless its obstacle is gone by then.
     #[arg(long)]
     pub ignore_plan: bool,
+    /// Do not ask at a terminal before --prune deletes every VM of the file.
+    #[arg(long)]
+    pub yes: bool,
 }
 
 #[derive(Debug, Args)]

@@ -65,6 +65,9 @@ pub struct Apply {
     /// Leave the settings that were changed in the cluster as they are.
     #[arg(long, conflicts_with = "revert_edits")]
     pub keep_edits: bool,
+    /// Do not ask at a terminal before --prune deletes every VM of the file.
+    #[arg(long)]
+    pub yes: bool,
     #[command(flatten)]
     pub wait: Wait,
 }
@@ -102,7 +105,7 @@ impl Allowed {
 
 #[derive(Debug, Args)]
 pub struct Link {
-    /// The most bytes per second, such as 500K. 0 removes the limit.
+    /// The most bytes per second, such as 500K, or bits, such as 10Mbit. 0 removes the limit.
     #[arg(long, value_name = "RATE", value_parser = bytes_per_s)]
     pub bandwidth: Option<u64>,
     /// The time of day for these transfers, such as 22:00-06:00.

@@ -70,12 +70,12 @@ pub fn bytes(text: &str) -> Result<u64, String> {
     quantity::size(text, 1).map_err(|error| error.to_string())
 }
 
-/// A rate: `50M`, `1.5 GiB/s`; a bare number is bytes per second.
+/// A rate: `50M`, `1.5 GiB/s`, `10Mbit`; a bare number is bytes per second. Prints a warning for an ambiguous unit.
 ///
 /// # Errors
 /// A sentence that names the accepted forms.
 pub fn bytes_per_s(text: &str) -> Result<u64, String> {
-    bytes(text.trim().trim_end_matches("/s"))
+    quantity::bytes_per_s(text).inspect(|_| crate::output::warn(quantity::rate_warning(text).as_slice()))
 }
 
 /// A whole number whose limits the cluster checks. clap's own messages use Rust's terms, such as `0..=65535`.

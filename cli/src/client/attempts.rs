@@ -108,6 +108,8 @@ impl Call {
 impl Client {
     /// The headers that all requests to `endpoint` have.
     pub(super) fn request(&self, method: &Method, target: &str, endpoint: &Endpoint) -> Builder {
+        let target =
+            self.cell().map_or_else(|| target.to_owned(), |cell| holm_api::remote::target(cell, target));
         let mut request = Request::builder()
             .method(method)
             .uri(target)

@@ -41,6 +41,8 @@ impl Client {
             return match classify(status, &headers, &bytes) {
                 // A closed cluster refuses every request on an unencrypted connection.
                 Ok(Err(problem)) => Ok(Err(problem)),
+                // A top cannot reach its cell.
+                Err(failure @ Failure::Unavailable(_)) => Err(failure),
                 _ => Err(Failure::NotHolm("the server uses HTTP, but is not a Holm node".into())),
             };
         };

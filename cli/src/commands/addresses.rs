@@ -42,7 +42,9 @@ pub async fn follow(cx: &Context) {
 
 /// Asks the cluster for the addresses of its nodes, and stores them in the context.
 pub async fn refresh(cx: &Context) {
+    // The login belongs to the top, not to the cell.
     if cx.context.is_some()
+        && cx.client.cell().is_none()
         && let Ok(Ok(cluster)) =
             tokio::time::timeout(RETRY_LIMIT, cx.client.get::<Cluster>("/v1/cluster")).await
     {

@@ -1,6 +1,7 @@
 //! `holm cell …`: clusters as cells of another one, their top.
 
 mod join;
+mod standby;
 mod token;
 
 use holm_api::rollout::LabelCell;
@@ -19,6 +20,8 @@ pub async fn run(cx: &Context, verb: Verb) -> Result<(), Error> {
         Verb::Token(verb) => token::run(cx, verb).await,
         Verb::Join(typed) => join::run(cx, typed).await,
         Verb::Top => cx.output.one(&cx.client.get::<Top>("/v1/top").await?),
+        Verb::Reconnect(typed) => join::reconnect(cx, typed).await,
+        Verb::Standby(typed) => standby::run(cx, typed).await,
         Verb::Leave(typed) => leave(cx, &typed).await,
         Verb::List => {
             let cells: Vec<Cell> = cx.client.list("/v1/cells", &ListQuery::default()).await?;

@@ -1,12 +1,13 @@
 //! `holm check`: queries all nodes, evaluates their responses, and prints a line for each check. Exit code 1 if any fails.
-//! It does not use `GET /v1/check`, because it must also work with older daemons, and from outside the cluster.
+//! It uses `GET /v1/check` only with `--in-cell`, because it must also work with older daemons, and from outside the cluster.
 
 pub mod collect;
 mod install;
 
 use std::time::{Duration, Instant};
 
-use holm_api::check::{Finding, Level};
+use holm_api::check::{CheckReport, Finding, Level};
+use holm_api::{Consistency, ListQuery, Node};
 use holm_check::evaluate;
 use tokio::time::sleep;
 
@@ -42,6 +43,13 @@ impl Record for Finding {
 const START_LIMIT: Duration = Duration::from_secs(10);
 
 pub async fn run(cx: &Context) -> Result<(), Error> {
+    if cx.client.cell().is_some() {
+        // Only the cell's own nodes can contact each other.
+        let checked: CheckReport = cx.client.get("/v1/check").await?;
+        let stale = ListQuery { consistency: Consistency::Stale, ..ListQuery::default() };
+        let nodes: Vec<Node> = cx.client.list("/v1/nodes", &stale).await?;
+        return report(cx, &checked.findings, &nodes);
+    }
     let begun = Instant::now();
     let mut observed = collect::all(&cx.client).await?;
     while observed.awaits_nodes() && begun.elapsed() < START_LIMIT {
@@ -54,15 +62,18 @@ pub async fn run(cx: &Context) -> Result<(), Error> {
             observed.forget_former_members();
         }
     }
-    let findings = evaluate(&observed);
+    report(cx, &evaluate(&observed), &observed.nodes)
+}
+
+fn report(cx: &Context, findings: &[Finding], nodes: &[Node]) -> Result<(), Error> {
     let wrong: Vec<_> = findings.iter().filter(|finding| finding.level == Level::Wrong).cloned().collect();
     if cx.output.format == Format::Name {
         cx.output.list(&wrong)?;
     } else {
-        cx.output.list(&findings)?;
+        cx.output.list(findings)?;
     }
     if cx.output.format == Format::Table {
-        crate::output::print(&install::instructions(&observed.nodes))?;
+        crate::output::print(&install::instructions(nodes))?;
     }
     match wrong.len() {
         0 => Ok(()),

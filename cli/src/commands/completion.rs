@@ -65,7 +65,7 @@ fn collection(argument: &str, noun: &str) -> Option<&'static str> {
         ("aggregate", _) | ("names", "aggregate") => "aggregates",
         ("project" | "shown", _) | ("names", "project") => "projects",
         ("network" | "networks", _) | ("names", "network") => "networks",
-        ("cell", _) => "cells",
+        ("cell" | "in_cell", _) => "cells",
         ("operation", _) => "operations",
         ("token", _) | ("names", "access") => "access-tokens",
         ("keypair" | "keypairs", _) | ("names", "keypair") => "keypairs",
@@ -91,7 +91,13 @@ async fn names(collection: &str) -> Vec<String> {
     }
     let words: Vec<String> = std::env::args().collect();
     let after = |option: &str| words.iter().rposition(|word| word == option).and_then(|at| words.get(at + 1));
+    let in_cell = match collection {
+        "cells" => Ok(None),
+        _ => crate::in_cell::choose("", after("--in-cell").map(String::as_str)),
+    };
+    let Ok(in_cell) = in_cell else { return Vec::new() };
     let global = Global {
+        in_cell,
         endpoints: after("--endpoint").cloned().into_iter().collect(),
         context: after("--context").cloned(),
         project: after("--project").cloned(),

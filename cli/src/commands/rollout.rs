@@ -1,50 +1,47 @@
 //! `holm rollout …`
 
+mod prepare;
 mod table;
-
-use std::collections::{BTreeMap, BTreeSet};
+mod target;
 
 use holm_api::rollout::{
-    ResumeRollout, Rollout, RolloutPlan, RolloutRow, RolloutState, StartRollout, UndoRollout,
+    ResumeRollout, Rollout, RolloutPlan, RolloutState, RolloutVariables, StartRollout, UndoRollout,
 };
-use holm_api::{Cell, Image, ListQuery, ProjectListQuery, text};
-use holm_site_file::Site;
+use holm_api::{ListQuery, text};
 use hyper::Method;
 use serde::Serialize;
 
-use self::table::Table;
+use self::prepare::{Prepared, prepare, variables_path};
 use super::Context;
 use super::site::file::SiteFile;
 use super::site::follow::follow;
+use super::site::{prune, sources};
 use crate::args::Format;
-use crate::args::rollout::{Release, Start, Target, Verb};
+use crate::args::rollout::{Start, Target, Undo, Verb};
 use crate::client::path;
 use crate::error::Error;
 use crate::output;
 use crate::output::record::Record;
 use crate::output::record::rollout::summary;
 
-/// The variables that a rollout reads itself.
-const BUILT_IN: [&str; 3] = ["cell", "window", "time_zone"];
-
 pub async fn run(cx: &Context, verb: Verb) -> Result<(), Error> {
     match verb {
         Verb::Plan(typed) => {
-            let Prepared { cx, file, body } = Box::pin(prepare(cx, &typed)).await?;
-            cx.output.one(&plan(&cx, &file, &body).await?)
+            let Prepared { cx, file, body, changed_sources } = Box::pin(prepare(cx, &typed)).await?;
+            let mut plan = plan(&cx, &file, &body).await?;
+            plan.warnings.extend(changed_sources);
+            show_plan(&cx, &plan)
         }
         Verb::Start(typed) => Box::pin(start(cx, &typed)).await,
         Verb::List => {
             cx.output.list(&cx.client.list::<Rollout>("/v1/rollouts", &ListQuery::default()).await?)
         }
-        Verb::Status(typed) => {
-            cx.output.one(&cx.client.get::<Rollout>(&path::of("rollouts", &typed.rollout, "")?).await?)
-        }
+        Verb::Status(typed) => cx.output.one(&target::to_read(cx, &typed).await?),
         Verb::Wait(typed) => wait(cx, &typed).await,
         Verb::Pause(typed) => {
             steer(
                 cx,
-                &typed,
+                &target::to_change(cx, &typed).await?,
                 "/pause",
                 &(),
                 "is paused. Cells that have begun, or that cannot be reached, continue",
@@ -52,87 +49,38 @@ pub async fn run(cx: &Context, verb: Verb) -> Result<(), Error> {
             .await
         }
         Verb::Resume { target, skip_failed } => {
-            steer(cx, &target, "/resume", &ResumeRollout { skip_failed }, "continues").await
+            let number = target::to_change(cx, &target).await?;
+            steer(cx, &number, "/resume", &ResumeRollout { skip_failed }, "continues").await
         }
-        Verb::Undo { target, now } => {
-            steer(cx, &target, "/undo", &UndoRollout { now }, "is being undone").await
-        }
+        Verb::Undo(typed) => Box::pin(undo(cx, &typed)).await,
+        Verb::Variables { site } => Box::pin(variables(cx, site)).await,
     }
-}
-
-struct Prepared {
-    cx: Context,
-    file: SiteFile,
-    body: StartRollout,
-}
-
-/// Reads the file with the variables of each cell, and gives the top the images that it lacks.
-async fn prepare(cx: &Context, typed: &Release) -> Result<Prepared, Error> {
-    let mut file = SiteFile::open(&typed.source)?;
-    let table = typed.cells.as_deref().map(Table::read).transpose()?;
-    let cells: Vec<Cell> = cx.client.list("/v1/cells", &ListQuery::default()).await?;
-    let is_selected = |cell: &Cell| typed.selector.iter().all(|it| it.holds(&cell.labels));
-    let all = || {
-        cells
-            .iter()
-            .map(|cell| (0, RolloutRow { cell: cell.name.clone(), variables: BTreeMap::new() }))
-            .collect()
-    };
-    let mut sites: Vec<Site> = Vec::new();
-    let rows: Vec<(usize, RolloutRow)> = table.as_ref().map_or_else(all, |table| table.rows.clone());
-    for (line, row) in &rows {
-        let place = table
-            .as_ref()
-            .map_or_else(|| format!("cell {}", row.cell), |table| format!("{}, line {line}", table.name));
-        let cell = cells.iter().find(|cell| cell.name == row.cell).ok_or_else(|| Error::Failed {
-            detail: format!("{place}: there is no cell `{}`", row.cell),
-            hint: Some("`holm cell list` lists the cells".to_owned()),
-        })?;
-        if is_selected(cell) {
-            let variables: BTreeMap<_, _> =
-                row.variables.clone().into_iter().chain([("cell".to_owned(), row.cell.clone())]).collect();
-            let (site, mut unused) = file.read(&variables).map_err(|error| error.about(&place))?;
-            unused.retain(|name| !BUILT_IN.contains(&name.as_str()));
-            file.refuse_unused(&unused)?;
-            table.iter().try_for_each(|table| table.refuse_unknown(&unused, &file.name))?;
-            sites.push(site);
-        }
-    }
-    let cx = file.context(cx, sites.first().unwrap_or(&Site::default()))?;
-    let images: Vec<Image> = cx.client.list("/v1/images", &ProjectListQuery::default()).await?;
-    let mut present: BTreeSet<String> = images.into_iter().map(|image| image.name).collect();
-    for site in &sites {
-        Box::pin(file.import_images(&cx, site, &|name| !present.contains(name))).await?;
-        present.extend(
-            site.records
-                .iter()
-                .filter(|it| it.record.section() == "images")
-                .map(|it| it.record.name().to_owned()),
-        );
-    }
-    let body = StartRollout {
-        source: file.source(),
-        options: typed.allowed.options(true),
-        cells: rows.into_iter().filter(|_| table.is_some()).map(|(_, row)| row).collect(),
-        selector: typed.selector.clone(),
-        waves: typed.waves.clone(),
-        soak_s: typed.soak,
-        window: typed.window.clone(),
-        time_zone: typed.time_zone.clone(),
-    };
-    Ok(Prepared { cx, file, body })
 }
 
 async fn plan(cx: &Context, file: &SiteFile, body: &StartRollout) -> Result<RolloutPlan, Error> {
     cx.client.for_store().preview("/v1/rollout-plan", body).await.map_err(|error| file.about(error))
 }
 
-async fn start(cx: &Context, typed: &Start) -> Result<(), Error> {
-    let Prepared { cx, file, body } = Box::pin(prepare(cx, &typed.release)).await?;
-    let plan = plan(&cx, &file, &body).await?;
+fn show_plan(cx: &Context, plan: &RolloutPlan) -> Result<(), Error> {
+    cx.output.one(plan)?;
+    output::warn(&plan.warnings);
+    Ok(())
+}
+
+/// Formats for programs print only the rollout that follows.
+fn announce_plan(cx: &Context, plan: &RolloutPlan) -> Result<(), Error> {
     if cx.output.format == Format::Table {
         output::print(&plan.detail(cx.output.now))?;
     }
+    output::warn(&plan.warnings);
+    Ok(())
+}
+
+async fn start(cx: &Context, typed: &Start) -> Result<(), Error> {
+    let Prepared { cx, file, body, changed_sources } = Box::pin(prepare(cx, &typed.release)).await?;
+    sources::refuse(&changed_sources, "the rollout was not started")?;
+    let plan = plan(&cx, &file, &body).await?;
+    announce_plan(&cx, &plan)?;
     let blocked: Vec<_> = plan
         .cells
         .iter()
@@ -146,6 +94,11 @@ async fn start(cx: &Context, typed: &Start) -> Result<(), Error> {
             ),
             hint: Some("remove the obstacles, leave these cells out, or add --ignore-plan".to_owned()),
         });
+    }
+    let emptied: Vec<usize> =
+        plan.cells.iter().filter_map(|it| prune::of_every_vm(it.plan.as_ref()?)).collect();
+    if body.options.prune && !typed.yes && !emptied.is_empty() {
+        prune::confirm(&plan.site, emptied.iter().sum(), &text::count(emptied.len(), "cell"))?;
     }
     let started = cx
         .client
@@ -165,7 +118,7 @@ async fn start(cx: &Context, typed: &Start) -> Result<(), Error> {
 }
 
 async fn wait(cx: &Context, typed: &Target) -> Result<(), Error> {
-    let first: Rollout = cx.client.get(&path::of("rollouts", &typed.rollout, "")?).await?;
+    let first = target::to_read(cx, typed).await?;
     let (target, look) =
         (path::of("rollouts", &first.id, "")?, format!("run `holm rollout status {}`", first.id));
     let ended = follow(cx, &target, first, &look, |now: &Rollout| {
@@ -179,16 +132,51 @@ async fn wait(cx: &Context, typed: &Target) -> Result<(), Error> {
     }
 }
 
+async fn undo(cx: &Context, typed: &Undo) -> Result<(), Error> {
+    let number = target::to_change(cx, &typed.target).await?;
+    let body = UndoRollout {
+        now: typed.now,
+        ignore_plan: typed.ignore_plan,
+        accept_data_loss: typed.accept_data_loss,
+    };
+    let route = path::of("rollouts", &number, "/undo-plan")?;
+    match cx.client.for_store().preview::<RolloutPlan>(&route, &body).await {
+        planned if typed.dry_run => return show_plan(cx, &planned?),
+        Ok(plan) => announce_plan(cx, &plan)?,
+        // The undo makes the same checks and reports their result. A top with 0.4.0 has no plan.
+        Err(Error::Problem(_)) => {}
+        Err(error) => return Err(error),
+    }
+    steer(cx, &number, "/undo", &body, "is being undone").await
+}
+
+async fn variables(cx: &Context, site: Option<String>) -> Result<(), Error> {
+    let (client, site) = match site {
+        Some(site) => (cx.client.for_store(), site),
+        None => {
+            let latest: Rollout = cx.client.get("/v1/rollouts/latest").await?;
+            let project = if cx.is_project_chosen { &cx.project } else { &latest.project };
+            (cx.client.for_project(Some(project.as_str())), latest.site)
+        }
+    };
+    let stored: RolloutVariables = client.get(&variables_path(&site)).await?;
+    if stored.cells.values().all(|variables| variables.is_empty()) {
+        return cx.output.done(&stored, &format!("no variables are stored for site file {site}"));
+    }
+    cx.output.one(&stored)
+}
+
 async fn steer(
     cx: &Context,
-    typed: &Target,
+    number: &str,
     action: &str,
     body: &impl Serialize,
     result: &str,
 ) -> Result<(), Error> {
     let rollout: Rollout = cx
         .client
-        .write(Method::POST, &path::of("rollouts", &typed.rollout, action)?, body, "holm rollout list")
+        .for_store()
+        .write(Method::POST, &path::of("rollouts", number, action)?, body, "holm rollout list")
         .await?;
     cx.output.done(&rollout, &format!("rollout {} of site file {} {result}", rollout.id, rollout.site))
 }

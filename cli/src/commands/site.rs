@@ -2,6 +2,8 @@
 
 pub mod file;
 pub mod follow;
+pub mod prune;
+pub mod sources;
 
 use std::time::Duration;
 
@@ -87,8 +89,9 @@ pub async fn diff(cx: &Context, typed: &args::Diff) -> Result<(), Error> {
     let plan = plan(&cx, &file, &ApplySite { source, options: ApplyOptions::default() }).await?;
     cx.output.one(&plan)?;
     warn(&plan);
-    file.check_sources(&cx, &site).await?;
-    match plan.changes.len() {
+    let changed = sources::changed(&cx, &file, &[site]).await?;
+    output::warn(&changed);
+    match plan.changes.len() + changed.len() {
         0 => cx.output.tell("no differences"),
         count if typed.exit_code => {
             return Err(Error::failed(format!("the cluster has {}", text::count(count, "difference"))));
@@ -116,13 +119,19 @@ pub async fn apply(cx: &Context, typed: &args::Apply) -> Result<(), Error> {
         output::print(&plan.detail(cx.output.now))?;
     }
     warn(&plan);
-    file.check_sources(&cx, &site).await?;
+    sources::refuse(
+        &sources::changed(&cx, &file, std::slice::from_ref(&site)).await?,
+        "nothing was changed",
+    )?;
     if !plan.obstacles.is_empty() {
         return Err(Error::failed(format!(
             "nothing was changed, because of {}:\n  {}",
             file.name,
             plan.obstacles.join("\n  ")
         )));
+    }
+    if let Some(vms) = prune::of_every_vm(&plan).filter(|_| !typed.yes) {
+        prune::confirm(&site.name, vms, &format!("project {}", plan.project))?;
     }
     let is_new = |name: &str| {
         plan.changes.iter().any(|it| it.setting.is_none() && it.record == format!("images/{name}"))

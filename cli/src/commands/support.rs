@@ -70,7 +70,9 @@ async fn from_cluster(cx: &Context, cell: Option<String>) -> Result<SupportBundl
     let query = SupportBundleQuery { cell };
     let target = path::with_query("/v1/support-bundle", &query, &[]);
     let (detail, hint) = match cx.client.for_store().get::<SupportBundle>(&target).await {
-        Err(Error::Unreachable { detail, hint }) if query.cell.is_none() => (detail, hint),
+        Err(Error::Unreachable { detail, hint }) if query.cell.is_none() && cx.client.cell().is_none() => {
+            (detail, hint)
+        }
         response => return response,
     };
     let Ok(mut bundle) = from_host().await else {

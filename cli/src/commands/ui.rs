@@ -19,7 +19,7 @@ use super::Context;
 use crate::args::Format;
 use crate::args::ui::Ui;
 use crate::client::relay::Relay;
-use crate::client::{Endpoint, path};
+use crate::client::{Client, Endpoint, path};
 use crate::error::Error;
 use crate::output::{json, note, print, yaml};
 
@@ -27,10 +27,19 @@ use crate::output::{json, note, print, yaml};
 const DISCOVERY_TIMEOUT: Duration = Duration::from_secs(3);
 
 pub async fn run(cx: &Context, typed: &Ui) -> Result<(), Error> {
+    // The top serves the page of a cell, and holds the session.
+    let page = cx.client.cell().map_or_else(|| "/ui/#".to_owned(), |cell| format!("/ui/in/{cell}/#"));
+    let top = cx.client.cell().map(|_| Context {
+        client: Client::new(cx.client.endpoints().to_vec()),
+        project: cx.project.clone(),
+        context: cx.context.clone(),
+        ..*cx
+    });
+    let cx = top.as_ref().unwrap_or(cx);
     let caller: WhoAmI = cx.client.get("/v1/whoami").await?;
     require_page(cx).await?;
     if typed.link {
-        return print_link(cx).await;
+        return print_link(cx, &page).await;
     }
     let port = typed.port.unwrap_or(0);
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, port)).await.map_err(|error| Error::Failed {
@@ -40,13 +49,13 @@ pub async fn run(cx: &Context, typed: &Ui) -> Result<(), Error> {
     let address = listener.local_addr()?;
     let (guard, origin) = (Guard::new(address), format!("http://{address}"));
     let relay = Relay::new(endpoints(cx).await);
-    print(&format!("{}\n", link(&origin, &guard.printed_secret)))?;
+    print(&format!("{}\n", to_page(&link(&origin, &guard.printed_secret), &page)))?;
     note(&format!(
         "open this link to use the web page as `{}`. Keep the link private, and press Ctrl-C to stop",
         caller.name
     ));
     if !typed.no_browser {
-        browser::open(&link(&origin, &guard.launch_secret));
+        browser::open(&to_page(&link(&origin, &guard.launch_secret), &page));
     }
     tokio::select! {
         error = Proxy { guard, relay }.serve(listener) => Err(Error::failed(format!("cannot accept connections: {error}"))),
@@ -64,8 +73,14 @@ async fn require_page(cx: &Context) -> Result<(), Error> {
     }
 }
 
-async fn print_link(cx: &Context) -> Result<(), Error> {
-    let link: SignInLink = cx.client.write(Method::POST, "/v1/sign-in-links", &(), "holm ui --link").await?;
+fn to_page(link: &str, page: &str) -> String {
+    link.replacen("/ui/#", page, 1)
+}
+
+async fn print_link(cx: &Context, page: &str) -> Result<(), Error> {
+    let mut link: SignInLink =
+        cx.client.write(Method::POST, "/v1/sign-in-links", &(), "holm ui --link").await?;
+    link.url = to_page(&link.url, page);
     match cx.output.format {
         Format::Json => return print(&json(&link)),
         Format::Yaml => return print(&yaml(&link)),

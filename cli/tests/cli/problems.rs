@@ -110,6 +110,16 @@ const CELLS: &[Case] = &[
         cure: &[InCell("vm delete far")],
     },
     Case {
+        cause: &[
+            Shell(
+                "echo '{version: 1, name: shop, images: [debian], vms: [{name: big, image: debian, memory: 512G, disk: 1G}]}' >site.yaml",
+            ),
+            Holm("rollout start -f @/site.yaml --ignore-plan"),
+        ],
+        problems: &[("rollout-failed", "cell berlin has a failed rollout", true)],
+        cure: &[Holm("rollout resume --skip-failed")],
+    },
+    Case {
         cause: &[InCell("dev down --keep")],
         problems: &[("cell-down", "cell berlin is unreachable", true)],
         cure: &[InCell("dev up")],
@@ -172,8 +182,8 @@ fn every_kind_has_a_case() {
     let cases = [HOST, VMS, CELLS, NODES, POWER].into_iter().flatten();
     let covered: BTreeSet<_> = cases.flat_map(|case| case.problems).map(|problem| problem.0).collect();
     let all = holm_api::check::AlertKind::ALL.iter().map(|kind| kind.as_str());
-    // It needs DRBD, so the lab's proof `no-kvm` has its case.
-    assert_eq!(Vec::from_iter(all.filter(|kind| !covered.contains(kind))), ["vm-unprotected"]);
+    // The first needs DRBD, so the lab's proof `no-kvm` has its case. The second needs a restored top.
+    assert_eq!(Vec::from_iter(all.filter(|kind| !covered.contains(kind))), ["vm-unprotected", "cell-ahead"]);
 }
 
 #[test]

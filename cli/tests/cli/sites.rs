@@ -1,8 +1,15 @@
 //! Site files, with real daemons and simulated guests.
 
+mod evidence;
 mod generated;
+mod inputs;
+mod planning;
+mod remote;
 mod rollouts;
 mod slow_link;
+mod undo;
+mod wanted;
+mod whole;
 
 use std::fs;
 

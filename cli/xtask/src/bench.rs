@@ -23,6 +23,7 @@ mod openstack;
 mod placement;
 mod report;
 mod repository;
+mod site_files;
 mod sites;
 mod storage_file;
 mod tls;
@@ -90,6 +91,8 @@ enum Part {
     Cells,
     /// `holm diff` of 1,000 VMs, and the plan of a rollout to 500 simulated cells.
     Sites,
+    /// `holm diff` of 2,000 images, and the memory for refusing nested lists of 2 MB.
+    SiteFiles,
     /// Real guests and their shims.
     Guests,
     /// Imports of images, compared with `cp` and `qemu-img convert`.
@@ -283,6 +286,10 @@ fn measure(programs: &Programs, arguments: &Arguments, report: &mut Report) -> a
             measure(&cluster, report)?;
             cluster.down()?;
         }
+    }
+    if arguments.wants(Part::SiteFiles) {
+        eprintln!("one daemon, large site files");
+        site_files::measure(programs, parent, report)?;
     }
     if arguments.wants(Part::Backup) {
         eprintln!("one daemon with many VMs, and its backup");

@@ -45,6 +45,9 @@ pub struct Cell {
     /// Rollouts and pushes of images can select cells by these.
     #[serde(default)]
     pub labels: BTreeMap<String, String>,
+    /// The wanted and the present revision of each site file that was rolled out to the cell.
+    #[serde(default)]
+    pub sites: Vec<crate::rollout::CellSite>,
     pub joined_at: Timestamp,
     pub revision: u64,
 }
@@ -107,7 +110,37 @@ pub struct Top {
     pub cell: String,
     /// Addresses of the top's REST API.
     pub addresses: Vec<String>,
+    /// Whether this cell has yet to replace its secret for the top after `POST /v1/access/rotate`. Null before cluster
+    /// version 8, where a rotation keeps the secret.
+    #[serde(default)]
+    pub needs_new_secret: Option<bool>,
     pub revision: u64,
+}
+
+/// The further addresses at which cells look for this cluster, their top.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct CellStandby {
+    /// At most 8 DNS names or IP addresses, each as `HOST` or `HOST:PORT`. The default port is 7460.
+    pub addresses: Vec<String>,
+}
+
+/// Body of `POST /v1/top/reconnect`.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct ReconnectTop {
+    /// A node of the top, as `HOST` or `HOST:PORT`. The default port is 7460.
+    pub address: String,
+    /// A join token for cells. It is needed if the top and this cell no longer recognise each other.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub token: Option<String>,
+}
+
+/// Hides the token from logs.
+impl std::fmt::Debug for ReconnectTop {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("ReconnectTop").field("address", &self.address).finish_non_exhaustive()
+    }
 }
 
 /// Body of `PUT /v1/top`.

@@ -12,6 +12,8 @@ use crate::time::Timestamp;
 
 /// A property of the first image from an OVA or a backup from Proxmox: the names of the other images, separated by commas.
 pub const OVA_DISKS: &str = "ova_disks";
+/// A property of the same image: the SHA-256 of the whole archive.
+pub const ARCHIVE_SHA256: &str = "archive_sha256";
 /// Properties of the same image: the size of the VM that the OVA describes.
 pub const OVA_VCPUS: &str = "ova_vcpus";
 pub const OVA_MEMORY_MIB: &str = "ova_memory_mib";

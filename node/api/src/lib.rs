@@ -49,6 +49,7 @@ pub mod quota;
 pub mod reachability;
 pub mod rebalance;
 pub mod reboot;
+pub mod remote;
 pub mod replication;
 pub mod resize;
 pub mod restore;

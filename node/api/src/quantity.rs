@@ -85,6 +85,31 @@ pub fn bits_per_s(text: &str) -> Result<u64, String> {
     if rate >= 1.0 { Ok(rate.round() as u64) } else { Err(forms()) }
 }
 
+/// Reads a rate in bytes, such as `500K` or `2 MiB/s`, or in bits, such as `10Mbit`. A bare number counts bytes.
+///
+/// # Errors
+/// A sentence that names the accepted forms.
+pub fn bytes_per_s(text: &str) -> Result<u64, String> {
+    match bits_per_s(text) {
+        Ok(bits) if (1..u64::MAX).contains(&bits) => Ok(bits.div_ceil(8)),
+        _ => size(text.trim().trim_end_matches("/s"), 1)
+            .map_err(|error| format!("{error}. For bits per second, write `10Mbit`")),
+    }
+}
+
+/// A warning for a rate such as `10Mb/s`, which usually means bits, but which [`bytes_per_s`] reads as bytes.
+pub fn rate_warning(text: &str) -> Option<String> {
+    let text = text.trim();
+    let (number, unit, _) = leading(text);
+    let prefix = unit.strip_suffix('b')?.to_uppercase();
+    matches!(prefix.as_str(), "K" | "M" | "G").then(|| {
+        format!(
+            "`{text}` is read as {number} {prefix}iB per second. For bits, write `{number}{prefix}bit`. \
+             For bytes, write `{number}{prefix}`"
+        )
+    })
+}
+
 /// Splits `text` into its leading number, the word behind it, and the rest.
 fn leading(text: &str) -> (&str, &str, &str) {
     let split = |text: &'_ str, belongs: fn(char) -> bool| text.find(|c| !belongs(c)).unwrap_or(text.len());

@@ -1,13 +1,19 @@
 //! Rollouts of a site file to many cells, the labels of cells, and the images that cells get in advance.
 
+mod plan;
+mod wanted;
+
 use std::collections::BTreeMap;
+use std::ops::Not;
 
 pub use holm_model::rollout::RolloutState;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+pub use self::plan::{CellPlan, PlanGroup, RolloutPlan};
+pub use self::wanted::{CellSite, CellSiteState, RolloutVariables, VariablesQuery};
 use crate::scheduling::{Requirement, Term};
-use crate::site::{ApplyOptions, SitePlan, SiteSource, Stage};
+use crate::site::{ApplyOptions, SiteSource, Stage};
 use crate::time::Timestamp;
 
 /// Body of `POST /v1/rollouts` and `POST /v1/rollout-plan`.
@@ -38,6 +44,12 @@ pub struct StartRollout {
     /// The time zone of the window. The default is that of each cell's host.
     #[serde(default)]
     pub time_zone: Option<String>,
+    /// After the last wave, also gives the file to each cell that joins or begins to meet the selector.
+    #[serde(default, skip_serializing_if = "Not::not")]
+    pub follow: bool,
+    /// Drops the stored variables of the cells. Otherwise they stay in effect when you omit `cells`.
+    #[serde(default, skip_serializing_if = "Not::not")]
+    pub reset: bool,
 }
 
 /// One cell with its own variables. The variables `window` and `time_zone` also replace those of the rollout.
@@ -49,37 +61,17 @@ pub struct RolloutRow {
     pub variables: BTreeMap<String, String>,
 }
 
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-pub struct RolloutPlan {
-    pub site: String,
-    pub cells: Vec<CellPlan>,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-pub struct CellPlan {
-    pub cell: String,
-    pub wave: u32,
-    /// The cell's own plan. Null if it gave none.
-    pub plan: Option<SitePlan>,
-    /// Whether the cell did not respond.
-    pub is_away: bool,
-    /// Why there is no plan.
-    pub problem: Option<String>,
-}
-
-impl CellPlan {
-    /// Why the cell would fail.
-    pub fn obstacles(&self) -> Vec<String> {
-        let of_plan = self.plan.iter().flat_map(|plan| plan.obstacles.clone());
-        of_plan.chain(self.problem.clone().filter(|_| !self.is_away)).collect()
-    }
-}
-
 /// The release of a site file to cells.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Rollout {
     /// Its number.
     pub id: String,
+    /// Unlike the number, this is never used again, even by a restored top. Null if it began before cluster version 8.
+    #[serde(default)]
+    pub uuid: Option<String>,
+    /// Whether cells that join or begin to meet its selector also get the file.
+    #[serde(default)]
+    pub follow: bool,
     /// The name in the site file.
     pub site: String,
     pub project: String,
@@ -107,6 +99,9 @@ pub struct RolloutCell {
     pub stage: Stage,
     pub message: String,
     pub warnings: Vec<String>,
+    /// Why the cell's success does not show that the changed VMs work. Null if it does, or before the check.
+    #[serde(default)]
+    pub unproven: Option<String>,
 }
 
 /// Body of `POST /v1/rollouts/{rollout}/resume`.
@@ -117,12 +112,18 @@ pub struct ResumeRollout {
     pub skip_failed: bool,
 }
 
-/// Body of `POST /v1/rollouts/{rollout}/undo`.
+/// Body of `POST /v1/rollouts/{rollout}/undo` and `POST /v1/rollouts/{rollout}/undo-plan`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct UndoRollout {
     /// Makes the cells ignore their windows.
     pub now: bool,
+    /// Begins even if a cell's plan has obstacles. Such a cell fails, and the others return.
+    #[serde(skip_serializing_if = "Not::not")]
+    pub ignore_plan: bool,
+    /// Lets a cell return although the data of a deleted or replaced disk is gone.
+    #[serde(skip_serializing_if = "Not::not")]
+    pub accept_data_loss: bool,
 }
 
 /// Body of `PATCH /v1/cells/{cell}/labels`.

@@ -63,6 +63,9 @@ pub struct SitePlan {
     pub changes: Vec<SiteChange>,
     /// The number of existing records that the file would begin to own.
     pub adopted: usize,
+    /// Whether the plan prunes VMs, and keeps none of the file's existing VMs.
+    #[serde(default)]
+    pub deletes_all_vms: bool,
     /// Why an application with these options would be refused. Empty if it would begin.
     pub obstacles: Vec<String>,
     /// Why the cluster could not lose any one node afterwards. Empty if it could, and if no VM changes.
@@ -88,6 +91,9 @@ pub struct SiteChange {
     pub effect: Effect,
     /// Whether the cluster's value was changed after the file had set it.
     pub is_local_edit: bool,
+    /// Whether a rollout that the cell has missed allows this change, so that it needs no option.
+    #[serde(default)]
+    pub is_approved: bool,
     /// Why the change does not fit, or is refused.
     pub reason: Option<String>,
 }
@@ -140,6 +146,7 @@ impl SiteChange {
                 let how = if self.action == Action::Create { "deleted or renamed" } else { "changed" };
                 format!("was {how} in the cluster. Add --keep-edits or --revert-edits, or change the file")
             }
+            _ if self.is_approved => return None,
             (Action::Delete, _) if !options.prune => {
                 "is no longer in the file. To delete it, add --prune".to_owned()
             }
@@ -221,13 +228,20 @@ pub struct Link {
 
 /// One record of a section in words, such as `security group` for `security_groups`.
 pub fn noun(section: &str) -> String {
-    if section == "vms" { "VM".to_owned() } else { section.trim_end_matches('s').replace('_', " ") }
+    match section {
+        "vms" => "VM".to_owned(),
+        "backup_repositories" => "backup repository".to_owned(),
+        _ => section.trim_end_matches('s').replace('_', " "),
+    }
 }
 
 /// The record with this key in words, such as `VM db`.
 pub fn label(key: &str) -> String {
     match key.split_once('/') {
-        Some((section, name)) if section != "link" => format!("{} {name}", noun(section)),
-        _ => "the link".to_owned(),
+        Some((section @ ("link" | "policy" | "scheduler" | "alert_policy"), _)) => {
+            format!("the {}", noun(section))
+        }
+        Some((section, name)) => format!("{} {name}", noun(section)),
+        None => key.to_owned(),
     }
 }

@@ -8,7 +8,6 @@ use holm_api::text::count;
 use holm_api::{AccessMode, Health, Node, Role};
 use holm_model::alert::AlertKind;
 
-use crate::lists::{each_or_ok, listed};
 use crate::observations::Observations;
 
 /// Clocks further apart than this make ages and time-outs wrong. `Date` has whole seconds.
@@ -207,30 +206,6 @@ pub fn clocks(observed: &Observations) -> Finding {
         return Finding::new("clocks", Level::Note, message);
     }
     Finding::new("clocks", Level::Ok, "within 2 s of each other")
-}
-
-/// Cells that do not answer. A cluster without cells has no such line.
-pub fn cells(observed: &Observations) -> Vec<Finding> {
-    let away = observed.cells.iter().filter(|cell| !cell.up).map(|cell| {
-        let (name, since) = (&cell.name, observed.now.age(&cell.up_changed_at));
-        let message = format!(
-            "{name} has been disconnected for {since}. Its VMs keep running, and it reconnects \
-             automatically. If it is permanently lost, run `holm cell remove {name}`"
-        );
-        Finding::new("cells", Level::Wrong, message).about(AlertKind::CellDown, name)
-    });
-    let silent: Vec<_> = observed
-        .cells
-        .iter()
-        .filter(|it| it.up && it.problems.is_none())
-        .map(|it| it.name.as_str())
-        .collect();
-    let message = format!("the problems in {} are unknown. Upgrade the top and its cells", listed(&silent));
-    let away = away.chain((!silent.is_empty()).then(|| Finding::unknown("cells", Level::Note, message)));
-    match observed.cells.len() {
-        0 => Vec::new(),
-        all => each_or_ok("cells", away.collect(), format!("{} connected", count(all, "cell"))),
-    }
 }
 
 /// An open cluster works as configured, so it is a note.

@@ -2,7 +2,7 @@
 
 use holm_api::check::{Finding, Level};
 
-use crate::cluster::{access, cells, clocks, leader, membership, quorum, states, versions};
+use crate::cluster::{access, clocks, leader, membership, quorum, states, versions};
 use crate::nodes::{conditions, endpoints, hypervisors, limits, nodes, without_smart_data};
 use crate::observations::Observations;
 use crate::vms::vms;
@@ -35,7 +35,7 @@ pub fn all(observed: &Observations) -> Vec<Finding> {
     findings.extend(crate::backups::all(observed));
     findings.extend(crate::snapshots::failing_schedules(observed));
     findings.extend(access(observed));
-    findings.extend(cells(observed));
+    findings.extend(crate::cells::all(observed));
     findings.extend(
         observed.warnings.iter().map(|warning| Finding::new("scheduler", Level::Note, warning.clone())),
     );

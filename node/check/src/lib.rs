@@ -3,6 +3,7 @@
 
 mod alerts;
 mod backups;
+mod cells;
 mod cluster;
 mod disks;
 mod evaluate;

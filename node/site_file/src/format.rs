@@ -1,6 +1,8 @@
 //! The keys of a site file. Each has the name of the API's field without its unit, and takes the CLI's units.
 
-use Shape::{BitRate, Choice, Duration, File, Flag, List, Map, Pairs, Size, Text, Whole};
+mod config;
+
+use Shape::{BitRate, ByteRate, Choice, Duration, File, Flag, List, Map, Pairs, Size, Text, Whole};
 use holm_api::quantity::{GIB, MIB};
 
 pub const VERSION: &str = "1";
@@ -12,11 +14,16 @@ pub enum Shape {
     Whole,
     /// In these many bytes.
     Size(u64),
+    /// In seconds.
     Duration,
+    Milliseconds,
     BitRate,
+    ByteRate,
     Choice(&'static [&'static str]),
     /// The path of a file, whose text is the value.
     File,
+    /// The path of a file, whose only line is the value.
+    SecretFile,
     List(&'static Shape),
     /// Keys that the user chooses.
     Pairs,
@@ -46,6 +53,8 @@ pub struct Field {
     pub is_open: bool,
     /// Whether an empty or false value differs from none.
     pub keeps_empty: bool,
+    /// Whether plans and exports must hide the value.
+    pub is_secret: bool,
     pub default: &'static str,
 }
 
@@ -65,6 +74,7 @@ const fn field(key: &'static str, shape: Shape, help: &'static str) -> Field {
         is_required: false,
         is_open: false,
         keeps_empty: false,
+        is_secret: false,
         default: "",
     }
 }
@@ -94,6 +104,10 @@ impl Field {
         Self { keeps_empty: true, ..self }
     }
 
+    const fn secret(self) -> Self {
+        Self { is_secret: true, ..self }
+    }
+
     const fn or(self, default: &'static str) -> Self {
         Self { default, ..self }
     }
@@ -103,7 +117,7 @@ const TEXTS: Shape = List(&Text);
 const NAME: Field = field("name", Text, "The name, which is unique within its section.").required().initial();
 
 const LINK: &[Field] = &[
-    field("bandwidth", Size(1), "Bytes per second for backups and images together, such as 500K.")
+    field("bandwidth", ByteRate, "The limit for backups and images together, such as 500K or 4Mbit.")
         .api("bandwidth_bytes_per_s"),
     field("window", Text, "The time of day for these transfers, such as 22:00-06:00."),
     field("time_zone", Text, "The time zone of the window.").or("UTC"),
@@ -236,12 +250,13 @@ const VM: &[Field] = &[
     field("ssh_keys", TEXTS, "Public keys that may log in.").fixed().open(),
     field("keypairs", TEXTS, "Key pairs that may log in.").initial(),
     field("user_data", Text, "Text for cloud-init. Put secrets into `user_data_file` instead.")
+        .secret()
         .fixed()
         .open(),
     field("user_data_file", File, "A file with the user data, relative to this one.")
         .api("user_data")
         .initial(),
-    field("password_hash", Text, "The hash of its console password.").fixed().open(),
+    field("password_hash", Text, "The hash of its console password.").secret().fixed().open(),
     field("tags", TEXTS, "Its tags."),
     field("metadata", Pairs, "Pairs for your own use."),
     field("protected", Flag, "Refuses its deletion and its rebuild."),
@@ -277,6 +292,13 @@ const BACKUP_SCHEDULE: &[Field] = &[
 pub const SECTIONS: &[Section] = &[
     Section { key: "link", is_list: false, fields: LINK },
     Section { key: "images", is_list: true, fields: IMAGE },
+    Section { key: "backup_repositories", is_list: true, fields: config::REPOSITORY },
+    Section { key: "policy", is_list: false, fields: config::POLICY },
+    Section { key: "scheduler", is_list: false, fields: config::SCHEDULER },
+    Section { key: "alert_policy", is_list: false, fields: config::ALERT_POLICY },
+    Section { key: "alert_targets", is_list: true, fields: config::ALERT_TARGET },
+    Section { key: "flavors", is_list: true, fields: config::FLAVOR },
+    Section { key: "server_groups", is_list: true, fields: config::SERVER_GROUP },
     Section { key: "networks", is_list: true, fields: NETWORK },
     Section { key: "security_groups", is_list: true, fields: SECURITY_GROUP },
     Section { key: "volumes", is_list: true, fields: VOLUME },

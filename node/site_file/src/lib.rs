@@ -8,16 +8,27 @@
 //!
 //! One table in `format` drives the reader, the export, the comparison and the JSON Schema.
 
+mod approvals;
+mod config;
+mod differences;
 mod format;
+mod lists;
+mod ordering;
+mod ownership;
 mod plan;
 mod read;
 mod records;
+pub mod reverse;
+mod scalar;
 mod schema;
 mod steps;
 mod write;
 mod yaml;
 
-pub use self::plan::{Live, Plan, just_created, plan};
+pub use self::approvals::{Approval, ApprovalKind, approvals, approves_restart, still_wanted};
+pub use self::config::{Config, ConfigKind, ConfigStep, Removal};
+pub use self::ownership::{just_created, local_edits};
+pub use self::plan::{Live, Plan, plan};
 pub use self::read::{Parsed, read};
 pub use self::records::{Declared, FILE_BYTES_MAX, FileError, Record, Site, SiteImage, SiteVm};
 pub use self::schema::schema;

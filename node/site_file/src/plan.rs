@@ -4,18 +4,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use holm_api::site::{Action, ApplyOptions, Effect, LocalEdits, SiteChange, label};
-use holm_model::secret::Digest;
+use holm_api::site::{Action, ApplyOptions, Effect, Link, LocalEdits, SiteChange, label};
 use holm_model::site::Owned;
 
-use crate::format::Role;
+use crate::differences::{Differences, is_emptied};
 use crate::steps::{self, Step};
-use crate::write::{Setting, settings};
-use crate::{Declared, Record, Site, SiteVm};
-
-/// The recorded digest of a setting that is being changed. Its value in the cluster is then never a local edit.
-const CHANGING: u64 = 0;
-const SHOWN_CHARS_MAX: usize = 300;
+use crate::write::settings;
+use crate::{Declared, Record, Removal, Site, ordering};
 
 /// A record of the cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -37,6 +32,8 @@ pub struct Plan {
     pub owned: BTreeMap<String, Owned>,
     /// The existing records that the file does not own yet.
     pub adopted: Vec<String>,
+    /// Whether VMs are pruned, and none of the existing VMs of the file stays.
+    pub deletes_all_vms: bool,
     pub warnings: Vec<String>,
 }
 
@@ -48,39 +45,51 @@ pub fn plan(
     options: ApplyOptions,
     keeps_images: bool,
 ) -> Plan {
-    let mut plan = Plan::default();
+    let mut plan = Plan { warnings: site.warnings.clone(), ..Plan::default() };
     let keeps_edits = options.local_edits == LocalEdits::Keep;
     let mut declared = BTreeSet::new();
     for wanted in &site.records {
         let key = wanted.record.key();
         match live.get(&key) {
-            Some(live) => plan.update(&key, wanted, live, owned.get(&key), keeps_edits),
+            Some(live) => plan.update(&wanted.record, Some(wanted.line), live, owned.get(&key), keeps_edits),
             None => plan.create(&key, wanted, owned.get(&key), keeps_edits),
         }
         declared.insert(key);
     }
     for (key, before) in owned.iter().filter(|(key, _)| !declared.contains(*key)) {
-        if let Some(live) =
-            live.get(key).filter(|live| Some(&live.id) == before.id.as_ref() && live.foreign.is_none())
-        {
-            plan.prune(key, live, before, keeps_images);
-        } else if before.id.is_none() && live.contains_key(key) {
-            plan.warnings.push(format!(
-                "{} stays, although an interrupted application may have created it",
-                label(key)
-            ));
-        }
+        let Some(live) = live.get(key) else { continue };
+        let why = match (&before.id, &live.foreign) {
+            (None, _) => "although an interrupted application may have created it".to_owned(),
+            (_, Some(why)) => format!("because {why}"),
+            (Some(id), None) if *id != live.id => {
+                "because it only has the name of a record that the file owned. Delete it by hand if you do not need it".to_owned()
+            }
+            (Some(_), None) => {
+                match &live.record {
+                    // The link always exists, so a file without it asks for its defaults.
+                    Record::Link(link) if *link != Link::default() => {
+                        plan.update(&Record::Link(Link::default()), None, live, Some(before), keeps_edits)
+                    }
+                    _ => plan.prune(site, key, live, before, keeps_images),
+                }
+                continue;
+            }
+        };
+        plan.warnings.push(format!("{} is no longer in the file, but stays, {why}", label(key)));
     }
-    plan.steps.sort_by_key(Step::rank);
+    plan.deletes_all_vms =
+        plan.changes.iter().any(|it| it.action == Action::Delete && it.record.starts_with("vms/"))
+            && !declared.iter().any(|key| key.starts_with("vms/") && live.contains_key(key));
+    ordering::sort(&mut plan.steps);
     plan
 }
 
-/// The ownership of a record whose creation may have further steps.
-pub fn just_created(id: String, wanted: &Record) -> Owned {
-    Owned { id: Some(id), settings: settings(wanted).into_keys().map(|name| (name, CHANGING)).collect() }
-}
-
 impl Plan {
+    /// Why the plan cannot be carried out with `options` and its approvals.
+    pub fn obstacles(&self, options: ApplyOptions) -> Vec<String> {
+        self.changes.iter().filter_map(|change| change.obstacle(options)).collect()
+    }
+
     fn create(&mut self, key: &str, wanted: &Declared, before: Option<&Owned>, keeps_edits: bool) {
         // A cell evicts images by itself.
         let deleted = before.filter(|it| it.id.is_some() && !matches!(wanted.record, Record::Image(_)));
@@ -99,70 +108,33 @@ impl Plan {
 
     fn update(
         &mut self,
-        key: &str,
-        wanted: &Declared,
+        wanted: &Record,
+        line: Option<usize>,
         live: &Live,
         before: Option<&Owned>,
         keeps_edits: bool,
     ) {
-        let (new, old) = (settings(&wanted.record), settings(&live.record));
-        let base = before.filter(|it| it.id.is_some()).map(|it| &it.settings);
-        let mut owned = Owned { id: Some(live.id.clone()), settings: BTreeMap::new() };
-        let mut changes = Vec::new();
-        for name in BTreeSet::from_iter(new.keys().chain(old.keys())) {
-            let (to, from) = (new.get(name), old.get(name));
-            let field = to.or(from).expect("the name is from one of them").field;
-            if to.is_none() && field.is_open {
-                continue;
-            }
-            if text(to) == text(from) {
-                owned.settings.extend(to.map(|_| (name.clone(), digest(to))));
-                continue;
-            }
-            let left =
-                base.and_then(|base| base.get(name).copied().or((!field.is_open).then(|| digest(None))));
-            let is_local_edit = left.is_some_and(|left| left != CHANGING && left != digest(from));
-            let shown = |it: Option<&Setting>| {
-                it.filter(|it| name != "user_data" && name != "password_hash" && !it.text.is_empty())
-                    .map(|it| shortened(&it.text))
-            };
-            let (action, effect, reason) = classify(name, field.role, &wanted.record, live);
-            let setting = Some(name.clone());
-            let change = SiteChange {
-                action,
-                effect,
-                reason,
-                setting,
-                from: shown(from),
-                to: shown(to),
-                is_local_edit,
-                ..change(key, Some(wanted.line))
-            };
-            changes.push((change, left));
+        let key = wanted.key();
+        let mut found = Differences::between(wanted, live, before, keeps_edits);
+        if let Some(setting) = self.disturbed_setting(wanted, &found.changed) {
+            found.expect_side_effect(setting);
         }
-        // One request sets all settings of these records.
-        let is_whole = matches!(wanted.record, Record::Link(_) | Record::BackupSchedule(_));
-        let keeps_all = is_whole && changes.iter().any(|(change, _)| change.is_local_edit);
-        let mut changed = BTreeSet::new();
-        for (change, left) in &mut changes {
-            let name = change.setting.clone().unwrap_or_default();
-            if keeps_edits && (change.is_local_edit || keeps_all) {
-                (change.action, change.effect, change.reason) = (Action::Keep, Effect::Live, None);
-                owned.settings.extend(left.map(|left| (name, left)));
-            } else {
-                owned.settings.insert(name.clone(), CHANGING);
-                changed.insert(name);
-            }
-        }
-        let mut changes: Vec<SiteChange> = changes.into_iter().map(|(change, _)| change).collect();
+        let Differences { target, mut changes, changed, owned, keeps_protection } = found;
+        let mut owned = Owned { id: Some(live.id.clone()), settings: owned };
+        changes.iter_mut().for_each(|change| (change.record, change.line) = (key.clone(), line));
         if let Some(why) = &live.foreign {
             changes
                 .iter_mut()
                 .for_each(|change| (change.effect, change.reason) = (Effect::Refused, Some(why.clone())));
             return self.changes.extend(changes);
         }
-        self.expect_side_effects(&wanted.record, &changed, &changes, &mut owned);
-        if is_protected(&live.record) && !changed.contains("protected") {
+        if keeps_protection {
+            self.warnings.push(format!(
+                "{} stays protected, because this file has not set its protection",
+                label(&key)
+            ));
+        }
+        if is_protected(&live.record) {
             changes
                 .iter_mut()
                 .filter(|it| matches!(it.action, Action::Replace | Action::Rebuild))
@@ -170,9 +142,10 @@ impl Plan {
         }
         if changes.iter().any(|change| change.action == Action::Replace) {
             // The new VM comes from the file alone.
+            let (new, old) = (settings(wanted), settings(&live.record));
             let omitted = ["user_data", "ssh_keys", "password_hash"]
                 .into_iter()
-                .find(|it| old.contains_key(*it) && !new.contains_key(*it));
+                .find(|it| old.contains_key(*it) && !new.contains_key(*it) && !is_emptied(wanted, it));
             let kept = changes.iter().find(|it| it.action == Action::Keep).and_then(|it| it.setting.clone());
             if let Some(lost) = omitted.map(str::to_owned).or(kept) {
                 let why = format!(
@@ -183,52 +156,39 @@ impl Plan {
                 }
             }
             changes.retain(|change| change.action == Action::Replace || change.is_local_edit);
-            self.steps.extend(steps::replace(&wanted.record, &live.record));
+            self.steps.extend([steps::delete(&live.record), steps::create(wanted)].concat());
             owned = Owned::default();
         } else {
             let restarts = changes.iter().any(|change| change.effect == Effect::Restart);
-            self.steps.extend(steps::update(&wanted.record, &live.record, &changed, restarts));
+            self.steps.extend(steps::update(&target, &live.record, &changed, restarts));
         }
-        self.adopted.extend(before.is_none().then(|| key.to_owned()));
-        self.owned.insert(key.to_owned(), owned);
+        self.adopted.extend(before.is_none().then(|| key.clone()));
+        self.owned.insert(key, owned);
         self.changes.extend(changes);
     }
 
-    /// Marks the settings that other steps may disturb, so that the next plan repairs them.
-    fn expect_side_effects(
-        &self,
-        wanted: &Record,
-        changed: &BTreeSet<String>,
-        changes: &[SiteChange],
-        owned: &mut Owned,
-    ) {
-        let disturbed = match wanted {
-            Record::Vm(_) if changed.contains("networks") => "publish",
-            Record::BackupSchedule(it)
-                if it
-                    .vms
-                    .iter()
-                    .any(|vm| self.owned.get(&format!("vms/{vm}")).is_some_and(|it| it.id.is_none())) =>
-            {
-                "vms"
-            }
-            _ => return,
-        };
-        if !changes
-            .iter()
-            .any(|change| change.action == Action::Keep && change.setting.as_deref() == Some(disturbed))
-        {
-            owned.settings.insert(disturbed.to_owned(), CHANGING);
+    /// The setting that the steps for other settings or records may change.
+    fn disturbed_setting(&self, wanted: &Record, changed: &BTreeSet<String>) -> Option<&'static str> {
+        let is_new = |vm: &String| self.owned.get(&format!("vms/{vm}")).is_some_and(|it| it.id.is_none());
+        match wanted {
+            Record::Vm(_) if changed.contains("networks") => Some("publish"),
+            Record::BackupSchedule(it) if it.vms.iter().any(is_new) => Some("vms"),
+            _ => None,
         }
     }
 
-    fn prune(&mut self, key: &str, live: &Live, before: &Owned, keeps_images: bool) {
+    fn prune(&mut self, site: &Site, key: &str, live: &Live, before: &Owned, keeps_images: bool) {
         let effect = match &live.record {
             Record::Volume(_) => {
                 return self
                     .warnings
                     .push(format!("{} is no longer in the file, and stays with its data", label(key)));
             }
+            Record::Config(it) => match it.removal(site) {
+                Removal::Needed => Effect::Live,
+                Removal::Unneeded => return,
+                Removal::Stays(warning) => return self.warnings.push(warning),
+            },
             Record::Link(_) => return,
             Record::Image(_) if keeps_images => return,
             // VMs get this network without naming it.
@@ -255,61 +215,9 @@ fn is_protected(record: &Record) -> bool {
 }
 
 fn refuse_as_protected(change: &mut SiteChange) {
-    (change.effect, change.reason) =
-        (Effect::Refused, Some("the VM is protected. Remove `protected` from it first".to_owned()));
-}
-
-fn classify(setting: &str, role: Role, wanted: &Record, live: &Live) -> (Action, Effect, Option<String>) {
-    let refused = |why: &str| (Action::Update, Effect::Refused, Some(why.to_owned()));
-    match (wanted, &live.record) {
-        (Record::Vm(new), Record::Vm(old)) => match setting {
-            _ if role == Role::Fixed => (Action::Replace, Effect::DestroysData, None),
-            "disk" if new.request.disk_gib < old.request.disk_gib => {
-                (Action::Replace, Effect::DestroysData, None)
-            }
-            "image" => (Action::Rebuild, Effect::DestroysData, None),
-            _ if live.is_on && needs_restart(setting, new, old) => (Action::Update, Effect::Restart, None),
-            _ => (Action::Update, Effect::Live, None),
-        },
-        (Record::Image(_), _) if role == Role::Fixed => {
-            refused("an image never changes its data. Give the new one another name")
-        }
-        _ if role == Role::Fixed => {
-            refused("this cannot change in an existing record. Declare a new one with another name")
-        }
-        (Record::Volume(new), Record::Volume(old)) if new.size_gib < old.size_gib => {
-            refused("a volume can only grow")
-        }
-        _ => (Action::Update, Effect::Live, None),
-    }
-}
-
-/// Only the VM's node has the exact headroom of a guest. These are its bounds for a guest that started at the present size.
-fn needs_restart(setting: &str, new: &SiteVm, old: &SiteVm) -> bool {
-    let (new, old) = (&new.request, &old.request);
-    match setting {
-        "vcpus" => {
-            new.vcpus.zip(old.vcpus).is_some_and(|(new, old)| new < old || new > old.saturating_mul(4).max(8))
-        }
-        "memory" => new.memory_mib.zip(old.memory_mib).is_some_and(|(new, old)| {
-            new < old || new > old.saturating_mul(8).max(16 << 10) || !(new - old).is_multiple_of(128)
-        }),
-        "copies" => new.copies > old.copies,
-        _ => old.networks.iter().flatten().any(|port| steps::is_address_of(setting, &port.network)),
-    }
-}
-
-fn text(setting: Option<&Setting>) -> &str {
-    setting.map_or("", |setting| &setting.text)
-}
-
-fn digest(setting: Option<&Setting>) -> u64 {
-    let digest = Digest::of(text(setting).as_bytes());
-    u64::from_le_bytes(*digest.0.first_chunk().expect("a digest has 32 bytes")).max(CHANGING + 1)
-}
-
-fn shortened(text: &str) -> String {
-    text.char_indices()
-        .nth(SHOWN_CHARS_MAX)
-        .map_or_else(|| text.to_owned(), |(end, _)| format!("{}…", &text[..end]))
+    let name = change.record.trim_start_matches("vms/");
+    let why = format!(
+        "the VM is protected. Remove its protection in a separate step first, for example with `holm vm set {name} --unprotect`"
+    );
+    (change.effect, change.reason) = (Effect::Refused, Some(why));
 }

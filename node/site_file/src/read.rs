@@ -1,5 +1,7 @@
 //! Reads a site file. Variables are filled into values after parsing, so they cannot change the structure.
 
+mod variables;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use holm_api::quantity;
@@ -7,10 +9,11 @@ use serde::de::DeserializeOwned;
 use serde_json::{Map, Value as Json};
 
 use crate::format::{self, Field, SECTIONS, Section, Shape};
+use crate::scalar::{scalar, secret_line};
 use crate::yaml::{self, Entry, Node, TEXT_BYTES_MAX, Value};
-use crate::{Declared, FILE_BYTES_MAX, FileError, Record, Site, SiteVm};
+use crate::{Config, ConfigKind, Declared, FILE_BYTES_MAX, FileError, Record, Site, SiteVm};
 
-const HEAD_KEYS: [&str; 4] = ["version", "name", "project", "variables"];
+const HEAD_KEYS: [&str; 5] = ["version", "name", "renamed_from", "project", "variables"];
 
 /// A file that can be read with several sets of variables.
 pub struct Parsed {
@@ -25,6 +28,7 @@ struct Reader<'a> {
     used: BTreeSet<String>,
     load: &'a mut Load<'a>,
     text_bytes: usize,
+    warnings: Vec<String>,
 }
 
 /// Reads a file once.
@@ -78,16 +82,21 @@ impl Parsed {
         load: &mut Load<'_>,
     ) -> Result<(Site, Vec<String>), FileError> {
         let mut load = |path: &str| load(path);
-        let mut reader =
-            Reader { variables: self.defaults()?, used: BTreeSet::new(), load: &mut load, text_bytes: 0 };
+        let mut reader = Reader {
+            variables: self.defaults()?,
+            used: BTreeSet::new(),
+            load: &mut load,
+            text_bytes: 0,
+            warnings: Vec::new(),
+        };
         reader.used.extend(reader.variables.keys().cloned());
         reader.variables.extend(given.iter().map(|(name, value)| (name.clone(), Some(value.clone()))));
         let mut head = |key| self.find(key).map(|entry| reader.text(key, &entry.node)).transpose();
-        let (name, project) = (head("name")?, head("project")?);
+        let (name, renamed_from, project) = (head("name")?, head("renamed_from")?, head("project")?);
         let name = name.ok_or_else(|| {
             FileError::new(1, "the key `name` is missing. The cluster recognises the file by this name")
         })?;
-        let mut site = Site { name, project, records: Vec::new() };
+        let mut site = Site { name, renamed_from, project, ..Site::default() };
         let mut lines = BTreeMap::new();
         for (section, entry) in SECTIONS.iter().filter_map(|section| Some((section, self.find(section.key)?)))
         {
@@ -116,7 +125,22 @@ impl Parsed {
                 site.records.push(Declared { line: node.line, record });
             }
         }
+        site.warnings = std::mem::take(&mut reader.warnings);
         Ok((site, given.keys().filter(|name| !reader.used.contains(*name)).cloned().collect()))
+    }
+
+    /// The value of a key such as `name`, even if the records lack variables. None if it is missing or cannot be read.
+    pub fn head_value(&self, key: &str, given: &BTreeMap<String, String>) -> Option<String> {
+        let mut load = |_: &str| Err(String::new());
+        let mut reader = Reader {
+            variables: self.defaults().ok()?,
+            used: BTreeSet::new(),
+            load: &mut load,
+            text_bytes: 0,
+            warnings: Vec::new(),
+        };
+        reader.variables.extend(given.iter().map(|(name, value)| (name.clone(), Some(value.clone()))));
+        reader.text(key, &self.find(key)?.node).ok()
     }
 
     fn find(&self, key: &str) -> Option<&Entry> {
@@ -142,23 +166,7 @@ impl Parsed {
 
 impl Reader<'_> {
     fn record(&mut self, section: &Section, node: &Node) -> Result<Record, FileError> {
-        fn typed<T: DeserializeOwned>(json: Json, line: usize) -> Result<T, FileError> {
-            serde_json::from_value(json).map_err(|error| FileError::new(line, error.to_string()))
-        }
-        let (mut json, line) = (self.map(section.key, section.fields, node)?, node.line);
-        Ok(match section.key {
-            "link" => Record::Link(typed(json.into(), line)?),
-            "images" => Record::Image(typed(json.into(), line)?),
-            "networks" => Record::Network(typed(json.into(), line)?),
-            "security_groups" => Record::SecurityGroup(typed(json.into(), line)?),
-            "volumes" => Record::Volume(typed(json.into(), line)?),
-            "backup_schedules" => Record::BackupSchedule(typed(json.into(), line)?),
-            _ => Record::Vm(Box::new(SiteVm {
-                snapshot_schedule: typed(json.remove("snapshot_schedule").into(), line)?,
-                readiness: typed(json.remove("readiness").into(), line)?,
-                request: typed(json.into(), line)?,
-            })),
-        })
+        typed_record(section.key, self.map(section.key, section.fields, node)?, node.line)
     }
 
     fn map(&mut self, key: &str, fields: &[Field], node: &Node) -> Result<Map<String, Json>, FileError> {
@@ -204,14 +212,22 @@ impl Reader<'_> {
                 };
                 entries(key, node)?.iter().map(pair).collect::<Result<_, _>>().map(Json::Object)
             }
-            (Shape::File, _) => {
+            (Shape::File | Shape::SecretFile, _) => {
                 let path = self.text(key, node)?;
                 let text = (self.load)(&path)
+                    .and_then(|text| if matches!(shape, Shape::File) { Ok(text) } else { secret_line(&text) })
                     .map_err(|cause| FileError::new(node.line, format!("cannot read {path}: {cause}")))?;
                 self.count(node.line, text.len()).map(|()| Json::String(text))
             }
-            _ => scalar(shape, self.text(key, node)?)
-                .map_err(|cause| FileError::new(node.line, format!("{key}: {cause}"))),
+            _ => {
+                let text = self.text(key, node)?;
+                if matches!(shape, Shape::ByteRate)
+                    && let Some(warning) = quantity::rate_warning(&text)
+                {
+                    self.warnings.push(format!("line {}: {key}: {warning}", node.line));
+                }
+                scalar(shape, text).map_err(|cause| FileError::new(node.line, format!("{key}: {cause}")))
+            }
         }
     }
 
@@ -251,29 +267,26 @@ impl Reader<'_> {
     }
 }
 
-fn scalar(shape: &Shape, text: String) -> Result<Json, String> {
-    Ok(match shape {
-        Shape::Flag => match text.trim().to_ascii_lowercase().as_str() {
-            "true" | "yes" | "on" => true.into(),
-            "false" | "no" | "off" => false.into(),
-            _ => return Err(format!("`{text}` is not true or false")),
-        },
-        Shape::Whole => {
-            text.trim().parse::<i64>().map_err(|_| format!("`{text}` is not a whole number"))?.into()
-        }
-        Shape::Size(unit) => quantity::size(text.trim().trim_end_matches("/s"), *unit)
-            .map_err(|error| error.to_string())?
-            .into(),
-        Shape::Duration => {
-            (quantity::duration(&text).map_err(|error| error.to_string())?.as_millis().div_ceil(1_000) as u64)
-                .into()
-        }
-        Shape::BitRate => quantity::bits_per_s(&text)?.into(),
-        Shape::Choice(choices) => {
-            let found = choices.iter().find(|choice| choice.eq_ignore_ascii_case(text.trim()));
-            (*found.ok_or_else(|| format!("`{text}` is not one of {}", choices.join(", ")))?).into()
-        }
-        _ => text.into(),
+fn typed_record(section: &str, mut json: Map<String, Json>, line: usize) -> Result<Record, FileError> {
+    fn typed<T: DeserializeOwned>(json: Json, line: usize) -> Result<T, FileError> {
+        serde_json::from_value(json).map_err(|error| FileError::new(line, error.to_string()))
+    }
+    if let Some(kind) = ConfigKind::of_section(section) {
+        return Ok(Record::Config(Config { kind, values: json }));
+    }
+    Ok(match section {
+        "link" => Record::Link(typed(json.into(), line)?),
+        "images" => Record::Image(typed(json.into(), line)?),
+        "networks" => Record::Network(typed(json.into(), line)?),
+        "security_groups" => Record::SecurityGroup(typed(json.into(), line)?),
+        "volumes" => Record::Volume(typed(json.into(), line)?),
+        "backup_schedules" => Record::BackupSchedule(typed(json.into(), line)?),
+        _ => Record::Vm(Box::new(SiteVm {
+            has_no_keys: json.get("ssh_keys").and_then(Json::as_array).is_some_and(Vec::is_empty),
+            snapshot_schedule: typed(json.remove("snapshot_schedule").into(), line)?,
+            readiness: typed(json.remove("readiness").into(), line)?,
+            request: typed(json.into(), line)?,
+        })),
     })
 }
 

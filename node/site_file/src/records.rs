@@ -5,6 +5,8 @@ use holm_api::site::{Link, Readiness};
 use holm_api::{CreateNetwork, CreateSecurityGroup, CreateVm, CreateVolume, SetSnapshotSchedule};
 use serde::{Deserialize, Serialize};
 
+use crate::Config;
+
 /// Largest site file, and largest total of the files that it names.
 pub const FILE_BYTES_MAX: usize = 2 << 20;
 
@@ -12,8 +14,12 @@ pub const FILE_BYTES_MAX: usize = 2 << 20;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Site {
     pub name: String,
+    /// The name of the file whose records this one takes over.
+    pub renamed_from: Option<String>,
     pub project: Option<String>,
     pub records: Vec<Declared>,
+    /// About values that are valid, but may not mean what their author intended.
+    pub warnings: Vec<String>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -23,7 +29,10 @@ pub struct Declared {
 }
 
 /// A record in the form of the request that creates it.
-#[derive(Clone, Debug, PartialEq, Eq)]
+///
+/// The journals of rollouts store it as JSON, so later releases must keep reading that form.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "section", content = "record")]
 pub enum Record {
     Link(Link),
     Image(SiteImage),
@@ -32,6 +41,7 @@ pub enum Record {
     Volume(CreateVolume),
     Vm(Box<SiteVm>),
     BackupSchedule(CreateBackupSchedule),
+    Config(Config),
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -53,11 +63,14 @@ impl SiteImage {
     }
 }
 
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
 pub struct SiteVm {
     pub request: CreateVm,
     pub snapshot_schedule: Option<SetSnapshotSchedule>,
     pub readiness: Option<Readiness>,
+    /// Whether the file has `ssh_keys: []`, which the request cannot distinguish from an omitted key.
+    pub has_no_keys: bool,
 }
 
 /// A problem of a file, at a line that counts from 1.
@@ -90,6 +103,7 @@ impl Record {
             Self::Volume(_) => "volumes",
             Self::Vm(_) => "vms",
             Self::BackupSchedule(_) => "backup_schedules",
+            Self::Config(it) => it.kind.section(),
         }
     }
 
@@ -102,6 +116,7 @@ impl Record {
             Self::Volume(it) => &it.name,
             Self::Vm(it) => &it.request.name,
             Self::BackupSchedule(it) => &it.name,
+            Self::Config(it) => it.name(),
         }
     }
 

@@ -8,6 +8,7 @@ pub fn schema() -> Value {
     let mut properties = json!({
         "version": {"enum": [1, "1"], "description": "The version of the format."},
         "name": {"type": "string", "description": "The cluster remembers the file's records under this name."},
+        "renamed_from": {"type": "string", "description": "The earlier name of the file, whose records it takes over."},
         "project": {"type": "string", "description": "The project of the records."},
         "variables": {
             "type": ["object", "null"],
@@ -49,7 +50,14 @@ fn shape(of: &Shape) -> Value {
         Shape::Flag => or_variable(json!({"enum": [true, false, "yes", "no", "on", "off"]})),
         Shape::Whole => or_variable(json!({"type": "integer"})),
         Shape::Choice(choices) => or_variable(json!({"enum": choices})),
-        Shape::Text | Shape::File | Shape::Size(_) | Shape::Duration | Shape::BitRate => {
+        Shape::Text
+        | Shape::File
+        | Shape::SecretFile
+        | Shape::Size(_)
+        | Shape::Duration
+        | Shape::Milliseconds
+        | Shape::BitRate
+        | Shape::ByteRate => {
             json!({"type": ["string", "number"]})
         }
         Shape::List(item) => json!({"anyOf": [{"type": "array", "items": shape(item)}, shape(item)]}),

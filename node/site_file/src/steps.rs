@@ -9,7 +9,7 @@ use holm_api::{
     PatchVm, PortRequest, ResizeVm, SetSnapshotSchedule,
 };
 
-use crate::{Record, SiteImage, SiteVm};
+use crate::{ConfigStep, Record, SiteImage, SiteVm};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Step {
@@ -21,6 +21,7 @@ pub struct Step {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Work {
     SetLink(Link),
+    Config(ConfigStep),
     /// The file comes before the steps, from the client, from the top or from a download.
     ImportImage(SiteImage),
     PatchImage(PatchImage),
@@ -74,7 +75,11 @@ impl Step {
     pub(super) fn rank(&self) -> u8 {
         match &self.work {
             Work::SetLink(_) | Work::ImportImage(_) | Work::DeleteSchedule => 0,
-            Work::PatchImage(_) | Work::CreateNetwork(_) | Work::PatchNetwork(_) | Work::CreateGroup(_) => 1,
+            Work::PatchImage(_)
+            | Work::CreateNetwork(_)
+            | Work::PatchNetwork(_)
+            | Work::CreateGroup(_)
+            | Work::Config(ConfigStep::Put(_)) => 1,
             Work::SetRules(_)
             | Work::CreateVolume(_)
             | Work::GrowVolume(_)
@@ -87,7 +92,10 @@ impl Step {
             Work::Vm(VmStep::UpdateImage(_)) => 7,
             Work::Vm(VmStep::Protect(true)) | Work::ClearRules => 8,
             Work::Vm(_) => 4,
-            Work::DeleteGroup | Work::DeleteNetwork | Work::DeleteImage => 9,
+            Work::DeleteGroup
+            | Work::DeleteNetwork
+            | Work::DeleteImage
+            | Work::Config(ConfigStep::Remove(_)) => 9,
         }
     }
 }
@@ -99,6 +107,7 @@ fn on(record: &Record, works: impl IntoIterator<Item = Work>) -> Vec<Step> {
 pub fn create(wanted: &Record) -> Vec<Step> {
     let works = match wanted.clone() {
         Record::Link(link) => vec![Work::SetLink(link)],
+        Record::Config(it) => vec![Work::Config(ConfigStep::Put(it))],
         Record::Image(image) => vec![Work::ImportImage(image)],
         Record::Network(network) => vec![Work::CreateNetwork(network)],
         Record::SecurityGroup(group) => {
@@ -120,6 +129,7 @@ pub fn create(wanted: &Record) -> Vec<Step> {
 pub fn delete(live: &Record) -> Vec<Step> {
     let works = match live {
         Record::Link(_) | Record::Volume(_) => Vec::new(),
+        Record::Config(it) => vec![Work::Config(ConfigStep::Remove(it.clone()))],
         Record::Image(_) => vec![Work::DeleteImage],
         Record::Network(_) => vec![Work::DeleteNetwork],
         Record::SecurityGroup(_) => vec![Work::ClearRules, Work::DeleteGroup],
@@ -127,12 +137,6 @@ pub fn delete(live: &Record) -> Vec<Step> {
         Record::BackupSchedule(_) => vec![Work::DeleteSchedule],
     };
     on(live, works)
-}
-
-pub fn replace(wanted: &Record, live: &Record) -> Vec<Step> {
-    let unprotect =
-        matches!(live, Record::Vm(vm) if vm.request.protected).then_some(Work::Vm(VmStep::Protect(false)));
-    [on(live, unprotect), delete(live), create(wanted)].concat()
 }
 
 /// The steps for the `changed` settings. They leave all others as they are.
@@ -143,6 +147,9 @@ pub fn update(wanted: &Record, live: &Record, changed: &BTreeSet<String>, restar
     let has = |setting: &str| changed.contains(setting);
     let works = match (wanted.clone(), live) {
         (Record::Link(link), _) => vec![Work::SetLink(link)],
+        (Record::Config(new), Record::Config(old)) => {
+            vec![Work::Config(ConfigStep::Put(old.with_settings_of(&new, changed)))]
+        }
         (Record::Image(image), _) => {
             let properties = under(changed, "properties.")
                 .map(|key| (key.to_owned(), image.properties.get(key).cloned()))
@@ -175,7 +182,7 @@ pub fn update(wanted: &Record, live: &Record, changed: &BTreeSet<String>, restar
         (Record::Vm(new), Record::Vm(old)) => {
             update_vm(&new, &old.request, changed, restarts).into_iter().map(Work::Vm).collect()
         }
-        (Record::SecurityGroup(_) | Record::Vm(_), _) => Vec::new(),
+        (Record::SecurityGroup(_) | Record::Vm(_) | Record::Config(_), _) => Vec::new(),
     };
     on(wanted, works)
 }

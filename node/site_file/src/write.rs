@@ -61,6 +61,11 @@ fn add_settings(
                 let text = value.as_str().filter(|text| !text.is_empty()).unwrap_or("\"\"").to_owned();
                 (format!("{key}.{name}"), Setting { text, field })
             })),
+            // The order of this list matters.
+            (Json::Array(filters), _) if field.key == "filters" => {
+                let text = Vec::from_iter(filters.iter().filter_map(Json::as_str)).join(", ");
+                settings.insert(key, Setting { text, field });
+            }
             (Json::Array(interfaces), _) if field.key == "networks" => {
                 let name = |interface: &Json| interface["network"].as_str().unwrap_or_default().to_owned();
                 interfaces
@@ -83,9 +88,14 @@ fn json(record: &Record) -> Json {
         Record::SecurityGroup(it) => serde_json::to_value(it),
         Record::Volume(it) => serde_json::to_value(it),
         Record::BackupSchedule(it) => serde_json::to_value(it),
+        Record::Config(it) => serde_json::to_value(&it.values),
         Record::Vm(vm) => serde_json::to_value(&vm.request).and_then(|mut json| {
             json["node_selector"] = vm.request.node_selector.iter().map(ToString::to_string).collect();
             json["snapshot_schedule"] = serde_json::to_value(vm.snapshot_schedule)?;
+            if let Some(values) = json.as_object_mut().filter(|_| vm.request.ssh_keys.is_empty()) {
+                // The reader would take an empty list for `ssh_keys: []`.
+                values.remove("ssh_keys");
+            }
             json["readiness"] = serde_json::to_value(&vm.readiness)?;
             Ok(json)
         }),
@@ -94,7 +104,7 @@ fn json(record: &Record) -> Json {
 }
 
 fn map(fields: &[Field], json: &Json) -> Mapping {
-    let written = fields.iter().filter(|field| !matches!(field.shape, Shape::File));
+    let written = fields.iter().filter(|field| !matches!(field.shape, Shape::File | Shape::SecretFile));
     written.filter_map(|field| Some((field.key.into(), shown(field, json.get(field.api)?)?))).collect()
 }
 
@@ -115,6 +125,11 @@ fn value(shape: &Shape, json: &Json) -> Option<Yaml> {
         _ if json.is_null() => return None,
         Shape::Size(unit) => in_units(json.as_u64()?.saturating_mul(*unit), SIZES),
         Shape::Duration => in_units(json.as_u64()?, TIMES),
+        Shape::Milliseconds => match json.as_u64()? {
+            ms if ms.is_multiple_of(1_000) => in_units(ms / 1_000, TIMES),
+            ms => format!("{ms}ms").into(),
+        },
+        Shape::ByteRate => in_units(json.as_u64()?, SIZES),
         Shape::BitRate => in_units(json.as_u64()?, RATES),
         Shape::List(item) => json.as_array()?.iter().filter_map(|json| value(item, json)).collect(),
         Shape::Map(fields) => match map(fields, json) {

@@ -1,16 +1,23 @@
 //! Parses YAML into a tree that has its lines. Every scalar stays text, so `no` and `0123` mean what their key expects.
 
+mod lookahead;
+
+use std::cell::Cell;
 use std::collections::{BTreeMap, HashMap};
 use std::rc::Rc;
 
 use saphyr_parser::{Event, Parser, ScalarStyle};
 
+use self::lookahead::{LimitedInput, TOKENS_MAX};
 use crate::FileError;
 
 const DEPTH_MAX: usize = 16;
 /// Most values and most bytes of text, with each alias counted in full.
 const VALUES_MAX: usize = 200_000;
 pub const TEXT_BYTES_MAX: usize = 8 << 20;
+const ANCHORS_MAX: usize = 10_000;
+/// A larger text is checked against the limits before its tree is built.
+const SMALL_BYTES: usize = 128 << 10;
 
 #[derive(Clone, Debug)]
 pub struct Node {
@@ -41,7 +48,11 @@ struct Size {
 }
 
 struct Builder<'a> {
-    events: Parser<'a, saphyr_parser::StrInput<'a>>,
+    events: Parser<'a, LimitedInput<'a>>,
+    /// The tokens that the scanner has read for the next event.
+    tokens: &'a Cell<usize>,
+    /// Otherwise all lists and maps stay empty.
+    keeps_items: bool,
     anchors: HashMap<usize, (Node, Size, usize)>,
     size: Size,
     /// The greatest depth within the node that is being built.
@@ -50,8 +61,18 @@ struct Builder<'a> {
 
 /// Parses the only document of `text`.
 pub fn parse(text: &str) -> Result<Node, FileError> {
+    if text.len() > SMALL_BYTES {
+        build(text, false)?;
+    }
+    build(text, true)
+}
+
+fn build(text: &str, keeps_items: bool) -> Result<Node, FileError> {
+    let tokens = Cell::new(0);
     let mut builder = Builder {
-        events: Parser::new_from_str(text),
+        events: Parser::new(LimitedInput::new(text, &tokens)),
+        tokens: &tokens,
+        keeps_items,
         anchors: HashMap::new(),
         size: Size::default(),
         deepest: 0,
@@ -77,7 +98,15 @@ pub fn parse(text: &str) -> Result<Node, FileError> {
 
 impl<'a> Builder<'a> {
     fn next(&mut self) -> Result<(Event<'a>, usize), FileError> {
+        self.tokens.set(0);
         match self.events.next() {
+            Some(Err(error)) if self.tokens.get() > TOKENS_MAX => Err(FileError::new(
+                error.marker().line(),
+                format!(
+                    "this nested `[ ]` or `{{ }}` has more than {TOKENS_MAX} values and punctuation marks. \
+                     Write it without brackets, with one item per line"
+                ),
+            )),
             Some(Ok((event, span))) => Ok((event, span.start.line())),
             Some(Err(error)) => Err(FileError::new(
                 error.marker().line(),
@@ -92,6 +121,7 @@ impl<'a> Builder<'a> {
         self.deepest = self.deepest.max(depth);
         let excess = match self.size {
             _ if depth > DEPTH_MAX => format!("is nested more than {DEPTH_MAX} levels deep"),
+            _ if self.anchors.len() > ANCHORS_MAX => format!("has more than {ANCHORS_MAX} anchors"),
             Size { values, .. } if values > VALUES_MAX => {
                 format!("has more than {VALUES_MAX} values, including those of its aliases")
             }
@@ -132,7 +162,8 @@ impl<'a> Builder<'a> {
             }
             Event::Scalar(text, _, anchor, _) => {
                 self.count(line, Size { values: 0, bytes: text.len() }, depth)?;
-                (Value::Text(text.into_owned()), anchor)
+                // The copy has none of the scanner's spare capacity.
+                (Value::Text(String::from(&*text)), anchor)
             }
             Event::SequenceStart(anchor, _) => (Value::List(self.items(depth + 1)?), anchor),
             Event::MappingStart(anchor, _) => (Value::Map(entries(self.items(depth + 1)?)?), anchor),
@@ -150,11 +181,12 @@ impl<'a> Builder<'a> {
 
     /// The items of a list, or the keys and values of a map in turns.
     fn items(&mut self, depth: usize) -> Result<Vec<Node>, FileError> {
-        let mut items = Vec::new();
+        let mut items = Vec::with_capacity(1);
         loop {
             match self.next()? {
                 (Event::SequenceEnd | Event::MappingEnd, _) => return Ok(items),
-                (event, line) => items.push(self.node(event, line, depth)?),
+                (event, line) if self.keeps_items => items.push(self.node(event, line, depth)?),
+                (event, line) => drop(self.node(event, line, depth)?),
             }
         }
     }
@@ -162,7 +194,8 @@ impl<'a> Builder<'a> {
 
 /// Refuses duplicate keys, and resolves `<<`.
 fn entries(items: Vec<Node>) -> Result<Vec<Entry>, FileError> {
-    let (mut entries, mut merged, mut lines) = (Vec::new(), Vec::new(), BTreeMap::new());
+    let (mut entries, mut merged, mut lines) =
+        (Vec::with_capacity(items.len() / 2), Vec::new(), BTreeMap::new());
     for [key, node] in items.as_chunks::<2>().0 {
         let Value::Text(text) = &*key.value else {
             return Err(FileError::new(key.line, "a key must be text"));

@@ -1,46 +1,73 @@
-//! On the leader of a top, hands the orders of rollouts to the cells, records their progress, and releases the waves.
+//! On the leader of a top, reads the present state of the cells, hands them their orders, and releases the waves.
 //!
-//! A cell takes each ticket once, so a new leader simply asks every cell again.
+//! Each cell has one visit at a time, so its reports are stored in their order. A cell takes each ticket once, so a new leader
+//! simply visits every cell again. `crate::ops::rollouts::visits` makes the decisions.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
 
 use futures::FutureExt;
+use holm_api::Code;
+use holm_model::cell::AsOf;
 use holm_model::command::{FleetChange, RolloutChange};
-use holm_model::rollout::Rollout;
-use holm_model::rollouts::{assignments, is_watched, next_move};
-use holm_model::site::{Progress, Stage, Ticket};
-use holm_model::{ClusterId, State};
+use holm_model::rollout::{Rollout, WANTED_VERSION};
+use holm_model::rollouts::{next_move, wants_proof};
+use holm_model::site::Progress;
+use holm_model::{ClusterId, State, Timestamp, wanted};
 use tokio_util::sync::CancellationToken;
+use uuid::Uuid;
 
 use crate::app::Shared;
 use crate::cells::client::{CellClient, RequestError, is_final};
-use crate::cells::exchange::{SITE, SiteCall, SiteOrder};
-use crate::ops::rollouts::orders::{Orders, Stored};
+use crate::cells::exchange::{SITE, SITE_STATES, SiteCall, SiteReply, SiteStates, StatesQuery};
 use crate::ops::rollouts::refusal;
+use crate::ops::rollouts::visits::{self, Next};
 use crate::ops::sites::command;
-use crate::ops::sites::order::unpack;
-use crate::ops::{Project, Result, run_blocking};
+use crate::ops::{Project, run_blocking};
 use crate::tasks::{Backoff, Supervisor};
 
 const ACTOR: &str = "controller/rollouts";
 const PERIOD: Duration = Duration::from_millis(250);
-const CALLS_AT_ONCE: usize = 32;
-const TIMEOUT: Duration = Duration::from_secs(15);
+const VISITS_AT_ONCE: usize = 32;
+/// This includes the cell's readiness checks.
+const TIMEOUT: Duration = Duration::from_secs(30);
 /// The order itself may have to cross a very slow link.
 const ORDER_TIMEOUT: Duration = Duration::from_secs(300);
-/// The pauses between two calls to a cell, which grow while its progress stays the same.
+/// The pauses between two visits to a cell, which grow while its work stays the same.
 const PAUSE: Duration = Duration::from_millis(500);
+const IDLE_PAUSE: Duration = Duration::from_secs(2);
 const PAUSE_MAX: Duration = Duration::from_secs(30);
 
-/// A rollout and one of its cells.
-type Key = (u32, ClusterId);
+/// A rollout that is due in a cell. Any change leads to a visit at once.
+#[derive(PartialEq)]
+struct Work {
+    number: u32,
+    issued: Option<AsOf>,
+    is_held: bool,
+    wants_proof: bool,
+    progress: Progress,
+}
 
-/// The latest call to a cell. Another ticket or a pause is sent at once.
 struct Contact {
-    about: (Ticket, bool, Progress),
+    work: Vec<Work>,
     since: Instant,
-    next_at: Instant,
+    visited_at: Option<Instant>,
+    /// Whether the cell runs 0.4.0, which has no report on its present state.
+    is_old: Arc<AtomicBool>,
+}
+
+impl Contact {
+    fn is_due(&self) -> bool {
+        let pause = match self.work.is_empty() {
+            true if self.is_old.load(Relaxed) => PAUSE_MAX * 20,
+            true => (self.since.elapsed() / 10).clamp(IDLE_PAUSE, PAUSE_MAX),
+            false => (self.since.elapsed() / 10).clamp(PAUSE, PAUSE_MAX),
+        };
+        self.visited_at.is_none_or(|at| at.elapsed() >= pause)
+    }
 }
 
 /// Runs until cancelled.
@@ -49,104 +76,139 @@ pub async fn run(app: Shared, stop: CancellationToken) {
 }
 
 async fn drive(app: &Shared) {
-    let mut calls = Supervisor::<Key>::new(&app.tasks, Backoff::REMOTE);
-    let mut contacts = BTreeMap::<Key, Contact>::new();
+    let mut running = Supervisor::<ClusterId>::new(&app.tasks, Backoff::REMOTE);
+    let mut contacts = BTreeMap::<ClusterId, Contact>::new();
     loop {
         let is_idle = app.raft.state().state.fleet.rollouts.is_empty();
-        calls.run_for(if is_idle { PERIOD * 4 } else { PERIOD }).await;
+        running.run_for(if is_idle { PERIOD * 4 } else { PERIOD }).await;
         let (state, leads) = (app.raft.state().state.clone(), app.raft.status().borrow().leading);
-        let Some(top) = state.cluster.as_ref().filter(|_| leads && app.caught_up()).map(|cluster| cluster.id)
-        else {
-            calls.forget_unless(|_| false);
+        if !(leads && app.caught_up()) {
+            running.forget_unless(|_| false);
             continue;
-        };
+        }
+        let now = app.raft.now();
         let moving: Vec<u32> = state
             .fleet
             .rollouts
             .values()
-            .filter(|it| next_move(&state, it, app.raft.now()).is_some())
+            .filter(|it| next_move(&state, it, now).is_some())
             .map(|it| it.number)
             .collect();
         for number in moving {
-            record(app, number, RolloutChange::Advance).await;
+            record(app, FleetChange::Rollout { number, change: RolloutChange::Advance }).await;
         }
-        let mut watched = BTreeMap::new();
-        for (cell, rollout, target) in
-            assignments(&state).filter(|(_, rollout, target)| is_watched(rollout, target))
-        {
-            let Some(issued) = target.issued.filter(|_| state.cells.cells.get(&cell).is_some_and(|it| it.up))
-            else {
-                continue;
-            };
-            let (key, ticket, now) =
-                ((rollout.number, cell), Ticket { top, rollout: rollout.number, issued }, Instant::now());
-            let about = (ticket, rollout.is_held(), target.progress.clone());
-            let known = contacts.remove(&key).filter(|contact| contact.about == about);
-            let mut contact = known.unwrap_or(Contact { about, since: now, next_at: now });
-            if contact.next_at <= now && calls.is_due(&key) && calls.running().count() < CALLS_AT_ONCE {
-                contact.next_at = now + (contact.since.elapsed() / 10).clamp(PAUSE, PAUSE_MAX);
-                let name = format!("rollout {} in cell {}", rollout.number, target.name);
-                calls.start(key, name, call(app.clone(), state.clone(), cell, ticket).map(Ok).boxed());
+        contacts = present_contacts(&state, now, contacts);
+        let mut due: Vec<_> =
+            contacts.iter_mut().filter(|(cell, it)| it.is_due() && running.is_due(cell)).collect();
+        due.sort_by_key(|(_, contact)| contact.visited_at);
+        due.truncate(VISITS_AT_ONCE.saturating_sub(running.running().count()));
+        for (&cell, contact) in due {
+            contact.visited_at = Some(Instant::now());
+            let name = format!("the site files of cell {}", state.cells.cells[&cell].name);
+            running.start(cell, name, visit(app.clone(), cell, contact.is_old.clone()).map(Ok).boxed());
+        }
+        running.forget_unless(|cell| contacts.contains_key(cell));
+    }
+}
+
+fn present_contacts(
+    state: &State,
+    now: Timestamp,
+    mut earlier: BTreeMap<ClusterId, Contact>,
+) -> BTreeMap<ClusterId, Contact> {
+    let mut contacts = BTreeMap::new();
+    for cell in state.cells.cells.values().filter(|cell| cell.up) {
+        let work = Vec::from_iter(wanted::due(state, cell.id).into_iter().map(|(rollout, target)| Work {
+            number: rollout.number,
+            issued: target.issued,
+            is_held: rollout.is_held(),
+            wants_proof: wants_proof(rollout, target, now),
+            progress: target.progress.clone(),
+        }));
+        if !work.is_empty() || state.version() >= WANTED_VERSION {
+            let known = earlier.remove(&cell.id).filter(|contact| contact.work == work);
+            let new = || Contact { work, since: Instant::now(), visited_at: None, is_old: Arc::default() };
+            contacts.insert(cell.id, known.unwrap_or_else(new));
+        }
+    }
+    contacts
+}
+
+async fn visit(app: Shared, cell: ClusterId, is_old: Arc<AtomicBool>) {
+    let (client, project) = (CellClient::new(&app, cell), Project::default());
+    let states: Option<SiteStates> =
+        match client.post_for(project.name(), SITE_STATES, &StatesQuery {}, TIMEOUT).await {
+            Ok(states) => Some(states),
+            Err(RequestError::Refused(problem)) if problem.code == Code::NoSuchRoute => None,
+            Err(error) => {
+                tracing::debug!(%cell, ?error, "cannot read the site files of a cell");
+                return;
             }
-            watched.insert(key, contact);
+        };
+    is_old.store(states.is_none(), Relaxed);
+    let observation = |state: &State| visits::observation(state, cell, states.as_ref()?);
+    let change = observation(&app.raft.state().state);
+    if let Some(change) = change {
+        record(&app, change).await;
+    }
+    let state = app.raft.state().state.clone();
+    // Until the report is stored, the cell could be ahead.
+    if observation(&state).is_some() {
+        return;
+    }
+    for (rollout, _) in wanted::due(&state, cell) {
+        let changes = match visits::next(&state, cell, rollout, states.as_ref(), app.raft.now()) {
+            Next::Call(call) => Box::pin(ask(&client, &state, rollout, *call, states.is_none())).await,
+            Next::Record(change) => vec![*change],
+            Next::Wait => continue,
+        };
+        for change in changes {
+            record(&app, change).await;
         }
-        calls.forget_unless(|key| watched.contains_key(key));
-        contacts = watched;
+    }
+    if states.is_some() && !wanted::to_follow(&state, cell).is_empty() {
+        match run_blocking(move || visits::copy_to_follow(&state, cell, Uuid::new_v4())).await.flatten() {
+            Ok(Some(start)) => record(&app, start).await,
+            Ok(None) => {}
+            Err(failure) => {
+                tracing::warn!(%cell, error = %failure.with_hint(), "a cell cannot follow its site file")
+            }
+        }
     }
 }
 
-async fn call(app: Shared, state: State, cell: ClusterId, ticket: Ticket) {
-    let rollout = &state.fleet.rollouts[&ticket.rollout];
-    let progress = match ask(&app, &state, rollout, cell, ticket).await {
-        Ok(Some(progress)) => progress,
-        Err(RequestError::Refused(problem)) if is_final(&problem) => {
-            Progress::new(Stage::Failed, refusal(&problem))
-        }
-        Ok(None) | Err(_) => return,
-    };
-    if progress != rollout.targets[&cell].progress {
-        record(&app, ticket.rollout, RolloutChange::Report { cell, issued: ticket.issued, progress }).await;
-    }
-}
-
+/// Returns the commands that store the cell's reply.
 async fn ask(
-    app: &Shared,
+    client: &CellClient,
     state: &State,
     rollout: &Rollout,
-    cell: ClusterId,
-    ticket: Ticket,
-) -> std::result::Result<Option<Progress>, RequestError> {
-    let client = CellClient::new(app, cell);
-    let mut call = SiteCall {
-        ticket,
-        site: rollout.site.clone(),
-        is_held: rollout.is_held(),
-        is_undo: rollout.is_undo,
-        is_replaced: rollout.state == holm_model::rollout::RolloutState::Replaced,
-        order: None,
-    };
-    if let Some(progress) = client.post_for(&rollout.project, SITE, &call, TIMEOUT).await? {
-        return Ok(Some(progress));
-    }
-    let (state, number) = (state.clone(), rollout.number);
-    call.order =
-        match run_blocking(move || order(&state, &state.fleet.rollouts[&number], cell)).await.flatten() {
+    mut call: SiteCall,
+    is_old: bool,
+) -> Vec<FleetChange> {
+    let cell = client.cell;
+    let mut reply: Result<Option<SiteReply>, RequestError> =
+        client.post_for(&rollout.project, SITE, &call, TIMEOUT).await;
+    if matches!(reply, Ok(None)) {
+        let (state, number) = (state.clone(), rollout.number);
+        let order = run_blocking(move || visits::order(&state, cell, &state.fleet.rollouts[&number], is_old));
+        call.order = match order.await.flatten() {
             Ok(order) => Some(order),
-            Err(failure) => return Ok(Some(Progress::new(Stage::Failed, failure.with_hint()))),
+            Err(failure) => return vec![visits::failure(cell, call.ticket, failure.with_hint())],
         };
-    client.post_for(&rollout.project, SITE, &call, ORDER_TIMEOUT).await
-}
-
-fn order(state: &State, rollout: &Rollout, cell: ClusterId) -> Result<SiteOrder> {
-    let (stored, project): (Stored, _) =
-        (unpack(&rollout.order)?, Project::default().of_record(&rollout.project));
-    let (_, order) = Orders::new(&stored)?.of(state, &project, cell, &rollout.targets[&cell].name)?;
-    Ok(SiteOrder { window: order.window.clone().filter(|_| !rollout.is_urgent), ..order })
+        reply = client.post_for(&rollout.project, SITE, &call, ORDER_TIMEOUT).await;
+    }
+    match reply {
+        Ok(Some(reply)) => visits::changes(cell, rollout, &call, reply),
+        Err(RequestError::Refused(problem)) if is_final(&problem) => {
+            vec![visits::failure(cell, call.ticket, refusal(&problem))]
+        }
+        Ok(None) | Err(_) => Vec::new(),
+    }
 }
 
 /// Only the present leader may record, so a delayed response to a former one has no effect.
-async fn record(app: &Shared, number: u32, change: RolloutChange) {
-    if let Err(error) = app.raft.propose_here(command(FleetChange::Rollout { number, change }), ACTOR).await {
-        tracing::debug!(rollout = number, %error, "cannot record the progress of a rollout");
+async fn record(app: &Shared, change: FleetChange) {
+    if let Err(error) = app.raft.propose_here(command(change), ACTOR).await {
+        tracing::debug!(%error, "cannot record the progress of a rollout");
     }
 }

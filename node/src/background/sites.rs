@@ -3,10 +3,12 @@
 //! All progress is in the log or follows from the state, so the work continues after a restart and under another leader.
 
 mod application;
+mod failure;
 mod handle;
 mod images;
 mod progress;
-mod readiness;
+mod steps;
+mod undo;
 mod update;
 mod verification;
 
@@ -20,6 +22,7 @@ use tokio_util::sync::CancellationToken;
 use self::handle::{Handle, PAUSE};
 use crate::app::{App, Shared};
 use crate::ops::Project;
+use crate::ops::sites::decision::is_separator;
 use crate::tasks::{Attempt, Backoff, Setback, Supervisor};
 
 /// Each has the revision at which it was requested.
@@ -59,7 +62,7 @@ fn duties<'a>(app: &App, state: &'a State) -> BTreeMap<Duty, &'a Site> {
     for site in state.fleet.sites.values().filter(|_| app.caught_up()) {
         let number = site.application.number;
         match site.application.progress.stage.has_ended() {
-            false if leads => duties.insert(Duty::Apply(number), site),
+            false if leads && !is_separator(site) => duties.insert(Duty::Apply(number), site),
             true if leads && site.stopped.is_some() => duties.insert(Duty::StartStoppedVm(number), site),
             _ => None,
         };

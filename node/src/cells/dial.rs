@@ -28,8 +28,9 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
-use super::exchange::{LINK, PROTOCOL};
-use crate::app::Shared;
+use super::exchange::{CELL_ID, LINK, PROTOCOL};
+use super::secret;
+use crate::app::{App, Shared};
 use crate::listen::{HeldBody, Origin};
 use crate::peer::{Peer, Timeouts};
 use crate::tasks::{Attempt, Backoff, Supervisor};
@@ -68,7 +69,9 @@ pub async fn run(app: Shared, router: Router, stop: CancellationToken) {
         };
         let linked = async {
             match &top {
-                Some(top) if leads => link_to_all(&app, top, &router).await,
+                Some(top) if leads => {
+                    tokio::join!(link_to_all(&app, top, &router), secret::renew(&app).boxed());
+                }
                 _ => std::future::pending().await,
             }
         };
@@ -127,11 +130,15 @@ struct Refusals(Mutex<BTreeMap<String, Instant>>);
 impl Refusals {
     /// Notes a refusal. Whether all nodes have refused this cell for so long that the top has surely removed it: a node that was
     /// only slow knows it by now.
-    fn are_final(&self, address: &str, top: &Top) -> bool {
+    fn are_final(&self, app: &App, address: &str, top: &Top) -> bool {
         let mut refused = self.0.lock();
         refused.entry(address.to_owned()).or_insert_with(Instant::now);
         let since = |address: &String| refused.get(address).is_some_and(|at| at.elapsed() > REMOVED_AFTER);
-        top.addresses.iter().all(since)
+        // Standby addresses and former names usually lead nowhere.
+        let published = app.raft.state();
+        let nodes = &published.state.top_link.addresses.nodes;
+        let deciding = if nodes.is_empty() { &top.addresses } else { nodes };
+        deciding.iter().all(since)
     }
 }
 
@@ -157,7 +164,7 @@ async fn link_to(app: Shared, address: String, top: Top, router: Router, refusal
             _ = wanted.wait_for(needs_one) => {}
             Some(_) = served.join_next() => continue,
         }
-        match dial(&address, &top).await {
+        match dial(&app, &address, &top).await {
             Ok(connection) => {
                 backoff.reset();
                 refusals.0.lock().clear();
@@ -166,7 +173,7 @@ async fn link_to(app: Shared, address: String, top: Top, router: Router, refusal
             }
             Err(error) => {
                 tracing::debug!(top = top.name, address, %error, "cannot reach a node of the top");
-                if error.kind() == io::ErrorKind::PermissionDenied && refusals.are_final(&address, &top) {
+                if matches!(error, DialError::UnknownCell) && refusals.are_final(&app, &address, &top) {
                     leave(&app, &top).await;
                 }
                 backoff.wait().await;
@@ -175,18 +182,52 @@ async fn link_to(app: Shared, address: String, top: Top, router: Router, refusal
     }
 }
 
-async fn dial(address: &str, top: &Top) -> io::Result<Upgraded> {
+/// Why a cell has no connection to one address of its top.
+#[derive(Debug, thiserror::Error)]
+pub enum DialError {
+    #[error("the cluster there has no record of this cell")]
+    UnknownCell,
+    #[error("the top has a different secret for this cell")]
+    WrongSecret,
+    #[error(transparent)]
+    Failed(#[from] io::Error),
+}
+
+/// Opens one connection. A restored top that has a former secret of this cell receives the present one first.
+///
+/// # Errors
+/// When the top cannot be reached at this address, or refuses the cell.
+pub async fn dial(app: &App, address: &str, top: &Top) -> Result<Upgraded, DialError> {
+    let (cell, former) = {
+        let published = app.raft.state();
+        let state = &published.state;
+        (state.cluster.as_ref().map(|it| it.id).unwrap_or_default(), state.top_link.renewal.former.clone())
+    };
+    match open(cell, address, top).boxed().await {
+        Err(DialError::WrongSecret) => {}
+        outcome => return outcome,
+    }
+    let addresses = [address.to_owned()];
+    secret::announce(top, &addresses, &former, &top.secret)
+        .boxed()
+        .await
+        .map_err(|_| DialError::WrongSecret)?;
+    open(cell, address, top).boxed().await
+}
+
+async fn open(cell: ClusterId, address: &str, top: &Top) -> Result<Upgraded, DialError> {
     let secret = String::from_utf8_lossy(top.secret.reveal());
     let peer = Peer::Top { address, fingerprint: top.fingerprint, secret: &secret };
     let request = Request::get(LINK).header(CONNECTION, "upgrade").header(UPGRADE, PROTOCOL);
-    let request = request.body(Body::empty()).map_err(io::Error::other)?;
+    let request = request.header(CELL_ID, cell.to_string()).body(Body::empty()).map_err(io::Error::other)?;
     let response = peer.send(request, Timeouts { response: TIMEOUT, ..Timeouts::DEFAULT }).await?;
     match response.status() {
-        StatusCode::SWITCHING_PROTOCOLS => hyper::upgrade::on(response).await.map_err(io::Error::other),
-        StatusCode::UNAUTHORIZED => {
-            Err(io::Error::new(io::ErrorKind::PermissionDenied, "the top has no record of this cell"))
+        StatusCode::SWITCHING_PROTOCOLS => {
+            Ok(hyper::upgrade::on(response).await.map_err(io::Error::other)?)
         }
-        status => Err(io::Error::other(format!("the top responded with {status}"))),
+        StatusCode::UNAUTHORIZED => Err(DialError::UnknownCell),
+        StatusCode::FORBIDDEN => Err(DialError::WrongSecret),
+        status => Err(io::Error::other(format!("the top responded with {status}")).into()),
     }
 }
 

@@ -2,23 +2,26 @@
 //! defaults.
 
 use holm_api::VmBackup;
-use holm_api::site::ApplySite;
-use holm_model::backup::TimeWindow;
 use holm_model::cell::{AsOf, CellSummary};
 use holm_model::cells::Tally;
 use holm_model::command::CellVmReport;
 use holm_model::image::{Image, ImageDisk, ImageKind};
 use holm_model::secret::Digest;
-use holm_model::site::Ticket;
 use holm_model::{ClusterId, ImageId, Revision, VmId};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
+
+pub use super::site_exchange::{
+    Evidence, Expected, SITE_STATES, SiteCall, SiteOrder, SiteReply, SiteState, SiteStates, StatesQuery,
+    UNDO_PLAN, UndoQuery,
+};
 
 /// Calls that only cells make.
 pub const JOIN: &str = "/v1/from-cells/join";
 pub const CLASHES: &str = "/v1/from-cells/clashes";
 pub const LINK: &str = "/v1/from-cells/link";
 pub const LEAVE: &str = "/v1/from-cells/leave";
+pub const SECRET: &str = "/v1/from-cells/secret";
 /// Calls that only a top makes.
 pub const UPDATES: &str = "/v1/from-top/news";
 pub const IMAGE: &str = "/v1/from-top/image";
@@ -30,6 +33,9 @@ pub const SITE_PLAN: &str = "/v1/from-top/site-plan";
 /// The header of a hand-over that names the top's generation: a request from before a recovery of the top comes too late.
 pub const GENERATION: &str = "holm-top-generation";
 
+/// The header of a [`LINK`] with the cell's id. It proves nothing, but distinguishes a wrong secret from a removed cell.
+pub const CELL_ID: &str = "holm-cell-id";
+
 /// The protocol to which the connection of a [`LINK`] is upgraded: HTTP/1.1 in the other direction.
 pub const PROTOCOL: &str = "holm-cell";
 
@@ -39,6 +45,13 @@ pub struct Join {
     pub cell: ClusterId,
     pub name: String,
     /// Digest of the secret by which it will prove its identity.
+    pub secret: Digest,
+}
+
+/// The digests of the calling cell's secret, and of the one that replaces it.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub struct NewSecret {
+    pub former: Digest,
     pub secret: Digest,
 }
 
@@ -74,6 +87,9 @@ pub struct UpdateQuery {
     pub addresses: Vec<String>,
     #[serde(default)]
     pub fingerprint: Option<Digest>,
+    /// Those of `addresses` that belong to no node. Cells of earlier releases use them like the others.
+    #[serde(default)]
+    pub standby: Vec<String>,
 }
 
 /// The changes in a cell since a revision.
@@ -133,27 +149,6 @@ impl WantedImage {
             is_prefetch: false,
         }
     }
-}
-
-/// A site file for one cell.
-#[derive(Clone, Serialize, Deserialize)]
-pub struct SiteOrder {
-    pub request: ApplySite,
-    pub images: Vec<WantedImage>,
-    /// An empty time zone stands for that of the cell's host.
-    pub window: Option<TimeWindow>,
-}
-
-/// Asks for a cell's progress with a ticket. The order comes only when the cell has asked for it.
-#[derive(Clone, Serialize, Deserialize)]
-pub struct SiteCall {
-    pub ticket: Ticket,
-    pub site: String,
-    pub is_held: bool,
-    pub is_undo: bool,
-    /// Whether the cell must drop the order, unless it has begun.
-    pub is_replaced: bool,
-    pub order: Option<SiteOrder>,
 }
 
 /// How far a cell is with an image.

@@ -134,7 +134,8 @@ async fn fetch(app: &Shared, wanted: &WantedImage) -> Result<(), String> {
     // Keeps the bytes until their record is here.
     let _import = app.imports.begin(&wanted.sha256);
     let (mut backoff, mut reached_bytes, refusals) = (Backoff::REMOTE, 0, AtomicU32::new(0));
-    for attempt in 0.. {
+    let mut turn = 0;
+    loop {
         let top = app
             .raft
             .state()
@@ -143,7 +144,7 @@ async fn fetch(app: &Shared, wanted: &WantedImage) -> Result<(), String> {
             .clone()
             .filter(|top| !top.addresses.is_empty() && is_wanted(app, &wanted.sha256));
         let Some(top) = top else { break };
-        match fetch_from(app, &top, &top.addresses[attempt % top.addresses.len()], wanted, &refusals).await {
+        match fetch_from(app, &top, &top.addresses[turn % top.addresses.len()], wanted, &refusals).await {
             Ok(()) => return record(app, wanted, app.raft.node_id()).await,
             Err(Error::Transfer { at_bytes, why }) if refusals.load(Relaxed) < REFUSALS_MAX => {
                 tracing::info!(
@@ -156,6 +157,8 @@ async fn fetch(app: &Shared, wanted: &WantedImage) -> Result<(), String> {
                 if is_link_good {
                     backoff.reset();
                 }
+                // An address that delivers is kept, because the next one may be an unused standby address.
+                turn += usize::from(at_bytes <= reached_bytes);
                 reached_bytes = at_bytes;
                 backoff.wait().await;
             }

@@ -84,9 +84,13 @@ async fn poll_updates(app: &Shared, client: &CellClient) {
             (false, true) => PAUSE,
             (false, false) => WAIT,
         };
+        let nodes: Vec<_> = state.nodes.values().map(|node| node.api_addr.clone()).collect();
+        let standby: Vec<_> =
+            state.top_link.standby.iter().filter(|it| !nodes.contains(it)).cloned().collect();
         let question = UpdateQuery {
             wait_ms: u64::try_from(wait.as_millis()).unwrap_or(0),
-            addresses: state.nodes.values().map(|node| node.api_addr.clone()).collect(),
+            addresses: [nodes, standby.clone()].concat(),
+            standby,
             fingerprint: fingerprint(app, &state),
             ..tracker.query()
         };

@@ -88,6 +88,7 @@ fn restore(file: &Path, passphrase: Option<&Path>, node: &Node, config: &Config)
     };
     let replicated: Vec<_> = state.mirrors().map(|(vm, _)| crate::ops::vm_name(&state, vm.id)).collect();
     let in_doubt = super::recover::copies_in_doubt(&replicated);
+    let cells = advice_about_cells(&state, &api_addr);
     holm_raft::restore_cluster(first, state, &taken_at.to_string())?;
     finish(node, &|next| {
         format!(
@@ -97,10 +98,31 @@ fn restore(file: &Path, passphrase: Option<&Path>, node: &Node, config: &Config)
          `holmd recover --follow {peer_addr}` on it. It then returns with its VMs.\n  If it is permanently off, run \
          `holm node remove NODE --confirm-node-off`. {rebuild}.\n  If it \
          was stolen, remove it. Then run `holm access rotate` to revoke its keys.\nNo VM starts on another node until \
-         all previous nodes have returned or were removed. `holm check` lists the remaining steps.{in_doubt}",
+         all previous nodes have returned or were removed. `holm check` lists the remaining steps.{in_doubt}{cells}",
             config.name,
             next,
             before.join(", ")
         )
     })
+}
+
+/// How a restored top or cell finds the other side again.
+fn advice_about_cells(state: &holm_model::State, api_addr: &str) -> String {
+    if let Some(top) = &state.top {
+        return format!(
+            "\nThis cluster is a cell of `{}`. If you ran `holm access rotate` after the backup, it needs a new token from \
+             the top. In that case, run `holm cell reconnect ADDRESS --token TOKEN`.",
+            top.name
+        );
+    }
+    if state.cells.is_empty() {
+        return String::new();
+    }
+    let nodes = state.nodes.values().map(|node| &node.api_addr);
+    let known: Vec<_> = state.top_link.standby.iter().chain(nodes).map(String::as_str).collect();
+    format!(
+        "\nThe cells look for this top at {}. They return by themselves when one of these addresses or DNS names leads to \
+         this node. Otherwise, run `holm cell reconnect {api_addr}` in each cell. `holm cell list` shows which have returned.",
+        known.join(", ")
+    )
 }

@@ -54,6 +54,7 @@ fn topic(it: &Problem) -> Topic<'_> {
 fn shown(it: &Problem) -> HealthProblem {
     let (subject_kind, subject_id) = identify(it.subject);
     let page: &[&str] = match it.subject {
+        _ if it.kind == AlertKind::RolloutFailed => &["cells", "rollouts"],
         Subject::Node(_) => &["nodes", &it.name],
         Subject::Vm(_) => &["vms", &subject_id],
         Subject::Cell(_) => &["cells"],

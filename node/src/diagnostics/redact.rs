@@ -24,6 +24,7 @@ impl Redactor {
     /// Takes the secrets of `state` that are text, and the `passwords` of this node's settings.
     pub fn new(state: &State, passwords: &[String]) -> Self {
         let mut stored = Vec::from_iter(state.top.as_ref().map(|top| &top.secret));
+        stored.extend(state.top_link.renewal.next.iter().chain(&state.top_link.renewal.former));
         for target in state.alerts.targets.values() {
             match &target.channel {
                 Channel::Webhook(webhook) => stored.extend([&webhook.url].into_iter().chain(&webhook.token)),

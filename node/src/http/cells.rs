@@ -11,13 +11,24 @@ mod moving;
 mod operations;
 mod records;
 pub(super) mod relay;
+mod remote;
 mod resize;
 mod top;
+mod top_link;
 
 use crate::http::server::Route;
 
 pub use self::forward::to_cells;
 
 pub fn routes() -> Vec<Route> {
-    [records::routes(), moving::routes(), top::routes(), from_cells::routes(), from_top::routes()].concat()
+    [
+        records::routes(),
+        moving::routes(),
+        top::routes(),
+        top_link::routes(),
+        from_cells::routes(),
+        from_top::routes(),
+        remote::routes(),
+    ]
+    .concat()
 }

@@ -3,7 +3,8 @@
 use axum::extract::State;
 use axum::http::StatusCode;
 use holm_api::rollout::{
-    ImagePushes, PushImage, ResumeRollout, Rollout, RolloutPlan, StartRollout, UndoRollout,
+    ImagePushes, PushImage, ResumeRollout, Rollout, RolloutPlan, RolloutVariables, StartRollout, UndoRollout,
+    VariablesQuery,
 };
 use holm_api::{List, ListQuery, ReadQuery};
 use holm_macros::documented;
@@ -18,7 +19,7 @@ use crate::http::server::{
 };
 use crate::ops::rollouts::{self, pushes};
 use crate::ops::waits::{Goal, Push};
-use crate::ops::{Intent, Project, Result, Snapshot, images};
+use crate::ops::{Intent, Project, READ_TIMEOUT, Result, Snapshot, images, run_blocking};
 
 pub fn routes() -> Vec<Route> {
     vec![
@@ -29,6 +30,8 @@ pub fn routes() -> Vec<Route> {
         route!(pause, Administrator, Cluster),
         route!(resume, Administrator, Cluster),
         route!(undo, Administrator, Cluster),
+        route!(plan_undo, Administrator, Cluster),
+        route!(show_variables, Administrator, Cluster),
         route!(push_image, Administrator, Cluster),
         route!(show_pushes, Reader, Cluster),
     ]
@@ -100,7 +103,9 @@ async fn resume(
     steer(&app, &change.intent, &name, RolloutChange::Resume { skips_failed: change.body.skip_failed }).await
 }
 
-/// Return each cell to the settings and images that it had before the rollout.
+/// Reverse the changes that the rollout has made in each cell.
+///
+/// The request is refused if the plan of a cell has obstacles, unless you set `ignore_plan`.
 #[documented(post, path = "/v1/rollouts/{rollout}/undo", tag = "rollouts",
     params(("rollout" = String, Path, description = "Number, or `latest`"), WriteHeaders),
     request_body = UndoRollout,
@@ -110,7 +115,36 @@ async fn undo(
     name: Named,
     change: Change<UndoRollout>,
 ) -> Result<Answer<Rollout>> {
-    steer(&app, &change.intent, &name, RolloutChange::Undo { is_urgent: change.body.now }).await
+    let accepted = Box::pin(rollouts::undo::start(&app, &change.intent, &name, change.body)).await?;
+    changed(&app, &change.intent, StatusCode::OK, &accepted)
+}
+
+/// Ask each cell for its plan to undo a rollout, without changing anything.
+#[documented(post, path = "/v1/rollouts/{rollout}/undo-plan", tag = "rollouts",
+    params(("rollout" = String, Path, description = "Number, or `latest`"), WriteHeaders),
+    request_body = UndoRollout,
+    responses((status = 200, body = RolloutPlan)))]
+async fn plan_undo(
+    State(app): State<Shared>,
+    name: Named,
+    change: Change<UndoRollout>,
+) -> Result<Answer<RolloutPlan>> {
+    let plan = Box::pin(rollouts::undo::plan(&app, &change.intent, &name, change.body)).await?;
+    Ok(Answer::read(&Snapshot::of(app.raft.state()), plan))
+}
+
+/// Show the variables that are stored for the cells of a site file.
+#[documented(get, path = "/v1/rollout-variables", tag = "rollouts", params(VariablesQuery, ProjectHeader),
+    responses((status = 200, body = RolloutVariables)))]
+async fn show_variables(
+    State(app): State<Shared>,
+    project: Project,
+    Query(query): Query<VariablesQuery>,
+) -> Result<Answer<RolloutVariables>> {
+    let snapshot = Snapshot::of(app.raft.read(READ_TIMEOUT).await?);
+    let state = snapshot.state().clone();
+    let variables = run_blocking(move || rollouts::variables::shown(&state, &project, query.site)).await??;
+    Ok(Answer::read(&snapshot, variables))
 }
 
 async fn steer(app: &App, intent: &Intent, name: &str, change: RolloutChange) -> Result<Answer<Rollout>> {

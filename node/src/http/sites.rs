@@ -2,22 +2,24 @@
 
 use std::ops::RangeBounds;
 
-use axum::extract::State;
+use axum::Json;
+use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use holm_api::site::{ApplySite, ExportQuery, Link, SiteExport, SitePlan, SiteStatus};
 use holm_api::{Consistency, Deleted, List, ListQuery, ReadQuery};
 use holm_macros::documented;
-use holm_model::State as Model;
 use holm_model::command::SiteChange;
 use holm_model::reply::{Kind, Outcome};
+use holm_model::{State as Model, VmId};
 
 use crate::app::Shared;
 use crate::http::server::{
     Answer, Change, DeleteRequest, Keys, LargeChange, ListRequest, Listed, Named, NoBody, ProjectHeader,
     Query, Record, Route, ShowRequest, View, WriteHeaders, changed, route,
 };
-use crate::ops::sites::{self, link, live};
-use crate::ops::{Project, Result, Snapshot, run_blocking};
+use crate::ops::sites::readiness::{Verdict, check_here};
+use crate::ops::sites::{self, link};
+use crate::ops::{Caller, Project, Result, Snapshot, check_is_own, run_blocking};
 
 pub fn routes() -> Vec<Route> {
     vec![
@@ -30,7 +32,16 @@ pub fn routes() -> Vec<Route> {
         route!(forget, Operator, Project),
         route!(show_link, Reader, Cluster),
         route!(set_link, Administrator, Cluster),
+        route!(GET, "/v1/from-nodes/{node}/readiness/{vm}", check_readiness, Administrator, Cluster),
     ]
+}
+
+async fn check_readiness(
+    State(app): State<Shared>,
+    Path((node, vm)): Path<(String, VmId)>,
+) -> Result<Json<Verdict>> {
+    check_is_own(app.raft.node_id(), &node)?;
+    Ok(Json(check_here(&app, vm).await))
 }
 
 /// Apply a site file.
@@ -60,11 +71,12 @@ async fn plan(
     Ok(Answer::read(&Snapshot::of(app.raft.state()), plan))
 }
 
-/// Describe the project as a site file, without its secrets.
+/// Describe the project as a site file, without its secrets. Cluster-wide settings need an administrator.
 #[documented(get, path = "/v1/site-export", tag = "sites", params(ExportQuery, ProjectHeader),
     responses((status = 200, body = SiteExport)))]
 async fn export(
     State(app): State<Shared>,
+    caller: Caller,
     project: Project,
     Query(query): Query<ExportQuery>,
 ) -> Result<Answer<SiteExport>> {
@@ -72,7 +84,7 @@ async fn export(
     let published = snapshot.published();
     Ok(Answer::read(
         &snapshot,
-        run_blocking(move || live::export(&published.state, &project, &query)).await??,
+        run_blocking(move || sites::export::export(&published.state, &caller, &project, &query)).await??,
     ))
 }
 

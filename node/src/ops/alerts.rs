@@ -1,6 +1,6 @@
 //! The targets and the policy of alerts, and the record of backups that one alert needs.
 
-mod channel;
+pub(super) mod channel;
 
 use std::time::Duration;
 

@@ -3,6 +3,7 @@
 pub mod arrival;
 pub mod from_top;
 pub mod top;
+pub mod top_link;
 pub mod vms;
 
 use holm_api::{Code, PatchCell};

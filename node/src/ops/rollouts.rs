@@ -1,39 +1,47 @@
 //! The requests about rollouts, labels of cells and pushes of images. `crate::background::rollouts` does the work.
 
+mod approvals;
 pub mod orders;
 pub mod pushes;
+pub mod request;
+pub mod undo;
+pub mod variables;
+pub mod visits;
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures::StreamExt;
-use holm_api::rollout::{self as api, CellPlan, LabelCell, RolloutPlan, StartRollout};
+use holm_api::rollout::{self as api, CellPlan, CellSite, LabelCell, RolloutPlan, StartRollout};
+use holm_api::site::SitePlan;
 use holm_api::{Code, Problem};
 use holm_model::access::AccessRole;
-use holm_model::command::{FleetChange, NewRollout, RolloutChange};
+use holm_model::command::{FleetChange, RolloutChange};
 use holm_model::reply::Kind;
-use holm_model::rollout::{Rollout, RolloutState};
-use holm_model::{ClusterId, State};
+use holm_model::rollout::{Proof, Rollout};
+use holm_model::site::Stage;
+use holm_model::{ClusterId, State, wanted};
+use serde::Serialize;
+use uuid::Uuid;
 
-use self::orders::{Orders, Stored};
+use self::request::Checked;
 use super::sites::command;
-use super::sites::order::pack;
 use super::{
     Accepted, Basis, Failure, Intent, READ_TIMEOUT, Result, cells, perform, run_blocking, timestamp,
 };
 use crate::app::App;
 use crate::cells::client::{CellClient, RequestError, is_final};
-use crate::cells::exchange::{SITE_PLAN, SiteOrder};
+use crate::cells::exchange::SITE_PLAN;
 
 const PLANS_AT_ONCE: usize = 32;
 const PLAN_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// A request whose file can be read with the variables of each cell.
-struct Checked {
-    site: String,
-    stored: Stored,
-    /// With the wave of each.
-    cells: Vec<(ClusterId, u32, SiteOrder)>,
+type Planned = std::result::Result<SitePlan, RequestError>;
+
+async fn read_as_administrator(app: &App, intent: &Intent) -> Result<State> {
+    intent.require(AccessRole::Administrator)?;
+    intent.refuse_if_match()?;
+    Ok(app.raft.read(READ_TIMEOUT).await?.state.clone())
 }
 
 async fn check(
@@ -42,76 +50,59 @@ async fn check(
     body: &StartRollout,
     keeps_orders: bool,
 ) -> Result<(State, Checked)> {
-    intent.require(AccessRole::Administrator)?;
-    intent.refuse_if_match()?;
-    let state = app.raft.read(READ_TIMEOUT).await?.state.clone();
+    let state = read_as_administrator(app, intent).await?;
     intent.project.known(&state)?;
     let (project, body) = (intent.project.clone(), body.clone());
-    let checked = run_blocking(move || {
-        let (mut stored, cells) = Stored::new(&state, &body)?;
-        let sizes =
-            api::wave_sizes(&body.waves, cells.len()).map_err(|why| Failure::invalid("waves", why))?;
-        let waves = sizes.into_iter().zip(1..).flat_map(|(size, wave)| std::iter::repeat_n(wave, size));
-        let (orders, mut names, mut all) = (Orders::new(&stored)?, Vec::new(), Vec::new());
-        for (cell, wave) in cells.into_iter().zip(waves) {
-            let name = &state.cells.cells[&cell].name;
-            let about = |failure: Failure| Failure {
-                detail: format!("for cell {name}, {}", failure.detail),
-                field: None,
-                ..failure
-            };
-            let (site, mut order) = orders.of(&state, &project, cell, name).map_err(about)?;
-            if !keeps_orders {
-                order.request = Default::default();
-            }
-            names.push(site);
-            all.push((cell, wave, order));
-        }
-        names.dedup();
-        let [site] = &names[..] else {
-            return Err(Failure::new(
-                Code::InvalidField,
-                "the `name` of the file must be the same for all cells",
-            ));
-        };
-        let site = site.clone();
-        drop(orders);
-        stored.images = all
-            .iter()
-            .flat_map(|(.., order)| &order.images)
-            .map(|it| (it.name.clone(), it.sha256.clone()))
-            .collect();
-        Ok((state, Checked { site, stored, cells: all }))
-    });
-    checked.await?
+    run_blocking(move || request::check(&state, &project, &body, keeps_orders).map(|it| (state, it))).await?
 }
 
 /// Asks each cell for its own plan.
 pub async fn plan(app: &App, intent: &Intent, body: &StartRollout) -> Result<RolloutPlan> {
     crate::audit::notes::dry_run();
-    let (state, Checked { site, cells, .. }) = check(app, intent, body, true).await?;
+    let (state, Checked { site, cells, warnings, .. }) = check(app, intent, body, true).await?;
     let project: Arc<str> = intent.project.name().into();
     let mut asked = Vec::new();
     for (id, wave, order) in cells {
         let (cell, client, project) =
             (state.cells.cells[&id].clone(), CellClient::new(app, id), project.clone());
         asked.push(async move {
-            let planned = match cell.up {
-                true => client.post_for(&project, SITE_PLAN, &order, PLAN_TIMEOUT).await,
-                false => Err(RequestError::Unreachable("the cell is away".to_owned())),
-            };
-            let (plan, is_away, problem) = match planned {
-                Ok(plan) => (Some(plan), false, None),
-                Err(RequestError::Refused(problem)) => (None, !is_final(&problem), Some(refusal(&problem))),
-                Err(RequestError::Unreachable(why)) => (None, true, Some(why)),
-            };
-            CellPlan { cell: cell.name, wave, plan, is_away, problem }
+            let planned = ask_for_plan(&client, cell.up, &project, SITE_PLAN, &order).await;
+            cell_plan(cell.name, wave, planned)
         });
     }
-    let mut cells: Vec<CellPlan> =
-        futures::stream::iter(asked).buffer_unordered(PLANS_AT_ONCE).collect().await;
-    cells.sort_by(|a, b| (a.wave, &a.cell).cmp(&(b.wave, &b.cell)));
-    Ok(RolloutPlan { site, cells })
+    let cells: Vec<CellPlan> = futures::stream::iter(asked).buffer_unordered(PLANS_AT_ONCE).collect().await;
+    run_blocking(move || RolloutPlan::new(site, cells, warnings)).await
+}
+
+async fn ask_for_plan(
+    client: &CellClient,
+    is_up: bool,
+    project: &str,
+    path: &str,
+    body: &impl Serialize,
+) -> Planned {
+    match is_up {
+        true => client.post_for(project, path, body, PLAN_TIMEOUT).await,
+        false => Err(RequestError::Unreachable("the cell is away".to_owned())),
+    }
+}
+
+fn cell_plan(cell: String, wave: u32, planned: Planned) -> CellPlan {
+    let (plan, is_away, problem) = match planned {
+        Ok(plan) => (Some(plan), false, None),
+        Err(RequestError::Refused(problem)) => (None, !is_final(&problem), Some(refusal(&problem))),
+        Err(RequestError::Unreachable(why)) => (None, true, Some(why)),
+    };
+    CellPlan { cell, wave, plan, is_away, problem }
+}
+
+/// For example `cell a`, or `cells a, b, c and 7 more`.
+fn named_cells(names: &[&str]) -> String {
+    match names.len() {
+        1 => format!("cell {}", names[0]),
+        count if count > 4 => format!("cells {} and {} more", names[..3].join(", "), count - 3),
+        _ => format!("cells {}", names.join(", ")),
+    }
 }
 
 /// A cell's refusal in words.
@@ -123,11 +114,9 @@ pub fn refusal(problem: &Problem) -> String {
 }
 
 pub async fn start(app: &App, intent: &Intent, body: &StartRollout) -> Result<Accepted> {
-    let (_, Checked { site, stored, cells }) = check(app, intent, body, false).await?;
-    let waves =
-        cells.chunk_by(|a, b| a.1 == b.1).map(|wave| wave.iter().map(|(cell, ..)| *cell).collect()).collect();
-    let new = NewRollout { site, order: pack(&stored)?, waves, soak_ms: u64::from(body.soak_s) * 1_000 };
-    perform(&app.raft, intent, Basis::Local, |_| Ok(command(FleetChange::StartRollout(new.clone())))).await
+    let (state, checked) = check(app, intent, body, false).await?;
+    let start = checked.command(&state, body, Uuid::new_v4())?;
+    perform(&app.raft, intent, Basis::Local, |_| Ok(command(start.clone()))).await
 }
 
 /// Finds a rollout by its number. `latest` is the newest one.
@@ -172,24 +161,56 @@ pub fn shown(state: &State, rollout: &Rollout) -> api::Rollout {
         stage: target.progress.stage,
         message: target.progress.message.clone(),
         warnings: target.progress.notes.clone(),
+        unproven: match target.proof.as_ref().filter(|_| target.progress.stage == Stage::Succeeded) {
+            None | Some(Proof::Given) => None,
+            Some(Proof::Missing(why) | Proof::Pending(why)) => Some(why.clone()),
+            Some(Proof::Away) => Some("the cell was away at the end of the soak".to_owned()),
+            Some(Proof::Unsupported) => Some(
+                "the cell cannot check its VMs again until its upgrade from 0.4.0 is finished".to_owned(),
+            ),
+        },
     };
     let mut cells: Vec<_> = rollout.targets.iter().map(cell).collect();
     cells.sort_by(|a, b| (a.wave, &a.cell).cmp(&(b.wave, &b.cell)));
     api::Rollout {
         id: rollout.number.to_string(),
+        uuid: rollout.id().map(|id| id.to_string()),
+        follow: rollout.follow.is_some(),
         site: rollout.site.clone(),
         project: rollout.project.clone(),
         state: rollout.state,
         is_undo: rollout.is_undo,
         wave: rollout.wave,
         waves: rollout.last_wave(),
-        soak_until: rollout
-            .soak_since
-            .filter(|_| rollout.state == RolloutState::Running)
-            .map(|since| timestamp(since.after_ms(rollout.soak_ms))),
+        soak_until: rollout.soak_until().filter(|until| Some(*until) != rollout.soak_since).map(timestamp),
         cells,
         actor: rollout.actor.clone(),
         started_at: timestamp(rollout.started_at),
         revision: rollout.revision.0,
     }
+}
+
+/// The wanted and the present state of each file of a cell.
+pub fn cell_sites(state: &State, cell: ClusterId) -> Vec<CellSite> {
+    let mut sites = Vec::new();
+    for file in wanted::files(state, cell) {
+        let Some(site_state) = wanted::site_state(state, cell, file) else { continue };
+        let present = wanted::present(state, cell, file);
+        let taken = present.and_then(|present| match wanted::issuer(state, cell, present) {
+            // The cell holds the ticket of a rollout that was undone or skipped.
+            Some((it, target)) if it.leaves_out(target) => wanted::revisions(state, cell, file)
+                .find(|(_, target)| target.progress.stage == Stage::Succeeded)
+                .map(|(it, _)| it.number),
+            _ => Some(present.ticket.rollout),
+        });
+        sites.push(CellSite {
+            project: file.0.to_owned(),
+            site: file.1.to_owned(),
+            state: site_state,
+            wanted: wanted::revisions(state, cell, file).next().map(|(it, _)| it.number),
+            present: wanted::lost_rollout(state, cell, file).or(taken),
+            local_edits: present.map(|it| it.local_edits.clone()),
+        });
+    }
+    sites
 }

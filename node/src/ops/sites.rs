@@ -2,12 +2,21 @@
 
 pub mod assess;
 mod canonical;
+mod config;
+pub mod decision;
+pub mod evidence;
+pub mod export;
 pub mod from_top;
 pub mod link;
 pub mod live;
 pub mod missing_images;
 pub mod order;
+pub mod present;
+pub mod readiness;
+mod rehearsal;
 pub mod step;
+pub mod succession;
+pub mod undo;
 
 use holm_api::Code;
 use holm_api::site::{ApplySite, SitePlan, SiteSource, SiteStatus};

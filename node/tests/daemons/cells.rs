@@ -13,7 +13,7 @@ use crate::daemon::Daemon;
 use crate::killed_at_steps::{finish, write};
 
 /// A token for one cell.
-async fn token(top: &Daemon) -> Value {
+pub async fn token(top: &Daemon) -> Value {
     top.post("/v1/join-tokens", json!({"for_cells": true})).await.expect(201).json["token"].clone()
 }
 

@@ -82,9 +82,13 @@ impl Daemon {
 
     /// Starts the first node of a cluster that is restored from a backup.
     pub async fn restored(name: &str, backup: &Path, passphrase: &Path) -> Self {
-        let daemon = Self::prepared(name, &Setup::simulated(1));
-        daemon.process.restore(backup, passphrase).expect("the cluster can be restored");
-        daemon.serving().await
+        Self::prepared(name, &Setup::simulated(1)).restore_here(backup, passphrase).await
+    }
+
+    /// Restores a cluster at the addresses of an unmade daemon.
+    pub async fn restore_here(self, backup: &Path, passphrase: &Path) -> Self {
+        self.process.restore(backup, passphrase).expect("the cluster can be restored");
+        self.serving().await
     }
 
     /// The error when a cluster is not restored.

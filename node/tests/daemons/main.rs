@@ -8,6 +8,7 @@ mod adoption;
 mod allocator;
 mod backup;
 mod cell_clocks;
+mod cell_links;
 mod cell_move_settings;
 mod cell_moves;
 mod cell_news;

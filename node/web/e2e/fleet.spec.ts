@@ -86,6 +86,8 @@ test('a cell joins, gets a rollout, and shows its health, backups and revision @
   await screenshot(page, 'cells');
   await link(page, 'rollout 1').click();
   await link(page, 'Undo').click();
+  await expect(page.getByRole('region', { name: 'Plan for harbour' })).toContainText('delete vms/cashier');
+  await expectAccessible(page);
   await submit(page, 'Undo rollout');
   await expect(pageHead(page)).toContainText('undone');
 

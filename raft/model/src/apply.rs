@@ -74,6 +74,7 @@ mod shutdown;
 mod snapshot_restore;
 mod snapshot_schedule;
 mod storage;
+mod top_link;
 mod trash;
 mod trash_intake;
 mod trash_restore;
@@ -346,6 +347,7 @@ impl Cx<'_> {
             Command::EjectIso(c) => self.eject_iso(c),
             Command::ChangeShutdown(c) => self.change_shutdown(c),
             Command::ChangeDownload(c) => self.change_download(c),
+            Command::ChangeTopLink(c) => self.change_top_link(c),
             Command::ChangeRisks(c) => self.change_risks(c),
             Command::ChangeWorkflow(c) => self.change_workflow(*c),
         }

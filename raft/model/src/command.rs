@@ -31,6 +31,7 @@ mod rolling_reboot;
 mod security_group;
 mod shutdown;
 mod site;
+mod top_link;
 mod trash;
 mod version;
 mod vm;
@@ -95,6 +96,7 @@ pub use self::rolling_reboot::{
 pub use self::security_group::{CreateSecurityGroup, DeleteSecurityGroup, UpdateSecurityGroup};
 pub use self::shutdown::{ShutdownChange, ShutdownStep};
 pub use self::site::{SiteChange, SiteReport};
+pub use self::top_link::TopLinkChange;
 pub use self::trash::{
     AcceptStorage, AdoptOrphan, DeleteOrphan, EmptyTrash, PurgeVm, ReportFiles, ReportTrash, RestoreTrash,
     TrashContent,
@@ -353,6 +355,7 @@ pub enum Command {
     ChangeRisks(RiskChange),
     ChangeDownload(ChangeDownload),
     ChangeWorkflow(WorkflowChange),
+    ChangeTopLink(TopLinkChange),
 }
 
 /// Names the cluster and its first node. Refused when the cluster already has a name.

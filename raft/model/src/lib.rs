@@ -16,6 +16,7 @@ pub use apply::{Applied, apply, apply_hypothetically, begin_generation, changed_
 pub use command::{Actor, Command, Entry, IdempotencyKey, Proposal};
 pub use records::description;
 pub use records::download;
+pub use records::top_link;
 pub use records::{
     access, aggregate, cell, cell_vm, cluster_policy, condition, device_request, disk, flavor, free_capacity,
     group, guest, host_devices, image, migration_facts, network, node, openstack, operation, policy, port,
@@ -23,6 +24,7 @@ pub use records::{
 };
 pub use rules::hypervisors;
 pub use rules::lost_disks;
+pub use rules::wanted;
 pub use rules::{actions, extra_specs, feasible, migration, names, quota, required_node, resize};
 pub use rules::{power, power_setup};
 pub use state::event::Event;
@@ -45,7 +47,10 @@ pub use {records::mirror, rules::replication};
 pub use {records::node_files, records::trash, rules::disk_faults, state::Disposal};
 pub use {records::problem_kind, rules::problems};
 pub use {records::rolling_reboot, rules::rebootable, rules::switch_off};
-pub use {records::rollout, records::site, rules::image_holders, rules::link, rules::rollouts};
+pub use {
+    records::rollout, records::site, records::site_journal, rules::image_holders, rules::link,
+    rules::rollouts,
+};
 pub use {records::security_group, rules::firewall, rules::reachability};
 pub use {records::shutdown, rules::guests};
 pub use {records::workflow, rules::workflows};

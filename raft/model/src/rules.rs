@@ -31,4 +31,5 @@ pub mod risk;
 pub mod rollouts;
 pub mod snapshot_schedule;
 pub mod switch_off;
+pub mod wanted;
 pub mod workflows;

@@ -75,7 +75,16 @@ pub const TEXTS: &[(&str, &str)] = &[
     ("problem_too_few_nodes", "failover needs at least {min} nodes. Add a node or a witness"),
     (
         "problem_of_cell",
-        "cell {cell} reports problems: {headlines|semicolons}. Run `holm check` in that cell",
+        "cell {cell} reports problems: {headlines|semicolons}. Run `holm --in-cell {cell} check`",
+    ),
+    (
+        "problem_rollout_failed",
+        "rollout {rollout} has failed in cell {cell}: {cause}. Run `holm rollout status {rollout}`",
+    ),
+    (
+        "problem_cell_ahead",
+        "cell {cell} has a revision of site file {site} that this top has no record of, probably because the top was \
+         restored. The cell stays unchanged until you start a new rollout. Compare your latest file with `holm rollout plan`",
     ),
     (
         "problem_target_failing",

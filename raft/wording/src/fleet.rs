@@ -10,6 +10,10 @@ pub const TEXTS: &[(&str, &str)] = &[
         "too_many_sites",
         "a cluster can have at most {max} site files. Give one up with `holm site forget NAME`",
     ),
+    (
+        "too_many_project_sites",
+        "project `{project}` can have at most {max} site files. Give one up with `holm site forget NAME`",
+    ),
     ("site_not_applying", "site file `{name}` is not being applied"),
     (
         "site_applying",

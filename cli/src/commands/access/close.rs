@@ -115,7 +115,7 @@ async fn wait_for_keys(cx: &Context, mut status: AccessStatus, limit: Duration) 
 async fn log_in(cx: &Context) -> Result<Option<(Client, String)>, Error> {
     let stays_admitted =
         |endpoint: &Endpoint| matches!(endpoint, Endpoint::Unix(_)) || endpoint.authorization().is_some();
-    if cx.client.endpoints().iter().all(stays_admitted) {
+    if cx.client.cell().is_some() || cx.client.endpoints().iter().all(stays_admitted) {
         return Ok(None);
     }
     let address = ClusterAddress::find(&cx.client).await?;

@@ -3,7 +3,7 @@
 
 use std::time::{Duration, Instant};
 
-use holm_api::{AccessMode, AccessStatus, ListQuery, Node};
+use holm_api::{AccessMode, AccessStatus, ListQuery, Node, Top};
 use hyper::Method;
 use tokio::time::sleep;
 
@@ -11,10 +11,12 @@ use crate::args::access::Rotate;
 use crate::client::Endpoint;
 use crate::commands::Context;
 use crate::error::Error;
-use crate::output::{note, text};
+use crate::output::{note, text, warn};
 use crate::progress::Progress;
 
 const PAUSE: Duration = Duration::from_millis(200);
+/// How long a cell waits for its top to accept a new secret.
+const TOP_WAIT: Duration = Duration::from_secs(10);
 const LOOK: &str = "holm access show";
 
 pub async fn run(cx: &Context, typed: &Rotate) -> Result<(), Error> {
@@ -27,8 +29,11 @@ pub async fn run(cx: &Context, typed: &Rotate) -> Result<(), Error> {
     }
     let down = nodes_down(cx).await?;
     let credentials = cx.client.endpoints().iter().find_map(Endpoint::credentials);
+    // With --in-cell, the login belongs to the top.
+    let credentials = credentials.filter(|_| cx.client.cell().is_none());
     if credentials.is_some_and(|known| known.successor().is_some()) && left(&status, &down).is_none() {
         // An earlier attempt was ended before it could say so. Another replacement now would lock this login out.
+        report_top_secret(cx, typed).await;
         return cx.output.done(
             &status,
             "the certificate authority and the keys have already been replaced since your last command. To \
@@ -65,7 +70,11 @@ pub async fn run(cx: &Context, typed: &Rotate) -> Result<(), Error> {
         }
         progress.step(&left);
         sleep(PAUSE).await;
-        status = cx.client.get("/v1/access").await?;
+        status = match cx.client.get("/v1/access").await {
+            Ok(status) => status,
+            // A cell's new secret ends the connections through its top once.
+            Err(_) => cx.client.get("/v1/access").await?,
+        };
     }
     drop(progress);
     let waits_for: Vec<_> = waiting(&status).collect();
@@ -82,7 +91,41 @@ pub async fn run(cx: &Context, typed: &Rotate) -> Result<(), Error> {
         "All join tokens are now invalid. Logins stay valid, and switch to the new certificate authority \
          the next time they are used.",
     );
+    report_top_secret(cx, typed).await;
+    note(
+        "The credentials of backup repositories and alert targets were not replaced. After a theft, revoke them at \
+         their providers.",
+    );
     Ok(())
+}
+
+/// In a cell, reports whether its secret for the top was replaced. The rotation succeeds in either case.
+async fn report_top_secret(cx: &Context, typed: &Rotate) {
+    let start = Instant::now();
+    let warning = loop {
+        let is_late = start.elapsed() >= typed.timeout.min(TOP_WAIT);
+        match cx.client.find::<Top>("/v1/top").await {
+            Ok(None) => return,
+            Ok(Some(Top { needs_new_secret: Some(false), .. })) => {
+                return note("This cell has a new secret for its top.");
+            }
+            Ok(Some(Top { needs_new_secret: None, .. })) => {
+                break "this cell's secret for its top was not replaced, because that needs cluster version 8. Finish the \
+                       upgrade, and repeat this command";
+            }
+            Ok(Some(_)) if is_late => {
+                break "this cell's secret for its top is not replaced yet, so a stolen machine can still pose as this \
+                       cell. Holm replaces it when the top is reachable and has cluster version 8. `holm cell top` shows \
+                       whether it is done";
+            }
+            Err(_) if is_late => {
+                break "cannot find out whether this cluster has a secret for a top to replace. Run `holm cell top`";
+            }
+            Ok(Some(_)) | Err(_) => {}
+        }
+        sleep(PAUSE).await;
+    };
+    warn(&[warning.to_owned()]);
 }
 
 async fn nodes_down(cx: &Context) -> Result<Vec<String>, Error> {

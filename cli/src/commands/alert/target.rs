@@ -10,7 +10,7 @@ use hyper::Method;
 
 use crate::args::alert::{Create, Format, TargetVerb, Tls};
 use crate::args::delete::Delete;
-use crate::client::{Client, path};
+use crate::client::path;
 use crate::commands::{Context, named};
 use crate::error::Error;
 use crate::output::note;
@@ -111,7 +111,9 @@ async fn test(cx: &Context, name: &str, node: Option<String>) -> Result<(), Erro
         target.server
     ));
     // With several endpoints, the client would give up on a slow attempt and send the message again.
-    let patient = Client::new(vec![cx.client.answered().clone()])
+    let patient = cx
+        .client
+        .with_endpoints(vec![cx.client.answered().clone()])
         .with_retry_limit(Duration::from_secs(TEST_TIMEOUT_S + 10));
     let route = path::with_query(&path::of(COLLECTION, name, "/test")?, &TestAlertTargetQuery { node }, &[]);
     let test: AlertTest = patient.write(Method::POST, &route, &(), "holm alert target list").await?;

@@ -96,8 +96,12 @@ async fn create(cx: &Context, typed: &Create) -> Result<(), Error> {
 }
 
 fn print_sheet(cx: &Context, sheet: &RecoverySheet) -> Result<(), Error> {
+    // The steps of a recovery run at the site, so they must not get --in-cell.
+    if cx.output.format == Format::Table && cx.client.cell().is_some() {
+        return output::print_bytes(sheet.detail(cx.output.now).as_bytes());
+    }
     if cx.output.format == Format::Name {
-        output::note(&sheet.detail(cx.output.now));
+        output::note_verbatim(&sheet.detail(cx.output.now));
     }
     cx.output.one(sheet)
 }

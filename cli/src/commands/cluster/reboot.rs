@@ -50,7 +50,8 @@ pub async fn run(cx: &Context, typed: &Reboot) -> Result<(), Error> {
     if typed.no_wait {
         return cx.output.done(&run, &format!("the rolling reboot has begun\nhint: {FOLLOW}"));
     }
-    if cx.output.format == Format::Table && matches!(cx.client.answered(), Endpoint::Unix(_)) {
+    let is_on_node = cx.client.cell().is_none() && matches!(cx.client.answered(), Endpoint::Unix(_));
+    if cx.output.format == Format::Table && is_on_node {
         note(&format!("the rolling reboot continues when this host goes down. Afterwards, {FOLLOW}"));
     }
     wait(cx, &client, run).await
@@ -60,11 +61,11 @@ pub async fn run(cx: &Context, typed: &Reboot) -> Result<(), Error> {
 async fn with_all_members(client: &Client) -> Result<Client, Error> {
     let cluster: Cluster = client.get("/v1/cluster").await?;
     let (mut endpoints, first) = (client.endpoints().to_vec(), client.answered());
-    if !matches!(first, Endpoint::Unix(_)) {
+    if client.cell().is_none() && !matches!(first, Endpoint::Unix(_)) {
         let members = cluster.members.iter().filter_map(|member| first.sibling(&member.api_addr).ok());
         endpoints.extend(members.filter(|member| !client.endpoints().contains(member)));
     }
-    Ok(Client::new(endpoints))
+    Ok(client.with_endpoints(endpoints))
 }
 
 async fn wait(cx: &Context, client: &Client, mut run: RollingReboot) -> Result<(), Error> {

@@ -14,6 +14,10 @@ use crate::output::text;
 /// Raises the cluster's version; with `settled`, only if every node has run the new release for so long.
 pub async fn run(cx: &Context, settled: Option<Duration>) -> Result<(), Error> {
     if let Some(settled) = settled {
+        if cx.client.cell().is_some() {
+            let detail = "--settled must contact each node, so it does not work through the top";
+            return Err(Error::usage(detail, "omit --settled, or run the command on a node of the cell"));
+        }
         let cluster: Cluster = cx.client.get("/v1/cluster").await?;
         let uptimes = if cluster.upgrade.is_some() { uptimes(cx).await? } else { Vec::new() };
         if let Some(why) = waits_for(cluster.upgrade.as_ref(), &uptimes, settled) {

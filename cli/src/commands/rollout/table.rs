@@ -1,21 +1,28 @@
 //! The CSV file with one row of variables per cell, as spreadsheets and people save it.
 
-use std::collections::BTreeMap;
+mod rows;
+#[cfg(test)]
+mod tests;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs::File;
 use std::path::Path;
 
 use holm_api::rollout::RolloutRow;
 use holm_site_file::{FILE_BYTES_MAX, FileError};
 
-use crate::commands::site::file::read_text;
+use self::rows::Row;
 use crate::error::Error;
+use crate::{output, text_file};
 
+/// The variables that a rollout reads itself.
+pub const BUILT_IN: [&str; 3] = ["cell", "window", "time_zone"];
+/// The errors of spreadsheets that end without a punctuation mark.
+const NOT_AVAILABLE: [&str; 8] = ["N/A", "NV", "N/D", "N/B", "I/T", "YOK", "Н/Д", "GETTING_DATA"];
 const DELIMITERS: [u8; 4] = *b",;\t|";
 /// Titles and notes may come before the header.
 const HEADER_WITHIN_ROWS: usize = 20;
 const COLUMNS_MAX: usize = 200;
-
-/// The line and the values of a row.
-type Row = (usize, Vec<String>);
 
 pub struct Table {
     /// The path as it was typed.
@@ -26,10 +33,17 @@ pub struct Table {
 }
 
 impl Table {
-    pub fn read(path: &Path) -> Result<Self, Error> {
-        let text = read_text(path, FILE_BYTES_MAX).map_err(Error::file("read", path))?;
-        let name = path.display().to_string();
-        let (header_line, rows) = parse(&text).map_err(|error| Error::failed(format!("{name}, {error}")))?;
+    /// `variables` are those of the site file. Prints the warnings.
+    pub fn read(path: &Path, variables: &BTreeSet<String>) -> Result<Self, Error> {
+        let bytes = match path == Path::new("-") {
+            true => text_file::read_bytes(std::io::stdin(), FILE_BYTES_MAX as u64),
+            false => File::open(path).and_then(|file| text_file::read_bytes(file, FILE_BYTES_MAX as u64)),
+        };
+        let bytes = bytes.map_err(Error::file("read", path))?;
+        let (name, mut warnings) = (path.display().to_string(), Vec::new());
+        let (header_line, rows) = parse(&bytes, variables, &mut warnings)
+            .map_err(|error| Error::failed(format!("{name}, {error}")))?;
+        output::warn(&Vec::from_iter(warnings.iter().map(|warning| format!("{name}, {warning}"))));
         Ok(Self { name, header_line, rows })
     }
 
@@ -46,55 +60,56 @@ impl Table {
     }
 }
 
-fn parse(text: &str) -> Result<(usize, Vec<(usize, RolloutRow)>), FileError> {
-    let is_header = |(_, values): &Row| values.iter().any(|value| variable(value) == "cell");
+/// `known` has the variables of the site file.
+fn parse(
+    bytes: &[u8],
+    known: &BTreeSet<String>,
+    warnings: &mut Vec<FileError>,
+) -> Result<(usize, Vec<(usize, RolloutRow)>), FileError> {
+    let text = rows::decode(bytes, warnings)?;
+    let is_header = |row: &Row| row.values.iter().any(|value| normalized(value) == "cell");
     let split = |delimiter: u8| {
-        let rows = rows(text, delimiter);
+        let rows = rows::split(&text, delimiter);
         let header = rows.iter().take(HEADER_WITHIN_ROWS).position(is_header)?;
-        Some((rows[header].1.len(), delimiter == b',', header, rows))
+        Some((rows[header].values.len(), delimiter, header, rows))
     };
-    let found =
-        DELIMITERS.into_iter().filter_map(split).max_by_key(|(columns, is_comma, ..)| (*columns, *is_comma));
+    let found = DELIMITERS
+        .into_iter()
+        .filter_map(split)
+        .max_by_key(|(columns, delimiter, ..)| (*columns, *delimiter == b','));
     let (.., header, rows) =
         found.ok_or_else(|| FileError::new(1, "the file needs a header with a column `cell`"))?;
-    let (header_line, names) =
-        (rows[header].0, Vec::from_iter(rows[header].1.iter().map(|name| variable(name))));
-    if names.len() > COLUMNS_MAX {
-        return Err(FileError::new(header_line, format!("the file has more than {COLUMNS_MAX} columns")));
+    if let Some(row) = rows.iter().find(|row| row.has_unclosed_quote) {
+        return Err(FileError::new(
+            row.line,
+            "a quote is not closed. Add the closing `\"`, or remove the opening one",
+        ));
     }
-    let is_note = |name: &str| name.starts_with('#');
-    if let Some((_, name)) = names
-        .iter()
-        .enumerate()
-        .find(|(at, name)| !name.is_empty() && !is_note(name) && names[..*at].contains(name))
-    {
-        return Err(FileError::new(header_line, format!("the column `{name}` is there twice")));
-    }
+    let (header_line, names) = (rows[header].line, columns(&rows[header], known)?);
     let (mut cells, mut lines) = (Vec::new(), BTreeMap::new());
-    for (line, values) in
-        rows.into_iter().skip(header + 1).filter(|(_, values)| !is_note(&values[0]) || is_note(&names[0]))
-    {
-        let (problem, mut variables) = (|message: String| FileError::new(line, message), BTreeMap::new());
-        for (at, value) in values.into_iter().enumerate().filter(|(_, value)| !value.is_empty()) {
-            match names.get(at).filter(|name| !name.is_empty()) {
-                None => {
-                    return Err(problem(format!(
-                        "the value `{value}` is in a column without a name. Put a value with a delimiter in quotes"
-                    )));
+    for Row { line, values, may_include_rows, .. } in rows.into_iter().skip(header + 1) {
+        let mut warn = |message: &str| warnings.push(FileError::new(line, message));
+        if may_include_rows {
+            warn("a note in quotes includes the following lines. If they are rows, remove its quotes");
+        }
+        if is_note(&values[0]) && !is_note(&names[0]) && !is_spreadsheet_error(&values[0]) {
+            let has_cell =
+                names.iter().zip(&values).skip(1).any(|(name, value)| name == "cell" && !value.is_empty());
+            if !has_cell || values[0].starts_with("# ") {
+                if values[1..].iter().any(|value| !value.is_empty()) {
+                    warn("this row is left out as a comment, because it begins with `#`");
                 }
-                Some(name) if is_note(name) => {}
-                Some(name) if value.contains('\n') => {
-                    return Err(problem(format!("`{name}` has several lines. Check its quotes")));
-                }
-                Some(name) => drop(variables.insert(name.clone(), value)),
+                continue;
             }
+            warn(
+                "this row is used, with `#` as part of its first value. A comment begins with `#` and a space",
+            );
         }
-        let cell =
-            variables.remove("cell").ok_or_else(|| problem("the column `cell` is empty".to_owned()))?;
-        if let Some(first) = lines.insert(cell.clone(), line) {
-            return Err(problem(format!("cell `{cell}` is already on line {first}")));
+        let row = cell_row(&names, values).map_err(|message| FileError::new(line, message))?;
+        if let Some(first) = lines.insert(row.cell.clone(), line) {
+            return Err(FileError::new(line, format!("cell `{}` is already on line {first}", row.cell)));
         }
-        cells.push((line, RolloutRow { cell, variables }));
+        cells.push((line, row));
     }
     if cells.is_empty() {
         Err(FileError::new(header_line, "there is no row below the header"))
@@ -103,72 +118,81 @@ fn parse(text: &str) -> Result<(usize, Vec<(usize, RolloutRow)>), FileError> {
     }
 }
 
-/// The rows that are not empty.
-fn rows(text: &str, delimiter: u8) -> Vec<Row> {
-    let mut reader = csv::ReaderBuilder::new()
-        .delimiter(delimiter)
-        .has_headers(false)
-        .flexible(true)
-        .from_reader(text.as_bytes());
-    let row = |record: csv::StringRecord| {
-        // The position is that of the empty lines before the row.
-        let (line, byte) = record.position().map_or((1, 0), |at| (at.line() as usize, at.byte() as usize));
-        let empty_lines = text.as_bytes()[byte..].iter().take_while(|byte| **byte == b'\n').count();
-        (line + empty_lines, Vec::from_iter(record.iter().map(value)))
+/// The variable of each column, as the site file spells it.
+fn columns(header: &Row, known: &BTreeSet<String>) -> Result<Vec<String>, FileError> {
+    let problem = |message: String| FileError::new(header.line, message);
+    if header.values.len() > COLUMNS_MAX {
+        return Err(problem(format!("the file has more than {COLUMNS_MAX} columns")));
+    }
+    let mut names = Vec::new();
+    for heading in &header.values {
+        let plain = normalized(heading);
+        let similar: Vec<&String> = known.iter().filter(|name| normalized(name) == plain).collect();
+        let name = match similar[..] {
+            _ if BUILT_IN.contains(&plain.as_str()) => plain,
+            _ if known.contains(heading) => heading.clone(),
+            [only] => only.clone(),
+            _ => plain,
+        };
+        if is_spreadsheet_error(heading) {
+            return Err(problem(format!(
+                "the name of a column is the spreadsheet error `{heading}`. Correct its formula"
+            )));
+        }
+        if !name.is_empty() && !is_note(&name) && names.contains(&name) {
+            return Err(problem(format!("the column `{name}` is there twice")));
+        }
+        names.push(name);
+    }
+    Ok(names)
+}
+
+fn cell_row(names: &[String], values: Vec<String>) -> Result<RolloutRow, String> {
+    let mut variables = BTreeMap::new();
+    for (at, value) in values.into_iter().enumerate().filter(|(_, value)| !value.is_empty()) {
+        match names.get(at).filter(|name| !name.is_empty()) {
+            None => {
+                return Err(format!(
+                    "the value `{value}` is in a column without a name. Put a value with a delimiter in quotes"
+                ));
+            }
+            Some(name) if is_note(name) => {}
+            Some(name) if value.contains('\n') => {
+                return Err(format!("`{name}` has several lines. Check its quotes"));
+            }
+            Some(name) if value.rfind('"') == Some(0) => {
+                return Err(format!(
+                    "the quote in `{name}` is not closed. Close it, and remove any space before it"
+                ));
+            }
+            Some(name) if is_spreadsheet_error(&value) => {
+                return Err(format!(
+                    "`{name}` has the spreadsheet error `{value}`. Correct its formula, or leave the field empty"
+                ));
+            }
+            Some(name) => drop(variables.insert(name.clone(), value)),
+        }
+    }
+    let cell = variables.remove("cell").ok_or_else(|| "the column `cell` is empty".to_owned())?;
+    Ok(RolloutRow { cell, variables })
+}
+
+fn is_note(text: &str) -> bool {
+    text.starts_with('#')
+}
+
+/// The result of a failed formula, such as `#REF!`, `#NAME?` or LibreOffice's `Err:502`. Spreadsheets translate these words.
+fn is_spreadsheet_error(value: &str) -> bool {
+    let Some(word) = value.strip_prefix('#') else {
+        return value.strip_prefix("Err:").is_some_and(|code| matches!(code.parse::<u16>(), Ok(500..600)));
     };
-    reader
-        .records()
-        .flatten()
-        .map(row)
-        .filter(|(_, values)| values.iter().any(|value| !value.is_empty()))
-        .collect()
+    let is_capitals = |word: &str| {
+        word.contains(char::is_uppercase) && word.chars().all(|c| c.is_uppercase() || "/0_.¡¿".contains(c))
+    };
+    NOT_AVAILABLE.contains(&word) || word.strip_suffix(['!', '?']).is_some_and(is_capitals)
 }
 
-/// The reader keeps the quotes of a value that follows a space.
-fn value(field: &str) -> String {
-    let text = field.trim();
-    let unquoted =
-        text.strip_prefix('"').and_then(|rest| rest.strip_suffix('"')).filter(|_| field.starts_with(' '));
-    unquoted.unwrap_or(text).to_owned()
-}
-
-/// `Till Memory` is the variable `till_memory`.
-fn variable(heading: &str) -> String {
+/// `Till Memory` is `till_memory`.
+fn normalized(heading: &str) -> String {
     heading.to_lowercase().replace([' ', '-', '\u{a0}'], "_")
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn spreadsheets_give_the_same_rows() {
-        for text in [
-            "cell,till_memory\nberlin,2G\nbonn,\n",
-            "sep=;\nCell;Till Memory;# Owner\nberlin;2G;Kim\n;;\nbonn;;\n",
-            "Our shops\n\ncell\ttill_memory\t\n# north\n berlin \t\"2G\"\t\nbonn",
-            "cell, till_memory\nberlin, \"2G\"\nbonn\n",
-        ] {
-            let rows = parse(text).unwrap().1;
-            let shown =
-                Vec::from_iter(rows.iter().map(|(_, row)| format!("{} {:?}", row.cell, row.variables)));
-            assert_eq!(shown, [r#"berlin {"till_memory": "2G"}"#, "bonn {}"], "{text}");
-        }
-    }
-
-    #[test]
-    fn mistakes_name_their_line() {
-        for (text, expected) in [
-            ("name,memory\nberlin,2G", "line 1: the file needs a header with a column `cell`"),
-            ("cell,a,A\nberlin,1,2", "line 1: the column `a` is there twice"),
-            ("cell,a\nberlin,1\n\nberlin,2", "line 4: cell `berlin` is already on line 2"),
-            ("cell,a\nberlin,1,5G", "line 2: the value `5G` is in a column without a name"),
-            ("cell,a\nberlin,\"1\nbonn,2", "line 2: `a` has several lines"),
-            ("cell,a\n,1", "line 2: the column `cell` is empty"),
-            ("cell,a\n", "line 1: there is no row below the header"),
-        ] {
-            let error = parse(text).err().unwrap().to_string();
-            assert!(error.starts_with(expected), "{error}");
-        }
-    }
 }

@@ -21,13 +21,13 @@ pub struct SiteFile {
     /// The path as it was typed.
     pub name: String,
     /// Other paths are relative to this.
-    dir: PathBuf,
-    parsed: Parsed,
+    pub dir: PathBuf,
+    pub parsed: Parsed,
     source: SiteSource,
 }
 
 /// Reads a text that a person has written. Bytes that are not Unicode are refused, because their meaning would be a guess.
-pub fn read_text(path: &Path, max_bytes: usize) -> io::Result<String> {
+fn read_text(path: &Path, max_bytes: usize) -> io::Result<String> {
     let text = match path == Path::new("-") {
         true => text_file::read(io::stdin(), max_bytes as u64)?,
         false => text_file::read(std::fs::File::open(path)?, max_bytes as u64)?,
@@ -141,35 +141,6 @@ impl SiteFile {
                 error.about(&format!("{}, line {}: image {}", self.name, declared.line, image.name))
             })?;
             output::note(&format!("imported image {}", image.name));
-        }
-        Ok(())
-    }
-
-    /// Warns of a local source that a new image lacks, and of one whose size shows that an existing image was made from another file.
-    pub async fn check_sources(&self, cx: &Context, site: &Site) -> Result<(), Error> {
-        for declared in &site.records {
-            let Record::Image(image) = &declared.record else { continue };
-            let Some(source) = image.path() else { continue };
-            let stored = cx
-                .client
-                .find::<holm_api::Image>(&crate::client::path::of("images", &image.name, "")?)
-                .await?;
-            let problem = match (stored, std::fs::metadata(self.dir.join(source))) {
-                (None, Err(error)) => format!("cannot read {source}: {error}"),
-                (Some(stored), Ok(file))
-                    if stored.size_bytes != file.len()
-                        && !stored.properties.contains_key(holm_api::image::OVA_VCPUS) =>
-                {
-                    format!(
-                        "{source} is not imported, because this image exists and was made from another file. Give the image a new name"
-                    )
-                }
-                _ => continue,
-            };
-            output::warn(&[format!(
-                "{}, line {}: image {}: {problem}",
-                self.name, declared.line, image.name
-            )]);
         }
         Ok(())
     }

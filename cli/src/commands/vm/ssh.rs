@@ -42,6 +42,7 @@ pub async fn run(cx: &Context, typed: &Ssh) -> Result<(), Error> {
     let mut ssh = Command::new("ssh");
     ssh.args(arguments(&vm, user.as_deref(), typed, &program))
         .env("HOLM_ENDPOINTS", endpoints.join(","))
+        .env(crate::in_cell::VARIABLE, cx.client.cell().unwrap_or_default())
         .env("HOLM_PROJECT", &cx.project);
     // By name: the secret stays in the file. A login from HOLM_TOKEN is inherited.
     if let Some(context) = &cx.context {

@@ -1,5 +1,7 @@
 //! The output for cells and for the top.
 
+use holm_api::cell::CellStandby;
+use holm_api::rollout::{CellSite, CellSiteState};
 use holm_api::{Cell, Top};
 
 use super::{Record, field, optional};
@@ -7,9 +9,20 @@ use crate::output::table::{self, Table};
 use crate::output::text::{self, Now};
 
 impl Record for Cell {
-    const COLUMNS: &'static [&'static str] =
-        &["NAME", "STATUS", "NODES", "VMS", "FREE MEMORY", "JOINED", "OLDEST BACKUP", "LABELS"];
-    const SPARE: &'static [&'static str] = &["JOINED", "LABELS"];
+    const COLUMNS: &'static [&'static str] = &[
+        "NAME",
+        "STATUS",
+        "NODES",
+        "VMS",
+        "FREE MEMORY",
+        "JOINED",
+        "OLDEST BACKUP",
+        "LABELS",
+        "PROBLEMS",
+        "REVISION",
+        "LOCAL EDITS",
+    ];
+    const SPARE: &'static [&'static str] = &["JOINED", "LABELS", "FREE MEMORY"];
 
     fn name(&self) -> String {
         self.name.clone()
@@ -26,6 +39,9 @@ impl Record for Cell {
             now.age(&self.joined_at),
             backups(self, now),
             if self.labels.is_empty() { "-".to_owned() } else { labels(self) },
+            problem_count(self),
+            revisions(self),
+            edit_count(self),
         ]
     }
 
@@ -36,6 +52,8 @@ impl Record for Cell {
             field("Status", status(self, now)),
             optional("Drain waits", self.drain_waits_for.as_ref()),
             field("Problems", problems(self)),
+            field("Site files", Vec::from_iter(self.sites.iter().map(revision)).join("\n")),
+            field("Local edits", edits(self)),
             field("Nodes", nodes(self)),
             field("VMs", format!("{}, and {} being handed over", self.vms, self.vms_coming)),
             field("Oldest backup", backups(self, now)),
@@ -55,12 +73,15 @@ impl Record for Cell {
     }
 
     fn footer(cells: &[Self]) -> Vec<String> {
-        match cells.iter().any(|cell| !cell.up) {
-            true => vec![
-                "The VMs of a disconnected cell keep running. Lists show their last reported state.".into(),
-            ],
-            false => Vec::new(),
+        let mut lines = Vec::new();
+        if cells.iter().any(|cell| !cell.up) {
+            lines.push(
+                "The VMs of a disconnected cell keep running. Lists show their last reported state."
+                    .to_owned(),
+            );
         }
+        lines.extend(cells.iter().find(|cell| cell.up && problem_total(cell) > 0).map(check_advice));
+        lines
     }
 }
 
@@ -78,14 +99,80 @@ fn backups(cell: &Cell, now: Now) -> String {
     }
 }
 
-fn problems(cell: &Cell) -> String {
-    let Some(problems) = &cell.problems else { return "unknown".to_owned() };
-    let total = problems.failing as usize + problems.warnings as usize;
-    match total.saturating_sub(problems.headlines.len()) {
-        _ if total == 0 => if cell.up { "none" } else { "unknown" }.to_owned(),
-        0 => problems.headlines.join("\n"),
-        more => format!("{}\nand {more} more", problems.headlines.join("\n")),
+fn problem_total(cell: &Cell) -> usize {
+    cell.problems.as_ref().map_or(0, |it| it.failing as usize + it.warnings as usize)
+}
+
+fn problem_count(cell: &Cell) -> String {
+    match cell.problems.as_ref().filter(|_| cell.up).map(|it| (it.failing, it.warnings)) {
+        None => "unknown".to_owned(),
+        Some((0, 0)) => "none".to_owned(),
+        Some((0, warnings)) => text::count(warnings as usize, "warning"),
+        Some((failing, _)) => format!("{failing} failing"),
     }
+}
+
+fn check_advice(cell: &Cell) -> String {
+    format!("For details of the problems, run `holm --in-cell {} check`.", cell.name)
+}
+
+fn problems(cell: &Cell) -> String {
+    let total = problem_total(cell);
+    let Some(problems) = cell.problems.as_ref().filter(|_| total > 0) else { return problem_count(cell) };
+    let mut lines = problems.headlines.clone();
+    if total > lines.len() {
+        lines.push(format!("and {} more", total - lines.len()));
+    }
+    match cell.up {
+        true => lines.push(check_advice(cell)),
+        false => lines.insert(0, "unknown. The last report had these:".to_owned()),
+    }
+    lines.join("\n")
+}
+
+fn site_name(site: &CellSite) -> String {
+    text::name_among_all(&site.project, &site.site)
+}
+
+/// For example `shop: 3 (behind, wanted 4)`.
+fn revision(site: &CellSite) -> String {
+    let number = |number: Option<u32>| number.map_or_else(|| "-".to_owned(), |it| it.to_string());
+    let present = format!("{}: {}", site_name(site), number(site.present));
+    match site.state {
+        CellSiteState::Current => present,
+        state => format!("{present} ({}, wanted {})", state.as_str(), number(site.wanted)),
+    }
+}
+
+/// One site file, preferably one that needs attention.
+fn revisions(cell: &Cell) -> String {
+    let shown = cell.sites.iter().min_by_key(|site| site.state == CellSiteState::Current);
+    match (shown, cell.sites.len()) {
+        (None, _) => "-".to_owned(),
+        (Some(site), 1) => revision(site),
+        (Some(site), all) => format!("{} and {} more", revision(site), all - 1),
+    }
+}
+
+fn edit_count(cell: &Cell) -> String {
+    match cell.sites.iter().filter_map(|site| site.local_edits.as_ref()).map(Vec::len).sum::<usize>() {
+        _ if cell.sites.is_empty() => "-".to_owned(),
+        0 if !cell.up || cell.sites.iter().any(|site| site.local_edits.is_none()) => "unknown".to_owned(),
+        0 => "none".to_owned(),
+        count => count.to_string(),
+    }
+}
+
+fn edits(cell: &Cell) -> String {
+    let mut lines = Vec::new();
+    for site in &cell.sites {
+        let name = site_name(site);
+        match &site.local_edits {
+            Some(edits) => lines.extend(edits.iter().map(|edit| format!("{name}: {edit}"))),
+            None => lines.push(format!("{name}: unknown")),
+        }
+    }
+    if lines.is_empty() { edit_count(cell) } else { lines.join("\n") }
 }
 
 fn nodes(cell: &Cell) -> String {
@@ -124,6 +211,28 @@ impl Record for Top {
             field("Id", self.id),
             field("This cluster is", format!("cell {}", self.cell)),
             field("Addresses", self.addresses.join("\n")),
+            optional(
+                "Secret",
+                (self.needs_new_secret == Some(true))
+                    .then_some("to be replaced when the top is reachable and has cluster version 8"),
+            ),
         ])
+    }
+}
+
+impl Record for CellStandby {
+    const COLUMNS: &'static [&'static str] = &["ADDRESSES"];
+
+    fn name(&self) -> String {
+        self.addresses.join(" ")
+    }
+
+    fn row(&self, _now: Now) -> Vec<String> {
+        vec![self.name()]
+    }
+
+    fn detail(&self, _now: Now) -> String {
+        let all = if self.addresses.is_empty() { "none".to_owned() } else { self.addresses.join("\n") };
+        table::fields(&[field("Standby addresses", all)])
     }
 }

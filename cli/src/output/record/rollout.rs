@@ -1,11 +1,14 @@
 //! The output for rollouts, their plans, and pushes of images.
 
-use holm_api::rollout::{CellPlan, ImagePushes, Rollout, RolloutCell, RolloutPlan, RolloutState};
+use holm_api::rollout::{
+    CellPlan, ImagePushes, PlanGroup, Rollout, RolloutCell, RolloutPlan, RolloutState, RolloutVariables,
+};
 use holm_api::site::{Action, Effect, SitePlan, Stage};
 
+use super::site::line;
 use super::{Record, field, optional, project};
 use crate::output::table::{self, Table};
-use crate::output::text::Now;
+use crate::output::text::{self, Now};
 
 impl Record for RolloutPlan {
     const COLUMNS: &'static [&'static str] = &["SITE", "CELLS"];
@@ -71,7 +74,37 @@ impl Record for RolloutPlan {
                     .map(|note| format!("{}: {note}\n", cell.cell)),
             );
         }
-        table.render() + &notes
+        let groups: String = self.groups.iter().map(group).collect();
+        format!("{groups}{}{notes}", table.render())
+    }
+}
+
+fn group(group: &PlanGroup) -> String {
+    let changes: String =
+        group.changes.iter().flat_map(|change| ["  ".to_owned(), line(change) + "\n"]).collect();
+    let changes = if changes.is_empty() { "  no changes\n" } else { changes.as_str() };
+    format!("In {} ({}):\n{changes}\n", text::count(group.cells.len(), "cell"), group.cells.join(", "))
+}
+
+impl Record for RolloutVariables {
+    const COLUMNS: &'static [&'static str] = &["CELLS"];
+
+    fn name(&self) -> String {
+        Vec::from_iter(self.cells.keys().cloned()).join("\n")
+    }
+
+    fn row(&self, _: Now) -> Vec<String> {
+        vec![self.cells.len().to_string()]
+    }
+
+    fn detail(&self, _: Now) -> String {
+        let mut table = Table::new(&["CELL", "VARIABLE", "VALUE"]);
+        for (cell, variables) in &self.cells {
+            for (name, value) in variables {
+                table.row([cell, name, value].map(|it| it.replace(char::is_control, " ")).to_vec());
+            }
+        }
+        table.render()
     }
 }
 
@@ -110,6 +143,7 @@ fn counts(rollout: &Rollout) -> String {
         (count(|it| it.stage == Stage::Failed), "failed"),
         (count(|it| it.stage == Stage::Skipped), "skipped"),
         (count(|it| !it.up && !it.stage.has_ended()), "away"),
+        (count(|it| it.unproven.is_some()), "proved nothing"),
     ];
     let others: String = others
         .iter()
@@ -151,6 +185,7 @@ impl Record for Rollout {
             field("Wave", format!("{} of {}", self.wave, self.waves)),
             optional("Next wave", self.soak_until.as_ref()),
             field("Cells", counts(self)),
+            optional("New cells", self.follow.then_some("follow this rollout if they meet its selector")),
             field("Started", format!("{} ago, by {}", now.age(&self.started_at), self.actor)),
         ]);
         let (mut cells, mut notes) = (Table::new(&["CELL", "WAVE", "STATUS", "MESSAGE"]), String::new());
@@ -160,6 +195,7 @@ impl Record for Rollout {
             let status =
                 if cell.up || cell.stage.has_ended() { stage.to_owned() } else { format!("{stage}, away") };
             cells.row(vec![cell.cell.clone(), cell.wave.to_string(), status, cell.message.clone()]);
+            notes.extend(cell.unproven.iter().map(|why| format!("{} proved nothing: {why}\n", cell.cell)));
             notes.extend(cell.warnings.iter().map(|warning| format!("{}: {warning}\n", cell.cell)));
         }
         if self.state == RolloutState::Failed {

@@ -24,7 +24,7 @@ impl Record for SitePlan {
 }
 
 /// For example `~ VM db: memory 2G -> 4G (live)`.
-fn line(change: &SiteChange) -> String {
+pub(super) fn line(change: &SiteChange) -> String {
     let value = |value: &Option<String>| value.clone().unwrap_or_else(|| "(default)".to_owned());
     let what = match change.setting.as_deref() {
         None => label(&change.record),
@@ -48,9 +48,10 @@ fn line(change: &SiteChange) -> String {
         Action::Update | Action::Rebuild | Action::Replace => '~',
     };
     let edit = if change.is_local_edit { "local edit, " } else { "" };
+    let approved = if change.is_approved { ", already approved" } else { "" };
     let reason = change.reason.as_ref().map(|reason| format!(": {reason}")).unwrap_or_default();
     // A value must not pose as another line, or move the cursor.
-    format!("{sign} {what} ({edit}{effect}{reason})").replace(char::is_control, " ")
+    format!("{sign} {what} ({edit}{effect}{approved}{reason})").replace(char::is_control, " ")
 }
 
 impl Record for SiteStatus {

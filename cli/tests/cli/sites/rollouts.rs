@@ -11,7 +11,7 @@ use serde_json::Value;
 use super::slow_link::SlowLink;
 use crate::cluster::{Cluster, noise};
 
-const TILL: &str = "version: 1
+pub(super) const TILL: &str = "version: 1
 name: shop
 variables: {image: v1, memory: 64M, store: none}
 images: [{name: '${image}', source: '${image}.raw'}]
@@ -23,7 +23,7 @@ vms:
     description: ${store}
 ";
 
-fn join(top: &Cluster, name: &str, namespace: Option<std::fs::File>) -> Cluster {
+pub(super) fn join(top: &Cluster, name: &str, namespace: Option<std::fs::File>) -> Cluster {
     let cell = Cluster { namespace, ..Cluster::down().unwrap() };
     cell.good("dev up --nodes 1 --hypervisor simulated");
     cell.good(&format!("cell join {} --name {name}", top.good("cell token create").trim()));
@@ -41,13 +41,13 @@ fn join_slowly(top: &Cluster, name: &str) -> Option<(Cluster, Arc<SlowLink>)> {
     Some((join(top, name, Some(namespace)), link))
 }
 
-fn until_link(top: &Cluster, cell: &str, up: bool) {
+pub(super) fn until_link(top: &Cluster, cell: &str, up: bool) {
     until_some("the top sees the link", || {
         (top.json(&format!("cell show {cell}"))["up"] == up).then_some(())
     });
 }
 
-fn until_stage(top: &Cluster, cell: &str, stage: &str) -> Value {
+pub(super) fn until_stage(top: &Cluster, cell: &str, stage: &str) -> Value {
     until_some(&format!("{cell} is {stage}"), || {
         let status = top.json("rollout status");
         let row = status["cells"].as_array().unwrap().iter().find(|it| it["cell"] == cell).unwrap().clone();
@@ -56,7 +56,7 @@ fn until_stage(top: &Cluster, cell: &str, stage: &str) -> Value {
     })
 }
 
-fn events(cell: &Cluster, what: &str) -> usize {
+pub(super) fn events(cell: &Cluster, what: &str) -> usize {
     let events = cell.list("events").into_iter();
     events.filter(|event| event["name"] == "shop" && event["what"] == what).count()
 }

@@ -1,6 +1,9 @@
 //! Reading and writing site files.
 
+mod config;
+mod inputs;
 mod planning;
+mod reversing;
 
 use std::collections::BTreeMap;
 

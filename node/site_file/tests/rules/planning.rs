@@ -1,5 +1,8 @@
 //! Applies generated files to a table of records. The tests of the CLI repeat this with a real cluster.
 
+mod approving;
+mod owning;
+
 use std::collections::BTreeMap;
 
 use holm_api::site::*;
@@ -15,6 +18,20 @@ struct Cluster {
 }
 
 impl Cluster {
+    fn with(site: &Site) -> Self {
+        let mut cluster = Self::default();
+        cluster.apply(site, usize::MAX);
+        cluster
+    }
+
+    /// Changes the existing records by hand.
+    fn edit(&mut self, site: Site) {
+        for Declared { record, .. } in site.records {
+            let live = self.live.get_mut(&record.key()).unwrap();
+            live.record = record;
+        }
+    }
+
     fn plan(&self, site: &Site, local_edits: LocalEdits) -> Plan {
         plan(site, &self.live, &self.owned, ApplyOptions { local_edits, ..ApplyOptions::default() }, false)
     }
@@ -43,6 +60,12 @@ impl Cluster {
         assert!(self.steps < 1_000, "the plan does not converge");
         let created = match (work, self.live.get_mut(&key).map(|it| &mut it.record)) {
             (Work::CreateVolume(volume), None) => Record::Volume(volume),
+            (Work::CreateGroup(group), None) => Record::SecurityGroup(group),
+            (Work::SetRules(new), Some(Record::SecurityGroup(old))) => {
+                *old = new;
+                return;
+            }
+            (Work::SetLink(link), _) => Record::Link(link),
             (Work::Vm(VmStep::Create(request)), None) => {
                 Record::Vm(Box::new(SiteVm { request: *request, ..SiteVm::default() }))
             }
@@ -65,6 +88,7 @@ fn change_vm(vm: &mut SiteVm, step: VmStep) {
         VmStep::Resize(size) => {
             (it.vcpus, it.memory_mib, it.disk_gib) = (size.vcpus, size.memory_mib, size.disk_gib)
         }
+        VmStep::Protect(is_protected) => it.protected = is_protected,
         VmStep::Patch(patch) => it.tags = patch.tags.unwrap(),
         VmStep::AttachVolume(name) => it.volumes.push(name),
         VmStep::DetachVolume(name) => it.volumes.retain(|other| *other != name),
@@ -141,7 +165,10 @@ fn record_with_the_name_of_a_deleted_one_is_not_pruned() {
     let mut cluster = Cluster::default();
     cluster.apply(&site("{name: db, image: old}, {name: web, image: old}"), usize::MAX);
     cluster.live.get_mut("vms/db").unwrap().id = "another".into();
-    let changes = cluster.plan(&site(""), LocalEdits::Refuse).changes;
+    let Plan { changes, warnings, deletes_all_vms, .. } = cluster.plan(&site(""), LocalEdits::Refuse);
+    assert!(warnings[0].starts_with("VM db is no longer in the file, but stays"), "{warnings:?}");
+    assert!(deletes_all_vms);
+    assert!(!cluster.plan(&site("{name: db, image: old}"), LocalEdits::Refuse).deletes_all_vms);
     assert_eq!(
         changes.iter().map(|it| (it.record.as_str(), it.action)).collect::<Vec<_>>(),
         [("vms/web", Action::Delete)]
@@ -155,4 +182,14 @@ fn vm_is_not_replaced_without_the_user_data_that_the_file_omits() {
     let effect = |vm: &str| cluster.plan(&site(vm), LocalEdits::Refuse).changes[0].effect;
     assert_eq!(effect("{name: db, image: old, priority: 1}"), Effect::Refused);
     assert_eq!(effect("{name: db, image: old, priority: 1, user_data: secret}"), Effect::DestroysData);
+}
+
+#[test]
+fn vms_are_created_after_their_references_and_after_fixed_addresses() {
+    let file = site(
+        "{name: a, image: i, different_host: [b]}, {name: b, image: i, same_host: [c]}, {name: c, image: i, networks: [lan]}, \
+         {name: d, image: i, networks: [{network: lan, ip: 10.0.0.2}]}",
+    );
+    let steps = Cluster::default().plan(&file, LocalEdits::Refuse).steps;
+    assert_eq!(Vec::from_iter(steps[2..].iter().map(Step::name)), ["d", "c", "b", "a"]);
 }

@@ -8,23 +8,24 @@
 use std::collections::BTreeMap;
 use std::time::Instant;
 
+use holm_api::Code;
 use holm_api::site::{Action, label};
-use holm_api::{Code, StopVm};
 use holm_model::Revision;
 use holm_model::command::{SiteChange, SiteReport};
-use holm_model::site::{Owned, Progress, Stage};
+use holm_model::site::{IDS_VERSION, Owned, Progress, Stage, Watched};
 use holm_model::vm::WantPower;
 use holm_site_file::{Plan, Site, Step, VmStep, Work};
 
-use super::handle::{Handle, PAUSE, is_transient, overtaken};
-use super::progress::{Application, BUSY_LIMIT, readiness_of};
+use super::failure::{self, Account};
+use super::handle::{Handle, is_transient, overtaken};
+use super::progress::Application;
 use super::verification;
 use crate::host::time_window::{HOST_ZONE, is_known_zone};
 use crate::ops::backups::calendar;
 use crate::ops::sites::order::{pack, unpack};
-use crate::ops::sites::{self, assess, live, step};
+use crate::ops::sites::{self, assess, evidence, live, step};
 use crate::ops::vms::power;
-use crate::ops::{Failure, READ_TIMEOUT, Result, images};
+use crate::ops::{Failure, READ_TIMEOUT, Result};
 
 /// The records of ownership in one entry of the log.
 const OWNED_AT_ONCE: usize = 100;
@@ -42,8 +43,11 @@ pub async fn run(site: &Handle, number: Revision) -> Result<()> {
                 order,
                 progress: record.progress.clone(),
                 shown_at: Instant::now(),
+                account: Account::new(site.record(&published.state)?),
+                may_restart: Vec::new(),
             };
-            (Box::pin(work.apply()).await, work.progress.notes)
+            let ended = Box::pin(work.apply()).await;
+            (ended, work.progress.notes)
         }
         Err(failure) => (Err(failure), Vec::new()),
     };
@@ -88,17 +92,29 @@ fn unknown_zone(name: &str) -> Failure {
 
 impl Application<'_> {
     async fn apply(&mut self) -> Result<String> {
+        if let Some(undo) = self.order.undo.clone() {
+            return Box::pin(self.undo(&undo)).await;
+        }
         let file = sites::read(&self.order.request.source, &self.site.project).await?;
         if self.progress.stage < Stage::Applying {
             Box::pin(self.fetch_images()).await?;
             Box::pin(self.download_images(&file)).await?;
             Box::pin(self.begin(&file)).await?;
         }
-        let (mut made, mut has_failed_before) = (Vec::new(), None);
+        let changed = Box::pin(self.change(&file)).await;
+        match changed {
+            Err(failure) if !is_transient(&failure) => Err(Box::pin(self.wind_up(failure)).await?),
+            ended => ended,
+        }
+    }
+
+    async fn change(&mut self, file: &Site) -> Result<String> {
+        let mut has_failed_before = None;
+        self.wait_for_update().await?;
+        self.settle_journal().await?;
         loop {
-            self.wait_for_update().await?;
-            let (plan, canonical) = Box::pin(self.plan_and_own(&file)).await?;
-            if let Some(step) = plan.steps.iter().find(|step| made.contains(*step)) {
+            let (plan, canonical) = Box::pin(self.plan_and_own(file)).await?;
+            if let Some(step) = plan.steps.iter().find(|step| self.account.made.contains(*step)) {
                 return Err(Failure::new(
                     Code::WrongState,
                     format!("{} still differs from the file after its change", label(&step.record)),
@@ -110,7 +126,7 @@ impl Application<'_> {
                     .iter()
                     .filter(|it| it.action == Action::Keep)
                     .for_each(|it| self.note(assess::kept_edit(it)));
-                Box::pin(verification::verify(self, &canonical)).await?;
+                Box::pin(self.verify_and_watch(file, &canonical)).await?;
                 let has_edits = plan.changes.iter().any(|change| change.action == Action::Keep);
                 return Ok(format!(
                     "the cluster matches the file{}",
@@ -127,23 +143,38 @@ impl Application<'_> {
                     format!("changing {} (step {} of {})", label(&step.record), at + 1, plan.steps.len()),
                 )
                 .await?;
-                match Box::pin(self.make(step, &canonical)).await {
-                    Ok(()) => made.push(step.clone()),
+                match Box::pin(self.make_journaled(step, &canonical, &plan)).await {
+                    Ok(()) => self.account.made.push(step.clone()),
                     Err(failure) if is_transient(&failure) => return Err(failure),
                     // Somebody else may have changed the record since the plan, so a step gets a second plan.
                     Err(_) if has_failed_before.replace(step.clone()).as_ref() != Some(step) => break,
-                    Err(failure) => {
-                        let detail = format!("{} was not changed: {}", label(&step.record), failure.detail);
-                        return Err(Failure { detail, ..failure });
-                    }
+                    Err(cause) => return Err(failure::of_step(step, cause)),
                 }
             }
         }
     }
 
-    /// Waits until the changes may begin, and checks all of them.
-    async fn begin(&mut self, file: &Site) -> Result<()> {
-        let (app, project) = (&self.site.app, &self.site.project);
+    async fn verify_and_watch(&mut self, file: &Site, canonical: &Site) -> Result<()> {
+        let state = self.state();
+        for name in &self.site.record(&state)?.unverified {
+            if holm_site_file::approves_restart(&self.order.approvals, file, name) {
+                self.may_restart.push(name.clone());
+            }
+        }
+        Box::pin(verification::verify(self, canonical)).await?;
+        let state = self.state();
+        self.watch(evidence::after_changes(&state, self.site.record(&state)?)).await
+    }
+
+    async fn watch(&self, vms: Vec<(String, Watched)>) -> Result<()> {
+        for part in vms.chunks(OWNED_AT_ONCE) {
+            self.report(SiteReport::Watch(part.to_vec())).await?;
+        }
+        Ok(())
+    }
+
+    pub(super) async fn wait_to_begin(&mut self) -> Result<()> {
+        let app = &self.site.app;
         loop {
             let published = app.raft.state();
             let record = self.site.record(&published.state)?;
@@ -157,18 +188,29 @@ impl Application<'_> {
                     format!("for its window {}", calendar::show_window(window))
                 }
                 _ if record.update.is_some() => "for the end of an earlier update of a VM".to_owned(),
-                _ => break,
+                _ => return Ok(()),
             };
             self.show(Stage::Waiting, message).await?;
             self.site.next_state(&published.state).await;
         }
+    }
+
+    /// Waits until the changes may begin, and checks all of them.
+    async fn begin(&mut self, file: &Site) -> Result<()> {
+        let (app, project) = (&self.site.app, &self.site.project);
+        self.wait_to_begin().await?;
         let published = app.raft.read(READ_TIMEOUT).await?;
         let plan = Box::pin(assess::assess(app, &published.state, &self.order, project, file.clone(), false))
             .await?;
         sites::refuse_obstacles(&plan.obstacles)?;
-        let before = self
-            .order
-            .is_from_top
+        let published = match sites::succession::earlier_name(&published.state, project.name(), file) {
+            Some(from) => {
+                let (intent, change) = (self.order.intent(project), SiteChange::TakeOver { from });
+                sites::change(app, &intent, &self.site.name, change).await?.published
+            }
+            None => published,
+        };
+        let before = (self.order.is_from_top && published.state.version() < IDS_VERSION)
             .then(|| pack(&live::before(&published.state, project, file)))
             .transpose()?;
         self.report(SiteReport::Begin { before }).await?;
@@ -181,16 +223,16 @@ impl Application<'_> {
         let published = self.site.app.raft.read(READ_TIMEOUT).await?;
         let (plan, canonical) =
             assess::compare(&published.state, &self.order, &self.site.project, file.clone()).await?;
-        let options = self.order.request.options;
-        sites::refuse_obstacles(&Vec::from_iter(
-            plan.changes.iter().filter_map(|change| change.obstacle(options)),
-        ))?;
-        let old = &self.site.record(&published.state)?.owned;
+        self.account.planned = plan.steps.clone();
+        sites::refuse_obstacles(&plan.obstacles(self.order.request.options))?;
+        let record = self.site.record(&published.state)?;
+        self.watch(evidence::before_changes(&published.state, record, &canonical, &plan.steps)).await?;
+        let old = &record.owned;
         let dropped = old.keys().filter(|key| !plan.owned.contains_key(*key)).map(|key| (key.clone(), None));
         let changed = plan.owned.iter().filter(|(key, owned)| old.get(*key) != Some(*owned));
         let mut records: BTreeMap<String, Option<Owned>> =
             changed.map(|(key, owned)| (key.clone(), Some(owned.clone()))).chain(dropped).collect();
-        let changing: Vec<&Step> = plan.steps.iter().filter(|step| affects_guest(step)).collect();
+        let changing: Vec<&Step> = plan.steps.iter().filter(|step| evidence::affects_guest(step)).collect();
         records
             .extend(changing.iter().map(|step| (step.record.clone(), plan.owned.get(&step.record).cloned())));
         for part in Vec::from_iter(records).chunks(OWNED_AT_ONCE) {
@@ -199,84 +241,5 @@ impl Application<'_> {
             self.report(SiteReport::Own { records: part.to_vec(), changing }).await?;
         }
         Ok((plan, canonical))
-    }
-
-    async fn make(&mut self, step: &Step, file: &Site) -> Result<()> {
-        let (app, project) = (&self.site.app, &self.site.project);
-        match &step.work {
-            Work::Vm(VmStep::Create(_)) => {
-                self.repeat(step).await?;
-                // A later application can prune the VM even if this one ends before its next plan.
-                let id = project.find_vm(&app.raft.state().state, step.name())?.id.to_string();
-                let declared = file
-                    .records
-                    .iter()
-                    .find(|it| it.record.name() == step.name() && it.record.key() == step.record);
-                let owned = declared.map(|it| holm_site_file::just_created(id, &it.record));
-                self.report(SiteReport::Own {
-                    records: vec![(step.record.clone(), owned)],
-                    changing: Vec::new(),
-                })
-                .await
-            }
-            Work::Vm(VmStep::UpdateImage(image)) => {
-                start_stopped_vm(self.site, self.number).await?;
-                self.repeat(step).await?;
-                let published = app.raft.state();
-                let (vm, image) = (
-                    project.find_vm(&published.state, step.name())?.id,
-                    images::find_for_vm(&published.state, project.name(), "image", image)?.id,
-                );
-                self.update(vm, Some(image), readiness_of(file, step.name())).await
-            }
-            Work::Vm(VmStep::Readdress(_)) => {
-                let vm = project.find_vm(&app.raft.state().state, step.name())?.clone();
-                if vm.power.want == WantPower::On {
-                    self.report(SiteReport::Stopped(Some(vm.id))).await?;
-                    Box::pin(power::stop(app, &self.order.intent(project), step.name(), &StopVm::default()))
-                        .await?;
-                }
-                let changed = self.repeat(step).await;
-                start_stopped_vm(self.site, self.number).await.and(changed)
-            }
-            _ => self.repeat(step).await,
-        }
-    }
-
-    /// Repeats a request while it is refused only because of an unfinished change.
-    async fn repeat(&mut self, step: &Step) -> Result<()> {
-        let (app, project, begin) = (&self.site.app, &self.site.project, Instant::now());
-        loop {
-            let published = app.raft.state();
-            match Box::pin(step::make(app, &self.order.intent(project), &published.state, step)).await {
-                Ok(warnings) => {
-                    warnings
-                        .into_iter()
-                        .for_each(|warning| self.note(format!("{}: {warning}", label(&step.record))));
-                    return Ok(());
-                }
-                Err(failure)
-                    if step::may_pass(&published.state, project.name(), step, &failure)
-                        && begin.elapsed() < BUSY_LIMIT =>
-                {
-                    self.show(
-                        Stage::Applying,
-                        format!("waiting to change {}: {}", label(&step.record), failure.detail),
-                    )
-                    .await?;
-                    // The refusal is an entry of the log itself.
-                    tokio::time::sleep((begin.elapsed() / 4).clamp(PAUSE / 10, PAUSE * 5)).await;
-                }
-                Err(failure) => return Err(failure),
-            }
-        }
-    }
-}
-
-fn affects_guest(step: &Step) -> bool {
-    match &step.work {
-        Work::Vm(VmStep::Protect(_) | VmStep::Delete | VmStep::SetSnapshotSchedule(_)) => false,
-        Work::Vm(VmStep::Patch(patch)) => patch.copies.is_some(),
-        work => matches!(work, Work::Vm(_)),
     }
 }

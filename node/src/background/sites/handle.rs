@@ -3,13 +3,16 @@
 use std::time::Duration;
 
 use holm_api::Code;
-use holm_model::State;
 use holm_model::command::SiteChange;
+use holm_model::operation::OperationResult;
 use holm_model::site::Site;
+use holm_model::{Outcome, State};
+use holm_wording::Worded;
 
 use crate::app::Shared;
+use crate::ops::operations::result_message;
 use crate::ops::sites::site_command;
-use crate::ops::{Basis, Caller, Failure, Intent, Project, Result, perform};
+use crate::ops::{Accepted, Basis, Caller, Failure, Intent, Project, Result, perform};
 
 /// The pause before work that has met an unavailable cluster is repeated, and the longest wait for a change of the state.
 pub const PAUSE: Duration = Duration::from_secs(1);
@@ -40,6 +43,31 @@ impl Handle {
         let command = site_command(&self.name, change);
         let written = perform(&self.app.raft, &self.intent(), Basis::Local, |_| Ok(command.clone())).await;
         written.map(drop).map_err(|failure| Failure { code: Code::Unavailable, ..failure })
+    }
+
+    /// Waits for the result of the operation that a request has begun, and returns its notes.
+    pub async fn finish(&self, accepted: Accepted) -> Result<Vec<String>> {
+        let Outcome::Operation(id) = accepted.done.outcome else {
+            return Err(Failure::unexpected(&accepted));
+        };
+        loop {
+            let state = self.app.raft.state().state.clone();
+            let operation = state.operations.get(&id).ok_or_else(|| {
+                Failure::new(Code::WrongState, "the result of its operation is no longer recorded")
+            })?;
+            match &operation.end {
+                Some(end) if end.result == OperationResult::Succeeded => {
+                    return Ok(operation.notes().iter().map(Worded::worded).collect());
+                }
+                Some(end) => {
+                    return Err(Failure::new(
+                        Code::WrongState,
+                        result_message(&state, operation, &end.result),
+                    ));
+                }
+                None => self.next_state(&state).await,
+            }
+        }
     }
 
     /// Waits for the next state, or for a moment.

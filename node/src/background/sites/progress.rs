@@ -8,9 +8,11 @@ use holm_model::site::{Progress, Readiness, Stage};
 use holm_model::{ImageId, Revision, State, VmId};
 use holm_site_file::{Record, Site};
 
+use super::failure::Account;
 use super::handle::{Handle, PAUSE, overtaken};
+use crate::ops::sites::evidence::held_off_by;
 use crate::ops::sites::order::Order;
-use crate::ops::{Failure, Result};
+use crate::ops::{Failure, Result, vm_name};
 
 /// How long a VM may stay in one change.
 pub const BUSY_LIMIT: Duration = Duration::from_secs(30 * 60);
@@ -21,6 +23,9 @@ pub struct Application<'a> {
     pub order: Order,
     pub progress: Progress,
     pub shown_at: Instant,
+    pub account: Account,
+    /// The VMs whose restart a missed rollout has approved.
+    pub may_restart: Vec<String>,
 }
 
 impl Application<'_> {
@@ -31,8 +36,31 @@ impl Application<'_> {
         image: Option<ImageId>,
         readiness: Option<Readiness>,
     ) -> Result<()> {
+        self.wait_until_released(vm).await?;
+        // The application cannot add to such a failure, so it records the other changes in advance.
+        let (notes, state) = (self.progress.notes.clone(), self.state());
+        let account = self.account.before_update(&state, self.site.record(&state)?, &vm_name(&state, vm));
+        if !account.is_empty() {
+            self.progress.notes = [account, notes.clone()].concat();
+            self.report(SiteReport::Progress(self.progress.clone())).await?;
+        }
         self.report(SiteReport::BeginUpdate { vm, image, readiness }).await?;
-        self.wait_for_update().await
+        self.wait_for_update().await?;
+        self.progress.notes = notes;
+        Ok(())
+    }
+
+    /// Waits while a shutdown or a drain keeps the VM off, because its guest cannot be checked then.
+    pub async fn wait_until_released(&mut self, vm: VmId) -> Result<()> {
+        loop {
+            let state = self.state();
+            let Some(cause) = state.vms.get(&vm).and_then(|vm| held_off_by(&state, vm)) else {
+                return Ok(());
+            };
+            self.show(Stage::Applying, format!("VM {} waits for the end of {cause}", vm_name(&state, vm)))
+                .await?;
+            self.site.next_state(&state).await;
+        }
     }
 
     pub async fn wait_for_update(&mut self) -> Result<()> {

@@ -7,25 +7,22 @@
 //!
 //! Each request has an idempotency key, so it takes effect once, whichever node repeats it.
 
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use holm_api::{Code, CreateSnapshot, ImageChoice, StopVm, text};
 use holm_model::command::{FleetChange, SiteChange};
 use holm_model::disk_snapshot::{MAX_PAUSE_S, Snapshot, SnapshotState};
-use holm_model::operation::OperationResult;
 use holm_model::site::{Update, UpdatePhase};
 use holm_model::vm::{Vm, VmStatus, WantPower};
-use holm_model::{Outcome, Revision, State};
+use holm_model::{Revision, State};
 use holm_wording::Worded;
 
 use super::handle::{Handle, PAUSE, is_transient, overtaken};
-use super::readiness;
-use crate::ops::operations::result_message;
-use crate::ops::sites::{command, step};
+use crate::ops::sites::evidence::{held_off_by, is_meant_to_run};
+use crate::ops::sites::{command, readiness, step};
 use crate::ops::vms::{power, reimage};
 use crate::ops::{Accepted, Basis, Failure, Intent, READ_TIMEOUT, Result, perform, snapshots, vm_name};
 
-const READINESS_TIMEOUT_S: u32 = 300;
 const REVERT_ATTEMPTS: u32 = 5;
 
 /// An error means that the work must be repeated.
@@ -45,6 +42,9 @@ pub async fn run(site: &Handle, number: Revision) -> Result<()> {
 
 /// The present step in words.
 pub fn describe(state: &State, update: &Update) -> String {
+    if let Some(cause) = state.vms.get(&update.vm).and_then(|vm| held_off_by(state, vm)) {
+        return format!("VM {} waits for the end of {cause}", vm_name(state, update.vm));
+    }
     let step = match update.phase {
         UpdatePhase::TakingSnapshot => "taking a snapshot of",
         UpdatePhase::Rebuilding => "rebuilding",
@@ -126,14 +126,21 @@ impl Work<'_> {
     }
 
     async fn check(&self) -> Result<()> {
-        let (begin, test) = (Instant::now(), self.update.readiness.as_ref());
-        let limit =
-            Duration::from_secs(test.and_then(|it| it.timeout_s).unwrap_or(READINESS_TIMEOUT_S).into());
-        if !self.update.is_on {
-            return Ok(());
-        }
+        let (mut begin, test) = (Instant::now(), self.update.readiness.as_ref());
+        let limit = readiness::time_limit(test);
+        // A check without an image is requested only for a VM that must run.
+        let mut must_run = self.update.is_on || self.update.image.is_none();
         loop {
             let (state, vm) = self.vm()?;
+            must_run |= is_meant_to_run(&state, &vm);
+            if !must_run {
+                break;
+            }
+            if held_off_by(&state, &vm).is_some() {
+                self.site.next_state(&state).await;
+                begin = Instant::now();
+                continue;
+            }
             let why = match (vm.status, test) {
                 (VmStatus::Error, _) => {
                     return Err(refusal(
@@ -235,37 +242,24 @@ impl Work<'_> {
         vm.map(|vm| (state, vm)).ok_or_else(|| refusal("the VM was deleted".to_owned()))
     }
 
-    /// Waits for the end of the VM's present change.
+    /// Waits for the end of the VM's present change, and of a shutdown in which it could not start again.
     async fn idle(&self) -> Result<(State, Vm)> {
         loop {
             let (state, vm) = self.vm()?;
             if vm.claim.is_none() && !vm.recovery.failing_over {
                 return Err(refusal("the VM has no node".to_owned()));
             }
-            if !step::is_busy(&vm) {
+            let is_held =
+                held_off_by(&state, &vm).is_some() || self.update.is_on && state.holding_shutdown().is_some();
+            if !step::is_busy(&vm) && !is_held {
                 return Ok((state, vm));
             }
             self.site.next_state(&state).await;
         }
     }
 
-    /// Waits for the result of the operation that a request has begun.
     async fn finish(&self, accepted: Accepted) -> Result<()> {
-        let Outcome::Operation(id) = accepted.done.outcome else {
-            return Err(Failure::unexpected(&accepted));
-        };
-        loop {
-            let state = self.site.app.raft.state().state.clone();
-            let operation = state
-                .operations
-                .get(&id)
-                .ok_or_else(|| refusal("the result of its operation is no longer recorded".to_owned()))?;
-            match &operation.end {
-                Some(end) if end.result == OperationResult::Succeeded => return Ok(()),
-                Some(end) => return Err(refusal(result_message(&state, operation, &end.result))),
-                None => self.site.next_state(&state).await,
-            }
-        }
+        self.site.finish(accepted).await.map(drop)
     }
 }
 

@@ -13,6 +13,7 @@ use holm_site_file::Site;
 use holm_wording::Worded;
 
 use super::progress::{Application, BUSY_LIMIT, readiness_of};
+use crate::ops::sites::evidence::{has_run, held_off_by, is_meant_to_run};
 use crate::ops::sites::step::is_busy;
 use crate::ops::vms::power;
 use crate::ops::{Failure, Result};
@@ -52,6 +53,11 @@ pub async fn verify(work: &mut Application<'_>, file: &Site) -> Result<()> {
                 Verdict::Failed(why) => {
                     return Err(Failure::new(Code::WrongState, format!("VM {name} has failed: {why}")));
                 }
+                Verdict::Busy if held_off_by(&state, vm).is_some() => {
+                    work.wait_until_released(vm.id).await?;
+                    since = Instant::now();
+                    Some(format!("waiting for VM {name}"))
+                }
                 Verdict::Busy if since.elapsed() > BUSY_LIMIT => {
                     return Err(Application::timed_out(&format!("VM {name} is still {}", vm.status)));
                 }
@@ -61,7 +67,8 @@ pub async fn verify(work: &mut Application<'_>, file: &Site) -> Result<()> {
                     Some(format!("waiting until VM {name} is protected: {why}"))
                 }
                 Verdict::NeedsRestart(_)
-                    if work.order.request.options.allow_restart && restarted.insert(vm.id) =>
+                    if (work.order.request.options.allow_restart || work.may_restart.contains(name))
+                        && restarted.insert(vm.id) =>
                 {
                     Box::pin(power::reboot(
                         &site.app,
@@ -77,11 +84,20 @@ pub async fn verify(work: &mut Application<'_>, file: &Site) -> Result<()> {
                     None
                 }
             };
-            match (why, readiness_of(file, name).filter(|_| vm.power.want == WantPower::On)) {
+            match (why, readiness_of(file, name)) {
                 (Some(why), _) => waiting = waiting.or(Some(why)),
-                (None, Some(readiness)) => {
+                (None, Some(readiness)) if is_meant_to_run(&state, vm) => {
                     work.update(vm.id, None, Some(readiness)).await?;
                     since = Instant::now();
+                }
+                (None, Some(_)) if work.order.undo.is_none() && has_run(site.record(&state)?, vm) => {
+                    let detail = format!("VM {name} has stopped before its readiness check");
+                    let hint = format!("check `holm vm log {name}`, start the VM, and try again");
+                    return Err(Failure::new(Code::WrongState, detail).hint(hint));
+                }
+                (None, Some(_)) => {
+                    work.note(format!("VM {name} is off, so its readiness was not checked"));
+                    verified.push(name.clone());
                 }
                 (None, None) => verified.push(name.clone()),
             }

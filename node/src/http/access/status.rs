@@ -45,7 +45,7 @@ async fn set(State(app): State<Shared>, change: Change<SetAccess>) -> Result<Ans
 ///
 /// Use this after a machine was stolen, and remove its node first. The keys are replaced one by one after this
 /// response. A node that is down replaces its key when it returns. VMs, access tokens and logins keep working. Join
-/// tokens become invalid.
+/// tokens become invalid. A cell also replaces its secret for the top, which `needs_new_secret` of `GET /v1/top` shows.
 #[documented(post, path = "/v1/access/rotate", tag = "access", params(WriteHeaders),
     responses((status = 202, body = AccessStatus)))]
 async fn rotate(

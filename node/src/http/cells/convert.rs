@@ -34,6 +34,7 @@ pub fn cell(state: &State, cell: &Cell, now: Timestamp) -> api::Cell {
         vms_without_backup: summary.backups.map(|age| age.vms_without_backup),
         problems: summary.problems,
         labels: state.fleet.labels.get(&cell.id).cloned().unwrap_or_default(),
+        sites: crate::ops::rollouts::cell_sites(state, cell.id),
         joined_at: timestamp(cell.joined_at),
         revision: cell.revision.0,
     }

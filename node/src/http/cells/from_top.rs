@@ -9,12 +9,12 @@ use holm_api::site::SitePlan;
 use holm_api::{Code, CreateVm, VmBackup};
 use holm_model::VmId;
 use holm_model::command::CopyCommon;
-use holm_model::site::Progress;
 
 use crate::app::Shared;
 use crate::cells::exchange::{
     COMMON, CellUpdate, GENERATION, IMAGE, ImageState, RefusedValue, Release, Released, RestoreCopy, SITE,
-    SITE_PLAN, SiteCall, SiteOrder, TakeBack, TakenBack, UPDATES, UpdateQuery, VM, WantedImage,
+    SITE_PLAN, SITE_STATES, SiteCall, SiteOrder, SiteReply, SiteStates, StatesQuery, TakeBack, TakenBack,
+    UNDO_PLAN, UPDATES, UndoQuery, UpdateQuery, VM, WantedImage,
 };
 use crate::cells::fetch;
 use crate::http::server::{Change, LargeChange, NoBody, Route, route};
@@ -34,6 +34,8 @@ pub fn routes() -> Vec<Route> {
         route!(POST, COMMON, copy_common, Administrator, Cluster),
         route!(POST, SITE, take_site, Administrator, Cluster),
         route!(POST, SITE_PLAN, plan_site, Administrator, Cluster),
+        route!(POST, SITE_STATES, report_sites, Administrator, Cluster),
+        route!(POST, UNDO_PLAN, plan_undo, Administrator, Cluster),
         route!(GET, &format!("{VM}/{{vm}}"), describe, Operator, Project),
         route!(POST, &format!("{VM}/{{vm}}"), create, Operator, Project),
         route!(POST, &format!("{VM}/{{vm}}/restore"), restore_copy, Administrator, Cluster),
@@ -96,9 +98,27 @@ async fn take_site(
     State(app): State<Shared>,
     Extension(origin): Extension<Origin>,
     LargeChange(change): LargeChange<SiteCall>,
-) -> Result<Json<Option<Progress>>> {
+) -> Result<Json<Option<SiteReply>>> {
     check(origin)?;
-    sites::from_top::take(&app, &change.intent, &change.body).await.map(Json)
+    Box::pin(sites::from_top::take(&app, &change.intent, &change.body)).await.map(Json)
+}
+
+async fn report_sites(
+    State(app): State<Shared>,
+    Extension(origin): Extension<Origin>,
+    _: Change<StatesQuery>,
+) -> Result<Json<SiteStates>> {
+    check(origin)?;
+    sites::from_top::states(&app).await.map(Json)
+}
+
+async fn plan_undo(
+    State(app): State<Shared>,
+    Extension(origin): Extension<Origin>,
+    change: Change<UndoQuery>,
+) -> Result<Json<SitePlan>> {
+    check(origin)?;
+    Box::pin(sites::from_top::plan_undo(&app, &change.intent, &change.body)).await.map(Json)
 }
 
 async fn plan_site(

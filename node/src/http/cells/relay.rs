@@ -27,10 +27,10 @@ const RESPONSE_TIME: Duration = Duration::from_secs(3);
 const SILENT: &str = "a request over its connection timed out";
 const NO_LINK: &str = "the cell is not connected to the top";
 /// Time limit for the head of a cell's answer. Disks are written with requests that take long.
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(15);
+pub const ANSWER_TIMEOUT: Duration = Duration::from_secs(15);
 const UPLOAD_TIMEOUT: Duration = Duration::from_secs(7 * 24 * 3600);
 /// Largest record of a VM, in bytes.
-const RECORD_MAX: usize = 4 << 20;
+pub const RECORD_MAX: usize = 4 << 20;
 
 /// Checks that the cell responds now.
 ///
@@ -40,6 +40,11 @@ pub async fn check_link(app: &Shared, cell: &Cell) -> std::result::Result<(), St
     if !cell.up {
         return Err(NO_LINK.to_owned());
     }
+    probe(app, cell).await
+}
+
+/// As [`check_link`], even if the cell is recorded as away.
+pub async fn probe(app: &Shared, cell: &Cell) -> std::result::Result<(), String> {
     let probe = async {
         let request = Request::get("/health").header(header::HOST, "cell").body(Body::empty());
         let response = app.links.send(cell.id, request.expect("the request is constant")).await;

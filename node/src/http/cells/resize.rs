@@ -19,6 +19,22 @@ pub const PATH: &str = "/resize";
 const BODY_MAX: usize = 64 << 10;
 
 pub async fn to_cell(app: Shared, state: Model, vm: CellVm, request: Request) -> Result<Response> {
+    Box::pin(with_quota(app.clone(), vm.clone(), request, move |request| {
+        Box::pin(async move { pass_on(&app, &state, &vm, PATH, request).await })
+    }))
+    .await
+}
+
+/// Reserves the growth, and passes the request to `send`.
+pub async fn with_quota<F>(
+    app: Shared,
+    vm: CellVm,
+    request: Request,
+    send: impl FnOnce(Request) -> F + Send + 'static,
+) -> Result<Response>
+where
+    F: Future<Output = Result<Response>> + Send + 'static,
+{
     let (parts, body) = request.into_parts();
     let bytes = to_bytes(body, BODY_MAX)
         .await
@@ -28,7 +44,7 @@ pub async fn to_cell(app: Shared, state: Model, vm: CellVm, request: Request) ->
     // The task returns the quota even if the client disconnects.
     let forwarded = tokio::spawn(async move {
         let reservation = reserve(&app, &intent, &vm, &body).await?;
-        let response = pass_on(&app, &state, &vm, PATH, Request::from_parts(parts, Body::from(bytes))).await;
+        let response = send(Request::from_parts(parts, Body::from(bytes))).await;
         let has_succeeded = response.as_ref().is_ok_and(|response| response.status().is_success());
         if let Some(reservation) = reservation.filter(|_| !has_succeeded) {
             release(&app, &intent, reservation).await;

@@ -30,13 +30,15 @@ async fn show(State(app): State<Shared>, Query(query): Query<ReadQuery>) -> Resu
     Ok(Answer::read(&snapshot, top))
 }
 
-fn shown(state: &Model) -> Option<Top> {
+pub(super) fn shown(state: &Model) -> Option<Top> {
     let top = state.top.as_ref()?;
     Some(Top {
         id: top.id.0,
         name: top.name.clone(),
         cell: top.cell.clone(),
         addresses: top.addresses.clone(),
+        needs_new_secret: (state.version() >= holm_model::top_link::VERSION)
+            .then(|| state.top_link.renewal.is_pending()),
         revision: state.revision.0,
     })
 }

@@ -125,9 +125,10 @@ fn reason(failure: &Failure) -> String {
 impl Drop for Entry {
     fn drop(&mut self) {
         let Notes { names, is_dry_run, is_download } = std::mem::take(&mut *self.notes.lock());
-        let path = self.uri.path();
+        let path = holm_api::remote::split(self.uri.path()).map_or(self.uri.path(), |(_, in_cell)| in_cell);
         let is_step = self.is_preview && is_dry_run
             || STEPS.iter().any(|step| path.starts_with(step))
+            || path == crate::cells::exchange::SITE_STATES
             || path.ends_with(POLLED);
         let is_action = (self.is_write || is_download) && !is_step;
         if !is_action && !self.is_refused() {

@@ -48,7 +48,12 @@ pub async fn gate<F: Future<Output = Response>>(
         .or_else(|| table.get(&Method::GET, route?))
         .is_some_and(|rights| rights.scope == Scope::Public);
     let (mut credential, mut signed_out) = (Credential::of(&origin, request.headers()), None);
-    let is_write = route.is_some() && changes_something(request.method(), rights);
+    // A request for a cell has the effect of the route that serves it there.
+    let effect = match holm_api::remote::split(request.uri().path()) {
+        Some((_, path)) => table.of_path(request.method(), path),
+        None => rights,
+    };
+    let is_write = route.is_some() && changes_something(request.method(), effect);
     // Browsers send `Origin` for the page's scripts. Under an unlisted address, the page must load to show the refusal.
     let is_page = is_public && !is_write && route.is_some_and(|route| route.starts_with("/ui"));
     let caller = if is_too_fast(app, &origin) {
@@ -172,7 +177,9 @@ async fn identify(app: &App, credential: Credential, origin: &Origin, headers: &
     // The token may have been created a moment ago, through another node.
     app.raft.read(READ_TIMEOUT).await?;
     let (published, now) = state_and_time(app, credential).await;
-    find(&published.state, now)?.ok_or_else(Caller::unknown)
+    let cell_id = headers.get(crate::cells::exchange::CELL_ID).and_then(|id| id.to_str().ok());
+    find(&published.state, now)?
+        .ok_or_else(|| crate::ops::cells::top_link::unknown_secret(&published.state, cell_id))
 }
 
 /// The state, and the time against which the credential is checked. After a restart the cluster's clock lags until a leader has

@@ -97,6 +97,19 @@ impl RightsTable {
         let method = if method == Method::HEAD { &Method::GET } else { method };
         self.0.get(path)?.iter().find(|(declared, _)| declared == method).map(|(_, rights)| *rights)
     }
+
+    /// The rights of the route that would serve `path`, which has names in place of the placeholders.
+    pub fn of_path(&self, method: &Method, path: &str) -> Option<Rights> {
+        let serves = |route: &&String| {
+            route.split('/').count() == path.split('/').count()
+                && route
+                    .split('/')
+                    .zip(path.split('/'))
+                    .all(|(own, part)| own == part || own.starts_with('{'))
+        };
+        let route = self.0.keys().filter(serves).min_by_key(|route| route.matches('{').count())?;
+        self.get(method, route)
+    }
 }
 
 #[cfg(test)]
@@ -113,5 +126,7 @@ mod tests {
         assert_eq!(table.get(&Method::HEAD, "/v1/vms/{vm}"), Some(rights));
         assert_eq!(table.get(&Method::DELETE, "/v1/vms/{vm}"), None);
         assert_eq!(table.get(&Method::GET, "/v1/vms/{vm}/download"), None);
+        assert_eq!(table.of_path(&Method::GET, "/v1/vms/web"), Some(rights));
+        assert_eq!(table.of_path(&Method::GET, "/v1/vms/web/download"), None);
     }
 }

@@ -21,7 +21,7 @@ use super::store::{self, Connection, on_thread};
 use super::{calendar, command, find_repository};
 use crate::app::App;
 use crate::ops::volumes::shared_path;
-use crate::ops::{Accepted, Basis, Failure, Intent, READ_TIMEOUT, Result, perform};
+use crate::ops::{Accepted, Basis, Failure, Intent, Result, perform};
 
 /// Creates the repository in its store, or opens an existing one, and then records it.
 pub async fn create(app: &App, intent: &Intent, body: &CreateBackupRepository) -> Result<Accepted> {
@@ -46,13 +46,19 @@ pub async fn create(app: &App, intent: &Intent, body: &CreateBackupRepository) -
         },
         protection: None,
     };
-    let published = app.raft.read(READ_TIMEOUT).await?;
+    let published = intent.read(&app.raft).await?;
     if let Some(done) = intent.answered(&published.state)? {
         return Ok(Accepted { done, duplicate: true, published });
     }
     // A request that the cluster would refuse must leave the store empty.
     let state = &published.state;
     prepare_cluster(app, intent, state, command(BackupChange::CreateRepository(new.clone()))).await?;
+    if intent.rehearsal.is_some() {
+        // A rehearsal leaves the store alone. The key only has to differ from those of other repositories.
+        new.key = Secret::new(new.id.0.as_bytes().to_vec());
+        let create = command(BackupChange::CreateRepository(new));
+        return perform(&app.raft, intent, Basis::Local, move |_| Ok(create.clone())).await;
+    }
     let cluster = state.cluster.as_ref().map(|cluster| cluster.name.clone()).unwrap_or_default();
     let known_keys: Vec<Secret> = state.vault.repositories.values().map(|it| it.key.clone()).collect();
     let passphrase = body.passphrase.clone();
@@ -113,7 +119,7 @@ pub async fn update(
             format!("must be at most {}", holm_wording::amount("grace_s", GRACE_S_MAX.into())),
         ));
     }
-    let published = app.raft.read(READ_TIMEOUT).await?;
+    let published = intent.read(&app.raft).await?;
     let old = find_repository(&published.state, name)?;
     let window = body.window.as_ref().map(window).transpose()?.or(old
         .limits
@@ -133,7 +139,7 @@ pub async fn update(
         (_, _, s3) => Some(location(app, &place, s3.as_ref(), old.location.reads_earlier_versions()).await?),
     };
     let (mut key_file, mut protection) = (None, None);
-    if location.is_some() || body.passphrase.is_some() {
+    if intent.rehearsal.is_none() && (location.is_some() || body.passphrase.is_some()) {
         let mut connection = Connection::of(app, &published.state, old.id, false)?;
         connection.location = location.clone().unwrap_or(connection.location);
         let (passphrase, tests_protection) =
@@ -233,7 +239,7 @@ async fn location(
     }
 }
 
-fn bucket_path(path: &str) -> Result<String> {
+pub fn bucket_path(path: &str) -> Result<String> {
     let path = path.trim_end_matches('/');
     let is_bucket =
         |name: &str| name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b".-_".contains(&byte));
@@ -249,7 +255,7 @@ fn bucket_path(path: &str) -> Result<String> {
 }
 
 /// The endpoint is shown to readers, so it must not carry a secret.
-fn endpoint(text: &str) -> Result<String> {
+pub fn endpoint(text: &str) -> Result<String> {
     let is_plain = |url: &url::Url| {
         matches!(url.scheme(), "http" | "https")
             && url.username().is_empty()

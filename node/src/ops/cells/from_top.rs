@@ -6,7 +6,7 @@ use std::time::Duration;
 use holm_api::{Code, CreateVm, VmBackup};
 use holm_model::actions::{self, VmAction};
 use holm_model::cell::Top;
-use holm_model::command::{CopyCommon, DeleteVm, SetTop};
+use holm_model::command::{CopyCommon, DeleteVm, SetTop, TopLinkChange};
 use holm_model::reply::Kind;
 use holm_model::vm::VmStatus;
 use holm_model::{Actor, Command, IdempotencyKey, Proposal, Reason, Reply, State as Model, VmId};
@@ -53,15 +53,25 @@ pub async fn report_changes(app: &Shared, query: UpdateQuery) -> Result<CellUpda
 /// Records the top's current addresses and certificate authority.
 fn follow_top(app: &Shared, query: &UpdateQuery) {
     let state = &app.raft.state().state;
-    let Some(top) = state.top.clone().filter(|_| !query.addresses.is_empty()) else { return };
-    let now = Top { addresses: query.addresses.clone(), fingerprint: query.fingerprint, ..top.clone() };
-    if now != top {
+    if let Some(command) = change_of_top(state, query) {
         let (app, actor) = (app.clone(), Actor { name: "top".to_owned(), project: String::new() });
-        let command = Command::SetTop(SetTop { top: Some(now) });
         let proposal = Proposal { key: None, seen: state.revision, actor, command };
         // It is asked for again with the next question.
         holm_vmm::task::spawn(async move { app.raft.propose(proposal, WRITE_TIMEOUT).await });
     }
+}
+
+fn change_of_top(state: &Model, query: &UpdateQuery) -> Option<Command> {
+    let top = state.top.as_ref().filter(|_| !query.addresses.is_empty())?;
+    let (standby, fingerprint) = (query.standby.clone(), query.fingerprint);
+    if state.version() < holm_model::top_link::VERSION {
+        let now = Top { addresses: query.addresses.clone(), fingerprint, ..top.clone() };
+        return (now != *top).then_some(Command::SetTop(SetTop { top: Some(now) }));
+    }
+    let nodes: Vec<_> = query.addresses.iter().filter(|it| !standby.contains(it)).cloned().collect();
+    let known = &state.top_link.addresses;
+    let is_new = known.nodes != nodes || known.standby != standby || top.fingerprint != fingerprint;
+    is_new.then_some(Command::ChangeTopLink(TopLinkChange::Follow { nodes, standby, fingerprint }))
 }
 
 /// Stores the records that the top has written for all its cells.

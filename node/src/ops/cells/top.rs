@@ -19,25 +19,14 @@ const SHOWN: usize = 20;
 pub async fn join(app: &App, intent: &Intent, body: &JoinTop) -> Result<Accepted> {
     intent.require(AccessRole::Administrator)?;
     intent.refuse_if_match()?;
-    let invitation = body.token.parse::<CellInvitation>().map_err(|_| {
-        let what = match body.token.trim() {
-            token if token.starts_with("holm-join-") => "is a token for nodes, not for cells",
-            token if token.starts_with("holm-login-") => "is a login, not a token for cells",
-            _ => "is incomplete, or is not a token for cells",
-        };
-        Failure::invalid("token", what)
-            .hint("run `holm cell token create` at the top. A token for cells begins with `holm-cell-`")
-    })?;
-    let fingerprint = invitation.fingerprint.as_deref().map(str::parse::<Digest>).transpose();
-    let fingerprint =
-        fingerprint.map_err(|_| Failure::invalid("token", "is damaged. Copy the whole token"))?;
+    let (invitation, fingerprint) = read_token(&body.token)?;
     let published = app.raft.read(READ_TIMEOUT).await?;
     let state = &published.state;
     let cluster = state.cluster.as_ref().ok_or_else(no_cell)?;
     if let Some(top) = &state.top {
         let detail = format!("this cluster is already cell `{}` of `{}`", top.cell, top.name);
         return Err(Failure::new(Code::WrongState, detail)
-            .hint("to join another cluster, run `holm cell leave` first"));
+            .hint("to join another cluster, run `holm cell leave` first. If the top has moved, run `holm cell reconnect ADDRESS`"));
     }
     let name = body.name.clone().unwrap_or_else(|| cluster.name.clone());
     limits::name("name", &name)?;
@@ -59,6 +48,23 @@ pub async fn join(app: &App, intent: &Intent, body: &JoinTop) -> Result<Accepted
         common: Default::default(),
     };
     perform(&app.raft, intent, Basis::Local, |_| Ok(Command::SetTop(SetTop { top: Some(top.clone()) }))).await
+}
+
+/// A token for cells, and the fingerprint of the top's authority.
+pub(super) fn read_token(token: &str) -> Result<(CellInvitation, Option<Digest>)> {
+    let invitation = token.parse::<CellInvitation>().map_err(|_| {
+        let what = match token.trim() {
+            token if token.starts_with("holm-join-") => "is a token for nodes, not for cells",
+            token if token.starts_with("holm-login-") => "is a login, not a token for cells",
+            _ => "is incomplete, or is not a token for cells",
+        };
+        Failure::invalid("token", what)
+            .hint("run `holm cell token create` at the top. A token for cells begins with `holm-cell-`")
+    })?;
+    let fingerprint = invitation.fingerprint.as_deref().map(str::parse::<Digest>).transpose();
+    let fingerprint =
+        fingerprint.map_err(|_| Failure::invalid("token", "is damaged. Copy the whole token"))?;
+    Ok((invitation, fingerprint))
 }
 
 /// Leaves the top, and returns its last record. With `without_top`, the top does not need to be reachable.
@@ -112,7 +118,7 @@ async fn refuse_clashes(state: &Model, endpoint: TopEndpoint<'_>) -> Result<()> 
     ))
 }
 
-fn refused(error: top_client::Error) -> Failure {
+pub(super) fn refused(error: top_client::Error) -> Failure {
     match error {
         top_client::Error::Refused(problem) => Failure {
             field: problem.field.clone(),

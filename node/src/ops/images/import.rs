@@ -137,9 +137,14 @@ async fn store(
     // Keep the bytes: an image with the same ones may be deleted meanwhile.
     let _import = app.imports.begin(&verified.stored().sha256);
     let (name, intent) = (&import.query.name, &import.intent);
+    let sha256 = verified.stored().sha256.clone();
     let mut inspected = match inspect(app, &import.query, verified, import.is_declared_raw).await? {
         Inspection::Image(inspected) => *inspected,
-        Inspection::Appliance(found) => store_further_disks(app, import, found).await?,
+        Inspection::Appliance(found) => {
+            let mut first = store_further_disks(app, import, found).await?;
+            first.properties.insert(holm_api::image::ARCHIVE_SHA256.to_owned(), sha256);
+            first
+        }
     };
     // Properties from the request override those of a queued image, which override those found in the file.
     if let Some(queued) = import.queued.and_then(|id| app.raft.state().state.queued_images.get(&id).cloned())

@@ -5,12 +5,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use holm_api::Code;
 use holm_api::rollout::{RolloutRow, StartRollout};
 use holm_api::site::{ApplyOptions, ApplySite, LocalEdits, SiteSource};
+use holm_model::backup::TimeWindow;
 use holm_model::rollout::TARGETS_MAX;
 use holm_model::{ClusterId, State};
-use holm_site_file::{Parsed, Record};
+use holm_site_file::{Parsed, Record, Site};
 use serde::{Deserialize, Serialize};
 
 use super::pushes::select;
+use super::variables::Variables;
 use crate::cells::exchange::{SiteOrder, WantedImage};
 use crate::host::time_window::HOST_ZONE;
 use crate::ops::backups::calendar;
@@ -21,10 +23,13 @@ use crate::ops::{Failure, Project, Result};
 #[derive(Serialize, Deserialize)]
 pub struct Stored {
     source: SiteSource,
-    options: ApplyOptions,
+    pub(super) options: ApplyOptions,
     window: Option<String>,
     time_zone: Option<String>,
-    variables: BTreeMap<ClusterId, BTreeMap<String, String>>,
+    pub(super) variables: BTreeMap<ClusterId, Variables>,
+    /// Whether `variables` come from earlier rollouts. The values that this one gives to all cells then take precedence.
+    #[serde(default)]
+    pub(super) is_inherited: bool,
     /// The digests of the top's images at the start, by name. Later waves must get the same bytes as the first.
     pub images: BTreeMap<String, String>,
 }
@@ -60,10 +65,34 @@ impl Stored {
                 window: body.window.clone(),
                 time_zone: body.time_zone.clone(),
                 variables,
+                is_inherited: false,
                 images: BTreeMap::new(),
             },
             cells,
         ))
+    }
+
+    /// Whether the rollout gives this variable to all cells.
+    pub(super) fn sets(&self, name: &str) -> bool {
+        self.source.variables.contains_key(name)
+            || name == "window" && self.window.is_some()
+            || name == "time_zone" && self.time_zone.is_some()
+    }
+
+    fn variables_of(&self, cell: ClusterId) -> Variables {
+        let own = self.variables.get(&cell).cloned().unwrap_or_default();
+        let mut all = self.source.variables.clone();
+        all.extend(own.into_iter().filter(|(name, _)| !(self.is_inherited && self.sets(name))));
+        all
+    }
+
+    pub(super) fn window_of(&self, cell: ClusterId) -> Result<Option<TimeWindow>> {
+        let own = self.variables_of(cell);
+        let zone = own
+            .get("time_zone")
+            .or(self.time_zone.as_ref())
+            .map_or(Ok(HOST_ZONE.to_owned()), |zone| calendar::checked_zone(Some(zone)))?;
+        own.get("window").or(self.window.as_ref()).map(|text| calendar::parse_window(text, zone)).transpose()
     }
 }
 
@@ -80,26 +109,10 @@ impl<'a> Orders<'a> {
         cell: ClusterId,
         name: &str,
     ) -> Result<(String, SiteOrder)> {
-        let Stored { source, options, window, time_zone, variables, images: pinned } = self.stored;
-        let mut own = source.variables.clone();
-        own.extend(variables.get(&cell).cloned().unwrap_or_default());
-        own.insert("cell".to_owned(), name.to_owned());
-        let mut paths = BTreeSet::new();
-        let mut load = |path: &str| {
-            paths.insert(path.to_owned());
-            source.files.get(path).cloned().ok_or_else(|| "the request does not include it".to_owned())
-        };
-        let (site, unused) = self.parsed.read(&own, &mut load).map_err(file_failure)?;
+        let Stored { options, images: pinned, .. } = self.stored;
+        let (site, source) = self.read(cell, name)?;
         check_head(&site, project)?;
-        let zone = own
-            .get("time_zone")
-            .or(time_zone.as_ref())
-            .map_or(Ok(HOST_ZONE.to_owned()), |zone| calendar::checked_zone(Some(zone)))?;
-        let window = own
-            .get("window")
-            .or(window.as_ref())
-            .map(|text| calendar::parse_window(text, zone))
-            .transpose()?;
+        let window = self.stored.window_of(cell)?;
         let mut images = Vec::new();
         for declared in &site.records {
             // The cell's refusal could quote a secret, and would become part of the rollout's status.
@@ -129,12 +142,28 @@ impl<'a> Orders<'a> {
             }
             images.push(WantedImage::of(image));
         }
-        own.retain(|name, _| !unused.contains(name));
-        let files = paths.into_iter().map(|path| (path.clone(), source.files[&path].clone())).collect();
-        let request = ApplySite {
-            source: SiteSource { text: source.text.clone(), variables: own, files },
-            options: *options,
+        let request = ApplySite { source, options: *options };
+        Ok((site.name, SiteOrder { request, images, window, ..SiteOrder::default() }))
+    }
+
+    /// The file as one cell reads it, and its source with only the variables and secrets that it uses.
+    pub(super) fn read(&self, cell: ClusterId, name: &str) -> Result<(Site, SiteSource)> {
+        let (source, mut variables) = (&self.stored.source, self.stored.variables_of(cell));
+        variables.insert("cell".to_owned(), name.to_owned());
+        let mut paths = BTreeSet::new();
+        let mut load = |path: &str| {
+            paths.insert(path.to_owned());
+            source.files.get(path).cloned().ok_or_else(|| "the request does not include it".to_owned())
         };
-        Ok((site.name, SiteOrder { request, images, window }))
+        let (site, unused) = self.parsed.read(&variables, &mut load).map_err(file_failure)?;
+        variables.retain(|name, _| !unused.contains(name));
+        let files = paths.into_iter().map(|path| (path.clone(), source.files[&path].clone())).collect();
+        Ok((site, SiteSource { text: source.text.clone(), variables, files }))
+    }
+
+    /// The name in the file, followed by its earlier name, as far as they need no variables of a cell.
+    pub(super) fn names(&self) -> Vec<String> {
+        let value = |key| self.parsed.head_value(key, &self.stored.source.variables);
+        ["name", "renamed_from"].into_iter().filter_map(value).collect()
     }
 }

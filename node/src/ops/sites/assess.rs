@@ -1,55 +1,40 @@
 //! Plans a file against the state, and tries the steps on a copy of it. The refusals are therefore those of the real requests.
 
-use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::collections::{BTreeMap, BTreeSet};
 
+use holm_api::Code;
 use holm_api::site::{Action, Effect, SiteChange, SitePlan};
-use holm_api::{Code, CreateVm};
-use holm_model::command::{ReleaseCause, Released};
 use holm_model::policy::NPlusOne;
-use holm_model::vm::VmStatus;
-use holm_model::{Command, State, VmId};
-use holm_site_file::{Plan, Record, Site, Step, VmStep, Work};
+use holm_model::{State, VmId};
+use holm_site_file::{Plan, Record, Site, VmStep, Work};
 use holm_wording::Worded;
-use parking_lot::Mutex;
 
 use super::canonical::{canonical, in_file_terms};
-use super::missing_images::{download_of, expected_image};
 use super::order::Order;
-use super::{live, step};
+use super::rehearsal::rehearse;
+use super::{config, live, succession};
 use crate::app::Shared;
-use crate::ops::{Basis, Intent, Project, Rehearsal, Result, perform, run_blocking};
-
-const ADOPTED_NAMES_MAX: usize = 20;
+use crate::ops::{Failure, Project, Result, run_blocking};
 
 /// The plan, and the file in its canonical form.
-pub async fn compare(
-    state: &State,
-    order: &Order,
-    project: &Project,
-    mut site: Site,
-) -> Result<(Plan, Site)> {
+pub fn planned(state: &State, order: &Order, project: &Project, file: Site) -> Result<(Plan, Site)> {
     project.known(state)?;
-    let (state, project, images) = (state.clone(), project.clone(), order.images.clone());
-    let (options, is_from_top) = (order.request.options, order.is_from_top);
-    let planned = run_blocking(move || {
-        canonical(&state, project.name(), &mut site, &images)?;
-        let owned = state
-            .fleet
-            .site(project.name(), &site.name)
-            .map(|it| it.owned.clone().into_iter().collect())
-            .unwrap_or_default();
-        // An undo needs the earlier images, and the cell evicts unused ones by itself.
-        let plan = holm_site_file::plan(
-            &site,
-            &live::records(&state, &project, &site.name),
-            &owned,
-            options,
-            is_from_top,
-        );
-        Ok((plan, site))
-    });
-    planned.await?
+    let (mut state, mut site, options) = (state.clone(), file.clone(), order.request.options);
+    config::check_access(&state, &order.caller(), project.name(), &site)?;
+    canonical(&state, project.name(), &mut site, &order.images)?;
+    let owned = succession::take_ownership(&mut state, project.name(), &site)?;
+    let live = live::records(&state, project, &site.name);
+    // An undo needs the earlier images, and the cell evicts unused ones by itself.
+    let mut plan = holm_site_file::plan(&site, &live, &owned, options, order.is_from_top);
+    plan.approve(&order.approvals, &file);
+    plan.warnings.extend(succession::warnings(&state, project.name(), &site, options.prune));
+    Ok((plan, site))
+}
+
+/// Runs [`planned`] on a thread that may block.
+pub async fn compare(state: &State, order: &Order, project: &Project, site: Site) -> Result<(Plan, Site)> {
+    let (state, order, project) = (Box::new(state.clone()), order.clone(), project.clone());
+    run_blocking(move || planned(&state, &order, &project, site)).await?
 }
 
 /// An image that the cluster can download counts as present. With `expects_imports`, every image with a source does, because a client can
@@ -62,50 +47,14 @@ pub async fn assess(
     site: Site,
     expects_imports: bool,
 ) -> Result<SitePlan> {
-    let (Plan { mut changes, steps, adopted, mut warnings, .. }, site) =
+    let (Plan { mut changes, steps, adopted, deletes_all_vms, mut warnings, .. }, site) =
         compare(state, order, project, site).await?;
-    let copy: Rehearsal = Arc::new(Mutex::new(state.clone()));
-    let mut problems = BTreeMap::new();
-    // These steps end, and free their records, only when a node has done its part.
-    let frees_later = steps.iter().any(|it| {
-        matches!(
-            it.work,
-            Work::Vm(VmStep::DetachVolume(_) | VmStep::DetachInterface(_) | VmStep::UpdateImage(_))
-        )
-    });
-    for step in &steps {
-        let mut intent = order.intent(project);
-        intent.rehearsal = Some(copy.clone());
-        let Err(failure) = Box::pin(try_step(app, &intent, order, step, expects_imports)).await else {
-            continue;
-        };
-        let is_later = step::may_pass(&copy.lock(), project.name(), step, &failure)
-            && failure.code != Code::NameTaken
-            || frees_later && failure.code == Code::InUse
-            || matches!(step.work, Work::Vm(VmStep::Readdress(_))) && failure.code == Code::WrongState;
-        let failure = match &step.work {
-            // The later steps and the forecast need the VM, so it is tried without the things that are still taken.
-            Work::Vm(VmStep::Create(vm)) if is_later => {
-                let vm = CreateVm { volumes: Vec::new(), publish: Vec::new(), ..(**vm).clone() };
-                let bare = Step { work: Work::Vm(VmStep::Create(Box::new(vm))), ..step.clone() };
-                Box::pin(try_step(app, &intent, order, &bare, expects_imports)).await.err()
-            }
-            _ => (!is_later).then_some(failure),
-        };
-        if let Some(failure) = failure {
-            let is_capacity = matches!(failure.code, Code::LimitReached | Code::QuotaExceeded);
-            let hint = failure
-                .hint
-                .as_ref()
-                .filter(|_| !is_capacity)
-                .map(|hint| format!(". Next step: {hint}"))
-                .unwrap_or_default();
-            let effect = if is_capacity { Effect::DoesNotFit } else { Effect::Refused };
-            problems.entry(step.record.clone()).or_insert((effect, in_file_terms(&failure) + &hint));
-        }
-    }
-    let after = copy.lock().clone();
+    let (after, refusals) =
+        Box::pin(rehearse(app, state, order, project, &site, &steps, expects_imports)).await?;
+    let mut problems: BTreeMap<String, (Effect, String)> =
+        refusals.into_iter().map(|(record, failure)| (record, problem(&failure))).collect();
     problems.extend(unreachable_guests(&after, project.name(), &site, &changes));
+    let n_plus_one = after.scheduler.n_plus_one;
     let (mut node_loss, mut survives_node_loss_now) = (Vec::new(), true);
     if steps.iter().any(|step| matches!(step.work, Work::Vm(_))) {
         let created = steps.iter().filter(|step| matches!(step.work, Work::Vm(VmStep::Create(_))));
@@ -122,15 +71,15 @@ pub async fn assess(
     mark(&mut changes, problems);
     let mut obstacles: Vec<String> =
         changes.iter().filter_map(|change| change.obstacle(order.request.options)).collect();
-    if survives_node_loss_now && !node_loss.is_empty() && state.scheduler.n_plus_one == NPlusOne::Refuse {
+    if survives_node_loss_now && !node_loss.is_empty() && n_plus_one == NPlusOne::Refuse {
         obstacles.push(format!("the cluster could no longer lose any one node: {}", node_loss.join("; ")));
     }
     warnings.extend(changes.iter().filter(|it| it.action == Action::Keep).map(kept_edit));
+    warnings.extend(Box::pin(config::passphrase_warnings(state, &site)).await);
     if !adopted.is_empty() {
-        let more = if adopted.len() > ADOPTED_NAMES_MAX { ", and others" } else { "" };
-        let names = adopted[..adopted.len().min(ADOPTED_NAMES_MAX)].join(", ");
+        let names = succession::listed(&adopted);
         warnings.push(format!(
-            "site file {} adopts these existing records, so a later --prune can delete them: {names}{more}",
+            "site file {} adopts these existing records, so a later --prune can delete them: {names}",
             site.name
         ));
     }
@@ -140,6 +89,7 @@ pub async fn assess(
         project,
         changes,
         adopted: adopted.len(),
+        deletes_all_vms,
         obstacles,
         node_loss,
         survives_node_loss_now,
@@ -157,42 +107,13 @@ pub fn kept_edit(change: &SiteChange) -> String {
     }
 }
 
-async fn try_step(
-    app: &Shared,
-    intent: &Intent,
-    order: &Order,
-    step: &Step,
-    expects_imports: bool,
-) -> Result<()> {
-    let rehearsed = || intent.rehearsal.as_ref().expect("the intent is a rehearsal").lock().clone();
-    let state = rehearsed();
-    let write = |command: Command| perform(&app.raft, intent, Basis::Local, move |_| Ok(command.clone()));
-    if let Work::ImportImage(image) = &step.work
-        && let Some(create) =
-            expected_image(app, order, image, expects_imports || download_of(order, image)?.is_some())
-    {
-        return write(Command::CreateImage(create)).await.map(drop);
+fn problem(failure: &Failure) -> (Effect, String) {
+    let why = in_file_terms(failure);
+    match (failure.code, &failure.hint) {
+        (Code::LimitReached | Code::QuotaExceeded, _) => (Effect::DoesNotFit, why),
+        (_, Some(hint)) => (Effect::Refused, format!("{why}. Next step: {hint}")),
+        (_, None) => (Effect::Refused, why),
     }
-    let held =
-        state.find_vm(intent.project.name(), step.name()).and_then(|vm| Some((vm, vm.claim.as_ref()?)));
-    let Some((vm, claim)) = held else { return step::make(app, intent, &state, step).await.map(drop) };
-    let release = Command::Released(Released {
-        node: claim.node,
-        vm: vm.id,
-        epoch: claim.epoch,
-        cause: ReleaseCause::Deleted,
-    });
-    let is_leaving =
-        vm.status == VmStatus::Deleting && state.nodes.get(&claim.node).is_some_and(|node| node.up);
-    // The real step waits until the node has deleted the earlier VM of this name.
-    if is_leaving && matches!(step.work, Work::Vm(VmStep::Create(_))) {
-        write(release.clone()).await?;
-    }
-    step::make(app, intent, &rehearsed(), step).await?;
-    if step.work == Work::Vm(VmStep::Delete) {
-        write(release).await?;
-    }
-    Ok(())
 }
 
 /// A readiness check that can never pass would undo every update.
@@ -209,8 +130,8 @@ fn unreachable_guests(
             .is_some_and(|vm| state.ports_of(vm.id).iter().all(|port| port.ip.is_none()))
     };
     let checked = site.records.iter().filter(|it| matches!(&it.record, Record::Vm(vm) if vm.readiness.is_some() && lacks_address(&vm.request.name)));
-    let keys =
-        checked.map(|it| it.record.key()).filter(|key| changes.iter().any(|change| change.record == *key));
+    let changed: BTreeSet<&str> = changes.iter().map(|change| change.record.as_str()).collect();
+    let keys = checked.map(|it| it.record.key()).filter(|key| changed.contains(key.as_str()));
     keys.map(|key| (key, (Effect::Refused, why.to_owned()))).collect()
 }
 

@@ -1,9 +1,12 @@
 //! Fills in the defaults of a file's records, and spells their values as the cluster does, so that they can be compared as text.
 
+use std::collections::BTreeMap;
+
 use holm_api::backups::CreateBackupSchedule;
 use holm_api::site::{Readiness, label};
 use holm_api::{CreateNetwork, NewSecurityRule, PatchNetwork, PortRequest, user_data};
 use holm_model::disk_snapshot::DEFAULT_MAX_PAUSE_S;
+use holm_model::flavor::Size;
 use holm_model::network::{DEFAULT_NETWORK, Network, NetworkKind};
 use holm_model::port::Mac;
 use holm_model::reply::Kind;
@@ -11,7 +14,7 @@ use holm_model::security_group::Direction;
 use holm_model::{SecurityGroupId, State};
 use holm_site_file::{Record, Site, SiteVm};
 
-use super::{link, live};
+use super::{config, link, live};
 use crate::cells::exchange::WantedImage;
 use crate::ops::backups::{CHECK_BYTES, calendar, schedules};
 use crate::ops::networks::{request, settings};
@@ -27,11 +30,13 @@ pub fn canonical(state: &State, project: &str, site: &mut Site, provided: &[Want
             .records
             .iter()
             .any(|it| matches!(&it.record, Record::Network(network) if network.name == DEFAULT_NETWORK));
+    let digests: BTreeMap<&str, &String> = provided.iter().map(|it| (it.name.as_str(), &it.sha256)).collect();
+    let flavors = config::flavor_sizes(site);
     for declared in &mut site.records {
         let spelled = checked_name(declared.record.name()).and_then(|()| match &mut declared.record {
             Record::Link(it) => link::read(it).map(|limits| *it = link::shown(&limits)),
             Record::Image(image) => {
-                let of_top = provided.iter().find(|it| it.name == image.name).map(|it| it.sha256.clone());
+                let of_top = digests.get(image.name.as_str()).copied().cloned();
                 image.sha256 = image.sha256.as_ref().map(|hex| hex.trim().to_ascii_lowercase()).or(of_top);
                 Ok(())
             }
@@ -42,7 +47,8 @@ pub fn canonical(state: &State, project: &str, site: &mut Site, provided: &[Want
                 group.rules.get_or_insert_with(outgoing).iter_mut().try_for_each(|it| rule(state, it))
             }
             Record::Volume(_) => Ok(()),
-            Record::Vm(it) => vm(state, project, it, has_default),
+            Record::Vm(it) => vm(state, project, it, has_default, &flavors),
+            Record::Config(it) => config::canonical(state, project, it),
             Record::BackupSchedule(it) => schedule(it),
         });
         spelled.map_err(|failure| {
@@ -61,7 +67,7 @@ pub fn canonical(state: &State, project: &str, site: &mut Site, provided: &[Want
 /// The detail with the key of the file in place of the API's field.
 pub fn in_file_terms(failure: &Failure) -> String {
     let field = failure.field.as_deref().unwrap_or_default();
-    let key = ["_bytes_per_s", "_mib", "_gib", "_s"].iter().find_map(|unit| field.strip_suffix(unit));
+    let key = ["_bytes_per_s", "_mib", "_gib", "_ms", "_s"].iter().find_map(|unit| field.strip_suffix(unit));
     match key.zip(failure.detail.strip_prefix(field)) {
         Some((key, rest)) => format!("{key}{rest}"),
         None => failure.detail.clone(),
@@ -106,16 +112,23 @@ fn rule(state: &State, it: &mut NewSecurityRule) -> Result<()> {
     Ok(())
 }
 
-fn vm(state: &State, project: &str, it: &mut SiteVm, has_default_network: bool) -> Result<()> {
+fn vm(
+    state: &State,
+    project: &str,
+    it: &mut SiteVm,
+    has_default_network: bool,
+    declared_flavors: &BTreeMap<String, Size>,
+) -> Result<()> {
     let request = &mut it.request;
     if !request.flavor.is_empty() {
-        let flavor = state
-            .find_flavor(&request.flavor)
+        let present = state.find_flavor(&request.flavor).map(|it| (&it.name, &it.size));
+        let (name, size) = present
+            .or(declared_flavors.get_key_value(&request.flavor))
             .ok_or_else(|| Failure::unknown_reference("flavor", Kind::Flavor, &request.flavor))?;
-        request.flavor.clone_from(&flavor.name);
-        request.vcpus.get_or_insert(flavor.size.vcpus);
-        request.memory_mib.get_or_insert(flavor.size.memory_mib);
-        request.disk_gib.get_or_insert(flavor.size.disk_gib);
+        request.flavor.clone_from(name);
+        request.vcpus.get_or_insert(size.vcpus);
+        request.memory_mib.get_or_insert(size.memory_mib);
+        request.disk_gib.get_or_insert(size.disk_gib);
     }
     request.vcpus.get_or_insert(1);
     request.memory_mib.ok_or_else(|| Failure::missing("memory", "is required for a VM without a flavor"))?;

@@ -1,22 +1,20 @@
-//! The records of a project in the form of a site file, and their export.
+//! The records of a project in the form of a site file.
 
 use std::collections::BTreeMap;
 
 use holm_api::backups::CreateBackupSchedule;
-use holm_api::site::{ExportQuery, Link, SiteExport, label};
 use holm_api::{CreateNetwork, CreateSecurityGroup, CreateVm, CreateVolume, NewSecurityRule, SecurityRule};
 use holm_model::State;
 use holm_model::network::{Network, NetworkKind};
-use holm_model::project::DEFAULT;
 use holm_model::vm::{Vm, VmStatus, WantPower};
 use holm_site_file::{Declared, Live, Record, Site, SiteImage, SiteVm, to_yaml};
 
-use super::link;
+use super::{config, link};
+use crate::ops::Project;
 use crate::ops::backups::render;
 use crate::ops::security_groups::shown_rule;
 use crate::ops::vms::recipe::recipe;
 use crate::ops::volumes::volume_names;
-use crate::ops::{Failure, Project, Result};
 
 /// The records that the file `site` can refer to, by their keys.
 pub fn records(state: &State, project: &Project, site: &str) -> BTreeMap<String, Live> {
@@ -86,6 +84,7 @@ pub fn records(state: &State, project: &Project, site: &str) -> BTreeMap<String,
             add(it.name.clone(), Record::BackupSchedule(schedule(render::schedule(state, it))), false, None);
         }
     }
+    records.extend(config::records(state, project).into_iter().map(|it| (it.record.key(), it)));
     for other in state
         .fleet
         .sites
@@ -146,7 +145,7 @@ fn vm(state: &State, project: &Project, it: &Vm, is_on: bool) -> SiteVm {
         off: !is_on,
         ..request
     };
-    SiteVm { request, snapshot_schedule: described.snapshot_schedule, readiness: None }
+    SiteVm { request, snapshot_schedule: described.snapshot_schedule, ..SiteVm::default() }
 }
 
 fn schedule(it: holm_api::backups::BackupSchedule) -> CreateBackupSchedule {
@@ -165,61 +164,6 @@ fn schedule(it: holm_api::backups::BackupSchedule) -> CreateBackupSchedule {
     }
 }
 
-/// A file that describes the project as it is, without its secrets.
-pub fn export(state: &State, project: &Project, query: &ExportQuery) -> Result<SiteExport> {
-    let known = project.known(state)?;
-    let own: Vec<_> = state.fleet.sites.values().filter(|site| site.project == known).collect();
-    let name = query
-        .name
-        .clone()
-        .unwrap_or_else(|| if let [only] = own[..] { only.name.clone() } else { "site".to_owned() });
-    crate::ops::checked_name(&name)?;
-    let mut with_password = Vec::new();
-    let (mut declared, mut left_out, mut with_user_data) = (Vec::new(), Vec::new(), Vec::new());
-    for (key, Live { mut record, foreign, .. }) in records(state, project, &name) {
-        match (&mut record, foreign) {
-            (Record::Link(link), _) if *link == Link::default() => continue,
-            (Record::Link(_) | Record::BackupSchedule(_), _) if known != DEFAULT => continue,
-            (Record::Image(_) | Record::Network(_), Some(_)) => continue,
-            (_, Some(why)) => {
-                left_out.push(format!("{} is left out, because {why}", label(&key)));
-                continue;
-            }
-            (Record::Network(network), _) if network.kind == holm_api::NetworkKind::Bridge => {
-                network.encrypted = None
-            }
-            (Record::Vm(vm), _) => {
-                with_password.extend(vm.request.password_hash.take().map(|_| vm.request.name.clone()));
-                with_user_data.extend(vm.request.user_data.take().map(|_| vm.request.name.clone()));
-                for port in vm.request.networks.iter_mut().flatten().filter(|_| !query.with_addresses) {
-                    let is_lan = state
-                        .find_usable_network(known, &port.network)
-                        .is_some_and(|it| matches!(it.kind, NetworkKind::Bridge(_)));
-                    (port.ip, port.mac) = (port.ip.take().filter(|_| is_lan), None);
-                }
-            }
-            _ => {}
-        }
-        declared.push(Declared { line: 0, record });
-    }
-    if !with_password.is_empty() {
-        let names = with_password.join(", ");
-        left_out.push(format!(
-            "the console passwords of these VMs are left out: {names}. Add `password_hash` to them"
-        ));
-    }
-    if !with_user_data.is_empty() {
-        let names = with_user_data.join(", ");
-        left_out.push(format!("the user data of these VMs is left out, because it can contain secrets: {names}. Add `user_data_file` to them"));
-    }
-    if state.cells.vms_of(known).next().is_some() {
-        left_out.push("the VMs of cells are left out. Export them in their cells".to_owned());
-    }
-    let site =
-        Site { name, project: Some(known.to_owned()).filter(|name| name != DEFAULT), records: declared };
-    Ok(SiteExport { text: to_yaml(&site), warnings: left_out })
-}
-
 /// A file with the present state of the records that `wanted` names or has owned, including their secrets.
 pub fn before(state: &State, project: &Project, wanted: &Site) -> String {
     let owned = state.fleet.site(project.name(), &wanted.name).map(|site| &site.owned);
@@ -234,22 +178,5 @@ pub fn before(state: &State, project: &Project, wanted: &Site) -> String {
             .then_some(Declared { line: 0, record })
     };
     let records = records(state, project, &wanted.name).into_iter().filter_map(kept).collect();
-    to_yaml(&Site { name: wanted.name.clone(), project: None, records })
-}
-
-/// The file of an undo, in which the disks that have grown since keep their size, because they cannot shrink.
-pub fn with_present_sizes(state: &State, project: &Project, before: &str) -> Result<String> {
-    let mut site = holm_site_file::read(before, &BTreeMap::new(), &BTreeMap::new())
-        .map_err(|error| Failure::new(holm_api::Code::InvalidField, error.to_string()))?;
-    let live = records(state, project, &site.name);
-    for Declared { record, .. } in &mut site.records {
-        match (live.get(&record.key()).map(|it| &it.record), record) {
-            (Some(Record::Vm(now)), Record::Vm(old)) => {
-                old.request.disk_gib = old.request.disk_gib.max(now.request.disk_gib)
-            }
-            (Some(Record::Volume(now)), Record::Volume(old)) => old.size_gib = old.size_gib.max(now.size_gib),
-            _ => {}
-        }
-    }
-    Ok(to_yaml(&site))
+    to_yaml(&Site { name: wanted.name.clone(), records, ..Site::default() })
 }

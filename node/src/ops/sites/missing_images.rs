@@ -1,14 +1,16 @@
 //! The images that a file declares and the cluster lacks: where they come from, and their stand-ins in a rehearsal.
 
-use holm_api::CreateVm;
+use std::collections::{BTreeMap, BTreeSet};
+
 use holm_api::image_download::StartImageDownload;
 use holm_model::ImageId;
 use holm_model::command::CreateImage;
 use holm_model::image::ImageKind;
-use holm_site_file::{Record, SiteImage};
+use holm_site_file::{Record, Site, SiteImage};
 
 use super::order::Order;
 use crate::app::Shared;
+use crate::cells::exchange::WantedImage;
 use crate::ops::Result;
 use crate::ops::images::downloads;
 
@@ -28,48 +30,55 @@ pub fn download_of(order: &Order, image: &SiteImage) -> Result<Option<downloads:
     Ok(Some(download))
 }
 
-/// The image that the top will provide, or a stand-in for one that will be imported.
-pub(super) fn expected_image(
-    app: &Shared,
-    order: &Order,
-    image: &SiteImage,
+/// The images that will exist when the steps begin.
+pub(super) struct StandIns<'a> {
+    order: &'a Order,
+    of_top: BTreeMap<&'a str, &'a WantedImage>,
+    /// Only the file's use of an image tells its kind before the import.
+    kernels: BTreeSet<&'a str>,
     expects_imports: bool,
-) -> Option<CreateImage> {
-    let stand_in = CreateImage {
-        id: ImageId(uuid::Uuid::now_v7()),
-        name: image.name.clone(),
-        kind: ImageKind::RawDisk,
-        size_bytes: 1,
-        sha256: image.sha256.clone().unwrap_or_else(|| "0".repeat(64)),
-        holder: app.raft.node_id(),
-        properties: image.properties.clone(),
-        disk: None,
-    };
-    match order.images.iter().find(|it| it.name == image.name) {
-        Some(it) => Some(CreateImage {
-            kind: it.kind,
-            size_bytes: it.size_bytes,
-            disk: it.disk.clone(),
-            properties: it.properties.clone(),
-            ..stand_in
-        }),
-        None if expects_imports && !order.is_from_top && image.source.is_some() => {
-            Some(CreateImage { kind: guessed_kind(order, &image.name), ..stand_in })
-        }
-        None => None,
-    }
 }
 
-/// Only the file's use of an image tells its kind before the import.
-fn guessed_kind(order: &Order, image: &str) -> ImageKind {
-    let source = &order.request.source;
-    let records = holm_site_file::read(&source.text, &source.variables, &source.files)
-        .map(|site| site.records)
-        .unwrap_or_default();
-    let boots_it = |vm: &CreateVm| {
-        vm.kernel.as_deref() == Some(image)
-            || vm.image == image && vm.kernel.is_none() && (vm.cmdline.is_some() || vm.disk_gib == Some(0))
-    };
-    let is_kernel = records.iter().any(|it| matches!(&it.record, Record::Vm(vm) if boots_it(&vm.request)));
-    if is_kernel { ImageKind::Kernel } else { ImageKind::RawDisk }
+impl<'a> StandIns<'a> {
+    pub fn new(order: &'a Order, site: &'a Site, expects_imports: bool) -> Self {
+        let mut kernels = BTreeSet::new();
+        for declared in &site.records {
+            if let Record::Vm(vm) = &declared.record {
+                let vm = &vm.request;
+                let boots_image = vm.cmdline.is_some() || vm.disk_gib == Some(0);
+                kernels.extend(vm.kernel.as_deref().or(boots_image.then_some(vm.image.as_str())));
+            }
+        }
+        let of_top = order.images.iter().map(|it| (it.name.as_str(), it)).collect();
+        Self { order, of_top, kernels, expects_imports }
+    }
+
+    /// The image that the top will provide, or a stand-in for one that will be imported.
+    pub fn of(&self, app: &Shared, image: &SiteImage) -> Result<Option<CreateImage>> {
+        let stand_in = CreateImage {
+            id: ImageId(uuid::Uuid::now_v7()),
+            name: image.name.clone(),
+            kind: if self.kernels.contains(image.name.as_str()) {
+                ImageKind::Kernel
+            } else {
+                ImageKind::RawDisk
+            },
+            size_bytes: 1,
+            sha256: image.sha256.clone().unwrap_or_else(|| "0".repeat(64)),
+            holder: app.raft.node_id(),
+            properties: image.properties.clone(),
+            disk: None,
+        };
+        if let Some(it) = self.of_top.get(image.name.as_str()) {
+            return Ok(Some(CreateImage {
+                kind: it.kind,
+                size_bytes: it.size_bytes,
+                disk: it.disk.clone(),
+                properties: it.properties.clone(),
+                ..stand_in
+            }));
+        }
+        let is_expected = self.expects_imports || download_of(self.order, image)?.is_some();
+        Ok((is_expected && !self.order.is_from_top && image.source.is_some()).then_some(stand_in))
+    }
 }

@@ -10,9 +10,11 @@ use holm_model::access::AccessRole;
 use holm_model::backup::TimeWindow;
 use holm_model::secret::Secret;
 use holm_model::site::ORDER_BYTES_MAX;
+use holm_site_file::Approval;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
+use super::undo::UndoOrder;
 use crate::cells::exchange::{SiteOrder, WantedImage};
 use crate::ops::{Caller, Failure, Intent, Project, Result};
 
@@ -30,6 +32,12 @@ pub struct Order {
     /// The images that the top provides.
     pub images: Vec<WantedImage>,
     pub window: Option<TimeWindow>,
+    /// The approvals of the rollouts that the cell has missed.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub approvals: Vec<Approval>,
+    /// With this, the order reverses its rollout and has no file.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub undo: Option<UndoOrder>,
 }
 
 impl Order {
@@ -43,6 +51,8 @@ impl Order {
             is_from_top: false,
             images: Vec::new(),
             window: None,
+            approvals: Vec::new(),
+            undo: None,
         }
     }
 
@@ -51,6 +61,7 @@ impl Order {
             is_from_top: true,
             images: order.images.clone(),
             window: order.window.clone(),
+            approvals: order.approvals.clone(),
             ..Self::of(intent, &order.request)
         }
     }

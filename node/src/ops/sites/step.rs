@@ -9,7 +9,7 @@ use holm_model::State;
 use holm_model::vm::{Vm, VmStatus};
 use holm_site_file::{Step, VmStep, Work};
 
-use super::{link, live};
+use super::{config, link, live};
 use crate::app::Shared;
 use crate::ops::backups::schedules;
 use crate::ops::images::changes::{self, Stage};
@@ -23,6 +23,7 @@ pub async fn make(app: &Shared, intent: &Intent, state: &State, step: &Step) -> 
         Work::Vm(step) => return Box::pin(change_vm(app, intent, state, name, step)).await,
         Work::CreateNetwork(body) => return Ok(Box::pin(networks::create(app, intent, body)).await?.1),
         Work::PatchNetwork(body) => return Ok(Box::pin(networks::update(app, intent, name, body)).await?.1),
+        Work::Config(step) => return Box::pin(config::make(app, intent, state, step)).await,
         Work::ImportImage(_) => {
             let failure = Failure::new(Code::UnknownReference, "the cluster does not have this image");
             return Err(failure.hint("give it a URL or a name from the catalogue as its `source`, or import it with `holm image import`"));
@@ -198,12 +199,21 @@ fn unfinished_deletion(state: &State, intent: &Intent, name: &str, failure: &Fai
     })
 }
 
+/// Whether the VM may still hold volumes, addresses or capacity that its node is about to release.
+pub fn is_freeing(vm: &Vm) -> bool {
+    vm.status == VmStatus::Deleting || vm.pending.is_some() && is_busy(vm)
+}
+
 /// Whether a refusal may only mean that an earlier change is not complete.
 pub fn may_pass(state: &State, project: &str, step: &Step, failure: &Failure) -> bool {
-    let is_freeing = |vm: &Vm| {
-        vm.project == project && (vm.status == VmStatus::Deleting || vm.pending.is_some() && is_busy(vm))
-    };
     let own = state.find_vm(project, step.name()).filter(|_| matches!(step.work, Work::Vm(_)));
-    let is_transient = matches!(failure.code, Code::WrongState | Code::InUse | Code::NameTaken);
-    is_transient && (own.is_some_and(is_busy) || state.vms.values().any(is_freeing))
+    let is_any_freeing = || state.vms.values().any(|vm| vm.project == project && is_freeing(vm));
+    match failure.code {
+        Code::WrongState | Code::InUse | Code::NameTaken => own.is_some_and(is_busy) || is_any_freeing(),
+        Code::LimitReached | Code::QuotaExceeded => is_any_freeing(),
+        _ => {
+            matches!(failure.field.as_deref(), Some("ip" | "mac" | "publish" | "extra_addresses"))
+                && is_any_freeing()
+        }
+    }
 }

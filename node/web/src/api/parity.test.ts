@@ -4,6 +4,7 @@ import { expect, test } from 'vitest';
 
 /** The writing routes that the page does not use, by their reason. docs/web.md lists the same limits for users. */
 const EXEMPT: Record<string, RegExp> = {
+  'The page of a cell sends all its requests through these.': /^\w+ \/v1\/cells\/\{cell\}\/api\//,
   'Only nodes and cells call these.': /^POST \/v1\/from-(cells|nodes|top)\//,
   'These change the certificates and the credentials through which the page is served.':
     /^(PUT \/v1\/access|POST \/v1\/access\/rotate)$/,

@@ -2,6 +2,7 @@
 
 import { signal } from '@preact/signals';
 import { noResponse, type Problem, problemOf } from './problem';
+import { apiUrl } from './remote';
 
 const SECRET_KEY = 'holm.session';
 /** Longer than the ten seconds after which a node responds in any case. */
@@ -26,9 +27,12 @@ export interface Outgoing {
   signal?: AbortSignal;
   /** Time limit for the headers of the response. */
   limitMs?: number;
+  /** Whether the request is for the node that serves the page, even if the page manages a cell. */
+  isDirect?: boolean;
 }
 
-export async function send(url: string, { limitMs = RESPONSE_LIMIT_MS, ...init }: Outgoing = {}): Promise<Response> {
+export async function send(url: string, outgoing: Outgoing = {}): Promise<Response> {
+  const { limitMs = RESPONSE_LIMIT_MS, isDirect, ...init } = outgoing;
   const secret = sessionSecret();
   const headers = { ...(secret ? { 'Holm-Session': secret } : {}), ...init.headers };
   const abort = new AbortController();
@@ -36,7 +40,7 @@ export async function send(url: string, { limitMs = RESPONSE_LIMIT_MS, ...init }
   const signal = init.signal ? AbortSignal.any([init.signal, abort.signal]) : abort.signal;
   let response: Response;
   try {
-    response = await fetch(url, { ...init, headers, signal, cache: 'no-store' });
+    response = await fetch(isDirect ? url : apiUrl(url), { ...init, headers, signal, cache: 'no-store' });
   } catch {
     init.signal?.throwIfAborted();
     throw noResponse();

@@ -1,7 +1,8 @@
 import type { VNode } from 'preact';
 import type { S3Settings } from '../api/types';
 import { quote } from '../text/command';
-import { parseSize, sizeError } from '../text/sizes';
+import { rateError, rateWarning } from '../text/rates';
+import { Callout } from '../widgets/callout';
 import type { Draft } from '../widgets/draft';
 import { TextField } from '../widgets/fields';
 import { TextFileField } from '../widgets/file-fields';
@@ -52,11 +53,6 @@ export interface LimitsDraft {
   to: string;
 }
 
-/** A bare number counts bytes per second, as in the `holm` command. */
-export function parseRate(text: string): number | undefined {
-  return parseSize(text.replace(/\/s\s*$/, ''), 1);
-}
-
 export function rateText(bytesPerS: number | null | undefined): string {
   if (!bytesPerS) return '';
   return bytesPerS % 2 ** 20 === 0
@@ -72,15 +68,17 @@ export function LimitFields({
   timeZone,
 }: Pick<Draft<LimitsDraft>, 'values' | 'bind'> & { timeZone: string }): VNode {
   const required = Boolean(values.from || values.to);
+  const warning = rateWarning(values.bandwidth);
   return (
     <>
       <TextField
         label="Bytes per second"
         {...bind('bandwidth')}
         placeholder="No limit"
-        error={sizeError(values.bandwidth.replace(/\/s\s*$/, ''))}
-        help="For example, `500K` or `2M`."
+        error={rateError(values.bandwidth)}
+        help="For example, `500K` or `2M`. For bits, write `10Mbit`."
       />
+      {warning && <Callout tone="warn" text={warning} />}
       <div class="field-row">
         <TextField label="Only from" type="time" required={required} {...bind('from')} help={timeZone} />
         <TextField label="Until" type="time" required={required} {...bind('to')} />

@@ -7,12 +7,13 @@ import { follow } from '../operations/follow';
 import { notify, notifyProblem } from '../shell/notices';
 import { holm } from '../text/command';
 import { exactDuration, parseSeconds } from '../text/durations';
+import { parseRate } from '../text/rates';
 import { Callout } from '../widgets/callout';
 import { useDraft } from '../widgets/draft';
 import { CheckField, NameField, SelectField, TextField } from '../widgets/fields';
 import { FormPanel } from '../widgets/panel';
 import { newPassphrase } from './recovery-sheet';
-import { LimitFields, NO_S3, parseRate, rateText, S3Fields, s3Settings, s3Variables } from './repository-fields';
+import { LimitFields, NO_S3, rateText, S3Fields, s3Settings, s3Variables } from './repository-fields';
 import { localTimeZone, protectionWarning, WRITE_LIMITS } from './repository-state';
 import { type IssuedSheet, showSheet } from './sheet-forms';
 

@@ -1,4 +1,5 @@
 import type { VNode } from 'preact';
+import { cellHref } from '../api/remote';
 import type { Cell, Rollout } from '../api/types';
 import { type Revision, revisionsByCell } from '../rollouts/revisions';
 import { STAGE_TONES } from '../rollouts/stages';
@@ -11,6 +12,7 @@ import { Age, Prose } from '../widgets/prose';
 import { SearchedTable } from '../widgets/searched-table';
 import { Stat } from '../widgets/stat';
 import { CellPanel } from './cell-panels';
+import { Problems, Sites } from './cell-reports';
 import { cellStatus } from './cell-state';
 
 /** A daily schedule has missed a run after this time. */
@@ -37,11 +39,7 @@ function Health({ cell }: { cell: Cell }): VNode {
       <p class="muted">
         {cell.nodes_up} of {cell.nodes} up{!cell.up && `, as of ${moment(cell.up_changed_at)}`}
       </p>
-      {cell.problems?.headlines.slice(0, Math.min(cell.problems.failing, 3)).map((headline) => (
-        <p key={headline} class="bad toned">
-          {headline}
-        </p>
-      ))}
+      <Problems cell={cell} />
       {cell.drain_waits_for && (
         <p class="muted">
           <Prose text={cell.drain_waits_for} />
@@ -62,6 +60,7 @@ function Backups({ cell }: { cell: Cell }): VNode {
   );
 }
 
+/** Before cluster version 8, only the list of rollouts has the revisions. */
 function Revisions({ revisions = [] }: { revisions?: Revision[] }): VNode {
   if (revisions.length === 0) return <span class="muted">No rollout</span>;
   const rollout = (id: string): VNode => (
@@ -91,10 +90,12 @@ function Revisions({ revisions = [] }: { revisions?: Revision[] }): VNode {
 export function CellList({ cells, rollouts }: { cells: Cell[]; rollouts: Rollout[] }): VNode {
   const revisions = revisionsByCell(rollouts);
   const isSick = (cell: Cell): boolean => cellStatus(cell).tone === 'bad';
-  const pending = ({ name }: Cell): NonNullable<Revision['pending']>[] =>
-    revisions.get(name)?.flatMap((one) => one.pending ?? []) ?? [];
-  const rank = (cell: Cell): number =>
-    isSick(cell) ? 0 : pending(cell).some(({ stage }) => stage === 'failed') ? 1 : lacksBackups(cell) ? 2 : 3;
+  const unfinished = ({ name, sites }: Cell): string[] =>
+    sites?.length
+      ? sites.map(({ state }) => state).filter((state) => state !== 'current')
+      : (revisions.get(name)?.flatMap((one) => one.pending?.stage ?? []) ?? []);
+  const isStuck = (cell: Cell): boolean => unfinished(cell).some((state) => state === 'failed' || state === 'ahead');
+  const rank = (cell: Cell): number => (isSick(cell) ? 0 : isStuck(cell) ? 1 : lacksBackups(cell) ? 2 : 3);
   const canChange = may('PATCH /v1/cells/{cell}');
   const chosen = canChange && panelTarget(param('do'), cells);
   const share = (label: string, isGood: (cell: Cell) => boolean): VNode => {
@@ -123,9 +124,9 @@ export function CellList({ cells, rollouts }: { cells: Cell[]; rollouts: Rollout
   return (
     <>
       <dl class="stats">
-        {share('Healthy', (cell) => !isSick(cell))}
+        {share('Healthy', (cell) => !isSick(cell) && Boolean(cell.problems))}
         {share('Backups in order', (cell) => !lacksBackups(cell))}
-        {share('Rollouts finished', (cell) => pending(cell).length === 0)}
+        {share('Rollouts finished', (cell) => unfinished(cell).length === 0)}
         <Stat label="VMs" figure={number(cells.reduce((sum, { vms }) => sum + vms, 0))} />
       </dl>
       <SearchedTable
@@ -138,7 +139,13 @@ export function CellList({ cells, rollouts }: { cells: Cell[]; rollouts: Rollout
             title: 'Name',
             cell: (cell) => (
               <>
-                <span class="name">{cell.name}</span>
+                {canChange ? (
+                  <a class="name" href={cellHref(cell.name)} target="_self">
+                    {cell.name}
+                  </a>
+                ) : (
+                  <span class="name">{cell.name}</span>
+                )}
                 {labelsOf(cell).map((label) => (
                   <span key={label} class="tag">
                     {label}
@@ -158,7 +165,11 @@ export function CellList({ cells, rollouts }: { cells: Cell[]; rollouts: Rollout
             ),
           },
           { title: 'Oldest backup', cell: (cell) => <Backups cell={cell} /> },
-          { title: 'Revision', cell: ({ name }) => <Revisions revisions={revisions.get(name)} /> },
+          {
+            title: 'Revision',
+            cell: ({ name, sites }) =>
+              sites?.length ? <Sites sites={sites} /> : <Revisions revisions={revisions.get(name)} />,
+          },
           canChange && { title: '', cell: actions },
         ]}
       />

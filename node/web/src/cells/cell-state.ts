@@ -11,9 +11,12 @@ export function useCells(): Query<Cell[]> {
   });
 }
 
-export function cellStatus({ up, draining, enabled, nodes, nodes_up }: Cell): Status {
+export function cellStatus({ up, draining, enabled, nodes, nodes_up, problems }: Cell): Status {
   if (!up) return { label: 'disconnected', tone: 'bad' };
   if (nodes_up < nodes) return { label: 'node down', tone: 'bad' };
+  if (problems?.failing) return { label: 'has problems', tone: 'bad' };
   if (draining) return { label: 'draining', tone: 'warn' };
-  return enabled ? { label: 'connected', tone: 'good' } : { label: 'cordoned', tone: 'warn' };
+  if (!enabled) return { label: 'cordoned', tone: 'warn' };
+  if (!problems) return { label: 'health unknown', tone: 'neutral' };
+  return { label: 'connected', tone: problems.warnings ? 'warn' : 'good' };
 }

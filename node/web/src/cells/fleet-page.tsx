@@ -9,6 +9,7 @@ import { CreateLink, Empty, Loaded, Page, Tabs } from '../widgets/page';
 import { CellList } from './cell-list';
 import { AddCellPanel } from './cell-panels';
 import { useCells } from './cell-state';
+import { StandbySection } from './standby-section';
 import { TopSection } from './top-section';
 
 export function FleetPage({ path: [tab, rollout] }: { path: string[] }): VNode {
@@ -62,7 +63,7 @@ function Fleet({ showsRollouts }: { showsRollouts: boolean }): VNode {
               )
             }
           </Loaded>
-          {cells.data?.length === 0 && <TopSection />}
+          {cells.data && (cells.data.length === 0 ? <TopSection /> : <StandbySection canChange={canChange} />)}
           {canChange && param('do') === 'add' && <AddCellPanel />}
         </>
       )}

@@ -4,14 +4,16 @@ import type { VNode } from 'preact';
 import { read, write } from '../api/client';
 import { asProblem } from '../api/problem';
 import type { SiteLink } from '../api/types';
-import { LimitFields, parseRate, rateText } from '../backups/repository-fields';
+import { LimitFields, rateText } from '../backups/repository-fields';
 import { localTimeZone } from '../backups/repository-state';
 import { useQuery } from '../live/query';
 import { may } from '../session/session';
 import { notify } from '../shell/notices';
 import { panelHref, param } from '../shell/router';
 import { holm } from '../text/command';
+import { parseRate } from '../text/rates';
 import { bytes } from '../text/units';
+import { Callout } from '../widgets/callout';
 import { ConfirmPanel } from '../widgets/confirm-panel';
 import { useDraft } from '../widgets/draft';
 import { CheckField, nameError, TextField } from '../widgets/fields';
@@ -30,6 +32,7 @@ export function TopSection(): VNode {
   const actions = canChange && (
     <>
       <ButtonLink href={panelHref('link')} label="Limit the link" />
+      {query.data?.top && <ButtonLink href={panelHref('reconnect')} label="Reconnect" />}
       {query.data?.top ? (
         <ButtonLink href={panelHref('leave')} label="Leave" />
       ) : (
@@ -54,6 +57,14 @@ export function TopSection(): VNode {
                     .join(', ') || 'None',
               }}
             />
+            {top && <p class="muted">This cell looks for its top at {top.addresses.join(', ')}.</p>}
+            {top?.needs_new_secret && (
+              <Callout
+                tone="warn"
+                text="The secret for the top is not replaced yet. Holm replaces it when the top is reachable and has cluster version 8."
+              />
+            )}
+            {panel === 'reconnect' && top && <ReconnectPanel />}
             {panel === 'link' && <LinkPanel link={link} />}
             {panel === 'join' && <JoinPanel />}
             {panel === 'leave' && top && <LeavePanel top={top.name} />}
@@ -98,6 +109,32 @@ function JoinPanel(): VNode {
         placeholder="The name of this cluster"
       />
       <CheckField label="Join even if both have VMs with the same name" {...bind('acceptsNames')} />
+    </FormPanel>
+  );
+}
+
+function ReconnectPanel(): VNode {
+  const { values, bind } = useDraft({ address: '', token: '' });
+  const body = { address: values.address.trim(), token: values.token.trim() || undefined };
+  async function submit(): Promise<undefined> {
+    const top = await write('post', '/v1/top/reconnect', { body });
+    notify(`This cell has reached ${top.name} at ${body.address}.`);
+  }
+  return (
+    <FormPanel
+      title="Reconnect to the top"
+      command={holm('cell reconnect', [body.address || 'ADDRESS'], { token: body.token && 'TOKEN' })}
+      submitLabel="Reconnect"
+      onSubmit={submit}
+    >
+      <p>Use this if the top has a new address. This cell keeps its identity and its VMs.</p>
+      <TextField label="Address" required isFirst {...bind('address')} placeholder="top.example.com:7460" />
+      <TextField
+        label="Token"
+        type="password"
+        {...bind('token')}
+        help="Needed only if the top no longer recognises this cell. To get one, choose Add cell on its web page."
+      />
     </FormPanel>
   );
 }

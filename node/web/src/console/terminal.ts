@@ -4,6 +4,7 @@ import '@xterm/xterm/css/xterm.css';
 import { FitAddon } from '@xterm/addon-fit';
 import { Terminal } from '@xterm/xterm';
 import { asProblem, type Problem } from '../api/problem';
+import { apiUrl } from '../api/remote';
 import { pause, send, sessionSecret } from '../api/transport';
 import { withoutOverlap } from './backlog';
 
@@ -69,7 +70,7 @@ async function connect(
 ): Promise<Problem | undefined> {
   const secret = sessionSecret();
   const protocols = secret ? ['holm-console', `holm-session.${secret}`] : ['holm-console'];
-  const socket = new WebSocket(`${location.origin.replace(/^http/, 'ws')}${base}/console`, protocols);
+  const socket = new WebSocket(location.origin.replace(/^http/, 'ws') + apiUrl(`${base}/console`), protocols);
   socket.binaryType = 'arraybuffer';
   const close = (): void => socket.close();
   signal.addEventListener('abort', close);

@@ -46,6 +46,8 @@ const EMPTY = {
   allow_rebuild: false,
   allow_replace: false,
   prune: false,
+  follow: false,
+  reset: false,
 };
 
 function requestOf(draft: typeof EMPTY, files: Record<string, string> = {}): StartRollout {
@@ -57,6 +59,8 @@ function requestOf(draft: typeof EMPTY, files: Record<string, string> = {}): Sta
     waves: words(draft.waves),
     soak_s: parseSeconds(draft.soak),
     window: from && to ? `${from}-${to}` : undefined,
+    follow: draft.follow,
+    reset: draft.reset,
   };
 }
 
@@ -84,7 +88,7 @@ export function PlanPanel(): VNode {
     navigate(href(['cells', 'rollouts', id]), { replace: true });
   }
 
-  const { source, selector, waves, soak_s, window } = requestOf(draft.values);
+  const { source, selector, waves, soak_s, window, follow, reset } = requestOf(draft.values);
   const command = holm(`rollout ${planned ? 'start' : 'plan'}`, [], {
     file: 'FILE',
     set: Object.keys(source.variables ?? {}).map((name) => `${name}=VALUE`),
@@ -92,6 +96,8 @@ export function PlanPanel(): VNode {
     waves: waves?.join(),
     soak: soak_s ? `${soak_s}s` : undefined,
     window,
+    follow,
+    reset,
     ...Object.fromEntries(
       (Object.keys(PERMISSIONS) as Permission[]).map((key) => [key.replace('_', '-'), draft.values[key]]),
     ),
@@ -152,6 +158,11 @@ function Fields({ values, edit, bind }: Draft<typeof EMPTY>): VNode {
         placeholder="All cells"
         help="For example, `region=north`."
       />
+      <CheckField
+        label="Include new cells"
+        {...bind('follow')}
+        help="After the last wave, cells that join or get the label also receive the file."
+      />
       <div class="field-row">
         <TextField label="Waves" required {...bind('waves')} help="The total of cells after each wave." />
         <TextField
@@ -185,6 +196,11 @@ function Fields({ values, edit, bind }: Draft<typeof EMPTY>): VNode {
         <summary>Variables and further files</summary>
         <div class="stack">
           <PairsField label="Variables" {...bind('variables')} help="These values apply to all cells." />
+          <CheckField
+            label="Drop the stored variables"
+            {...bind('reset')}
+            help="Otherwise each cell keeps its values from the latest CSV file."
+          />
           <FileField
             label="Files that the site file names"
             multiple

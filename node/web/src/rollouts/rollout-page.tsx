@@ -6,7 +6,7 @@ import { useQuery } from '../live/query';
 import { may } from '../session/session';
 import { href, panelHref, param } from '../shell/router';
 import { holm } from '../text/command';
-import { count, moment, number } from '../text/units';
+import { count, listed, moment, number } from '../text/units';
 import { Badge } from '../widgets/badge';
 import { Callout } from '../widgets/callout';
 import { ConfirmPanel } from '../widgets/confirm-panel';
@@ -16,6 +16,8 @@ import { Prose } from '../widgets/prose';
 import { SearchedTable } from '../widgets/searched-table';
 import { Stat } from '../widgets/stat';
 import { rolloutStatus, STAGE_TONES, succeededCells } from './stages';
+import { StoredVariables } from './stored-variables';
+import { UndoPanel } from './undo-panel';
 
 export function RolloutPage({ id }: { id: string }): VNode {
   const query = useQuery(id, (signal) => read('/v1/rollouts/{rollout}', { path: { rollout: id }, signal }), {
@@ -41,13 +43,15 @@ export function RolloutPage({ id }: { id: string }): VNode {
       actions={actions}
     >
       <Loaded query={query}>{(rollout) => <Progress rollout={rollout} />}</Loaded>
+      {current && canChange && <StoredVariables rollout={current} />}
       {current && canChange && <SteerPanel key={param('do')} rollout={current} />}
     </Page>
   );
 }
 
 function Progress({ rollout }: { rollout: Rollout }): VNode {
-  const { cells, wave, waves, soak_until } = rollout;
+  const { cells, wave, waves, soak_until, follow } = rollout;
+  const unprovenCells = cells.filter(({ unproven }) => unproven).map(({ cell }) => cell);
   const [done, isFailed] = [
     succeededCells(rollout),
     ({ stage }: Rollout['cells'][number]): boolean => stage === 'failed',
@@ -68,6 +72,14 @@ function Progress({ rollout }: { rollout: Rollout }): VNode {
       {soak_until && (
         <Callout tone="info" text={`The next wave begins on ${moment(soak_until)}, unless a VM fails before.`} />
       )}
+      {unprovenCells.length > 0 && (
+        <Callout
+          tone="warn"
+          title={`${count(unprovenCells.length, 'cell')} proved nothing`}
+          text={`The result in ${listed(unprovenCells)} does not show that the changed VMs work.`}
+        />
+      )}
+      {follow && <Callout tone="info" text="New cells also get this file if their labels match." />}
       <SearchedTable
         label="Cells of the rollout"
         rows={cells.toSorted((a, b) => Number(isFailed(b)) - Number(isFailed(a)))}
@@ -86,7 +98,18 @@ function Progress({ rollout }: { rollout: Rollout }): VNode {
           { title: 'Stage', cell: ({ stage }) => <Badge label={stage} tone={STAGE_TONES[stage]} /> },
           {
             title: 'Details',
-            cell: ({ message, is_released }) => <Prose text={message || (is_released ? '' : 'Waits for its wave.')} />,
+            cell: ({ message, is_released, unproven, warnings }) => (
+              <div class="lines">
+                <p>
+                  <Prose text={message || (is_released ? '' : 'Waits for its wave.')} />
+                </p>
+                {[...(unproven ? [`Proved nothing: ${unproven}`] : []), ...warnings].map((note) => (
+                  <p key={note} class="muted">
+                    <Prose text={note} />
+                  </p>
+                ))}
+              </div>
+            ),
           },
         ]}
       />
@@ -124,21 +147,7 @@ function SteerPanel({ rollout: { id, state } }: { rollout: Rollout }): VNode | n
         </ConfirmPanel>
       );
     case 'undo':
-      return (
-        <ConfirmPanel
-          action="Undo rollout"
-          isDestructive
-          command={holm('rollout undo', [id], { now: isChecked })}
-          notice={`Undoing rollout ${id}.`}
-          request={() => write('post', '/v1/rollouts/{rollout}/undo', { path, body: { now: isChecked } })}
-        >
-          <Callout
-            tone="bad"
-            text="Each cell returns to its earlier settings. This deletes the VMs that the rollout created, and rebuilds those whose image changed. Volumes keep their data."
-          />
-          <CheckField label="Do not wait for the time windows of the cells" {...option} />
-        </ConfirmPanel>
-      );
+      return <UndoPanel id={id} />;
     default:
       return null;
   }

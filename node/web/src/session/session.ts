@@ -30,7 +30,7 @@ function signedOut(refusal: Problem, reason?: Problem): void {
 }
 
 async function createSession(authorization: string): Promise<void> {
-  const request = { method: 'POST', headers: { Authorization: authorization } };
+  const request = { method: 'POST', headers: { Authorization: authorization }, isDirect: true };
   storeSessionSecret((await sendForJson<{ secret: string }>(routeUrl('post', '/v1/sessions'), request)).secret);
 }
 
@@ -67,7 +67,7 @@ export function canSignOut(): boolean {
 }
 
 export async function signOut(): Promise<void> {
-  await send(routeUrl('delete', '/v1/sessions/current'), { method: 'DELETE' });
+  await send(routeUrl('delete', '/v1/sessions/current'), { method: 'DELETE', isDirect: true });
   storeSessionSecret(null);
   session.value = { state: 'starting' };
   await resumeSession();

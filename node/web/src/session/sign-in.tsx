@@ -1,6 +1,7 @@
 import type { ComponentChildren, VNode } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import { asProblem, type Problem } from '../api/problem';
+import { remoteCell } from '../api/remote';
 import { Callout, ProblemCallout } from '../widgets/callout';
 import { TextField } from '../widgets/fields';
 import { Logo } from '../widgets/icon';
@@ -61,14 +62,22 @@ export function SignIn({ needsLink, reason }: { needsLink: boolean; reason?: Pro
 }
 
 export function Unreachable({ problem }: { problem: Problem }): VNode {
+  // Each refusal adds a record to the audit log.
+  const isFinal = remoteCell !== undefined && ['forbidden', 'unknown_reference'].includes(problem.code);
   useEffect(() => {
+    if (isFinal) return undefined;
     const timer = setTimeout(resumeSession, 3000);
     return () => clearTimeout(timer);
-  }, [problem]);
+  }, [problem, isFinal]);
   return (
-    <Entrance title="Cannot reach the cluster">
+    <Entrance title={remoteCell ? `Cannot open the cell ${remoteCell}` : 'Cannot reach the cluster'}>
       <ProblemCallout problem={problem} />
-      <p class="muted">This page keeps trying.</p>
+      {!isFinal && <p class="muted">This page keeps trying.</p>}
+      {remoteCell && (
+        <a class="button" href="/ui/cells">
+          Back to the top
+        </a>
+      )}
     </Entrance>
   );
 }

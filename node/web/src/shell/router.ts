@@ -1,8 +1,9 @@
 // The URL holds the page, its filters and the open form, so that every view can be reloaded and shared.
 
 import { computed, signal } from '@preact/signals';
+import { remoteCell } from '../api/remote';
 
-const BASE = '/ui';
+const BASE = remoteCell ? `/ui/in/${remoteCell}` : '/ui';
 
 type Params = Record<string, string | string[] | undefined>;
 

@@ -1,12 +1,14 @@
 import type { VNode } from 'preact';
 import { useEffect, useErrorBoundary, useLayoutEffect, useRef } from 'preact/hooks';
 import { asProblem } from '../api/problem';
+import { remoteCell } from '../api/remote';
 import { Connection, staleness } from '../live/connection';
 import { VmFollower } from '../live/vm-store';
 import { OperationsTray } from '../operations/tray';
 import { may } from '../session/session';
 import { ProblemCallout } from '../widgets/callout';
 import { Empty, Page } from '../widgets/page';
+import { CellBanner } from './cell-banner';
 import { clearNotices, Notices } from './notices';
 import { href, segments } from './router';
 import { SECTIONS } from './sections';
@@ -37,6 +39,7 @@ export function Shell({ revision }: { revision: number }): VNode {
       </a>
       <Sidebar />
       <main id="content" ref={main} tabIndex={-1} class={staleness.value ? 'stale' : undefined}>
+        {remoteCell && <CellBanner cell={remoteCell} />}
         <StaleBanner />
         <Notices />
         <CurrentPage key={record} />

@@ -2,6 +2,7 @@ import type { VNode } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import { read } from '../api/client';
 import { asProblem } from '../api/problem';
+import { remoteCell } from '../api/remote';
 import { staleness } from '../live/connection';
 import { isClusterClosed, lastCluster } from '../live/members';
 import { useQuery } from '../live/query';
@@ -37,7 +38,7 @@ export function Sidebar(): VNode {
         <Logo />
         <div class="grow">
           <strong>Holm</strong>
-          <span class="muted">{cluster.data?.name}</span>
+          <span class="muted">{remoteCell ? `Cell ${remoteCell}` : cluster.data?.name}</span>
         </div>
         <span class={staleness.value ? 'liveness warn' : 'liveness good'} role="status">
           {staleness.value ? 'Stale' : 'Live'}

@@ -1,4 +1,5 @@
 import type { VNode } from 'preact';
+import { remoteCell } from '../api/remote';
 import { staleness } from '../live/connection';
 import { isClusterClosed, lastCluster } from '../live/members';
 import { Callout } from '../widgets/callout';
@@ -9,7 +10,7 @@ export function StaleBanner(): VNode | null {
   const { problem, since } = staleness.value;
   const age = since ? `It was last current at ${since.toLocaleTimeString()}.` : '';
   const cause =
-    problem.code === 'unavailable'
+    problem.code === 'unavailable' && !remoteCell
       ? 'The cluster has no leader or cannot be reached, so changes must wait. VMs that are pinned to a node keep running. If this lasts, run `holm check`.'
       : `${problem.message} ${problem.hint ?? ''}`;
   return (
@@ -19,7 +20,7 @@ export function StaleBanner(): VNode | null {
         title={`This data may be out of date. ${age}`}
         text={`${cause} The page reconnects automatically.`}
       >
-        <OtherNodes />
+        {!remoteCell && <OtherNodes />}
       </Callout>
     </div>
   );

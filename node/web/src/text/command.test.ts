@@ -1,6 +1,6 @@
 import { execFileSync } from 'node:child_process';
 import { expect, test } from 'vitest';
-import { holm, quote } from './command';
+import { holm, inCell, quote } from './command';
 
 test.each(['', 'a b', "it's", '$HOME', '`id`', 'a;b', '*', '~', '=x', 'a\nb', '"\\', '#', '{a,b}', 'grüß'])(
   'a shell reads %j back unchanged',
@@ -21,4 +21,10 @@ test('a list repeats its option and keeps an empty value', () => {
 
 test('values that begin with a dash are not read as options', () => {
   expect(holm('vm set', ['-x'], { description: '--protect' })).toBe('holm vm set --description=--protect -- -x');
+});
+
+test('commands for a cell name it, and their values stay unchanged', () => {
+  expect(inCell("holm vm set a --description 'x\nholm y' && holm check\nholm cell list", 'b')).toBe(
+    "holm --in-cell b vm set a --description 'x\nholm y' && holm --in-cell b check\nholm cell list",
+  );
 });

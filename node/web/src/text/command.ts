@@ -20,3 +20,14 @@ export function holm(verb: string, operands: string[] = [], options: Record<stri
   const hasDash = operands.some((operand) => operand.startsWith('-'));
   return ['holm', verb, ...(hasDash ? [...flags, '--', ...words] : [...words, ...flags])].join(' ');
 }
+
+/** These run on the top or on the user's machine, or already name their cell. */
+const NOT_IN_CELL =
+  /^(--(in-cell|version|help)|login|logout|context|rollout|cell (?!top|join|leave|reconnect)|quota lend|vm move|image push|backup recover|support-bundle --local)/;
+
+/** Adds `--in-cell` to each `holm` command of a script. Quoted values stay as they are. */
+export function inCell(script: string, cell: string): string {
+  return script.replace(/\\.|'[^']*'|(?<=^|[&|;] )holm /gm, (found: string, at: number) =>
+    found === 'holm ' && !NOT_IN_CELL.test(script.slice(at + found.length)) ? `holm --in-cell ${cell} ` : found,
+  );
+}

@@ -1,5 +1,6 @@
 import type { VNode } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
+import { advised } from '../session/advice';
 import { CommandText } from './command-text';
 import { Icon } from './icon';
 
@@ -11,7 +12,7 @@ export function Copyable({ label, text }: { label: string; text: string }): VNod
 
   async function copy(): Promise<void> {
     try {
-      await navigator.clipboard.writeText(text);
+      await navigator.clipboard.writeText(advised(text));
       setOutcome('Copied');
     } catch {
       // Pages on plain HTTP have no access to the clipboard.
@@ -33,7 +34,7 @@ export function Copyable({ label, text }: { label: string; text: string }): VNod
       </div>
       {/* biome-ignore lint/a11y/noNoninteractiveTabindex: A long text scrolls, and keyboards must be able to reach it. */}
       <code ref={code} tabIndex={0}>
-        <CommandText text={text} />
+        <CommandText text={advised(text)} />
       </code>
     </figure>
   );

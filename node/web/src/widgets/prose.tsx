@@ -1,4 +1,5 @@
 import type { VNode } from 'preact';
+import { advised } from '../session/advice';
 import { age, moment } from '../text/units';
 import { CommandText } from './command-text';
 
@@ -9,7 +10,7 @@ export function Prose({ text }: { text: string }): VNode {
       part
     ) : (
       <code>
-        <CommandText text={part} />
+        <CommandText text={advised(part)} />
       </code>
     );
   return <>{text.split(/`([^`]+)`/).map(shown)}</>;

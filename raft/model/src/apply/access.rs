@@ -54,6 +54,9 @@ impl Cx<'_> {
         }
         let nodes = self.state.nodes.keys().copied().collect();
         self.state.access.rotation = Some(Rotation { needs_authority: true, nodes });
+        if self.knows(9) && self.state.top.is_some() {
+            self.state.top_link.renewal.is_due = true;
+        }
         self.cluster_event("rotation-begun", Message::default());
         Ok(Outcome::Nothing)
     }
@@ -154,7 +157,7 @@ impl Cx<'_> {
         Ok(Outcome::Nothing)
     }
 
-    fn cluster_event(&mut self, what: &str, message: Message) {
+    pub(super) fn cluster_event(&mut self, what: &str, message: Message) {
         let cluster = self.state.cluster.as_ref();
         let (id, name) = cluster.map(|cluster| (cluster.id, cluster.name.clone())).unwrap_or_default();
         self.event(Kind::Cluster, id, &name, what, message);

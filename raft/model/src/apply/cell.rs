@@ -134,6 +134,7 @@ impl Cx<'_> {
         self.free_from_demand(c.cell);
         self.end_loans(c.cell);
         self.state.cells.cells.remove(&c.cell);
+        self.state.fleet.observations.remove(&c.cell);
         self.event(Kind::Cell, c.cell, &cell.name, "removed", codes::cell_removed(&count));
         Ok(Outcome::Cell(c.cell))
     }
@@ -297,6 +298,8 @@ impl Cx<'_> {
     pub(super) fn set_top(&mut self, c: &SetTop) -> Result<Outcome, Reason> {
         let Some(top) = &c.top else {
             if let Some(top) = self.state.top.take() {
+                self.state.top_link.addresses = Default::default();
+                self.state.top_link.renewal = Default::default();
                 self.event(Kind::Cell, top.id, &top.name, "left", "");
             }
             return Ok(Outcome::Nothing);

@@ -1,7 +1,10 @@
 //! Site files, rollouts and the distribution of images.
 
+mod observation;
 mod rollout;
+mod rollout_start;
 mod site;
+mod takeover;
 
 use std::collections::BTreeMap;
 
@@ -9,7 +12,7 @@ use crate::apply::backup::check_limits;
 use crate::apply::context::{Cx, not_found};
 use crate::command::{FleetChange, ReportImage, RestoreSnapshot};
 use crate::records::rollout::RolloutState;
-use crate::records::site::{ORDER_BYTES_MAX, Progress, Stage};
+use crate::records::site::{ORDER_BYTES_MAX, Progress};
 use crate::rules::image_holders::may_evict;
 use crate::values::id::{ClusterId, ImageId, Timestamp};
 use crate::values::reply::{Kind, Outcome, Reason};
@@ -26,6 +29,7 @@ impl Cx<'_> {
             ),
             FleetChange::StartRollout(new) => self.start_rollout(new),
             FleetChange::Rollout { number, change } => self.change_rollout(*number, change),
+            FleetChange::Observe { cell, observation } => self.observe_cell(*cell, observation),
             FleetChange::LabelCell { cell, labels } => self.label_cell(*cell, labels),
             FleetChange::PushImage { image, cells, is_wanted } => self.push_image(*image, cells, *is_wanted),
             FleetChange::KeepFetched(images) => {
@@ -117,15 +121,8 @@ impl Cx<'_> {
 
     /// Lost entries may have changed what is still to do, so a person must decide to continue.
     pub(super) fn stop_fleet_work(&mut self) {
-        for mut site in self.state.fleet.sites.values().cloned().collect::<Vec<_>>() {
-            (site.update, site.stopped) = (None, None);
-            if !site.application.progress.stage.has_ended() {
-                self.set_progress(
-                    &mut site,
-                    Progress::new(Stage::Failed, "the cluster was recovered. Apply the file again"),
-                );
-            }
-            self.put_site(site);
+        for site in self.state.fleet.sites.values().cloned().collect::<Vec<_>>() {
+            self.interrupt_site(site);
         }
         for mut rollout in self.state.fleet.rollouts.values().cloned().collect::<Vec<_>>() {
             let is_open = rollout.targets.values().any(|target| !target.progress.stage.has_ended());
@@ -140,6 +137,11 @@ impl Cx<'_> {
     pub(super) fn forget_sites_of(&mut self, project: &str) {
         for key in self.state.fleet.sites.keys().filter(|key| key.0 == project).cloned().collect::<Vec<_>>() {
             self.state.fleet.sites.remove(&key);
+        }
+        if self.knows(9) {
+            let rollouts = self.state.fleet.rollouts.values().filter(|it| it.project == project);
+            let numbers: Vec<u32> = rollouts.map(|it| it.number).collect();
+            self.retire_rollouts(&numbers);
         }
     }
 }

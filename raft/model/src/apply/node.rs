@@ -371,7 +371,7 @@ fn check_one_taint_each(taints: &BTreeSet<Taint>) -> Result<(), Reason> {
     }
 }
 
-fn check_address(field: &str, address: &str) -> Result<(), Reason> {
+pub(super) fn check_address(field: &str, address: &str) -> Result<(), Reason> {
     limits::text(field, address, ADDRESS_MAX)?;
     match address.rsplit_once(':') {
         Some((host, port)) if !host.is_empty() && port.parse::<u16>().is_ok_and(|port| port != 0) => Ok(()),

@@ -95,7 +95,13 @@ impl Cx<'_> {
             Command::RotateKeys(_) => Task::KeyRotation,
             Command::MoveCellVm(c) => Task::Move { vm: c.vm, to: c.to },
             Command::ChangeFleet(c)
-                if matches!(**c, FleetChange::Site { change: SiteChange::Request { .. }, .. }) =>
+                if matches!(
+                    **c,
+                    FleetChange::Site {
+                        change: SiteChange::Request { .. } | SiteChange::Take { order: Some(_), .. },
+                        ..
+                    }
+                ) =>
             {
                 Task::SiteApplication
             }

@@ -3,12 +3,14 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
+use uuid::Uuid;
 
 use super::site::SiteChange;
 use crate::records::backup::Limits;
 use crate::records::cell::AsOf;
+use crate::records::rollout::{Follow, PresentState, Proof};
 use crate::records::site::Progress;
-use crate::values::id::{ClusterId, ImageId, NodeId, SnapshotId};
+use crate::values::id::{ClusterId, ImageId, NodeId, SnapshotId, Timestamp};
 use crate::values::secret::Secret;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -43,6 +45,27 @@ pub enum FleetChange {
         node: NodeId,
     },
     SetLink(Limits),
+    /// Stores a cell's present state. A cell that is behind gets new tickets.
+    Observe {
+        cell: ClusterId,
+        observation: PresentState,
+    },
+}
+
+impl FleetChange {
+    pub(crate) fn needs_wanted_version(&self) -> bool {
+        match self {
+            Self::Observe { .. } => true,
+            Self::StartRollout(new) => new.id.is_some() || new.follow.is_some() || new.copy_of.is_some(),
+            Self::Rollout { change, .. } => {
+                matches!(
+                    change,
+                    RolloutChange::Prove { .. } | RolloutChange::Undo { accepts_data_loss: true, .. }
+                )
+            }
+            _ => false,
+        }
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -52,6 +75,18 @@ pub struct NewRollout {
     /// The cells of each wave.
     pub waves: Vec<Vec<ClusterId>>,
     pub soak_ms: u64,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub id: Option<Uuid>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub follow: Option<Follow>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub copy_of: Option<u32>,
+}
+
+impl NewRollout {
+    pub fn new(site: String, order: Secret, waves: Vec<Vec<ClusterId>>, soak_ms: u64) -> Self {
+        Self { site, order, waves, soak_ms, id: None, follow: None, copy_of: None }
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -63,6 +98,8 @@ pub enum RolloutChange {
     },
     Undo {
         is_urgent: bool,
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        accepts_data_loss: bool,
     },
     /// Makes the move that `rules::rollouts::next_move` gives.
     Advance,
@@ -71,4 +108,16 @@ pub enum RolloutChange {
         issued: AsOf,
         progress: Progress,
     },
+    /// The result of a check that was requested after the end of this soak.
+    Prove {
+        cell: ClusterId,
+        soak_since: Timestamp,
+        proof: Proof,
+    },
+}
+
+impl FleetChange {
+    pub(super) fn is_takeover(&self) -> bool {
+        matches!(self, Self::Site { change: SiteChange::TakeOver { .. }, .. })
+    }
 }

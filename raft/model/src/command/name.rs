@@ -173,6 +173,7 @@ impl Command {
             Self::EjectIso(_) => "EjectIso",
             Self::ChangeShutdown(_) => "ChangeShutdown",
             Self::ChangeDownload(_) => "ChangeDownload",
+            Self::ChangeTopLink(_) => "ChangeTopLink",
             Self::ChangeRisks(_) => "ChangeRisks",
             Self::ChangeWorkflow(_) => "ChangeWorkflow",
         }

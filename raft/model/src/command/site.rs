@@ -2,7 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::records::site::{Owned, Progress, Readiness, Ticket, UpdatePhase};
+use crate::records::site::{Owned, Progress, Readiness, Ticket, UpdatePhase, Watched};
+use crate::records::site_journal::JournalEntry;
 use crate::values::id::{ImageId, Revision, VmId};
 use crate::values::secret::Secret;
 
@@ -12,6 +13,15 @@ pub enum SiteChange {
     Request {
         order: Secret,
         ticket: Option<Ticket>,
+    },
+    /// Takes a ticket of the top, if the file still has the `expected` one.
+    Take {
+        /// None withdraws a rollout that has changed nothing here.
+        order: Option<Secret>,
+        ticket: Ticket,
+        expected: Option<Ticket>,
+        /// Whether both tickets belong to one rollout, which then keeps its journal and its watched VMs.
+        continues: bool,
     },
     Hold {
         ticket: Ticket,
@@ -33,12 +43,16 @@ pub enum SiteChange {
         from: UpdatePhase,
         to: Option<UpdatePhase>,
     },
+    /// Takes over the records of the file `from`, which this one is the new name of. It needs cluster version 8.
+    TakeOver {
+        from: String,
+    },
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum SiteReport {
     Progress(Progress),
-    /// The changes begin. For a rollout, `before` describes the records as they are.
+    /// The changes begin. A rollout gets a journal, unless `before` describes the records as they are.
     Begin {
         before: Option<Secret>,
     },
@@ -54,4 +68,27 @@ pub enum SiteReport {
         image: Option<ImageId>,
         readiness: Option<Readiness>,
     },
+    /// Adds or replaces an entry of the rollout's journal.
+    Journal {
+        key: String,
+        entry: Box<JournalEntry>,
+    },
+    /// Adds or replaces watched VMs.
+    Watch(Vec<(String, Watched)>),
+}
+
+impl SiteChange {
+    /// Whether the change depends on [`IDS_VERSION`](crate::records::site::IDS_VERSION).
+    pub fn needs_ids(&self) -> bool {
+        match self {
+            Self::Take { .. } => true,
+            Self::Request { ticket: Some(ticket), .. }
+            | Self::Hold { ticket, .. }
+            | Self::Withdraw(ticket) => ticket.id.is_some(),
+            Self::Report { report, .. } => {
+                matches!(report, SiteReport::Journal { .. } | SiteReport::Watch(_))
+            }
+            _ => false,
+        }
+    }
 }

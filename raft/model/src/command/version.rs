@@ -1,7 +1,7 @@
 //! The cluster version that each command needs. A leader accepts no command beyond the cluster's version: a binary that
 //! knows only that version would stop at an unknown command, and silently skip an unknown field.
 
-use crate::command::{CellVmReport, Command, CreateVm, MoveStep, NewPort};
+use crate::command::{CellVmReport, Command, CreateVm, FleetChange, MoveStep, NewPort};
 use crate::records::cell_vm::MovePhase;
 use crate::records::network::NetworkKind;
 use crate::records::operation::JobResult;
@@ -17,8 +17,14 @@ impl Command {
             Self::ChangeDownload(_) => 8,
             Self::RaiseVersion(raise) => raise.to,
             Self::ChangeWorkflow(_) => 8,
+            Self::ChangeFleet(it) if matches!(&**it, FleetChange::Site { change, .. } if change.needs_ids()) => {
+                8
+            }
             Self::MoveVms(moves) if !moves.later.is_empty() => 8,
+            Self::ChangeTopLink(_) => 8,
             Self::ChangeRisks(_) => 8,
+            Self::ChangeFleet(change) if change.needs_wanted_version() => 8,
+            Self::ChangeFleet(change) if change.is_takeover() => 8,
             Self::AdvanceOperation(advance) if !advance.losses.is_empty() => 8,
             Self::BeginRestore(restore) if restore.request.needs_version_8() => 8,
             Self::CreateVm(vm) if vm.guest.restore.as_ref().is_some_and(|it| it.needs_version_8()) => 8,

@@ -93,4 +93,6 @@ kinds! {
     CellUnhealthy: "cell-unhealthy", Critical, "cells", 8;
     AlertsFailing: "alerts-failing", Critical, "alerts", 8;
     TaskFailing: "task-failing", Critical, "conditions", 8;
+    RolloutFailed: "rollout-failed", Critical, "rollouts", 8;
+    CellAhead: "cell-ahead", Warning, "rollouts", 8;
 }

@@ -1,15 +1,23 @@
 //! On a top, the release of one site file to many cells, in waves.
 
+use std::collections::BTreeSet;
+
 use imbl::OrdMap;
 use serde::{Deserialize, Serialize};
+use uuid::Uuid;
 
 use crate::records::cell::AsOf;
-use crate::records::site::{Progress, Stage};
+use crate::records::scheduling::Requirement;
+use crate::records::site::{Progress, Stage, Ticket};
 use crate::values::id::{ClusterId, Revision, Timestamp};
 use crate::values::secret::Secret;
 
-/// Most rollouts that a top remembers.
+/// The cluster version that introduced the ids of rollouts, evidence, and the present state of cells.
+pub const WANTED_VERSION: u32 = 8;
+/// Most rollouts that a top remembers, unless cells depend on more.
 pub const ROLLOUTS_MAX: usize = 50;
+/// Most rollouts, including those that cells depend on.
+pub const KEPT_MAX: usize = 500;
 /// Most cells of one rollout.
 pub const TARGETS_MAX: usize = 2_000;
 
@@ -35,7 +43,94 @@ pub struct Rollout {
     pub actor: String,
     pub started_at: Timestamp,
     pub revision: Revision,
+    /// None if it began before [`WANTED_VERSION`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub identity: Option<Identity>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub follow: Option<Follow>,
+    /// The rollout whose file this one gives to a cell that follows it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub copy_of: Option<u32>,
+    /// Whether the last wave has passed. Resuming for a late cell does not check that wave again.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_passed: bool,
+    /// Whether the undo may continue without the data that is gone.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub accepts_data_loss: bool,
 }
+
+/// Distinguishes a rollout from one with the same number that a restored top has lost.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Identity {
+    pub id: Uuid,
+    pub began: AsOf,
+}
+
+/// The cells that get the file of a finished rollout.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Follow {
+    pub selector: Vec<Requirement>,
+    /// The cells that met the selector at the start, and were left out.
+    pub excluded: BTreeSet<ClusterId>,
+}
+
+/// The result of checking a cell's changed VMs at the end of the soak.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Proof {
+    /// They run and are ready, or no change needed a running VM.
+    Given,
+    /// The cell's release cannot check them, so its success counts.
+    Unsupported,
+    /// The cell has proved nothing, for this reason.
+    Missing(String),
+    /// The wave waits for this reason.
+    Pending(String),
+    Away,
+}
+
+/// A cell's latest report on the files that it has from this top.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PresentState {
+    /// The moment of the cell's own state.
+    pub as_of: AsOf,
+    /// The first revision of the cell's generation. It differs even between two restores of one backup.
+    pub began: Revision,
+    pub files: Vec<PresentFile>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PresentFile {
+    pub project: String,
+    pub site: String,
+    /// The last ticket that the cell has taken.
+    pub ticket: Ticket,
+    /// When the top first saw that ticket.
+    pub since: AsOf,
+    pub has_succeeded: bool,
+    /// Whether a restore or a recovery of the cell has ended the work.
+    pub is_interrupted: bool,
+    pub local_edits: Vec<String>,
+}
+
+impl PresentState {
+    pub fn file(&self, file: FileName<'_>) -> Option<&PresentFile> {
+        self.files.iter().find(|it| it.file() == file)
+    }
+
+    /// Whether the cell was restored or recovered between the two reports.
+    pub fn is_restored_since(&self, earlier: &Self) -> bool {
+        self.began != earlier.began || self.as_of < earlier.as_of
+    }
+}
+
+impl PresentFile {
+    pub fn file(&self) -> FileName<'_> {
+        (&self.project, &self.site)
+    }
+}
+
+/// The project of a site file, and the name in it.
+pub type FileName<'a> = (&'a str, &'a str);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
@@ -51,16 +146,52 @@ pub enum RolloutState {
 }
 
 /// One cell of a rollout.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Target {
     pub name: String,
     pub wave: u32,
     /// None until the cell's wave is released.
     pub issued: Option<AsOf>,
     pub progress: Progress,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub proof: Option<Proof>,
+    /// The number of the lost rollout that the cell had before this one. An undo makes the cell ahead again.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lost: Option<u32>,
+}
+
+impl Target {
+    /// Gives the cell a new ticket, with which it begins again.
+    pub(crate) fn reissue(&mut self, now: AsOf) {
+        (self.issued, self.progress, self.proof) = (Some(now), Progress::default(), None);
+    }
+
+    /// Whether the cell has a ticket, and has not reported its end.
+    pub fn is_open(&self) -> bool {
+        self.issued.is_some() && !self.progress.stage.has_ended()
+    }
 }
 
 impl Rollout {
+    pub fn file(&self) -> FileName<'_> {
+        (&self.project, &self.site)
+    }
+
+    pub fn id(&self) -> Option<Uuid> {
+        self.identity.map(|it| it.id)
+    }
+
+    pub fn needs_proof(&self) -> bool {
+        self.identity.is_some() && !self.is_undo && !self.has_passed
+    }
+
+    /// When the present soak ends. The last wave is checked without a delay.
+    pub fn soak_until(&self) -> Option<Timestamp> {
+        let since = self.soak_since.filter(|_| self.state == RolloutState::Running)?;
+        let is_last = self.targets.values().all(|target| target.issued.is_some());
+        Some(if is_last { since } else { since.after_ms(self.soak_ms) })
+    }
+
     pub fn last_wave(&self) -> u32 {
         self.targets.values().map(|target| target.wave).max().unwrap_or(1)
     }

@@ -6,15 +6,21 @@ use std::collections::BTreeMap;
 
 use imbl::{OrdMap, OrdSet};
 use serde::{Deserialize, Serialize};
+use uuid::Uuid;
 
 use crate::records::cell::AsOf;
+use crate::records::site_journal::Journal;
 use crate::values::id::{ClusterId, ImageId, Revision, Timestamp, VmId};
 use crate::values::secret::Secret;
 
 /// The cluster version that introduced site files, rollouts and the eviction of images.
 pub const VERSION: u32 = 7;
+/// The cluster version that introduced the ids of rollouts, their journals and their watched VMs.
+pub const IDS_VERSION: u32 = 8;
+/// Most site files of a project. Before cluster version 8, this is also the limit of the cluster.
+pub const PROJECT_SITES_MAX: usize = 100;
 /// Most site files of a cluster.
-pub const SITES_MAX: usize = 100;
+pub const SITES_MAX: usize = 500;
 /// Largest compressed order. It fits into one entry of the log.
 pub const ORDER_BYTES_MAX: usize = 900 << 10;
 /// Most notes of one application.
@@ -127,12 +133,15 @@ pub struct Readiness {
     pub timeout_s: Option<u32>,
 }
 
-/// Identifies one order of a top to one cell. A cell carries out each ticket once, and ignores earlier ones.
+/// Identifies one order of a top to one cell. A cell carries out each ticket once.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Ticket {
     pub top: ClusterId,
     pub rollout: u32,
     pub issued: AsOf,
+    /// The rollout's id. A restored top uses a number again, but never an id. None before cluster version 8.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub id: Option<Uuid>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -140,6 +149,27 @@ pub struct Assignment {
     pub ticket: Ticket,
     pub progress: Progress,
     pub undo: Undo,
+    /// The VMs whose guests the rollout has changed in any of its attempts, by name.
+    #[serde(default, skip_serializing_if = "OrdMap::is_empty")]
+    pub watched: OrdMap<String, Watched>,
+}
+
+/// The expectations that a changed VM must meet until the end of the soak.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Watched {
+    /// Whether the VM was meant to run when it was changed.
+    pub is_on: bool,
+    pub readiness: Option<Readiness>,
+    /// None until the changes are complete.
+    pub baseline: Option<Baseline>,
+}
+
+/// A VM's counters at the end of the changes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Baseline {
+    pub vm: VmId,
+    pub run: u64,
+    pub restarts: u32,
 }
 
 /// The way back from the rollout of an [`Assignment`].
@@ -147,10 +177,19 @@ pub struct Assignment {
 pub enum Undo {
     /// The rollout has changed nothing.
     Unneeded,
-    /// A file that describes the records as they were.
+    /// A file that describes the records as they were. A rollout has it if it began before cluster version 8.
     File(Secret),
     /// Somebody has applied the file locally since.
     Overtaken,
+    /// The changes that the rollout has made.
+    Journal(Journal),
+}
+
+impl Site {
+    /// Whether an application, or a change of a VM that one has begun, is unfinished.
+    pub fn is_at_work(&self) -> bool {
+        !self.application.progress.stage.has_ended() || self.update.is_some() || self.stopped.is_some()
+    }
 }
 
 impl Stage {
@@ -182,7 +221,14 @@ impl Ticket {
         self.top != other.top || self.issued > other.issued
     }
 
+    /// Unless both tickets have ids, this also holds for two rollouts to which a restored top gave one number.
     pub fn has_rollout_of(self, other: Self) -> bool {
         (self.top, self.rollout) == (other.top, other.rollout)
+            && self.id.zip(other.id).is_none_or(|(own, other)| own == other)
+    }
+
+    /// Unlike `==`, this accepts the copy of a cell that could not store the id.
+    pub fn is_same(self, other: Self) -> bool {
+        self.has_rollout_of(other) && self.issued == other.issued
     }
 }

@@ -2,6 +2,7 @@
 
 mod nodes;
 mod recovery;
+mod rollouts;
 mod verdict;
 mod vms;
 
@@ -26,6 +27,8 @@ enum Rule {
     Vm(fn(&State, Timestamp, &Vm) -> Verdict),
     Cell(fn(&Cell) -> Verdict),
     Cluster(fn(&State) -> Vec<Message>),
+    /// Lists only the subjects that have the problem.
+    Listed(fn(&State) -> rollouts::Causes),
     Repository,
 }
 
@@ -65,6 +68,8 @@ fn rules(kind: AlertKind) -> &'static [Rule] {
         Kind::BackupCheckFailed => &[Rule::Repository],
         Kind::CellDown => &[Rule::Cell(cell_down)],
         Kind::CellUnhealthy => &[Rule::Cell(cell_unhealthy)],
+        Kind::RolloutFailed => &[Rule::Listed(rollouts::failed)],
+        Kind::CellAhead => &[Rule::Listed(rollouts::ahead)],
         Kind::PowerAtRisk => &[Rule::Cluster(power_setup::risks)],
         Kind::AlertsFailing => &[Rule::Cluster(failing_targets)],
     }
@@ -115,6 +120,11 @@ impl Rule {
             Self::Cluster(rule) => {
                 let causes = rule(state);
                 add(Subject::Cluster, (!causes.is_empty()).then(|| codes::problem_causes(&causes)).into());
+            }
+            Self::Listed(rule) => {
+                for (subject, causes) in rule(state) {
+                    add(subject, Verdict::Problem(codes::problem_causes(&causes)));
+                }
             }
             Self::Repository => {
                 for &id in state.vault.repositories.keys() {

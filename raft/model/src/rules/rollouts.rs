@@ -2,8 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use crate::records::rollout::{Rollout, RolloutState, Target};
+use crate::records::rollout::{Proof, Rollout, RolloutState, Target, WANTED_VERSION};
 use crate::records::site::Stage;
+use crate::rules::wanted::assignment;
 use crate::state::replicated::State;
 use crate::values::id::{ClusterId, Timestamp};
 
@@ -16,22 +17,37 @@ pub enum Move {
     Finish,
 }
 
-/// A wave has passed when all its reachable cells are finished, and at least one has succeeded.
+/// A wave has passed when all its reachable cells are finished, and at least one has proved the file at the end of the soak.
 pub fn next_move(state: &State, rollout: &Rollout, now: Timestamp) -> Option<Move> {
     let is_up = |cell: &ClusterId| state.cells.cells.get(cell).is_some_and(|cell| cell.up);
-    let released = || rollout.targets.iter().filter(|(_, target)| target.issued.is_some());
-    if rollout.state != RolloutState::Running
-        || released().any(|(cell, target)| !target.progress.stage.has_ended() && is_up(cell))
-    {
+    // Such a cell sends no more reports for this rollout.
+    let has_moved_on = |cell: &ClusterId| {
+        state.version() >= WANTED_VERSION
+            && !rollout.is_undo
+            && assignment(state, *cell, rollout.file()).is_some_and(|(it, _)| it.number > rollout.number)
+    };
+    let responds = |cell: &ClusterId| is_up(cell) && !has_moved_on(cell);
+    let open = || rollout.targets.iter().filter(|(_, target)| target.is_open());
+    if rollout.state != RolloutState::Running || open().any(|(cell, _)| responds(cell)) {
         return None;
     }
-    let successes = || released().filter(|(_, target)| target.progress.stage == Stage::Succeeded);
+    let successes = || rollout.targets.iter().filter(|(_, target)| target.progress.stage == Stage::Succeeded);
+    let of_wave = || successes().filter(|(_, target)| target.wave == rollout.wave);
     let unreleased = || rollout.targets.iter().filter(|(_, target)| target.issued.is_none());
+    let mut is_proved = of_wave().next().is_some();
+    if is_proved && rollout.needs_proof() {
+        let Some(until) = rollout.soak_until() else { return Some(Move::BeginSoak) };
+        let witnesses = || of_wave().filter(|(cell, _)| responds(cell)).map(|(_, target)| target);
+        if now < until || witnesses().any(lacks_proof) {
+            return None;
+        }
+        is_proved = witnesses().any(|it| matches!(it.proof, Some(Proof::Given | Proof::Unsupported)));
+    }
     if rollout.is_undo || unreleased().next().is_none() {
-        let has_ended = released().all(|(_, target)| target.progress.stage.has_ended());
+        let has_ended = open().all(|(cell, _)| has_moved_on(cell));
         return (rollout.is_undo || has_ended || successes().next().is_some()).then_some(Move::Finish);
     }
-    if successes().all(|(_, target)| target.wave != rollout.wave) {
+    if !is_proved {
         let reachable = unreleased().filter(|(cell, _)| is_up(cell));
         return reachable
             .min_by_key(|(_, target)| (target.wave, &target.name))
@@ -42,6 +58,33 @@ pub fn next_move(state: &State, rollout: &Rollout, now: Timestamp) -> Option<Mov
         Some(since) if now.since_ms(since) < rollout.soak_ms => None,
         _ => Some(Move::ReleaseWave),
     }
+}
+
+pub(crate) fn lacks_proof(target: &Target) -> bool {
+    matches!(target.proof, None | Some(Proof::Pending(_)))
+}
+
+/// Whether the soak has ended, and the cell has yet to check its changed VMs.
+pub fn wants_proof(rollout: &Rollout, target: &Target, now: Timestamp) -> bool {
+    rollout.needs_proof()
+        && (target.wave, target.progress.stage) == (rollout.wave, Stage::Succeeded)
+        && lacks_proof(target)
+        && rollout.soak_until().is_some_and(|until| until <= now)
+}
+
+/// The other rollouts of the file that have a cell in common with this one, oldest first.
+pub fn overlapping<'a>(state: &'a State, rollout: &'a Rollout) -> impl Iterator<Item = &'a Rollout> {
+    state.fleet.rollouts.values().filter(move |other| {
+        other.number != rollout.number
+            && other.has_file_of(rollout)
+            && (state.version() < WANTED_VERSION
+                || other.targets.keys().any(|cell| rollout.targets.contains_key(cell)))
+    })
+}
+
+/// The number of the later rollout that prevents an undo.
+pub fn overtaken_by(state: &State, rollout: &Rollout) -> Option<u32> {
+    overlapping(state, rollout).map(|it| it.number).max().filter(|number| *number > rollout.number)
 }
 
 /// For each cell and file, the latest rollout that was released to the cell and has not left it out or been undone there.
@@ -59,10 +102,13 @@ pub fn assignments(state: &State) -> impl Iterator<Item = (ClusterId, &Rollout, 
 
 /// Whether the top must hear from the cell: it is not finished, or its VMs are being watched before the next wave.
 pub fn is_watched(rollout: &Rollout, target: &Target) -> bool {
-    let soaks =
-        rollout.state == RolloutState::Running && rollout.soak_ms > 0 && rollout.wave < rollout.last_wave();
+    let soaks = || {
+        rollout.state == RolloutState::Running
+            && (rollout.needs_proof() && rollout.soak_since.is_some()
+                || rollout.soak_ms > 0 && rollout.wave < rollout.last_wave())
+    };
     match target.progress.stage {
-        Stage::Succeeded => target.wave == rollout.wave && !rollout.is_undo && soaks,
+        Stage::Succeeded => target.wave == rollout.wave && !rollout.is_undo && soaks(),
         stage => !stage.has_ended(),
     }
 }

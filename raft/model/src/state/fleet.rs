@@ -4,9 +4,10 @@ use std::collections::BTreeMap;
 
 use imbl::{OrdMap, OrdSet};
 use serde::{Deserialize, Serialize};
+use uuid::Uuid;
 
 use crate::records::backup::Limits;
-use crate::records::rollout::Rollout;
+use crate::records::rollout::{PresentState, Rollout};
 use crate::records::site::Site;
 use crate::state::table::Table;
 use crate::values::id::{ClusterId, ImageId, Timestamp};
@@ -24,6 +25,12 @@ pub struct Fleet {
     pub fetched: OrdMap<ImageId, Timestamp>,
     /// The use of the site's link by backups and images together.
     pub link: Limits,
+    /// On a top, the present state of each cell.
+    #[serde(default, skip_serializing_if = "Table::is_empty")]
+    pub observations: Table<ClusterId, PresentState>,
+    /// The numbers and ids of removed rollouts. A cell that has one of them is not ahead.
+    #[serde(default, skip_serializing_if = "OrdMap::is_empty")]
+    pub retired: OrdMap<u32, Option<Uuid>>,
 }
 
 impl Fleet {

@@ -29,6 +29,7 @@ use crate::records::project::Project;
 use crate::records::rolling_reboot::RollingReboot;
 use crate::records::security_group::SecurityGroup;
 use crate::records::shutdown::Shutdown;
+use crate::records::top_link::TopLink;
 use crate::records::trash::TrashItem;
 use crate::records::vm::Vm;
 use crate::records::volume::Volume;
@@ -199,6 +200,9 @@ pub struct State {
     /// Empty before cluster version 8.
     #[serde(default, skip_serializing_if = "is_default")]
     pub workflows: Workflows,
+    /// Empty before cluster version 8.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub top_link: TopLink,
     pub window: Window,
     pub events: Ring,
 }

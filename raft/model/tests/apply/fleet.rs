@@ -14,24 +14,24 @@ use crate::members::{add, report, set_up, tell, three};
 
 const SOAK_MS: u64 = 60_000;
 
-fn cell(number: u128) -> ClusterId {
+pub fn cell(number: u128) -> ClusterId {
     ClusterId(Uuid::from_u128(100 + number))
 }
 
-fn change(state: &mut State, change: FleetChange) -> Result<Outcome, String> {
+pub fn change(state: &mut State, change: FleetChange) -> Result<Outcome, String> {
     tell(state, Command::ChangeFleet(Box::new(change)))
 }
 
-fn steer(state: &mut State, number: u32, steering: RolloutChange) -> Result<Outcome, String> {
+pub fn steer(state: &mut State, number: u32, steering: RolloutChange) -> Result<Outcome, String> {
     change(state, FleetChange::Rollout { number, change: steering })
 }
 
-fn set_link(state: &mut State, number: u128, up: bool) {
+pub fn set_link(state: &mut State, number: u128, up: bool) {
     state.cells.cells.get_mut(&cell(number)).unwrap().up = up;
 }
 
 /// A top with the cells 1 to 3, which are up.
-fn top() -> State {
+pub fn top() -> State {
     let (mut state, token, secret) = (three(), JoinTokenId(Uuid::from_u128(9)), Digest([8; 32]));
     let create =
         CreateJoinToken { id: token, secret, ttl_ms: 1 << 20, uses: 3, replaces: None, for_cells: true };
@@ -48,10 +48,10 @@ fn top() -> State {
 fn start(state: &mut State, soak_ms: u64) -> Result<Outcome, String> {
     let waves = vec![vec![cell(1)], vec![cell(2), cell(3)]];
     let order = Secret::new(Vec::new());
-    change(state, FleetChange::StartRollout(NewRollout { site: "shop".into(), order, waves, soak_ms }))
+    change(state, FleetChange::StartRollout(NewRollout::new("shop".into(), order, waves, soak_ms)))
 }
 
-fn end(state: &mut State, rollout: u32, number: u128, stage: Stage) {
+pub fn end(state: &mut State, rollout: u32, number: u128, stage: Stage) {
     let issued = state.fleet.rollouts[&rollout].targets[&cell(number)].issued.unwrap();
     let report = RolloutChange::Report { cell: cell(number), issued, progress: Progress::new(stage, "text") };
     steer(state, rollout, report).unwrap();
@@ -92,7 +92,7 @@ fn cell_that_is_away_proves_nothing_and_later_gets_the_latest_file() {
     }
     assert_eq!(assigned(&state), [1, 2, 3].map(|number| (cell(number), 2)));
     // After an undo, it is due to get the earlier file, with a ticket that it will not ignore.
-    steer(&mut state, 2, RolloutChange::Undo { is_urgent: false }).unwrap();
+    steer(&mut state, 2, RolloutChange::Undo { is_urgent: false, accepts_data_loss: false }).unwrap();
     let issued = |state: &State, rollout| state.fleet.rollouts[&rollout].targets[&cell(1)].issued;
     end(&mut state, 2, 1, Stage::Skipped);
     assert_eq!(assigned(&state)[0], (cell(1), 1));
@@ -114,6 +114,7 @@ fn failure_stops_the_rollout_and_a_skipped_cell_is_no_success() {
 fn cell_carries_out_each_ticket_once_and_waits_while_it_is_held() {
     let mut state = three();
     let ticket = |revision| Ticket {
+        id: None,
         top: cell(9),
         rollout: 1,
         issued: AsOf { generation: 0, revision: Revision(revision) },

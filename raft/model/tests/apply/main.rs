@@ -12,5 +12,8 @@ mod projects;
 mod reports;
 mod restores;
 mod rules;
+mod site_orders;
 mod token_expiry;
+mod top_link;
 mod volumes;
+mod wanted;

@@ -13,7 +13,8 @@ use super::{committed, entry, networks, uuid, vm};
 const CELL: ClusterId = ClusterId(uuid::Uuid::from_u128(90));
 const IMAGE: ImageId = ImageId(uuid::Uuid::from_u128(60));
 const ISSUED: AsOf = AsOf { generation: 1, revision: Revision(3) };
-const TICKET: Ticket = Ticket { top: ClusterId(uuid::Uuid::from_u128(91)), rollout: 1, issued: ISSUED };
+const TICKET: Ticket =
+    Ticket { top: ClusterId(uuid::Uuid::from_u128(91)), rollout: 1, issued: ISSUED, id: None };
 
 fn order() -> Secret {
     Secret::new(b"order".to_vec())
@@ -60,7 +61,7 @@ fn reports(number: Revision) -> Vec<FleetChange> {
 fn on_the_top() -> Vec<FleetChange> {
     let waves = vec![vec![CELL]];
     vec![
-        FleetChange::StartRollout(NewRollout { site: "shop".into(), order: order(), waves, soak_ms: 5 }),
+        FleetChange::StartRollout(NewRollout::new("shop".into(), order(), waves, 5)),
         FleetChange::LabelCell {
             cell: CELL,
             labels: [("region".into(), Some("north".into())), ("old".into(), None)].into(),
@@ -92,7 +93,7 @@ fn every_change_needs_version_7_and_is_written_unchanged() {
     let steering = [
         RolloutChange::Pause,
         RolloutChange::Resume { skips_failed: true },
-        RolloutChange::Undo { is_urgent: true },
+        RolloutChange::Undo { is_urgent: true, accepts_data_loss: false },
         RolloutChange::Advance,
         RolloutChange::Report { cell: CELL, issued: ISSUED, progress: progress() },
     ];
@@ -117,4 +118,9 @@ fn snapshot_with_a_site_and_a_rollout_is_read_and_written_unchanged() {
     let key = state.fleet.sites.keys().next().unwrap().clone();
     state.fleet.sites.get_mut(&key).unwrap().application.ended_at = Some(Timestamp(6));
     check("snapshot-fleet.mp", &state);
+}
+
+#[test]
+fn takeover_needs_version_8() {
+    assert_eq!(command(site(SiteChange::TakeOver { from: "store".into() })).needs_version(), 8);
 }

@@ -32,11 +32,14 @@ mod rotation;
 mod samples;
 mod security_groups;
 mod shutdown;
+mod site_orders;
+mod top_link;
 mod trash;
 mod trouble;
 mod version;
 mod vm_actions;
 mod volumes;
+mod wanted;
 mod workflows;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -194,6 +197,7 @@ fn snapshots_are_read_and_written_unchanged() {
         iso::commands(),
         downloads::commands(),
         risks::commands(),
+        top_link::commands(),
         workflows::commands(),
     ]
     .concat();

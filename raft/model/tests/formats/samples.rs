@@ -149,6 +149,7 @@ pub fn samples() -> Vec<Command> {
     samples.extend(super::shutdown::commands());
     samples.extend(super::iso::commands());
     samples.extend(super::downloads::commands());
+    samples.extend(super::top_link::commands());
     samples.extend(super::risks::commands());
     samples.extend(super::workflows::commands());
     samples.extend(copies::commands());
@@ -167,6 +168,7 @@ pub fn samples() -> Vec<Command> {
             | Command::ChangeShutdown(_)
             | Command::EjectIso(_)
             | Command::ChangeDownload(_)
+            | Command::ChangeTopLink(_)
             | Command::ChangeRisks(_)
             | Command::ChangeWorkflow(_)
             | Command::PurgeVm(_)

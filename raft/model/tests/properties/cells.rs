@@ -132,6 +132,14 @@ pub fn command() -> impl Strategy<Value = Command> {
         1 => (0..60u64, 0..2u8, 0..8u8).prop_map(move |(l, n, v)| Command::RefuseCellVm(RefuseCellVm {
             leadership: Revision(l), vm: vm_id(v), cell: cell(n), message: "no host".into(),
         })),
+        1 => (0..6u8, 0..2u8).prop_map(move |(kind, n)| Command::ChangeTopLink(match kind {
+            0 => TopLinkChange::SetStandby(vec![format!("h:{n}")]),
+            1 => TopLinkChange::ReplaceSecret { cell: cell(n), former: Digest::of(&[n]), secret: Digest::of(&[9]) },
+            2 => TopLinkChange::Follow { nodes: vec![format!("h{n}:1")], standby: Vec::new(), fingerprint: None },
+            3 => TopLinkChange::Reconnect { address: "h:2".into(), fingerprint: None, secret: Some(Secret::new(vec![n])) },
+            4 => TopLinkChange::PrepareSecret(Secret::new(vec![n])),
+            _ => TopLinkChange::ConfirmSecret(Digest::of(&[n])),
+        })),
         1 => proptest::option::of(0..2u8).prop_map(move |top| Command::SetTop(SetTop {
             top: top.map(|n| Top {
                 id: cell(n),

@@ -5,7 +5,7 @@ use std::time::Duration;
 use holm_api::{Code, Vm};
 use hyper::Method;
 
-use crate::client::{Client, path};
+use crate::client::path;
 use crate::commands::Context;
 use crate::error::Error;
 use crate::output;
@@ -15,7 +15,7 @@ const RETRY_LIMIT: Duration = Duration::from_secs(10);
 
 /// Reports the backup of the VM with this `id`. A failure is only a warning, because the backup itself is complete.
 pub async fn stored(cx: &Context, id: &str, shown: &str) {
-    let client = Client::new(cx.client.endpoints().to_vec()).with_retry_limit(RETRY_LIMIT);
+    let client = cx.client.with_endpoints(cx.client.endpoints().to_vec()).with_retry_limit(RETRY_LIMIT);
     let report = async {
         let route = path::of("vms", id, "/backup/stored")?;
         client.write::<Vm>(Method::POST, &route, &(), &format!("holm vm show {shown}")).await

@@ -63,6 +63,7 @@ impl Record for RecoverySheet {
             ""
         };
         fields.push(field("Passphrase", self.passphrase.as_deref().unwrap_or("the one in your file")));
+        let confirm = crate::in_cell::advice(&format!("holm backup repository set {name} --test-passphrase"));
         format!(
             "Holm recovery sheet\n\n{}\nPrint this sheet, and keep it away from the site. Holm cannot show the passphrase again.\n\
              After the loss of all nodes, install Holm on a new machine, and run:\n\n\
@@ -70,7 +71,7 @@ impl Record for RecoverySheet {
              holm node token create                          # for each further machine\n  \
              holm node remove OLD_NODE --confirm-node-off    # for each old node\n  holm backup restore --all\n  holm backup repository take-over {name}\n{versions}\n\
              To confirm this sheet now, run this command and type the passphrase from your copy:\n\n  \
-             holm backup repository set {name} --test-passphrase\n",
+             {confirm}\n",
             table::fields(&fields),
             shell_word(location),
         )

@@ -1,104 +1,33 @@
 //! Rollouts: their waves, the reports of their cells, and the requests that steer them.
 
-use imbl::OrdMap;
-
-use super::{check_order, clipped};
-use crate::apply::context::{Cx, invalid, not_found, wrong_state};
-use crate::command::{NewRollout, RolloutChange};
+use super::clipped;
+use crate::apply::context::{Cx, not_found, wrong_state};
+use crate::command::RolloutChange;
 use crate::records::cell::AsOf;
-use crate::records::rollout::{ROLLOUTS_MAX, Rollout, RolloutState, TARGETS_MAX, Target};
+use crate::records::rollout::{Proof, Rollout, RolloutState, Target};
 use crate::records::site::{Progress, Stage};
-use crate::rules::rollouts::{Move, assignments, is_watched, next_move};
+use crate::rules::rollouts::{Move, is_watched, lacks_proof, next_move, overtaken_by, wants_proof};
+use crate::values::codes;
 use crate::values::id::ClusterId;
 use crate::values::reply::{Kind, Outcome, Reason};
-use crate::values::{codes, limits};
 
 impl Cx<'_> {
-    pub(super) fn start_rollout(&mut self, new: &NewRollout) -> Result<Outcome, Reason> {
-        limits::name("name", &new.site)?;
-        check_order(&new.order)?;
-        self.check_project(&self.actor.project)?;
-        let mut targets = OrdMap::new();
-        for (cells, wave) in new.waves.iter().filter(|cells| !cells.is_empty()).zip(1..) {
-            for &cell in cells {
-                targets.insert(
-                    cell,
-                    Target {
-                        name: self.known_cell(cell)?,
-                        wave,
-                        issued: None,
-                        progress: Progress::default(),
-                    },
-                );
-            }
-        }
-        if !(1..=TARGETS_MAX).contains(&targets.len()) {
-            return Err(invalid("cells", codes::out_of_range(&targets.len(), &1, &TARGETS_MAX)));
-        }
-        let rollouts = &self.state.fleet.rollouts;
-        let mut rollout = Rollout {
-            number: rollouts.keys().next_back().map_or(1, |last| last.saturating_add(1)),
-            project: self.actor.project.clone(),
-            site: new.site.clone(),
-            order: new.order.clone(),
-            state: RolloutState::Running,
-            is_undo: false,
-            is_urgent: false,
-            targets,
-            wave: 0,
-            soak_ms: new.soak_ms,
-            soak_since: None,
-            actor: self.actor.name.clone(),
-            started_at: self.at,
-            revision: self.revision,
-        };
-        let previous = rollouts.values().rfind(|other| other.has_file_of(&rollout)).cloned();
-        if let Some(running) = previous.as_ref().filter(|it| it.state == RolloutState::Running) {
-            return Err(wrong_state(codes::rollout_running(&running.number)));
-        }
-        self.remove_old_rollout()?;
-        if let Some(previous) =
-            previous.filter(|it| it.is_held() && self.state.fleet.rollouts.contains_key(&it.number))
-        {
-            self.put_rollout(Rollout { state: RolloutState::Replaced, ..previous });
-        }
-        self.rollout_event(&rollout, "started");
-        self.release_wave(&mut rollout);
-        Ok(self.put_rollout(rollout))
-    }
-
-    /// Makes space for one more. A rollout stays while a cell still has to get it.
-    fn remove_old_rollout(&mut self) -> Result<(), Reason> {
-        if self.state.fleet.rollouts.len() < ROLLOUTS_MAX {
-            return Ok(());
-        }
-        let open = assignments(self.state).filter(|(_, it, target)| {
-            it.state != RolloutState::Replaced && !target.progress.stage.has_ended()
-        });
-        let open: Vec<u32> = open
-            .filter(|(cell, ..)| self.state.cells.cells.contains_key(cell))
-            .map(|(_, rollout, _)| rollout.number)
-            .collect();
-        let is_spent = |it: &&Rollout| it.state != RolloutState::Running && !open.contains(&it.number);
-        let oldest = self.state.fleet.rollouts.values().find(is_spent).map(|it| it.number);
-        let oldest =
-            oldest.ok_or_else(|| Reason::Limit { message: codes::too_many_rollouts(&ROLLOUTS_MAX) })?;
-        self.state.fleet.rollouts.remove(&oldest);
-        Ok(())
-    }
-
     pub(super) fn change_rollout(&mut self, number: u32, change: &RolloutChange) -> Result<Outcome, Reason> {
         let rollouts = &self.state.fleet.rollouts;
         let mut rollout = rollouts.get(&number).cloned().ok_or_else(|| not_found(Kind::Rollout, number))?;
-        let later = rollouts
-            .values()
-            .rfind(|other| other.has_file_of(&rollout) && other.number > number)
-            .map(|it| it.number);
+        let later = overtaken_by(self.state, &rollout);
         let refusal = |what: &str| Err(wrong_state(codes::rollout_in_state(&number, &what)));
         match (change, rollout.state, later) {
             (RolloutChange::Advance, ..) => self.advance_rollout(&mut rollout)?,
             (RolloutChange::Report { cell, issued, progress }, ..) => {
                 self.report_target(&mut rollout, *cell, *issued, progress)?
+            }
+            (RolloutChange::Prove { cell, soak_since, proof }, ..) => {
+                let is_wanted = rollout.soak_since == Some(*soak_since)
+                    && rollout.targets.get(cell).is_some_and(|it| wants_proof(&rollout, it, self.at));
+                let target =
+                    rollout.targets.get_mut(cell).filter(|_| is_wanted).ok_or(Reason::StaleReport)?;
+                target.proof = Some(proof.clone());
             }
             (RolloutChange::Pause, RolloutState::Running | RolloutState::Done, _) => {
                 rollout.state = RolloutState::Paused;
@@ -110,17 +39,24 @@ impl Cx<'_> {
             (RolloutChange::Undo { .. }, _, Some(later)) => {
                 return Err(wrong_state(codes::rollout_overtaken(&number, &later)));
             }
+            (&RolloutChange::Undo { is_urgent, accepts_data_loss: true }, ..)
+                if rollout.is_undo && !rollout.accepts_data_loss =>
+            {
+                (rollout.accepts_data_loss, rollout.is_urgent) = (true, rollout.is_urgent || is_urgent);
+                self.resume_rollout(&mut rollout, false);
+            }
             (RolloutChange::Undo { .. }, ..) if rollout.is_undo => return refusal("already being undone"),
-            (&RolloutChange::Undo { is_urgent }, ..) => {
+            (&RolloutChange::Undo { is_urgent, accepts_data_loss }, ..) => {
                 rollout = Rollout {
                     is_undo: true,
                     is_urgent,
+                    accepts_data_loss,
                     state: RolloutState::Running,
                     soak_since: None,
                     ..rollout
                 };
                 self.change_targets(&mut rollout, |target, now| match target.issued {
-                    Some(_) => (target.issued, target.progress) = (Some(now), Progress::default()),
+                    Some(_) => target.reissue(now),
                     None => {
                         target.progress =
                             Progress::new(Stage::Skipped, "the rollout had not reached the cell")
@@ -134,7 +70,18 @@ impl Cx<'_> {
     }
 
     fn advance_rollout(&mut self, rollout: &mut Rollout) -> Result<(), Reason> {
-        match next_move(self.state, rollout, self.at).ok_or(Reason::StaleReport)? {
+        let next = next_move(self.state, rollout, self.at).ok_or(Reason::StaleReport)?;
+        if rollout.needs_proof() {
+            let wave = rollout.wave;
+            self.change_targets(rollout, |target, _| match next {
+                _ if (target.wave, target.progress.stage) != (wave, Stage::Succeeded) => {}
+                Move::BeginSoak => target.proof = None,
+                _ if lacks_proof(target) => target.proof = Some(Proof::Away),
+                _ => {}
+            });
+            (rollout.soak_since, rollout.has_passed) = (None, next == Move::Finish);
+        }
+        match next {
             Move::Substitute(cell) => {
                 let (wave, issued) = (rollout.wave, Some(self.as_of_now()));
                 let target = rollout.targets.get_mut(&cell).expect("the move names a target");
@@ -150,7 +97,7 @@ impl Cx<'_> {
         Ok(())
     }
 
-    fn release_wave(&mut self, rollout: &mut Rollout) {
+    pub(super) fn release_wave(&mut self, rollout: &mut Rollout) {
         let next =
             rollout.targets.values().filter(|target| target.issued.is_none()).map(|target| target.wave).min();
         (rollout.wave, rollout.soak_since) = (next.unwrap_or(rollout.wave), None);
@@ -165,7 +112,7 @@ impl Cx<'_> {
     fn resume_rollout(&mut self, rollout: &mut Rollout, skips_failed: bool) {
         self.change_targets(rollout, |target, now| match target.progress.stage {
             Stage::Failed if skips_failed => target.progress.stage = Stage::Skipped,
-            Stage::Failed => (target.issued, target.progress) = (Some(now), Progress::default()),
+            Stage::Failed => target.reissue(now),
             // After a recovery of the top, the cell may know later tickets.
             stage if !stage.has_ended() && target.issued.is_some_and(|it| it.generation < now.generation) => {
                 target.issued = Some(now)
@@ -195,6 +142,12 @@ impl Cx<'_> {
             .get(&cell)
             .filter(|it| it.issued == Some(issued) && is_watched(rollout, it))
             .ok_or(Reason::StaleReport)?;
+        // A cell that joins its wave late proves the file only after a whole soak.
+        if rollout.needs_proof()
+            && rollout.targets.get(&cell).is_some_and(|it| it.is_open() && it.wave == rollout.wave)
+        {
+            rollout.soak_since = None;
+        }
         let target = rollout.targets.get_mut(&cell).expect("the target was checked");
         target.progress = clipped(progress);
         let message = codes::rollout_cell(&target.name, &target.progress.message);
@@ -236,11 +189,11 @@ impl Cx<'_> {
         rollout.targets = std::mem::take(&mut rollout.targets).into_iter().map(changed).collect();
     }
 
-    fn as_of_now(&self) -> AsOf {
+    pub(super) fn as_of_now(&self) -> AsOf {
         AsOf { generation: self.state.generation(), revision: self.revision }
     }
 
-    fn rollout_event(&mut self, rollout: &Rollout, what: &str) {
+    pub(super) fn rollout_event(&mut self, rollout: &Rollout, what: &str) {
         self.event(Kind::Rollout, rollout.number, &rollout.site, what, "");
     }
 

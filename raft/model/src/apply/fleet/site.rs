@@ -1,38 +1,52 @@
 //! The applications of a site file.
 
-use super::{check_order, clipped};
+mod orders;
+
+use super::clipped;
 use crate::apply::context::{Cx, not_found, wrong_state};
 use crate::command::{SiteChange, SiteReport};
-use crate::records::site::{
-    Application, Assignment, Progress, SITES_MAX, Site, Stage, Ticket, Undo, Update, UpdatePhase,
-};
+use crate::records::site::{IDS_VERSION, Progress, Site, Stage, Undo, Update, UpdatePhase};
+use crate::records::site_journal::Journal;
 use crate::records::vm::WantPower;
+use crate::values::codes;
 use crate::values::id::Revision;
 use crate::values::reply::{Kind, Outcome, Reason};
-use crate::values::secret::Secret;
-use crate::values::{codes, limits};
 
 impl Cx<'_> {
     pub(super) fn change_site(&mut self, name: &str, change: &SiteChange) -> Result<Outcome, Reason> {
         let found = self.state.fleet.site(&self.actor.project, name).cloned();
         let mut site = match (change, found) {
             (SiteChange::Request { order, ticket }, found) => self.requested(name, found, order, *ticket)?,
+            (SiteChange::Take { order, ticket, expected, continues }, found) => {
+                self.with_ticket(name, found, order.as_ref(), *ticket, *expected, *continues)?
+            }
             (_, found) => found.ok_or_else(|| not_found(Kind::Site, name))?,
         };
         let is_running = !site.application.progress.stage.has_ended();
         match change {
-            SiteChange::Request { .. } => self.event(Kind::Site, name, name, "requested", ""),
+            SiteChange::Take { order: None, .. } => {}
+            SiteChange::Request { .. } | SiteChange::Take { .. } => {
+                self.event(Kind::Site, name, name, "requested", "")
+            }
             SiteChange::Hold { ticket, is_held } => {
                 site.assignment.as_ref().filter(|it| it.ticket == *ticket).ok_or(Reason::StaleReport)?;
                 site.application.is_held = *is_held && site.application.is_from_top;
             }
-            SiteChange::Withdraw(ticket) => self.withdraw(&mut site, *ticket)?,
+            SiteChange::Withdraw(ticket) => {
+                site.assignment
+                    .as_ref()
+                    .filter(|it| ticket.is_later_than(it.ticket))
+                    .ok_or(Reason::StaleReport)?;
+                self.withdraw(&mut site, *ticket)?
+            }
             SiteChange::Cancel if is_running => {
                 let message = format!("`{}` cancelled it", self.actor.name);
                 self.set_progress(&mut site, Progress::new(Stage::Failed, message));
             }
             SiteChange::Cancel => return Err(wrong_state(codes::site_not_applying(&name))),
-            SiteChange::Forget if is_running || site.update.is_some() || site.stopped.is_some() => {
+            SiteChange::TakeOver { from } if is_running => self.take_over_site(&mut site, from)?,
+            SiteChange::TakeOver { .. } => return Err(Reason::StaleReport),
+            SiteChange::Forget if site.is_at_work() => {
                 return Err(wrong_state(codes::site_applying(&name)));
             }
             SiteChange::Forget => {
@@ -54,82 +68,6 @@ impl Cx<'_> {
         Ok(Outcome::Site(name.to_owned()))
     }
 
-    fn requested(
-        &self,
-        name: &str,
-        found: Option<Site>,
-        order: &Secret,
-        ticket: Option<Ticket>,
-    ) -> Result<Site, Reason> {
-        limits::name("name", name)?;
-        check_order(order)?;
-        self.check_project(&self.actor.project)?;
-        let application = Application {
-            number: self.revision,
-            order: Some(order.clone()),
-            is_from_top: ticket.is_some(),
-            is_held: false,
-            progress: Progress::default(),
-            actor: self.actor.name.clone(),
-            requested_at: self.at,
-            ended_at: None,
-        };
-        let mut site = match found {
-            Some(site)
-                if ticket.is_none()
-                    && site.application.is_from_top
-                    && !site.application.progress.stage.has_ended() =>
-            {
-                return Err(wrong_state(codes::site_in_rollout(&name)));
-            }
-            Some(site) => Site { application, ..site },
-            None if self.state.fleet.sites.len() >= SITES_MAX => {
-                return Err(Reason::Limit { message: codes::too_many_sites(&SITES_MAX) });
-            }
-            None => Site {
-                project: self.actor.project.clone(),
-                name: name.to_owned(),
-                owned: Default::default(),
-                application,
-                unverified: Default::default(),
-                stopped: None,
-                update: None,
-                assignment: None,
-                revision: self.revision,
-            },
-        };
-        site.assignment = match (ticket, site.assignment.take()) {
-            (Some(ticket), Some(old)) if !ticket.is_later_than(old.ticket) => {
-                return Err(Reason::StaleReport);
-            }
-            (Some(ticket), old) => {
-                let undo = old
-                    .filter(|old| old.ticket.has_rollout_of(ticket))
-                    .map_or(Undo::Unneeded, |old| old.undo);
-                Some(Assignment { ticket, progress: Progress::default(), undo })
-            }
-            (None, Some(old)) if old.undo != Undo::Unneeded => {
-                Some(Assignment { undo: Undo::Overtaken, ..old })
-            }
-            (None, old) => old,
-        };
-        Ok(site)
-    }
-
-    fn withdraw(&mut self, site: &mut Site, ticket: Ticket) -> Result<(), Reason> {
-        let is_unbegun = |it: &&mut Assignment| {
-            it.ticket.has_rollout_of(ticket) && ticket.is_later_than(it.ticket) && it.undo == Undo::Unneeded
-        };
-        let assignment = site.assignment.as_mut().filter(is_unbegun).ok_or(Reason::StaleReport)?;
-        let progress =
-            Progress::new(Stage::Skipped, "the rollout was undone before it changed anything here");
-        (assignment.ticket, assignment.progress) = (ticket, progress.clone());
-        if site.application.is_from_top && !site.application.progress.stage.has_ended() {
-            self.set_progress(site, progress);
-        }
-        Ok(())
-    }
-
     fn report_on_site(&mut self, site: &mut Site, report: &SiteReport) -> Result<(), Reason> {
         let has_begun = site.application.progress.stage == Stage::Applying;
         match report {
@@ -141,10 +79,16 @@ impl Cx<'_> {
             SiteReport::Begin { before }
                 if !has_begun && !site.application.is_held && site.update.is_none() =>
             {
-                if let Some((assignment, before)) = site.assignment.as_mut().zip(before.as_ref())
-                    && !matches!(assignment.undo, Undo::File(_))
+                if let Some(assignment) = &mut site.assignment
+                    && matches!(assignment.undo, Undo::Unneeded | Undo::Overtaken)
                 {
-                    assignment.undo = Undo::File(before.clone());
+                    match before {
+                        Some(before) => assignment.undo = Undo::File(before.clone()),
+                        None if self.knows(9) && site.application.is_from_top => {
+                            assignment.undo = Undo::Journal(Journal::new(&site.owned))
+                        }
+                        None => {}
+                    }
                 }
                 self.set_progress(site, Progress::new(Stage::Applying, ""));
             }
@@ -156,6 +100,15 @@ impl Cx<'_> {
                     };
                 }
                 site.unverified.extend(changing.iter().cloned());
+            }
+            SiteReport::Journal { key, entry } if has_begun => {
+                let Some(Undo::Journal(journal)) = site.assignment.as_mut().map(|it| &mut it.undo) else {
+                    return Err(Reason::StaleReport);
+                };
+                journal.entries.insert(key.clone(), (**entry).clone());
+            }
+            SiteReport::Watch(vms) if has_begun && site.application.is_from_top => {
+                site.assignment.as_mut().ok_or(Reason::StaleReport)?.watched.extend(vms.iter().cloned())
             }
             SiteReport::Verified(names) => names.iter().for_each(|name| _ = site.unverified.remove(name)),
             SiteReport::Stopped(vm) => site.stopped = *vm,
@@ -214,6 +167,32 @@ impl Cx<'_> {
             _ => _ = self.state.vms.get(&update.vm).map(|vm| site.unverified.remove(&vm.name)),
         }
         Ok(())
+    }
+
+    /// Ends the work on a file in a recovered cluster. The journal and the unverified VMs stay for the next attempt.
+    pub(super) fn interrupt_site(&mut self, mut site: Site) {
+        let (update, stopped) = (site.update.take().filter(|it| it.image.is_some()), site.stopped.take());
+        let mut progress = Progress::new(Stage::Failed, "the cluster was recovered. Apply the file again");
+        if self.state.version() >= IDS_VERSION {
+            if let Some(update) = update
+                && let Some(vm) = self.state.vms.get(&update.vm)
+            {
+                progress.notes.push(format!(
+                    "the update of VM {} was interrupted. If it has a snapshot before-update-{}, that is its old root disk",
+                    vm.name, update.number
+                ));
+            }
+            if let Some(vm) = stopped.and_then(|id| self.state.vms.get(&id)) {
+                progress.notes.push(format!(
+                    "VM {0} was stopped for a change. To start it, run `holm vm start {0}`",
+                    vm.name
+                ));
+            }
+        }
+        if !site.application.progress.stage.has_ended() {
+            self.set_progress(&mut site, progress);
+        }
+        self.put_site(site);
     }
 
     pub(super) fn set_progress(&mut self, site: &mut Site, progress: Progress) {

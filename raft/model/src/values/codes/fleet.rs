@@ -3,6 +3,7 @@
 codes! {
     site_too_large(max);
     too_many_sites(max);
+    too_many_project_sites(project, max);
     site_not_applying(name);
     site_applying(name);
     site_in_rollout(name);

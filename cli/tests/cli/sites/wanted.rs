@@ -1,0 +1,177 @@
+//! The wanted state of cells across absences, restores and an upgrade.
+
+use std::path::PathBuf;
+use std::process::Command;
+
+use holm_testing::{send_signal, skip, until_some};
+use nix::sys::signal::Signal;
+use serde_json::Value;
+
+use super::rollouts::{TILL, events, join, until_link, until_stage};
+use crate::cluster::{Cluster, noise, succeeded};
+
+const RELEASE: &str = "HOLM_RELEASE_0_4_BIN";
+const UP: &str = "dev up --nodes 1 --hypervisor simulated";
+
+fn roll_out(top: &Cluster, options: &str) {
+    top.good(format!("rollout start -f @/site.yaml {options}").trim());
+    top.good("rollout wait");
+}
+
+fn until_state(top: &Cluster, cell: &str, state: &str) -> Value {
+    until_some(&format!("{cell} is {state}"), || {
+        Some(top.json(&format!("cell show {cell}"))["sites"][0].clone()).filter(|it| it["state"] == state)
+    })
+}
+
+fn stop(cluster: &Cluster) {
+    let pid = cluster.dev.pid(0);
+    send_signal(pid, Signal::SIGKILL);
+    until_some("the daemon has ended", || std::fs::read_link(format!("/proc/{pid}/cwd")).err());
+}
+
+fn back_up(cluster: &Cluster) {
+    cluster.put("passphrase", "correct horse battery staple");
+    cluster.good("cluster backup @/state.holm --passphrase-file @/passphrase");
+}
+
+/// Replaces the only node with one that is restored from the backup, at the same address for clients and cells.
+fn restore(cluster: &Cluster) {
+    stop(cluster);
+    // The restored cluster still has the old node under its name.
+    let file = cluster.dev.path().join("dev.json");
+    std::fs::write(&file, std::fs::read_to_string(&file).unwrap().replace("\"n1\"", "\"restored\"")).unwrap();
+    let node = cluster.dev.nodes().remove(0);
+    let text = |key: &str| node[key].as_str().unwrap().to_owned();
+    std::fs::remove_dir_all(text("data_dir")).unwrap();
+    let mut init = Command::new(cluster.dev.holm.with_file_name("holmd"));
+    init.env_clear().env("HOLMD_NETWORKS", "false").current_dir(cluster.dir.path());
+    init.args(["init", "--restore", "state.holm", "--passphrase-file", "passphrase"]);
+    for (option, key) in
+        [("--data-dir", "data_dir"), ("--name", "name"), ("--peer-listen", "peer"), ("--api-listen", "api")]
+    {
+        init.arg(option).arg(text(key));
+    }
+    succeeded("the restore", init.output().unwrap());
+    cluster.good("dev up");
+}
+
+#[test]
+fn restored_top_leaves_a_cell_that_is_ahead_and_undoes_only_its_own_rollout() {
+    let Some(top) = Cluster::up(1) else { return };
+    let cell = join(&top, "north", None);
+    top.put("site.yaml", TILL);
+    roll_out(&top, "--prune");
+    back_up(&top);
+    top.put("site.yaml", format!("{TILL}  - {{name: stock, image: v1, memory: 64M, disk: 1G}}\n"));
+    roll_out(&top, "");
+    let id = cell.vm("stock")["id"].clone();
+
+    restore(&top);
+    let site = until_state(&top, "north", "ahead");
+    assert!(site["wanted"] == 1 && site["present"] == 2, "{site}");
+    top.bad("rollout undo", &["which the top has lost"]);
+    assert_eq!(events(&cell, "requested"), 2);
+    roll_out(&top, "--set store=Harbour");
+    until_state(&top, "north", "current");
+    top.good("rollout undo 2");
+    top.good("rollout wait");
+    assert_eq!(cell.vm("till-north")["description"], "none");
+    assert_eq!(cell.vm("stock")["id"], id);
+    until_state(&top, "north", "ahead");
+}
+
+#[test]
+fn cell_keeps_its_variables_and_the_approvals_that_it_has_missed() {
+    let Some(top) = Cluster::up(1) else { return };
+    let [north, south] = ["north", "south"].map(|name| join(&top, name, None));
+    top.put("site.yaml", TILL);
+    top.put("sites.csv", "cell,store\nnorth,Harbour\nsouth,Market\n");
+    roll_out(&top, "--cells @/sites.csv --waves 100%");
+    stop(&south);
+    until_link(&top, "south", false);
+    let plan = top.json("rollout plan -f @/site.yaml");
+    assert_eq!(
+        plan["warnings"][0],
+        "these stored variables of cells north, south stay in effect, unless you add --reset: store"
+    );
+    roll_out(&top, "--set image=v2 --allow-rebuild");
+    roll_out(&top, "--set image=v2 --reset");
+    assert_eq!(north.vm("till-north")["description"], "none");
+    top.good("rollout undo");
+    top.good("rollout wait");
+    roll_out(&top, "--set image=v2");
+
+    south.good("dev up");
+    until_stage(&top, "south", "succeeded");
+    let vm = south.vm("till-south");
+    assert!(vm["image"]["name"] == "v2" && vm["description"] == "Market", "{vm}");
+}
+
+#[test]
+fn labelled_cell_follows_its_file_and_gets_it_again_after_a_restore() {
+    let Some(top) = Cluster::up(1) else { return };
+    let [_first, second] = ["first", "second"].map(|name| join(&top, name, None));
+    top.put("site.yaml", "version: 1\nname: shop\nsecurity_groups: [{name: tills}]\n");
+    top.good("cell label first kind=shop");
+    roll_out(&top, "--selector kind=shop --follow");
+    back_up(&second);
+    top.good("cell label second kind=shop");
+    assert_eq!(until_state(&top, "second", "current")["present"], 2);
+    top.good("rollout wait");
+
+    restore(&second);
+    until_some("the cell has the file again", || {
+        second.list("site list").into_iter().find(|it| it["stage"] == "succeeded")
+    });
+    until_state(&top, "second", "current");
+}
+
+#[test]
+#[ignore = "needs the programs of 0.4.0 in the directory that HOLM_RELEASE_0_4_BIN names"]
+fn rollout_of_0_4_finishes_after_the_upgrade_and_old_cells_take_part() {
+    let Some(programs) = std::env::var_os(RELEASE).map(PathBuf::from) else {
+        return skip("rollout of 0.4.0", format!("{RELEASE} is not set"));
+    };
+    let old = || {
+        let mut cluster = Cluster::down()?;
+        cluster.dev.holm = programs.join("holm");
+        cluster.good(UP);
+        Some(cluster)
+    };
+    let upgrade = |cluster: &mut Cluster| {
+        stop(cluster);
+        cluster.dev.holm = env!("CARGO_BIN_EXE_holm").into();
+        cluster.good("dev up");
+        until_some("the version is raised", || cluster.run("cluster upgrade").status.success().then_some(()));
+    };
+    let Some(mut top) = old() else { return };
+    let [mut north, south] = ["north", "south"].map(|name| {
+        let cell = old().unwrap();
+        cell.good(&format!("cell join {} --name {name}", top.good("cell token create").trim()));
+        until_link(&top, name, true);
+        cell
+    });
+    top.put("v1.raw", noise(1 << 20));
+    top.put("site.yaml", TILL);
+    top.put("sites.csv", "cell,store\nnorth,Harbour\nsouth,Market\n");
+    top.good("rollout start -f @/site.yaml --cells @/sites.csv --soak 20s");
+    until_stage(&top, "north", "succeeded");
+    assert!(south.list("vm list").is_empty());
+    upgrade(&mut top);
+    upgrade(&mut north);
+    until_stage(&top, "south", "succeeded");
+    top.good("rollout wait");
+    until_state(&top, "north", "current");
+    until_state(&top, "south", "unknown");
+
+    let stores = || [north.vm("till-north"), south.vm("till-south")].map(|vm| vm["description"].clone());
+    top.put("site.yaml", TILL.replace("${store}", "New ${store}"));
+    roll_out(&top, "--prune");
+    assert_eq!(stores(), ["New Harbour", "New Market"]);
+    assert!(until_stage(&top, "south", "succeeded")["unproven"].as_str().unwrap().contains("0.4.0"));
+    top.bad("rollout undo", &["the cell runs Holm 0.4.0", "--accept-data-loss"]);
+    top.good("rollout undo --accept-data-loss");
+    top.good("rollout wait");
+    assert_eq!(stores(), ["Harbour", "Market"]);
+}

@@ -1,0 +1,49 @@
+//! The digests by which a file recognises the settings that it has left in a record.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use holm_api::site::label;
+use holm_model::secret::Digest;
+use holm_model::site::Owned;
+
+use crate::write::{Setting, settings};
+use crate::{Live, Record, lists};
+
+/// The recorded digest of a setting that is being changed. Its value in the cluster is then never a local edit.
+pub const CHANGING: u64 = 0;
+
+/// The ownership of a record whose creation may have further steps.
+pub fn just_created(id: String, wanted: &Record) -> Owned {
+    Owned { id: Some(id), settings: settings(wanted).into_keys().map(|name| (name, CHANGING)).collect() }
+}
+
+/// The settings and records that were changed after a file had set them, such as `VM db: memory`.
+pub fn local_edits(live: &BTreeMap<String, Live>, owned: &BTreeMap<String, Owned>) -> Vec<String> {
+    let mut edits = Vec::new();
+    for (key, before) in owned.iter().filter(|(_, it)| it.id.is_some()) {
+        let Some(live) = live.get(key) else {
+            // A cell evicts images by itself.
+            edits.extend((!key.starts_with("images/")).then(|| format!("{} was deleted", label(key))));
+            continue;
+        };
+        let now = settings(&live.record);
+        let closed = now.iter().filter(|(name, it)| !it.field.is_open && name.as_str() != "protected");
+        let recorded = before.settings.keys().filter(|name| !lists::is_item_key(name));
+        for name in BTreeSet::from_iter(closed.map(|(name, _)| name).chain(recorded)) {
+            let left = before.settings.get(name).copied().unwrap_or_else(|| digest(""));
+            if left != CHANGING && left != digest(text(now.get(name))) {
+                edits.push(format!("{}: {name}", label(key)));
+            }
+        }
+    }
+    edits
+}
+
+pub fn text(setting: Option<&Setting>) -> &str {
+    setting.map_or("", |setting| &setting.text)
+}
+
+pub fn digest(text: &str) -> u64 {
+    let digest = Digest::of(text.as_bytes());
+    u64::from_le_bytes(*digest.0.first_chunk().expect("a digest has 32 bytes")).max(CHANGING + 1)
+}

@@ -1,0 +1,80 @@
+//! Plans the undo of a rollout from its journal.
+//!
+//! The plan depends only on the journal and the cluster, and a reversed change needs no further step. An interrupted undo
+//! therefore continues by planning again.
+
+mod journal;
+mod merge;
+mod planner;
+mod references;
+mod without_journal;
+
+use std::collections::BTreeMap;
+
+use holm_api::site::SiteChange;
+use holm_model::site::Owned;
+use holm_model::{NodeId, TrashId};
+
+pub use self::journal::{StepResult, close_step, open_step};
+pub use self::planner::reverse;
+pub use self::without_journal::{FormerVm, journal_of_file};
+use crate::{Live, Step};
+
+/// The cluster as an undo needs it.
+#[derive(Clone, Debug, Default)]
+pub struct Present {
+    pub live: BTreeMap<String, Live>,
+    pub owned: BTreeMap<String, Owned>,
+    /// The disks that the rollout has removed, by the keys of their VMs. Those that are gone are absent.
+    pub disks: BTreeMap<String, FormerDisk>,
+    /// The keys of the VMs that have failed, or have powered themselves off.
+    pub halted: Vec<String>,
+    pub has_trash: bool,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum FormerDisk {
+    Trashed(Trashed),
+    /// It exists, but cannot return now. The text has the cause and the next step.
+    Blocked(String),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Trashed {
+    pub item: TrashId,
+    pub node: NodeId,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct UndoStep {
+    pub step: Step,
+    /// With an item, `Create` restores the VM and `UpdateImage` its root disk. For `UpdateImage` and `Delete`, the present VM
+    /// first migrates to the item's node, and so brings its volumes there.
+    pub trashed: Option<Trashed>,
+    /// The ownership to record before the step. It shows a later plan that the undo has created the record.
+    pub mark: Option<Owned>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Reversal {
+    pub changes: Vec<SiteChange>,
+    /// In order.
+    pub steps: Vec<UndoStep>,
+    /// The names of the VMs that must run when no step is left.
+    pub starts: Vec<String>,
+    /// The changes of ownership to record last.
+    pub owned: Vec<(String, Option<Owned>)>,
+    pub obstacles: Vec<String>,
+    /// The data that is gone, or that the steps destroy permanently.
+    pub losses: Vec<String>,
+    pub warnings: Vec<String>,
+}
+
+impl Reversal {
+    /// Why no step may be made.
+    pub fn refusals(&self, accepts_data_loss: bool) -> Vec<String> {
+        let losses = self.losses.iter().filter(|_| !accepts_data_loss);
+        let losses = losses.map(|loss| format!("{loss}. To undo the rollout anyway, add --accept-data-loss"));
+        self.obstacles.iter().cloned().chain(losses).collect()
+    }
+}

@@ -1,0 +1,57 @@
+//! Large files, the names of variables, and rates.
+
+use holm_api::quantity::{bytes_per_s, rate_warning};
+use holm_site_file::Parsed;
+
+use super::{FILE, read_with};
+
+#[test]
+fn large_lists_are_refused_early() {
+    for (start, item, expected) in [
+        ("[[", "a,", "30000 values and punctuation marks"),
+        ("\n- [", "a: ,", "30000 values and punctuation marks"),
+        ("[{", "[],", "30000 values and punctuation marks"),
+        ("[[", "*a ", "30000 values and punctuation marks"),
+        ("", "[", "recursion limit"),
+        ("\n", "- ", "16 levels"),
+        ("\n", "- &a b\n", "10000 anchors"),
+        ("\n", "- - - a\n", "200000 values"),
+    ] {
+        let text = format!("version: 1\nvms: {start}{}", item.repeat(2_000_000 / item.len()));
+        let error = Parsed::new(&text).err().unwrap();
+        assert!(error.message.contains(expected), "{start}{item}: {error}");
+    }
+}
+
+#[test]
+fn json_and_long_comments_do_not_count_as_nested_lists() {
+    let items = "\"a\",".repeat(16_000);
+    let json = format!("{{\n\"version\": 1, \"name\": \"shop\", \"x-list\": [{items} 1]\n}}");
+    for text in [format!("# Shop\n---\n{json}"), json, format!("{FILE}# [[{items}\nx-text: |\n  [[{items}\n")]
+    {
+        assert_eq!(read_with(&text, "7").unwrap().name, "shop");
+    }
+}
+
+#[test]
+fn variables_are_known_without_values() {
+    let parsed = Parsed::new(&format!("{FILE}    node: ${{HOST}} # ${{old}}\n")).unwrap();
+    assert_eq!(Vec::from_iter(parsed.variable_names().unwrap()), ["HOST", "memory", "store"]);
+}
+
+#[test]
+fn rate_counts_bytes_unless_it_names_bits() {
+    for (text, rate, warns) in [
+        ("10Mbit", 1_250_000, false),
+        ("10 Mbit/s", 1_250_000, false),
+        ("64kbps", 8_000, false),
+        ("10MB/s", 10_485_760, false),
+        ("10M", 10_485_760, false),
+        ("10Mb/s", 10_485_760, true),
+        ("500 kb", 512_000, true),
+        ("0", 0, false),
+    ] {
+        assert_eq!((bytes_per_s(text), rate_warning(text).is_some()), (Ok(rate), warns), "{text}");
+    }
+    assert!(["none", "fast", "1,5Mbit", "-1Mbit"].iter().all(|text| bytes_per_s(text).is_err()));
+}

@@ -1,0 +1,55 @@
+//! The approvals of missed rollouts, and the protection of VMs.
+
+use holm_api::site::{ApplyOptions, Effect, LocalEdits};
+use holm_site_file::{approvals, still_wanted};
+
+use super::{Cluster, site};
+
+const ALL: ApplyOptions = ApplyOptions {
+    allow_restart: true,
+    allow_rebuild: true,
+    allow_replace: true,
+    prune: true,
+    local_edits: LocalEdits::Revert,
+};
+
+/// The subjects of the refused changes, if only the first of the files had all options.
+fn refused(cluster: &Cluster, files: &[&str]) -> Vec<String> {
+    let given =
+        files.iter().fold(approvals(&site(files[0]), ALL), |given, file| still_wanted(&given, &site(file)));
+    let last = site(files.last().unwrap());
+    let mut plan = cluster.plan(&last, LocalEdits::Revert);
+    plan.approve(&given, &last);
+    let options = ApplyOptions { local_edits: LocalEdits::Revert, ..ApplyOptions::default() };
+    plan.changes.iter().filter(|it| it.obstacle(options).is_some()).map(|it| it.subject()).collect()
+}
+
+#[test]
+fn approval_covers_only_the_changes_that_it_was_given_for() {
+    let mut cluster = Cluster::with(&site("{name: a, image: v1}, {name: b, image: v1}"));
+    let (v2, v3) = ("{name: a, image: v2}", "{name: a, image: v3}");
+    assert!(refused(&cluster, &[v2, "{name: a, image: v2, tags: [x]}"]).is_empty());
+    assert_eq!(refused(&cluster, &[v2, v3]), ["VM a: image"]);
+    assert_eq!(refused(&cluster, &[v2, v3, v2]), ["VM a: image"]);
+    assert_eq!(refused(&cluster, &[v2, "{name: a, image: v2, priority: 1}"]), ["VM a: priority"]);
+    assert_eq!(refused(&cluster, &[v2, "{name: a, image: v2}, {name: b, image: v2}"]), ["VM b: image"]);
+    assert_eq!(refused(&cluster, &[v2, ""]), ["VM a"]);
+    cluster.edit(site(v3));
+    assert_eq!(refused(&cluster, &[v2, v2]), ["VM a: image"]);
+}
+
+#[test]
+fn file_removes_only_its_own_protection_and_never_with_the_disk() {
+    let declared = Cluster::with(&site("{name: a, image: v1, protected: true}"));
+    let mut adopted = Cluster { owned: Default::default(), ..declared.clone() };
+    for cluster in [&declared, &adopted] {
+        for vm in ["{name: a, image: v2}", "{name: a, image: v1, priority: 1}"] {
+            assert_eq!(cluster.plan(&site(vm), LocalEdits::Revert).changes[0].effect, Effect::Refused);
+        }
+    }
+    let plain = site("{name: a, image: v1}");
+    assert_eq!(declared.plan(&plain, LocalEdits::Refuse).steps.len(), 1);
+    adopted.apply(&plain, usize::MAX);
+    let plan = adopted.plan(&plain, LocalEdits::Revert);
+    assert!(plan.steps.is_empty() && plan.warnings[0].starts_with("VM a stays protected"), "{plan:?}");
+}

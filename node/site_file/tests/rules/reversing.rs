@@ -1,0 +1,104 @@
+//! Journals of rollouts, and the plans that reverse them.
+
+use std::collections::BTreeMap;
+
+use holm_api::site::ApplyOptions;
+use holm_model::site::Owned;
+use holm_model::site_journal::{EarlierDisk, Journal};
+use holm_model::{ImageId, NodeId, Revision, TrashId};
+use holm_site_file::reverse::*;
+use holm_site_file::{Live, Site, VmStep, Work, plan, read};
+
+const KEY: &str = "vms/db";
+
+/// A file with one VM, or with none for empty settings.
+fn file(settings: &str) -> Site {
+    let vm = if settings.is_empty() { String::new() } else { format!("{{name: db, disk: 1G, {settings}}}") };
+    read(&format!("version: 1\nname: shop\nvms: [{vm}]\n"), &BTreeMap::new(), &BTreeMap::new()).unwrap()
+}
+
+fn live(id: &str, settings: &str) -> BTreeMap<String, Live> {
+    let records = file(settings).records.into_iter();
+    records
+        .map(|it| (KEY.to_owned(), Live { id: id.to_owned(), record: it.record, is_on: true, foreign: None }))
+        .collect()
+}
+
+fn owned(settings: &str) -> BTreeMap<String, Owned> {
+    plan(&file(settings), &live("1", settings), &BTreeMap::new(), ApplyOptions::default(), true).owned
+}
+
+/// The journal of a rollout with one step, after which the VM is as `seen`.
+fn journal(before: &str, wanted: &str, seen: &str, result: StepResult) -> Journal {
+    let (file, old) = (file(wanted), live("1", before));
+    let plan = plan(&file, &old, &owned(before), ApplyOptions::default(), true);
+    let disk = Some(EarlierDisk { image: ImageId::default(), since: Revision(1) });
+    let entry = open_step(Default::default(), old.get(KEY), disk, &file, &plan, &plan.steps[0]);
+    let mut journal = Journal::default();
+    journal.entries.insert(KEY.to_owned(), close_step(entry, live("1", seen).get(KEY), result));
+    journal
+}
+
+fn present(settings: &str) -> Present {
+    Present { live: live("1", settings), owned: owned(settings), has_trash: true, ..Present::default() }
+}
+
+fn works(reversal: &Reversal) -> Vec<Work> {
+    reversal.steps.iter().map(|it| it.step.work.clone()).collect()
+}
+
+#[test]
+fn later_local_edits_stay_and_an_adopted_vm_is_released() {
+    let after = "image: a, description: new, tags: [new], metadata: {a: new}";
+    let journal = journal("image: a, tags: [old]", after, after, StepResult::Made);
+    let now = present("image: a, description: mine, tags: [new, mine], metadata: {a: new, b: mine}");
+    let reversal = reverse(&journal, &now);
+    let changes = Vec::from_iter(reversal.changes.iter().map(|it| (it.setting.as_deref(), it.to.as_deref())));
+    assert_eq!(changes, [(Some("metadata.a"), None), (Some("tags"), Some("mine, old"))]);
+    assert_eq!(reversal.owned, [(KEY.to_owned(), None)]);
+    let undone = present("image: a, description: mine, tags: [mine, old], metadata: {b: mine}");
+    assert!(reverse(&journal, &undone).steps.is_empty());
+}
+
+#[test]
+fn pruned_or_rebuilt_vm_needs_its_own_disk() {
+    for after in ["", "image: b"] {
+        let (journal, mut now) = (journal("image: a", after, after, StepResult::Unknown), present(after));
+        let blank = reverse(&journal, &now);
+        assert_eq!((blank.refusals(false).len(), blank.refusals(true).len()), (1, 0));
+
+        let trashed = Trashed { item: TrashId::default(), node: NodeId(1) };
+        now.disks.insert(KEY.to_owned(), FormerDisk::Trashed(trashed));
+        let reversal = reverse(&journal, &now);
+        assert_eq!((reversal.refusals(false).len(), reversal.steps[0].trashed), (0, Some(trashed)));
+        assert!(reverse(&journal, &present("image: a")).steps.is_empty());
+    }
+}
+
+#[test]
+fn only_the_rollouts_own_vm_and_protection_are_removed() {
+    let (plain, protected) = ("image: a", "image: a, protected: true");
+    let own = journal("", protected, protected, StepResult::Unknown);
+    let reversal = reverse(&own, &present(protected));
+    assert_eq!(works(&reversal), [VmStep::Protect(false), VmStep::Delete].map(Work::Vm));
+    assert!(reversal.refusals(false).is_empty());
+    assert_eq!(reverse(&own, &Present { has_trash: false, ..present(protected) }).losses.len(), 1);
+    assert!(reverse(&own, &Present { live: live("2", plain), ..present(plain) }).steps.is_empty());
+    assert_eq!(reverse(&journal("", plain, plain, StepResult::Made), &present(protected)).obstacles.len(), 1);
+    for (seen, result) in [(plain, StepResult::Refused), ("image: b", StepResult::Unknown)] {
+        assert!(reverse(&journal("", plain, seen, result), &present(seen)).steps.is_empty());
+    }
+}
+
+#[test]
+fn without_a_journal_only_proven_changes_are_undone() {
+    let derive = |now: &Present| journal_of_file(&file("image: a"), &now.live, &now.owned, &BTreeMap::new());
+    let now = present("image: a, description: new, protected: true");
+    let (journal, warnings) = derive(&now).unwrap();
+    let settings = Vec::from_iter(reverse(&journal, &now).changes.into_iter().filter_map(|it| it.setting));
+    assert_eq!(settings, ["description"]);
+    assert_eq!(warnings, ["VM db keeps its present `protected`, which may be a local edit"]);
+    for after in ["", "image: b", "image: a, priority: 5"] {
+        assert!(derive(&present(after)).unwrap_err().contains("earlier root disk"), "{after}");
+    }
+}

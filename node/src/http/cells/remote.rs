@@ -1,0 +1,129 @@
+//! `/v1/cells/{cell}/api/…`: the API of a cell, for the administrators of its top.
+//!
+//! The cell's leader serves the request under the caller's name. Bodies are streamed, and revisions and idempotency keys are
+//! those of the cell. The top never responds with `not_found` itself, because a client would conclude that its record is gone.
+
+mod rules;
+
+use axum::body::{Body, to_bytes};
+use axum::extract::{Request, State};
+use axum::response::Response;
+use holm_api::{Code, header as holm, remote};
+use holm_model::VmId;
+use holm_model::access::AccessMode;
+use holm_model::cell::Cell;
+use serde_json::Value;
+
+use self::rules::Handling;
+use super::relay::{ANSWER_TIMEOUT, RECORD_MAX, probe};
+use super::resize;
+use crate::app::Shared;
+use crate::http::server::proxy::{readdressed, relay};
+use crate::http::server::session::Session;
+use crate::http::server::{Route, route};
+use crate::ops::{Caller, Failure, READ_TIMEOUT, Result, timestamp};
+use crate::peer::links;
+
+const PATH: &str = "/v1/cells/{cell}/api/{*path}";
+/// For this long, a cell without a connection may only be electing a leader, so clients are asked to try again.
+const BRIEF_ABSENCE_MS: u64 = 60_000;
+
+pub fn routes() -> Vec<Route> {
+    vec![
+        route!(GET, PATH, serve, Administrator, Cluster),
+        route!(POST, PATH, serve, Administrator, Cluster),
+        route!(PUT, PATH, serve, Administrator, Cluster),
+        route!(PATCH, PATH, serve, Administrator, Cluster),
+        route!(DELETE, PATH, serve, Administrator, Cluster),
+    ]
+}
+
+async fn serve(State(app): State<Shared>, request: Request) -> Result<Response> {
+    let uri = request.uri().clone();
+    let (name, path) = remote::split(uri.path()).expect("the route has this form");
+    let handling = rules::handling(request.method(), path, app.raft.trust().mode() == AccessMode::Closed)?;
+    let cell = find(&app, name).await?;
+    probe(&app, &cell).await.map_err(|why| away(&app, &cell, &why))?;
+    let query = uri.query().map(|query| format!("?{query}")).unwrap_or_default();
+    match handling {
+        Handling::Pass => send(&app, &cell, &format!("{path}{query}"), request).await,
+        Handling::Resize(vm) => Box::pin(send_resize(app, cell, vm, &query, request)).await,
+    }
+}
+
+async fn find(app: &Shared, name: &str) -> Result<Cell> {
+    let mut published = app.raft.state();
+    if published.state.cells.find(name).is_none() {
+        // It may have joined a moment ago, through another node.
+        published = app.raft.read(READ_TIMEOUT).await?;
+    }
+    published.state.cells.find(name).cloned().ok_or_else(|| {
+        Failure::new(Code::UnknownReference, format!("this cluster has no cell `{name}`"))
+            .hint("run `holm cell list` on the top to see its cells")
+    })
+}
+
+/// The failure of a request that has changed nothing.
+fn away(app: &Shared, cell: &Cell, why: &str) -> Failure {
+    let failure = match cell.up || app.raft.now().since_ms(cell.up_changed_at) < BRIEF_ABSENCE_MS {
+        true => Failure::new(Code::Unavailable, format!("cell `{}` does not respond: {why}", cell.name)),
+        false => Failure::new(
+            Code::CellUnreachable,
+            format!("cell `{}` has been unreachable since {}", cell.name, timestamp(cell.up_changed_at)),
+        ),
+    };
+    failure.hint("check the site's link and power. A cell connects to its top only while a majority of its voters is up")
+}
+
+/// Has no time limit, because uploads and backup stores can take hours. The wait ends with the client's connection.
+async fn send(app: &Shared, cell: &Cell, target: &str, mut request: Request) -> Result<Response> {
+    let is_read = request.method().is_safe();
+    let ours = hyper::upgrade::on(&mut request);
+    let session = Session::of(&request);
+    let mut request = readdressed(request, target, "cell")?;
+    // The leader may have to forward the request within the cell.
+    request.headers_mut().remove(holm::FORWARDED_BY);
+    let mut response = app.links.send(cell.id, request).await.map_err(|error| match &error {
+        links::Error::Lost(_) if !is_read => outcome_unknown(cell, &error.to_string()),
+        links::Error::Lost(_) | links::Error::Away => away(app, cell, &error.to_string()),
+    })?;
+    let headers = rules::response_headers(&cell.name, response.status(), response.headers());
+    *response.headers_mut() = headers;
+    Ok(relay(app, ours, session, response))
+}
+
+fn outcome_unknown(cell: &Cell, why: &str) -> Failure {
+    Failure::new(Code::OutcomeUnknown, format!("cell `{}`: {why}", cell.name))
+        .hint("the request may have taken effect. Send it again with the same Idempotency-Key")
+}
+
+/// A cell relies on its top to have checked the quota of every resize that arrives over their connection.
+async fn send_resize(app: Shared, cell: Cell, name: &str, query: &str, request: Request) -> Result<Response> {
+    // The cell resolves the name, because the top's copy of it can be out of date.
+    let mut lookup = Request::new(Body::empty());
+    lookup.extensions_mut().insert(Caller::of(request.extensions())?);
+    if let Some(project) = request.headers().get(holm::PROJECT) {
+        lookup.headers_mut().insert(holm::PROJECT, project.clone());
+    }
+    let found = send(&app, &cell, &format!("/v1/vms/{name}"), lookup).await?;
+    if !found.status().is_success() {
+        return Ok(found);
+    }
+    let bytes = to_bytes(found.into_body(), RECORD_MAX).await.ok();
+    let record = bytes.and_then(|bytes| serde_json::from_slice::<Value>(&bytes).ok());
+    let id = record.and_then(|record| record["id"].as_str()?.parse::<VmId>().ok());
+    let id = id.ok_or_else(|| away(&app, &cell, "its response is incomplete"))?;
+    let published = app.raft.read(READ_TIMEOUT).await?;
+    let vm = published.state.cells.vms().get(&id).filter(|vm| vm.cell == Some(cell.id) && vm.reported.0 > 0);
+    let vm = vm.cloned().ok_or_else(|| {
+        let detail =
+            format!("the top cannot check the quota of VM {id} until cell `{}` has reported it", cell.name);
+        Failure::new(Code::Unavailable, detail).hint("try again in a few seconds")
+    })?;
+    let target = format!("/v1/vms/{id}{}{query}", resize::PATH);
+    resize::with_quota(app.clone(), vm, request, move |request| async move {
+        let sent = tokio::time::timeout(ANSWER_TIMEOUT, send(&app, &cell, &target, request)).await;
+        sent.unwrap_or_else(|_| Err(outcome_unknown(&cell, "the request timed out")))
+    })
+    .await
+}

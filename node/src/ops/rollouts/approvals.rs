@@ -1,0 +1,42 @@
+//! Derives the approvals of the rollouts that a cell has missed from their files and options.
+
+use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
+
+use holm_model::rollout::FileName;
+use holm_model::{ClusterId, State, wanted};
+use holm_site_file::{Approval, approvals, still_wanted};
+
+use super::orders::{Orders, Stored};
+use crate::ops::Result;
+use crate::ops::sites::order::unpack;
+
+/// Unpacks each rollout once for all cells.
+#[derive(Default)]
+pub(super) struct Approvals(BTreeMap<u32, Stored>);
+
+impl Approvals {
+    /// The approvals that accompany the order of the rollout with the number `before`.
+    pub(super) fn of_missed(
+        &mut self,
+        state: &State,
+        cell: ClusterId,
+        file: FileName<'_>,
+        before: u32,
+    ) -> Result<Vec<Approval>> {
+        let mut all: Vec<Approval> = Vec::new();
+        for rollout in wanted::missed(state, cell, file, before) {
+            let stored: &Stored = match self.0.entry(rollout.number) {
+                Entry::Occupied(entry) => entry.into_mut(),
+                Entry::Vacant(entry) => entry.insert(unpack(&rollout.order)?),
+            };
+            // A file that cannot be read for this cell has approved nothing in it.
+            let Ok((site, _)) = Orders::new(stored)?.read(cell, &rollout.targets[&cell].name) else {
+                continue;
+            };
+            all = still_wanted(&all, &site);
+            all.extend(approvals(&site, stored.options));
+        }
+        Ok(all)
+    }
+}

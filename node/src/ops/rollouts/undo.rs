@@ -1,0 +1,118 @@
+//! The top's side of an undo: it collects the plans of the cells, and begins only if they have no obstacles.
+
+use futures::StreamExt;
+use holm_api::rollout::{CellPlan, RolloutPlan, UndoRollout};
+use holm_api::site::ApplyOptions;
+use holm_api::{Code, text};
+use holm_model::command::RolloutChange;
+use holm_model::rollout::Rollout;
+use holm_model::rollouts::overtaken_by;
+use holm_model::{ClusterId, State, wanted};
+use holm_wording::Worded;
+
+use super::orders::Stored;
+use super::visits::{AHEAD, ticket};
+use super::{PLANS_AT_ONCE, ask_for_plan, cell_plan, change, find, named_cells, read_as_administrator};
+use crate::app::App;
+use crate::cells::client::{CellClient, RequestError};
+use crate::cells::exchange::{UNDO_PLAN, UndoQuery};
+use crate::ops::sites::order::unpack;
+use crate::ops::{Accepted, Failure, Intent, Result, run_blocking};
+
+pub async fn plan(app: &App, intent: &Intent, name: &str, body: UndoRollout) -> Result<RolloutPlan> {
+    crate::audit::notes::dry_run();
+    let state = read_as_administrator(app, intent).await?;
+    let rollout = find(&state, name)?;
+    if let Some(later) = overtaken_by(&state, rollout) {
+        return Err(Failure::new(
+            Code::WrongState,
+            holm_model::codes::rollout_overtaken(&rollout.number, &later).worded(),
+        ));
+    }
+    ask_cells(app, &state, rollout, body).await
+}
+
+pub async fn start(app: &App, intent: &Intent, name: &str, body: UndoRollout) -> Result<Accepted> {
+    let state = read_as_administrator(app, intent).await?;
+    let rollout = find(&state, name)?;
+    // Apply refuses the other cases, or repeats its reply to an earlier attempt of this request.
+    if !body.ignore_plan && !rollout.is_undo && overtaken_by(&state, rollout).is_none() {
+        refuse_obstacles(&ask_cells(app, &state, rollout, body).await?)?;
+    }
+    let undo = RolloutChange::Undo { is_urgent: body.now, accepts_data_loss: body.accept_data_loss };
+    change(app, intent, &rollout.number.to_string(), undo).await
+}
+
+/// The request for one cell's plan. None if there is nothing to undo in the cell.
+pub fn query(state: &State, rollout: &Rollout, cell: ClusterId, body: &UndoRollout) -> Option<UndoQuery> {
+    let is_undone = rollout.is_undo && rollout.leaves_out(rollout.targets.get(&cell)?);
+    Some(UndoQuery {
+        ticket: ticket(state, cell, rollout).filter(|_| !is_undone)?,
+        site: rollout.site.clone(),
+        accepts_data_loss: body.accept_data_loss || rollout.accepts_data_loss,
+    })
+}
+
+pub fn refuse_obstacles(plan: &RolloutPlan) -> Result<()> {
+    let blocked: Vec<_> =
+        plan.cells.iter().filter_map(|it| Some((&it.cell, it.obstacles().into_iter().next()?))).collect();
+    let Some((cell, obstacle)) = blocked.first() else { return Ok(()) };
+    let count = text::count(blocked.len(), "cell");
+    let detail = format!("the undo was not started, because {count} would fail. In cell {cell}, {obstacle}");
+    Err(Failure::new(Code::WrongState, detail)
+        .hint("--dry-run shows all obstacles. To undo the rollout in the other cells, add --ignore-plan"))
+}
+
+/// A cell of 0.4.0 takes no disks from the trash, and recognizes a rollout only by its number.
+pub(super) fn risk_in_old_cell(state: &State, rollout: &Rollout, options: ApplyOptions) -> Option<String> {
+    let risk = if options.prune || options.allow_replace {
+        "would give deleted VMs blank disks"
+    } else if rollout.identity.map_or(state.generation(), |it| it.began.generation) > 1 {
+        "could also undo a rollout that the restored top has lost"
+    } else {
+        return None;
+    };
+    Some(format!(
+        "the cell runs Holm 0.4.0, which {risk}. Roll out the earlier file, or run `holm rollout undo {} --accept-data-loss`",
+        rollout.number
+    ))
+}
+
+async fn ask_cells(app: &App, state: &State, rollout: &Rollout, body: UndoRollout) -> Result<RolloutPlan> {
+    let order = rollout.order.clone();
+    let options = run_blocking(move || unpack::<Stored>(&order)).await??.options;
+    let (mut asked, mut cells) = (Vec::new(), Vec::new());
+    for (&id, target) in &rollout.targets {
+        let Some(cell) = state.cells.cells.get(&id) else { continue };
+        let (name, wave, is_up) = (cell.name.clone(), target.wave, cell.up);
+        if wanted::is_ahead_of(state, id, rollout) {
+            cells.push(CellPlan { cell: name, wave, problem: Some(AHEAD.to_owned()), ..CellPlan::default() });
+            continue;
+        }
+        let Some(query) = query(state, rollout, id, &body) else { continue };
+        let risk = risk_in_old_cell(state, rollout, options).filter(|_| !query.accepts_data_loss);
+        let (client, project) = (CellClient::new(app, id), rollout.project.clone());
+        asked.push(async move {
+            match ask_for_plan(&client, is_up, &project, UNDO_PLAN, &query).await {
+                Err(RequestError::Refused(problem)) if problem.code == Code::NoSuchRoute => {
+                    let is_away = risk.is_none();
+                    let problem = risk.unwrap_or_else(|| "the cell runs Holm 0.4.0, which cannot plan an undo. It rebuilds changed VMs from their earlier images".to_owned());
+                    CellPlan { cell: name, wave, plan: None, is_away, problem: Some(problem) }
+                }
+                planned => cell_plan(name, wave, planned),
+            }
+        });
+    }
+    let planned: Vec<CellPlan> = futures::stream::iter(asked).buffer_unordered(PLANS_AT_ONCE).collect().await;
+    cells.extend(planned);
+    let copies = state.fleet.rollouts.values().filter(|it| it.copy_of == Some(rollout.number) && !it.is_undo);
+    let warnings = copies.map(|copy| {
+        let names: Vec<&str> = copy.targets.values().map(|it| it.name.as_str()).collect();
+        format!(
+            "{} has followed this rollout, and keeps the file until you run `holm rollout undo {}`",
+            named_cells(&names),
+            copy.number
+        )
+    });
+    Ok(RolloutPlan::new(rollout.site.clone(), cells, warnings.collect()))
+}

@@ -1,0 +1,188 @@
+//! The decisions of a top during one visit to a cell, in the order of their use. `crate::background::rollouts` does the I/O.
+
+use holm_api::Code;
+use holm_api::site::{ApplyOptions, ApplySite};
+use holm_model::cell::AsOf;
+use holm_model::command::{FleetChange, NewRollout, RolloutChange};
+use holm_model::limits::clip;
+use holm_model::rollout::{
+    KEPT_MAX, PresentFile, PresentState, Proof, Rollout, RolloutState, WANTED_VERSION,
+};
+use holm_model::rollouts::wants_proof;
+use holm_model::site::{NOTES_MAX, Progress, Stage, Ticket};
+use holm_model::{ClusterId, State, Timestamp, wanted};
+use uuid::Uuid;
+
+use super::approvals::Approvals;
+use super::orders::{Orders, Stored};
+use super::{undo, variables};
+use crate::cells::exchange::{Evidence, Expected, SiteCall, SiteOrder, SiteReply, SiteStates};
+use crate::ops::sites::order::{pack, unpack};
+use crate::ops::{Failure, Project, Result};
+
+pub(super) const AHEAD: &str =
+    "the cell has had a later order, which the top has lost. Start a new rollout of the file";
+/// Most text about local edits in one entry of the log. Beyond it, the edits are only counted.
+const EDITS_BYTES_MAX: usize = 64 << 10;
+
+pub enum Next {
+    Call(Box<SiteCall>),
+    Record(Box<FleetChange>),
+    Wait,
+}
+
+/// The command that stores the cell's report. None if the report has nothing new.
+pub fn observation(state: &State, cell: ClusterId, states: &SiteStates) -> Option<FleetChange> {
+    let top = state.cluster.as_ref().filter(|_| state.version() >= WANTED_VERSION)?.id;
+    let now = AsOf { generation: state.generation(), revision: state.revision };
+    let (mut files, mut bytes) = (Vec::new(), 0);
+    for site in &states.sites {
+        let Some(ticket) = site.ticket.filter(|it| it.top == top) else { continue };
+        let mut local_edits = Vec::new();
+        if site.is_applied_locally {
+            local_edits.push("the file was applied in the cell itself".to_owned());
+        }
+        let listed = if bytes < EDITS_BYTES_MAX { site.local_edits.len().min(NOTES_MAX - 2) } else { 0 };
+        local_edits.extend(site.local_edits[..listed].iter().map(|it| clip(it)));
+        if site.local_edit_count > listed {
+            local_edits.push(format!("{} more", site.local_edit_count - listed));
+        }
+        bytes += local_edits.iter().map(String::len).sum::<usize>();
+        let known = wanted::present(state, cell, (site.project.as_str(), site.site.as_str()));
+        files.push(PresentFile {
+            project: site.project.clone(),
+            site: site.site.clone(),
+            ticket,
+            since: known.filter(|it| it.ticket.is_same(ticket)).map_or(now, |it| it.since),
+            has_succeeded: site.progress.stage == Stage::Succeeded,
+            is_interrupted: site.is_interrupted,
+            local_edits,
+        });
+    }
+    let observation = PresentState { as_of: states.as_of, began: states.began, files };
+    let is_new = match state.fleet.observations.get(&cell) {
+        Some(old) => old.files != observation.files || observation.is_restored_since(old),
+        None => !observation.files.is_empty(),
+    };
+    is_new.then_some(FleetChange::Observe { cell, observation })
+}
+
+/// None until the cell's wave is released.
+pub fn ticket(state: &State, cell: ClusterId, rollout: &Rollout) -> Option<Ticket> {
+    let (top, issued) = (state.cluster.as_ref()?.id, rollout.targets.get(&cell)?.issued?);
+    Some(Ticket { top, rollout: rollout.number, issued, id: rollout.id() })
+}
+
+/// The step for one of the rollouts that are due. `state` must include the observation of `states`, which a cell of 0.4.0 lacks.
+pub fn next(
+    state: &State,
+    cell: ClusterId,
+    rollout: &Rollout,
+    states: Option<&SiteStates>,
+    now: Timestamp,
+) -> Next {
+    let Some(ticket) = ticket(state, cell, rollout) else { return Next::Wait };
+    if wanted::is_ahead_of(state, cell, rollout) {
+        return match rollout.is_held() {
+            true => Next::Wait,
+            false => Next::Record(Box::new(failure(cell, ticket, AHEAD.to_owned()))),
+        };
+    }
+    // A top that cannot store observations does not know whether the cell is ahead.
+    let expected = states.filter(|_| state.version() >= WANTED_VERSION).map_or(Expected::Unknown, |states| {
+        let site = states.sites.iter().find(|it| it.project == rollout.project && it.site == rollout.site);
+        Expected::of(site.and_then(|it| it.ticket))
+    });
+    Next::Call(Box::new(SiteCall {
+        ticket,
+        site: rollout.site.clone(),
+        is_held: rollout.is_held(),
+        is_undo: rollout.is_undo,
+        is_replaced: rollout.state == RolloutState::Replaced,
+        order: None,
+        expected,
+        is_soaking: rollout.targets[&cell].progress.stage == Stage::Succeeded,
+        wants_evidence: wants_proof(rollout, &rollout.targets[&cell], now),
+    }))
+}
+
+/// The order for a cell that has requested it. `is_old_cell` is true if the cell runs 0.4.0.
+pub fn order(state: &State, cell: ClusterId, rollout: &Rollout, is_old_cell: bool) -> Result<SiteOrder> {
+    let stored: Stored = unpack(&rollout.order)?;
+    if !rollout.is_undo {
+        let project = Project::default().of_record(&rollout.project);
+        let (_, order) = Orders::new(&stored)?.of(state, &project, cell, &rollout.targets[&cell].name)?;
+        let approvals = Approvals::default().of_missed(state, cell, rollout.file(), rollout.number)?;
+        return Ok(SiteOrder { approvals, ..order });
+    }
+    if let Some(risk) = undo::risk_in_old_cell(state, rollout, stored.options)
+        .filter(|_| is_old_cell && !rollout.accepts_data_loss)
+    {
+        return Err(Failure::new(Code::WrongState, risk));
+    }
+    Ok(SiteOrder {
+        request: ApplySite { options: stored.options, ..ApplySite::default() },
+        window: stored.window_of(cell)?.filter(|_| !rollout.is_urgent),
+        accepts_data_loss: rollout.accepts_data_loss,
+        ..SiteOrder::default()
+    })
+}
+
+pub fn failure(cell: ClusterId, ticket: Ticket, message: String) -> FleetChange {
+    report(cell, ticket, Progress::new(Stage::Failed, message))
+}
+
+fn report(cell: ClusterId, ticket: Ticket, progress: Progress) -> FleetChange {
+    FleetChange::Rollout {
+        number: ticket.rollout,
+        change: RolloutChange::Report { cell, issued: ticket.issued, progress },
+    }
+}
+
+/// The commands that store a reply. `rollout` is the record from which the call was made.
+pub fn changes(cell: ClusterId, rollout: &Rollout, call: &SiteCall, reply: SiteReply) -> Vec<FleetChange> {
+    let (target, mut changes) = (&rollout.targets[&cell], Vec::new());
+    if reply.is_conflict {
+        return changes;
+    }
+    let is_checked = call.wants_evidence && reply.progress.stage == Stage::Succeeded;
+    if reply.progress != target.progress {
+        changes.push(report(cell, call.ticket, reply.progress));
+    }
+    let proof = match reply.evidence {
+        Some(Evidence::Proved | Evidence::Unneeded) => Proof::Given,
+        Some(Evidence::Nothing(why)) => Proof::Missing(clip(&why)),
+        Some(Evidence::Pending(why)) => Proof::Pending(clip(&why)),
+        None => Proof::Unsupported,
+    };
+    if let Some(soak_since) =
+        rollout.soak_since.filter(|_| is_checked && target.proof.as_ref() != Some(&proof))
+    {
+        changes.push(FleetChange::Rollout {
+            number: rollout.number,
+            change: RolloutChange::Prove { cell, soak_since, proof },
+        });
+    }
+    changes
+}
+
+/// Starts a rollout for a cell that follows a file. No plan has shown this cell, so the copy cannot replace or delete a disk.
+pub fn copy_to_follow(state: &State, cell: ClusterId, id: Uuid) -> Result<Option<FleetChange>> {
+    let Some(original) = wanted::to_follow(state, cell).pop() else { return Ok(None) };
+    if state.fleet.rollouts.len() >= KEPT_MAX {
+        return Err(
+            holm_model::Reason::Limit { message: holm_model::codes::too_many_rollouts(&KEPT_MAX) }.into()
+        );
+    }
+    let mut stored: Stored = unpack(&original.order)?;
+    stored.options =
+        ApplyOptions { allow_rebuild: false, allow_replace: false, prune: false, ..stored.options };
+    stored.variables.retain(|id, _| *id == cell);
+    if stored.is_inherited || stored.variables.is_empty() {
+        stored.variables =
+            variables::of_cells(state, &original.project, std::slice::from_ref(&original.site), &[cell])?;
+        stored.is_inherited = true;
+    }
+    let new = NewRollout::new(original.site.clone(), pack(&stored)?, vec![vec![cell]], 0);
+    Ok(Some(FleetChange::StartRollout(NewRollout { id: Some(id), copy_of: Some(original.number), ..new })))
+}

@@ -1,0 +1,240 @@
+//! Flavors, server groups, policies, alert targets and backup repositories in site files.
+
+mod policies;
+mod repositories;
+mod targets;
+
+use std::collections::BTreeMap;
+
+use holm_api::{Code, CreateAlertTarget, CreateFlavor, CreateServerGroup, PatchFlavor, PatchServerGroup};
+use holm_model::State;
+use holm_model::access::AccessRole;
+use holm_model::flavor::Size;
+use holm_site_file::{Config, ConfigKind, ConfigStep, Live, Record, Site};
+use serde::de::DeserializeOwned;
+use serde_json::{Value, json};
+
+pub use self::policies::drop_defaults;
+pub use self::repositories::passphrase_warnings;
+use crate::app::App;
+use crate::ops::{Caller, Failure, Intent, Project, Result, alerts, flavors, groups};
+
+/// From this cluster version, every possible leader can read these sections.
+pub const VERSION: u32 = 8;
+
+/// Checks the role and the cluster version for the sections that the file has, or has had at its last application.
+///
+/// A comparison needs the role too, because it reveals whether a guess of a secret is right.
+pub fn check_access(state: &State, caller: &Caller, project: &str, site: &Site) -> Result<()> {
+    for declared in &site.records {
+        let Record::Config(config) = &declared.record else { continue };
+        let subject = format!("line {}: the key `{}`", declared.line, config.kind.section());
+        if config.kind.is_cluster_wide() {
+            caller.require(AccessRole::Administrator, &subject)?;
+        }
+        if state.version() < VERSION {
+            let detail = format!(
+                "{subject} needs cluster version {VERSION}, but the cluster has version {}",
+                state.version()
+            );
+            return Err(Failure::new(Code::WrongState, detail)
+                .hint("install this release on all its nodes, and run `holm cluster upgrade`"));
+        }
+    }
+    let names = [&site.name].into_iter().chain(&site.renamed_from);
+    let owned = names.filter_map(|name| state.fleet.site(project, name)).flat_map(|it| it.owned.keys());
+    let mut kinds = owned.filter_map(|key| ConfigKind::of_section(key.split_once('/')?.0));
+    let Some(kind) = kinds.find(|kind| kind.is_cluster_wide()) else { return Ok(()) };
+    caller.require(
+        AccessRole::Administrator,
+        &format!("site file `{}`, which has set `{}`,", site.name, kind.section()),
+    )
+}
+
+/// The records of the cluster, with their secrets.
+pub fn records(state: &State, project: &Project) -> Vec<Live> {
+    let live =
+        |id: String, config: Config| Live { id, record: Record::Config(config), is_on: false, foreign: None };
+    let mut records = Vec::new();
+    for it in state.groups.values().filter(|it| it.project == project.name()) {
+        let values =
+            json!({"name": it.name, "policy": it.policy, "max_server_per_host": it.max_server_per_host});
+        records.push(live(it.id.to_string(), Config::new(ConfigKind::ServerGroup, values)));
+    }
+    if project.is_only() {
+        return records;
+    }
+    for it in state.flavors.values() {
+        let values = json!({
+            "name": it.name,
+            "vcpus": it.size.vcpus,
+            "memory_mib": it.size.memory_mib,
+            "disk_gib": it.size.disk_gib,
+            "extra_specs": it.extra_specs,
+        });
+        let is_copy = state.top.as_ref().is_some_and(|top| top.common.flavors.contains(&it.name));
+        let foreign = is_copy.then(|| "the top copies it to its cells. Change it there".to_owned());
+        records.push(Live { foreign, ..live(it.id.to_string(), Config::new(ConfigKind::Flavor, values)) });
+    }
+    records.extend(policies::shown(state).map(|it| live(it.name().to_owned(), it)));
+    records.extend(
+        state
+            .alerts
+            .targets
+            .values()
+            .map(|it| live(it.created.to_string(), targets::shown(&it.name, &it.channel))),
+    );
+    records
+        .extend(state.vault.repositories.values().map(|it| live(it.id.to_string(), repositories::shown(it))));
+    records
+}
+
+/// Spells the values as [`records`] does. Omitted secrets of an existing record get their present values.
+pub fn canonical(state: &State, project: &str, it: &mut Config) -> Result<()> {
+    match it.kind {
+        ConfigKind::Flavor => typed::<CreateFlavor>(it).map(drop),
+        ConfigKind::ServerGroup => typed::<CreateServerGroup>(it).map(drop),
+        ConfigKind::Policy | ConfigKind::Scheduler | ConfigKind::AlertPolicy => {
+            policies::canonical(state, project, it)
+        }
+        ConfigKind::AlertTarget => targets::canonical(state, it),
+        ConfigKind::Repository => repositories::canonical(state, it),
+    }
+}
+
+/// The sizes of the valid flavors that the file declares.
+pub fn flavor_sizes(site: &Site) -> BTreeMap<String, Size> {
+    let flavors = site.records.iter().filter_map(|it| match &it.record {
+        Record::Config(config) if config.kind == ConfigKind::Flavor => typed::<CreateFlavor>(config).ok(),
+        _ => None,
+    });
+    flavors
+        .map(|it| (it.name, Size { vcpus: it.vcpus, memory_mib: it.memory_mib, disk_gib: it.disk_gib }))
+        .collect()
+}
+
+/// Returns the warnings. `state` is the one before the step.
+pub async fn make(app: &App, intent: &Intent, state: &State, step: &ConfigStep) -> Result<Vec<String>> {
+    match step {
+        ConfigStep::Put(it) => Box::pin(put(app, intent, state, it)).await,
+        ConfigStep::Remove(it) => Box::pin(remove(app, intent, it)).await.map(|()| Vec::new()),
+    }
+}
+
+async fn put(app: &App, intent: &Intent, state: &State, it: &Config) -> Result<Vec<String>> {
+    match it.kind {
+        ConfigKind::Flavor => return put_flavor(app, intent, state, it).await,
+        ConfigKind::Repository => return Box::pin(repositories::put(app, intent, state, it)).await,
+        ConfigKind::ServerGroup => put_group(app, intent, state, it).await?,
+        ConfigKind::Policy | ConfigKind::Scheduler | ConfigKind::AlertPolicy => {
+            policies::put(app, intent, it).await?
+        }
+        ConfigKind::AlertTarget => {
+            let body: CreateAlertTarget = typed(it)?;
+            alerts::create_target(app, intent, &CreateAlertTarget { replace: true, ..body }).await?;
+        }
+    }
+    Ok(Vec::new())
+}
+
+async fn remove(app: &App, intent: &Intent, it: &Config) -> Result<()> {
+    match it.kind {
+        ConfigKind::Flavor => flavors::delete(app, intent, it.name()).await.map(drop),
+        ConfigKind::ServerGroup => groups::delete(app, intent, it.name()).await.map(drop),
+        ConfigKind::AlertTarget => alerts::delete_target(app, intent, it.name()).await.map(drop),
+        ConfigKind::Policy | ConfigKind::Scheduler | ConfigKind::AlertPolicy => {
+            policies::put(app, intent, &Config::new(it.kind, json!({}))).await
+        }
+        ConfigKind::Repository => {
+            Err(Failure::new(Code::WrongState, "a site file never deletes a repository"))
+        }
+    }
+}
+
+async fn put_flavor(app: &App, intent: &Intent, state: &State, it: &Config) -> Result<Vec<String>> {
+    let body: CreateFlavor = typed(it)?;
+    let Some(present) = state.find_flavor(&body.name) else {
+        return flavors::create(app, intent, &body).await.map(|_| flavors::warnings(&body));
+    };
+    if present.extra_specs != body.extra_specs {
+        let keys = present.extra_specs.keys().chain(body.extra_specs.keys());
+        let extra_specs = keys.map(|key| (key.clone(), body.extra_specs.get(key).cloned())).collect();
+        flavors::update(app, intent, &body.name, &PatchFlavor { extra_specs }).await?;
+    }
+    Ok(Vec::new())
+}
+
+async fn put_group(app: &App, intent: &Intent, state: &State, it: &Config) -> Result<()> {
+    let body: CreateServerGroup = typed(it)?;
+    let Some(present) = state.find_group(intent.project.name(), &body.name) else {
+        return groups::create(app, intent, &body).await.map(drop);
+    };
+    // A patch cannot remove the limit, so it sets the default.
+    let max_server_per_host = body.max_server_per_host.or(present.max_server_per_host.and(Some(1)));
+    groups::update(app, intent, &body.name, &PatchServerGroup { name: None, max_server_per_host })
+        .await
+        .map(drop)
+}
+
+/// The reader has checked the types, so an error is about the range of a number and quotes no secret.
+fn typed<T: DeserializeOwned>(it: &Config) -> Result<T> {
+    serde_json::from_value(Value::Object(it.values.clone()))
+        .map_err(|error| Failure::new(Code::InvalidField, error.to_string()))
+}
+
+/// Gives `it` those `secrets` of the existing record that it omits.
+fn inherit(it: &mut Config, present: &Config, secrets: &[&str]) {
+    for (name, value) in present.values.iter().filter(|(name, _)| secrets.contains(&name.as_str())) {
+        it.values.entry(name.as_str()).or_insert_with(|| value.clone());
+    }
+}
+
+fn revealed(secret: &holm_model::secret::Secret) -> String {
+    String::from_utf8_lossy(secret.reveal()).into_owned()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn file(text: &str) -> Site {
+        holm_site_file::read(&format!("version: 1\nname: shop\n{text}"), &BTreeMap::new(), &BTreeMap::new())
+            .unwrap()
+    }
+
+    #[test]
+    fn sections_need_their_role_and_cluster_version() {
+        let operator = Caller { role: AccessRole::Operator, ..Caller::root() };
+        let refusal = |caller: &Caller, text: &str| {
+            check_access(&State::default(), caller, "default", &file(text)).err().map(|it| it.code)
+        };
+        for text in [
+            "flavors: [{name: small, vcpus: 1, memory: 1G}]",
+            "policy: {}",
+            "scheduler: {}",
+            "alert_policy: {}",
+            "alert_targets: [ops]",
+            "backup_repositories: [{name: nas, location: /mnt/nas}]",
+        ] {
+            assert_eq!(refusal(&operator, text), Some(Code::Forbidden), "{text}");
+            assert_eq!(refusal(&Caller::root(), text), Some(Code::WrongState), "{text}");
+        }
+        assert_eq!(
+            refusal(&operator, "server_groups: [{name: a, policy: affinity}]"),
+            Some(Code::WrongState)
+        );
+        assert_eq!(refusal(&operator, "images: [debian]"), None);
+    }
+
+    #[test]
+    fn defaults_in_any_spelling_equal_omitted_keys() {
+        let site = file(
+            "policy: {autostart_wait: 1m}\nscheduler: {weighers: {Ram: 1.0}}\nalert_policy: {delay: 15}",
+        );
+        for declared in site.records {
+            let Record::Config(mut config) = declared.record else { panic!() };
+            canonical(&State::default(), "default", &mut config).unwrap();
+            assert!(config.values.is_empty(), "{:?}", config.values);
+        }
+    }
+}

@@ -1,0 +1,214 @@
+//! Decides whether a cell's success is evidence for the later waves: the changed VMs must still exist, run and be ready.
+//!
+//! An error of these functions is the message with which the cell fails.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use holm_model::shutdown::ShutdownPhase;
+use holm_model::site::{Assignment, Baseline, Readiness, Site, Undo, Watched};
+use holm_model::vm::{TaskState, Vm, VmStatus, WantPower};
+use holm_model::{State, VmId};
+use holm_site_file::{Record, Step, VmStep, Work};
+use holm_wording::Worded;
+
+use crate::cells::exchange::Evidence;
+
+/// Whether the step changes a VM in a way that only a running guest can prove.
+pub fn affects_guest(step: &Step) -> bool {
+    match &step.work {
+        Work::Vm(VmStep::Protect(_) | VmStep::Delete | VmStep::SetSnapshotSchedule(_)) => false,
+        Work::Vm(VmStep::Patch(patch)) => patch.copies.is_some(),
+        work => matches!(work, Work::Vm(_)),
+    }
+}
+
+/// The cause that keeps a VM off for now, although it is meant to run.
+pub fn held_off_by(state: &State, vm: &Vm) -> Option<&'static str> {
+    let shutdown = state.shutdown.as_deref().filter(|it| it.phase != ShutdownPhase::Ended);
+    if shutdown.is_some_and(|it| {
+        it.stopped.contains_key(&vm.id) || it.holds_guests() && vm.power.want == WantPower::On
+    }) {
+        return Some("the shutdown of the cluster");
+    }
+    vm.recovery.stopped_for.map(|_| "the drain of its node")
+}
+
+pub fn is_meant_to_run(state: &State, vm: &Vm) -> bool {
+    vm.power.want == WantPower::On || state.starts_again(vm) || held_off_by(state, vm).is_some()
+}
+
+/// The assignment, if the present application records its changed VMs.
+fn watching(site: &Site) -> Option<&Assignment> {
+    site.assignment.as_ref().filter(|it| site.application.is_from_top && matches!(it.undo, Undo::Journal(_)))
+}
+
+/// The VMs to watch before `steps` are made. They include those that an earlier application has left unverified.
+pub fn before_changes(
+    state: &State,
+    site: &Site,
+    file: &holm_site_file::Site,
+    steps: &[Step],
+) -> Vec<(String, Watched)> {
+    let Some(own) = watching(site) else { return Vec::new() };
+    let changing: BTreeSet<&str> = steps.iter().filter(|it| affects_guest(it)).map(Step::name).collect();
+    let created: BTreeMap<&str, bool> = steps
+        .iter()
+        .filter_map(|step| match &step.work {
+            Work::Vm(VmStep::Create(vm)) => Some((step.name(), !vm.off)),
+            _ => None,
+        })
+        .collect();
+    let mut watched = Vec::new();
+    for declared in &file.records {
+        let Record::Vm(wanted) = &declared.record else { continue };
+        let name = wanted.request.name.as_str();
+        if (changing.contains(name) || site.unverified.contains(name)) && !own.watched.contains_key(name) {
+            let is_on = state.find_vm(&site.project, name).is_some_and(|vm| is_meant_to_run(state, vm));
+            let is_on = created.get(name).copied().unwrap_or(is_on);
+            watched.push((
+                name.to_owned(),
+                Watched { is_on, readiness: wanted.readiness.clone(), baseline: None },
+            ));
+        }
+    }
+    watched
+}
+
+/// The watched VMs with their baselines, to record just before the success.
+pub fn after_changes(state: &State, site: &Site) -> Vec<(String, Watched)> {
+    let with_baseline = |(name, watched): (&String, &Watched)| {
+        let vm = state.find_vm(&site.project, name)?;
+        let baseline = Some(Baseline { vm: vm.id, run: vm.power.run, restarts: vm.recovery.restarts });
+        Some((name.clone(), Watched { baseline, ..watched.clone() }))
+    };
+    watching(site).into_iter().flat_map(|own| own.watched.iter()).filter_map(with_baseline).collect()
+}
+
+/// Whether a VM that is off now was running during the application, so that its readiness check must not be skipped.
+pub fn has_run(site: &Site, vm: &Vm) -> bool {
+    watching(site).and_then(|own| own.watched.get(&vm.name)).is_some_and(|it| it.is_on)
+        || vm.fault.as_ref().is_some_and(|fault| fault.at >= site.application.requested_at)
+}
+
+/// Checks that no VM of the file, changed or not, has failed since the application ended.
+pub fn check_faults(state: &State, site: &Site) -> Result<(), String> {
+    for vm in owned_vms(state, site).into_iter().flatten().filter(|vm| vm.status == VmStatus::Error) {
+        if let Some(why) = new_fault(site, vm) {
+            return Err(format!("VM {} failed after the change: {why}", vm.name));
+        }
+    }
+    Ok(())
+}
+
+/// The evidence of a successful assignment, apart from the readiness checks. None if it is unknown.
+pub fn of(state: &State, site: &Site, own: &Assignment) -> Result<Option<Evidence>, String> {
+    let nothing = |why: &str| Ok(Some(Evidence::Nothing(why.to_owned())));
+    let journal = match &own.undo {
+        Undo::Journal(journal) => journal,
+        Undo::Overtaken => return nothing("the file was applied in the cell itself after the rollout"),
+        Undo::File(_) | Undo::Unneeded => return without_watched_vms(state, site),
+    };
+    if own.watched.is_empty() {
+        // This is the canary of a failed rollout, if the same file is rolled out again.
+        let vms = owned_vms(state, site);
+        let is_idle = !vms.is_empty() && !vms.iter().flatten().any(|vm| is_meant_to_run(state, vm));
+        return match journal.entries.is_empty() && is_idle {
+            true => nothing("the cell needed no change, and no VM of the file runs"),
+            false => Ok(Some(Evidence::Unneeded)),
+        };
+    }
+    let (mut pending, mut has_proof) = (None, false);
+    for (name, watched) in &own.watched {
+        match watched_vm(state, watched) {
+            None if watched.is_on => return Err(format!("VM {name} was deleted after the change")),
+            Some(vm) if watched.is_on || is_meant_to_run(state, vm) => {
+                pending = pending.or(check_running(state, site, watched, vm)?);
+                has_proof = true;
+            }
+            _ => {}
+        }
+    }
+    match has_proof {
+        true => Ok(Some(pending.map_or(Evidence::Proved, Evidence::Pending))),
+        false => nothing("all changed VMs are off"),
+    }
+}
+
+/// The readiness checks that must pass before [`Evidence::Proved`] is sent.
+pub fn probes<'a>(state: &'a State, site: &'a Site) -> Vec<(&'a Vm, &'a Readiness, Baseline)> {
+    let watched = watching(site).into_iter().flat_map(|own| own.watched.values());
+    watched
+        .filter_map(|it| {
+            let vm = watched_vm(state, it).filter(|vm| is_meant_to_run(state, vm))?;
+            Some((vm, it.readiness.as_ref()?, it.baseline?))
+        })
+        .collect()
+}
+
+/// Returns a reason to wait, if the VM is expected to run again by itself.
+fn check_running(state: &State, site: &Site, watched: &Watched, vm: &Vm) -> Result<Option<String>, String> {
+    let name = &vm.name;
+    // The count begins again with each window of the restart policy.
+    let has_restarted = watched.baseline.is_some_and(|then| {
+        vm.power.run != then.run
+            && (vm.recovery.restarts != then.restarts
+                || vm.recovery.restarts_since > site.application.ended_at)
+    });
+    if has_restarted || vm.task_state == Some(TaskState::Restarting) {
+        return Err(format!(
+            "VM {name} crashed or powered itself off after the change. Check `holm vm log {name}`"
+        ));
+    }
+    if !is_meant_to_run(state, vm) {
+        return Err(no_longer_runs(site, vm));
+    }
+    let is_node_up = vm.claim.as_ref().and_then(|it| state.nodes.get(&it.node)).is_some_and(|it| it.up);
+    Ok(match (held_off_by(state, vm), vm.task_state) {
+        (Some(cause), _) => Some(format!("VM {name} is off for {cause}")),
+        _ if !is_node_up => Some(format!("VM {name} has no node that is up")),
+        (_, Some(task)) => Some(format!("VM {name} is {task}")),
+        _ => (vm.status != VmStatus::Active).then(|| format!("VM {name} is {}", vm.status)),
+    })
+}
+
+/// A rollout that began before cluster version 8 has no list of its changed VMs, so every VM of the file counts.
+fn without_watched_vms(state: &State, site: &Site) -> Result<Option<Evidence>, String> {
+    let mut doubt = None;
+    for vm in owned_vms(state, site) {
+        match vm {
+            None => doubt = Some("a VM of the file was deleted".to_owned()),
+            Some(vm) if vm.power.want == WantPower::On => {}
+            Some(vm) if new_fault(site, vm).is_some() => return Err(no_longer_runs(site, vm)),
+            Some(vm) if Some(vm.updated_at) > site.application.ended_at => {
+                doubt = Some(format!("VM {} is off", vm.name))
+            }
+            Some(_) => {}
+        }
+    }
+    Ok(doubt.map(Evidence::Nothing))
+}
+
+fn no_longer_runs(site: &Site, vm: &Vm) -> String {
+    let why = new_fault(site, vm).map(|why| format!(": {why}")).unwrap_or_default();
+    format!("VM {} has stopped after the change{why}", vm.name)
+}
+
+fn new_fault(site: &Site, vm: &Vm) -> Option<String> {
+    let since = site.application.ended_at?;
+    vm.fault.as_ref().filter(|fault| fault.at >= since).map(|fault| fault.message.worded())
+}
+
+fn watched_vm<'a>(state: &'a State, watched: &Watched) -> Option<&'a Vm> {
+    existing(state, watched.baseline?.vm)
+}
+
+/// None stands for a VM that was deleted.
+fn owned_vms<'a>(state: &'a State, site: &Site) -> Vec<Option<&'a Vm>> {
+    let owned = site.owned.iter().filter(|(key, _)| key.starts_with("vms/"));
+    let ids = owned.filter_map(|(_, it)| it.id.as_ref()?.parse::<VmId>().ok());
+    ids.map(|id| existing(state, id)).collect()
+}
+
+fn existing(state: &State, id: VmId) -> Option<&Vm> {
+    state.vms.get(&id).filter(|vm| vm.status != VmStatus::Deleting)
+}

@@ -1,0 +1,43 @@
+//! The present state of a cell's site files, for its top.
+
+use holm_model::State;
+use holm_model::cell::AsOf;
+use holm_model::site::{Site, Stage};
+
+use super::decision::assignment;
+use super::live;
+use crate::cells::exchange::{SiteState, SiteStates};
+use crate::ops::Project;
+
+/// Most local edits that are named for one file.
+const EDITS_MAX: usize = 20;
+
+pub fn states(state: &State) -> SiteStates {
+    SiteStates {
+        as_of: AsOf { generation: state.generation(), revision: state.revision },
+        began: state.generations.last().map(|it| it.began).unwrap_or_default(),
+        sites: state.fleet.sites.values().map(|site| of(state, site)).collect(),
+    }
+}
+
+fn of(state: &State, site: &Site) -> SiteState {
+    let (own, application) = (assignment(site), &site.application);
+    let live = live::records(state, &Project::default().of_record(&site.project), &site.name);
+    let edits = holm_site_file::local_edits(&live, &site.owned.clone().into_iter().collect());
+    let has_failed = application.is_from_top && application.progress.stage == Stage::Failed;
+    SiteState {
+        project: site.project.clone(),
+        site: site.name.clone(),
+        ticket: own.map(|it| it.ticket),
+        progress: own.map(|it| it.progress.clone()).unwrap_or_default(),
+        is_applied_locally: !application.is_from_top,
+        // A recovery ends the application at the time of the new generation.
+        is_interrupted: has_failed
+            && state
+                .generations
+                .iter()
+                .any(|it| application.ended_at == Some(it.at) && application.number <= it.kept),
+        local_edit_count: edits.len(),
+        local_edits: edits.into_iter().take(EDITS_MAX).collect(),
+    }
+}

@@ -1,0 +1,13 @@
+//! A cell's side of an undo: the journal of a rollout, and the plan that reverses it. Only `assessment` has I/O.
+
+mod assessment;
+mod journal;
+mod order;
+mod present;
+
+pub use holm_site_file::reverse::StepResult;
+
+pub use self::assessment::{assess, migration, plan, restore_command};
+pub use self::journal::{after_step, before_step};
+pub use self::order::{UndoOrder, order};
+pub use self::present::{awaited, reversal};

@@ -1,0 +1,51 @@
+//! The reports that keep the journal of a running rollout.
+
+use holm_model::State;
+use holm_model::command::SiteReport;
+use holm_model::site::{Site, Undo};
+use holm_model::site_journal::{EarlierDisk, Journal};
+use holm_site_file::reverse::{StepResult, close_step, open_step};
+use holm_site_file::{Plan, Step};
+
+use crate::ops::Project;
+use crate::ops::sites::live;
+
+pub(super) fn journal_of(site: &Site) -> Option<&Journal> {
+    if let Undo::Journal(journal) = &site.assignment.as_ref()?.undo { Some(journal) } else { None }
+}
+
+fn running<'a>(state: &'a State, project: &Project, site: &str) -> Option<&'a Journal> {
+    state.fleet.site(project.name(), site).filter(|it| it.application.is_from_top).and_then(journal_of)
+}
+
+/// `file` is in its canonical form.
+pub fn before_step(
+    state: &State,
+    project: &Project,
+    file: &holm_site_file::Site,
+    plan: &Plan,
+    step: &Step,
+) -> Vec<SiteReport> {
+    let Some(journal) = running(state, project, &file.name) else { return Vec::new() };
+    let vm = step.record.strip_prefix("vms/").and_then(|name| state.find_vm(project.name(), name));
+    let vm = vm.filter(|vm| vm.spec.size.disk_gib > 0 && (vm.root.exists || vm.claim.is_some()));
+    let disk = vm.map(|vm| EarlierDisk { image: vm.spec.image, since: state.revision });
+    let (old, live) = (journal.entries.get(&step.record), live::records(state, project, &file.name));
+    let entry = open_step(old.cloned().unwrap_or_default(), live.get(&step.record), disk, file, plan, step);
+    if old == Some(&entry) {
+        return Vec::new();
+    }
+    vec![SiteReport::Journal { key: step.record.clone(), entry: Box::new(entry) }]
+}
+
+/// Closes the open step, if there is one.
+pub fn after_step(state: &State, project: &Project, site: &str, result: StepResult) -> Vec<SiteReport> {
+    let entries = running(state, project, site).into_iter().flat_map(|journal| journal.entries.iter());
+    entries
+        .filter(|(_, entry)| entry.open.is_some())
+        .map(|(key, entry)| {
+            let entry = close_step(entry.clone(), live::records(state, project, site).get(key), result);
+            SiteReport::Journal { key: key.clone(), entry: Box::new(entry) }
+        })
+        .collect()
+}

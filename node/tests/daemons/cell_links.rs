@@ -1,0 +1,67 @@
+//! Cells stay with a top that is restored at another address, and replace their secrets.
+
+use serde_json::{Value, json};
+
+use crate::backup::save;
+use crate::cells::{join, token, until_cell};
+use crate::closed::close;
+use crate::daemon::Daemon;
+
+async fn until_top(cell: &Daemon, field: &str, expected: Value) {
+    cell.until(field, async |cell| (cell.get("/v1/top").await.json[field] == expected).then_some(())).await;
+}
+
+async fn secret_of_berlin(top: &Daemon) -> holm_model::secret::Digest {
+    let bytes = top.get("/v1/cluster/backup").await.expect(200).bytes;
+    holm_model::snapshot::decode(&bytes).unwrap().cells.find("berlin").unwrap().secret
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn cell_finds_a_restored_top_at_a_standby_address_although_its_secret_is_newer() {
+    let dir = tempfile::tempdir().unwrap();
+    let (mut top, mut cell, spare) = (Daemon::first().await, Daemon::first().await, Daemon::unmade("new"));
+    close(std::slice::from_mut(&mut cell)).await;
+    top.put("/v1/cell-standby", json!({"addresses": [spare.api]})).await.expect(200);
+    join(&cell, &top, "berlin").await;
+    until_top(&cell, "addresses", json!([top.api, spare.api])).await;
+    let ([backup, passphrase], first) = (save(&top, dir.path()).await, secret_of_berlin(&top).await);
+
+    top.kill();
+    cell.post("/v1/access/rotate", json!({})).await.expect(202);
+    cell.kill();
+    let cell = cell.again().await;
+    until_top(&cell, "needs_new_secret", json!(true)).await;
+    let top = top.again().await;
+    until_top(&cell, "needs_new_secret", json!(false)).await;
+    let second = secret_of_berlin(&top).await;
+    assert_ne!(second, first);
+
+    drop(top);
+    let top = spare.restore_here(&backup, &passphrase).await;
+    until_cell(&top, "berlin", true).await;
+    assert_eq!(secret_of_berlin(&top).await, second);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn cells_reconnect_by_address_and_need_a_token_if_they_joined_after_the_backup() {
+    const PATH: &str = "/v1/top/reconnect";
+    let dir = tempfile::tempdir().unwrap();
+    let (top, early, late) = (Daemon::first().await, Daemon::first().await, Daemon::first().await);
+    join(&early, &top, "early").await;
+    let stranger = json!({"address": late.api, "token": token(&late).await});
+    early.post(PATH, stranger).await.expect(409);
+    let [backup, passphrase] = save(&top, dir.path()).await;
+    join(&late, &top, "late").await;
+    let id = top.get("/v1/cells/late").await.json["id"].clone();
+    let spare = Daemon::unmade("new");
+    drop(top);
+
+    let top = spare.restore_here(&backup, &passphrase).await;
+    early.post(PATH, json!({"address": top.api})).await.expect(200);
+    let refusal = late.post(PATH, json!({"address": top.api})).await.expect(409).json;
+    assert!(refusal["hint"].to_string().contains("--token"), "{refusal}");
+    late.post(PATH, json!({"address": top.api, "token": token(&top).await})).await.expect(200);
+    until_cell(&top, "early", true).await;
+    until_cell(&top, "late", true).await;
+    assert_eq!(top.get("/v1/cells/late").await.json["id"], id);
+}

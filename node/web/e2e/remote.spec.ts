@@ -1,0 +1,30 @@
+import { button, command, expectAccessible, goTo, link, row } from './fixtures/page';
+import { expect, test } from './fixtures/test';
+
+test('a cell is managed from the page of its top', async ({ page, newCluster }) => {
+  const [top, cell] = [await newCluster(1), await newCluster(1)];
+  await top.close();
+  await cell.sh(`holm cell join ${await top.sh('holm cell token create')} --name harbour`);
+  await page.goto(await top.proxy());
+  await goTo(page, 'Cells');
+  await link(row(page, 'harbour'), 'harbour').click();
+
+  const banner = page.getByRole('region', { name: 'Managed cell' });
+  await expect(banner).toContainText('You are managing the cell harbour');
+  await expectAccessible(page);
+  await link(page, 'Create VM').click();
+  await expect(command(page)).toContainText('holm --in-cell harbour vm create');
+  await button(page, 'Create VM').click();
+  await link(page, 'Console').click();
+  await expect(page.getByText('connected', { exact: true })).toBeVisible();
+  expect(await cell.items('/v1/vms')).toHaveLength(1);
+  await expect(page).toHaveURL(/\/ui\/in\/harbour\/vms\//);
+
+  await page.reload();
+  await link(banner, 'Back to the top').click();
+  await expect(row(page, 'harbour')).toBeVisible();
+  await expect(banner).toBeHidden();
+
+  await page.goto(new URL('/ui/in/nowhere/', page.url()).href);
+  await expect(page.getByRole('alert')).toContainText('has no cell nowhere');
+});

@@ -1,0 +1,65 @@
+//! On a top, the reports of cells on their present state.
+
+use crate::apply::context::Cx;
+use crate::records::rollout::{PresentFile, PresentState, Rollout, Target};
+use crate::records::site::Stage;
+use crate::rules::wanted::{files, history, issuer, lost_rollout};
+use crate::values::id::ClusterId;
+use crate::values::reply::{Kind, Outcome, Reason};
+
+impl Cx<'_> {
+    pub(super) fn observe_cell(&mut self, cell: ClusterId, new: &PresentState) -> Result<Outcome, Reason> {
+        let (name, now) = (self.known_cell(cell)?, self.as_of_now());
+        let lost: Vec<_> = new.files.iter().map(|it| lost_rollout(self.state, cell, it.file())).collect();
+        let old = self.state.fleet.observations.insert(cell, new.clone());
+        for (present, lost) in new.files.iter().zip(lost) {
+            match (lost, lost_rollout(self.state, cell, present.file())) {
+                (None, Some(_)) => self.event(Kind::Cell, cell, &name, "ahead", present.site.as_str()),
+                (Some(_), None) if issuer(self.state, cell, present).is_some_and(|(_, it)| it.is_open()) => {
+                    self.change_target(present.ticket.rollout, cell, |target| target.lost = lost)
+                }
+                _ => {}
+            }
+        }
+        let is_restored = old.as_ref().is_some_and(|old| new.is_restored_since(old));
+        let (state, mut behind) = (&*self.state, Vec::new());
+        for file in files(state, cell) {
+            // Without a restore, a missing file was forgotten or renamed on purpose.
+            let is_gone = is_restored && old.as_ref().is_some_and(|old| old.file(file).is_some());
+            let present = new.file(file);
+            if (present.is_some() || is_gone) && lost_rollout(state, cell, file).is_none() {
+                let parts = history(state, cell, file)
+                    .filter(|(it, target)| must_repeat(it, target, present, is_restored));
+                behind.extend(parts.map(|(it, _)| it.number));
+            }
+        }
+        if !behind.is_empty() {
+            self.event(Kind::Cell, cell, &name, "behind", "");
+        }
+        for number in behind {
+            self.change_target(number, cell, |target| target.reissue(now));
+        }
+        Ok(Outcome::Cell(cell))
+    }
+
+    fn change_target(&mut self, number: u32, cell: ClusterId, change: impl FnOnce(&mut Target)) {
+        let mut rollout = self.state.fleet.rollouts[&number].clone();
+        change(rollout.targets.get_mut(&cell).expect("the rollout is in the cell's history"));
+        self.put_rollout(rollout);
+    }
+}
+
+/// Whether the cell has lost the work that it did for this rollout.
+fn must_repeat(rollout: &Rollout, target: &Target, present: Option<&PresentFile>, is_restored: bool) -> bool {
+    let has_succeeded = target.progress.stage == Stage::Succeeded;
+    let Some(present) = present else { return has_succeeded && !rollout.is_undo };
+    let (taken, issued) =
+        ((Some(present.ticket.issued), present.ticket.rollout), (target.issued, rollout.number));
+    if taken == issued {
+        has_succeeded && !present.has_succeeded || target.is_open() && present.is_interrupted
+    } else if rollout.is_undo {
+        present.ticket.rollout == rollout.number && is_restored && rollout.leaves_out(target)
+    } else {
+        has_succeeded && (taken < issued || present.ticket.rollout < rollout.number)
+    }
+}

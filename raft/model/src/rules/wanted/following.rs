@@ -1,0 +1,52 @@
+//! Finds the files that a new or relabelled cell is to get.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::{history, lost_rollout, with_variables};
+use crate::records::rollout::{Follow, Rollout, RolloutState};
+use crate::state::replicated::State;
+use crate::values::id::ClusterId;
+
+/// The finished rollouts that the cell is to get a copy of, at most one per file.
+pub fn to_follow(state: &State, cell: ClusterId) -> Vec<&Rollout> {
+    let (none, mut files) = (BTreeMap::new(), BTreeSet::new());
+    let labels = state.fleet.labels.get(&cell).unwrap_or(&none);
+    let selects = |it: &Follow| !it.excluded.contains(&cell) && it.selector.iter().all(|it| it.holds(labels));
+    let mut due = Vec::new();
+    for rollout in state.fleet.rollouts.values().rev() {
+        let file = rollout.file();
+        if !(rollout.follow.as_ref().is_some_and(selects) && is_in_use(state, rollout) && files.insert(file))
+        {
+            continue;
+        }
+        let is_busy = history(state, cell, file).any(|(it, _)| match it.state {
+            RolloutState::Running | RolloutState::Paused => true,
+            RolloutState::Failed => !it.is_undo,
+            RolloutState::Done | RolloutState::Replaced => false,
+        });
+        // A copy that was undone is not made again.
+        let last =
+            history(state, cell, file).find(|(it, _)| !it.is_undo || it.copy_of == Some(rollout.number));
+        let is_outdated = last.is_none_or(|(last, _)| {
+            let origin = last.copy_of.unwrap_or(last.number);
+            let follow = state.fleet.rollouts.get(&origin).and_then(|it| it.follow.as_ref());
+            origin < rollout.number || follow.is_some_and(|it| !selects(it))
+        });
+        if rollout.state == RolloutState::Done
+            && is_outdated
+            && !is_busy
+            && lost_rollout(state, cell, file).is_none()
+        {
+            due.push(rollout);
+        }
+    }
+    due
+}
+
+/// Whether it is still the latest rollout for one of its own cells.
+fn is_in_use(state: &State, rollout: &Rollout) -> bool {
+    let mut cells = rollout.targets.keys().filter(|cell| state.cells.cells.contains_key(*cell));
+    cells.any(|cell| {
+        with_variables(state, *cell, rollout.file()).is_some_and(|it| it.number == rollout.number)
+    })
+}

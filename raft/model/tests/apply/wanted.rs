@@ -1,0 +1,191 @@
+//! The wanted state of cells: evidence, restores of either side, missed approvals, regions and following.
+
+use holm_model::cell::AsOf;
+use holm_model::command::*;
+use holm_model::rollout::{Follow, PresentFile, PresentState, Proof, RolloutState, WANTED_VERSION};
+use holm_model::scheduling::{Operator, Requirement};
+use holm_model::secret::Secret;
+use holm_model::site::{Stage, Ticket};
+use holm_model::wanted::CellSiteState::{self, Ahead, Behind, Current, Unknown};
+use holm_model::*;
+use uuid::Uuid;
+
+use crate::fleet::{cell, change, end, set_link, steer};
+
+const FILE: (&str, &str) = ("default", "shop");
+const UNDO: RolloutChange = RolloutChange::Undo { is_urgent: false, accepts_data_loss: false };
+
+fn top() -> State {
+    let mut state = crate::fleet::top();
+    state.cluster.as_mut().unwrap().version = WANTED_VERSION;
+    state
+}
+
+fn request(state: &State, waves: &[&[u128]]) -> NewRollout {
+    let waves = waves.iter().map(|wave| wave.iter().copied().map(cell).collect()).collect();
+    let id = Some(Uuid::from_u128(state.revision.0.into()));
+    NewRollout { id, ..NewRollout::new("shop".into(), Secret::new(Vec::new()), waves, 0) }
+}
+
+fn start(state: &mut State, waves: &[&[u128]]) -> Result<Outcome, String> {
+    let new = request(state, waves);
+    change(state, FleetChange::StartRollout(new))
+}
+
+fn prove(state: &mut State, rollout: u32, number: u128, proof: Proof) {
+    let soak_since = state.fleet.rollouts[&rollout].soak_since.unwrap();
+    steer(state, rollout, RolloutChange::Prove { cell: cell(number), soak_since, proof }).unwrap();
+    while steer(state, rollout, RolloutChange::Advance).is_ok() {}
+}
+
+fn ticket(state: &State, rollout: u32, number: u128) -> Ticket {
+    let record = &state.fleet.rollouts[&rollout];
+    Ticket { top: cell(9), rollout, issued: record.targets[&cell(number)].issued.unwrap(), id: record.id() }
+}
+
+/// The cell reports its success with `ticket`, after so many restores.
+fn observe(state: &mut State, number: u128, ticket: Option<Ticket>, restores: u64) -> Option<CellSiteState> {
+    let files = Vec::from_iter(ticket.map(|ticket| PresentFile {
+        project: FILE.0.into(),
+        site: FILE.1.into(),
+        ticket,
+        since: AsOf { generation: 1, revision: state.revision },
+        has_succeeded: true,
+        is_interrupted: false,
+        local_edits: Vec::new(),
+    }));
+    let observation = PresentState { as_of: AsOf::default(), began: Revision(restores), files };
+    change(state, FleetChange::Observe { cell: cell(number), observation }).unwrap();
+    wanted::site_state(state, cell(number), FILE)
+}
+
+/// The cell succeeds with the latest rollout.
+fn succeed(state: &mut State, number: u128) -> Option<Ticket> {
+    let rollout = wanted::next_number(state) - 1;
+    let ticket = Some(ticket(state, rollout, number));
+    observe(state, number, ticket, 0);
+    end(state, rollout, number, Stage::Succeeded);
+    if state.fleet.rollouts[&rollout].needs_proof() {
+        prove(state, rollout, number, Proof::Given);
+    }
+    ticket
+}
+
+/// Only the first of the cells must be up.
+fn roll_out(state: &mut State, cells: &[u128]) -> Option<Ticket> {
+    start(state, &[cells]).unwrap();
+    succeed(state, cells[0])
+}
+
+fn due(state: &State, number: u128) -> Vec<u32> {
+    wanted::due(state, cell(number)).iter().map(|(it, _)| it.number).collect()
+}
+
+fn missed(state: &State, number: u128, before: u32) -> Vec<u32> {
+    wanted::missed(state, cell(number), FILE, before).iter().map(|it| it.number).collect()
+}
+
+#[test]
+fn every_wave_needs_evidence_even_without_a_soak() {
+    let mut state = top();
+    let released =
+        |state: &State| state.fleet.rollouts[&1].targets.values().filter(|it| it.issued.is_some()).count();
+    start(&mut state, &[&[1], &[2, 3]]).unwrap();
+    end(&mut state, 1, 1, Stage::Succeeded);
+    prove(&mut state, 1, 1, Proof::Pending("reboots".into()));
+    assert_eq!(released(&state), 1);
+    prove(&mut state, 1, 1, Proof::Missing("off".into()));
+    assert_eq!(released(&state), 2);
+    set_link(&mut state, 1, false);
+    succeed(&mut state, 2);
+    assert_eq!(state.fleet.rollouts[&1].targets[&cell(1)].proof, Some(Proof::Away));
+    end(&mut state, 1, 3, Stage::Succeeded);
+    assert_eq!(state.fleet.rollouts[&1].state, RolloutState::Running);
+    end(&mut state, 1, 3, Stage::Failed);
+    assert_eq!(wanted::failed_rollouts(&state).count(), 1);
+}
+
+#[test]
+fn only_a_new_rollout_changes_a_cell_that_is_ahead() {
+    let mut state = top();
+    roll_out(&mut state, &[1]);
+    let lost = roll_out(&mut state.clone(), &[1]);
+    assert_eq!(observe(&mut state, 1, lost, 0), Some(Ahead));
+    start(&mut state, &[&[1]]).unwrap();
+    let is_ahead = [1, 2].map(|number| wanted::is_ahead_of(&state, cell(1), &state.fleet.rollouts[&number]));
+    assert_eq!((is_ahead, wanted::cells_ahead(&state).count()), ([true, false], 1));
+    succeed(&mut state, 1);
+    assert_eq!(wanted::site_state(&state, cell(1), FILE), Some(Current));
+    steer(&mut state, 2, UNDO).unwrap();
+    succeed(&mut state, 1);
+    assert_eq!((wanted::site_state(&state, cell(1), FILE), due(&state, 1)), (Some(Ahead), vec![]));
+}
+
+#[test]
+fn restored_cell_is_behind_but_a_forgotten_file_is_not_sent_again() {
+    let mut state = top();
+    let [first, ..] = [(); 3].map(|()| roll_out(&mut state, &[1]));
+    assert_eq!(observe(&mut state.clone(), 1, None, 0), Some(Unknown));
+    assert_eq!(observe(&mut state.clone(), 1, None, 1), Some(Behind));
+    assert_eq!(observe(&mut state, 1, first, 1), Some(Behind));
+    assert_eq!((due(&state, 1), missed(&state, 1, 3)), (vec![3], vec![2]));
+}
+
+#[test]
+fn missed_undo_comes_first_and_leaves_no_approval() {
+    let mut state = top();
+    set_link(&mut state, 2, false);
+    roll_out(&mut state, &[1, 2]);
+    roll_out(&mut state, &[1, 2]);
+    steer(&mut state, 2, UNDO).unwrap();
+    succeed(&mut state, 1);
+    assert_eq!(wanted::with_variables(&state, cell(2), FILE).unwrap().number, 1);
+    roll_out(&mut state, &[1, 2]);
+    assert_eq!(due(&state, 2), [2]);
+    end(&mut state, 2, 2, Stage::Skipped);
+    assert_eq!((due(&state, 2), missed(&state, 2, 3)), (vec![3], vec![1]));
+}
+
+#[test]
+fn wanted_state_outlives_fifty_rollouts() {
+    let mut state = top();
+    roll_out(&mut state, &[2]);
+    let tickets: Vec<_> = (0..60).map(|_| roll_out(&mut state, &[1])).collect();
+    assert_eq!(state.fleet.rollouts.len(), 51);
+    assert_eq!(wanted::site_state(&state, cell(2), FILE), Some(Current));
+    assert_eq!(observe(&mut state, 1, tickets[0], 1), Some(Behind));
+}
+
+#[test]
+fn regions_roll_out_and_are_undone_side_by_side() {
+    let mut state = top();
+    start(&mut state, &[&[1]]).unwrap();
+    start(&mut state, &[&[2]]).unwrap();
+    assert!(start(&mut state, &[&[1, 3]]).unwrap_err().contains("rollout 1"));
+    steer(&mut state, 1, UNDO).unwrap();
+}
+
+#[test]
+fn relabelled_cell_follows_the_file_of_its_region_once() {
+    let mut state = top();
+    for (number, region) in [(1, "north"), (2, "south")] {
+        let selector =
+            vec![Requirement { key: "region".into(), operator: Operator::In, values: vec![region.into()] }];
+        let new = NewRollout {
+            follow: Some(Follow { selector, excluded: [].into() }),
+            ..request(&state, &[&[number]])
+        };
+        change(&mut state, FleetChange::StartRollout(new)).unwrap();
+        succeed(&mut state, number);
+    }
+    for (region, original) in [("south", 2), ("north", 1)] {
+        let copy =
+            FleetChange::StartRollout(NewRollout { copy_of: Some(original), ..request(&state, &[&[3]]) });
+        change(&mut state, copy.clone()).unwrap_err();
+        let labels = [("region".into(), Some(region.into()))].into();
+        change(&mut state, FleetChange::LabelCell { cell: cell(3), labels }).unwrap();
+        change(&mut state, copy).unwrap();
+        succeed(&mut state, 3);
+        assert!(wanted::to_follow(&state, cell(3)).is_empty());
+    }
+}
