@@ -82,17 +82,23 @@ pub fn next(
     now: Timestamp,
 ) -> Next {
     let Some(ticket) = ticket(state, cell, rollout) else { return Next::Wait };
-    if wanted::is_ahead_of(state, cell, rollout) {
+    let mut sites = states.into_iter().flat_map(|it| &it.sites);
+    let held =
+        sites.find(|it| it.project == rollout.project && it.site == rollout.site).and_then(|it| it.ticket);
+    // Without stored reports and ids, only its time shows that a rollout is from before the restore.
+    let is_ahead_without_ids = state.version() < WANTED_VERSION
+        && held.is_some_and(|it| it.top == ticket.top && wanted::is_lost_moment(state, it.issued))
+        && state.generations.last().is_some_and(|it| rollout.started_at < it.at);
+    if is_ahead_without_ids || wanted::is_ahead_of(state, cell, rollout) {
         return match rollout.is_held() {
             true => Next::Wait,
             false => Next::Record(Box::new(failure(cell, ticket, AHEAD.to_owned()))),
         };
     }
-    // A top that cannot store observations does not know whether the cell is ahead.
-    let expected = states.filter(|_| state.version() >= WANTED_VERSION).map_or(Expected::Unknown, |states| {
-        let site = states.sites.iter().find(|it| it.project == rollout.project && it.site == rollout.site);
-        Expected::of(site.and_then(|it| it.ticket))
-    });
+    let expected = match states.is_some() && state.version() >= WANTED_VERSION {
+        true => Expected::of(held),
+        false => Expected::Unknown,
+    };
     Next::Call(Box::new(SiteCall {
         ticket,
         site: rollout.site.clone(),

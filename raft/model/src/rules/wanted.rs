@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 pub use self::following::to_follow;
 pub(crate) use self::retention::to_retire;
-use crate::records::cell::Cell;
+use crate::records::cell::{AsOf, Cell};
 use crate::records::rollout::{FileName, PresentFile, Rollout, RolloutState, Target, WANTED_VERSION};
 use crate::records::site::Stage;
 use crate::rules::rollouts::is_watched;
@@ -121,6 +121,15 @@ pub fn present<'a>(state: &'a State, cell: ClusterId, file: FileName<'_>) -> Opt
     state.fleet.observations.get(&cell)?.file(file)
 }
 
+/// Whether a restore or a recovery has removed this moment from the top's history.
+pub fn is_lost_moment(state: &State, moment: AsOf) -> bool {
+    moment.generation > state.generation()
+        || state.generations.iter().any(|it| {
+            it.number > moment.generation && moment.revision > it.kept
+                || it.number == moment.generation && moment.revision < it.began
+        })
+}
+
 /// The rollout that has issued the cell's ticket. A cell before cluster version 8 stores no ids.
 pub fn issuer<'a>(state: &'a State, cell: ClusterId, present: &PresentFile) -> Option<Part<'a>> {
     let ticket = present.ticket;
@@ -130,7 +139,9 @@ pub fn issuer<'a>(state: &'a State, cell: ClusterId, present: &PresentFile) -> O
         None => rollout.identity.is_none_or(|it| it.began <= ticket.issued),
     };
     let target = rollout.targets.get(&cell)?;
-    (is_same && Some(ticket.issued) <= target.issued).then_some((rollout, target))
+    // A lost ticket of a known rollout can be that of its undo.
+    let is_known = Some(ticket.issued) <= target.issued && !is_lost_moment(state, ticket.issued);
+    (is_same && is_known).then_some((rollout, target))
 }
 
 /// If the cell is ahead, the number that its rollout had before the top lost it.
@@ -144,7 +155,7 @@ pub fn lost_rollout(state: &State, cell: ClusterId, file: FileName<'_>) -> Optio
         Some(id) => fleet.retired.get(&number) == Some(&Some(id)),
         None => !fleet.rollouts.contains_key(&number) && number < next_number(state),
     };
-    (!is_retired).then_some(number)
+    (!is_retired || is_lost_moment(state, present.ticket.issued)).then_some(number)
 }
 
 pub fn next_number(state: &State) -> u32 {

@@ -189,3 +189,37 @@ fn relabelled_cell_follows_the_file_of_its_region_once() {
         assert!(wanted::to_follow(&state, cell(3)).is_empty());
     }
 }
+
+fn restore(state: &mut State, at: u64) {
+    begin_generation(state, Timestamp(at), &"a backup".into(), false, &Default::default());
+}
+
+#[test]
+fn resumed_rollout_leaves_a_cell_with_a_lost_undo() {
+    for is_restored_twice in [false, true] {
+        let mut state = top();
+        start(&mut state, &[&[1]]).unwrap();
+        let (known, mut lost) = (ticket(&state, 1, 1), state.clone());
+        if is_restored_twice {
+            restore(&mut lost, 1 << 40);
+        }
+        steer(&mut lost, 1, UNDO).unwrap();
+        restore(&mut state, 1 << 41);
+        steer(&mut state, 1, RolloutChange::Resume { skips_failed: false }).unwrap();
+        assert_eq!(observe(&mut state.clone(), 1, Some(known), 0), Some(Behind));
+        assert_eq!(observe(&mut state, 1, Some(ticket(&lost, 1, 1)), 0), Some(Ahead));
+        assert!(wanted::is_ahead_of(&state, cell(1), &state.fleet.rollouts[&1]));
+    }
+}
+
+#[test]
+fn undo_on_a_restored_top_asks_the_cells_of_later_waves() {
+    let mut state = top();
+    start(&mut state, &[&[1], &[2]]).unwrap();
+    let mut lost = state.clone();
+    succeed(&mut lost, 1);
+    restore(&mut state, 1 << 41);
+    steer(&mut state, 1, UNDO).unwrap();
+    assert_eq!(due(&state, 2), [1]);
+    assert_eq!(observe(&mut state, 2, Some(ticket(&lost, 1, 2)), 0), Some(Ahead));
+}

@@ -55,8 +55,12 @@ impl Cx<'_> {
                     soak_since: None,
                     ..rollout
                 };
+                // Lost entries may have released further waves, so only the cells know whether they were reached.
+                let asks_all =
+                    rollout.identity.is_some_and(|it| it.began.generation < self.state.generation());
                 self.change_targets(&mut rollout, |target, now| match target.issued {
                     Some(_) => target.reissue(now),
+                    None if asks_all => target.reissue(now),
                     None => {
                         target.progress =
                             Progress::new(Stage::Skipped, "the rollout had not reached the cell")
