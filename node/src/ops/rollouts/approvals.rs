@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 
 use holm_model::rollout::FileName;
+use holm_model::site::Stage;
 use holm_model::{ClusterId, State, wanted};
 use holm_site_file::{Approval, approvals, still_wanted};
 
@@ -25,17 +26,23 @@ impl Approvals {
         before: u32,
     ) -> Result<Vec<Approval>> {
         let mut all: Vec<Approval> = Vec::new();
-        for rollout in wanted::missed(state, cell, file, before) {
+        for (rollout, target) in wanted::since_missed(state, cell, file, before) {
             let stored: &Stored = match self.0.entry(rollout.number) {
                 Entry::Occupied(entry) => entry.into_mut(),
                 Entry::Vacant(entry) => entry.insert(unpack(&rollout.order)?),
             };
             // A file that cannot be read for this cell has approved nothing in it.
-            let Ok((site, _)) = Orders::new(stored)?.read(cell, &rollout.targets[&cell].name) else {
+            let Ok((site, _)) = Orders::new(stored)?.read(cell, &target.name) else {
                 continue;
             };
-            all = still_wanted(&all, &site);
-            all.extend(approvals(&site, stored.options));
+            // An undone rollout withdraws no change. If its undo was skipped, however, the cell may still have its VMs.
+            let is_undone = rollout.is_undo && target.progress.stage != Stage::Failed;
+            let (kept, limited): (Vec<Approval>, Vec<Approval>) =
+                all.into_iter().partition(|it| is_undone && !matches!(it, Approval::Prune { .. }));
+            all = [kept, still_wanted(&limited, &site)].concat();
+            if target.is_open() && !rollout.is_undo {
+                all.extend(approvals(&site, stored.options));
+            }
         }
         Ok(all)
     }

@@ -117,6 +117,18 @@ pub fn missed<'a>(state: &'a State, cell: ClusterId, file: FileName<'_>, before:
     missed
 }
 
+/// The first missed rollout and the later ones that the cell may have applied in part, oldest first. Their files limit the approvals.
+pub fn since_missed<'a>(state: &'a State, cell: ClusterId, file: FileName<'_>, before: u32) -> Vec<Part<'a>> {
+    let first = missed(state, cell, file, before).first().map_or(before, |it| it.number);
+    let mut parts = Vec::from_iter(history(state, cell, file).filter(|(it, target)| {
+        (first..before).contains(&it.number)
+            && target.issued.is_some()
+            && target.progress.stage != Stage::Succeeded
+    }));
+    parts.reverse();
+    parts
+}
+
 pub fn present<'a>(state: &'a State, cell: ClusterId, file: FileName<'_>) -> Option<&'a PresentFile> {
     state.fleet.observations.get(&cell)?.file(file)
 }

@@ -223,3 +223,32 @@ fn undo_on_a_restored_top_asks_the_cells_of_later_waves() {
     assert_eq!(due(&state, 2), [1]);
     assert_eq!(observe(&mut state, 2, Some(ticket(&lost, 1, 2)), 0), Some(Ahead));
 }
+
+#[test]
+fn missed_approvals_outlive_fifty_rollouts_with_the_failed_one_that_limits_them() {
+    let mut state = top();
+    set_link(&mut state, 2, false);
+    for number in 1..=60 {
+        roll_out(&mut state, &[1, 2]);
+        if number == 2 {
+            end(&mut state, 2, 2, Stage::Failed);
+        }
+    }
+    assert_eq!(missed(&state, 2, 60)[..2], [1, 3]);
+    let limiting = wanted::since_missed(&state, cell(2), FILE, 60);
+    assert!(limiting.iter().map(|(it, _)| it.number).eq(1..60));
+}
+
+#[test]
+fn used_approval_does_not_return_when_later_rollouts_are_forgotten() {
+    let mut state = top();
+    set_link(&mut state, 2, false);
+    roll_out(&mut state, &[3, 2]);
+    for number in 2..=60 {
+        roll_out(&mut state, &[1, 2]);
+        if number == 2 {
+            end(&mut state, 2, 2, Stage::Succeeded);
+        }
+    }
+    assert_eq!(missed(&state, 2, 60)[0], 3);
+}

@@ -2,8 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use super::{files, history, missed, present, revisions};
+use super::{files, history, present, revisions, since_missed};
 use crate::records::rollout::{KEPT_MAX, ROLLOUTS_MAX, RolloutState};
+use crate::records::site::Stage;
 use crate::state::replicated::State;
 
 /// The rollouts to remove before another one begins. None if there is no space for it.
@@ -23,10 +24,12 @@ pub(crate) fn to_retire(state: &State) -> Option<Vec<u32>> {
                 .chain(all().filter(|(it, target)| {
                     it.is_undo && it.state != RolloutState::Replaced && target.is_open()
                 }))
+                // The latest success ends the approvals of all earlier rollouts.
+                .chain(revisions(state, cell, file).find(|(_, it)| it.progress.stage == Stage::Succeeded))
                 .chain(all().take(1));
             needed.extend(parts.flat_map(|(it, _)| [it.number, it.copy_of.unwrap_or(it.number)]));
             needed.extend(present(state, cell, file).map(|it| it.ticket.rollout));
-            approving.extend(missed(state, cell, file, u32::MAX).iter().map(|it| it.number));
+            approving.extend(since_missed(state, cell, file, u32::MAX).iter().map(|(it, _)| it.number));
         }
     }
     let old = rollouts.values().take(rollouts.len() + 1 - ROLLOUTS_MAX);
