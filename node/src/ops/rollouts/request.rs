@@ -75,6 +75,13 @@ pub fn check(state: &State, project: &Project, body: &StartRollout, keeps_orders
             named_cells(&ahead)
         ));
     }
+    if state.version() < WANTED_VERSION && !body.follow {
+        warnings.push(
+            "the top's upgrade is not finished, so it repeats no readiness check after a soak, and does not notice a \
+             restored cell. Run `holm cluster upgrade` first"
+                .to_owned(),
+        );
+    }
     Ok(Checked { site, stored, cells: all, warnings })
 }
 
