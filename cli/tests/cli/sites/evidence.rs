@@ -3,7 +3,7 @@
 use holm_testing::{send_signal, until_some};
 use nix::sys::signal::Signal;
 
-use super::rollouts::{join, until_stage};
+use super::rollouts::{join, until_link, until_stage};
 use crate::cluster::Cluster;
 
 const TILL: &str = "version: 1
@@ -47,6 +47,21 @@ fn stopped_canary_fails_and_a_shutdown_skips_no_readiness_check() {
     let row = until_stage(&top, "north", "failed").to_string();
     assert!(row.contains("old root disk"), "{row}");
     assert!(south.list("vm list").is_empty());
+
+    // A VM that is off gets its first check at the end of a soak. No other cell can take the canary's place.
+    send_signal(south.dev.pid(0), Signal::SIGKILL);
+    until_link(&top, "south", false);
+    let spare = file.replace("shop", "store").replace("till", "spare");
+    top.put("site.yaml", spare.replace("1G", "1G\n    off: true\n    readiness: {port: 80, timeout: 1s}"));
+    top.good("rollout start -f @/site.yaml --waves 1,100% --soak 1s");
+    until_some("the canary has proved nothing", || {
+        (until_stage(&top, "north", "succeeded")["unproven"] == "all changed VMs are off").then_some(())
+    });
+    top.good("rollout pause");
+    north.good("vm start spare");
+    top.good("rollout resume");
+    let row = until_stage(&top, "north", "failed").to_string();
+    assert!(row.contains("VM spare is no longer ready"), "{row}");
 }
 
 #[test]
