@@ -120,6 +120,8 @@ impl Planner<'_> {
         }
         if earlier.was_on && (is_marked || present.halted.iter().any(|it| it == key)) {
             self.reversal.starts.push(live.record.name().to_owned());
+        } else if earlier.was_on && !live.is_on {
+            self.warn(key, "ran before the rollout, but was stopped since and stays off");
         }
         self.update(key, earlier, target, live);
         Some(())

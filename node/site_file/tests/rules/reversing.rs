@@ -102,3 +102,13 @@ fn without_a_journal_only_proven_changes_are_undone() {
         assert!(derive(&present(after)).unwrap_err().contains("earlier root disk"), "{after}");
     }
 }
+
+#[test]
+fn vm_that_ran_before_is_started_or_reported() {
+    let (journal, mut now) = (journal("image: a", "", "", StepResult::Made), present("image: a"));
+    now.live.get_mut(KEY).unwrap().is_on = false;
+    let stopped = reverse(&journal, &now);
+    assert!(stopped.starts.is_empty() && stopped.warnings[0].contains("stays off"), "{stopped:?}");
+    now.halted.push(KEY.to_owned());
+    assert_eq!(reverse(&journal, &now).starts, ["db"]);
+}

@@ -28,7 +28,7 @@ use crate::ops::vms::power;
 use crate::ops::{Failure, READ_TIMEOUT, Result};
 
 /// The records of ownership in one entry of the log.
-const OWNED_AT_ONCE: usize = 100;
+pub(super) const OWNED_AT_ONCE: usize = 100;
 
 /// An error means that the work must be repeated.
 pub async fn run(site: &Handle, number: Revision) -> Result<()> {

@@ -6,6 +6,7 @@
 //! ```
 
 mod disks;
+mod ending;
 
 use std::collections::BTreeSet;
 use std::time::Instant;
@@ -15,22 +16,16 @@ use holm_api::site::label;
 use holm_model::State;
 use holm_model::command::SiteReport;
 use holm_model::site::{Progress, Stage};
-use holm_model::vm::{VmStatus, WantPower};
 use holm_site_file::reverse::{Reversal, UndoStep};
 use holm_site_file::{Plan, Site, Step, VmStep, Work};
 
 use super::application::start_stopped_vm;
 use super::handle::is_transient;
 use super::progress::{Application, BUSY_LIMIT};
-use super::verification;
 use crate::ops::sites::evidence::affects_guest;
 use crate::ops::sites::undo::{self, StepResult, UndoOrder};
 use crate::ops::sites::{refuse_obstacles, step};
-use crate::ops::vms::power;
 use crate::ops::{Failure, READ_TIMEOUT, Result};
-
-/// The records of ownership in one entry of the log.
-const OWNED_AT_ONCE: usize = 100;
 
 impl Application<'_> {
     /// Closes the step that an earlier leader or attempt has left open.
@@ -74,7 +69,7 @@ impl Application<'_> {
             let reversal = Box::pin(self.plan_undo(order)).await?;
             starts.extend(reversal.starts.iter().cloned());
             if reversal.steps.is_empty() {
-                return Box::pin(self.end_undo(&reversal, &starts)).await;
+                return Box::pin(self.end_undo(order, &reversal, &starts)).await;
             }
             for next in &reversal.steps {
                 let record = label(&next.step.record);
@@ -144,31 +139,6 @@ impl Application<'_> {
             (Work::Vm(VmStep::Create(_)), None) => Box::pin(self.repeat(step)).await,
             (_, None) => Box::pin(self.make(step, &Site::default())).await,
         }
-    }
-
-    async fn end_undo(&mut self, reversal: &Reversal, starts: &BTreeSet<String>) -> Result<String> {
-        let site = self.site;
-        for name in starts {
-            self.wait_until_idle(name).await?;
-            let published = site.app.raft.state();
-            let vm = site.project.find_vm(&published.state, name)?;
-            if vm.status == VmStatus::Error
-                || vm.power.want == WantPower::Off && !published.state.starts_again(vm)
-            {
-                self.report(SiteReport::Own { records: Vec::new(), changing: vec![name.clone()] }).await?;
-                Box::pin(power::start(&site.app, &self.order.intent(&site.project), name)).await?;
-            }
-        }
-        // Only owned VMs are verified, so the adopted ones are released afterwards.
-        let verified = Box::pin(verification::verify(self, &Site::default())).await;
-        if !verified.as_ref().is_err_and(is_transient) {
-            for part in reversal.owned.chunks(OWNED_AT_ONCE) {
-                self.report(SiteReport::Own { records: part.to_vec(), changing: Vec::new() }).await?;
-            }
-        }
-        let exceptions =
-            if self.progress.notes.is_empty() { "" } else { ", with the exceptions in the warnings" };
-        verified.map(|_| format!("the rollout's changes are undone{exceptions}"))
     }
 
     async fn wait_for_disks(&mut self, order: &UndoOrder) -> Result<()> {

@@ -46,10 +46,11 @@ impl Application<'_> {
             _ => {
                 let published = site.app.raft.state();
                 let vm = site.project.find_vm(&published.state, name)?;
-                if must_run {
+                if must_run || vm.power.want == WantPower::On {
+                    // Another leader would not learn that the restore has failed to start the VM.
                     self.report(SiteReport::Stopped(Some(vm.id))).await?;
                     // A guest that keeps crashing is never idle.
-                    if vm.power.want == WantPower::On && vm.status != VmStatus::Active {
+                    if must_run && vm.power.want == WantPower::On && vm.status != VmStatus::Active {
                         let stop = StopVm { force: true, timeout_s: None };
                         Box::pin(power::stop(&site.app, &self.order.intent(&site.project), name, &stop))
                             .await?;
