@@ -75,6 +75,8 @@ pub enum SiteReport {
     },
     /// Adds or replaces watched VMs.
     Watch(Vec<(String, Watched)>),
+    /// Reverses the takeover in the rollout's journal. It is the last change of an undo.
+    GiveBack,
 }
 
 impl SiteChange {
@@ -86,7 +88,7 @@ impl SiteChange {
             | Self::Hold { ticket, .. }
             | Self::Withdraw(ticket) => ticket.id.is_some(),
             Self::Report { report, .. } => {
-                matches!(report, SiteReport::Journal { .. } | SiteReport::Watch(_))
+                matches!(report, SiteReport::Journal { .. } | SiteReport::Watch(_) | SiteReport::GiveBack)
             }
             _ => false,
         }

@@ -16,6 +16,15 @@ pub struct Journal {
     pub owned: OrdMap<String, Owned>,
     /// By keys such as `vms/db`.
     pub entries: OrdMap<String, JournalEntry>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub takeover: Option<Takeover>,
+}
+
+/// The records that the rollout has taken over from the earlier name of its file. [`Journal::owned`] includes them.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Takeover {
+    pub from: String,
+    pub keys: BTreeSet<String>,
 }
 
 /// The changes under one name. A replaced VM has both an earlier and a created record.
@@ -64,6 +73,6 @@ pub enum OpenStep {
 
 impl Journal {
     pub fn new(owned: &OrdMap<String, Owned>) -> Self {
-        Self { owned: owned.clone(), entries: OrdMap::new() }
+        Self { owned: owned.clone(), ..Self::default() }
     }
 }

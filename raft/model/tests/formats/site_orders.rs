@@ -51,7 +51,8 @@ fn reports(number: Revision) -> Vec<Command> {
 #[test]
 fn every_change_needs_version_8_and_is_written_unchanged() {
     let orders = [take(Some(ticket())), command(SiteChange::Hold { ticket: ticket(), is_held: true })];
-    for (number, command) in orders.into_iter().chain(reports(Revision(4))).enumerate() {
+    let give_back = command(SiteChange::Report { number: Revision(4), report: SiteReport::GiveBack });
+    for (number, command) in orders.into_iter().chain(reports(Revision(4))).chain([give_back]).enumerate() {
         assert_eq!(command.needs_version(), 8);
         let (name, entry) = (format!("entry-ChangeFleet-order-{number}.mp"), entry(command));
         let committed = committed(&name, &entry.encode());
@@ -70,5 +71,7 @@ fn snapshot_with_a_journal_is_read_and_written_unchanged() {
     let assignment = state.fleet.sites.get_mut(&key).unwrap().assignment.as_mut().unwrap();
     let Undo::Journal(journal) = &mut assignment.undo else { panic!("the rollout has no journal") };
     journal.owned.insert("vms/db".into(), Owned::default());
+    journal.takeover =
+        Some(holm_model::site_journal::Takeover { from: "store".into(), keys: ["vms/db".into()].into() });
     check("snapshot-site-orders.mp", &state);
 }

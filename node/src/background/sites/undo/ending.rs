@@ -14,7 +14,7 @@ use crate::background::sites::handle::is_transient;
 use crate::background::sites::progress::Application;
 use crate::background::sites::verification;
 use crate::ops::sites::evidence::is_meant_to_run;
-use crate::ops::sites::undo::UndoOrder;
+use crate::ops::sites::undo::{UndoOrder, taken_from};
 use crate::ops::vms::power;
 use crate::ops::{Failure, Result};
 
@@ -42,9 +42,20 @@ impl Application<'_> {
             }
         }
         verified?;
+        self.give_back().await?;
         let exceptions =
             if self.progress.notes.is_empty() { "" } else { ", with the exceptions in the warnings" };
         Ok(format!("the rollout's changes are undone{exceptions}"))
+    }
+
+    async fn give_back(&self) -> Result<()> {
+        let (published, project) = (self.site.app.raft.state(), &self.site.project);
+        let Some(from) = taken_from(&published.state, project, &self.site.name) else { return Ok(()) };
+        if published.state.fleet.site(project.name(), from).is_some_and(|it| it.is_at_work()) {
+            let detail = format!("site file `{from}` is being applied, so its records cannot return to it");
+            return Err(Failure::new(Code::WrongState, detail).hint("wait, and run `holm rollout resume`"));
+        }
+        self.report(SiteReport::GiveBack).await
     }
 
     async fn start_again(&mut self, name: &str) -> Result<()> {

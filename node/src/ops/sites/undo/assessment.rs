@@ -54,7 +54,9 @@ pub async fn assess(
         }
     }
     let losses = reversal.losses.into_iter().filter(|_| undo.accepts_data_loss);
-    let warnings = losses.chain(reversal.warnings).collect();
+    let renamed = super::taken_from(state, project, site)
+        .map(|from| format!("the records that the rollout has taken over return to site file {from}"));
+    let warnings = losses.chain(renamed).chain(reversal.warnings).collect();
     Ok(SitePlan { changes: reversal.changes, obstacles, warnings, ..empty_plan(project, site) })
 }
 

@@ -49,3 +49,8 @@ pub fn after_step(state: &State, project: &Project, site: &str, result: StepResu
         })
         .collect()
 }
+
+/// The earlier name of the file, if the rollout has taken its records over.
+pub fn taken_from<'a>(state: &'a State, project: &Project, site: &str) -> Option<&'a str> {
+    Some(journal_of(state.fleet.site(project.name(), site)?)?.takeover.as_ref()?.from.as_str())
+}

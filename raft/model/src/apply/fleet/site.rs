@@ -110,6 +110,7 @@ impl Cx<'_> {
             SiteReport::Watch(vms) if has_begun && site.application.is_from_top => {
                 site.assignment.as_mut().ok_or(Reason::StaleReport)?.watched.extend(vms.iter().cloned())
             }
+            SiteReport::GiveBack if has_begun => self.give_back_site(site)?,
             SiteReport::Verified(names) => names.iter().for_each(|name| _ = site.unverified.remove(name)),
             SiteReport::Stopped(vm) => site.stopped = *vm,
             SiteReport::BeginUpdate { vm, image, readiness } if has_begun && site.update.is_none() => {
