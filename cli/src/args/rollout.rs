@@ -55,7 +55,7 @@ pub struct Undo {
     /// Begin although the plan has obstacles. Such a cell fails, and the others return.
     #[arg(long)]
     pub ignore_plan: bool,
-    /// Let a cell return although the data of a deleted or replaced disk is gone.
+    /// Undo the rollout even if earlier disks are gone, or if a cell without a trash loses its present root disks.
     #[arg(long)]
     pub accept_data_loss: bool,
 }

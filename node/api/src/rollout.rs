@@ -121,7 +121,7 @@ pub struct UndoRollout {
     /// Begins even if a cell's plan has obstacles. Such a cell fails, and the others return.
     #[serde(skip_serializing_if = "Not::not")]
     pub ignore_plan: bool,
-    /// Lets a cell return although the data of a deleted or replaced disk is gone.
+    /// Undoes the rollout even if earlier disks are gone, or if a cell without a trash loses its present root disks.
     #[serde(skip_serializing_if = "Not::not")]
     pub accept_data_loss: bool,
 }

@@ -46,7 +46,7 @@ export function UndoPanel({ id }: { id: string }): VNode {
         <CheckField
           label="Accept the loss of data"
           {...bind('accept_data_loss')}
-          help="A VM whose earlier disk is gone gets a new one from its image."
+          help="A VM whose earlier root disk is gone gets a blank one from its image, and deleted volumes do not return. If the trash of a cell is off, the root disks of created and rebuilt VMs are deleted permanently. This also applies to cells that are away and have no plan."
         />
       )}
       {blocked > 0 && (
