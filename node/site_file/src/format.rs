@@ -1,9 +1,12 @@
 //! The keys of a site file. Each has the name of the API's field without its unit, and takes the CLI's units.
 
 mod config;
+mod vm;
 
-use Shape::{BitRate, ByteRate, Choice, Duration, File, Flag, List, Map, Pairs, Size, Text, Whole};
-use holm_api::quantity::{GIB, MIB};
+use Shape::{ByteRate, Choice, Duration, Flag, List, Map, Pairs, Size, Text, Whole};
+use holm_api::quantity::GIB;
+
+pub use self::vm::INTERFACE;
 
 pub const VERSION: &str = "1";
 
@@ -180,90 +183,8 @@ const VOLUME: &[Field] = &[
         .or("none"),
 ];
 
-pub const INTERFACE: &[Field] = &[
-    field("network", Text, "The name of the network.").required().initial(),
-    field("ip", Text, "A fixed address.").open(),
-    field("mac", Text, "A fixed MAC address.").open(),
-    field("security_groups", TEXTS, "Without any, all connections pass."),
-    field("ingress_limit", BitRate, "Towards the guest, such as 100Mbit.").api("ingress_bits_per_s"),
-    field("egress_limit", BitRate, "From the guest.").api("egress_bits_per_s"),
-    field("extra_addresses", TEXTS, "Further addresses that the guest may use."),
-];
-
-const TOLERATION: &[Field] = &[
-    field("key", Text, "The key of the taint."),
-    field("value", Text, "The value of the taint.").even_empty(),
-    field("effect", Choice(&["NoSchedule", "PreferNoSchedule"]), "The effect of the taint."),
-];
-
 const MAX_PAUSE: Field =
     field("max_pause", Duration, "The longest pause of a guest.").api("max_pause_s").or("1m");
-
-const SNAPSHOT_SCHEDULE: &[Field] = &[
-    field("every", Duration, "The time between two snapshots.").api("every_s").required(),
-    field("keep", Whole, "The number of snapshots to keep.").required(),
-    MAX_PAUSE,
-];
-
-const READINESS: &[Field] = &[
-    field("port", Whole, "A TCP port of the guest that must accept a connection.").required(),
-    field("path", Text, "An HTTP path on that port that must respond with a status from 200 to 399."),
-    field("timeout", Duration, "The time that the guest may take. The default is 5m.").api("timeout_s"),
-];
-
-const VM: &[Field] = &[
-    NAME,
-    field("description", Text, "One line of text."),
-    field("image", Text, "Another image replaces the root disk.").required(),
-    field("kernel", Text, "A kernel image that boots the disk.").fixed(),
-    field("cmdline", Text, "The kernel command line.").fixed(),
-    field("flavor", Text, "Gives the sizes that the other keys omit.").open(),
-    field("vcpus", Whole, "The default is 1."),
-    field("memory", Size(MIB), "Such as 2G.").api("memory_mib"),
-    field("disk", Size(GIB), "The size of the root disk, such as 20G.").api("disk_gib").open().even_empty(),
-    field("volumes", TEXTS, "The attached volumes."),
-    field("networks", List(&Map(INTERFACE)), "Without this key, the network `default`.").even_empty(),
-    field("publish", TEXTS, "Ports of the nodes that lead to the VM, such as 8080:80."),
-    field("allow_reserved_ports", Flag, "Allows ports that the nodes need themselves.").initial(),
-    field("availability", Choice(&["pinned", "failover"]), "Whether the VM moves when its node fails.")
-        .or("pinned"),
-    field("copies", Whole, "The number of nodes that store its disks.").or("1"),
-    field("disk_loss", Choice(&["refuse", "recreate"]), "Whether a lost root disk is built again.")
-        .or("refuse"),
-    field("restart_policy", Choice(&["never", "on-failure", "always"]), "When a stopped guest starts again.")
-        .or("never"),
-    field("start_order", Whole, "Its place in the start order."),
-    field("start_delay", Duration, "The delay after the VMs before it.").api("start_delay_s"),
-    field("node", Text, "The only node for a new VM.").initial(),
-    field("on_no_host", Choice(&["queue", "fail"]), "Whether a new VM waits for capacity.")
-        .initial()
-        .or("queue"),
-    field("availability_zone", Text, "The zone of its nodes.").fixed(),
-    field("node_selector", TEXTS, "Requirements for the labels of its node, such as disk=nvme.").fixed(),
-    field("tolerations", List(&Map(TOLERATION)), "The taints that it tolerates.").fixed(),
-    field("group", Text, "Its server group.").fixed(),
-    field("different_host", TEXTS, "VMs that a new VM must not share a node with.").initial(),
-    field("same_host", TEXTS, "VMs that a new VM must share a node with.").initial(),
-    field("near", Text, "A subnet that must contain its node.").fixed(),
-    field("priority", Whole, "VMs with a higher one are placed first.").fixed(),
-    field("preemptible", Flag, "Whether it may be evicted.").fixed(),
-    field("ssh_keys", TEXTS, "Public keys that may log in.").fixed().open(),
-    field("keypairs", TEXTS, "Key pairs that may log in.").initial(),
-    field("user_data", Text, "Text for cloud-init. Put secrets into `user_data_file` instead.")
-        .secret()
-        .fixed()
-        .open(),
-    field("user_data_file", File, "A file with the user data, relative to this one.")
-        .api("user_data")
-        .initial(),
-    field("password_hash", Text, "The hash of its console password.").secret().fixed().open(),
-    field("tags", TEXTS, "Its tags."),
-    field("metadata", Pairs, "Pairs for your own use."),
-    field("protected", Flag, "Refuses its deletion and its rebuild."),
-    field("off", Flag, "Creates the VM without starting it.").initial(),
-    field("snapshot_schedule", Map(SNAPSHOT_SCHEDULE), "Takes snapshots regularly."),
-    field("readiness", Map(READINESS), "The test that the guest must pass after a change.").initial(),
-];
 
 const KEEP: &[Field] = &[
     field("last", Whole, "The newest backups."),
@@ -302,7 +223,7 @@ pub const SECTIONS: &[Section] = &[
     Section { key: "networks", is_list: true, fields: NETWORK },
     Section { key: "security_groups", is_list: true, fields: SECURITY_GROUP },
     Section { key: "volumes", is_list: true, fields: VOLUME },
-    Section { key: "vms", is_list: true, fields: VM },
+    Section { key: "vms", is_list: true, fields: vm::VM },
     Section { key: "backup_schedules", is_list: true, fields: BACKUP_SCHEDULE },
 ];
 
