@@ -27,9 +27,10 @@ pub async fn prepare(cx: &Context, typed: &Release) -> Result<Prepared, Error> {
     let mut file = SiteFile::open(&typed.source)?;
     let names =
         file.parsed.variable_names().map_err(|error| Error::failed(format!("{}, {error}", file.name)))?;
-    let table = typed.cells.as_deref().map(|path| Table::read(path, &names)).transpose()?;
-    let stored = Box::pin(stored_variables(cx, &file, typed)).await?;
     let cells: Vec<Cell> = cx.client.list("/v1/cells", &ListQuery::default()).await?;
+    let existing: BTreeSet<&str> = cells.iter().map(|cell| cell.name.as_str()).collect();
+    let table = typed.cells.as_deref().map(|path| Table::read(path, &names, &existing)).transpose()?;
+    let stored = Box::pin(stored_variables(cx, &file, typed)).await?;
     let is_selected = |cell: &Cell| typed.selector.iter().all(|it| it.holds(&cell.labels));
     let all = || {
         cells

@@ -33,15 +33,15 @@ pub struct Table {
 }
 
 impl Table {
-    /// `variables` are those of the site file. Prints the warnings.
-    pub fn read(path: &Path, variables: &BTreeSet<String>) -> Result<Self, Error> {
+    /// `variables` are those of the site file, and `cells` those of the top. Prints the warnings.
+    pub fn read(path: &Path, variables: &BTreeSet<String>, cells: &BTreeSet<&str>) -> Result<Self, Error> {
         let bytes = match path == Path::new("-") {
             true => text_file::read_bytes(std::io::stdin(), FILE_BYTES_MAX as u64),
             false => File::open(path).and_then(|file| text_file::read_bytes(file, FILE_BYTES_MAX as u64)),
         };
         let bytes = bytes.map_err(Error::file("read", path))?;
         let (name, mut warnings) = (path.display().to_string(), Vec::new());
-        let (header_line, rows) = parse(&bytes, variables, &mut warnings)
+        let (header_line, rows) = parse(&bytes, variables, cells, &mut warnings)
             .map_err(|error| Error::failed(format!("{name}, {error}")))?;
         output::warn(&Vec::from_iter(warnings.iter().map(|warning| format!("{name}, {warning}"))));
         Ok(Self { name, header_line, rows })
@@ -60,10 +60,11 @@ impl Table {
     }
 }
 
-/// `known` has the variables of the site file.
+/// `known` has the variables of the site file, and `existing` the names of the cells.
 fn parse(
     bytes: &[u8],
     known: &BTreeSet<String>,
+    existing: &BTreeSet<&str>,
     warnings: &mut Vec<FileError>,
 ) -> Result<(usize, Vec<(usize, RolloutRow)>), FileError> {
     let text = rows::decode(bytes, warnings)?;
@@ -77,7 +78,7 @@ fn parse(
         .into_iter()
         .filter_map(split)
         .max_by_key(|(columns, delimiter, ..)| (*columns, *delimiter == b','));
-    let (.., header, rows) =
+    let (.., header, mut rows) =
         found.ok_or_else(|| FileError::new(1, "the file needs a header with a column `cell`"))?;
     if let Some(row) = rows.iter().find(|row| row.has_unclosed_quote) {
         return Err(FileError::new(
@@ -87,19 +88,28 @@ fn parse(
     }
     let (header_line, names) = (rows[header].line, columns(&rows[header], known)?);
     let (mut cells, mut lines) = (Vec::new(), BTreeMap::new());
-    for Row { line, values, may_include_rows, .. } in rows.into_iter().skip(header + 1) {
+    for Row { line, values, may_include_rows, .. } in rows.split_off(header + 1) {
         let mut warn = |message: &str| warnings.push(FileError::new(line, message));
         if may_include_rows {
             warn("a note in quotes includes the following lines. If they are rows, remove its quotes");
         }
         if is_note(&values[0]) && !is_note(&names[0]) && !is_spreadsheet_error(&values[0]) {
-            let has_cell =
-                names.iter().zip(&values).skip(1).any(|(name, value)| name == "cell" && !value.is_empty());
-            if !has_cell || values[0].starts_with("# ") {
-                if values[1..].iter().any(|value| !value.is_empty()) {
+            let has_values = values[1..].iter().any(|value| !value.is_empty());
+            let hides_cell =
+                names[0] == "cell" && existing.contains(values[0].trim_start_matches(['#', ' ']));
+            let has_space = values[0].trim_start_matches('#').starts_with(' ');
+            if hides_cell || has_space || !has_values {
+                if hides_cell || has_values || !has_space && values.len() == names.len() {
                     warn("this row is left out as a comment, because it begins with `#`");
                 }
                 continue;
+            }
+            if names[0] == "cell" {
+                let message = format!(
+                    "there is no cell `{}`. If this row is a comment, put a space after the `#`",
+                    values[0]
+                );
+                return Err(FileError::new(line, message));
             }
             warn(
                 "this row is used, with `#` as part of its first value. A comment begins with `#` and a space",
@@ -110,6 +120,18 @@ fn parse(
             return Err(FileError::new(line, format!("cell `{}` is already on line {first}", row.cell)));
         }
         cells.push((line, row));
+    }
+    // Sorting a spreadsheet can move its header between the rows.
+    for row in &rows[..header] {
+        if let Some((_, cell)) = names.iter().zip(&row.values).find(|(name, _)| *name == "cell")
+            && existing.contains(cell.as_str())
+            && !lines.contains_key(cell)
+            && !row.values[0].starts_with("# ")
+        {
+            let message =
+                format!("the row of cell `{cell}` is above the header. Move it below line {header_line}");
+            return Err(FileError::new(row.line, message));
+        }
     }
     if cells.is_empty() {
         Err(FileError::new(header_line, "there is no row below the header"))

@@ -13,7 +13,7 @@ use crate::cluster::{Cluster, noise, succeeded};
 const RELEASE: &str = "HOLM_RELEASE_0_4_BIN";
 const UP: &str = "dev up --nodes 1 --hypervisor simulated";
 
-fn roll_out(top: &Cluster, options: &str) {
+pub(super) fn roll_out(top: &Cluster, options: &str) {
     top.good(format!("rollout start -f @/site.yaml {options}").trim());
     top.good("rollout wait");
 }
@@ -30,13 +30,13 @@ fn stop(cluster: &Cluster) {
     until_some("the daemon has ended", || std::fs::read_link(format!("/proc/{pid}/cwd")).err());
 }
 
-fn back_up(cluster: &Cluster) {
+pub(super) fn back_up(cluster: &Cluster) {
     cluster.put("passphrase", "correct horse battery staple");
     cluster.good("cluster backup @/state.holm --passphrase-file @/passphrase");
 }
 
 /// Replaces the only node with one that is restored from the backup, at the same address for clients and cells.
-fn restore(cluster: &Cluster) {
+pub(super) fn restore(cluster: &Cluster) {
     stop(cluster);
     // The restored cluster still has the old node under its name.
     let file = cluster.dev.path().join("dev.json");

@@ -3,7 +3,7 @@ use super::*;
 /// The rows, and the lines that have a warning.
 fn read(bytes: impl AsRef<[u8]>) -> Result<(Vec<String>, Vec<usize>), FileError> {
     let (known, mut warnings) = (BTreeSet::from(["SHOP_ID".to_owned()]), Vec::new());
-    let rows = parse(bytes.as_ref(), &known, &mut warnings)?.1;
+    let rows = parse(bytes.as_ref(), &known, &BTreeSet::from(["a", "b"]), &mut warnings)?.1;
     let shown = rows.iter().map(|(_, row)| format!("{} {:?}", row.cell, row.variables)).collect();
     Ok((shown, warnings.iter().map(|warning| warning.line).collect()))
 }
@@ -38,6 +38,9 @@ fn mistakes_name_their_line() {
         ("a,cell\n#DIV/0!,berlin", "line 2: `a` has the spreadsheet error"),
         ("cell,a\n#BEZUG!,1", "line 2: `cell` has the spreadsheet error"),
         ("cell,#REF!\nberlin,1", "line 1: the name of a column is the spreadsheet error"),
+        ("cell,a\nb,1\n#102,b", "line 3: there is no cell `#102`"),
+        ("store,cell,a\n1,b,\n#102,,2G", "line 3: the column `cell` is empty"),
+        ("a,1\ncell,store\nb,2", "line 1: the row of cell `a` is above the header"),
         ("cell,a\n,1", "line 2: the column `cell` is empty"),
         ("cell,a\n", "line 1: there is no row below the header"),
     ] {
@@ -54,6 +57,7 @@ fn row_is_never_left_out_silently() {
         ("cell,store\n#a,101\n#north\nb,", "b {}", vec![2]),
         ("cell,# note\nb,\"\nc,\"", "b {}", vec![2]),
         ("cell,# note\nb,\"two\n\"\"lines\"\"\"", "b {}", vec![]),
+        ("cell\n#a\n#102\n# north\nb", "b {}", vec![2, 3]),
         ("# note,cell\n#N/A,b", "b {}", vec![]),
     ] {
         assert_eq!(read(text), Ok((vec![row.to_owned()], warned)), "{text}");
