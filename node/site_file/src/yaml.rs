@@ -2,20 +2,21 @@
 
 mod lookahead;
 
+use std::borrow::Cow;
 use std::cell::Cell;
 use std::collections::{BTreeMap, HashMap};
 use std::rc::Rc;
 
 use saphyr_parser::{Event, Parser, ScalarStyle};
 
-use self::lookahead::{LimitedInput, TOKENS_MAX};
+use self::lookahead::{LimitedInput, TOKENS_MAX, with_bracket_after_key};
 use crate::FileError;
 
 const DEPTH_MAX: usize = 16;
 /// Most values and most bytes of text, with each alias counted in full.
 const VALUES_MAX: usize = 200_000;
 pub const TEXT_BYTES_MAX: usize = 8 << 20;
-const ANCHORS_MAX: usize = 10_000;
+const ANCHORS_MAX: usize = 50_000;
 /// A larger text is checked against the limits before its tree is built.
 const SMALL_BYTES: usize = 128 << 10;
 
@@ -51,6 +52,8 @@ struct Builder<'a> {
     events: Parser<'a, LimitedInput<'a>>,
     /// The tokens that the scanner has read for the next event.
     tokens: &'a Cell<usize>,
+    /// The line of the latest event.
+    line: usize,
     /// Otherwise all lists and maps stay empty.
     keeps_items: bool,
     anchors: HashMap<usize, (Node, Size, usize)>,
@@ -61,17 +64,24 @@ struct Builder<'a> {
 
 /// Parses the only document of `text`.
 pub fn parse(text: &str) -> Result<Node, FileError> {
-    if text.len() > SMALL_BYTES {
-        build(text, false)?;
+    let (mut text, tokens) = (Cow::Borrowed(text), Cell::new(0));
+    loop {
+        let checked = if text.len() > SMALL_BYTES { build(&text, &tokens, false).map(drop) } else { Ok(()) };
+        let built = checked.and_then(|()| build(&text, &tokens, true));
+        match built {
+            Err(error) if tokens.get() > TOKENS_MAX => {
+                text = Cow::Owned(with_bracket_after_key(&text, error.line).ok_or(error)?);
+            }
+            built => return built,
+        }
     }
-    build(text, true)
 }
 
-fn build(text: &str, keeps_items: bool) -> Result<Node, FileError> {
-    let tokens = Cell::new(0);
+fn build(text: &str, tokens: &Cell<usize>, keeps_items: bool) -> Result<Node, FileError> {
     let mut builder = Builder {
-        events: Parser::new(LimitedInput::new(text, &tokens)),
-        tokens: &tokens,
+        events: Parser::new(LimitedInput::new(text, tokens)),
+        tokens,
+        line: 1,
         keeps_items,
         anchors: HashMap::new(),
         size: Size::default(),
@@ -100,14 +110,17 @@ impl<'a> Builder<'a> {
     fn next(&mut self) -> Result<(Event<'a>, usize), FileError> {
         self.tokens.set(0);
         match self.events.next() {
-            Some(Err(error)) if self.tokens.get() > TOKENS_MAX => Err(FileError::new(
-                error.marker().line(),
+            Some(Err(_)) if self.tokens.get() > TOKENS_MAX => Err(FileError::new(
+                self.line,
                 format!(
-                    "this nested `[ ]` or `{{ }}` has more than {TOKENS_MAX} values and punctuation marks. \
+                    "the next nested `[ ]` or `{{ }}` has more than {TOKENS_MAX} values and punctuation marks. \
                      Write it without brackets, with one item per line"
                 ),
             )),
-            Some(Ok((event, span))) => Ok((event, span.start.line())),
+            Some(Ok((event, span))) => {
+                self.line = span.start.line();
+                Ok((event, self.line))
+            }
             Some(Err(error)) => Err(FileError::new(
                 error.marker().line(),
                 format!("this is not valid YAML: {}", error.info()),

@@ -12,6 +12,21 @@ use saphyr_parser::{BufferedInput, Input};
 /// Most tokens that the scanner may read for one event.
 pub const TOKENS_MAX: usize = 30_000;
 
+/// Moves a bracket from below the key on `line` to that line, where the scanner does not store its contents. All values keep their lines.
+pub fn with_bracket_after_key(text: &str, line: usize) -> Option<String> {
+    let start: usize = text.split_inclusive('\n').take(line.checked_sub(1)?).map(str::len).sum();
+    let key = text[start..].lines().next()?.split(" #").next()?.trim_end();
+    let (before, after) = text.split_at(start + key.len());
+    let mut value = after.trim_start();
+    while value.starts_with('#') {
+        value = value.split_once('\n')?.1.trim_start();
+    }
+    let rest = value.strip_prefix(['[', '{'])?;
+    let (bracket, gap) = (&value[..1], &after[..after.len() - value.len()]);
+    let is_key = key.rsplit_once(" &").map_or(key, |(key, _anchor)| key).ends_with(':');
+    (is_key && !key.ends_with(['[', '{'])).then(|| format!("{before} {bracket}{gap} {rest}"))
+}
+
 pub struct LimitedInput<'a> {
     input: BufferedInput<Chain<Chain<Chars<'a>, Chars<'a>>, Chars<'a>>>,
     tokens: &'a Cell<usize>,
@@ -20,7 +35,9 @@ pub struct LimitedInput<'a> {
 impl<'a> LimitedInput<'a> {
     /// The scanner fails when `tokens` exceeds [`TOKENS_MAX`].
     pub fn new(text: &'a str, tokens: &'a Cell<usize>) -> Self {
-        let is_preamble = |line: &&str| matches!(line.split('#').next().map(str::trim), Some("" | "---"));
+        let is_preamble = |line: &&str| {
+            line.starts_with('%') || matches!(line.split('#').next().map(str::trim), Some("" | "---"))
+        };
         let (preamble, body) =
             text.split_at(text.split_inclusive('\n').take_while(is_preamble).map(str::len).sum());
         // No key can follow this marker on its line, so a file in JSON is not stored as a whole.

@@ -10,11 +10,12 @@ fn large_lists_are_refused_early() {
     for (start, item, expected) in [
         ("[[", "a,", "30000 values and punctuation marks"),
         ("\n- [", "a: ,", "30000 values and punctuation marks"),
+        ("\n  [[", "a,", "30000 values and punctuation marks"),
         ("[{", "[],", "30000 values and punctuation marks"),
         ("[[", "*a ", "30000 values and punctuation marks"),
         ("", "[", "recursion limit"),
         ("\n", "- ", "16 levels"),
-        ("\n", "- &a b\n", "10000 anchors"),
+        ("\n", "- &a b\n", "50000 anchors"),
         ("\n", "- - - a\n", "200000 values"),
     ] {
         let text = format!("version: 1\nvms: {start}{}", item.repeat(2_000_000 / item.len()));
@@ -27,8 +28,15 @@ fn large_lists_are_refused_early() {
 fn json_and_long_comments_do_not_count_as_nested_lists() {
     let items = "\"a\",".repeat(16_000);
     let json = format!("{{\n\"version\": 1, \"name\": \"shop\", \"x-list\": [{items} 1]\n}}");
-    for text in [format!("# Shop\n---\n{json}"), json, format!("{FILE}# [[{items}\nx-text: |\n  [[{items}\n")]
-    {
+    let below_keys =
+        format!("{FILE}x-a:\n  [{items} 1]\nx-b: &b # note\r\n\n  # note\n  [\n    {items}\n  ]\n");
+    for text in [
+        below_keys,
+        format!("%YAML 1.2\n---\n{json}"),
+        format!("# Shop\n---\n{json}"),
+        json,
+        format!("{FILE}# [[{items}\nx-text: |\n  [[{items}\n"),
+    ] {
         assert_eq!(read_with(&text, "7").unwrap().name, "shop");
     }
 }
