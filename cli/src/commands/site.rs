@@ -5,6 +5,7 @@ pub mod follow;
 pub mod prune;
 pub mod sources;
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use holm_api::site::{
@@ -133,9 +134,9 @@ pub async fn apply(cx: &Context, typed: &args::Apply) -> Result<(), Error> {
     if let Some(vms) = prune::of_every_vm(&plan).filter(|_| !typed.yes) {
         prune::confirm(&site.name, vms, &format!("project {}", plan.project))?;
     }
-    let is_new = |name: &str| {
-        plan.changes.iter().any(|it| it.setting.is_none() && it.record == format!("images/{name}"))
-    };
+    let whole_records = plan.changes.iter().filter(|it| it.setting.is_none());
+    let new: BTreeSet<&str> = whole_records.filter_map(|it| it.record.strip_prefix("images/")).collect();
+    let is_new = |name: &str| new.contains(name);
     Box::pin(file.import_images(&cx, &site, &is_new)).await?;
     let (target, look) = (path::of("sites", &site.name, "")?, format!("holm site show {}", site.name));
     let begun: SiteStatus = cx

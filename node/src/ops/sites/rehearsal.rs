@@ -148,12 +148,12 @@ impl Trial<'_> {
         }
     }
 
-    /// The command compares its name with that of every image. The names in a file differ, so the other new images are set aside,
-    /// unless they matter for the limit.
+    /// The command compares its name with that of every image. The plan has already found the name unused, so the other images are
+    /// set aside, unless they matter for the limit.
     async fn add_image(&self, create: CreateImage) -> Result<()> {
         let (id, mut all) = (create.id, self.copy.lock().images.clone());
         if all.len() + self.before.queued_images.len() < CATALOG_MAX / 2 {
-            self.copy.lock().images = self.before.images.clone();
+            self.copy.lock().images = Default::default();
         }
         let written = self.write(Command::CreateImage(create)).await;
         let mut copy = self.copy.lock();
