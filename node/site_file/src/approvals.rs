@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use crate::format::Role;
 use crate::ownership::digest;
 use crate::write::settings;
-use crate::{Plan, Record, Site};
+use crate::{Plan, Record, Site, Unprotected};
 
 /// Marks a setting to which a later file has given another value. No text has this digest.
 const WITHDRAWN: u64 = 0;
@@ -22,6 +22,8 @@ pub enum Approval {
     Change { record: String, kind: ApprovalKind, values: BTreeMap<String, u64> },
     /// Covers the deletion of the records that neither the approved file nor a later one has declared.
     Prune { except: BTreeSet<String> },
+    /// Covers the removal of the file's own protection for the changes of later files.
+    Unprotect(Unprotected),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -32,7 +34,7 @@ pub enum ApprovalKind {
     Replace,
 }
 
-/// The approvals that `options` give to `file`.
+/// The approvals that `options` give to `file`. The removal of a protection needs no option.
 pub fn approvals(file: &Site, options: ApplyOptions) -> Vec<Approval> {
     let kinds = [
         options.allow_restart.then_some(ApprovalKind::Restart),
@@ -42,6 +44,7 @@ pub fn approvals(file: &Site, options: ApplyOptions) -> Vec<Approval> {
     let records = || file.records.iter().map(|it| &it.record);
     let mut given = Vec::new();
     for vm in records().filter(|it| matches!(it, Record::Vm(_))) {
+        given.extend(Unprotected::of(vm).map(Approval::Unprotect));
         for kind in kinds.into_iter().flatten() {
             given.push(Approval::Change { record: vm.key(), kind, values: values_of(vm, kind) });
         }
@@ -55,6 +58,9 @@ pub fn still_wanted(earlier: &[Approval], file: &Site) -> Vec<Approval> {
     let declared: BTreeMap<String, &Record> =
         file.records.iter().map(|it| (it.record.key(), &it.record)).collect();
     let narrowed = |approval: &Approval| match approval {
+        Approval::Unprotect(it) => {
+            Some(Approval::Unprotect(it.followed_by(declared.get(&it.record).copied())))
+        }
         Approval::Prune { except } => {
             Some(Approval::Prune { except: except.iter().chain(declared.keys()).cloned().collect() })
         }
@@ -75,7 +81,7 @@ pub fn approves_restart(missed: &[Approval], file: &Site, vm: &str) -> bool {
         Approval::Change { record, kind: ApprovalKind::Restart, values } => {
             record.strip_prefix("vms/") == Some(vm) && values.values().all(|value| *value != WITHDRAWN)
         }
-        Approval::Change { .. } | Approval::Prune { .. } => false,
+        Approval::Change { .. } | Approval::Prune { .. } | Approval::Unprotect(_) => false,
     })
 }
 
@@ -84,14 +90,17 @@ impl Plan {
     pub fn approve(&mut self, missed: &[Approval], file: &Site) {
         let mut of_vms: BTreeMap<(String, ApprovalKind), Vec<BTreeMap<String, u64>>> = BTreeMap::new();
         let mut prunes: Vec<BTreeSet<String>> = Vec::new();
+        let mut unprotected = Vec::new();
         for approval in still_wanted(missed, file) {
             match approval {
                 Approval::Change { record, kind, values } => {
                     of_vms.entry((record, kind)).or_default().push(values)
                 }
                 Approval::Prune { except } => prunes.push(except),
+                Approval::Unprotect(it) => unprotected.push(it),
             }
         }
+        self.lift_protections(&unprotected);
         for change in self.changes.iter_mut().filter(|change| !change.is_local_edit) {
             let setting = change.setting.as_deref().unwrap_or_default();
             let covers = |kind: ApprovalKind| {
@@ -110,7 +119,7 @@ impl Plan {
 }
 
 /// The digests of the settings whose change can need an approval of this kind.
-fn values_of(record: &Record, kind: ApprovalKind) -> BTreeMap<String, u64> {
+pub fn values_of(record: &Record, kind: ApprovalKind) -> BTreeMap<String, u64> {
     let Record::Vm(vm) = record else { return BTreeMap::new() };
     let mut texts: BTreeMap<String, (Role, String)> =
         settings(record).into_iter().map(|(name, it)| (name, (it.field.role, it.text))).collect();

@@ -6,7 +6,7 @@ use holm_api::site::{Action, Effect, SiteChange};
 use holm_model::site::Owned;
 
 use crate::format::Role;
-use crate::ownership::{CHANGING, digest, text};
+use crate::ownership::{CHANGING, digest, has_set_protection, text};
 use crate::write::settings;
 use crate::{Live, Record, SiteVm, lists, steps};
 
@@ -33,9 +33,6 @@ impl Differences {
     pub fn between(wanted: &Record, live: &Live, before: Option<&Owned>, keeps_edits: bool) -> Self {
         let (new, old) = (settings(wanted), settings(&live.record));
         let base = before.filter(|it| it.id.is_some()).map(|it| &it.settings);
-        let has_protected = before.filter(|it| it.id.as_ref() == Some(&live.id));
-        let has_protected =
-            has_protected.and_then(|it| it.settings.get("protected")).is_some_and(|left| *left != digest(""));
         let mut found = Self {
             target: wanted.clone(),
             changes: Vec::new(),
@@ -51,7 +48,7 @@ impl Differences {
             if is_omitted && field.is_open {
                 continue;
             }
-            if is_omitted && name == "protected" && !has_protected {
+            if is_omitted && name == "protected" && !has_set_protection(before, live) {
                 found.keeps_protection = true;
                 continue;
             }

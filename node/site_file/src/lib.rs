@@ -16,6 +16,7 @@ mod lists;
 mod ordering;
 mod ownership;
 mod plan;
+mod protection;
 mod read;
 mod records;
 pub mod reverse;
@@ -29,6 +30,7 @@ pub use self::approvals::{Approval, ApprovalKind, approvals, approves_restart, s
 pub use self::config::{Config, ConfigKind, ConfigStep, Removal};
 pub use self::ownership::{just_created, local_edits};
 pub use self::plan::{Live, Plan, plan};
+pub use self::protection::Unprotected;
 pub use self::read::{Parsed, read};
 pub use self::records::{Declared, FILE_BYTES_MAX, FileError, Record, Site, SiteImage, SiteVm};
 pub use self::schema::schema;

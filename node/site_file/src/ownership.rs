@@ -39,6 +39,12 @@ pub fn local_edits(live: &BTreeMap<String, Live>, owned: &BTreeMap<String, Owned
     edits
 }
 
+/// Whether the file has protected this VM, and not only an earlier one with its name.
+pub fn has_set_protection(before: Option<&Owned>, live: &Live) -> bool {
+    let before = before.filter(|it| it.id.as_ref() == Some(&live.id));
+    before.and_then(|it| it.settings.get("protected")).is_some_and(|left| *left != digest(""))
+}
+
 pub fn text(setting: Option<&Setting>) -> &str {
     setting.map_or("", |setting| &setting.text)
 }

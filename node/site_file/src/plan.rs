@@ -8,6 +8,8 @@ use holm_api::site::{Action, ApplyOptions, Effect, Link, LocalEdits, SiteChange,
 use holm_model::site::Owned;
 
 use crate::differences::{Differences, is_emptied};
+use crate::ownership::has_set_protection;
+use crate::protection::{is_protected, refuse_as_protected};
 use crate::steps::{self, Step};
 use crate::write::settings;
 use crate::{Declared, Record, Removal, Site, ordering};
@@ -32,6 +34,8 @@ pub struct Plan {
     pub owned: BTreeMap<String, Owned>,
     /// The existing records that the file does not own yet.
     pub adopted: Vec<String>,
+    /// The VMs whose protection the file has set.
+    pub own_protections: BTreeSet<String>,
     /// Whether VMs are pruned, and none of the existing VMs of the file stays.
     pub deletes_all_vms: bool,
     pub warnings: Vec<String>,
@@ -77,6 +81,8 @@ pub fn plan(
         };
         plan.warnings.push(format!("{} is no longer in the file, but stays, {why}", label(key)));
     }
+    let protected = live.iter().filter(|(key, it)| has_set_protection(owned.get(*key), it));
+    plan.own_protections = protected.map(|(key, _)| key.clone()).collect();
     plan.deletes_all_vms =
         plan.changes.iter().any(|it| it.action == Action::Delete && it.record.starts_with("vms/"))
             && !declared.iter().any(|key| key.starts_with("vms/") && live.contains_key(key));
@@ -208,16 +214,4 @@ impl Plan {
 
 fn change(key: &str, line: Option<usize>) -> SiteChange {
     SiteChange { record: key.to_owned(), line, ..SiteChange::default() }
-}
-
-fn is_protected(record: &Record) -> bool {
-    matches!(record, Record::Vm(vm) if vm.request.protected)
-}
-
-fn refuse_as_protected(change: &mut SiteChange) {
-    let name = change.record.trim_start_matches("vms/");
-    let why = format!(
-        "the VM is protected. Remove its protection in a separate step first, for example with `holm vm set {name} --unprotect`"
-    );
-    (change.effect, change.reason) = (Effect::Refused, Some(why));
 }

@@ -1,7 +1,7 @@
 //! The approvals of missed rollouts, and the protection of VMs.
 
 use holm_api::site::{ApplyOptions, Effect, LocalEdits};
-use holm_site_file::{approvals, still_wanted};
+use holm_site_file::{VmStep, Work, approvals, still_wanted};
 
 use super::{Cluster, site};
 
@@ -52,4 +52,39 @@ fn file_removes_only_its_own_protection_and_never_with_the_disk() {
     adopted.apply(&plain, usize::MAX);
     let plan = adopted.plan(&plain, LocalEdits::Revert);
     assert!(plan.steps.is_empty() && plan.warnings[0].starts_with("VM a stays protected"), "{plan:?}");
+}
+
+#[test]
+fn missed_removal_of_a_protection_counts_for_the_changes_after_it() {
+    let [open1, open2] = [1, 2].map(|n| site(&format!("{{name: a, image: v{n}}}")));
+    let [safe1, safe2, safe3] =
+        [1, 2, 3].map(|n| site(&format!("{{name: a, image: v{n}, protected: true}}")));
+    let (declared, empty) = (Cluster::with(&safe1), site(""));
+    let mut by_hand = Cluster::with(&open1);
+    by_hand.edit(safe1.clone());
+    for (missed, last, protections) in [
+        (vec![&open1], &open2, Some(vec![false])),
+        (vec![&open1], &empty, Some(vec![false])),
+        (vec![&open1], &safe2, Some(vec![false, true])),
+        (vec![&open1, &open2], &safe2, Some(vec![false, true])),
+        (vec![&open2], &open2, None),
+        (vec![&open1, &safe1], &open2, None),
+        (vec![&open1, &safe1], &empty, None),
+        (vec![&open1, &safe2], &safe3, None),
+    ] {
+        let mut given = Vec::new();
+        for file in missed {
+            given = [still_wanted(&given, file), approvals(file, ApplyOptions::default())].concat();
+        }
+        for (cluster, expected) in [(&declared, protections), (&by_hand, None)] {
+            let mut plan = cluster.plan(last, LocalEdits::Revert);
+            plan.approve(&given, last);
+            let made = plan.steps.iter().filter_map(|step| match step.work {
+                Work::Vm(VmStep::Protect(is_on)) => Some(is_on),
+                _ => None,
+            });
+            assert_eq!(plan.obstacles(ALL).is_empty().then(|| Vec::from_iter(made)), expected, "{plan:?}");
+            assert!(!plan.obstacles(ApplyOptions::default()).is_empty());
+        }
+    }
 }
