@@ -20,12 +20,13 @@ use crate::ops::{Failure, Project, Result, run_blocking};
 pub fn planned(state: &State, order: &Order, project: &Project, file: Site) -> Result<(Plan, Site)> {
     project.known(state)?;
     let (mut state, mut site, options) = (state.clone(), file.clone(), order.request.options);
-    config::check_access(&state, &order.caller(), project.name(), &site)?;
+    config::check_access(&state, &order.caller(), project.name(), &site, config::records(&state, project))?;
     canonical(&state, project.name(), &mut site, &order.images)?;
     let owned = succession::take_ownership(&mut state, project.name(), &site)?;
     let live = live::records(&state, project, &site.name);
     // An undo needs the earlier images, and the cell evicts unused ones by itself.
     let mut plan = holm_site_file::plan(&site, &live, &owned, options, order.is_from_top);
+    config::keep_ownership(&order.caller(), &mut plan, owned);
     plan.approve(&order.approvals, &file);
     plan.warnings.extend(succession::warnings(&state, project.name(), &site, options.prune));
     Ok((plan, site))

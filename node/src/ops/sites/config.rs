@@ -1,5 +1,6 @@
 //! Flavors, server groups, policies, alert targets and backup repositories in site files.
 
+mod access;
 mod policies;
 mod repositories;
 mod targets;
@@ -8,48 +9,19 @@ use std::collections::BTreeMap;
 
 use holm_api::{Code, CreateAlertTarget, CreateFlavor, CreateServerGroup, PatchFlavor, PatchServerGroup};
 use holm_model::State;
-use holm_model::access::AccessRole;
 use holm_model::flavor::Size;
 use holm_site_file::{Config, ConfigKind, ConfigStep, Live, Record, Site};
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
+pub use self::access::{check_access, keep_ownership};
 pub use self::policies::drop_defaults;
 pub use self::repositories::passphrase_warnings;
 use crate::app::App;
-use crate::ops::{Caller, Failure, Intent, Project, Result, alerts, flavors, groups};
+use crate::ops::{Failure, Intent, Project, Result, alerts, flavors, groups};
 
 /// From this cluster version, every possible leader can read these sections.
 pub const VERSION: u32 = 8;
-
-/// Checks the role and the cluster version for the sections that the file has, or has had at its last application.
-///
-/// A comparison needs the role too, because it reveals whether a guess of a secret is right.
-pub fn check_access(state: &State, caller: &Caller, project: &str, site: &Site) -> Result<()> {
-    for declared in &site.records {
-        let Record::Config(config) = &declared.record else { continue };
-        let subject = format!("line {}: the key `{}`", declared.line, config.kind.section());
-        if config.kind.is_cluster_wide() {
-            caller.require(AccessRole::Administrator, &subject)?;
-        }
-        if state.version() < VERSION {
-            let detail = format!(
-                "{subject} needs cluster version {VERSION}, but the cluster has version {}",
-                state.version()
-            );
-            return Err(Failure::new(Code::WrongState, detail)
-                .hint("install this release on all its nodes, and run `holm cluster upgrade`"));
-        }
-    }
-    let names = [&site.name].into_iter().chain(&site.renamed_from);
-    let owned = names.filter_map(|name| state.fleet.site(project, name)).flat_map(|it| it.owned.keys());
-    let mut kinds = owned.filter_map(|key| ConfigKind::of_section(key.split_once('/')?.0));
-    let Some(kind) = kinds.find(|kind| kind.is_cluster_wide()) else { return Ok(()) };
-    caller.require(
-        AccessRole::Administrator,
-        &format!("site file `{}`, which has set `{}`,", site.name, kind.section()),
-    )
-}
 
 /// The records of the cluster, with their secrets.
 pub fn records(state: &State, project: &Project) -> Vec<Live> {
@@ -60,9 +32,6 @@ pub fn records(state: &State, project: &Project) -> Vec<Live> {
         let values =
             json!({"name": it.name, "policy": it.policy, "max_server_per_host": it.max_server_per_host});
         records.push(live(it.id.to_string(), Config::new(ConfigKind::ServerGroup, values)));
-    }
-    if project.is_only() {
-        return records;
     }
     for it in state.flavors.values() {
         let values = json!({
@@ -75,6 +44,9 @@ pub fn records(state: &State, project: &Project) -> Vec<Live> {
         let is_copy = state.top.as_ref().is_some_and(|top| top.common.flavors.contains(&it.name));
         let foreign = is_copy.then(|| "the top copies it to its cells. Change it there".to_owned());
         records.push(Live { foreign, ..live(it.id.to_string(), Config::new(ConfigKind::Flavor, values)) });
+    }
+    if project.is_only() {
+        return records;
     }
     records.extend(policies::shown(state).map(|it| live(it.name().to_owned(), it)));
     records.extend(
@@ -195,7 +167,10 @@ fn revealed(secret: &holm_model::secret::Secret) -> String {
 
 #[cfg(test)]
 mod tests {
+    use holm_model::access::AccessRole;
+
     use super::*;
+    use crate::ops::Caller;
 
     fn file(text: &str) -> Site {
         holm_site_file::read(&format!("version: 1\nname: shop\n{text}"), &BTreeMap::new(), &BTreeMap::new())
@@ -206,23 +181,28 @@ mod tests {
     fn sections_need_their_role_and_cluster_version() {
         let operator = Caller { role: AccessRole::Operator, ..Caller::root() };
         let refusal = |caller: &Caller, text: &str| {
-            check_access(&State::default(), caller, "default", &file(text)).err().map(|it| it.code)
+            let live =
+                |it| Live { id: String::new(), record: Record::Config(it), is_on: false, foreign: None };
+            let visible = Vec::from(policies::shown(&State::default()).map(live));
+            check_access(&State::default(), caller, "default", &file(text), visible).err().map(|it| it.code)
         };
         for text in [
             "flavors: [{name: small, vcpus: 1, memory: 1G}]",
-            "policy: {}",
-            "scheduler: {}",
-            "alert_policy: {}",
+            "policy: {autostart_wait: 7m}",
+            "scheduler: {weighers: {Ram: 7}}",
+            "alert_policy: {delay: 7m}",
             "alert_targets: [ops]",
             "backup_repositories: [{name: nas, location: /mnt/nas}]",
         ] {
             assert_eq!(refusal(&operator, text), Some(Code::Forbidden), "{text}");
             assert_eq!(refusal(&Caller::root(), text), Some(Code::WrongState), "{text}");
         }
-        assert_eq!(
-            refusal(&operator, "server_groups: [{name: a, policy: affinity}]"),
-            Some(Code::WrongState)
-        );
+        // These pass the check of the role.
+        for text in
+            ["server_groups: [{name: a, policy: affinity}]", "scheduler: {}", "policy: {autostart_wait: 1m}"]
+        {
+            assert_eq!(refusal(&operator, text), Some(Code::WrongState), "{text}");
+        }
         assert_eq!(refusal(&operator, "images: [debian]"), None);
     }
 
