@@ -9,8 +9,8 @@ use std::str::Chars;
 
 use saphyr_parser::{BufferedInput, Input};
 
-/// Most tokens that the scanner may read for one event.
-pub const TOKENS_MAX: usize = 30_000;
+/// Most tokens that the scanner may read for one event. A full security group in JSON has 2,500 rules of 26 tokens.
+pub const TOKENS_MAX: usize = 65_500;
 
 /// Moves a bracket from below the key on `line` to that line, where the scanner does not store its contents. All values keep their lines.
 pub fn with_bracket_after_key(text: &str, line: usize) -> Option<String> {

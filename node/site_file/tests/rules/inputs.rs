@@ -8,11 +8,11 @@ use super::{FILE, read_with};
 #[test]
 fn large_lists_are_refused_early() {
     for (start, item, expected) in [
-        ("[[", "a,", "30000 values and punctuation marks"),
-        ("\n- [", "a: ,", "30000 values and punctuation marks"),
-        ("\n  [[", "a,", "30000 values and punctuation marks"),
-        ("[{", "[],", "30000 values and punctuation marks"),
-        ("[[", "*a ", "30000 values and punctuation marks"),
+        ("[[", "a,", "65500 values and punctuation marks"),
+        ("\n- [", "a: ,", "65500 values and punctuation marks"),
+        ("\n  [[", "a,", "65500 values and punctuation marks"),
+        ("[{", "[],", "65500 values and punctuation marks"),
+        ("[[", "*a ", "65500 values and punctuation marks"),
         ("", "[", "recursion limit"),
         ("\n", "- ", "16 levels"),
         ("\n", "- &a b\n", "50000 anchors"),
@@ -26,7 +26,7 @@ fn large_lists_are_refused_early() {
 
 #[test]
 fn json_and_long_comments_do_not_count_as_nested_lists() {
-    let items = "\"a\",".repeat(16_000);
+    let items = "\"a\",".repeat(33_000);
     let json = format!("{{\n\"version\": 1, \"name\": \"shop\", \"x-list\": [{items} 1]\n}}");
     let below_keys =
         format!("{FILE}x-a:\n  [{items} 1]\nx-b: &b # note\r\n\n  # note\n  [\n    {items}\n  ]\n");
@@ -62,4 +62,13 @@ fn rate_counts_bytes_unless_it_names_bits() {
         assert_eq!((bytes_per_s(text), rate_warning(text).is_some()), (Ok(rate), warns), "{text}");
     }
     assert!(["none", "fast", "1,5Mbit", "-1Mbit"].iter().all(|text| bytes_per_s(text).is_err()));
+}
+
+#[test]
+fn full_security_group_fits_in_brackets() {
+    let rule =
+        "{direction: ingress, family: ipv4, protocol: tcp, ports: 1, remote_group: a, description: b},";
+    let rules = rule.repeat(holm_model::limits::RULES_OF_GROUP_MAX);
+    let text = format!("{{version: 1, name: shop, security_groups: [{{name: a, rules: [{rules}]}}]}}");
+    assert_eq!(read_with(&text, "7").unwrap().records.len(), 1);
 }
