@@ -5,7 +5,7 @@ pub mod backup;
 pub mod confirmation;
 pub mod copy;
 pub mod create;
-pub(super) mod create_here;
+pub mod create_here;
 mod create_in_cell;
 pub mod disk;
 pub mod disk_cost;

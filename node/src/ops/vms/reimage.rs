@@ -26,7 +26,7 @@ pub fn check_rebuild(state: &State, intent: &Intent, name: &str, body: &ImageCho
     state_after(state, intent.actor(), rebuild_command(state, intent, name, body)?).map(drop)
 }
 
-fn rebuild_command(state: &State, intent: &Intent, name: &str, body: &ImageChoice) -> Result<Command> {
+pub fn rebuild_command(state: &State, intent: &Intent, name: &str, body: &ImageChoice) -> Result<Command> {
     let vm = intent.project.find_vm(state, name)?;
     let image = find_image(state, vm, body, "rebuild")?;
     images::check_minimums(image, vm.spec.size)?;
