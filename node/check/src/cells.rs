@@ -29,9 +29,11 @@ pub fn all(observed: &Observations) -> Vec<Finding> {
         findings.push(Finding::unknown("cells", Level::Note, message));
     }
     // Without the cell's problems, a failure cannot be distinguished from maintenance.
-    if let Some((names, first)) = connected(cells, |it| it.problems.is_none() && it.nodes_up < it.nodes) {
-        let message = format!("nodes are down in {names}. Run `holm --in-cell {first} node list`");
-        findings.push(Finding::new("cells", Level::Note, message));
+    for cell in cells.iter().filter(|it| it.up && it.problems.is_none() && it.nodes_up < it.nodes) {
+        let (name, up, nodes) = (&cell.name, cell.nodes_up, cell.nodes);
+        let message =
+            format!("cell {name} has only {up} of {nodes} nodes up. Run `holm --in-cell {name} node list`");
+        findings.push(Finding::new("cells", Level::Wrong, message).about(AlertKind::CellUnhealthy, name));
     }
     if let Some((names, first)) =
         connected(cells, |it| it.problems.as_ref().is_some_and(|it| it.warnings > 0))

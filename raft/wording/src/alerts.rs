@@ -78,6 +78,10 @@ pub const TEXTS: &[(&str, &str)] = &[
         "cell {cell} reports problems: {headlines|semicolons}. Run `holm --in-cell {cell} check`",
     ),
     (
+        "problem_cell_nodes_down",
+        "cell {cell} has only {up} of {nodes} nodes up. Run `holm --in-cell {cell} node list`",
+    ),
+    (
         "problem_rollout_failed",
         "rollout {rollout} has failed in cell {cell}: {cause}. Run `holm rollout status {rollout}`",
     ),

@@ -1,5 +1,6 @@
 //! The findings of `holm check` for fixed responses.
 
+mod cells;
 #[path = "../../../api/tests/shapes/fixtures.rs"]
 #[allow(dead_code)] // Other crates use the others.
 mod fixtures;

@@ -163,8 +163,11 @@ fn cell_down(cell: &Cell) -> Verdict {
 }
 
 fn cell_unhealthy(cell: &Cell) -> Verdict {
-    let Some(problems) = cell.summary.as_ref().and_then(|it| it.problems.as_ref()).filter(|_| cell.up) else {
-        return Verdict::Undecided;
+    let Some(summary) = cell.summary.as_ref().filter(|_| cell.up) else { return Verdict::Undecided };
+    let Some(problems) = &summary.problems else {
+        // Earlier releases report only the number of their nodes.
+        let (up, all) = (summary.nodes_up, summary.nodes);
+        return (up < all).then(|| codes::problem_cell_nodes_down(&cell.name, &up, &all)).into();
     };
     let failing: Vec<_> =
         problems.headlines.iter().take(problems.failing as usize).map(String::as_str).collect();
