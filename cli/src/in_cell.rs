@@ -103,27 +103,47 @@ pub async fn enter(client: &Client, format: Format) -> Result<(), Error> {
     }
 }
 
+/// Stands for the space after `holm` in a user's text until it is printed. Unicode reserves it for internal use.
+const MASKED: &str = "holm\u{fdd0}";
+
 /// A message whose commands name the cell, so that a pasted command does not act on the top.
 pub fn advice(text: &str) -> String {
-    ENTERED.get().map_or_else(|| text.to_owned(), |(cell, _)| with_option(text, cell))
+    ENTERED
+        .get()
+        .map_or_else(|| text.to_owned(), |(cell, _)| with_option(text, cell).replace(MASKED, "holm "))
 }
 
 /// As [`advice`], for stdout. The formats for programs print records unchanged.
 pub fn output(text: &str) -> Option<String> {
-    ENTERED.get().filter(|(_, format)| *format == Format::Table).map(|(cell, _)| with_option(text, cell))
+    cell_of_tables().map(|_| advice(text))
 }
+
+/// Adds the option to text that is folded before it is printed, because a folded command cannot be recognised.
+pub fn before_folding(text: &str) -> Option<String> {
+    cell_of_tables().map(|cell| with_option(text, cell))
+}
+
+/// Marks text that a user wrote, so that the commands in it are printed unchanged.
+pub fn verbatim(text: &str) -> String {
+    cell_of_tables().map_or_else(|| text.to_owned(), |_| text.replace("holm ", MASKED))
+}
+
+fn cell_of_tables() -> Option<&'static str> {
+    ENTERED.get().filter(|(_, format)| *format == Format::Table).map(|(cell, _)| cell.as_str())
+}
+
+/// The texts that can precede an advised command. `\n` with a backslash is a line end in JSON.
+const LEADS: [&str; 9] = ["`", "\n", "\\n", "  ", "\"", "$(", ": ", "| ", "&& "];
 
 fn with_option(text: &str, cell: &str) -> String {
     let mut parts = text.split("holm ");
     let mut result = parts.next().unwrap_or_default().to_owned();
     for command in parts {
         let first = command.split([' ', '`', '\n']).next().unwrap_or_default();
-        // `\n` with a backslash is a line end in JSON.
-        let is_word =
-            result.is_empty() || result.ends_with([' ', '`', '\n', '"', '(']) || result.ends_with("\\n");
+        let is_advised = result.is_empty() || LEADS.iter().any(|lead| result.ends_with(*lead));
         let is_command = Noun::has_subcommand(first) || matches!(first, "--project" | "--stale");
         result += "holm ";
-        if is_word && is_command && matches!(place(command), Place::AnyCluster | Place::AtSite) {
+        if is_advised && is_command && matches!(place(command), Place::AnyCluster | Place::AtSite) {
             result.extend(["--in-cell ", cell, " "]);
         }
         result += command;
@@ -140,9 +160,14 @@ mod tests {
         let text = "run `holm check` or\n  holm vm ssh a -- ls";
         let expected = "run `holm --in-cell b check` or\n  holm --in-cell b vm ssh a -- ls";
         assert_eq!(with_option(text, "b"), expected);
-        for kept in
-            [expected, "`holm quota lend b VMS=1`", "`holm login`", "`holm --version`", "stockholm vm 2"]
-        {
+        for kept in [
+            expected,
+            "`holm quota lend b VMS=1`",
+            "`holm login`",
+            "`holm --version`",
+            "stockholm vm 2",
+            "my holm vm",
+        ] {
             assert_eq!(with_option(kept, "b"), kept);
         }
     }

@@ -125,8 +125,7 @@ impl Output {
     }
 
     fn fitted(&self, text: String) -> String {
-        // A folded command could not be recognised later.
-        let text = crate::in_cell::output(&text).unwrap_or(text);
+        let text = crate::in_cell::before_folding(&text).unwrap_or(text);
         match self.width {
             Some(width) => fit::folded(&text, width),
             None => text,

@@ -55,6 +55,7 @@ use holm_api::{Hypervisor, HypervisorKind, InventoryOverride};
 use serde::Serialize;
 
 use super::text::Now;
+use crate::in_cell::verbatim;
 
 pub use holm_api::text::{DEFAULT_PROJECT, name_among_all};
 
@@ -110,7 +111,7 @@ fn indented(lines: &str) -> String {
 
 /// One `key=value` a line.
 fn pairs(pairs: &BTreeMap<String, String>) -> String {
-    pairs.iter().map(|(key, value)| format!("{key}={value}")).collect::<Vec<_>>().join("\n")
+    pairs.iter().map(|(key, value)| verbatim(&format!("{key}={value}"))).collect::<Vec<_>>().join("\n")
 }
 
 /// Inventory overrides, a class a line: `VCPU: total 64, ratio 1.5`.

@@ -112,5 +112,5 @@ fn print_listing(cx: &Context, json: &[u8]) -> Result<(), Error> {
             table.render()
         }
     };
-    output::print(&printed)
+    output::print_bytes(printed.as_bytes())
 }

@@ -3,6 +3,7 @@
 use holm_api::Event;
 
 use super::{Record, field};
+use crate::in_cell::verbatim;
 use crate::output::table;
 use crate::output::text::Now;
 
@@ -20,7 +21,7 @@ impl Record for Event {
             self.kind.to_string(),
             self.name.clone(),
             self.what.clone(),
-            self.message.clone(),
+            verbatim(&self.message),
         ]
     }
 
@@ -30,7 +31,7 @@ impl Record for Event {
             field("At", format!("{} ({} ago)", self.at, now.age(&self.at))),
             field("Subject", self.name()),
             field("What", &self.what),
-            field("Message", &self.message),
+            field("Message", verbatim(&self.message)),
             field("By", &self.actor),
         ])
     }
@@ -40,5 +41,5 @@ impl Record for Event {
 pub fn line(event: &Event) -> String {
     let Event { revision, at, kind, name, what, message, .. } = event;
     let text = format!("{revision:>8}  {at}  {kind:<7}  {name:<16}  {what:<12}  {message}");
-    format!("{}\n", text.trim_end())
+    format!("{}\n", verbatim(text.trim_end()))
 }

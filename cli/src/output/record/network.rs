@@ -3,6 +3,7 @@
 use holm_api::{EmptyNetwork, Keypair, Network, NetworkKind, Port};
 
 use super::{Record, field, optional, project};
+use crate::in_cell::verbatim;
 use crate::output::table;
 use crate::output::text::Now;
 
@@ -22,7 +23,7 @@ impl Record for EmptyNetwork {
             field("Name", &self.name),
             field("Id", self.id),
             project(&self.project),
-            optional("Description", Some(&self.description).filter(|text| !text.is_empty())),
+            field("Description", verbatim(&self.description)),
             field("Subnet", "none. To add one, run `openstack subnet create`"),
             field("Created", format!("{} ago ({})", now.age(&self.created_at), self.created_at)),
         ])
@@ -111,7 +112,7 @@ impl Record for Keypair {
             field("Name", &self.name),
             project(&self.project),
             field("Fingerprint", &self.fingerprint),
-            field("Public key", &self.public_key),
+            field("Public key", verbatim(&self.public_key)),
             field("Created", format!("{} ago ({})", now.age(&self.created_at), self.created_at)),
             field("Revision", self.revision),
         ])

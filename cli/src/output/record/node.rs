@@ -7,6 +7,7 @@ use holm_api::sentences::guest_limits;
 use holm_api::{DrainPinned, Fence, Inventory, Maintenance, Node, NodeDrain, Orphan, PciDevice};
 
 use super::{Record, field, hypervisor, hypervisor_in_full, optional, overrides, pairs, simulated};
+use crate::in_cell::verbatim;
 use crate::output::table::{self, Table};
 use crate::output::text::{self, Now};
 
@@ -46,7 +47,7 @@ impl Record for Node {
             field("Id", self.id),
             field("Status", status(self)),
             field(if self.up { "Up since" } else { "Down since" }, since),
-            optional("Cordoned for", self.disabled_reason.as_ref()),
+            optional("Cordoned for", self.disabled_reason.as_deref().map(verbatim)),
             optional("Fenced", self.fence.as_ref().map(|fence| fenced(fence, now))),
             optional("Drain", self.drain.as_ref().map(|drain| drained(drain, now))),
             optional("Maintenance", self.maintenance.as_ref().map(|work| maintenance(work, now))),
@@ -173,7 +174,7 @@ fn left(drain: &NodeDrain) -> String {
 }
 
 fn maintenance(work: &Maintenance, now: Now) -> String {
-    let reason = work.reason.as_ref().map(|reason| format!(": {reason}")).unwrap_or_default();
+    let reason = work.reason.as_ref().map(|reason| format!(": {}", verbatim(reason))).unwrap_or_default();
     format!("for {}{reason}", now.age(&work.since))
 }
 

@@ -7,6 +7,7 @@ use holm_api::{BoundedValue, ClusterPolicy, Freeze, ReplicationPolicy};
 
 use super::replication::transport_in_words;
 use super::{Record, field, optional};
+use crate::in_cell::verbatim;
 use crate::output::table::{self, Table};
 use crate::output::text::{self, Now};
 
@@ -160,13 +161,17 @@ impl Record for Freeze {
     }
 
     fn row(&self, now: Now) -> Vec<String> {
-        vec![freeze_state(self, now), self.until.to_string(), self.reason.clone().unwrap_or_default()]
+        vec![
+            freeze_state(self, now),
+            self.until.to_string(),
+            self.reason.as_deref().map(verbatim).unwrap_or_default(),
+        ]
     }
 
     fn detail(&self, now: Now) -> String {
         table::fields(&[
             field("Freeze", freeze_state(self, now)),
-            optional("Reason", self.reason.as_ref()),
+            optional("Reason", self.reason.as_deref().map(verbatim)),
             field("Since", format!("{} ago ({})", now.age(&self.since), self.since)),
             field("Until", &self.until),
             field("Revision", self.revision),

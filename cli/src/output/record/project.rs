@@ -2,7 +2,8 @@
 
 use holm_api::Project;
 
-use super::{Record, field, optional};
+use super::{Record, field};
+use crate::in_cell::verbatim;
 use crate::output::table;
 use crate::output::text::Now;
 
@@ -21,7 +22,7 @@ impl Record for Project {
             self.server_groups.to_string(),
             self.images.to_string(),
             self.volumes.to_string(),
-            self.description.clone(),
+            verbatim(&self.description),
             now.age(&self.created_at),
         ]
     }
@@ -30,7 +31,7 @@ impl Record for Project {
         table::fields(&[
             field("Name", &self.name),
             field("Id", self.id),
-            optional("Description", Some(&self.description).filter(|text| !text.is_empty())),
+            field("Description", verbatim(&self.description)),
             field("VMs", self.vms),
             field("Server groups", self.server_groups),
             field("Images", self.images),

@@ -4,6 +4,7 @@ use holm_api::risk::{LossKind, LossRisk, RiskStatus, VmRisk};
 use holm_api::text::{Now, count};
 
 use super::{Record, field, indented, optional, project};
+use crate::in_cell::verbatim;
 use crate::output::table;
 
 impl Record for VmRisk {
@@ -58,8 +59,10 @@ fn section(risk: &LossRisk, now: Now) -> String {
         RiskStatus::Lapsed => "lapsed, because the risk has become worse or the VM has a new volume",
         status => status.as_str(),
     };
-    let accepted =
-        risk.acceptance.as_ref().map(|it| format!("{} ago by {}: {}", now.age(&it.at), it.actor, it.reason));
+    let accepted = risk
+        .acceptance
+        .as_ref()
+        .map(|it| format!("{} ago by {}: {}", now.age(&it.at), it.actor, verbatim(&it.reason)));
     let fields = table::fields(&[
         field("Result", &risk.summary),
         field("Status", status),

@@ -4,6 +4,7 @@ use holm_api::security_group::Direction;
 use holm_api::{Reachability, SecurityGroup, SecurityRule};
 
 use super::{Record, field, indented, project};
+use crate::in_cell::verbatim;
 use crate::output::table::{self, Table};
 use crate::output::text::Now;
 
@@ -17,7 +18,7 @@ impl Record for SecurityGroup {
 
     fn row(&self, now: Now) -> Vec<String> {
         let (rules, vms) = (self.rules.len().to_string(), self.vms.len().to_string());
-        vec![self.name.clone(), rules, vms, now.age(&self.created_at), self.description.clone()]
+        vec![self.name.clone(), rules, vms, now.age(&self.created_at), verbatim(&self.description)]
     }
 
     fn detail(&self, now: Now) -> String {
@@ -25,7 +26,7 @@ impl Record for SecurityGroup {
             field("Name", &self.name),
             field("Id", self.id),
             project(&self.project),
-            field("Description", &self.description),
+            field("Description", verbatim(&self.description)),
             field("VMs", if self.vms.is_empty() { "none".to_owned() } else { self.vms.join(", ") }),
             field("Created", format!("{} ago ({})", now.age(&self.created_at), self.created_at)),
             field("Revision", self.revision),
@@ -43,7 +44,7 @@ impl Record for SecurityGroup {
                 or_all(&rule.protocol),
                 or_all(&rule.ports),
                 remote(rule),
-                rule.description.clone(),
+                verbatim(&rule.description),
             ]);
         }
         format!("{fields}\n{}", rules.render())

@@ -8,6 +8,7 @@ use holm_api::{Advice, Decision, Vm, VmStatus};
 use super::{
     Record, amounts, field, hypervisor, hypervisor_in_full, migration, network, optional, project, simulated,
 };
+use crate::in_cell::verbatim;
 use crate::output::table;
 use crate::output::text::{self, Now};
 
@@ -49,8 +50,8 @@ impl Record for Vm {
             field("Name", &self.name),
             field("Id", self.id),
             project(&self.project),
-            field("Description", &self.description),
-            field("Tags", self.tags.join(", ")),
+            field("Description", verbatim(&self.description)),
+            field("Tags", verbatim(&self.tags.join(", "))),
             optional("Metadata", (!self.metadata.is_empty()).then(|| super::pairs(&self.metadata))),
             optional(
                 "Protected",
@@ -115,7 +116,7 @@ impl Record for Vm {
             optional("Pending", super::pending::detail(self)),
             field("Image", &self.image.name),
             optional("Kernel", self.kernel.as_ref().map(|kernel| &kernel.name)),
-            optional("Command line", self.cmdline.as_ref()),
+            optional("Command line", self.cmdline.as_deref().map(verbatim)),
             optional("Instance id", self.origin.as_ref().and_then(|origin| origin.instance_id)),
             optional(
                 "User data",

@@ -56,6 +56,10 @@ fn commands_act_on_the_cell_and_keep_the_quotas() {
     top.good(&there("vm resize till --memory 128M"));
     assert_eq!(cell.vm("till")["flavor"]["memory_mib"], 128);
 
+    let text = "holm check, then `holm vm reboot till`";
+    assert!(top.command(&there("vm set till --description")).arg(text).output().unwrap().status.success());
+    assert!(top.good(&there("vm show till")).contains(text));
+
     fs::create_dir(top.path("saved")).unwrap();
     top.good(&there("vm backup till --to @/saved"));
     audit_record(&top, "GET /v1/cells/berlin/api/v1/vms/", "/backup");
