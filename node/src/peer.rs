@@ -2,6 +2,7 @@
 //! connections.
 
 pub mod bulk;
+mod cell_headers;
 mod client;
 mod health;
 mod image;

@@ -16,6 +16,7 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::time::{Instant, timeout_at};
 
+use super::cell_headers;
 use super::client::handshake;
 
 /// How long a request waits for an idle connection. A cell that is reachable opens one within a round trip or two.
@@ -71,7 +72,8 @@ impl Links {
         loop {
             let mut sender = self.take(cell, deadline).await.ok_or(Error::Away)?;
             match sender.try_send_request(request).await {
-                Ok(response) => {
+                Ok(mut response) => {
+                    *response.headers_mut() = cell_headers::filtered(response.status(), response.headers());
                     let links = Arc::clone(self);
                     holm_vmm::task::spawn(async move {
                         if sender.ready().await.is_ok() {

@@ -87,8 +87,7 @@ async fn send(app: &Shared, cell: &Cell, target: &str, mut request: Request) -> 
         links::Error::Lost(_) if !is_read => outcome_unknown(cell, &error.to_string()),
         links::Error::Lost(_) | links::Error::Away => away(app, cell, &error.to_string()),
     })?;
-    let headers = rules::response_headers(&cell.name, response.status(), response.headers());
-    *response.headers_mut() = headers;
+    rules::prefix_paths(&cell.name, response.headers_mut());
     Ok(relay(app, ours, session, response))
 }
 

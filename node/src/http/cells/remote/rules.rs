@@ -1,26 +1,9 @@
-//! The requests that may pass to a cell, and the headers that may return from it.
+//! The requests that may pass to a cell, and the paths that return from it.
 
-use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, header};
+use axum::http::{HeaderMap, HeaderValue, Method};
 use holm_api::{Code, header as holm, remote};
 
 use crate::ops::{Failure, Result};
-
-/// The standard headers of the API's responses.
-const PASSED: [&str; 13] = [
-    "accept-ranges",
-    "allow",
-    "connection",
-    "content-encoding",
-    "content-length",
-    "content-range",
-    "content-type",
-    "etag",
-    "retry-after",
-    "sec-websocket-accept",
-    "sec-websocket-protocol",
-    "upgrade",
-    "x-accel-buffering",
-];
 
 #[derive(Debug, PartialEq, Eq)]
 pub enum Handling<'a> {
@@ -33,6 +16,9 @@ pub enum Handling<'a> {
 pub fn handling<'a>(method: &Method, path: &'a str, is_closed: bool) -> Result<Handling<'a>> {
     let segments: Vec<&str> = path.split('/').skip(1).collect();
     let hint = match segments[..] {
+        _ if !is_canonical(path) => {
+            "remove empty segments, `.` and `..` from the path, and encode only names"
+        }
         ["v1", first, ..] if first.starts_with("from-") => "only Holm's daemons use this route",
         ["v1", "sessions" | "sign-in-links", ..] => "sign in to the top instead",
         ["v1", "top", ..] if !method.is_safe() => {
@@ -49,24 +35,23 @@ pub fn handling<'a>(method: &Method, path: &'a str, is_closed: bool) -> Result<H
     Err(Failure::new(Code::Forbidden, format!("the top does not relay {method} {path} to a cell")).hint(hint))
 }
 
-/// Browsers take the response for the top's own, so a stolen cell must not be able to set cookies, redirect a request or run
-/// scripts with it. Paths in headers lead back to the cell.
-pub fn response_headers(cell: &str, status: StatusCode, theirs: &HeaderMap) -> HeaderMap {
-    let mut headers = HeaderMap::new();
-    for (name, value) in theirs {
-        if ["location", holm::WAIT].contains(&name.as_str()) {
-            let path = value.to_str().ok().filter(|path| status.is_success() && path.starts_with("/v1/"));
-            if let Some(Ok(path)) = path.map(|path| HeaderValue::try_from(remote::target(cell, path))) {
-                headers.insert(name, path);
-            }
-        } else if name.as_str().starts_with("holm-") || PASSED.contains(&name.as_str()) {
-            headers.append(name, value.clone());
+/// Whether the path stays the same when a client, proxy or router normalises it. Only names of records may be encoded.
+fn is_canonical(path: &str) -> bool {
+    let mut segments = path.split('/').skip(1);
+    !path.contains('\\')
+        && !segments.clone().take(2).any(|it| it.contains('%'))
+        && segments.all(|it| !matches!(it.to_ascii_lowercase().replace("%2e", ".").as_str(), "" | "." | ".."))
+}
+
+/// Makes the paths in the headers of a response lead back to the cell.
+pub fn prefix_paths(cell: &str, headers: &mut HeaderMap) {
+    for name in ["location", holm::WAIT] {
+        let Some(value) = headers.remove(name) else { continue };
+        let target = value.to_str().ok().filter(|it| it.split('?').next().is_some_and(is_canonical));
+        if let Some(Ok(target)) = target.map(|it| HeaderValue::try_from(remote::target(cell, it))) {
+            headers.insert(name, target);
         }
     }
-    headers.insert(header::CONTENT_SECURITY_POLICY, HeaderValue::from_static("default-src 'none'; sandbox"));
-    headers.insert(header::X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
-    headers.insert(header::CACHE_CONTROL, HeaderValue::from_static("no-store"));
-    headers
 }
 
 #[cfg(test)]
@@ -88,6 +73,11 @@ mod tests {
             (Method::GET, "/ui/", None),
             (Method::GET, "/v1/cluster/backup", None),
             (Method::POST, "//v1/from-top/common", None),
+            (Method::POST, "/v1//from-top/common", None),
+            (Method::POST, "/v1/vms/../from-top/common", None),
+            (Method::POST, "/v1/vms/%2E%2e/from-top/common", None),
+            (Method::POST, "/v1/%66rom-top/common", None),
+            (Method::POST, "/v1/vms/till/resize/", None),
             (Method::POST, "/compute/v2.1/servers", None),
         ] {
             assert_eq!(handling(&method, path, false).ok(), expected, "{method} {path}");
@@ -96,19 +86,12 @@ mod tests {
     }
 
     #[test]
-    fn response_cannot_act_for_the_top() {
-        let mut theirs = HeaderMap::new();
-        for (name, value) in [("set-cookie", "a=b"), ("location", "/v1/vms/a"), ("holm-wait", "/v1/waits/7")]
-        {
-            theirs.insert(name, HeaderValue::from_static(value));
-        }
-        let headers = response_headers("berlin", StatusCode::ACCEPTED, &theirs);
-        assert_eq!(headers["location"], "/v1/cells/berlin/api/v1/vms/a");
+    fn paths_in_headers_stay_in_the_cell() {
+        let mut headers = HeaderMap::new();
+        headers.insert("location", HeaderValue::from_static("/v1/../../../../vms/a"));
+        headers.insert("holm-wait", HeaderValue::from_static("/v1/waits/7"));
+        prefix_paths("berlin", &mut headers);
         assert_eq!(headers["holm-wait"], "/v1/cells/berlin/api/v1/waits/7");
-        assert_eq!(headers["content-security-policy"], "default-src 'none'; sandbox");
-        assert!(!headers.contains_key("set-cookie"));
-        assert!(
-            !response_headers("berlin", StatusCode::TEMPORARY_REDIRECT, &theirs).contains_key("location")
-        );
+        assert!(!headers.contains_key("location"));
     }
 }
