@@ -65,3 +65,17 @@ async fn cells_reconnect_by_address_and_need_a_token_if_they_joined_after_the_ba
     until_cell(&top, "late", true).await;
     assert_eq!(top.get("/v1/cells/late").await.json["id"], id);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn open_top_relays_to_a_closed_cell_only_from_its_socket() {
+    const PATH: &str = "/v1/cells/berlin/api/v1/access";
+    let (mut top, mut cell) = (Daemon::first().await, Daemon::first().await);
+    join(&cell, &top, "berlin").await;
+    top.get(PATH).await.expect(200);
+    top.put(PATH, json!({"mode": "switching"})).await.expect(403);
+    close(std::slice::from_mut(&mut cell)).await;
+    top.until("the top refuses", async |top| (top.get(PATH).await.status.as_u16() == 403).then_some(()))
+        .await;
+    top.use_socket();
+    top.get(PATH).await.expect(200);
+}

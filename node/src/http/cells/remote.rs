@@ -21,10 +21,12 @@ use crate::app::Shared;
 use crate::http::server::proxy::{readdressed, relay};
 use crate::http::server::session::Session;
 use crate::http::server::{Route, route};
+use crate::listen::Origin;
 use crate::ops::{Caller, Failure, READ_TIMEOUT, Result, timestamp};
 use crate::peer::links;
 
 const PATH: &str = "/v1/cells/{cell}/api/{*path}";
+const ACCESS: &str = "/v1/access";
 /// For this long, a cell without a connection may only be electing a leader, so clients are asked to try again.
 const BRIEF_ABSENCE_MS: u64 = 60_000;
 
@@ -41,9 +43,20 @@ pub fn routes() -> Vec<Route> {
 async fn serve(State(app): State<Shared>, request: Request) -> Result<Response> {
     let uri = request.uri().clone();
     let (name, path) = remote::split(uri.path()).expect("the route has this form");
-    let handling = rules::handling(request.method(), path, app.raft.trust().mode() == AccessMode::Closed)?;
+    let is_closed = app.raft.trust().mode() == AccessMode::Closed;
+    let handling = rules::handling(request.method(), path, is_closed)?;
     let cell = find(&app, name).await?;
     probe(&app, &cell).await.map_err(|why| away(&app, &cell, &why))?;
+    if !is_closed && request.extensions().get::<Origin>() != Some(&Origin::Local) {
+        let (caller, sets_access) =
+            (Caller::of(request.extensions())?, path == ACCESS && !request.method().is_safe());
+        if sets_access || !Box::pin(is_open(&app, &cell, caller)).await? {
+            let detail =
+                "an open top does not verify its callers, so it cannot close a cell or manage a closed one";
+            return Err(Failure::new(Code::Forbidden, detail)
+                .hint("close the top first, or use the local socket of one of its nodes"));
+        }
+    }
     let query = uri.query().map(|query| format!("?{query}")).unwrap_or_default();
     match handling {
         Handling::Pass => send(&app, &cell, &format!("{path}{query}"), request).await,
@@ -61,6 +74,20 @@ async fn find(app: &Shared, name: &str) -> Result<Cell> {
         Failure::new(Code::UnknownReference, format!("this cluster has no cell `{name}`"))
             .hint("run `holm cell list` on the top to see its cells")
     })
+}
+
+/// Whether the cell itself serves callers without a credential.
+async fn is_open(app: &Shared, cell: &Cell, caller: Caller) -> Result<bool> {
+    let mut lookup = Request::new(Body::empty());
+    lookup.extensions_mut().insert(caller);
+    let response = send(app, cell, &format!("{ACCESS}?consistency=stale"), lookup).await?;
+    let mode =
+        json_of(response).await.and_then(|it| serde_json::from_value::<AccessMode>(it["mode"].clone()).ok());
+    mode.map(|mode| mode != AccessMode::Closed).ok_or_else(|| away(app, cell, "its access mode is unknown"))
+}
+
+async fn json_of(response: Response) -> Option<Value> {
+    serde_json::from_slice(&to_bytes(response.into_body(), RECORD_MAX).await.ok()?).ok()
 }
 
 /// The failure of a request that has changed nothing.
@@ -108,8 +135,7 @@ async fn send_resize(app: Shared, cell: Cell, name: &str, query: &str, request: 
     if !found.status().is_success() {
         return Ok(found);
     }
-    let bytes = to_bytes(found.into_body(), RECORD_MAX).await.ok();
-    let record = bytes.and_then(|bytes| serde_json::from_slice::<Value>(&bytes).ok());
+    let record = json_of(found).await;
     let id = record.and_then(|record| record["id"].as_str()?.parse::<VmId>().ok());
     let id = id.ok_or_else(|| away(&app, &cell, "its response is incomplete"))?;
     let published = app.raft.read(READ_TIMEOUT).await?;
