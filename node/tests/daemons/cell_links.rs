@@ -1,5 +1,6 @@
 //! Cells stay with a top that is restored at another address, and replace their secrets.
 
+use hyper::Method;
 use serde_json::{Value, json};
 
 use crate::backup::save;
@@ -9,6 +10,19 @@ use crate::daemon::Daemon;
 
 async fn until_top(cell: &Daemon, field: &str, expected: Value) {
     cell.until(field, async |cell| (cell.get("/v1/top").await.json[field] == expected).then_some(())).await;
+}
+
+async fn authorization_of(cell: &Daemon) -> String {
+    let bytes = cell.get("/v1/cluster/backup").await.expect(200).bytes;
+    let top = holm_model::snapshot::decode(&bytes).unwrap().top.unwrap();
+    format!("Bearer holm_{}", String::from_utf8_lossy(top.secret.reveal()))
+}
+
+async fn assert_refused(top: &Daemon, authorization: &str) {
+    for (method, route) in [(Method::GET, "link"), (Method::POST, "secret"), (Method::POST, "leave")] {
+        let path = format!("/v1/from-cells/{route}");
+        top.send(method, &path, &[("authorization", authorization)], Default::default()).await.expect(401);
+    }
 }
 
 async fn secret_of_berlin(top: &Daemon) -> holm_model::secret::Digest {
@@ -25,6 +39,7 @@ async fn cell_finds_a_restored_top_at_a_standby_address_although_its_secret_is_n
     join(&cell, &top, "berlin").await;
     until_top(&cell, "addresses", json!([top.api, spare.api])).await;
     let ([backup, passphrase], first) = (save(&top, dir.path()).await, secret_of_berlin(&top).await);
+    let former = authorization_of(&cell).await;
 
     top.kill();
     cell.post("/v1/access/rotate", json!({})).await.expect(202);
@@ -35,11 +50,13 @@ async fn cell_finds_a_restored_top_at_a_standby_address_although_its_secret_is_n
     until_top(&cell, "needs_new_secret", json!(false)).await;
     let second = secret_of_berlin(&top).await;
     assert_ne!(second, first);
+    assert_refused(&top, &former).await;
 
     drop(top);
     let top = spare.restore_here(&backup, &passphrase).await;
     until_cell(&top, "berlin", true).await;
     assert_eq!(secret_of_berlin(&top).await, second);
+    assert_refused(&top, &former).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -27,7 +27,9 @@ impl Cx<'_> {
                 check_address("address", address)?;
                 let mut top = self.joined_top()?;
                 if let Some(secret) = secret {
-                    self.state.top_link.renewal.is_due = false;
+                    // The thief may read this entry while the stolen authority is valid.
+                    let is_exposed = self.state.access.rotation.as_ref().is_some_and(|it| it.needs_authority);
+                    self.state.top_link.renewal.is_due = is_exposed;
                     self.switch_secret(&mut top, secret.clone());
                 }
                 self.state.top_link.addresses.given = Some(address.clone());

@@ -1,5 +1,6 @@
 //! The addresses and secrets that a cell keeps for its top.
 
+use holm_model::access::Rotation;
 use holm_model::cell::Top;
 use holm_model::command::{SetTop, TopLinkChange};
 use holm_model::secret::{Digest, Secret};
@@ -57,4 +58,20 @@ fn second_rotation_finishes_the_prepared_secret_and_then_replaces_it() {
     assert!(accepts(&mut state, prepare(2)) && accepts(&mut state, confirm(2)));
     assert!(!state.top_link.renewal.is_pending());
     assert_eq!(state.top.unwrap().secret.reveal(), [2]);
+}
+
+#[test]
+fn reconnection_completes_a_renewal_only_after_the_authority_was_replaced() {
+    for needs_authority in [true, false] {
+        let mut state = cell();
+        state.access.rotation =
+            Some(Rotation { needs_authority, nodes: state.nodes.keys().copied().collect() });
+        state.top_link.renewal.is_due = true;
+        let secret = Some(Secret::new(vec![1]));
+        assert!(accepts(
+            &mut state,
+            TopLinkChange::Reconnect { address: "hq:1".into(), fingerprint: None, secret }
+        ));
+        assert_eq!(state.top_link.renewal.is_pending(), needs_authority);
+    }
 }
