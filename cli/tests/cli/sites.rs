@@ -3,6 +3,7 @@
 mod evidence;
 mod generated;
 mod inputs;
+mod links;
 mod planning;
 mod remote;
 mod rollouts;
