@@ -31,6 +31,7 @@ pub(super) fn line(change: &SiteChange) -> String {
         Some("user_data") => change.subject(),
         Some(_) => format!("{} {} -> {}", change.subject(), value(&change.from), value(&change.to)),
     };
+    let what = crate::in_cell::verbatim(&what);
     let effect = match (change.action, change.effect) {
         (Action::Keep, _) => "kept",
         (_, Effect::DoesNotFit) => "does not fit",
