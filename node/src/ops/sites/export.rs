@@ -29,7 +29,11 @@ struct Export<'a> {
 
 pub fn export(state: &State, caller: &Caller, project: &Project, query: &ExportQuery) -> Result<SiteExport> {
     let known = project.known(state)?;
-    let own: Vec<_> = state.fleet.sites.values().filter(|site| site.project == known).collect();
+    let mut own: Vec<_> = state.fleet.sites.values().filter(|site| site.project == known).collect();
+    // The undo of a file's first rollout leaves a file without records.
+    if own.len() > 1 {
+        own.retain(|site| !site.owned.is_empty());
+    }
     let name = query
         .name
         .clone()
