@@ -19,3 +19,4 @@ pub mod take_back;
 pub mod tasks;
 pub mod top_client;
 pub mod updates;
+mod wanted_image;

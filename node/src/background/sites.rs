@@ -2,6 +2,7 @@
 //!
 //! All progress is in the log or follows from the state, so the work continues after a restart and under another leader.
 
+mod account;
 mod application;
 mod failure;
 mod handle;

@@ -5,16 +5,15 @@ use holm_api::VmBackup;
 use holm_model::cell::{AsOf, CellSummary};
 use holm_model::cells::Tally;
 use holm_model::command::CellVmReport;
-use holm_model::image::{Image, ImageDisk, ImageKind};
 use holm_model::secret::Digest;
 use holm_model::{ClusterId, ImageId, Revision, VmId};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
 
 pub use super::site_exchange::{
     Evidence, Expected, SITE_STATES, SiteCall, SiteOrder, SiteReply, SiteState, SiteStates, StatesQuery,
     UNDO_PLAN, UndoQuery,
 };
+pub use super::wanted_image::WantedImage;
 
 /// Calls that only cells make.
 pub const JOIN: &str = "/v1/from-cells/join";
@@ -115,40 +114,6 @@ pub struct CellUpdate {
     /// Whether the cell's release reports the hypervisors and ports of its VMs.
     #[serde(default)]
     pub has_details: bool,
-}
-
-/// An image that a cell is to hold.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct WantedImage {
-    pub id: ImageId,
-    pub project: String,
-    pub name: String,
-    pub kind: ImageKind,
-    pub size_bytes: u64,
-    pub sha256: String,
-    #[serde(default)]
-    pub properties: BTreeMap<String, String>,
-    #[serde(default)]
-    pub disk: Option<ImageDisk>,
-    /// Whether no VM waits for it, so that the transfer keeps to the window of the cell's link.
-    #[serde(default)]
-    pub is_prefetch: bool,
-}
-
-impl WantedImage {
-    pub fn of(image: &Image) -> Self {
-        Self {
-            id: image.id,
-            project: image.project.clone(),
-            name: image.name.clone(),
-            kind: image.kind,
-            size_bytes: image.size_bytes,
-            sha256: image.sha256.clone(),
-            properties: image.properties.clone(),
-            disk: image.disk.clone(),
-            is_prefetch: false,
-        }
-    }
 }
 
 /// How far a cell is with an image.

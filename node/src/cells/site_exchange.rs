@@ -9,7 +9,7 @@ use holm_model::site::{Progress, Ticket};
 use holm_site_file::Approval;
 use serde::{Deserialize, Serialize};
 
-use super::exchange::WantedImage;
+use super::wanted_image::WantedImage;
 
 pub const SITE_STATES: &str = "/v1/from-top/site-states";
 pub const UNDO_PLAN: &str = "/v1/from-top/undo-plan";

@@ -7,6 +7,7 @@ pub mod request;
 pub mod undo;
 pub mod variables;
 pub mod visits;
+mod wording;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -94,15 +95,6 @@ fn cell_plan(cell: String, wave: u32, planned: Planned) -> CellPlan {
         Err(RequestError::Unreachable(why)) => (None, true, Some(why)),
     };
     CellPlan { cell, wave, plan, is_away, problem }
-}
-
-/// For example `cell a`, or `cells a, b, c and 7 more`.
-fn named_cells(names: &[&str]) -> String {
-    match names.len() {
-        1 => format!("cell {}", names[0]),
-        count if count > 4 => format!("cells {} and {} more", names[..3].join(", "), count - 3),
-        _ => format!("cells {}", names.join(", ")),
-    }
 }
 
 /// A cell's refusal in words.

@@ -1,7 +1,7 @@
 import { button, command, expectAccessible, goTo, link, row } from './fixtures/page';
 import { expect, test } from './fixtures/test';
 
-test('a cell is managed from the page of its top', async ({ page, newCluster }) => {
+test('a cell is managed from the page of its top @sample', async ({ page, newCluster }) => {
   const [top, cell] = [await newCluster(1), await newCluster(1)];
   await top.close();
   await cell.sh(`holm cell join ${await top.sh('holm cell token create')} --name harbour`);

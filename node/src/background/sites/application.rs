@@ -16,7 +16,8 @@ use holm_model::site::{IDS_VERSION, Owned, Progress, Stage, Watched};
 use holm_model::vm::WantPower;
 use holm_site_file::{Plan, Site, Step, VmStep, Work};
 
-use super::failure::{self, Account};
+use super::account::Account;
+use super::failure;
 use super::handle::{Handle, is_transient, overtaken};
 use super::progress::Application;
 use super::verification;

@@ -8,7 +8,7 @@ use holm_model::site::{Progress, Readiness, Stage};
 use holm_model::{ImageId, Revision, State, VmId};
 use holm_site_file::{Record, Site};
 
-use super::failure::Account;
+use super::account::Account;
 use super::handle::{Handle, PAUSE, overtaken};
 use crate::ops::sites::evidence::held_off_by;
 use crate::ops::sites::order::Order;

@@ -12,12 +12,13 @@ use holm_site_file::{Parsed, Record, Site};
 use serde::{Deserialize, Serialize};
 
 use super::pushes::select;
-use super::variables::Variables;
 use crate::cells::exchange::{SiteOrder, WantedImage};
 use crate::host::time_window::HOST_ZONE;
 use crate::ops::backups::calendar;
 use crate::ops::sites::{check_head, file_failure};
 use crate::ops::{Failure, Project, Result};
+
+pub type Variables = BTreeMap<String, String>;
 
 /// The part of a rollout that its record stores. Fields are only added, with defaults.
 #[derive(Serialize, Deserialize)]

@@ -12,7 +12,8 @@ use uuid::Uuid;
 
 use super::approvals::Approvals;
 use super::orders::{Orders, Stored};
-use super::{named_cells, pushes, variables};
+use super::wording::named_cells;
+use super::{pushes, variables};
 use crate::cells::exchange::SiteOrder;
 use crate::ops::sites::order::pack;
 use crate::ops::{Failure, Project, Result};

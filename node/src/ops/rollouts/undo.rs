@@ -2,7 +2,6 @@
 
 use futures::StreamExt;
 use holm_api::rollout::{CellPlan, RolloutPlan, UndoRollout};
-use holm_api::site::ApplyOptions;
 use holm_api::{Code, text};
 use holm_model::command::RolloutChange;
 use holm_model::rollout::Rollout;
@@ -11,8 +10,9 @@ use holm_model::{ClusterId, State, wanted};
 use holm_wording::Worded;
 
 use super::orders::Stored;
-use super::visits::{AHEAD, ticket};
-use super::{PLANS_AT_ONCE, ask_for_plan, cell_plan, change, find, named_cells, read_as_administrator};
+use super::visits::{risk_in_old_cell, ticket};
+use super::wording::{AHEAD, named_cells};
+use super::{PLANS_AT_ONCE, ask_for_plan, cell_plan, change, find, read_as_administrator};
 use crate::app::App;
 use crate::cells::client::{CellClient, RequestError};
 use crate::cells::exchange::{UNDO_PLAN, UndoQuery};
@@ -61,21 +61,6 @@ pub fn refuse_obstacles(plan: &RolloutPlan) -> Result<()> {
     let detail = format!("the undo was not started, because {count} would fail. In cell {cell}, {obstacle}");
     Err(Failure::new(Code::WrongState, detail)
         .hint("--dry-run shows all obstacles. To undo the rollout in the other cells, add --ignore-plan"))
-}
-
-/// A cell of 0.4.0 takes no disks from the trash, and recognizes a rollout only by its number.
-pub(super) fn risk_in_old_cell(state: &State, rollout: &Rollout, options: ApplyOptions) -> Option<String> {
-    let risk = if options.prune || options.allow_replace {
-        "would give deleted VMs blank disks"
-    } else if rollout.identity.map_or(state.generation(), |it| it.began.generation) > 1 {
-        "could also undo a rollout that the restored top has lost"
-    } else {
-        return None;
-    };
-    Some(format!(
-        "the cell runs Holm 0.4.0, which {risk}. Roll out the earlier file, or run `holm rollout undo {} --accept-data-loss`",
-        rollout.number
-    ))
 }
 
 async fn ask_cells(app: &App, state: &State, rollout: &Rollout, body: UndoRollout) -> Result<RolloutPlan> {

@@ -5,12 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use holm_api::rollout::{RolloutVariables, StartRollout};
 use holm_model::{ClusterId, State, wanted};
 
-use super::named_cells;
+pub use super::orders::Variables;
 use super::orders::{Orders, Stored};
+use super::wording::named_cells;
 use crate::ops::sites::order::unpack;
 use crate::ops::{Project, Result};
-
-pub type Variables = BTreeMap<String, String>;
 
 /// The variables of each cell, under the first of the file's names with which the cell has had a rollout.
 pub(super) fn of_cells(

@@ -15,13 +15,12 @@ use uuid::Uuid;
 
 use super::approvals::Approvals;
 use super::orders::{Orders, Stored};
-use super::{undo, variables};
+use super::variables;
+use super::wording::AHEAD;
 use crate::cells::exchange::{Evidence, Expected, SiteCall, SiteOrder, SiteReply, SiteStates};
 use crate::ops::sites::order::{pack, unpack};
 use crate::ops::{Failure, Project, Result};
 
-pub(super) const AHEAD: &str =
-    "the cell has had a later order, which the top has lost. Start a new rollout of the file";
 /// Most text about local edits in one entry of the log. Beyond it, the edits are only counted.
 const EDITS_BYTES_MAX: usize = 64 << 10;
 
@@ -121,8 +120,8 @@ pub fn order(state: &State, cell: ClusterId, rollout: &Rollout, is_old_cell: boo
         let approvals = Approvals::default().of_missed(state, cell, rollout.file(), rollout.number)?;
         return Ok(SiteOrder { approvals, ..order });
     }
-    if let Some(risk) = undo::risk_in_old_cell(state, rollout, stored.options)
-        .filter(|_| is_old_cell && !rollout.accepts_data_loss)
+    if let Some(risk) =
+        risk_in_old_cell(state, rollout, stored.options).filter(|_| is_old_cell && !rollout.accepts_data_loss)
     {
         return Err(Failure::new(Code::WrongState, risk));
     }
@@ -132,6 +131,21 @@ pub fn order(state: &State, cell: ClusterId, rollout: &Rollout, is_old_cell: boo
         accepts_data_loss: rollout.accepts_data_loss,
         ..SiteOrder::default()
     })
+}
+
+/// A cell of 0.4.0 takes no disks from the trash, and recognizes a rollout only by its number.
+pub(super) fn risk_in_old_cell(state: &State, rollout: &Rollout, options: ApplyOptions) -> Option<String> {
+    let risk = if options.prune || options.allow_replace {
+        "would give deleted VMs blank disks"
+    } else if rollout.identity.map_or(state.generation(), |it| it.began.generation) > 1 {
+        "could also undo a rollout that the restored top has lost"
+    } else {
+        return None;
+    };
+    Some(format!(
+        "the cell runs Holm 0.4.0, which {risk}. Roll out the earlier file, or run `holm rollout undo {} --accept-data-loss`",
+        rollout.number
+    ))
 }
 
 pub fn failure(cell: ClusterId, ticket: Ticket, message: String) -> FleetChange {

@@ -3,7 +3,9 @@
 mod access;
 mod policies;
 mod repositories;
+mod spelling;
 mod targets;
+mod values;
 
 use std::collections::BTreeMap;
 
@@ -11,17 +13,15 @@ use holm_api::{Code, CreateAlertTarget, CreateFlavor, CreateServerGroup, PatchFl
 use holm_model::State;
 use holm_model::flavor::Size;
 use holm_site_file::{Config, ConfigKind, ConfigStep, Live, Record, Site};
-use serde::de::DeserializeOwned;
-use serde_json::{Value, json};
+use serde_json::json;
 
-pub use self::access::{check_access, keep_ownership};
+pub use self::access::{VERSION, check_access, keep_ownership};
 pub use self::policies::drop_defaults;
 pub use self::repositories::passphrase_warnings;
+pub use self::spelling::canonical;
+use self::values::typed;
 use crate::app::App;
 use crate::ops::{Failure, Intent, Project, Result, alerts, flavors, groups};
-
-/// From this cluster version, every possible leader can read these sections.
-pub const VERSION: u32 = 8;
 
 /// The records of the cluster, with their secrets.
 pub fn records(state: &State, project: &Project) -> Vec<Live> {
@@ -59,19 +59,6 @@ pub fn records(state: &State, project: &Project) -> Vec<Live> {
     records
         .extend(state.vault.repositories.values().map(|it| live(it.id.to_string(), repositories::shown(it))));
     records
-}
-
-/// Spells the values as [`records`] does. Omitted secrets of an existing record get their present values.
-pub fn canonical(state: &State, project: &str, it: &mut Config) -> Result<()> {
-    match it.kind {
-        ConfigKind::Flavor => typed::<CreateFlavor>(it).map(drop),
-        ConfigKind::ServerGroup => typed::<CreateServerGroup>(it).map(drop),
-        ConfigKind::Policy | ConfigKind::Scheduler | ConfigKind::AlertPolicy => {
-            policies::canonical(state, project, it)
-        }
-        ConfigKind::AlertTarget => targets::canonical(state, it),
-        ConfigKind::Repository => repositories::canonical(state, it),
-    }
 }
 
 /// The sizes of the valid flavors that the file declares.
@@ -146,23 +133,6 @@ async fn put_group(app: &App, intent: &Intent, state: &State, it: &Config) -> Re
     groups::update(app, intent, &body.name, &PatchServerGroup { name: None, max_server_per_host })
         .await
         .map(drop)
-}
-
-/// The reader has checked the types, so an error is about the range of a number and quotes no secret.
-fn typed<T: DeserializeOwned>(it: &Config) -> Result<T> {
-    serde_json::from_value(Value::Object(it.values.clone()))
-        .map_err(|error| Failure::new(Code::InvalidField, error.to_string()))
-}
-
-/// Gives `it` those `secrets` of the existing record that it omits.
-fn inherit(it: &mut Config, present: &Config, secrets: &[&str]) {
-    for (name, value) in present.values.iter().filter(|(name, _)| secrets.contains(&name.as_str())) {
-        it.values.entry(name.as_str()).or_insert_with(|| value.clone());
-    }
-}
-
-fn revealed(secret: &holm_model::secret::Secret) -> String {
-    String::from_utf8_lossy(secret.reveal()).into_owned()
 }
 
 #[cfg(test)]

@@ -10,11 +10,11 @@ use holm_model::access::AccessRole;
 use holm_model::backup::TimeWindow;
 use holm_model::secret::Secret;
 use holm_model::site::ORDER_BYTES_MAX;
+use holm_model::site_journal::Journal;
 use holm_site_file::Approval;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use super::undo::UndoOrder;
 use crate::cells::exchange::{SiteOrder, WantedImage};
 use crate::ops::{Caller, Failure, Intent, Project, Result};
 
@@ -38,6 +38,16 @@ pub struct Order {
     /// With this, the order reverses its rollout and has no file.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub undo: Option<UndoOrder>,
+}
+
+/// The part of an order that makes it an undo.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct UndoOrder {
+    pub accepts_data_loss: bool,
+    /// For a rollout that has kept no journal.
+    pub(super) derived: Option<Journal>,
+    pub(super) warnings: Vec<String>,
 }
 
 impl Order {

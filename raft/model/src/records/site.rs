@@ -186,6 +186,21 @@ pub enum Undo {
 }
 
 impl Site {
+    /// A file that owns no records yet.
+    pub(crate) fn new(project: &str, name: &str, application: Application, revision: Revision) -> Self {
+        Self {
+            project: project.to_owned(),
+            name: name.to_owned(),
+            owned: OrdMap::new(),
+            application,
+            unverified: OrdSet::new(),
+            stopped: None,
+            update: None,
+            assignment: None,
+            revision,
+        }
+    }
+
     /// Whether an application, or a change of a VM that one has begun, is unfinished.
     pub fn is_at_work(&self) -> bool {
         !self.application.progress.stage.has_ended() || self.update.is_some() || self.stopped.is_some()

@@ -9,8 +9,11 @@ use holm_model::access::AccessRole;
 use holm_model::site::Owned;
 use holm_site_file::{Config, ConfigKind, Declared, Live, Plan, Record, Site};
 
-use super::{VERSION, canonical};
+use super::spelling::canonical;
 use crate::ops::{Caller, Failure, Result};
+
+/// From this cluster version, every possible leader can read these sections.
+pub const VERSION: u32 = 8;
 
 /// Checks the role and the cluster version for the records that the file has or owns. The caller may read the `visible` ones.
 pub fn check_access(

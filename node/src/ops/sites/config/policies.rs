@@ -10,7 +10,7 @@ use holm_model::policy::WEIGHERS;
 use holm_site_file::{Config, ConfigKind};
 use serde_json::{Map, Value, json};
 
-use super::typed;
+use super::values::typed;
 use crate::app::App;
 use crate::ops::placement::convert::thousandths;
 use crate::ops::{Failure, Intent, Result, alerts, cluster, placement, replication};

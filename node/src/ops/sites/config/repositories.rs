@@ -11,7 +11,7 @@ use holm_store::S3;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use super::{inherit, revealed, typed};
+use super::values::{inherit, revealed, typed};
 use crate::app::App;
 use crate::ops::backups::{calendar, find_repository, repositories, store};
 use crate::ops::sites::link;

@@ -6,7 +6,7 @@ use holm_model::alert::Channel;
 use holm_site_file::{Config, ConfigKind};
 use serde_json::json;
 
-use super::{inherit, revealed, typed};
+use super::values::{inherit, revealed, typed};
 use crate::ops::alerts::channel;
 use crate::ops::{Failure, Result};
 

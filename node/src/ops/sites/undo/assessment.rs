@@ -13,11 +13,11 @@ use holm_site_file::reverse::{Trashed, UndoStep};
 use holm_site_file::{Site, Step, VmStep, Work};
 use parking_lot::Mutex;
 
-use super::order::UndoOrder;
+use super::journal::taken_from;
 use super::present::reversal;
 use crate::app::Shared;
 use crate::ops::admission::perform_admitted;
-use crate::ops::sites::order::Order;
+use crate::ops::sites::order::{Order, UndoOrder};
 use crate::ops::sites::rehearsal::rehearse;
 use crate::ops::sites::step::is_busy;
 use crate::ops::vms::migrate;
@@ -54,7 +54,7 @@ pub async fn assess(
         }
     }
     let losses = reversal.losses.into_iter().filter(|_| undo.accepts_data_loss);
-    let renamed = super::taken_from(state, project, site)
+    let renamed = taken_from(state, project, site)
         .map(|from| format!("the records that the rollout has taken over return to site file {from}"));
     let warnings = losses.chain(renamed).chain(reversal.warnings).collect();
     Ok(SitePlan { changes: reversal.changes, obstacles, warnings, ..empty_plan(project, site) })

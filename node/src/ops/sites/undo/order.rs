@@ -1,4 +1,4 @@
-//! The part of an order that makes it an undo.
+//! Makes the part of an order that makes it an undo.
 
 use std::collections::BTreeMap;
 
@@ -9,20 +9,10 @@ use holm_model::site::{Site, Undo};
 use holm_model::site_journal::{EarlierDisk, Journal};
 use holm_model::trash::Cause;
 use holm_site_file::reverse::{FormerVm, journal_of_file};
-use serde::{Deserialize, Serialize};
 
-use crate::ops::sites::order::unpack;
+use crate::ops::sites::order::{UndoOrder, unpack};
 use crate::ops::sites::{file_failure, find, live};
 use crate::ops::{Failure, Project, Result};
-
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
-#[serde(default)]
-pub struct UndoOrder {
-    pub accepts_data_loss: bool,
-    /// For a rollout that has kept no journal.
-    pub(super) derived: Option<Journal>,
-    pub(super) warnings: Vec<String>,
-}
 
 /// `state` must still have the rollout's own application.
 pub fn order(state: &State, project: &Project, site: &str, accepts_data_loss: bool) -> Result<UndoOrder> {

@@ -10,7 +10,7 @@ use holm_site_file::reverse::{FormerDisk, Present, Reversal, StepResult, Trashed
 use holm_wording::Worded;
 
 use super::journal::journal_of;
-use super::order::UndoOrder;
+use crate::ops::sites::order::UndoOrder;
 use crate::ops::sites::{find, live};
 use crate::ops::{Failure, Project, Result, node_name, trash};
 

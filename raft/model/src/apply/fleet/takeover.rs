@@ -65,17 +65,7 @@ impl Cx<'_> {
             ended_at: Some(self.at),
             ..successor.application.clone()
         };
-        Site {
-            project: successor.project.clone(),
-            name: name.to_owned(),
-            owned: Default::default(),
-            application,
-            unverified: Default::default(),
-            stopped: None,
-            update: None,
-            assignment: None,
-            revision: self.revision,
-        }
+        Site::new(&successor.project, name, application, self.revision)
     }
 }
 

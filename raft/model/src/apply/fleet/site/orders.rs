@@ -103,17 +103,7 @@ impl Cx<'_> {
                 return Err(wrong_state(codes::site_in_rollout(&name)));
             }
             Some(site) => Site { application, ..site },
-            None => Site {
-                project: self.actor.project.clone(),
-                name: name.to_owned(),
-                owned: Default::default(),
-                application,
-                unverified: Default::default(),
-                stopped: None,
-                update: None,
-                assignment: None,
-                revision: self.revision,
-            },
+            None => Site::new(&self.actor.project, name, application, self.revision),
         })
     }
 
