@@ -1,4 +1,4 @@
-//! `cargo xtask simulate`: runs the simulations of cluster, fencing, replicated disks and Raft with new seeds.
+//! `cargo xtask simulate`: runs the simulations of cluster, rollouts, fencing, replicated disks and Raft with new seeds.
 //! `cargo test` runs a few seeds of each. A simulation that finds a fault prints the command that repeats it.
 
 use std::process::Command;
@@ -9,8 +9,9 @@ use crate::process;
 use crate::rounds::{self, Arguments};
 use crate::workspace;
 
-/// Number of seeds in a round: for the simulated cluster, for replicated disks, and for Raft.
+/// Number of seeds in a round: for the simulated cluster, for rollouts, for replicated disks, and for Raft.
 const CLUSTERS: u64 = 200;
+const ROLLOUTS: u64 = 500;
 const DISKS: u64 = 50_000;
 const RAFTS: u64 = 40;
 
@@ -38,6 +39,13 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
             &CLUSTERS.to_string(),
             "--from",
             &first(CLUSTERS),
+        ]))?;
+        simulate(Command::new(&cluster).args([
+            "rollouts",
+            "--histories",
+            &ROLLOUTS.to_string(),
+            "--seed",
+            &first(ROLLOUTS),
         ]))?;
         simulate(Command::new(&cluster).args(["fencing", "--seed", &seed.to_string()]))?;
         simulate(Command::new(&cluster).args([

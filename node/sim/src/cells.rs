@@ -7,7 +7,7 @@
 //! one VM in one cell, or an error with its reason and nothing in any cell; what was deleted is nowhere; the top lists what the cells
 //! have.
 
-mod cell;
+pub(crate) mod cell;
 mod messages;
 pub mod scale;
 mod sim;

@@ -5,6 +5,7 @@
 //! - [`copies`]: the rules that keep every flushed write on a disk with two copies, as a similar model;
 //! - [`cluster`]: the cluster on a simulated clock, network and hosts, driven by the product's own decisions;
 //! - [`cells`]: a top and its cells, between which every message can be lost;
+//! - [`rollouts`]: site files that a top releases to its cells, with undos, absences and restores;
 //! - [`rng`]: the only source of randomness, so that a seed always gives the same run.
 
 pub mod cells;
@@ -12,3 +13,4 @@ pub mod cluster;
 pub mod copies;
 pub mod fencing;
 pub mod rng;
+pub mod rollouts;

@@ -5,6 +5,7 @@ use holm_sim::cells;
 use holm_sim::cluster::{self, Bug, Options, Statistics};
 use holm_sim::copies;
 use holm_sim::fencing::{Rules, walk};
+use holm_sim::rollouts;
 
 /// Attack the fencing protocol and simulate the cluster.
 #[derive(Debug, Parser)]
@@ -66,6 +67,8 @@ enum Command {
         #[arg(long)]
         bug: Option<cells::Bug>,
     },
+    /// Simulate histories of rollouts, and print the command of the first that fails.
+    Rollouts(rollouts::Search),
     /// Build a top with many large cells, measure its decisions, and write backups of the top and of a cell.
     CellsAtScale(cells::scale::Scale),
 }
@@ -76,6 +79,7 @@ fn main() -> anyhow::Result<()> {
         Command::Copies { without, seeds, from, faults } => run_copies(without, seeds, from, faults),
         Command::Run { seeds, from, trace, bug } => run(seeds, from, trace, bug),
         Command::Cells { seeds, from, trace, bug } => run_cells(seeds, from, trace, bug),
+        Command::Rollouts(search) => search.run(),
         Command::CellsAtScale(scale) => cells::scale::run(&scale),
     }
 }

@@ -19,7 +19,7 @@ pub const BOOT: BootId = BootId(Uuid::from_u128(7));
 
 /// The image that every cluster has.
 pub const IMAGE: ImageId = ImageId(Uuid::from_u128(5));
-const NODE: NodeId = NodeId(1);
+pub const NODE: NodeId = NodeId(1);
 
 /// What a host with the simulated hypervisor reports of itself.
 pub fn report(inventory: BTreeMap<ResourceClass, Inventory>) -> NodeReport {
@@ -44,14 +44,20 @@ pub fn report(inventory: BTreeMap<ResourceClass, Inventory>) -> NodeReport {
 }
 
 /// A cluster.
+#[derive(Clone)]
 pub struct SimCluster {
     pub state: State,
     reports: u64,
+    rules: u32,
 }
 
 impl SimCluster {
     pub fn new(id: u128, now: u64) -> Self {
-        let mut site = Self { state: State::default(), reports: 0 };
+        Self::at_version(id, now, version::CLUSTER_VERSION)
+    }
+
+    pub fn at_version(id: u128, now: u64, version: u32) -> Self {
+        let mut site = Self { state: State::default(), reports: 0, rules: version::rules_of(version) };
         let addresses = (format!("c{id}:1"), format!("c{id}:2"));
         let first_node =
             AddNode { name: "n1".into(), peer_addr: addresses.0.clone(), api_addr: addresses.1.clone() };
@@ -110,7 +116,7 @@ impl SimCluster {
     }
 
     pub fn propose(&mut self, now: u64, proposal: Proposal) -> Reply {
-        apply(&mut self.state, &Entry::new(Timestamp(now), proposal)).reply
+        apply(&mut self.state, &Entry { at: Timestamp(now), proposal, rules: self.rules }).reply
     }
 
     /// Proposes without a key, for a user of the project `default`.

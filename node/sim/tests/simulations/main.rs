@@ -5,4 +5,5 @@ mod cluster;
 mod copies;
 mod interleavings;
 mod migration;
+mod rollouts;
 mod rules;

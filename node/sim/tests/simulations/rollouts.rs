@@ -1,0 +1,37 @@
+//! A few histories of rollouts. `cargo xtask simulate` runs others.
+
+use holm_sim::rollouts::{Fault, Options, Statistics, run};
+
+#[test]
+fn rollouts_keep_disks_converge_and_report_the_truth() {
+    let mut all = Statistics::default();
+    for seed in 1..=2_000 {
+        let outcome = run(Options { seed, ..Options::default() });
+        assert_eq!(outcome.violation, None, "cargo run -p holm-sim -- rollouts --seed {seed} --trace");
+        all.add(&outcome.statistics);
+        if seed >= 50 && all.missing().is_empty() {
+            return;
+        }
+    }
+    panic!("the histories had no {:?}", all.missing());
+}
+
+#[test]
+fn random_search_finds_each_fault_of_the_old_rules() {
+    let mut missing = Fault::OF_OLD_RULES.to_vec();
+    // The search begins near the seeds that find the rare faults.
+    for seed in 29..=2_000 {
+        let found = run(Options { seed, old_rules: true, trace: false }).violation.map(|it| it.fault);
+        missing.retain(|fault| Some(*fault) != found);
+        if missing.is_empty() {
+            return;
+        }
+    }
+    panic!("{missing:?} not found");
+}
+
+#[test]
+fn seed_reproduces_its_history_of_rollouts() {
+    let options = Options { seed: 7, trace: true, old_rules: false };
+    assert_eq!(run(options), run(options));
+}
