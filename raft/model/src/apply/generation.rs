@@ -289,6 +289,19 @@ mod tests {
         assert_eq!((state.generation(), state.revision), (3, Revision(2_000_000_000_000)));
         assert!(!state.is_uncertain(Epoch(kept)));
     }
+
+    #[test]
+    fn two_restores_of_a_recovered_cluster_share_no_revision() {
+        let restored = |mut state: State, after_ms: u64| {
+            let at = Timestamp(1_800_000_000_000 + after_ms);
+            begin_generation(&mut state, at, &"a backup".into(), false, &BTreeSet::new());
+            state
+        };
+        let backup = restored(cluster(), 0);
+        let (first, second) = (restored(backup.clone(), 1_000), restored(backup, 2_000));
+        assert!(second.is_lost(Epoch(first.revision)));
+    }
+
     #[test]
     fn restored_cluster_has_a_new_first_node_beside_those_of_before() {
         let mut state = cluster();

@@ -51,7 +51,10 @@ impl State {
 
     /// The first revision of a generation that begins `at` this time.
     pub(crate) fn next_beginning(&self, at: Timestamp) -> Revision {
-        Revision(((self.revision.0 / GAP + 1) * GAP).max(at.0.saturating_mul(A_MILLISECOND)))
+        // Without the gaps of the earlier generations, the time would have no effect in the days after a recovery.
+        let gaps = GAP * u64::from(self.generation() - 1);
+        let dated = at.0.saturating_mul(A_MILLISECOND).saturating_add(gaps);
+        Revision(((self.revision.0 / GAP + 1) * GAP).max(dated))
     }
 
     /// Whether an entry that was lost with an earlier generation made this epoch: nothing is known of that placement.
