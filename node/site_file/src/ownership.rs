@@ -11,6 +11,24 @@ use crate::{Live, Record, lists};
 
 /// The recorded digest of a setting that is being changed. Its value in the cluster is then never a local edit.
 pub const CHANGING: u64 = 0;
+/// Holds the digest of the id of a record that Holm is deleting. Its absence from the cluster is then never a local edit.
+pub const DELETING: &str = "#deleting";
+
+pub fn being_deleted(mut owned: Owned, live: &Live) -> Owned {
+    owned.settings.insert(DELETING.to_owned(), digest(&live.id));
+    owned
+}
+
+/// The ownership while the settings `names` get the values of `target`.
+pub fn being_changed(mut owned: Owned, names: &BTreeSet<String>, target: &Record, live: &Live) -> Owned {
+    for name in names {
+        let (new, old) = (lists::items(target, name), lists::items(&live.record, name));
+        let items = &lists::set(&new) ^ &lists::set(&old);
+        owned.settings.extend(items.into_iter().map(|item| (lists::item_key(name, item), CHANGING)));
+        owned.settings.insert(name.clone(), CHANGING);
+    }
+    owned
+}
 
 /// The ownership of a record whose creation may have further steps.
 pub fn just_created(id: String, wanted: &Record) -> Owned {
@@ -23,7 +41,8 @@ pub fn local_edits(live: &BTreeMap<String, Live>, owned: &BTreeMap<String, Owned
     for (key, before) in owned.iter().filter(|(_, it)| it.id.is_some()) {
         let Some(live) = live.get(key) else {
             // A cell evicts images by itself.
-            edits.extend((!key.starts_with("images/")).then(|| format!("{} was deleted", label(key))));
+            let is_edit = !key.starts_with("images/") && !before.settings.contains_key(DELETING);
+            edits.extend(is_edit.then(|| format!("{} was deleted", label(key))));
             continue;
         };
         let now = settings(&live.record);

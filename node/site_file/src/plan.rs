@@ -8,7 +8,7 @@ use holm_api::site::{Action, ApplyOptions, Effect, Link, LocalEdits, SiteChange,
 use holm_model::site::Owned;
 
 use crate::differences::{Differences, is_emptied};
-use crate::ownership::has_set_protection;
+use crate::ownership::{DELETING, being_deleted, digest, has_set_protection};
 use crate::protection::{is_protected, refuse_as_protected};
 use crate::steps::{self, Step};
 use crate::write::settings;
@@ -62,7 +62,9 @@ pub fn plan(
     }
     for (key, before) in owned.iter().filter(|(key, _)| !declared.contains(*key)) {
         let Some(live) = live.get(key) else { continue };
-        let why = match (&before.id, &live.foreign) {
+        // An interrupted replacement has already given up the id.
+        let is_marked = before.settings.get(DELETING) == Some(&digest(&live.id));
+        let why = match (before.id.as_ref().or(is_marked.then_some(&live.id)), &live.foreign) {
             (None, _) => "although an interrupted application may have created it".to_owned(),
             (_, Some(why)) => format!("because {why}"),
             (Some(id), None) if *id != live.id => {
@@ -99,6 +101,7 @@ impl Plan {
     fn create(&mut self, key: &str, wanted: &Declared, before: Option<&Owned>, keeps_edits: bool) {
         // A cell evicts images by itself.
         let deleted = before.filter(|it| it.id.is_some() && !matches!(wanted.record, Record::Image(_)));
+        let deleted = deleted.filter(|it| !it.settings.contains_key(DELETING));
         let kept = deleted.filter(|_| keeps_edits);
         let action = if kept.is_some() { Action::Keep } else { Action::Create };
         self.changes.push(SiteChange {
@@ -163,7 +166,7 @@ impl Plan {
             }
             changes.retain(|change| change.action == Action::Replace || change.is_local_edit);
             self.steps.extend([steps::delete(&live.record), steps::create(wanted)].concat());
-            owned = Owned::default();
+            owned = being_deleted(Owned::default(), live);
         } else {
             let restarts = changes.iter().any(|change| change.effect == Effect::Restart);
             self.steps.extend(steps::update(&target, &live.record, &changed, restarts));
@@ -208,7 +211,7 @@ impl Plan {
         }
         self.changes.push(change);
         self.steps.extend(steps::delete(&live.record));
-        self.owned.insert(key.to_owned(), before.clone());
+        self.owned.insert(key.to_owned(), being_deleted(before.clone(), live));
     }
 }
 

@@ -51,7 +51,7 @@ pub struct UndoStep {
     /// With an item, `Create` restores the VM and `UpdateImage` its root disk. For `UpdateImage` and `Delete`, the present VM
     /// first migrates to the item's node, and so brings its volumes there.
     pub trashed: Option<Trashed>,
-    /// The ownership to record before the step. It shows a later plan that the undo has created the record.
+    /// The ownership to record before the step. It shows a later plan that the change is the undo's, and not a local edit.
     pub mark: Option<Owned>,
 }
 

@@ -11,7 +11,7 @@ use super::references::{references, with_vm_names};
 use super::{FormerDisk, Present, Reversal, Trashed, UndoStep};
 use crate::differences::{classify, shown};
 use crate::format::{Role, Shape};
-use crate::ownership::{digest, text};
+use crate::ownership::{being_changed, being_deleted, digest, just_created, text};
 use crate::write::settings;
 use crate::{ConfigKind, Live, Record, Step, VmStep, Work, steps};
 
@@ -135,7 +135,7 @@ impl Planner<'_> {
         }
         let (trashed, mut steps) = (self.former_disk(key, earlier), steps::create(&before).into_iter());
         self.reversal.steps.extend(steps.next().map(|step| UndoStep { step, trashed, mark: Some(mark()) }));
-        self.add(steps.filter(|_| trashed.is_none()).collect(), None);
+        self.add(steps.filter(|_| trashed.is_none()).collect(), None, None);
         self.reversal.changes.push(change(key, Action::Create, Effect::Live));
         self.records.insert(key.to_owned(), before);
     }
@@ -177,7 +177,8 @@ impl Planner<'_> {
                 self.discarded.extend((old.request.disk_gib > Some(0)).then(|| key.to_owned()));
             }
         }
-        self.add(steps::update(&target, &live.record, &changed, true), trashed);
+        let mark = self.ownership(key, live).map(|it| being_changed(it, &changed, &target, live));
+        self.add(steps::update(&target, &live.record, &changed, true), trashed, mark);
         self.records.insert(key.to_owned(), target);
     }
 
@@ -186,6 +187,9 @@ impl Planner<'_> {
             return self.refuse(key, why);
         }
         let (mut effect, mut trashed) = (Effect::Live, None);
+        let mark = self
+            .ownership(key, live)
+            .map(|_| being_deleted(just_created(live.id.clone(), &live.record), live));
         match &live.record {
             // A cell evicts images by itself.
             Record::Image(_) => return,
@@ -197,10 +201,8 @@ impl Planner<'_> {
                 if vm.request.protected && !created.is_protected {
                     self.refuse_as_protected(key);
                 } else if vm.request.protected {
-                    self.add(
-                        vec![Step { record: key.to_owned(), work: Work::Vm(VmStep::Protect(false)) }],
-                        None,
-                    );
+                    let step = Step { record: key.to_owned(), work: Work::Vm(VmStep::Protect(false)) };
+                    self.add(vec![step], None, mark.clone());
                 }
                 if let Some(FormerDisk::Trashed(it)) = self.present.disks.get(key) {
                     trashed = (!vm.request.volumes.is_empty()).then_some(*it);
@@ -212,7 +214,7 @@ impl Planner<'_> {
             _ => {}
         }
         self.reversal.changes.push(change(key, Action::Delete, effect));
-        self.add(steps::delete(&live.record), trashed);
+        self.add(steps::delete(&live.record), trashed, mark);
     }
 
     fn former_disk(&mut self, key: &str, earlier: &EarlierRecord) -> Option<Trashed> {
@@ -250,11 +252,15 @@ impl Planner<'_> {
         self.reversal
     }
 
-    fn add(&mut self, steps: Vec<Step>, trashed: Option<Trashed>) {
+    fn ownership(&self, key: &str, live: &Live) -> Option<Owned> {
+        self.present.owned.get(key).filter(|it| it.id.as_ref() == Some(&live.id)).cloned()
+    }
+
+    fn add(&mut self, steps: Vec<Step>, trashed: Option<Trashed>, mark: Option<Owned>) {
         for step in steps {
             let trashed =
                 trashed.filter(|_| matches!(step.work, Work::Vm(VmStep::Delete | VmStep::UpdateImage(_))));
-            self.reversal.steps.push(UndoStep { step, trashed, mark: None });
+            self.reversal.steps.push(UndoStep { step, trashed, mark: mark.clone() });
         }
     }
 

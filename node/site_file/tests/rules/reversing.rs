@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use holm_api::site::ApplyOptions;
+use holm_api::site::{ApplyOptions, LocalEdits};
 use holm_model::site::Owned;
 use holm_model::site_journal::{EarlierDisk, Journal};
 use holm_model::{ImageId, NodeId, Revision, TrashId};
@@ -111,4 +111,23 @@ fn vm_that_ran_before_is_started_or_reported() {
     assert!(stopped.starts.is_empty() && stopped.warnings[0].contains("stays off"), "{stopped:?}");
     now.halted.push(KEY.to_owned());
     assert_eq!(reverse(&journal, &now).starts, ["db"]);
+}
+
+#[test]
+fn changes_of_unfinished_work_are_not_local_edits() {
+    let options = ApplyOptions { local_edits: LocalEdits::Keep, ..ApplyOptions::default() };
+    let next = |wanted: &str, seen: &str, owned: &BTreeMap<String, Owned>| {
+        plan(&file(wanted), &live("1", seen), owned, options, true)
+    };
+    let after = "image: a, description: new, tags: [new]";
+    for before in ["", "image: a, tags: [old]"] {
+        let reversal = reverse(&journal(before, after, after, StepResult::Made), &present(after));
+        let left = BTreeMap::from([(KEY.to_owned(), reversal.steps[0].mark.clone().unwrap())]);
+        let again = next(after, before, &left);
+        assert!(!again.steps.is_empty() && again.changes.iter().all(|it| !it.is_local_edit), "{again:?}");
+    }
+    let pruning = next("", after, &owned(after)).owned;
+    assert_eq!(next(after, "", &pruning).steps.len(), 1);
+    let replacing = next("image: a, priority: 5", after, &owned(after)).owned;
+    assert_eq!(next("", after, &replacing).steps[0].work, Work::Vm(VmStep::Delete));
 }
