@@ -158,12 +158,16 @@ pub struct Target {
     /// The number of the lost rollout that the cell had before this one. An undo makes the cell ahead again.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lost: Option<u32>,
+    /// Whether the cell may have changes of this rollout even if it is skipped.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_partial: bool,
 }
 
 impl Target {
     /// Gives the cell a new ticket, with which it begins again.
     pub(crate) fn reissue(&mut self, now: AsOf) {
         (self.issued, self.progress, self.proof) = (Some(now), Progress::default(), None);
+        self.is_partial = false;
     }
 
     /// Whether the cell has a ticket, and has not reported its end.

@@ -199,7 +199,15 @@ pub fn site_state(state: &State, cell: ClusterId, file: FileName<'_>) -> Option<
         let is_withdrawn = it.is_undo && present.map(|it| it.ticket.issued) == target.issued;
         target.progress.stage == Stage::Skipped && !is_withdrawn && it.state != RolloutState::Replaced
     });
-    Some(match assignment(state, cell, file).map(|(_, target)| target.progress.stage) {
+    let assigned = assignment(state, cell, file);
+    let mut left_out = history(state, cell, file)
+        .take_while(|(it, _)| assigned.is_none_or(|(own, _)| own.number < it.number));
+    let is_partial =
+        is_partial || left_out.any(|(_, it)| it.is_partial && it.progress.stage == Stage::Skipped);
+    // A paused undo that was replaced can never be resumed.
+    let is_abandoned = assigned.is_some_and(|(it, _)| it.is_undo && it.state == RolloutState::Replaced);
+    Some(match assigned.map(|(_, target)| target.progress.stage) {
+        Some(stage) if is_abandoned && stage < Stage::Applying => CellSiteState::Failed,
         None | Some(Stage::Succeeded) if is_partial => CellSiteState::Failed,
         None => return None,
         Some(Stage::Succeeded) if present.is_none() => CellSiteState::Unknown,

@@ -252,3 +252,41 @@ fn used_approval_does_not_return_when_later_rollouts_are_forgotten() {
     }
     assert_eq!(missed(&state, 2, 60)[0], 3);
 }
+
+#[test]
+fn cell_with_a_replaced_undo_is_not_behind_forever() {
+    let mut state = top();
+    roll_out(&mut state, &[1]);
+    steer(&mut state, 1, UNDO).unwrap();
+    steer(&mut state, 1, RolloutChange::Pause).unwrap();
+    start(&mut state, &[&[1]]).unwrap();
+    steer(&mut state, 2, UNDO).unwrap();
+    end(&mut state, 2, 1, Stage::Skipped);
+    assert_eq!(wanted::site_state(&state, cell(1), FILE), Some(CellSiteState::Failed));
+}
+
+#[test]
+fn undo_does_not_hide_the_changes_of_a_replaced_rollout() {
+    let mut state = top();
+    start(&mut state, &[&[1]]).unwrap();
+    let taken = Some(ticket(&state, 1, 1));
+    observe(&mut state, 1, taken, 0);
+    steer(&mut state, 1, RolloutChange::Pause).unwrap();
+    roll_out(&mut state, &[1]);
+    steer(&mut state, 2, UNDO).unwrap();
+    succeed(&mut state, 1);
+    end(&mut state, 1, 1, Stage::Skipped);
+    assert_eq!(wanted::site_state(&state, cell(1), FILE), Some(CellSiteState::Failed));
+}
+
+#[test]
+fn cell_that_was_restored_to_before_a_lost_rollout_is_not_ahead() {
+    let mut state = top();
+    let first = roll_out(&mut state, &[1]);
+    let lost = roll_out(&mut state.clone(), &[1]);
+    observe(&mut state, 1, lost, 0);
+    roll_out(&mut state, &[1]);
+    assert_eq!(state.fleet.rollouts[&2].targets[&cell(1)].lost, Some(2));
+    assert_eq!(observe(&mut state, 1, first, 1), Some(Behind));
+    assert_eq!(state.fleet.rollouts[&2].targets[&cell(1)].lost, None);
+}

@@ -12,16 +12,22 @@ impl Cx<'_> {
         let (name, now) = (self.known_cell(cell)?, self.as_of_now());
         let lost: Vec<_> = new.files.iter().map(|it| lost_rollout(self.state, cell, it.file())).collect();
         let old = self.state.fleet.observations.insert(cell, new.clone());
+        let is_restored = old.as_ref().is_some_and(|old| new.is_restored_since(old));
         for (present, lost) in new.files.iter().zip(lost) {
             match (lost, lost_rollout(self.state, cell, present.file())) {
                 (None, Some(_)) => self.event(Kind::Cell, cell, &name, "ahead", present.site.as_str()),
-                (Some(_), None) if issuer(self.state, cell, present).is_some_and(|(_, it)| it.is_open()) => {
+                (Some(_), None)
+                    if !is_restored
+                        && issuer(self.state, cell, present).is_some_and(|(_, it)| it.is_open()) =>
+                {
                     self.change_target(present.ticket.rollout, cell, |target| target.lost = lost)
                 }
                 _ => {}
             }
         }
-        let is_restored = old.as_ref().is_some_and(|old| new.is_restored_since(old));
+        for earlier in old.iter().flat_map(|old| &old.files) {
+            self.leave_ticket(cell, earlier, new.file(earlier.file()), is_restored);
+        }
         let (state, mut behind) = (&*self.state, Vec::new());
         for file in files(state, cell) {
             // Without a restore, a missing file was forgotten or renamed on purpose.
@@ -40,6 +46,27 @@ impl Cx<'_> {
             self.change_target(number, cell, |target| target.reissue(now));
         }
         Ok(Outcome::Cell(cell))
+    }
+
+    /// Notes the state to which the undo of a later rollout would return the cell.
+    fn leave_ticket(
+        &mut self,
+        cell: ClusterId,
+        earlier: &PresentFile,
+        present: Option<&PresentFile>,
+        is_restored: bool,
+    ) {
+        let (left, taken) = (earlier.ticket.rollout, present.map_or(0, |it| it.ticket.rollout));
+        if is_restored {
+            let later = history(self.state, cell, earlier.file())
+                .filter(|(it, target)| it.number > taken && target.lost.is_some());
+            let numbers: Vec<u32> = later.map(|(it, _)| it.number).collect();
+            for number in numbers {
+                self.change_target(number, cell, |target| target.lost = None);
+            }
+        } else if left < taken && issuer(self.state, cell, earlier).is_some_and(|(_, it)| it.is_open()) {
+            self.change_target(left, cell, |target| target.is_partial = true);
+        }
     }
 
     fn change_target(&mut self, number: u32, cell: ClusterId, change: impl FnOnce(&mut Target)) {

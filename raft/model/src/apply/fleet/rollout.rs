@@ -114,8 +114,11 @@ impl Cx<'_> {
     }
 
     fn resume_rollout(&mut self, rollout: &mut Rollout, skips_failed: bool) {
+        let is_partial = self.knows(9);
         self.change_targets(rollout, |target, now| match target.progress.stage {
-            Stage::Failed if skips_failed => target.progress.stage = Stage::Skipped,
+            Stage::Failed if skips_failed => {
+                (target.progress.stage, target.is_partial) = (Stage::Skipped, is_partial)
+            }
             Stage::Failed => target.reissue(now),
             // After a recovery of the top, the cell may know later tickets.
             stage if !stage.has_ended() && target.issued.is_some_and(|it| it.generation < now.generation) => {
