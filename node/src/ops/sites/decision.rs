@@ -45,7 +45,7 @@ pub fn decide(state: &State, intent: &Intent, call: &SiteCall) -> Result<Decisio
     let site = state.fleet.site(project, &call.site);
     let held = site.and_then(assignment);
     let is_dropped = call.is_replaced && !call.is_undo;
-    if let Some((site, own)) = site.zip(held).filter(|(_, it)| it.ticket.is_same(call.ticket)) {
+    if let Some((site, own)) = site.zip(held).filter(|(_, it)| is_about(call, it.ticket)) {
         return Ok(match own.progress.stage < Stage::Applying {
             true if is_dropped => Decision::Write(vec![SiteChange::Cancel]),
             true if site.application.is_held != call.is_held => {
@@ -94,7 +94,7 @@ pub fn decide(state: &State, intent: &Intent, call: &SiteCall) -> Result<Decisio
 /// The progress with the call's ticket, if the cell has it. Evidence still needs the [`evidence::probes`].
 pub fn report(state: &State, project: &str, call: &SiteCall) -> Option<SiteReply> {
     let site = state.fleet.site(project, &call.site)?;
-    let own = assignment(site).filter(|it| it.ticket.is_same(call.ticket))?;
+    let own = assignment(site).filter(|it| is_about(call, it.ticket))?;
     let progress = own.progress.clone();
     if call.is_replaced && !call.is_undo && progress.stage == Stage::Failed && own.undo == Undo::Unneeded {
         return Some(Progress::new(Stage::Skipped, REPLACED).into());
@@ -140,6 +140,11 @@ pub fn to_undo(
         }
         _ => Ok(None),
     }
+}
+
+/// The cell takes no further ticket of a replaced rollout, so it reports its progress with the earlier one.
+fn is_about(call: &SiteCall, held: Ticket) -> bool {
+    held.is_same(call.ticket) || call.is_replaced && !call.is_undo && is_one_rollout(held, call.ticket)
 }
 
 /// Without ids, a number identifies a rollout only within one generation of the top.

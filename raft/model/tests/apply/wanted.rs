@@ -290,3 +290,14 @@ fn cell_that_was_restored_to_before_a_lost_rollout_is_not_ahead() {
     assert_eq!(observe(&mut state, 1, first, 1), Some(Behind));
     assert_eq!(state.fleet.rollouts[&2].targets[&cell(1)].lost, None);
 }
+
+#[test]
+fn order_that_arrives_after_its_undo_is_undone() {
+    let mut state = top();
+    start(&mut state, &[&[1]]).unwrap();
+    let delayed = Some(ticket(&state, 1, 1));
+    steer(&mut state, 1, UNDO).unwrap();
+    end(&mut state, 1, 1, Stage::Skipped);
+    observe(&mut state, 1, delayed, 0);
+    assert_eq!(due(&state, 1), [1]);
+}

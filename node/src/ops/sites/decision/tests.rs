@@ -162,3 +162,11 @@ fn changed_vm_must_keep_running() {
         result(true, |vm| (vm.power.run, vm.recovery.restarts) = (2, 1)).unwrap_err().contains("crashed")
     );
 }
+
+#[test]
+fn replaced_rollout_is_not_skipped_where_it_was_applied() {
+    let (mut cell, first) = (Cell::new(8), call(Some(1), (1, 50), Expected::Nothing));
+    cell.succeed(&first, Vec::new());
+    let again = SiteCall { is_replaced: true, ..call(Some(1), (1, 60), Expected::Ticket(first.ticket)) };
+    assert_eq!(cell.respond(&again).progress.stage, Stage::Succeeded);
+}

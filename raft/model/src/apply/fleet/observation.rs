@@ -24,6 +24,17 @@ impl Cx<'_> {
                 }
                 _ => {}
             }
+            // A delayed order can arrive after the cell has skipped it.
+            let is_new = old
+                .as_ref()
+                .and_then(|old| old.file(present.file()))
+                .is_none_or(|it| it.ticket != present.ticket);
+            if is_new
+                && issuer(self.state, cell, present)
+                    .is_some_and(|(it, target)| it.id().is_some() && !it.is_undo && it.leaves_out(target))
+            {
+                self.change_target(present.ticket.rollout, cell, |target| target.is_partial = true);
+            }
         }
         for earlier in old.iter().flat_map(|old| &old.files) {
             self.leave_ticket(cell, earlier, new.file(earlier.file()), is_restored);
@@ -85,7 +96,9 @@ fn must_repeat(rollout: &Rollout, target: &Target, present: Option<&PresentFile>
     if taken == issued {
         has_succeeded && !present.has_succeeded || target.is_open() && present.is_interrupted
     } else if rollout.is_undo {
-        present.ticket.rollout == rollout.number && is_restored && rollout.leaves_out(target)
+        // A delayed order can also arrive after its undo has found nothing to do.
+        let is_late = rollout.id().is_some() && !has_succeeded && !target.is_partial;
+        present.ticket.rollout == rollout.number && (is_restored || is_late) && rollout.leaves_out(target)
     } else {
         has_succeeded && (taken < issued || present.ticket.rollout < rollout.number)
     }
