@@ -95,6 +95,11 @@ fn cell_keeps_its_variables_and_the_approvals_that_it_has_missed() {
         plan["warnings"][0],
         "these stored variables of cells north, south stay in effect, unless you add --reset: store"
     );
+    top.put("renamed.yaml", TILL.replace("store", "branch"));
+    assert_eq!(
+        top.json("rollout plan -f @/renamed.yaml")["warnings"][0],
+        "these stored variables of cells north, south have no effect, because the file does not use them: store"
+    );
     roll_out(&top, "--set image=v2 --allow-rebuild");
     roll_out(&top, "--set image=v2 --reset");
     assert_eq!(north.vm("till-north")["description"], "none");

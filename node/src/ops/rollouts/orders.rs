@@ -162,6 +162,13 @@ impl<'a> Orders<'a> {
         Ok((site, SiteSource { text: source.text.clone(), variables, files }))
     }
 
+    /// The variables that the file declares or uses, and those that a rollout reads itself.
+    pub(super) fn variable_names(&self) -> Result<BTreeSet<String>> {
+        let mut names = self.parsed.variable_names().map_err(file_failure)?;
+        names.extend(["window", "time_zone"].map(str::to_owned));
+        Ok(names)
+    }
+
     /// The name in the file, followed by its earlier name, as far as they need no variables of a cell.
     pub(super) fn names(&self) -> Vec<String> {
         let value = |key| self.parsed.head_value(key, &self.stored.source.variables);

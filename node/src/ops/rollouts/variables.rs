@@ -50,12 +50,16 @@ pub(super) fn inherit(
     cells: &[ClusterId],
     new: &mut Stored,
 ) -> Result<Vec<String>> {
-    let earlier = of_cells(state, project.name(), &Orders::new(new)?.names(), cells)?;
+    let (earlier, known) = {
+        let orders = Orders::new(new)?;
+        (of_cells(state, project.name(), &orders.names(), cells)?, orders.variable_names()?)
+    };
     new.is_inherited = body.cells.is_empty() && !body.reset;
     let mut effects = BTreeMap::<&str, (BTreeSet<&str>, BTreeSet<&str>)>::new();
     for (cell, variables) in &earlier {
         for name in variables.keys() {
             let effect = match new.is_inherited {
+                true if !known.contains(name) => "have no effect, because the file does not use them",
                 true if new.sets(name) => "are overridden for this rollout",
                 true => "stay in effect, unless you add --reset",
                 false if new.variables.get(cell).is_some_and(|row| row.contains_key(name)) => continue,
