@@ -116,6 +116,11 @@ fn parse(
             );
         }
         let row = cell_row(&names, values).map_err(|message| FileError::new(line, message))?;
+        for (name, value) in row.variables.iter().filter(|(_, value)| is_shortened_number(value)) {
+            warn(&format!(
+                "`{name}` is `{value}`, so a spreadsheet may have shortened it. Format the column as text"
+            ));
+        }
         if let Some(first) = lines.insert(row.cell.clone(), line) {
             return Err(FileError::new(line, format!("cell `{}` is already on line {first}", row.cell)));
         }
@@ -212,6 +217,12 @@ fn is_spreadsheet_error(value: &str) -> bool {
         word.contains(char::is_uppercase) && word.chars().all(|c| c.is_uppercase() || "/0_.¡¿".contains(c))
     };
     NOT_AVAILABLE.contains(&word) || word.strip_suffix(['!', '?']).is_some_and(is_capitals)
+}
+
+/// Spreadsheets save a long number as they show it, such as `4.01E+12` or `#####`.
+fn is_shortened_number(value: &str) -> bool {
+    value.contains("E+") && value.replace(',', ".").parse::<f64>().is_ok()
+        || value.len() >= 3 && value.chars().all(|c| c == '#')
 }
 
 /// `Till Memory` is `till_memory`.

@@ -65,6 +65,12 @@ fn row_is_never_left_out_silently() {
 }
 
 #[test]
+fn shortened_numbers_get_a_warning() {
+    let text = "cell;id\na;4.01E+12\nb;4,01E+12\nc;#####\nd;4012345678901\ne;LTE+5\nf;#ff0000";
+    assert_eq!(read(text).unwrap().1, [2, 3, 4]);
+}
+
+#[test]
 fn column_gets_the_spelling_of_the_site_file() {
     for heading in ["SHOP_ID", "shop_id", "Shop ID"] {
         assert_eq!(read(format!("CELL,{heading}\nb,7")).unwrap().0, [r#"b {"SHOP_ID": "7"}"#]);
