@@ -144,9 +144,9 @@ fn revision(site: &CellSite) -> String {
     }
 }
 
-/// One site file, preferably one that needs attention.
+/// One site file, preferably one that needs attention, and otherwise the one with the latest rollout.
 fn revisions(cell: &Cell) -> String {
-    let shown = cell.sites.iter().min_by_key(|site| site.state == CellSiteState::Current);
+    let shown = cell.sites.iter().max_by_key(|site| (site.state != CellSiteState::Current, site.wanted));
     match (shown, cell.sites.len()) {
         (None, _) => "-".to_owned(),
         (Some(site), 1) => revision(site),
