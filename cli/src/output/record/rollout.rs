@@ -120,6 +120,7 @@ fn survives(plan: &SitePlan) -> &'static str {
 fn result(cell: &CellPlan) -> &'static str {
     match &cell.plan {
         _ if cell.is_away => "away, so unknown",
+        None if cell.problem.is_none() => "too old to plan",
         Some(plan) if plan.changes.iter().any(|change| change.effect == Effect::DoesNotFit) => {
             "lacks capacity"
         }

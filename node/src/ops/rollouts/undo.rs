@@ -80,9 +80,7 @@ async fn ask_cells(app: &App, state: &State, rollout: &Rollout, body: UndoRollou
         asked.push(async move {
             match ask_for_plan(&client, is_up, &project, UNDO_PLAN, &query).await {
                 Err(RequestError::Refused(problem)) if problem.code == Code::NoSuchRoute => {
-                    let is_away = risk.is_none();
-                    let problem = risk.unwrap_or_else(|| "the cell runs Holm 0.4.0, which cannot plan an undo. It rebuilds changed VMs from their earlier images".to_owned());
-                    CellPlan { cell: name, wave, plan: None, is_away, problem: Some(problem) }
+                    CellPlan { cell: name, wave, problem: risk, ..CellPlan::default() }
                 }
                 planned => cell_plan(name, wave, planned),
             }
@@ -99,5 +97,33 @@ async fn ask_cells(app: &App, state: &State, rollout: &Rollout, body: UndoRollou
             copy.number
         )
     });
-    Ok(RolloutPlan::new(rollout.site.clone(), cells, warnings.collect()))
+    let warnings = warnings.chain(unplanned_warning(&cells)).collect();
+    Ok(RolloutPlan::new(rollout.site.clone(), cells, warnings))
+}
+
+/// Names the cells that will undo the rollout without a plan.
+fn unplanned_warning(cells: &[CellPlan]) -> Option<String> {
+    let unplanned = cells.iter().filter(|it| it.plan.is_none() && it.problem.is_none());
+    let mut names: Vec<&str> = unplanned.map(|it| it.cell.as_str()).collect();
+    names.sort_unstable();
+    (!names.is_empty()).then(|| {
+        format!(
+            "Holm 0.4.0 cannot plan the undo in {}. It deletes the VMs that the rollout created, and gives rebuilt VMs blank disks from their earlier images",
+            named_cells(&names)
+        )
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn cell_that_cannot_plan_gets_a_warning() {
+        let old = CellPlan { cell: "old".to_owned(), ..CellPlan::default() };
+        let away = CellPlan { is_away: true, problem: Some("away".to_owned()), ..CellPlan::default() };
+        assert!(old.obstacles().is_empty());
+        assert!(unplanned_warning(&[old, away.clone()]).unwrap().contains("in cell old."));
+        assert_eq!(unplanned_warning(&[away]), None);
+    }
 }

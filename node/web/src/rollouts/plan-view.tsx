@@ -66,6 +66,9 @@ function Group({ cells, changes }: { cells: CellPlan[]; changes?: Change[] }): V
         {cells[0]?.is_away && (
           <li class="muted">Disconnected, so there is no plan. The changes are made when the cell returns.</li>
         )}
+        {cells.every(({ plan, problem, is_away }) => !plan && !problem && !is_away) && (
+          <li class="muted">The release of this cell is too old to list its changes.</li>
+        )}
         {changes?.length === 0 && <li class="muted">No changes.</li>}
         {changes?.map((change) => (
           <li key={described(change)}>
