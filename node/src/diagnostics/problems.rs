@@ -29,10 +29,12 @@ pub fn for_top(state: &State, now: Timestamp) -> CellProblems {
     let mut all = problems::all(state, &Readings { now, ..Readings::default() });
     all.retain(|it| it.severity != Severity::Note);
     let failing = all.iter().filter(|it| it.severity.fails_check()).count();
+    let down = state.nodes.values().filter(|node| !node.up);
     CellProblems {
         failing: failing as u32,
         warnings: (all.len() - failing) as u32,
         headlines: all.iter().take(CellProblems::HEADLINES_MAX).map(|it| topic(it).headline()).collect(),
+        nodes_down: down.take(CellProblems::NODES_DOWN_MAX).map(|node| node.name.clone()).collect(),
     }
 }
 

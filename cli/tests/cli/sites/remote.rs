@@ -164,6 +164,9 @@ fn cell_without_incoming_connections_is_managed_from_its_top() {
     good(&format!("node maintenance {node} on --migrate --max-pause 1m"));
     send_signal(cell.dev.pid(leader), Signal::SIGKILL);
     assert_ne!(top.json(&there("vm show till"))["node"], node.as_str());
+    until_some("the top knows the dead node", || {
+        (top.json("cell show berlin")["problems"]["nodes_down"][0] == node.as_str()).then_some(())
+    });
     cell.good("dev up");
     until_some("the node has returned", || {
         (top.json(&there(&format!("node show {node}")))["up"] == true).then_some(())

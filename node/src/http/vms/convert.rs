@@ -236,7 +236,10 @@ pub fn cell_vm(state: &State, vm: &CellVm) -> api::Vm {
         ports: vm.ports.iter().map(port).collect(),
         node: vm.node.as_ref().map(|node| (**node).clone()),
         // A command that waits for the VM stops when the cell does not answer.
-        node_up: cell.filter(|_| vm.node.is_some()).map(|cell| cell.up),
+        node_up: cell.zip(vm.node.as_ref()).map(|(cell, node)| {
+            let problems = cell.summary.as_ref().and_then(|it| it.problems.as_ref());
+            cell.up && !problems.is_some_and(|it| it.nodes_down.contains(&**node))
+        }),
         flavor: api::vm::VmFlavor {
             id: Default::default(),
             name: (*vm.flavor).clone(),

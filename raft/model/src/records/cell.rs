@@ -73,16 +73,21 @@ pub struct CellProblems {
     pub warnings: u32,
     /// The headlines of the first ten. Those that fail the check come first.
     pub headlines: Vec<String>,
+    /// The names of the first 100 nodes that are down.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub nodes_down: Vec<String>,
 }
 
 impl CellProblems {
     pub const VERSION: u32 = 8;
     pub const HEADLINES_MAX: usize = 10;
+    pub const NODES_DOWN_MAX: usize = 100;
 
     /// A report within the limits of the top.
     pub fn bounded(&self) -> Self {
         Self {
             headlines: self.headlines.iter().take(Self::HEADLINES_MAX).map(|text| clip(text)).collect(),
+            nodes_down: self.nodes_down.iter().take(Self::NODES_DOWN_MAX).map(|name| clip(name)).collect(),
             ..*self
         }
     }

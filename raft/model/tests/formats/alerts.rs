@@ -109,8 +109,12 @@ fn problems_of_version_8_are_read_and_written_unchanged() {
         .filter(|kind| kind.version() == 8 && **kind <= AlertKind::TaskFailing)
         .map(|kind| ((*kind, Subject::Cluster), "cause".into()))
         .collect();
-    let problems =
-        Some(cell::CellProblems { failing: 1, warnings: 2, headlines: vec!["node n1 is down".into()] });
+    let problems = Some(cell::CellProblems {
+        failing: 1,
+        warnings: 2,
+        headlines: vec!["node n1 is down".into()],
+        nodes_down: Vec::new(),
+    });
     let report = ReportCell {
         leadership,
         cell: ClusterId(super::uuid(1)),
