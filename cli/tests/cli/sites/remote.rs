@@ -160,6 +160,7 @@ fn cell_without_incoming_connections_is_managed_from_its_top() {
         [&on_top["actor"], &in_cell["actor"], &in_cell["from"]].map(Value::as_str),
         ["anna", "anna", "top"].map(Some)
     );
+    assert!(!cell.good("access audit").contains("/v1/from-top/news"));
 
     good(&format!("node maintenance {node} on --migrate --max-pause 1m"));
     send_signal(cell.dev.pid(leader), Signal::SIGKILL);

@@ -128,7 +128,7 @@ impl Drop for Entry {
         let path = holm_api::remote::split(self.uri.path()).map_or(self.uri.path(), |(_, in_cell)| in_cell);
         let is_step = self.is_preview && is_dry_run
             || STEPS.iter().any(|step| path.starts_with(step))
-            || path == crate::cells::exchange::SITE_STATES
+            || matches!(path, crate::cells::exchange::SITE_STATES | crate::cells::exchange::UPDATES)
             || path.ends_with(POLLED);
         let is_action = (self.is_write || is_download) && !is_step;
         if !is_action && !self.is_refused() {
