@@ -133,7 +133,7 @@ async fn send(to_guest: &mut ToGuest, terminal: bool, heard: &Cell<Instant>) -> 
                 return Ok(());
             }
             if !sent {
-                note("standard input is empty. To print the guest's output, run `holm vm log --follow`");
+                note("standard input is empty. To print the guest's output, run `holm vm log NAME --follow`");
                 return Ok(());
             }
             heard.set(Instant::now());

@@ -1,3 +1,4 @@
+import { remoteCell } from './remote';
 import type { NextAction, ProblemDocument } from './types';
 
 /** The codes of the API, and those of failures for which there is no response. */
@@ -38,6 +39,10 @@ export function noResponse(): Problem {
 
 export async function problemOf(response: Response): Promise<Problem> {
   const body: Partial<ProblemDocument> | null = await response.json().catch(() => null);
+  if (remoteCell && body?.code === 'no_such_route') {
+    const detail = `The release in cell ${remoteCell} lacks this feature.`;
+    return new Problem(body.code, detail, 'Upgrade the cell.', response);
+  }
   if (body?.code && body.detail) {
     const { code, detail, hint, message_code, next_actions } = body;
     return new Problem(code, detail, hint ?? undefined, response, message_code ?? undefined, next_actions);

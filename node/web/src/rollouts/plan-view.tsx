@@ -21,6 +21,7 @@ export function obstaclesOf({ plan, problem, is_away }: CellPlan): string[] {
 }
 
 function described({ action, record, setting, from, to }: Change): string {
+  if (action === 'keep' && setting && from) return `keep ${record}: ${setting} stays ${from}`;
   const values = from || to ? ` from ${from ?? 'the default'} to ${to ?? 'the default'}` : '';
   return `${action} ${record}${setting ? `: ${setting}${values}` : ''}`;
 }
