@@ -6,7 +6,7 @@ use holm_api::site::{Action, Effect, SiteChange};
 use holm_model::site::Owned;
 
 use crate::format::Role;
-use crate::ownership::{CHANGING, digest, has_set_protection, text};
+use crate::ownership::{CHANGING, digest, has_set_protection, text, unreversed_key};
 use crate::write::settings;
 use crate::{Live, Record, SiteVm, lists, steps};
 
@@ -27,6 +27,8 @@ pub struct Differences {
     pub owned: BTreeMap<String, u64>,
     /// Whether the VM has a protection that the file has never declared.
     pub keeps_protection: bool,
+    /// The settings that differ only because an undo could not change them back. They need no steps.
+    pub unreversed: Vec<String>,
 }
 
 impl Differences {
@@ -39,6 +41,7 @@ impl Differences {
             changed: BTreeSet::new(),
             owned: BTreeMap::new(),
             keeps_protection: false,
+            unreversed: Vec::new(),
         };
         let mut single = Vec::new();
         for name in BTreeSet::from_iter(new.keys().chain(old.keys())) {
@@ -70,6 +73,11 @@ impl Differences {
                 is_local_edit: left.is_some_and(|left| left != CHANGING && left != digest(from)),
                 ..SiteChange::default()
             };
+            if let Some(earlier) = unreversed(before, live, &change, to) {
+                found.owned.extend([(name.clone(), digest(from)), (unreversed_key(name), earlier)]);
+                found.unreversed.push(name.clone());
+                continue;
+            }
             let in_cluster = lists::items(&live.record, name);
             let edited = match base {
                 _ if in_file.is_empty() && in_cluster.is_empty() => None,
@@ -157,6 +165,16 @@ impl Differences {
 /// Whether the file gives an empty value to a setting that would keep its value if the file omitted it.
 pub fn is_emptied(wanted: &Record, setting: &str) -> bool {
     setting == "ssh_keys" && matches!(wanted, Record::Vm(vm) if vm.has_no_keys)
+}
+
+/// The mark of the undo that has left this difference. Without the undone rollout, the value `to` would need no new record.
+fn unreversed(before: Option<&Owned>, live: &Live, change: &SiteChange, to: &str) -> Option<u64> {
+    let name = change.setting.as_deref()?;
+    let before = before.filter(|it| it.id.as_ref() == Some(&live.id))?;
+    let earlier = *before.settings.get(&unreversed_key(name))?;
+    let needs_new_record = change.action == Action::Replace || change.effect == Effect::Refused;
+    let is_covered = matches!(name, "disk" | "size") || earlier == digest(to);
+    (needs_new_record && is_covered && !change.is_local_edit).then_some(earlier)
 }
 
 fn refused(change: SiteChange, why: &str) -> SiteChange {

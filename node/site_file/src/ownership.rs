@@ -14,6 +14,11 @@ pub const CHANGING: u64 = 0;
 /// Holds the digest of the id of a record that Holm is deleting. Its absence from the cluster is then never a local edit.
 pub const DELETING: &str = "#deleting";
 
+/// The key for the digest of the earlier value of a setting that an undo could not change back.
+pub fn unreversed_key(setting: &str) -> String {
+    format!("#unreversed:{setting}")
+}
+
 pub fn being_deleted(mut owned: Owned, live: &Live) -> Owned {
     owned.settings.insert(DELETING.to_owned(), digest(&live.id));
     owned

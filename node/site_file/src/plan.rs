@@ -128,7 +128,7 @@ impl Plan {
         if let Some(setting) = self.disturbed_setting(wanted, &found.changed) {
             found.expect_side_effect(setting);
         }
-        let Differences { target, mut changes, changed, owned, keeps_protection } = found;
+        let Differences { target, mut changes, changed, owned, keeps_protection, unreversed } = found;
         let mut owned = Owned { id: Some(live.id.clone()), settings: owned };
         changes.iter_mut().for_each(|change| (change.record, change.line) = (key.clone(), line));
         if let Some(why) = &live.foreign {
@@ -168,6 +168,12 @@ impl Plan {
             self.steps.extend([steps::delete(&live.record), steps::create(wanted)].concat());
             owned = being_deleted(Owned::default(), live);
         } else {
+            self.warnings.extend(unreversed.iter().map(|name| {
+                format!(
+                    "{} keeps its present `{name}`, which the undo of a rollout could not change back",
+                    label(&key)
+                )
+            }));
             let restarts = changes.iter().any(|change| change.effect == Effect::Restart);
             self.steps.extend(steps::update(&target, &live.record, &changed, restarts));
         }

@@ -11,7 +11,7 @@ use super::references::{references, with_vm_names};
 use super::{FormerDisk, Present, Reversal, Trashed, UndoStep};
 use crate::differences::{classify, shown};
 use crate::format::{Role, Shape};
-use crate::ownership::{being_changed, being_deleted, digest, just_created, text};
+use crate::ownership::{being_changed, being_deleted, digest, just_created, text, unreversed_key};
 use crate::write::settings;
 use crate::{ConfigKind, Live, Record, Step, VmStep, Work, steps};
 
@@ -153,8 +153,9 @@ impl Planner<'_> {
             let (action, effect, _) = classify(&name, field.role, &target, live);
             if field.role == Role::Fixed || action == Action::Replace || effect == Effect::Refused {
                 self.warn(key, &format!("keeps its present `{name}`, which cannot be changed back"));
-                if let Some(left) = self.owned.get_mut(key).and_then(|it| it.settings.get_mut(&name)) {
-                    *left = digest(text(from));
+                if let Some(owned) = self.owned.get_mut(key) {
+                    owned.settings.insert(unreversed_key(&name), digest(text(to)));
+                    owned.settings.entry(name).and_modify(|left| *left = digest(text(from)));
                 }
                 continue;
             }

@@ -13,7 +13,8 @@ const KEY: &str = "vms/db";
 
 /// A file with one VM, or with none for empty settings.
 fn file(settings: &str) -> Site {
-    let vm = if settings.is_empty() { String::new() } else { format!("{{name: db, disk: 1G, {settings}}}") };
+    let disk = if settings.contains("disk:") { "" } else { "disk: 1G, " };
+    let vm = if settings.is_empty() { String::new() } else { format!("{{name: db, {disk}{settings}}}") };
     read(&format!("version: 1\nname: shop\nvms: [{vm}]\n"), &BTreeMap::new(), &BTreeMap::new()).unwrap()
 }
 
@@ -130,4 +131,25 @@ fn changes_of_unfinished_work_are_not_local_edits() {
     assert_eq!(next(after, "", &pruning).steps.len(), 1);
     let replacing = next("image: a, priority: 5", after, &owned(after)).owned;
     assert_eq!(next("", after, &replacing).steps[0].work, Work::Vm(VmStep::Delete));
+}
+
+#[test]
+fn disk_that_an_undo_cannot_shrink_does_not_replace_its_vm_later() {
+    let (before, after) = ("image: a", "image: a, disk: 3G");
+    let mut journal = journal(before, after, after, StepResult::Made);
+    journal.owned = owned(before).into_iter().collect();
+    let (key, left) = reverse(&journal, &present(after)).owned.remove(0);
+    let mut left = BTreeMap::from([(key, left.unwrap())]);
+    let next = |wanted: &str, owned: &BTreeMap<String, Owned>| {
+        plan(&file(wanted), &live("1", after), owned, ApplyOptions::default(), true)
+    };
+    for wanted in [before, "image: a, disk: 2G", before] {
+        let later = next(wanted, &left);
+        assert!(later.changes.is_empty() && later.steps.is_empty(), "{later:?}");
+        assert!(later.warnings.iter().any(|it| it.contains("keeps its present `disk`")), "{later:?}");
+        left = later.owned;
+    }
+    assert!(matches!(next("image: a, disk: 4G", &left).steps[0].work, Work::Vm(VmStep::Resize(_))));
+    let accepted = next(after, &left).owned;
+    assert_eq!(next(before, &accepted).steps[0].work, Work::Vm(VmStep::Delete));
 }
