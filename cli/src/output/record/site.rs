@@ -29,6 +29,8 @@ pub(super) fn line(change: &SiteChange) -> String {
     let what = match change.setting.as_deref() {
         None => label(&change.record),
         Some("user_data") => change.subject(),
+        // The plan omits the values of secrets.
+        Some(_) if change.from.is_none() && change.to.is_none() => change.subject(),
         Some(_) => format!("{} {} -> {}", change.subject(), value(&change.from), value(&change.to)),
     };
     let what = crate::in_cell::verbatim(&what);

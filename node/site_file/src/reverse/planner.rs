@@ -236,11 +236,10 @@ impl Planner<'_> {
         let turns_trash_off = matches!(self.records.get(POLICY), Some(Record::Config(it))
             if it.values.get("trash_ms").and_then(serde_json::Value::as_u64) == Some(0));
         if turns_trash_off || !present.has_trash {
+            let why =
+                if present.has_trash { "it also turns the trash off again" } else { "the trash is off" };
             let loss = |key: &String| {
-                format!(
-                    "the undo deletes the root disk of {} permanently, because the trash is off",
-                    label(key)
-                )
+                format!("the undo deletes the root disk of {} permanently, because {why}", label(key))
             };
             self.reversal.losses.extend(self.discarded.iter().map(loss));
         }
