@@ -31,8 +31,9 @@ pub const TEXTS: &[(&str, &str)] = &[
     ("rollout_in_state", "rollout {number} is {state}. Run `holm rollout status {number}` for details"),
     (
         "rollout_overtaken",
-        "rollout {number} cannot be undone, because rollout {later} of the same file came after it. Start a \
-         rollout of the earlier file instead",
+        "rollout {number} cannot be undone, because rollout {later} of the same file came after it. A \
+         rollout of the earlier file gives blank disks to the VMs that it creates or rebuilds. Look for their \
+         earlier disks first with `holm --in-cell CELL trash list`",
     ),
     (
         "too_many_rollouts",

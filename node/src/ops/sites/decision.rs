@@ -23,9 +23,11 @@ const RESTORE_GAP: u64 = 1_000_000;
 pub const NOT_REACHED: &str = "the rollout had not reached the cell";
 const REPLACED: &str = "a later rollout has replaced this one";
 const LOST_ORDER: &str = "the cell has had a later order, which the top has lost. Start a new rollout";
-const LATER_ROLLOUT: &str = "the cell has taken a later rollout. Start a rollout of the earlier file instead";
+const LATER_ROLLOUT: &str = "the cell has taken a later rollout. A rollout of the earlier file gives blank disks to the VMs that it creates or \
+    rebuilds. Look for their earlier disks first with `holm --in-cell CELL trash list`";
 const UNCERTAIN: &str = "the top was restored or recovered, so the cell's changes may belong to another rollout with this \
-                         number. Start a rollout of the earlier file instead";
+                         number. A rollout of the earlier file gives blank disks to the VMs that it creates or \
+    rebuilds. Look for their earlier disks first with `holm --in-cell CELL trash list`";
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Decision {

@@ -14,6 +14,9 @@ use crate::ops::sites::order::{UndoOrder, unpack};
 use crate::ops::sites::{file_failure, find, live};
 use crate::ops::{Failure, Project, Result};
 
+pub(super) const WITHOUT_UNDO: &str = "a rollout of the earlier file gives blank disks to the VMs that it creates or \
+    rebuilds. Look for their earlier disks first with `holm --in-cell CELL trash list`";
+
 /// `state` must still have the rollout's own application.
 pub fn order(state: &State, project: &Project, site: &str, accepts_data_loss: bool) -> Result<UndoOrder> {
     let site = find(state, project, site)?;
@@ -25,7 +28,7 @@ pub fn order(state: &State, project: &Project, site: &str, accepts_data_loss: bo
         Some(Undo::Overtaken) => {
             let failure =
                 Failure::new(Code::WrongState, "the file was applied in the cell itself after the rollout");
-            return Err(failure.hint("start a rollout of the earlier file"));
+            return Err(failure.hint(WITHOUT_UNDO));
         }
         Some(Undo::Unneeded) | None => (Some(Journal::new(&site.owned)), Vec::new()),
     };

@@ -61,7 +61,7 @@ pub fn awaited(state: &State, site: &Site, order: &UndoOrder) -> Option<String> 
 fn journal<'a>(site: &'a Site, order: &'a UndoOrder) -> Result<&'a Journal> {
     order.derived.as_ref().or_else(|| journal_of(site)).ok_or_else(|| {
         Failure::new(Code::WrongState, "the cell no longer has the journal of the rollout")
-            .hint("start a rollout of the earlier file")
+            .hint(super::order::WITHOUT_UNDO)
     })
 }
 
