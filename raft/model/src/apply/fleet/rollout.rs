@@ -45,6 +45,13 @@ impl Cx<'_> {
                 (rollout.accepts_data_loss, rollout.is_urgent) = (true, rollout.is_urgent || is_urgent);
                 self.resume_rollout(&mut rollout, false);
             }
+            (RolloutChange::Undo { .. }, RolloutState::Done, _)
+                if rollout.is_undo
+                    && self.knows(9)
+                    && rollout.targets.values().all(|it| it.progress.stage.has_ended()) =>
+            {
+                return refusal("already undone");
+            }
             (RolloutChange::Undo { .. }, ..) if rollout.is_undo => return refusal("already being undone"),
             (&RolloutChange::Undo { is_urgent, accepts_data_loss }, ..) => {
                 rollout = Rollout {
