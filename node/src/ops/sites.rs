@@ -2,6 +2,7 @@
 
 pub mod assess;
 mod canonical;
+mod cautions;
 mod config;
 pub mod decision;
 pub mod evidence;

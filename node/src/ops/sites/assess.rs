@@ -12,7 +12,7 @@ use holm_wording::Worded;
 use super::canonical::{canonical, in_file_terms};
 use super::order::Order;
 use super::rehearsal::rehearse;
-use super::{config, live, succession};
+use super::{cautions, config, live, succession};
 use crate::app::Shared;
 use crate::ops::{Failure, Project, Result, run_blocking};
 
@@ -77,13 +77,7 @@ pub async fn assess(
     }
     warnings.extend(changes.iter().filter(|it| it.action == Action::Keep).map(kept_edit));
     warnings.extend(Box::pin(config::passphrase_warnings(state, &site)).await);
-    if !adopted.is_empty() {
-        let names = succession::listed(&adopted);
-        warnings.push(format!(
-            "site file {} adopts these existing records, so a later --prune can delete them: {names}",
-            site.name
-        ));
-    }
+    warnings.extend(cautions::adoptions(&site, &adopted, order.is_from_top, expects_imports));
     let project = project.name().to_owned();
     Ok(SitePlan {
         name: site.name,

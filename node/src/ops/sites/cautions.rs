@@ -1,0 +1,59 @@
+//! The warnings of a plan about data that already exists.
+
+use std::collections::BTreeSet;
+
+use holm_site_file::{Record, Site};
+
+use super::succession::listed;
+
+/// Images with a source are named only before the imports, because the application itself may have imported them later.
+/// They have their own warning, so that the other one keeps its text and clients print it once.
+pub fn adoptions(site: &Site, adopted: &[String], is_from_top: bool, expects_imports: bool) -> Vec<String> {
+    let importable: BTreeSet<String> = site
+        .records
+        .iter()
+        .filter(|it| matches!(&it.record, Record::Image(image) if image.source.is_some()))
+        .map(|it| it.record.key())
+        .collect();
+    let (mut records, mut images) = (Vec::new(), Vec::new());
+    for key in adopted {
+        // Pruning never deletes these.
+        if key == "link/link" || (is_from_top && key.starts_with("images/")) {
+            continue;
+        }
+        if !importable.contains(key) {
+            records.push(key.clone());
+        } else if expects_imports {
+            images.push(key.clone());
+        }
+    }
+    let groups = [("records", records), ("images", images)].into_iter().filter(|(_, keys)| !keys.is_empty());
+    groups
+        .map(|(noun, keys)| {
+            let (file, names) = (&site.name, listed(&keys));
+            format!(
+                "site file {file} adopts these existing {noun}, so a later --prune can delete them: {names}"
+            )
+        })
+        .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use holm_site_file::{Declared, SiteImage};
+
+    use super::*;
+
+    #[test]
+    fn import_or_delivery_does_not_change_the_warning() {
+        let image = SiteImage { name: "v1".into(), source: Some("v1.raw".into()), ..SiteImage::default() };
+        let site =
+            Site { records: vec![Declared { line: 1, record: Record::Image(image) }], ..Site::default() };
+        let keys = ["link/link", "vms/db", "images/v1"].map(String::from);
+        let planned = adoptions(&site, &keys[..2], false, true);
+        assert!(planned[0].ends_with(": vms/db"));
+        assert_eq!(adoptions(&site, &keys, false, false), planned);
+        assert_eq!(adoptions(&site, &keys, true, true), planned);
+        assert!(adoptions(&site, &keys, false, true)[1].ends_with(": images/v1"));
+    }
+}
