@@ -35,6 +35,8 @@ fn refusals_precede_all_changes_and_prune_follows_restores_and_renames() {
     std::fs::create_dir(site.path("usb")).unwrap();
     let folder = site.good("vm backup a --to @/usb -o name");
     site.good("vm delete a");
+    let warnings = site.json("diff -f @/site.yaml")["warnings"].to_string();
+    assert!(warnings.contains("VM a gets a blank disk"), "{warnings}");
     site.good(&format!("vm restore {}", folder.trim()));
     let vms = [b, "name: c, image: v1, publish: ['8080:80']"];
     site.put("site.yaml", file("name: store", &[b]));

@@ -2,6 +2,9 @@
 
 use std::collections::BTreeSet;
 
+use holm_api::site::{Action, SiteChange};
+use holm_model::State;
+use holm_model::trash::Stage;
 use holm_site_file::{Record, Site};
 
 use super::succession::listed;
@@ -36,6 +39,27 @@ pub fn adoptions(site: &Site, adopted: &[String], is_from_top: bool, expects_imp
             )
         })
         .collect()
+}
+
+/// Names the new VMs whose namesakes have root disks in the trash.
+pub fn blank_disks(state: &State, project: &str, changes: &[SiteChange], is_from_top: bool) -> Vec<String> {
+    let trashed: BTreeSet<&str> = state
+        .trash
+        .values()
+        .filter(|it| it.project == project && it.keeps && it.stage != Stage::Deleting && it.root().is_some())
+        .map(|it| it.name.as_str())
+        .collect();
+    let holm = if is_from_top { "holm --in-cell CELL" } else { "holm" };
+    changes.iter()
+        .filter(|it| it.action == Action::Create && it.setting.is_none())
+        .filter_map(|it| it.record.strip_prefix("vms/"))
+        .filter(|name| trashed.contains(name))
+        .map(|name| {
+            format!(
+                "VM {name} gets a blank disk from its image, but the trash has a disk of a VM with that name. \
+                 If you need its data, find it with `{holm} trash list` and restore it"
+            )
+        }).collect()
 }
 
 #[cfg(test)]
