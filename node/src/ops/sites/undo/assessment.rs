@@ -56,7 +56,13 @@ pub async fn assess(
     let losses = reversal.losses.into_iter().filter(|_| undo.accepts_data_loss);
     let renamed = taken_from(state, project, site)
         .map(|from| format!("the records that the rollout has taken over return to site file {from}"));
-    let warnings = losses.chain(renamed).chain(reversal.warnings).collect();
+    let mut warnings: Vec<String> = losses.chain(renamed).chain(reversal.warnings).collect();
+    // Images arrive before the first step, so only their ownership shows that they came with the rollout.
+    for (key, owned) in &reversal.owned {
+        if owned.is_none() && key.starts_with("images/") {
+            warnings.push(format!("{} stays in the cell, because an undo deletes no images", label(key)));
+        }
+    }
     Ok(SitePlan { changes: reversal.changes, obstacles, warnings, ..empty_plan(project, site) })
 }
 
