@@ -1,13 +1,13 @@
 //! `holm check`: queries all nodes, evaluates their responses, and prints a line for each check. Exit code 1 if any fails.
-//! It uses `GET /v1/check` only with `--in-cell`, because it must also work with older daemons, and from outside the cluster.
+//! It uses `GET /v1/check` only for cells, because it must also work with older daemons, and from outside the cluster.
 
 pub mod collect;
 mod install;
 
 use std::time::{Duration, Instant};
 
-use holm_api::check::{CheckReport, Finding, Level};
-use holm_api::{Consistency, ListQuery, Node};
+use holm_api::check::{CheckReport, Finding, Level, TOP_CHECK};
+use holm_api::{Consistency, ListQuery, Node, Top};
 use holm_check::evaluate;
 use tokio::time::sleep;
 
@@ -62,7 +62,23 @@ pub async fn run(cx: &Context) -> Result<(), Error> {
             observed.forget_former_members();
         }
     }
-    report(cx, &evaluate(&observed), &observed.nodes)
+    let mut findings = evaluate(&observed);
+    findings.extend(Box::pin(top_notes(cx)).await);
+    report(cx, &findings, &observed.nodes)
+}
+
+/// Only a node of a cell can find out whether the cell reaches its top.
+async fn top_notes(cx: &Context) -> Vec<Finding> {
+    let checked = match cx.client.get::<Top>("/v1/top?consistency=stale").await {
+        Ok(_) => cx.client.get::<CheckReport>("/v1/check").await,
+        Err(error) => Err(error),
+    };
+    match checked {
+        Ok(checked) => checked.findings.into_iter().filter(|it| it.check == TOP_CHECK).collect(),
+        // The cluster is not a cell, or runs an earlier release.
+        Err(Error::Problem(it)) if it.status == 404 => Vec::new(),
+        Err(error) => vec![Finding::unknown(TOP_CHECK, Level::Note, format!("could not find out: {error}"))],
+    }
 }
 
 fn report(cx: &Context, findings: &[Finding], nodes: &[Node]) -> Result<(), Error> {

@@ -9,6 +9,9 @@ use utoipa::ToSchema;
 pub use self::problems::{HealthProblem, NextAction, PROBLEMS_PER_KIND_MAX, ProblemList, Severity};
 use crate::Timestamp;
 
+/// The name of the check with the notes of a cell about its top.
+pub const TOP_CHECK: &str = "top";
+
 /// Response of `GET /v1/check`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct CheckReport {

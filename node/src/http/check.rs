@@ -4,6 +4,7 @@
 mod nodes;
 pub(super) mod records;
 mod states;
+mod top;
 
 use std::time::{Duration, Instant};
 
@@ -76,11 +77,12 @@ async fn renew(app: &Shared, checks: &mut Checks) -> Result<CheckReport> {
         Err(error) => (app.raft.state(), Err(error.to_string())),
     };
     let (state, checked_at) = (&published.state, clock::timestamp(clock::now()));
-    let (own_health, others, cluster, readings) = tokio::join!(
+    let (own_health, others, cluster, readings, top_notes) = tokio::join!(
         health::own_health(app),
         nodes::probe_others(app, state),
         members::cluster(app, state),
-        readings(app, state, quorum.is_ok())
+        readings(app, state, quorum.is_ok()),
+        top::notes(state)
     );
     let responses = nodes::with_own(state, others, &own_health);
     let responding = state.nodes.values().zip(&responses).filter(|(_, (_, response))| response.is_ok());
@@ -104,6 +106,7 @@ async fn renew(app: &Shared, checks: &mut Checks) -> Result<CheckReport> {
             problems: Some(problems::list(&published.state, &readings)),
             ..records::observe(&app, &published.state)?
         });
+        findings.extend(top_notes);
         states::mark_if_incomplete(&mut findings, &comparison);
         for finding in &mut findings {
             finding.next_actions = crate::ops::next_actions::of([&finding.message]);

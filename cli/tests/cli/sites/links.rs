@@ -42,4 +42,7 @@ fn cell_reconnects_to_a_restored_top_which_reports_that_it_is_ahead() {
     until_shown(&top, "check -o json", "cell-ahead", true);
     roll_out_text("three");
     until_shown(&top, "check -o json", "cell-ahead", false);
+    until_shown(&cell, "check -o json", "this cell reconnects", false);
+    drop(top);
+    until_shown(&cell, "check -o json", "this cell reconnects", true);
 }
