@@ -83,6 +83,9 @@ pub struct Rollout {
     pub waves: u32,
     /// When the next wave is released, if the present one has succeeded.
     pub soak_until: Option<Timestamp>,
+    /// Why a running rollout cannot continue for now.
+    #[serde(default)]
+    pub waiting: Option<String>,
     pub cells: Vec<RolloutCell>,
     pub actor: String,
     pub started_at: Timestamp,

@@ -7,6 +7,7 @@ pub mod request;
 pub mod undo;
 pub mod variables;
 pub mod visits;
+mod waiting;
 mod wording;
 
 use std::sync::Arc;
@@ -164,6 +165,7 @@ pub fn shown(state: &State, rollout: &Rollout) -> api::Rollout {
     };
     let mut cells: Vec<_> = rollout.targets.iter().map(cell).collect();
     cells.sort_by(|a, b| (a.wave, &a.cell).cmp(&(b.wave, &b.cell)));
+    let waiting = waiting::reason(state, rollout);
     api::Rollout {
         id: rollout.number.to_string(),
         uuid: rollout.id().map(|id| id.to_string()),
@@ -174,7 +176,11 @@ pub fn shown(state: &State, rollout: &Rollout) -> api::Rollout {
         is_undo: rollout.is_undo,
         wave: rollout.wave,
         waves: rollout.last_wave(),
-        soak_until: rollout.soak_until().filter(|until| Some(*until) != rollout.soak_since).map(timestamp),
+        soak_until: rollout
+            .soak_until()
+            .filter(|until| waiting.is_none() && Some(*until) != rollout.soak_since)
+            .map(timestamp),
+        waiting,
         cells,
         actor: rollout.actor.clone(),
         started_at: timestamp(rollout.started_at),

@@ -160,6 +160,7 @@ pub fn summary(rollout: &Rollout) -> String {
         .soak_until
         .as_ref()
         .map(|until| format!(". The next wave begins at {until}"))
+        .or_else(|| rollout.waiting.as_ref().map(|why| format!(". Waiting, because {why}")))
         .unwrap_or_default();
     format!("wave {} of {}: {}{soak}", rollout.wave, rollout.waves, counts(rollout))
 }
@@ -185,6 +186,7 @@ impl Record for Rollout {
             field("Status", state(self)),
             field("Wave", format!("{} of {}", self.wave, self.waves)),
             optional("Next wave", self.soak_until.as_ref()),
+            optional("Waiting", self.waiting.as_ref()),
             field("Cells", counts(self)),
             optional("New cells", self.follow.then_some("follow this rollout if they meet its selector")),
             field("Started", format!("{} ago, by {}", now.age(&self.started_at), self.actor)),

@@ -57,6 +57,9 @@ fn stopped_canary_fails_and_a_shutdown_skips_no_readiness_check() {
     until_some("the canary has proved nothing", || {
         (until_stage(&top, "north", "succeeded")["unproven"] == "all changed VMs are off").then_some(())
     });
+    let shown = top.json("rollout status");
+    assert!(shown["waiting"].as_str().unwrap().contains("when cell south returns"), "{shown}");
+    assert!(shown["soak_until"].is_null(), "{shown}");
     top.good("rollout pause");
     north.good("vm start spare");
     top.good("rollout resume");

@@ -50,7 +50,7 @@ export function RolloutPage({ id }: { id: string }): VNode {
 }
 
 function Progress({ rollout }: { rollout: Rollout }): VNode {
-  const { cells, wave, waves, soak_until, follow } = rollout;
+  const { cells, wave, waves, soak_until, waiting, follow } = rollout;
   const unprovenCells = cells.filter(({ unproven }) => unproven).map(({ cell }) => cell);
   const [done, isFailed] = [
     succeededCells(rollout),
@@ -72,6 +72,7 @@ function Progress({ rollout }: { rollout: Rollout }): VNode {
       {soak_until && (
         <Callout tone="info" text={`The next wave begins on ${moment(soak_until)}, unless a VM fails before.`} />
       )}
+      {waiting && <Callout tone="warn" text={`The rollout is waiting, because ${waiting}.`} />}
       {unprovenCells.length > 0 && (
         <Callout
           tone="warn"
