@@ -11,9 +11,10 @@ use std::collections::BTreeMap;
 use crate::apply::backup::check_limits;
 use crate::apply::context::{Cx, not_found};
 use crate::command::{FleetChange, ReportImage, RestoreSnapshot};
-use crate::records::rollout::RolloutState;
-use crate::records::site::{ORDER_BYTES_MAX, Progress};
+use crate::records::rollout::{RolloutState, WANTED_VERSION};
+use crate::records::site::{ORDER_BYTES_MAX, Progress, Stage};
 use crate::rules::image_holders::may_evict;
+use crate::rules::wanted::revisions;
 use crate::values::id::{ClusterId, ImageId, Timestamp};
 use crate::values::reply::{Kind, Outcome, Reason};
 use crate::values::secret::Secret;
@@ -125,7 +126,19 @@ impl Cx<'_> {
             self.interrupt_site(site);
         }
         for mut rollout in self.state.fleet.rollouts.values().cloned().collect::<Vec<_>>() {
-            let is_open = rollout.targets.values().any(|target| !target.progress.stage.has_ended());
+            let is_done = self.state.version() >= WANTED_VERSION
+                && rollout.state == RolloutState::Done
+                && !rollout.is_undo;
+            let has_caught_up = |cell: ClusterId| {
+                is_done
+                    && revisions(self.state, cell, rollout.file()).any(|(it, target)| {
+                        it.number > rollout.number && target.progress.stage == Stage::Succeeded
+                    })
+            };
+            let is_open = rollout
+                .targets
+                .iter()
+                .any(|(cell, target)| !target.progress.stage.has_ended() && !has_caught_up(*cell));
             if !rollout.is_held() && is_open {
                 rollout.state = RolloutState::Paused;
                 self.put_rollout(rollout);

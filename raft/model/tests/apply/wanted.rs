@@ -195,6 +195,17 @@ fn restore(state: &mut State, at: u64) {
 }
 
 #[test]
+fn restore_does_not_pause_a_rollout_whose_late_cell_has_caught_up() {
+    let mut state = top();
+    set_link(&mut state, 2, false);
+    roll_out(&mut state, &[1, 2]);
+    roll_out(&mut state, &[1, 2]);
+    end(&mut state, 2, 2, Stage::Succeeded);
+    restore(&mut state, 1 << 41);
+    assert_eq!(state.fleet.rollouts[&1].state, RolloutState::Done);
+}
+
+#[test]
 fn resumed_rollout_leaves_a_cell_with_a_lost_undo() {
     for is_restored_twice in [false, true] {
         let mut state = top();
