@@ -65,6 +65,17 @@ fn stopped_canary_fails_and_a_shutdown_skips_no_readiness_check() {
     top.good("rollout resume");
     let row = until_stage(&top, "north", "failed").to_string();
     assert!(row.contains("VM spare is no longer ready"), "{row}");
+
+    // A failed canary does not prove the same file later because another of its VMs runs.
+    top.put("site.yaml", spare.replace("1G", "1G\n  - {name: scale, image: v1, memory: 64M, disk: 1G}"));
+    top.good("rollout start -f @/site.yaml --waves 1,100% --soak 1h");
+    until_stage(&top, "north", "succeeded");
+    north.good("vm stop scale --force");
+    until_stage(&top, "north", "failed");
+    top.good("rollout start -f @/site.yaml --waves 1,100%");
+    until_some("the unchanged canary has proved nothing", || {
+        until_stage(&top, "north", "succeeded")["unproven"].as_str()?.contains("has stopped").then_some(())
+    });
 }
 
 #[test]

@@ -112,9 +112,14 @@ pub fn of(state: &State, site: &Site, own: &Assignment) -> Result<Option<Evidenc
         // This is the canary of a failed rollout, if the same file is rolled out again.
         let vms = owned_vms(state, site);
         let is_idle = !vms.is_empty() && !vms.iter().flatten().any(|vm| is_meant_to_run(state, vm));
-        return match journal.entries.is_empty() && is_idle {
-            true => nothing("the cell needed no change, and no VM of the file runs"),
-            false => Ok(Some(Evidence::Unneeded)),
+        let has_lost_vm =
+            vms.iter().any(|vm| vm.is_none_or(|vm| vm.power.run > 0 && !is_meant_to_run(state, vm)));
+        return match journal.entries.is_empty() {
+            true if is_idle => nothing("the cell needed no change, and no VM of the file runs"),
+            true if has_lost_vm => {
+                nothing("the cell needed no change, and a VM of the file has stopped or was deleted")
+            }
+            _ => Ok(Some(Evidence::Unneeded)),
         };
     }
     let (mut pending, mut has_proof) = (None, false);
