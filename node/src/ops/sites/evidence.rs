@@ -102,6 +102,18 @@ pub fn check_faults(state: &State, site: &Site) -> Result<(), String> {
 
 /// The evidence of a successful assignment, apart from the readiness checks. None if it is unknown.
 pub fn of(state: &State, site: &Site, own: &Assignment) -> Result<Option<Evidence>, String> {
+    // An earlier rollout may have ended this VM with a change that the later waves have yet to get.
+    let mut vms = owned_vms(state, site).into_iter().flatten();
+    let ended = vms.find(|vm| vm.fault.is_some() && !is_meant_to_run(state, vm));
+    Ok(match (of_changes(state, site, own)?, ended) {
+        (Some(Evidence::Proved | Evidence::Unneeded), Some(vm)) => {
+            Some(Evidence::Nothing(format!("VM {} has stopped by itself, and is still off", vm.name)))
+        }
+        (evidence, _) => evidence,
+    })
+}
+
+fn of_changes(state: &State, site: &Site, own: &Assignment) -> Result<Option<Evidence>, String> {
     let nothing = |why: &str| Ok(Some(Evidence::Nothing(why.to_owned())));
     let journal = match &own.undo {
         Undo::Journal(journal) => journal,

@@ -1,8 +1,8 @@
 use holm_model::cell::AsOf;
 use holm_model::command::{Actor, AddNode, InitCluster, Proposal, SiteReport};
-use holm_model::site::{Baseline, Watched};
+use holm_model::site::{Baseline, Owned, Watched};
 use holm_model::version::rules_of;
-use holm_model::vm::{TaskState, Vm, VmStatus, WantPower};
+use holm_model::vm::{Fault, TaskState, Vm, VmStatus, WantPower};
 use holm_model::{Command, Entry, NodeId, Reply, Revision, Timestamp};
 use uuid::Uuid;
 
@@ -169,4 +169,34 @@ fn replaced_rollout_is_not_skipped_where_it_was_applied() {
     cell.succeed(&first, Vec::new());
     let again = SiteCall { is_replaced: true, ..call(Some(1), (1, 60), Expected::Ticket(first.ticket)) };
     assert_eq!(cell.respond(&again).progress.stage, Stage::Succeeded);
+}
+
+#[test]
+fn vm_that_has_stopped_by_itself_voids_the_proof_of_another() {
+    let result = |fault: Option<Fault>| {
+        let running = Vm { status: VmStatus::Active, task_state: None, ..record(NodeId(1)) };
+        let id = Uuid::from_u128(77).to_string();
+        let mut off = Vm {
+            id: id.parse().unwrap(),
+            name: "b".into(),
+            status: VmStatus::Shutoff,
+            fault,
+            ..running.clone()
+        };
+        off.power.want = WantPower::Off;
+        let baseline = Some(Baseline { vm: running.id, run: 1, restarts: 0 });
+        let watch = SiteReport::Watch(vec![("a".into(), Watched { is_on: true, readiness: None, baseline })]);
+        let records = vec![("vms/b".into(), Some(Owned { id: Some(id), settings: Default::default() }))];
+        let (mut cell, call) = (Cell::new(8), call(Some(1), (1, 50), Expected::Nothing));
+        cell.succeed(&call, vec![watch, SiteReport::Own { records, changing: Vec::new() }]);
+        let mut node = cell.state.nodes.get(&NodeId(1)).unwrap().clone();
+        node.up = true;
+        cell.state.nodes.insert(node.id, node);
+        cell.state.vms.insert(running.id, running);
+        cell.state.vms.insert(off.id, off);
+        cell.respond(&SiteCall { wants_evidence: true, ..call }).evidence.unwrap()
+    };
+    let fault = Fault { message: holm_model::codes::guest_powered_off(), node: None, at: Timestamp(0) };
+    assert_eq!(result(None), Evidence::Proved);
+    assert_eq!(result(Some(fault)), Evidence::Nothing("VM b has stopped by itself, and is still off".into()));
 }
