@@ -61,6 +61,8 @@ pub(super) fn is_guest_data(path: &Path) -> bool {
         (_, _, SNAPSHOTS) => names(path).map_or(true, |names| names.iter().any(|name| is_id(name))),
         (_, SNAPSHOTS, snapshot) => is_id(snapshot),
         (_, parent, _) if is_disk => parent == VOLUMES || is_id(parent),
+        // The device node of a replicated disk is also named after an id.
+        _ if path.metadata().is_ok_and(|it| !it.is_dir()) => false,
         (_, _, home) => is_id(home) && has_guest_data(path),
     }
 }

@@ -120,3 +120,11 @@ fn a_snapshot_without_a_record_outlives_its_item() {
     assert_eq!(read(item_dir(root, TrashId(SNAPSHOT.0)).join(file)).as_deref(), Some("only copy"));
     assert!(!item_dir(root, item.id).exists());
 }
+
+#[test]
+fn device_node_of_a_copy_needs_no_record() {
+    let devices = tempfile::tempdir().unwrap();
+    let node = devices.path().join(format!("{VM}/{VM}"));
+    write(&node, "");
+    assert!(remove_scratch(&node).unwrap());
+}
