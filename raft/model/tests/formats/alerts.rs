@@ -113,7 +113,7 @@ fn problems_of_version_8_are_read_and_written_unchanged() {
         failing: 1,
         warnings: 2,
         headlines: vec!["node n1 is down".into()],
-        nodes_down: Vec::new(),
+        nodes_down: vec!["n1".into()],
     });
     let report = ReportCell {
         leadership,

@@ -77,6 +77,6 @@ fn snapshot_with_the_state_of_a_cell_is_read_and_written_unchanged() {
     let rollout = state.fleet.rollouts.get_mut(&1).unwrap();
     (rollout.copy_of, rollout.has_passed, rollout.accepts_data_loss) = (Some(2), true, true);
     let target = rollout.targets.get_mut(&CELL).unwrap();
-    (target.proof, target.lost) = (Some(Proof::Given), Some(3));
+    (target.proof, target.lost, target.is_partial) = (Some(Proof::Given), Some(3), true);
     check("snapshot-wanted.mp", &state);
 }
