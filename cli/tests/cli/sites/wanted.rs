@@ -82,6 +82,27 @@ fn restored_top_leaves_a_cell_that_is_ahead_and_undoes_only_its_own_rollout() {
 }
 
 #[test]
+fn restored_cell_does_not_repeat_a_rebuild_of_an_unknown_disk() {
+    let Some(top) = Cluster::up(1) else { return };
+    let cell = join(&top, "north", None);
+    let file = "version: 1
+name: shop
+images: [{name: v1, source: v1.raw}, {name: v2, source: v2.raw}]
+vms: [{name: db, image: v1, memory: 64M, disk: 1G}]
+";
+    top.put("site.yaml", file);
+    roll_out(&top, "");
+    back_up(&cell);
+    top.put("site.yaml", file.replace("image: v1", "image: v2"));
+    roll_out(&top, "--allow-rebuild");
+
+    restore(&cell);
+    until_state(&top, "north", "failed");
+    let status = top.json("rollout status").to_string();
+    assert!(status.contains("the disk of VM db may be newer"), "{status}");
+}
+
+#[test]
 fn cell_keeps_its_variables_and_the_approvals_that_it_has_missed() {
     let Some(top) = Cluster::up(1) else { return };
     let [north, south] = ["north", "south"].map(|name| join(&top, name, None));

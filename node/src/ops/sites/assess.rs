@@ -12,7 +12,7 @@ use holm_wording::Worded;
 use super::canonical::{canonical, in_file_terms};
 use super::order::Order;
 use super::rehearsal::rehearse;
-use super::{cautions, config, live, succession};
+use super::{cautions, config, live, newer_disks, succession};
 use crate::app::Shared;
 use crate::ops::{Failure, Project, Result, run_blocking};
 
@@ -72,6 +72,9 @@ pub async fn assess(
     mark(&mut changes, problems);
     let mut obstacles: Vec<String> =
         changes.iter().filter_map(|change| change.obstacle(order.request.options)).collect();
+    if order.is_from_top {
+        obstacles.extend(newer_disks::obstacles(state, project.name(), &changes));
+    }
     if survives_node_loss_now && !node_loss.is_empty() && n_plus_one == NPlusOne::Refuse {
         obstacles.push(format!("the cluster could no longer lose any one node: {}", node_loss.join("; ")));
     }

@@ -17,6 +17,7 @@ use super::journal::taken_from;
 use super::present::reversal;
 use crate::app::Shared;
 use crate::ops::admission::perform_admitted;
+use crate::ops::sites::newer_disks;
 use crate::ops::sites::order::{Order, UndoOrder};
 use crate::ops::sites::rehearsal::rehearse;
 use crate::ops::sites::step::is_busy;
@@ -43,7 +44,8 @@ pub async fn assess(
     undo: &UndoOrder,
 ) -> Result<SitePlan> {
     let reversal = reversal(state, project, site, undo)?;
-    let mut obstacles = reversal.refusals(undo.accepts_data_loss);
+    let mut obstacles = newer_disks::obstacles(state, project.name(), &reversal.changes);
+    obstacles.extend(reversal.refusals(undo.accepts_data_loss));
     if reversal.obstacles.is_empty() {
         for (key, failure) in Box::pin(try_steps(app, state, order, project, &reversal.steps)).await? {
             obstacles.push(format!(

@@ -69,6 +69,10 @@ fn vm_with<'a>(state: &'a State, id: &str) -> Option<&'a Vm> {
     state.vms.get(&id.parse::<VmId>().ok()?)
 }
 
+fn is_orphan(state: &State, id: &str) -> bool {
+    state.files.values().flat_map(|it| &it.orphans).any(|it| !it.disks.is_empty() && it.id.to_string() == id)
+}
+
 fn is_up(state: &State, node: NodeId) -> bool {
     state.nodes.get(&node).is_some_and(|node| node.up)
 }
@@ -103,9 +107,12 @@ fn former_disk(state: &State, earlier: &EarlierRecord) -> Option<FormerDisk> {
         (Some(vm), _) if vm.status != VmStatus::Deleting => {
             format!("it was restored as `{}`. Give it its earlier name", vm.name)
         }
+        (_, None) if earlier.is_deleted && is_orphan(state, &earlier.id) => {
+            "a node still has its disk, but the cell has no record of it. Run `holm check` in the cell, and adopt the VM under its earlier name".to_owned()
+        }
         (_, None) => return None,
         (_, Some(item)) if !is_up(state, item.node) => format!(
-            "its earlier root disk is on node `{}`, which is down. Start or remove that node",
+            "its earlier root disk is on node `{}`, which is down. Start that node, or remove it to give the disk up",
             node_name(state, item.node)
         ),
         (_, Some(item)) if !earlier.is_deleted && !state.images.contains_key(&earlier.disk?.image) => {
