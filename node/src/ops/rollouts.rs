@@ -145,6 +145,12 @@ pub async fn label_cell(app: &App, intent: &Intent, name: &str, body: &LabelCell
     .await
 }
 
+/// The stored result may no longer be true, because the lost order can be the undo of this rollout.
+fn lost_order(state: &State, cell: ClusterId, rollout: &Rollout) -> Option<String> {
+    let has_succeeded = rollout.targets.get(&cell)?.progress.stage == Stage::Succeeded;
+    (has_succeeded && wanted::is_ahead_of(state, cell, rollout)).then(|| wording::AHEAD.to_owned())
+}
+
 pub fn shown(state: &State, rollout: &Rollout) -> api::Rollout {
     let cell = |(id, target): (&ClusterId, &holm_model::rollout::Target)| api::RolloutCell {
         cell: target.name.clone(),
@@ -153,7 +159,7 @@ pub fn shown(state: &State, rollout: &Rollout) -> api::Rollout {
         up: state.cells.cells.get(id).is_some_and(|cell| cell.up),
         stage: target.progress.stage,
         message: target.progress.message.clone(),
-        warnings: target.progress.notes.clone(),
+        warnings: target.progress.notes.iter().cloned().chain(lost_order(state, *id, rollout)).collect(),
         unproven: match target.proof.as_ref().filter(|_| target.progress.stage == Stage::Succeeded) {
             None | Some(Proof::Given) => None,
             Some(Proof::Missing(why) | Proof::Pending(why)) => Some(why.clone()),

@@ -70,6 +70,7 @@ fn restored_top_leaves_a_cell_that_is_ahead_and_undoes_only_its_own_rollout() {
     restore(&top);
     let site = until_state(&top, "north", "ahead");
     assert!(site["wanted"] == 1 && site["present"] == 2, "{site}");
+    assert!(top.json("rollout status").to_string().contains("which the top has lost"));
     top.bad("rollout undo", &["which the top has lost"]);
     assert_eq!(events(&cell, "requested"), 2);
     roll_out(&top, "--set store=Harbour");
