@@ -10,8 +10,8 @@ use holm_model::{ClusterId, ImageId, Revision, VmId};
 use serde::{Deserialize, Serialize};
 
 pub use super::site_exchange::{
-    Evidence, Expected, SITE_STATES, SiteCall, SiteOrder, SiteReply, SiteState, SiteStates, StatesQuery,
-    UNDO_PLAN, UndoQuery,
+    ApprovedAt, Evidence, Expected, SITE_STATES, SiteCall, SiteOrder, SiteReply, SiteState, SiteStates,
+    StatesQuery, UNDO_PLAN, UndoQuery,
 };
 pub use super::wanted_image::WantedImage;
 

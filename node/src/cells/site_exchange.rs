@@ -27,6 +27,17 @@ pub struct SiteOrder {
     /// Whether an undo continues although earlier disks are gone.
     #[serde(default)]
     pub accepts_data_loss: bool,
+    /// None if the top runs 0.4.0.
+    #[serde(default)]
+    pub approved_at: Option<ApprovedAt>,
+}
+
+/// Revisions of the cell that the top knew when rollouts started. They show whether the cell was restored after an approval.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct ApprovedAt {
+    pub own: Revision,
+    /// For the missed rollouts that may rebuild or replace VMs.
+    pub missed: Vec<Revision>,
 }
 
 /// Requests a cell's progress with a ticket. The order comes only when the cell has responded with null.
@@ -138,6 +149,8 @@ pub struct UndoQuery {
     pub ticket: Ticket,
     pub site: String,
     pub accepts_data_loss: bool,
+    #[serde(default)]
+    pub approved_at: Option<ApprovedAt>,
 }
 
 #[cfg(test)]

@@ -138,6 +138,12 @@ fn state(rollout: &Rollout) -> &'static str {
     }
 }
 
+fn is_unproven(rollout: &Rollout) -> bool {
+    rollout.state == RolloutState::Done
+        && !rollout.is_undo
+        && rollout.cells.iter().all(|it| it.stage != Stage::Succeeded || it.unproven.is_some())
+}
+
 fn counts(rollout: &Rollout) -> String {
     let count = |is_so: fn(&RolloutCell) -> bool| rollout.cells.iter().filter(|cell| is_so(cell)).count();
     let others = [
@@ -184,6 +190,11 @@ impl Record for Rollout {
             field("Site file", &self.site),
             project(&self.project),
             field("Status", state(self)),
+            optional(
+                "Warning",
+                is_unproven(self)
+                    .then_some("no cell has proved that the file works. Check the VMs in the cells"),
+            ),
             field("Wave", format!("{} of {}", self.wave, self.waves)),
             optional("Next wave", self.soak_until.as_ref()),
             optional("Waiting", self.waiting.as_ref()),

@@ -100,7 +100,9 @@ vms: [{name: db, image: v1, memory: 64M, disk: 1G}]
     restore(&cell);
     until_state(&top, "north", "failed");
     let status = top.json("rollout status").to_string();
-    assert!(status.contains("the disk of VM db may be newer"), "{status}");
+    assert!(status.contains("the disk of VM db may be newer than its record"), "{status}");
+    let plan = top.json("rollout plan -f @/site.yaml --allow-rebuild").to_string();
+    assert!(plan.contains("has not reported since") && !plan.contains("after the approval"), "{plan}");
 }
 
 #[test]

@@ -9,6 +9,7 @@ use holm_model::{ClusterId, State, wanted};
 use holm_site_file::{Approval, approvals, still_wanted};
 
 use super::orders::{Orders, Stored};
+use crate::cells::exchange::SiteOrder;
 use crate::ops::Result;
 use crate::ops::sites::order::unpack;
 
@@ -17,14 +18,15 @@ use crate::ops::sites::order::unpack;
 pub(super) struct Approvals(BTreeMap<u32, Stored>);
 
 impl Approvals {
-    /// The approvals that accompany the order of the rollout with the number `before`.
-    pub(super) fn of_missed(
+    /// Adds the missed approvals to the order of the rollout with the number `before`.
+    pub(super) fn add_missed(
         &mut self,
         state: &State,
         cell: ClusterId,
         file: FileName<'_>,
         before: u32,
-    ) -> Result<Vec<Approval>> {
+        order: &mut SiteOrder,
+    ) -> Result<()> {
         let mut all: Vec<Approval> = Vec::new();
         for (rollout, target) in wanted::since_missed(state, cell, file, before) {
             let stored: &Stored = match self.0.entry(rollout.number) {
@@ -42,8 +44,14 @@ impl Approvals {
             all = [kept, still_wanted(&limited, &site)].concat();
             if target.is_open() && !rollout.is_undo {
                 all.extend(approvals(&site, stored.options));
+                if let Some(at) = &mut order.approved_at
+                    && (stored.options.allow_rebuild || stored.options.allow_replace)
+                {
+                    at.missed.push(stored.approved_at(cell).own);
+                }
             }
         }
-        Ok(all)
+        order.approvals = all;
+        Ok(())
     }
 }

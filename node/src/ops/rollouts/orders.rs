@@ -7,12 +7,12 @@ use holm_api::rollout::{RolloutRow, StartRollout};
 use holm_api::site::{ApplyOptions, ApplySite, LocalEdits, SiteSource};
 use holm_model::backup::TimeWindow;
 use holm_model::rollout::TARGETS_MAX;
-use holm_model::{ClusterId, State};
+use holm_model::{ClusterId, Revision, State};
 use holm_site_file::{Parsed, Record, Site};
 use serde::{Deserialize, Serialize};
 
 use super::pushes::select;
-use crate::cells::exchange::{SiteOrder, WantedImage};
+use crate::cells::exchange::{ApprovedAt, SiteOrder, WantedImage};
 use crate::host::time_window::HOST_ZONE;
 use crate::ops::backups::calendar;
 use crate::ops::sites::{check_head, file_failure};
@@ -33,11 +33,22 @@ pub struct Stored {
     pub(super) is_inherited: bool,
     /// The digests of the top's images at the start, by name. Later waves must get the same bytes as the first.
     pub images: BTreeMap<String, String>,
+    /// A revision of the generation that each cell had at the start.
+    #[serde(default)]
+    pub(super) seen: BTreeMap<ClusterId, Revision>,
 }
 
 pub struct Orders<'a> {
     stored: &'a Stored,
     parsed: Parsed,
+}
+
+pub(super) fn seen_revisions(state: &State, cells: &[ClusterId]) -> BTreeMap<ClusterId, Revision> {
+    let seen = |id: &ClusterId| match state.fleet.observations.get(id) {
+        Some(report) => Some((*id, report.began)),
+        None => state.cells.cells.get(id).map(|cell| (*id, cell.known)),
+    };
+    cells.iter().filter_map(seen).filter(|(_, revision)| revision.0 > 0).collect()
 }
 
 impl Stored {
@@ -68,9 +79,14 @@ impl Stored {
                 variables,
                 is_inherited: false,
                 images: BTreeMap::new(),
+                seen: seen_revisions(state, &cells),
             },
             cells,
         ))
+    }
+
+    pub(super) fn approved_at(&self, cell: ClusterId) -> ApprovedAt {
+        ApprovedAt { own: self.seen.get(&cell).copied().unwrap_or_default(), missed: Vec::new() }
     }
 
     /// Whether the rollout gives this variable to all cells.
@@ -144,7 +160,8 @@ impl<'a> Orders<'a> {
             images.push(WantedImage::of(image));
         }
         let request = ApplySite { source, options: *options };
-        Ok((site.name, SiteOrder { request, images, window, ..SiteOrder::default() }))
+        let approved_at = Some(self.stored.approved_at(cell));
+        Ok((site.name, SiteOrder { request, images, window, approved_at, ..SiteOrder::default() }))
     }
 
     /// The file as one cell reads it, and its source with only the variables and secrets that it uses.

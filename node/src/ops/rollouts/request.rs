@@ -65,7 +65,7 @@ pub fn check(state: &State, project: &Project, body: &StartRollout, keeps_orders
     let (file, mut approvals, mut ahead) =
         ((project.name(), site.as_str()), Approvals::default(), Vec::new());
     for (cell, _, order) in all.iter_mut().filter(|_| keeps_orders) {
-        order.approvals = approvals.of_missed(state, *cell, file, u32::MAX)?;
+        approvals.add_missed(state, *cell, file, u32::MAX, order)?;
         if wanted::lost_rollout(state, *cell, file).is_some() {
             ahead.push(state.cells.cells[&*cell].name.as_str());
         }

@@ -50,6 +50,7 @@ pub fn query(state: &State, rollout: &Rollout, cell: ClusterId, body: &UndoRollo
         ticket: ticket(state, cell, rollout).filter(|_| !is_undone)?,
         site: rollout.site.clone(),
         accepts_data_loss: body.accept_data_loss || rollout.accepts_data_loss,
+        approved_at: None,
     })
 }
 
@@ -65,7 +66,7 @@ pub fn refuse_obstacles(plan: &RolloutPlan) -> Result<()> {
 
 async fn ask_cells(app: &App, state: &State, rollout: &Rollout, body: UndoRollout) -> Result<RolloutPlan> {
     let order = rollout.order.clone();
-    let options = run_blocking(move || unpack::<Stored>(&order)).await??.options;
+    let stored = run_blocking(move || unpack::<Stored>(&order)).await??;
     let (mut asked, mut cells) = (Vec::new(), Vec::new());
     for (&id, target) in &rollout.targets {
         let Some(cell) = state.cells.cells.get(&id) else { continue };
@@ -75,7 +76,8 @@ async fn ask_cells(app: &App, state: &State, rollout: &Rollout, body: UndoRollou
             continue;
         }
         let Some(query) = query(state, rollout, id, &body) else { continue };
-        let risk = risk_in_old_cell(state, rollout, options).filter(|_| !query.accepts_data_loss);
+        let query = UndoQuery { approved_at: Some(stored.approved_at(id)), ..query };
+        let risk = risk_in_old_cell(state, rollout, stored.options).filter(|_| !query.accepts_data_loss);
         let (client, project) = (CellClient::new(app, id), rollout.project.clone());
         asked.push(async move {
             match ask_for_plan(&client, is_up, &project, UNDO_PLAN, &query).await {

@@ -14,7 +14,7 @@ use holm_model::{ClusterId, State, Timestamp, wanted};
 use uuid::Uuid;
 
 use super::approvals::Approvals;
-use super::orders::{Orders, Stored};
+use super::orders::{Orders, Stored, seen_revisions};
 use super::variables;
 use super::wording::AHEAD;
 use crate::cells::exchange::{Evidence, Expected, SiteCall, SiteOrder, SiteReply, SiteStates};
@@ -116,9 +116,9 @@ pub fn order(state: &State, cell: ClusterId, rollout: &Rollout, is_old_cell: boo
     let stored: Stored = unpack(&rollout.order)?;
     if !rollout.is_undo {
         let project = Project::default().of_record(&rollout.project);
-        let (_, order) = Orders::new(&stored)?.of(state, &project, cell, &rollout.targets[&cell].name)?;
-        let approvals = Approvals::default().of_missed(state, cell, rollout.file(), rollout.number)?;
-        return Ok(SiteOrder { approvals, ..order });
+        let (_, mut order) = Orders::new(&stored)?.of(state, &project, cell, &rollout.targets[&cell].name)?;
+        Approvals::default().add_missed(state, cell, rollout.file(), rollout.number, &mut order)?;
+        return Ok(order);
     }
     if let Some(risk) =
         risk_in_old_cell(state, rollout, stored.options).filter(|_| is_old_cell && !rollout.accepts_data_loss)
@@ -129,6 +129,7 @@ pub fn order(state: &State, cell: ClusterId, rollout: &Rollout, is_old_cell: boo
         request: ApplySite { options: stored.options, ..ApplySite::default() },
         window: stored.window_of(cell)?.filter(|_| !rollout.is_urgent),
         accepts_data_loss: rollout.accepts_data_loss,
+        approved_at: Some(stored.approved_at(cell)),
         ..SiteOrder::default()
     })
 }
@@ -197,6 +198,7 @@ pub fn copy_to_follow(state: &State, cell: ClusterId, id: Uuid) -> Result<Option
     let mut stored: Stored = unpack(&original.order)?;
     stored.options =
         ApplyOptions { allow_rebuild: false, allow_replace: false, prune: false, ..stored.options };
+    stored.seen = seen_revisions(state, &[cell]);
     stored.variables.retain(|id, _| *id == cell);
     if stored.is_inherited || stored.variables.is_empty() {
         stored.variables =

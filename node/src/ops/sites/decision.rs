@@ -82,7 +82,11 @@ pub fn decide(state: &State, intent: &Intent, call: &SiteCall) -> Result<Decisio
         Some(order) if call.is_undo => {
             match undo::order(state, &intent.project, &call.site, order.accepts_data_loss) {
                 Ok(undo) => {
-                    let bare = SiteOrder { window: order.window.clone(), ..SiteOrder::default() };
+                    let bare = SiteOrder {
+                        window: order.window.clone(),
+                        approved_at: order.approved_at.clone(),
+                        ..SiteOrder::default()
+                    };
                     Order { undo: Some(undo), ..Order::of_top(intent, &bare) }
                 }
                 Err(failure) => return Ok(reply(Stage::Failed, &failure.with_hint())),

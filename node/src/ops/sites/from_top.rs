@@ -39,7 +39,7 @@ pub async fn plan_undo(app: &Shared, intent: &Intent, query: &UndoQuery) -> Resu
         ..SitePlan::default()
     };
     match decision::to_undo(held, query.ticket) {
-        Ok(Some(_)) => Box::pin(undo::plan(app, intent, &query.site, query.accepts_data_loss)).await,
+        Ok(Some(_)) => Box::pin(undo::plan(app, intent, query)).await,
         Ok(None) => Ok(SitePlan { warnings: vec![decision::NOT_REACHED.to_owned()], ..empty }),
         Err(why) => Ok(SitePlan { obstacles: vec![why.to_owned()], ..empty }),
     }

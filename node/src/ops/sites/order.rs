@@ -15,7 +15,7 @@ use holm_site_file::Approval;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use crate::cells::exchange::{SiteOrder, WantedImage};
+use crate::cells::exchange::{ApprovedAt, SiteOrder, WantedImage};
 use crate::ops::{Caller, Failure, Intent, Project, Result};
 
 const JSON_BYTES_MAX: u64 = 64 << 20;
@@ -35,6 +35,8 @@ pub struct Order {
     /// The approvals of the rollouts that the cell has missed.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub approvals: Vec<Approval>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub approved_at: Option<ApprovedAt>,
     /// With this, the order reverses its rollout and has no file.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub undo: Option<UndoOrder>,
@@ -62,6 +64,7 @@ impl Order {
             images: Vec::new(),
             window: None,
             approvals: Vec::new(),
+            approved_at: None,
             undo: None,
         }
     }
@@ -72,6 +75,7 @@ impl Order {
             images: order.images.clone(),
             window: order.window.clone(),
             approvals: order.approvals.clone(),
+            approved_at: order.approved_at.clone(),
             ..Self::of(intent, &order.request)
         }
     }

@@ -16,6 +16,7 @@ use parking_lot::Mutex;
 use super::journal::taken_from;
 use super::present::reversal;
 use crate::app::Shared;
+use crate::cells::exchange::UndoQuery;
 use crate::ops::admission::perform_admitted;
 use crate::ops::sites::newer_disks;
 use crate::ops::sites::order::{Order, UndoOrder};
@@ -25,11 +26,12 @@ use crate::ops::vms::migrate;
 use crate::ops::{Basis, Failure, Intent, Project, READ_TIMEOUT, Rehearsal, Result, images, node_name};
 
 /// The cell's response to its top's request for the plan of an undo.
-pub async fn plan(app: &Shared, intent: &Intent, site: &str, accepts_data_loss: bool) -> Result<SitePlan> {
+pub async fn plan(app: &Shared, intent: &Intent, query: &UndoQuery) -> Result<SitePlan> {
     crate::audit::notes::dry_run();
     let (published, project) = (app.raft.read(READ_TIMEOUT).await?, &intent.project);
-    let order = Order::of(intent, &ApplySite::default());
-    match super::order::order(&published.state, project, site, accepts_data_loss) {
+    let order = Order { approved_at: query.approved_at.clone(), ..Order::of(intent, &ApplySite::default()) };
+    let site = query.site.as_str();
+    match super::order::order(&published.state, project, site, query.accepts_data_loss) {
         Ok(undo) => Box::pin(assess(app, &published.state, &order, project, site, &undo)).await,
         Err(failure) => Ok(SitePlan { obstacles: vec![failure.with_hint()], ..empty_plan(project, site) }),
     }
@@ -44,7 +46,7 @@ pub async fn assess(
     undo: &UndoOrder,
 ) -> Result<SitePlan> {
     let reversal = reversal(state, project, site, undo)?;
-    let mut obstacles = newer_disks::obstacles(state, project.name(), &reversal.changes);
+    let mut obstacles = newer_disks::obstacles(state, project.name(), &reversal.changes, order, true);
     obstacles.extend(reversal.refusals(undo.accepts_data_loss));
     if reversal.obstacles.is_empty() {
         for (key, failure) in Box::pin(try_steps(app, state, order, project, &reversal.steps)).await? {
