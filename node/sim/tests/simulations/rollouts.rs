@@ -2,6 +2,21 @@
 
 use holm_sim::rollouts::{Fault, Options, Statistics, run};
 
+/// The seeds that have found rare faults.
+const REGRESSIONS: &[(&str, &[u64])] = &[
+    ("a delayed order reaches a cell that is ahead, after its undo", &[1871, 2775, 11576]),
+    ("a failed undo is skipped in a cell that was ahead", &[9839, 10434]),
+];
+
+#[test]
+fn rare_faults_of_rollouts_stay_fixed() {
+    for &(case, seeds) in REGRESSIONS {
+        for &seed in seeds {
+            assert_eq!(run(Options { seed, ..Options::default() }).violation, None, "seed {seed}: {case}");
+        }
+    }
+}
+
 #[test]
 fn rollouts_keep_disks_converge_and_report_the_truth() {
     let mut all = Statistics::default();

@@ -190,10 +190,15 @@ pub fn is_ahead_of(state: &State, cell: ClusterId, rollout: &Rollout) -> bool {
 
 /// None if the cell has no revision of the file, and is not to get one.
 pub fn site_state(state: &State, cell: ClusterId, file: FileName<'_>) -> Option<CellSiteState> {
-    if lost_rollout(state, cell, file).is_some() {
-        return Some(CellSiteState::Ahead);
-    }
     let present = present(state, cell, file);
+    if lost_rollout(state, cell, file).is_some() {
+        // A skipped rollout or undo may have left its changes on top of those of the lost rollout.
+        let is_mixed = present.and_then(|it| issuer(state, cell, it)).is_some()
+            && history(state, cell, file)
+                .take_while(|(it, target)| target.issued.is_none() || it.leaves_out(target))
+                .any(|(_, it)| it.lost.is_some() && it.is_partial && it.progress.stage == Stage::Skipped);
+        return Some(if is_mixed { CellSiteState::Failed } else { CellSiteState::Ahead });
+    }
     // A cell that was skipped after its failure may have a part of the changes.
     let is_partial = present.and_then(|it| issuer(state, cell, it)).is_some_and(|(it, target)| {
         let is_withdrawn = it.is_undo && present.map(|it| it.ticket.issued) == target.issued;

@@ -18,7 +18,8 @@ impl Cx<'_> {
                 (None, Some(_)) => self.event(Kind::Cell, cell, &name, "ahead", present.site.as_str()),
                 (Some(_), None)
                     if !is_restored
-                        && issuer(self.state, cell, present).is_some_and(|(_, it)| it.is_open()) =>
+                        && issuer(self.state, cell, present)
+                            .is_some_and(|(it, target)| target.is_open() || it.leaves_out(target)) =>
                 {
                     self.change_target(present.ticket.rollout, cell, |target| target.lost = lost)
                 }
@@ -44,8 +45,12 @@ impl Cx<'_> {
             // Without a restore, a missing file was forgotten or renamed on purpose.
             let is_gone = is_restored && old.as_ref().is_some_and(|old| old.file(file).is_some());
             let present = new.file(file);
-            if (present.is_some() || is_gone) && lost_rollout(state, cell, file).is_none() {
+            if present.is_some() || is_gone {
+                // A cell that is ahead repeats only the undo that returns it to the lost rollout.
+                let is_ahead = lost_rollout(state, cell, file).is_some();
+                let taken = present.and_then(|it| issuer(state, cell, it)).map(|(it, _)| it.number);
                 let parts = history(state, cell, file)
+                    .filter(|(it, _)| !is_ahead || it.is_undo && Some(it.number) == taken)
                     .filter(|(it, target)| must_repeat(it, target, present, is_restored));
                 behind.extend(parts.map(|(it, _)| it.number));
             }
