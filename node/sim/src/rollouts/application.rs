@@ -169,7 +169,7 @@ impl Application {
         made.map(|()| Turn::Worked)
     }
 
-    fn close_step(&self, cell: &mut Cluster, result: StepResult) {
+    pub fn close_step(&self, cell: &mut Cluster, result: StepResult) {
         for report in undo::after_step(cell.state(), &Project::default(), SITE, result) {
             self.report(cell, report);
         }

@@ -37,6 +37,7 @@ pub struct Guest {
 pub struct Cluster {
     pub model: SimCluster,
     pub now: u64,
+    actor: &'static str,
     disks: BTreeMap<VmId, Content>,
     trash: BTreeMap<TrashId, Content>,
 }
@@ -57,7 +58,7 @@ impl Cluster {
             };
             model.done(now, Command::CreateImage(image));
         }
-        Self { model, now, disks: BTreeMap::new(), trash: BTreeMap::new() }
+        Self { model, now, actor: "top", disks: BTreeMap::new(), trash: BTreeMap::new() }
     }
 
     pub fn state(&self) -> &State {
@@ -95,10 +96,20 @@ impl Cluster {
     pub fn write(&mut self, command: Command) -> Result<()> {
         assert!(command.needs_version() <= self.state().version(), "{command:?}");
         self.now += 1;
-        match self.model.ask(self.now, command) {
+        let actor = Actor { name: self.actor.to_owned(), project: project::DEFAULT.to_owned() };
+        let proposal = Proposal { key: None, seen: self.state().revision, actor, command };
+        match self.model.propose(self.now, proposal) {
             Reply::Rejected(reason) => Err(reason.into()),
             _ => Ok(()),
         }
+    }
+
+    /// Makes the writes of `work` in the name of a user of the cell.
+    pub fn locally<T>(&mut self, work: impl FnOnce(&mut Self) -> T) -> T {
+        let actor = std::mem::replace(&mut self.actor, "user");
+        let result = work(self);
+        self.actor = actor;
+        result
     }
 
     /// Writes a command, and lets the controllers and the node finish its work.

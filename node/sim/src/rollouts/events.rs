@@ -208,7 +208,7 @@ impl World {
     pub fn edit_locally(&mut self, at: usize, name: Name, aspect: Aspect) {
         let (cell, local) = (&mut self.cells[at], format!("v{LOCAL}"));
         let guest = cell.cluster.guests().get(name).copied();
-        let mut make = |step| cell.cluster.make(name, &Work::Vm(step));
+        let mut make = |step| cell.cluster.locally(|it| it.make(name, &Work::Vm(step)));
         let made = match (aspect, guest) {
             (Aspect::Existence, None) => make(VmStep::Create(Box::new(CreateVm {
                 name: name.to_owned(),

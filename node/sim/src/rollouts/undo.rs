@@ -1,7 +1,7 @@
 //! A cell's work on an undo. This mirrors `node/src/background/sites/undo.rs`.
 
 use holm_model::command::SiteReport;
-use holm_node::ops::sites::undo::{self, UndoOrder};
+use holm_node::ops::sites::undo::{self, StepResult, UndoOrder};
 use holm_node::ops::sites::{evidence, refuse_obstacles};
 use holm_node::ops::{Project, Result};
 use holm_site_file::reverse::UndoStep;
@@ -26,6 +26,7 @@ impl Application {
         if !has_begun {
             self.report(cell, SiteReport::Begin { before: None });
         }
+        self.close_step(cell, StepResult::Unknown);
         self.starts.extend(reversal.starts);
         if !reversal.steps.is_empty() {
             self.undo_steps = reversal.steps.into();

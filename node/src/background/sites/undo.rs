@@ -64,6 +64,8 @@ impl Application<'_> {
         if self.progress.stage < Stage::Applying {
             Box::pin(self.begin_undo(order)).await?;
         }
+        // The undo's own changes must not count as the result of the rollout's last step.
+        self.settle_journal().await?;
         let (mut made, mut starts) = (Vec::new(), BTreeSet::new());
         loop {
             let reversal = Box::pin(self.plan_undo(order)).await?;

@@ -2,10 +2,11 @@
 
 use holm_model::State;
 use holm_model::command::SiteReport;
+use holm_model::event::Since;
 use holm_model::site::{Site, Undo};
-use holm_model::site_journal::{EarlierDisk, Journal};
+use holm_model::site_journal::{EarlierDisk, Journal, JournalEntry, OpenStep};
 use holm_site_file::reverse::{StepResult, close_step, open_step};
-use holm_site_file::{Plan, Step};
+use holm_site_file::{Live, Plan, Record, Step};
 
 use crate::ops::Project;
 use crate::ops::sites::live;
@@ -41,13 +42,37 @@ pub fn before_step(
 /// Closes the open step, if there is one.
 pub fn after_step(state: &State, project: &Project, site: &str, result: StepResult) -> Vec<SiteReport> {
     let entries = running(state, project, site).into_iter().flat_map(|journal| journal.entries.iter());
+    let Some(record) = state.fleet.site(project.name(), site) else { return Vec::new() };
     entries
         .filter(|(_, entry)| entry.open.is_some())
         .map(|(key, entry)| {
-            let entry = close_step(entry.clone(), live::records(state, project, site).get(key), result);
+            let entry =
+                closed_entry(state, record, entry, live::records(state, project, site).get(key), result);
             SiteReport::Journal { key: key.clone(), entry: Box::new(entry) }
         })
         .collect()
+}
+
+/// The entry without an open step. The events can show who has created a VM while the cluster changed its leader.
+pub(super) fn closed_entry(
+    state: &State,
+    site: &Site,
+    entry: &JournalEntry,
+    live: Option<&Live>,
+    result: StepResult,
+) -> JournalEntry {
+    let is_uncertain = result == StepResult::Unknown && matches!(entry.open, Some(OpenStep::Create(_)));
+    let vm = live.filter(|it| is_uncertain && matches!(it.record, Record::Vm(_)) && it.foreign.is_none());
+    let is_own = vm.is_some_and(|vm| is_created_by(state, vm, &site.application.actor));
+    close_step(entry.clone(), live, if is_own { StepResult::Made } else { result })
+}
+
+/// False for an older VM that was renamed or restored from the trash.
+fn is_created_by(state: &State, vm: &Live, actor: &str) -> bool {
+    let Since::Events(events) = state.events.since(state.events.oldest()) else { return false };
+    let own = || events.iter().filter(|it| it.id == vm.id);
+    own().any(|it| it.what == "created" && it.actor == actor)
+        && own().all(|it| it.what != "deleted" && it.name == vm.record.name())
 }
 
 /// The earlier name of the file, if the rollout has taken its records over.

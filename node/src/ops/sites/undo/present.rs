@@ -6,10 +6,10 @@ use holm_model::site_journal::{EarlierRecord, Journal};
 use holm_model::trash::{Cause, Stage, TrashItem};
 use holm_model::vm::{TaskState, Vm, VmStatus};
 use holm_model::{NodeId, State, VmId, codes};
-use holm_site_file::reverse::{FormerDisk, Present, Reversal, StepResult, Trashed, close_step, reverse};
+use holm_site_file::reverse::{FormerDisk, Present, Reversal, StepResult, Trashed, reverse};
 use holm_wording::Worded;
 
-use super::journal::journal_of;
+use super::journal::{closed_entry, journal_of};
 use crate::ops::sites::order::UndoOrder;
 use crate::ops::sites::{find, live};
 use crate::ops::{Failure, Project, Result, node_name, trash};
@@ -25,7 +25,7 @@ pub fn reversal(state: &State, project: &Project, site: &str, order: &UndoOrder)
     };
     let (mut closed, mut warnings) = (Journal::new(&stored.owned), order.warnings.clone());
     for (key, entry) in &stored.entries {
-        let entry = close_step(entry.clone(), present.live.get(key), StepResult::Unknown);
+        let entry = closed_entry(state, site, entry, present.live.get(key), StepResult::Unknown);
         if let Some(name) = key.strip_prefix("vms/") {
             let disk = entry.earlier.as_ref().and_then(|it| former_disk(state, it));
             present.disks.extend(disk.map(|disk| (key.clone(), disk)));
