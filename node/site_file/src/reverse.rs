@@ -18,7 +18,7 @@ use holm_model::{NodeId, TrashId};
 pub use self::journal::{StepResult, close_step, open_step};
 pub use self::planner::reverse;
 pub use self::without_journal::{FormerVm, journal_of_file};
-use crate::{Live, Step};
+use crate::{Live, Step, VmStep, Work};
 
 /// The cluster as an undo needs it.
 #[derive(Clone, Debug, Default)]
@@ -70,7 +70,18 @@ pub struct Reversal {
     pub warnings: Vec<String>,
 }
 
+impl UndoStep {
+    /// Such a step must still be in a fresh plan, because a user may have rebuilt or replaced the VM during the earlier steps.
+    pub fn removes_disk(&self) -> bool {
+        matches!(self.step.work, Work::Vm(VmStep::Delete | VmStep::UpdateImage(_)))
+    }
+}
+
 impl Reversal {
+    pub fn includes(&self, step: &Step) -> bool {
+        self.steps.iter().any(|it| it.step == *step)
+    }
+
     /// Why no step may be made.
     pub fn refusals(&self, accepts_data_loss: bool) -> Vec<String> {
         let losses = self.losses.iter().filter(|_| !accepts_data_loss);

@@ -19,7 +19,12 @@ impl Application {
         cut: Option<Cut>,
     ) -> Result<Turn> {
         if let Some(next) = self.undo_steps.pop_front() {
-            return self.reverse(cell, next, cut).map(|()| Turn::Worked);
+            if !next.removes_disk()
+                || undo::reversal(cell.state(), &Project::default(), SITE, order)?.includes(&next.step)
+            {
+                return self.reverse(cell, next, cut).map(|()| Turn::Worked);
+            }
+            self.undo_steps.clear();
         }
         let reversal = undo::reversal(cell.state(), &Project::default(), SITE, order)?;
         refuse_obstacles(&reversal.refusals(order.accepts_data_loss))?;

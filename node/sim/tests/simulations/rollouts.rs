@@ -7,6 +7,7 @@ const REGRESSIONS: &[(&str, &[u64])] = &[
     ("a delayed order reaches a cell that is ahead, after its undo", &[1871, 2775, 11576]),
     ("a failed undo is skipped in a cell that was ahead", &[9839, 10434]),
     ("a VM changes before the journal has the result of its creation", &[3909, 10698]),
+    ("a user rebuilds a VM between two steps of an undo", &[12851]),
 ];
 
 #[test]

@@ -74,6 +74,9 @@ impl Application<'_> {
                 return Box::pin(self.end_undo(order, &reversal, &starts)).await;
             }
             for next in &reversal.steps {
+                if next.removes_disk() && !self.is_still_planned(order, &next.step).await? {
+                    break;
+                }
                 let record = label(&next.step.record);
                 if made.contains(next) {
                     let detail = format!("{record} still has the rollout's change after its reversal");
@@ -89,6 +92,12 @@ impl Application<'_> {
                 made.push(next.clone());
             }
         }
+    }
+
+    async fn is_still_planned(&self, order: &UndoOrder, step: &Step) -> Result<bool> {
+        let site = self.site;
+        let published = site.app.raft.read(READ_TIMEOUT).await?;
+        Ok(undo::reversal(&published.state, &site.project, &site.name, order)?.includes(step))
     }
 
     async fn begin_undo(&mut self, order: &UndoOrder) -> Result<()> {
