@@ -4,10 +4,11 @@ use holm_sim::rollouts::{Fault, Options, Statistics, run};
 
 /// The seeds that have found rare faults.
 const REGRESSIONS: &[(&str, &[u64])] = &[
-    ("a delayed order reaches a cell that is ahead, after its undo", &[1871, 2775, 11576]),
-    ("a failed undo is skipped in a cell that was ahead", &[9839, 10434]),
+    ("a delayed order reaches a cell that is ahead, after its undo", &[1871, 2775, 11576, 20694]),
+    ("a failure is skipped in a cell that was ahead", &[9839, 10434, 27403]),
     ("a VM changes before the journal has the result of its creation", &[3909, 10698]),
-    ("a user rebuilds a VM between two steps of an undo", &[12851]),
+    ("a user rebuilds a VM between two steps of an undo", &[12851, 29302]),
+    ("a cell is restored to before the undo that made it ahead", &[23812]),
 ];
 
 #[test]

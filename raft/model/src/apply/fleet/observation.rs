@@ -45,12 +45,12 @@ impl Cx<'_> {
             // Without a restore, a missing file was forgotten or renamed on purpose.
             let is_gone = is_restored && old.as_ref().is_some_and(|old| old.file(file).is_some());
             let present = new.file(file);
-            if present.is_some() || is_gone {
-                // A cell that is ahead repeats only the undo that returns it to the lost rollout.
-                let is_ahead = lost_rollout(state, cell, file).is_some();
-                let taken = present.and_then(|it| issuer(state, cell, it)).map(|(it, _)| it.number);
+            // An undo makes the cell ahead again only if the cell has made it.
+            let lacks_undo = present
+                .and_then(|it| issuer(state, cell, it))
+                .is_some_and(|(it, target)| it.is_undo && must_repeat(it, target, present, is_restored));
+            if (present.is_some() || is_gone) && (lacks_undo || lost_rollout(state, cell, file).is_none()) {
                 let parts = history(state, cell, file)
-                    .filter(|(it, _)| !is_ahead || it.is_undo && Some(it.number) == taken)
                     .filter(|(it, target)| must_repeat(it, target, present, is_restored));
                 behind.extend(parts.map(|(it, _)| it.number));
             }
