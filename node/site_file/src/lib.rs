@@ -28,7 +28,7 @@ mod yaml;
 
 pub use self::approvals::{Approval, ApprovalKind, approvals, approves_restart, still_wanted};
 pub use self::config::{Config, ConfigKind, ConfigStep, Removal};
-pub use self::ownership::{just_created, local_edits};
+pub use self::ownership::{claim_unrecorded, just_created, local_edits};
 pub use self::plan::{Live, Plan, plan};
 pub use self::protection::Unprotected;
 pub use self::read::{Parsed, read};

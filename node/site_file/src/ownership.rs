@@ -6,6 +6,7 @@ use holm_api::site::label;
 use holm_model::secret::Digest;
 use holm_model::site::Owned;
 
+use crate::protection::is_protected;
 use crate::write::{Setting, settings};
 use crate::{Live, Record, lists};
 
@@ -13,6 +14,8 @@ use crate::{Live, Record, lists};
 pub const CHANGING: u64 = 0;
 /// Holds the digest of the id of a record that Holm is deleting. Its absence from the cluster is then never a local edit.
 pub const DELETING: &str = "#deleting";
+/// Holds the digest of the id of a record of the file that an undo is restoring.
+pub const RESTORING: &str = "#restoring";
 
 /// The key for the digest of the earlier value of a setting that an undo could not change back.
 pub fn unreversed_key(setting: &str) -> String {
@@ -33,6 +36,31 @@ pub fn being_changed(mut owned: Owned, names: &BTreeSet<String>, target: &Record
         owned.settings.insert(name.clone(), CHANGING);
     }
     owned
+}
+
+/// The ownership of a record that has no id yet.
+pub fn being_created(wanted: &Record) -> Owned {
+    Owned {
+        id: None,
+        settings: is_protected(wanted).then(|| ("protected".to_owned(), CHANGING)).into_iter().collect(),
+    }
+}
+
+/// Completes the ownership of the VMs that interrupted work has created or restored. `is_created` needs certain evidence.
+pub fn claim_unrecorded(
+    owned: &mut BTreeMap<String, Owned>,
+    live: &BTreeMap<String, Live>,
+    is_created: impl Fn(&Live) -> bool,
+) {
+    for (key, before) in owned.iter_mut().filter(|(key, it)| it.id.is_none() && key.starts_with("vms/")) {
+        let Some(live) = live.get(key).filter(|it| it.foreign.is_none()) else { continue };
+        let is_marked = |mark: &str| before.settings.get(mark) == Some(&digest(&live.id));
+        if is_marked(RESTORING) || !is_marked(DELETING) && is_created(live) {
+            let has_protected = before.settings.get("protected").is_some_and(|left| *left != digest(""));
+            *before = just_created(live.id.clone(), &live.record);
+            before.settings.retain(|name, _| has_protected || name != "protected");
+        }
+    }
 }
 
 /// The ownership of a record whose creation may have further steps.

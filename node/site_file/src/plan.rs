@@ -8,7 +8,7 @@ use holm_api::site::{Action, ApplyOptions, Effect, Link, LocalEdits, SiteChange,
 use holm_model::site::Owned;
 
 use crate::differences::{Differences, is_emptied};
-use crate::ownership::{DELETING, being_deleted, digest, has_set_protection};
+use crate::ownership::{DELETING, being_created, being_deleted, digest, has_set_protection};
 use crate::protection::{is_protected, refuse_as_protected};
 use crate::steps::{self, Step};
 use crate::write::settings;
@@ -109,7 +109,7 @@ impl Plan {
             is_local_edit: deleted.is_some(),
             ..change(key, Some(wanted.line))
         });
-        self.owned.insert(key.to_owned(), kept.cloned().unwrap_or_default());
+        self.owned.insert(key.to_owned(), kept.cloned().unwrap_or_else(|| being_created(&wanted.record)));
         if kept.is_none() {
             self.steps.extend(steps::create(&wanted.record));
         }
@@ -166,7 +166,7 @@ impl Plan {
             }
             changes.retain(|change| change.action == Action::Replace || change.is_local_edit);
             self.steps.extend([steps::delete(&live.record), steps::create(wanted)].concat());
-            owned = being_deleted(Owned::default(), live);
+            owned = being_deleted(being_created(wanted), live);
         } else {
             self.warnings.extend(unreversed.iter().map(|name| {
                 format!(

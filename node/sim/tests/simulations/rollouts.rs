@@ -9,6 +9,7 @@ const REGRESSIONS: &[(&str, &[u64])] = &[
     ("a VM changes before the journal has the result of its creation", &[3909, 10698]),
     ("a user rebuilds a VM between two steps of an undo", &[12851, 29302]),
     ("a cell is restored to before the undo that made it ahead", &[23812]),
+    ("a rollout follows the interrupted creation or restoration of a VM", &[15596, 26127]),
 ];
 
 #[test]

@@ -11,7 +11,7 @@ use super::references::{references, with_vm_names};
 use super::{FormerDisk, Present, Reversal, Trashed, UndoStep};
 use crate::differences::{classify, shown};
 use crate::format::{Role, Shape};
-use crate::ownership::{being_changed, being_deleted, digest, just_created, text, unreversed_key};
+use crate::ownership::{RESTORING, being_changed, being_deleted, digest, just_created, text, unreversed_key};
 use crate::write::settings;
 use crate::{ConfigKind, Live, Record, Step, VmStep, Work, steps};
 
@@ -65,8 +65,13 @@ pub fn reverse(journal: &Journal, present: &Present) -> Reversal {
 }
 
 /// The ownership of a record that the undo is creating.
-fn mark() -> Owned {
-    Owned { id: None, settings: BTreeMap::from([("undo".to_owned(), 0)]) }
+fn mark(journal: &Journal, key: &str, id: &str) -> Owned {
+    let mut settings = BTreeMap::from([("undo".to_owned(), 0)]);
+    if let Some(owned) = journal.owned.get(key).filter(|it| it.id.as_deref() == Some(id)) {
+        settings.insert(RESTORING.to_owned(), digest(id));
+        settings.extend(owned.settings.get("protected").map(|left| ("protected".to_owned(), *left)));
+    }
+    Owned { id: None, settings }
 }
 
 impl Planner<'_> {
@@ -98,7 +103,7 @@ impl Planner<'_> {
             }
             return Some(());
         };
-        let is_marked = present.owned.get(key) == Some(&mark());
+        let is_marked = present.owned.get(key) == Some(&mark(journal, key, &earlier.id));
         let is_owned = present.owned.get(key).is_some_and(|it| it.id.as_ref() == Some(&live.id));
         let is_successor = earlier.is_deleted && (is_marked || is_owned) && !present.disks.contains_key(key);
         if live.id != earlier.id && !is_successor {
@@ -134,7 +139,8 @@ impl Planner<'_> {
             (vm.request.same_host, vm.request.different_host) = (Vec::new(), Vec::new());
         }
         let (trashed, mut steps) = (self.former_disk(key, earlier), steps::create(&before).into_iter());
-        self.reversal.steps.extend(steps.next().map(|step| UndoStep { step, trashed, mark: Some(mark()) }));
+        let mark = Some(mark(self.journal, key, &earlier.id));
+        self.reversal.steps.extend(steps.next().map(|step| UndoStep { step, trashed, mark }));
         self.add(steps.filter(|_| trashed.is_none()).collect(), None, None);
         self.reversal.changes.push(change(key, Action::Create, Effect::Live));
         self.records.insert(key.to_owned(), before);

@@ -22,8 +22,13 @@ pub fn planned(state: &State, order: &Order, project: &Project, file: Site) -> R
     let (mut state, mut site, options) = (state.clone(), file.clone(), order.request.options);
     config::check_access(&state, &order.caller(), project.name(), &site, config::records(&state, project))?;
     canonical(&state, project.name(), &mut site, &order.images)?;
-    let owned = succession::take_ownership(&mut state, project.name(), &site)?;
+    let mut owned = succession::take_ownership(&mut state, project.name(), &site)?;
     let live = live::records(&state, project, &site.name);
+    if let Some(record) = state.fleet.site(project.name(), &site.name) {
+        holm_site_file::claim_unrecorded(&mut owned, &live, |vm| {
+            super::undo::is_created_by_top(&state, record, vm)
+        });
+    }
     // An undo needs the earlier images, and the cell evicts unused ones by itself.
     let mut plan = holm_site_file::plan(&site, &live, &owned, options, order.is_from_top);
     config::keep_ownership(&order.caller(), &mut plan, owned);

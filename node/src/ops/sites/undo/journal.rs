@@ -63,15 +63,16 @@ pub(super) fn closed_entry(
 ) -> JournalEntry {
     let is_uncertain = result == StepResult::Unknown && matches!(entry.open, Some(OpenStep::Create(_)));
     let vm = live.filter(|it| is_uncertain && matches!(it.record, Record::Vm(_)) && it.foreign.is_none());
-    let is_own = vm.is_some_and(|vm| is_created_by(state, vm, &site.application.actor));
+    let is_own = vm.is_some_and(|vm| is_created_by_top(state, site, vm));
     close_step(entry.clone(), live, if is_own { StepResult::Made } else { result })
 }
 
 /// False for an older VM that was renamed or restored from the trash.
-fn is_created_by(state: &State, vm: &Live, actor: &str) -> bool {
+pub fn is_created_by_top(state: &State, site: &Site, vm: &Live) -> bool {
     let Since::Events(events) = state.events.since(state.events.oldest()) else { return false };
     let own = || events.iter().filter(|it| it.id == vm.id);
-    own().any(|it| it.what == "created" && it.actor == actor)
+    site.application.is_from_top
+        && own().any(|it| it.what == "created" && it.actor == site.application.actor)
         && own().all(|it| it.what != "deleted" && it.name == vm.record.name())
 }
 
