@@ -159,6 +159,14 @@ impl CellHistory {
         self.position.claimed.extend(requests[serial].file.keys());
     }
 
+    /// A VM of the file belongs to it again as soon as an undo has brought it back, even if that undo never ends.
+    fn bring_back(&mut self, name: Name, id: VmId) {
+        if let Some(Origin { position: earlier, .. }) = &self.origin {
+            self.position.claimed.extend(earlier.claimed.get(name).copied());
+            self.position.owned.extend(earlier.owned.get(&id).copied());
+        }
+    }
+
     fn origin_of(&self, serial: Serial) -> Option<&Origin> {
         self.origin.as_ref().filter(|it| it.serial == serial)
     }

@@ -6,10 +6,11 @@ use holm_sim::rollouts::{Fault, Options, Statistics, run};
 const REGRESSIONS: &[(&str, &[u64])] = &[
     ("a delayed order reaches a cell that is ahead, after its undo", &[1871, 2775, 11576, 20694]),
     ("a failure is skipped in a cell that was ahead", &[9839, 10434, 27403]),
-    ("a VM changes before the journal has the result of its creation", &[3909, 10698]),
+    ("a VM changes before the journal has the result of its creation", &[3909, 10698, 34497, 39194, 40919]),
     ("a user rebuilds a VM between two steps of an undo", &[12851, 29302]),
-    ("a cell is restored to before the undo that made it ahead", &[23812]),
+    ("a cell is restored to before the undo that made it ahead", &[23812, 43629]),
     ("a rollout follows the interrupted creation or restoration of a VM", &[15596, 26127]),
+    ("a rollout prunes a VM that an unfinished undo has restored", &[40481, 41805, 42750, 46145, 48606]),
 ];
 
 #[test]

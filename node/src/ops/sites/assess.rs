@@ -26,7 +26,7 @@ pub fn planned(state: &State, order: &Order, project: &Project, file: Site) -> R
     let live = live::records(&state, project, &site.name);
     if let Some(record) = state.fleet.site(project.name(), &site.name) {
         holm_site_file::claim_unrecorded(&mut owned, &live, |vm| {
-            super::undo::is_created_by_top(&state, record, vm)
+            super::undo::journal::is_created_by_top(&state, record, vm)
         });
     }
     // An undo needs the earlier images, and the cell evicts unused ones by itself.

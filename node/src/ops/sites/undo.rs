@@ -1,14 +1,14 @@
 //! A cell's side of an undo: the journal of a rollout, and the plan that reverses it. Only `assessment` has I/O.
 
 mod assessment;
-mod journal;
+pub(super) mod journal;
 mod order;
 mod present;
 
 pub use holm_site_file::reverse::StepResult;
 
 pub use self::assessment::{assess, migration, plan, restore_command};
-pub use self::journal::{after_step, before_step, is_created_by_top, taken_from};
+pub use self::journal::{after_step, before_step, taken_from};
 pub use self::order::order;
 pub use self::present::{awaited, reversal};
 pub use super::order::UndoOrder;

@@ -22,6 +22,9 @@ impl World {
                     .extend((old.spec.is_protected && !new.spec.is_protected).then_some(name));
                 continue;
             }
+            if let Some(new) = new.filter(|_| is_undo && old.is_none()) {
+                history.bring_back(name, new.id);
+            }
             match new {
                 Some(new) if !is_undo => {
                     history.disk_makers.insert(new.content, serial);
