@@ -75,6 +75,21 @@ pub fn still_wanted(earlier: &[Approval], file: &Site) -> Vec<Approval> {
     Vec::from_iter(BTreeSet::from_iter(earlier.iter().filter_map(narrowed)))
 }
 
+/// The keys of the VMs that both files declare, and whose disks no difference between the files replaces.
+pub fn with_same_disks(one: &Site, other: &Site) -> BTreeSet<String> {
+    let disks = |file: &Site| -> BTreeSet<_> {
+        let vms = file.records.iter().map(|it| &it.record).filter(|it| matches!(it, Record::Vm(_)));
+        vms.map(|vm| {
+            let mut fixed = values_of(vm, ApprovalKind::Replace);
+            // A disk grows in place.
+            fixed.remove("disk");
+            (vm.key(), values_of(vm, ApprovalKind::Rebuild), fixed)
+        })
+        .collect()
+    };
+    disks(one).intersection(&disks(other)).map(|(key, ..)| key.clone()).collect()
+}
+
 /// Whether `vm` may restart if its guest refuses a live change.
 pub fn approves_restart(missed: &[Approval], file: &Site, vm: &str) -> bool {
     still_wanted(missed, file).iter().any(|approval| match approval {

@@ -26,7 +26,9 @@ mod steps;
 mod write;
 mod yaml;
 
-pub use self::approvals::{Approval, ApprovalKind, approvals, approves_restart, still_wanted};
+pub use self::approvals::{
+    Approval, ApprovalKind, approvals, approves_restart, still_wanted, with_same_disks,
+};
 pub use self::config::{Config, ConfigKind, ConfigStep, Removal};
 pub use self::ownership::{claim_unrecorded, just_created, local_edits};
 pub use self::plan::{Live, Plan, plan};

@@ -9,7 +9,7 @@ mod planner;
 mod references;
 mod without_journal;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use holm_api::site::SiteChange;
 use holm_model::site::Owned;
@@ -30,6 +30,8 @@ pub struct Present {
     /// The keys of the VMs that have failed, or have powered themselves off.
     pub halted: Vec<String>,
     pub has_trash: bool,
+    /// The keys of the VMs that an earlier rollout wants with their present disks. The cell gets that rollout after the undo.
+    pub of_missed_rollout: BTreeSet<String>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,6 +1,8 @@
 //! The messages between a top and a cell about site files. Either side may run 0.4.0, which ignores the fields that have
 //! defaults here, and lacks [`SITE_STATES`] and [`UNDO_PLAN`].
 
+use std::collections::BTreeSet;
+
 use holm_api::site::ApplySite;
 use holm_model::Revision;
 use holm_model::backup::TimeWindow;
@@ -27,9 +29,12 @@ pub struct SiteOrder {
     /// Whether an undo continues although earlier disks are gone.
     #[serde(default)]
     pub accepts_data_loss: bool,
-    /// None if the top runs 0.4.0.
+    /// None if the top ran 0.4.0 when the rollout began.
     #[serde(default)]
     pub approved_at: Option<ApprovedAt>,
+    /// For an undo, as [`UndoQuery::of_missed_rollout`].
+    #[serde(default)]
+    pub of_missed_rollout: BTreeSet<String>,
 }
 
 /// Revisions of the cell that the top knew when rollouts started. They show whether the cell was restored after an approval.
@@ -151,6 +156,9 @@ pub struct UndoQuery {
     pub accepts_data_loss: bool,
     #[serde(default)]
     pub approved_at: Option<ApprovedAt>,
+    /// The keys of the VMs whose disks the rollout has only taken over from an earlier one, which the cell had missed.
+    #[serde(default)]
+    pub of_missed_rollout: BTreeSet<String>,
 }
 
 #[cfg(test)]

@@ -138,6 +138,51 @@ fn cell_keeps_its_variables_and_the_approvals_that_it_has_missed() {
 }
 
 #[test]
+fn undo_keeps_the_vm_of_a_missed_rollout_and_the_top_shows_local_edits() {
+    let Some(top) = Cluster::up(1) else { return };
+    let [_north, south] = ["north", "south"].map(|name| join(&top, name, None));
+    stop(&south);
+    until_link(&top, "south", false);
+    top.put("site.yaml", TILL);
+    roll_out(&top, "--waves 100%");
+    roll_out(&top, "--waves 100% --set store=Harbour");
+    south.good("dev up");
+    until_state(&top, "south", "current");
+    let id = south.vm("till-south")["id"].clone();
+
+    top.bad("rollout undo", &["In cell south", "an earlier rollout that the cell had missed"]);
+    top.good("rollout undo --ignore-plan");
+    until_stage(&top, "south", "failed");
+    roll_out(&top, "--waves 100%");
+    let vm = south.vm("till-south");
+    assert!(vm["id"] == id && vm["description"] == "none", "{vm}");
+
+    south.good("vm set till-south --description mine");
+    until_some("the top shows the edit", || {
+        top.good("cell show south").contains("VM till-south: description").then_some(())
+    });
+}
+
+#[test]
+fn recovered_cell_creates_no_twin_of_a_vm_that_it_has_forgotten() {
+    let Some(top) = Cluster::up(1) else { return };
+    let cell = join(&top, "north", None);
+    top.put("site.yaml", TILL);
+    roll_out(&top, "");
+    back_up(&cell);
+    top.put("site.yaml", format!("{TILL}  - {{name: stock, image: v1, memory: 64M, disk: 1G}}\n"));
+    roll_out(&top, "");
+
+    restore(&cell);
+    until_some("the top warns of the blank disk", || {
+        top.json("rollout status")
+            .to_string()
+            .contains("VM stock gets a blank disk from its image. If the cell had")
+            .then_some(())
+    });
+}
+
+#[test]
 fn labelled_cell_follows_its_file_and_gets_it_again_after_a_restore() {
     let Some(top) = Cluster::up(1) else { return };
     let [_first, second] = ["first", "second"].map(|name| join(&top, name, None));

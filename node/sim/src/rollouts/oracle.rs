@@ -80,6 +80,8 @@ pub struct Job {
     accepts_data_loss: bool,
     /// The earlier rollouts that were released to the cell and not undone, oldest first. Those with `true` were still awaited.
     earlier: Vec<(Serial, bool)>,
+    /// For an undo, the rollout that the cell has missed and then gets.
+    after_undo: Option<Serial>,
     stage: Stage,
     /// Whether a user has changed the cell between the steps.
     is_disturbed: bool,

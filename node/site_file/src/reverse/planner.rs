@@ -249,6 +249,13 @@ impl Planner<'_> {
             };
             self.reversal.losses.extend(self.discarded.iter().map(loss));
         }
+        for key in self.discarded.iter().filter(|key| present.of_missed_rollout.contains(*key)) {
+            self.reversal.losses.push(format!(
+                "the disk of {} stems from an earlier rollout that the cell had missed, which would then give the VM a blank \
+                 one. To keep the disk, roll out the earlier file instead",
+                label(key)
+            ));
+        }
         // A shorter time for the trash could delete the disks that the other steps need.
         self.reversal.steps.sort_by_key(|it| (it.step.record == POLICY, it.step.rank()));
         self.owned.retain(|key, _| present.live.get(key).is_none_or(|live| live.foreign.is_none()));

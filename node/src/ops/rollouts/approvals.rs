@@ -1,12 +1,12 @@
 //! Derives the approvals of the rollouts that a cell has missed from their files and options.
 
-use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
+use std::collections::{BTreeMap, BTreeSet};
 
-use holm_model::rollout::FileName;
+use holm_model::rollout::{FileName, Rollout};
 use holm_model::site::Stage;
 use holm_model::{ClusterId, State, wanted};
-use holm_site_file::{Approval, approvals, still_wanted};
+use holm_site_file::{Approval, approvals, still_wanted, with_same_disks};
 
 use super::orders::{Orders, Stored};
 use crate::cells::exchange::SiteOrder;
@@ -47,11 +47,26 @@ impl Approvals {
                 if let Some(at) = &mut order.approved_at
                     && (stored.options.allow_rebuild || stored.options.allow_replace)
                 {
-                    at.missed.push(stored.approved_at(cell).own);
+                    at.missed.push(stored.approved_at(cell).unwrap_or_default().own);
                 }
             }
         }
         order.approvals = all;
         Ok(())
     }
+}
+
+/// The keys of the VMs that `undone` has created or rebuilt in the cell only on behalf of a rollout that the cell had missed.
+pub(super) fn of_missed_rollout(
+    state: &State,
+    cell: ClusterId,
+    undone: &Rollout,
+    stored: &Stored,
+) -> Result<BTreeSet<String>> {
+    let Some((missed, target)) = wanted::after_undo(state, cell, undone.file(), undone.number) else {
+        return Ok(BTreeSet::new());
+    };
+    let (earlier, _) = Orders::new(&unpack(&missed.order)?)?.read(cell, &target.name)?;
+    let (later, _) = Orders::new(stored)?.read(cell, &target.name)?;
+    Ok(with_same_disks(&earlier, &later))
 }

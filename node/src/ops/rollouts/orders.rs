@@ -33,9 +33,9 @@ pub struct Stored {
     pub(super) is_inherited: bool,
     /// The digests of the top's images at the start, by name. Later waves must get the same bytes as the first.
     pub images: BTreeMap<String, String>,
-    /// A revision of the generation that each cell had at the start.
+    /// A revision of the generation that each cell had at the start. None if release 0.4.0 has started the rollout.
     #[serde(default)]
-    pub(super) seen: BTreeMap<ClusterId, Revision>,
+    pub(super) seen: Option<BTreeMap<ClusterId, Revision>>,
 }
 
 pub struct Orders<'a> {
@@ -79,14 +79,17 @@ impl Stored {
                 variables,
                 is_inherited: false,
                 images: BTreeMap::new(),
-                seen: seen_revisions(state, &cells),
+                seen: Some(seen_revisions(state, &cells)),
             },
             cells,
         ))
     }
 
-    pub(super) fn approved_at(&self, cell: ClusterId) -> ApprovedAt {
-        ApprovedAt { own: self.seen.get(&cell).copied().unwrap_or_default(), missed: Vec::new() }
+    pub(super) fn approved_at(&self, cell: ClusterId) -> Option<ApprovedAt> {
+        Some(ApprovedAt {
+            own: self.seen.as_ref()?.get(&cell).copied().unwrap_or_default(),
+            missed: Vec::new(),
+        })
     }
 
     /// Whether the rollout gives this variable to all cells.
@@ -160,7 +163,7 @@ impl<'a> Orders<'a> {
             images.push(WantedImage::of(image));
         }
         let request = ApplySite { source, options: *options };
-        let approved_at = Some(self.stored.approved_at(cell));
+        let approved_at = self.stored.approved_at(cell);
         Ok((site.name, SiteOrder { request, images, window, approved_at, ..SiteOrder::default() }))
     }
 
@@ -190,5 +193,17 @@ impl<'a> Orders<'a> {
     pub(super) fn names(&self) -> Vec<String> {
         let value = |key| self.parsed.head_value(key, &self.stored.source.variables);
         ["name", "renamed_from"].into_iter().filter_map(value).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn rollout_of_0_4_0_has_no_moment_of_approval() {
+        let stored = r#"{"source": {"text": ""}, "options": {}, "variables": {}, "images": {}}"#;
+        let stored: Stored = serde_json::from_str(stored).unwrap();
+        assert!(stored.approved_at(ClusterId::default()).is_none());
     }
 }

@@ -9,6 +9,7 @@ use holm_model::rollouts::overtaken_by;
 use holm_model::{ClusterId, State, wanted};
 use holm_wording::Worded;
 
+use super::approvals::of_missed_rollout;
 use super::orders::Stored;
 use super::visits::{risk_in_old_cell, ticket};
 use super::wording::{AHEAD, named_cells};
@@ -51,6 +52,7 @@ pub fn query(state: &State, rollout: &Rollout, cell: ClusterId, body: &UndoRollo
         site: rollout.site.clone(),
         accepts_data_loss: body.accept_data_loss || rollout.accepts_data_loss,
         approved_at: None,
+        of_missed_rollout: Default::default(),
     })
 }
 
@@ -76,7 +78,11 @@ async fn ask_cells(app: &App, state: &State, rollout: &Rollout, body: UndoRollou
             continue;
         }
         let Some(query) = query(state, rollout, id, &body) else { continue };
-        let query = UndoQuery { approved_at: Some(stored.approved_at(id)), ..query };
+        let query = UndoQuery {
+            approved_at: stored.approved_at(id),
+            of_missed_rollout: of_missed_rollout(state, id, rollout, &stored)?,
+            ..query
+        };
         let risk = risk_in_old_cell(state, rollout, stored.options).filter(|_| !query.accepts_data_loss);
         let (client, project) = (CellClient::new(app, id), rollout.project.clone());
         asked.push(async move {

@@ -13,7 +13,7 @@ use holm_model::site::{NOTES_MAX, Progress, Stage, Ticket};
 use holm_model::{ClusterId, State, Timestamp, wanted};
 use uuid::Uuid;
 
-use super::approvals::Approvals;
+use super::approvals::{Approvals, of_missed_rollout};
 use super::orders::{Orders, Stored, seen_revisions};
 use super::variables;
 use super::wording::AHEAD;
@@ -129,7 +129,8 @@ pub fn order(state: &State, cell: ClusterId, rollout: &Rollout, is_old_cell: boo
         request: ApplySite { options: stored.options, ..ApplySite::default() },
         window: stored.window_of(cell)?.filter(|_| !rollout.is_urgent),
         accepts_data_loss: rollout.accepts_data_loss,
-        approved_at: Some(stored.approved_at(cell)),
+        approved_at: stored.approved_at(cell),
+        of_missed_rollout: of_missed_rollout(state, cell, rollout, &stored)?,
         ..SiteOrder::default()
     })
 }
@@ -198,7 +199,7 @@ pub fn copy_to_follow(state: &State, cell: ClusterId, id: Uuid) -> Result<Option
     let mut stored: Stored = unpack(&original.order)?;
     stored.options =
         ApplyOptions { allow_rebuild: false, allow_replace: false, prune: false, ..stored.options };
-    stored.seen = seen_revisions(state, &[cell]);
+    stored.seen = Some(seen_revisions(state, &[cell]));
     stored.variables.retain(|id, _| *id == cell);
     if stored.is_inherited || stored.variables.is_empty() {
         stored.variables =

@@ -80,7 +80,13 @@ pub fn decide(state: &State, intent: &Intent, call: &SiteCall) -> Result<Decisio
         _ if call.is_held => return Ok(Decision::Reply(SiteReply::default())),
         None => return Ok(Decision::NeedsOrder),
         Some(order) if call.is_undo => {
-            match undo::order(state, &intent.project, &call.site, order.accepts_data_loss) {
+            match undo::order(
+                state,
+                &intent.project,
+                &call.site,
+                order.accepts_data_loss,
+                &order.of_missed_rollout,
+            ) {
                 Ok(undo) => {
                     let bare = SiteOrder {
                         window: order.window.clone(),

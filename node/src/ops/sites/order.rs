@@ -2,6 +2,7 @@
 //!
 //! Nodes of later releases read it too, so fields are only added, with defaults.
 
+use std::collections::BTreeSet;
 use std::io::Read;
 
 use holm_api::Code;
@@ -50,6 +51,7 @@ pub struct UndoOrder {
     /// For a rollout that has kept no journal.
     pub(super) derived: Option<Journal>,
     pub(super) warnings: Vec<String>,
+    pub(super) of_missed_rollout: BTreeSet<String>,
 }
 
 impl Order {

@@ -117,6 +117,19 @@ pub fn missed<'a>(state: &'a State, cell: ClusterId, file: FileName<'_>, before:
     missed
 }
 
+/// The rollout that the cell has missed, and is to get as soon as it has undone the one with the number `undone`.
+pub fn after_undo<'a>(
+    state: &'a State,
+    cell: ClusterId,
+    file: FileName<'_>,
+    undone: u32,
+) -> Option<Part<'a>> {
+    revisions(state, cell, file)
+        .filter(|(it, _)| it.number < undone)
+        .take_while(|(_, target)| target.progress.stage != Stage::Succeeded)
+        .find(|(it, target)| target.is_open() && it.state != RolloutState::Replaced)
+}
+
 /// The first missed rollout and the later ones that the cell may have applied in part, oldest first. Their files limit the approvals.
 pub fn since_missed<'a>(state: &'a State, cell: ClusterId, file: FileName<'_>, before: u32) -> Vec<Part<'a>> {
     let first = missed(state, cell, file, before).first().map_or(before, |it| it.number);

@@ -1,6 +1,6 @@
 //! Checks after each step that no disk was replaced or deleted without an approval for that change.
 
-use super::Aspect;
+use super::{Aspect, Request};
 use crate::rollouts::cluster::{Guest, Guests};
 use crate::rollouts::file::{NAMES, Name};
 use crate::rollouts::outcome::{Count, Fault};
@@ -37,7 +37,7 @@ impl World {
             }
             let Some(old) = old else { continue };
             let checked = if is_undo {
-                self.check_undone_disk(at, old, new)
+                self.check_undone_disk(at, name, old, new)
             } else {
                 self.check_lost_disk(at, name, old, new)
             };
@@ -52,7 +52,16 @@ impl World {
     }
 
     /// An undo may remove only the disks and the VMs of its own rollout.
-    fn check_undone_disk(&self, at: usize, old: &Guest, new: Option<&Guest>) -> Result<(), Fault> {
+    fn check_undone_disk(
+        &self,
+        at: usize,
+        name: Name,
+        old: &Guest,
+        new: Option<&Guest>,
+    ) -> Result<(), Fault> {
+        if self.stems_from_missed_rollout(at, name) {
+            return Err(Fault::UnapprovedLoss);
+        }
         let history = &self.cells[at].history;
         let serial = history.job().serial;
         let maker = if new.is_some() {
@@ -67,6 +76,17 @@ impl World {
             }
             _ => Err(Fault::UnapprovedLoss),
         }
+    }
+
+    /// Whether the rollout that follows the undo wants the same disk, and no user has accepted its loss.
+    pub(super) fn stems_from_missed_rollout(&self, at: usize, name: Name) -> bool {
+        let job = self.cells[at].history.job();
+        let (undone, next) = (&self.requests[job.serial], job.after_undo.map(|it| &self.requests[it]));
+        let wants_same_disk = |next: &Request| {
+            next.file.contains_key(name)
+                && [Aspect::Image, Aspect::Cmdline].into_iter().all(|it| next.agrees(undone, name, it))
+        };
+        !job.accepts_data_loss && next.is_some_and(wants_same_disk)
     }
 
     fn check_lost_disk(

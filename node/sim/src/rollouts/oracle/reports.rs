@@ -18,12 +18,20 @@ impl World {
         let is_awaited = |it: &Rollout, target: &Target| {
             it.state != RolloutState::Replaced && !target.progress.stage.has_ended()
         };
+        let earlier = Vec::from_iter(earlier);
+        let since_success = earlier.iter().rev().take_while(|(_, it)| it.progress.stage != Stage::Succeeded);
+        let after_undo =
+            since_success.filter(|(it, target)| is_awaited(it, target)).map(|(it, _)| self.serial(it)).next();
         Job {
+            after_undo,
             serial: self.serial(rollout),
             issued: rollout.targets[&cell_id(at)].issued.unwrap_or_default().revision,
             is_undo: rollout.is_undo,
             accepts_data_loss: rollout.accepts_data_loss,
-            earlier: earlier.map(|(it, target)| (self.serial(it), is_awaited(it, target))).collect(),
+            earlier: earlier
+                .into_iter()
+                .map(|(it, target)| (self.serial(it), is_awaited(it, target)))
+                .collect(),
             ..Job::default()
         }
     }

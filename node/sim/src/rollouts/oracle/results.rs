@@ -154,9 +154,12 @@ impl World {
             let is_blocked = is_edited(Aspect::Protection) && new.is_some_and(|it| it.spec.is_protected);
             is_edited(Aspect::Existence)
                 || old.map(|it| it.content) != new.map(|it| it.content)
-                    && (is_blocked || is_gone && !job.accepts_data_loss)
+                    && (is_blocked
+                        || is_gone && !job.accepts_data_loss
+                        || self.stems_from_missed_rollout(at, name))
         };
+        let is_justified = NAMES.into_iter().any(has_cause);
         self.log.count(Count::UndoRefusals);
-        NAMES.into_iter().any(has_cause).then_some(()).ok_or(Fault::UnjustifiedFailure)
+        is_justified.then_some(()).ok_or(Fault::UnjustifiedFailure)
     }
 }

@@ -31,7 +31,13 @@ pub async fn plan(app: &Shared, intent: &Intent, query: &UndoQuery) -> Result<Si
     let (published, project) = (app.raft.read(READ_TIMEOUT).await?, &intent.project);
     let order = Order { approved_at: query.approved_at.clone(), ..Order::of(intent, &ApplySite::default()) };
     let site = query.site.as_str();
-    match super::order::order(&published.state, project, site, query.accepts_data_loss) {
+    match super::order::order(
+        &published.state,
+        project,
+        site,
+        query.accepts_data_loss,
+        &query.of_missed_rollout,
+    ) {
         Ok(undo) => Box::pin(assess(app, &published.state, &order, project, site, &undo)).await,
         Err(failure) => Ok(SitePlan { obstacles: vec![failure.with_hint()], ..empty_plan(project, site) }),
     }

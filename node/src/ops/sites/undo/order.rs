@@ -1,6 +1,6 @@
 //! Makes the part of an order that makes it an undo.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use holm_api::Code;
 use holm_model::State;
@@ -18,7 +18,13 @@ pub(super) const WITHOUT_UNDO: &str = "a rollout of the earlier file gives blank
     rebuilds. Look for their earlier disks first with `holm --in-cell CELL trash list`";
 
 /// `state` must still have the rollout's own application.
-pub fn order(state: &State, project: &Project, site: &str, accepts_data_loss: bool) -> Result<UndoOrder> {
+pub fn order(
+    state: &State,
+    project: &Project,
+    site: &str,
+    accepts_data_loss: bool,
+    of_missed_rollout: &BTreeSet<String>,
+) -> Result<UndoOrder> {
     let site = find(state, project, site)?;
     let (derived, warnings) = match site.assignment.as_ref().map(|it| &it.undo) {
         Some(Undo::Journal(_)) => (None, Vec::new()),
@@ -32,7 +38,7 @@ pub fn order(state: &State, project: &Project, site: &str, accepts_data_loss: bo
         }
         Some(Undo::Unneeded) | None => (Some(Journal::new(&site.owned)), Vec::new()),
     };
-    Ok(UndoOrder { accepts_data_loss, derived, warnings })
+    Ok(UndoOrder { accepts_data_loss, derived, warnings, of_missed_rollout: of_missed_rollout.clone() })
 }
 
 fn derive(state: &State, project: &Project, site: &Site, before: &Secret) -> Result<(Journal, Vec<String>)> {

@@ -21,6 +21,7 @@ pub fn reversal(state: &State, project: &Project, site: &str, order: &UndoOrder)
         live: live::records(state, project, &site.name),
         owned: site.owned.clone().into_iter().collect(),
         has_trash: trash::keeps_ms(state).is_some(),
+        of_missed_rollout: order.of_missed_rollout.clone(),
         ..Present::default()
     };
     let (mut closed, mut warnings) = (Journal::new(&stored.owned), order.warnings.clone());
