@@ -73,15 +73,17 @@ pub struct Reversal {
 }
 
 impl UndoStep {
-    /// Such a step must still be in a fresh plan, because a user may have rebuilt or replaced the VM during the earlier steps.
+    /// A fresh plan must still permit such a step. During the earlier steps, a user may have rebuilt the VM or emptied the trash.
     pub fn removes_disk(&self) -> bool {
         matches!(self.step.work, Work::Vm(VmStep::Delete | VmStep::UpdateImage(_)))
     }
 }
 
 impl Reversal {
-    pub fn includes(&self, step: &Step) -> bool {
-        self.steps.iter().any(|it| it.step == *step)
+    /// Whether this plan has `next` with the same earlier disk, and is not refused.
+    pub fn permits(&self, next: &UndoStep, accepts_data_loss: bool) -> bool {
+        self.refusals(accepts_data_loss).is_empty()
+            && self.steps.iter().any(|it| it.step == next.step && it.trashed == next.trashed)
     }
 
     /// Why no step may be made.

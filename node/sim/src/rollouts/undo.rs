@@ -20,7 +20,8 @@ impl Application {
     ) -> Result<Turn> {
         if let Some(next) = self.undo_steps.pop_front() {
             if !next.removes_disk()
-                || undo::reversal(cell.state(), &Project::default(), SITE, order)?.includes(&next.step)
+                || undo::reversal(cell.state(), &Project::default(), SITE, order)?
+                    .permits(&next, order.accepts_data_loss)
             {
                 return self.reverse(cell, next, cut).map(|()| Turn::Worked);
             }

@@ -77,6 +77,19 @@ fn pruned_or_rebuilt_vm_needs_its_own_disk() {
 }
 
 #[test]
+fn step_is_not_permitted_after_the_trash_has_changed() {
+    let (journal, mut now) =
+        (journal("image: a", "image: b", "image: b", StepResult::Made), present("image: b"));
+    now.disks
+        .insert(KEY.to_owned(), FormerDisk::Trashed(Trashed { item: TrashId::default(), node: NodeId(1) }));
+    let next = reverse(&journal, &now).steps.remove(0);
+    assert!(reverse(&journal, &now).permits(&next, false));
+    assert!(!reverse(&journal, &Present { has_trash: false, ..now.clone() }).permits(&next, false));
+    now.disks.clear();
+    assert!(!reverse(&journal, &now).permits(&next, true));
+}
+
+#[test]
 fn only_the_rollouts_own_vm_and_protection_are_removed() {
     let (plain, protected) = ("image: a", "image: a, protected: true");
     let own = journal("", protected, protected, StepResult::Unknown);

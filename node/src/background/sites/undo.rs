@@ -74,7 +74,7 @@ impl Application<'_> {
                 return Box::pin(self.end_undo(order, &reversal, &starts)).await;
             }
             for next in &reversal.steps {
-                if next.removes_disk() && !self.is_still_planned(order, &next.step).await? {
+                if next.removes_disk() && !self.is_still_planned(order, next).await? {
                     break;
                 }
                 let record = label(&next.step.record);
@@ -94,10 +94,11 @@ impl Application<'_> {
         }
     }
 
-    async fn is_still_planned(&self, order: &UndoOrder, step: &Step) -> Result<bool> {
+    async fn is_still_planned(&self, order: &UndoOrder, next: &UndoStep) -> Result<bool> {
         let site = self.site;
         let published = site.app.raft.read(READ_TIMEOUT).await?;
-        Ok(undo::reversal(&published.state, &site.project, &site.name, order)?.includes(step))
+        let reversal = undo::reversal(&published.state, &site.project, &site.name, order)?;
+        Ok(reversal.permits(next, order.accepts_data_loss))
     }
 
     async fn begin_undo(&mut self, order: &UndoOrder) -> Result<()> {
