@@ -71,7 +71,7 @@ pub fn decide(state: &State, intent: &Intent, call: &SiteCall) -> Result<Decisio
             Ok(None) => return Ok(reply(Stage::Skipped, NOT_REACHED)),
             Ok(Some(Undo::Unneeded)) => return Ok(take(state, site, call.ticket, None)),
             Ok(Some(Undo::Overtaken)) => {
-                return Ok(reply(Stage::Failed, "the file was applied in the cell itself after the rollout"));
+                return Ok(reply(Stage::Failed, &undo::overtaken().with_hint()));
             }
             Ok(Some(Undo::File(_) | Undo::Journal(_))) => {}
         }

@@ -9,6 +9,6 @@ pub use holm_site_file::reverse::StepResult;
 
 pub use self::assessment::{assess, migration, plan, restore_command};
 pub use self::journal::{after_step, before_step, taken_from};
-pub use self::order::order;
+pub use self::order::{order, overtaken};
 pub use self::present::{awaited, reversal};
 pub use super::order::UndoOrder;

@@ -40,6 +40,19 @@ fn ticket_replaces_only_the_expected_one() {
     assert_eq!(undo(&state), Undo::Journal(Default::default()));
     tell(&mut state, take(3, Some(6), false)).unwrap();
     assert_eq!(undo(&state), Undo::Unneeded);
+
+    // A resumed rollout begins no second journal after a local application.
+    let begin = |state: &mut State| {
+        let begin = SiteChange::Report { number: state.revision, report: SiteReport::Begin { before: None } };
+        tell(state, command("shop", begin)).unwrap();
+    };
+    begin(&mut state);
+    tell(&mut state, command("shop", SiteChange::Cancel)).unwrap();
+    tell(&mut state, command("shop", SiteChange::Request { order: Secret::new(Vec::new()), ticket: None }))
+        .unwrap();
+    tell(&mut state, take(7, Some(3), true)).unwrap();
+    begin(&mut state);
+    assert_eq!(undo(&state), Undo::Overtaken);
 }
 
 #[test]

@@ -31,14 +31,15 @@ pub fn order(
         Some(Undo::File(before)) => {
             derive(state, project, site, before).map(|(it, warnings)| (Some(it), warnings))?
         }
-        Some(Undo::Overtaken) => {
-            let failure =
-                Failure::new(Code::WrongState, "the file was applied in the cell itself after the rollout");
-            return Err(failure.hint(WITHOUT_UNDO));
-        }
+        Some(Undo::Overtaken) => return Err(overtaken()),
         Some(Undo::Unneeded) | None => (Some(Journal::new(&site.owned)), Vec::new()),
     };
     Ok(UndoOrder { accepts_data_loss, derived, warnings, of_missed_rollout: of_missed_rollout.clone() })
+}
+
+pub fn overtaken() -> Failure {
+    Failure::new(Code::WrongState, "the file was applied in the cell itself after the rollout")
+        .hint(WITHOUT_UNDO)
 }
 
 fn derive(state: &State, project: &Project, site: &Site, before: &Secret) -> Result<(Journal, Vec<String>)> {

@@ -84,6 +84,8 @@ impl Cx<'_> {
                 {
                     match before {
                         Some(before) => assignment.undo = Undo::File(before.clone()),
+                        // A new journal would lack the changes from before the local application.
+                        None if assignment.undo == Undo::Overtaken => {}
                         None if self.knows(9) && site.application.is_from_top => {
                             assignment.undo = Undo::Journal(Journal::new(&site.owned))
                         }

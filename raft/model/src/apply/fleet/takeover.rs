@@ -72,7 +72,7 @@ impl Cx<'_> {
 /// A takeover is the first change of a rollout, so it opens the journal.
 fn record_takeover(site: &mut Site, earlier: &Site) {
     let Some(assignment) = site.assignment.as_mut().filter(|_| site.application.is_from_top) else { return };
-    if matches!(assignment.undo, Undo::Unneeded | Undo::Overtaken) {
+    if assignment.undo == Undo::Unneeded {
         assignment.undo = Undo::Journal(Journal::new(&site.owned));
     }
     let Undo::Journal(journal) = &mut assignment.undo else { return };
