@@ -248,4 +248,8 @@ fn rollout_of_0_4_finishes_after_the_upgrade_and_old_cells_take_part() {
     top.good("rollout undo --accept-data-loss");
     top.good("rollout wait");
     assert_eq!(stores(), ["Harbour", "Market"]);
+
+    top.put("v2.raw", noise(1 << 20));
+    roll_out(&top, "--set image=v2 --allow-rebuild");
+    top.bad("rollout undo", &["the cell runs Holm 0.4.0", "--accept-data-loss"]);
 }

@@ -116,7 +116,7 @@ fn unplanned_warning(cells: &[CellPlan]) -> Option<String> {
     names.sort_unstable();
     (!names.is_empty()).then(|| {
         format!(
-            "Holm 0.4.0 cannot plan the undo in {}. It deletes the VMs that the rollout created, and gives rebuilt VMs blank disks from their earlier images",
+            "Holm 0.4.0 cannot plan the undo in {}. It deletes the VMs that the rollout created, and takes no disks from the trash",
             named_cells(&names)
         )
     })
