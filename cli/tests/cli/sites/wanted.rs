@@ -164,7 +164,7 @@ fn undo_keeps_the_vm_of_a_missed_rollout_and_the_top_shows_local_edits() {
 }
 
 #[test]
-fn recovered_cell_creates_no_twin_of_a_vm_that_it_has_forgotten() {
+fn restored_cell_warns_of_the_blank_disk_of_a_vm_that_it_has_forgotten() {
     let Some(top) = Cluster::up(1) else { return };
     let cell = join(&top, "north", None);
     top.put("site.yaml", TILL);

@@ -189,6 +189,9 @@ impl Application<'_> {
                     format!("for its window {}", calendar::show_window(window))
                 }
                 _ if record.update.is_some() => "for the end of an earlier update of a VM".to_owned(),
+                _ if self.order.is_from_top && sites::newer_disks::awaits_reports(&published.state) => {
+                    "for the nodes to report their disks to the restored cell".to_owned()
+                }
                 _ => return Ok(()),
             };
             self.show(Stage::Waiting, message).await?;

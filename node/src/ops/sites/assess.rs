@@ -79,6 +79,9 @@ pub async fn assess(
         changes.iter().filter_map(|change| change.obstacle(order.request.options)).collect();
     if order.is_from_top {
         obstacles.extend(newer_disks::obstacles(state, project.name(), &changes, order, false));
+        let (refused, doubted) = newer_disks::forgotten_vms(state, &changes, order);
+        obstacles.extend(refused);
+        warnings.extend(doubted);
     }
     if survives_node_loss_now && !node_loss.is_empty() && n_plus_one == NPlusOne::Refuse {
         obstacles.push(format!("the cluster could no longer lose any one node: {}", node_loss.join("; ")));

@@ -3,6 +3,7 @@
 use std::ops::RangeInclusive;
 
 use holm_api::site::{Action, ApplyOptions, Effect, SiteChange};
+use holm_model::node_files::OrphanKind;
 use holm_model::trash::{Cause, Stage};
 use holm_model::vm::Vm;
 use holm_model::{Revision, State};
@@ -19,8 +20,7 @@ pub fn obstacles(
     order: &Order,
     is_undo: bool,
 ) -> Vec<String> {
-    // The upper end excludes another restore of the same backup, whatever its clock showed.
-    let since_loss = state.generations.iter().rfind(|it| !it.is_complete).map(|it| it.began..=state.revision);
+    let since_loss = since_loss(state);
     let of_change = |change: &SiteChange| {
         let vm = state.find_vm(project, change.record.strip_prefix("vms/")?)?;
         let is_recent =
@@ -41,6 +41,48 @@ pub fn obstacles(
         .collect();
     obstacles.dedup();
     obstacles
+}
+
+/// The obstacles and the warnings for VMs that the order creates, and that the cell may have had before its restore.
+pub fn forgotten_vms(state: &State, changes: &[SiteChange], order: &Order) -> (Vec<String>, Vec<String>) {
+    let (mut obstacles, mut warnings) = (Vec::new(), Vec::new());
+    let is_recent = |since: RangeInclusive<Revision>| {
+        order.approved_at.as_ref().is_some_and(|at| since.contains(&at.own))
+    };
+    if since_loss(state).is_none_or(is_recent) {
+        return (obstacles, warnings);
+    }
+    let created = changes.iter().filter(|it| it.action == Action::Create && it.setting.is_none());
+    for name in created.filter_map(|it| it.record.strip_prefix("vms/")) {
+        let mut orphans = state.files.values().flat_map(|it| &it.orphans);
+        if orphans.any(|it| {
+            matches!(it.kind, OrphanKind::Vm(_) | OrphanKind::Copy { .. })
+                && !it.disks.is_empty()
+                && it.name.as_ref().is_none_or(|known| known == name)
+        }) {
+            obstacles.push(format!(
+                "VM {name} would get a blank disk, but a node still has a VM that the restored cell has no record of. \
+                 Run `holm orphan list` in the cell, and adopt or delete that VM"
+            ));
+        } else {
+            warnings.push(format!(
+                "VM {name} gets a blank disk from its image. If the cell had this VM before it was restored or recovered, \
+                 its data is in a backup, or on a node that has not returned"
+            ));
+        }
+    }
+    (obstacles, warnings)
+}
+
+/// Whether a running node has yet to report its disks to the restored cell.
+pub fn awaits_reports(state: &State) -> bool {
+    state.nodes.values().any(|node| node.up && state.awaits_report_of(node.id))
+}
+
+/// The revisions since the cell last lost changes. The upper end excludes another restore of the same backup, whatever its clock
+/// showed.
+fn since_loss(state: &State) -> Option<RangeInclusive<Revision>> {
+    state.generations.iter().rfind(|it| !it.is_complete).map(|it| it.began..=state.revision)
 }
 
 /// None unless the change is an approved rebuild or replacement.
