@@ -189,6 +189,10 @@ impl<'a> Orders<'a> {
         Ok(names)
     }
 
+    pub(super) fn renamed_from(&self) -> Option<String> {
+        self.parsed.head_value("renamed_from", &self.stored.source.variables)
+    }
+
     /// The name in the file, followed by its earlier name, as far as they need no variables of a cell.
     pub(super) fn names(&self) -> Vec<String> {
         let value = |key| self.parsed.head_value(key, &self.stored.source.variables);

@@ -21,6 +21,7 @@ use crate::ops::{Failure, Project, Result};
 /// A request whose file can be read with the variables of each cell.
 pub struct Checked {
     pub site: String,
+    renamed_from: Option<String>,
     stored: Stored,
     /// With the wave of each.
     pub cells: Vec<(ClusterId, u32, SiteOrder)>,
@@ -56,6 +57,7 @@ pub fn check(state: &State, project: &Project, body: &StartRollout, keeps_orders
         ));
     };
     let site = site.clone();
+    let renamed_from = orders.renamed_from().filter(|name| *name != site);
     drop(orders);
     stored.images = all
         .iter()
@@ -83,7 +85,7 @@ pub fn check(state: &State, project: &Project, body: &StartRollout, keeps_orders
                 .to_owned(),
         );
     }
-    Ok(Checked { site, stored, cells: all, warnings })
+    Ok(Checked { site, renamed_from, stored, cells: all, warnings })
 }
 
 impl Checked {
@@ -94,8 +96,10 @@ impl Checked {
             .chunk_by(|a, b| a.1 == b.1)
             .map(|wave| wave.iter().map(|(cell, ..)| *cell).collect())
             .collect();
+        let is_current = body.follow || state.version() >= WANTED_VERSION;
         Ok(FleetChange::StartRollout(NewRollout {
-            id: (body.follow || state.version() >= WANTED_VERSION).then_some(id),
+            id: is_current.then_some(id),
+            renamed_from: self.renamed_from.clone().filter(|_| is_current),
             follow: body.follow.then(|| self.follow(state, body)).transpose()?,
             ..NewRollout::new(self.site.clone(), pack(&self.stored)?, waves, u64::from(body.soak_s) * 1_000)
         }))

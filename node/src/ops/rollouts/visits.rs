@@ -207,5 +207,10 @@ pub fn copy_to_follow(state: &State, cell: ClusterId, id: Uuid) -> Result<Option
         stored.is_inherited = true;
     }
     let new = NewRollout::new(original.site.clone(), pack(&stored)?, vec![vec![cell]], 0);
-    Ok(Some(FleetChange::StartRollout(NewRollout { id: Some(id), copy_of: Some(original.number), ..new })))
+    Ok(Some(FleetChange::StartRollout(NewRollout {
+        id: Some(id),
+        copy_of: Some(original.number),
+        renamed_from: original.renamed_from.clone(),
+        ..new
+    })))
 }

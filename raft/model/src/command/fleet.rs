@@ -56,7 +56,12 @@ impl FleetChange {
     pub(crate) fn needs_wanted_version(&self) -> bool {
         match self {
             Self::Observe { .. } => true,
-            Self::StartRollout(new) => new.id.is_some() || new.follow.is_some() || new.copy_of.is_some(),
+            Self::StartRollout(new) => {
+                new.id.is_some()
+                    || new.follow.is_some()
+                    || new.copy_of.is_some()
+                    || new.renamed_from.is_some()
+            }
             Self::Rollout { change, .. } => {
                 matches!(
                     change,
@@ -81,11 +86,13 @@ pub struct NewRollout {
     pub follow: Option<Follow>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub copy_of: Option<u32>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub renamed_from: Option<String>,
 }
 
 impl NewRollout {
     pub fn new(site: String, order: Secret, waves: Vec<Vec<ClusterId>>, soak_ms: u64) -> Self {
-        Self { site, order, waves, soak_ms, id: None, follow: None, copy_of: None }
+        Self { site, order, waves, soak_ms, id: None, follow: None, copy_of: None, renamed_from: None }
     }
 }
 

@@ -51,6 +51,9 @@ pub struct Rollout {
     /// The rollout whose file this one gives to a cell that follows it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub copy_of: Option<u32>,
+    /// The earlier name of the file.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub renamed_from: Option<String>,
     /// Whether the last wave has passed. Resuming for a late cell does not check that wave again.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_passed: bool,
@@ -177,6 +180,14 @@ impl Target {
 }
 
 impl Rollout {
+    /// Whether this rollout gives the file of the `earlier` one a new name.
+    pub fn renames(&self, earlier: &Self) -> bool {
+        self.number > earlier.number
+            && !self.is_undo
+            && self.project == earlier.project
+            && self.renamed_from.as_ref() == Some(&earlier.site)
+    }
+
     pub fn file(&self) -> FileName<'_> {
         (&self.project, &self.site)
     }

@@ -79,6 +79,7 @@ pub fn assignment<'a>(state: &'a State, cell: ClusterId, file: FileName<'_>) -> 
 }
 
 /// The rollouts that the top must ask the cell about, one per file. An undo that the cell has missed precedes later rollouts.
+/// A renamed file waits for the rollout of its earlier name.
 pub fn due(state: &State, cell: ClusterId) -> Vec<Part<'_>> {
     let mut parts = Vec::new();
     for file in files(state, cell) {
@@ -88,6 +89,9 @@ pub fn due(state: &State, cell: ClusterId) -> Vec<Part<'_>> {
             undo.filter(|_| state.version() >= WANTED_VERSION).or_else(|| assignment(state, cell, file));
         parts.extend(next.filter(|(it, target)| is_watched(it, target)));
     }
+    let working =
+        Vec::from_iter(parts.iter().filter(|(it, target)| target.is_open() && !it.is_held()).map(|it| it.0));
+    parts.retain(|(it, _)| !working.iter().any(|earlier| it.renames(earlier)));
     parts.sort_by_key(|(it, _)| it.number);
     parts
 }

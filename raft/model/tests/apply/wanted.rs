@@ -190,6 +190,25 @@ fn relabelled_cell_follows_the_file_of_its_region_once() {
     }
 }
 
+#[test]
+fn renamed_file_waits_for_its_earlier_name_and_ends_its_following() {
+    let mut state = top();
+    set_link(&mut state, 2, false);
+    let follow = Some(Follow { selector: Vec::new(), excluded: [].into() });
+    let first = NewRollout { follow, ..request(&state, &[&[1, 2]]) };
+    change(&mut state, FleetChange::StartRollout(first)).unwrap();
+    succeed(&mut state, 1);
+    assert_eq!(wanted::to_follow(&state, cell(3)).len(), 1);
+
+    let (site, renamed_from) = ("store".to_owned(), Some("shop".to_owned()));
+    let second = NewRollout { site, renamed_from, ..request(&state, &[&[1, 2]]) };
+    change(&mut state, FleetChange::StartRollout(second)).unwrap();
+    assert!(wanted::to_follow(&state, cell(3)).is_empty());
+    assert_eq!(due(&state, 2), [1]);
+    end(&mut state, 1, 2, Stage::Succeeded);
+    assert_eq!(due(&state, 2), [2]);
+}
+
 fn restore(state: &mut State, at: u64) {
     begin_generation(state, Timestamp(at), &"a backup".into(), false, &Default::default());
 }

@@ -29,6 +29,11 @@ fn start(copy_of: Option<u32>) -> FleetChange {
     })
 }
 
+fn rename() -> FleetChange {
+    let new = NewRollout::new("store".into(), Secret::new(b"order".to_vec()), vec![vec![CELL]], 5);
+    FleetChange::StartRollout(NewRollout { renamed_from: Some("shop".into()), ..new })
+}
+
 fn observe() -> FleetChange {
     let files = vec![PresentFile {
         project: "default".into(),
@@ -59,7 +64,7 @@ fn every_change_needs_version_8_and_is_written_unchanged() {
         .map(|proof| RolloutChange::Prove { cell: CELL, soak_since: Timestamp(5), proof })
         .chain([RolloutChange::Undo { is_urgent: true, accepts_data_loss: true }])
         .map(|change| FleetChange::Rollout { number: 1, change })
-        .chain([start(Some(1)), observe()]);
+        .chain([start(Some(1)), observe(), rename()]);
     for (number, command) in changes.map(command).enumerate() {
         assert_eq!(command.needs_version(), 8);
         let (name, entry) = (format!("entry-ChangeFleet-wanted-{number}.mp"), entry(command));
@@ -79,4 +84,11 @@ fn snapshot_with_the_state_of_a_cell_is_read_and_written_unchanged() {
     let target = rollout.targets.get_mut(&CELL).unwrap();
     (target.proof, target.lost, target.is_partial) = (Some(Proof::Given), Some(3), true);
     check("snapshot-wanted.mp", &state);
+}
+
+#[test]
+fn snapshot_with_a_renamed_file_is_read_and_written_unchanged() {
+    let mut history = Vec::from_iter(super::samples().into_iter().take(1));
+    history.extend([cells::token(), cells::commands().remove(0), command(rename())]);
+    check("snapshot-renamed-file.mp", &state_under(9, history));
 }

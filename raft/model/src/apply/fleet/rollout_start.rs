@@ -17,6 +17,7 @@ const RETIRED_MAX: usize = 10_000;
 impl Cx<'_> {
     pub(super) fn start_rollout(&mut self, new: &NewRollout) -> Result<Outcome, Reason> {
         limits::name("name", &new.site)?;
+        new.renamed_from.iter().try_for_each(|name| limits::name("renamed_from", name))?;
         check_order(&new.order)?;
         let project = self.project_of_rollout(new)?;
         self.check_project(&project)?;
@@ -47,6 +48,7 @@ impl Cx<'_> {
             identity: new.id.map(|id| Identity { id, began: self.as_of_now() }),
             follow: new.follow.clone(),
             copy_of: new.copy_of,
+            renamed_from: new.renamed_from.clone(),
             has_passed: false,
             accepts_data_loss: false,
         };

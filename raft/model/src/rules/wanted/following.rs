@@ -43,10 +43,11 @@ pub fn to_follow(state: &State, cell: ClusterId) -> Vec<&Rollout> {
     due
 }
 
-/// Whether it is still the latest rollout for one of its own cells.
+/// Whether it is still the latest rollout for one of its own cells, also among those that have renamed its file.
 fn is_in_use(state: &State, rollout: &Rollout) -> bool {
     let mut cells = rollout.targets.keys().filter(|cell| state.cells.cells.contains_key(*cell));
     cells.any(|cell| {
         with_variables(state, *cell, rollout.file()).is_some_and(|it| it.number == rollout.number)
+            && !state.fleet.rollouts.values().any(|it| it.renames(rollout) && it.targets.contains_key(cell))
     })
 }
