@@ -24,6 +24,27 @@ fn printed(site: &Cluster, line: &str) -> String {
 }
 
 #[test]
+fn export_names_everything_that_it_leaves_out() {
+    let Some(site) = Cluster::up(1) else { return };
+    site.put("site.yaml", super::SHOP.replace("    disk: 1G\n", "    disk: 1G\n    node: n1\n"));
+    site.good("apply -f @/site.yaml");
+    site.good("snapshot create db");
+    site.good("quota set MEMORY_MB=1024");
+    site.good("project create other");
+    let export = printed(&site, "export");
+    for omission in [
+        "the sources of these images are left out: v1, v2",
+        "the user data of these VMs is left out, because it can contain secrets: db",
+        "readiness checks of these site files are left out: shop",
+        "the MAC and private addresses of these VMs are left out: db",
+        "these VMs need a node with the same name in another cluster: db",
+        "the data on disks, snapshots, quotas, other projects",
+    ] {
+        assert!(export.contains(omission), "{omission}: {export}");
+    }
+}
+
+#[test]
 fn settings_are_applied_exported_and_pruned_without_showing_secrets() {
     let Some(site) = Cluster::up(1) else { return };
     site.put("site.yaml", format!("{HEAD}{SETTINGS}"));
