@@ -131,7 +131,11 @@ pub async fn change(app: &App, intent: &Intent, name: &str, change: RolloutChang
     intent.require(AccessRole::Administrator)?;
     intent.refuse_if_match()?;
     perform(&app.raft, intent, Basis::Fresh, |state| {
-        Ok(command(FleetChange::Rollout { number: find(state, name)?.number, change: change.clone() }))
+        let rollout = find(state, name)?;
+        if matches!(change, RolloutChange::Resume { .. }) {
+            approvals::require_current(state, rollout)?;
+        }
+        Ok(command(FleetChange::Rollout { number: rollout.number, change: change.clone() }))
     })
     .await
 }

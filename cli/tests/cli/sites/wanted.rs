@@ -83,6 +83,24 @@ fn restored_top_leaves_a_cell_that_is_ahead_and_undoes_only_its_own_rollout() {
 }
 
 #[test]
+fn restored_top_does_not_resume_a_rebuild_whose_undo_it_has_lost() {
+    let Some(top) = Cluster::up(1) else { return };
+    let [_north, south] = ["north", "south"].map(|name| join(&top, name, None));
+    top.put("site.yaml", TILL);
+    roll_out(&top, "--waves 100%");
+    stop(&south);
+    until_link(&top, "south", false);
+    roll_out(&top, "--waves 100% --set image=v2 --allow-rebuild");
+    back_up(&top);
+    top.good("rollout undo");
+    top.good("rollout wait");
+
+    restore(&top);
+    until_state(&top, "north", "ahead");
+    top.bad("rollout resume", &["may have been undone", "cell north", "start a new rollout"]);
+}
+
+#[test]
 fn restored_cell_does_not_repeat_a_rebuild_of_an_unknown_disk() {
     let Some(top) = Cluster::up(1) else { return };
     let cell = join(&top, "north", None);

@@ -3,6 +3,7 @@
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 
+use holm_api::Code;
 use holm_model::rollout::{FileName, Rollout};
 use holm_model::site::Stage;
 use holm_model::{ClusterId, State, wanted};
@@ -10,8 +11,8 @@ use holm_site_file::{Approval, approvals, still_wanted, with_same_disks};
 
 use super::orders::{Orders, Stored};
 use crate::cells::exchange::SiteOrder;
-use crate::ops::Result;
 use crate::ops::sites::order::unpack;
+use crate::ops::{Failure, Result};
 
 /// Unpacks each rollout once for all cells.
 #[derive(Default)]
@@ -69,4 +70,20 @@ pub(super) fn of_missed_rollout(
     let (earlier, _) = Orders::new(&unpack(&missed.order)?)?.read(cell, &target.name)?;
     let (later, _) = Orders::new(stored)?.read(cell, &target.name)?;
     Ok(with_same_disks(&earlier, &later))
+}
+
+/// Refuses to continue a rollout that can destroy disks, if a cell shows that the restored top has lost a later order. That order can be
+/// its undo, of which a cell that was away has no record.
+pub(super) fn require_current(state: &State, rollout: &Rollout) -> Result<()> {
+    let ahead = rollout.targets.iter().find(|(cell, _)| wanted::is_ahead_of(state, **cell, rollout));
+    let Some((_, target)) = ahead.filter(|_| !rollout.is_undo) else { return Ok(()) };
+    let options = unpack::<Stored>(&rollout.order)?.options;
+    if !(options.prune || options.allow_rebuild || options.allow_replace) {
+        return Ok(());
+    }
+    let detail = format!(
+        "rollout {} can destroy disks, and may have been undone or replaced: cell {} has had a later order, which the top has lost",
+        rollout.number, target.name
+    );
+    Err(Failure::new(Code::WrongState, detail).hint("start a new rollout with your latest site file"))
 }
