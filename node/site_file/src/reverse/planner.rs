@@ -123,6 +123,16 @@ impl Planner<'_> {
         for name in differences(&before, &after).intersection(&differences(&before, &target)) {
             self.warn(key, &format!("keeps its local edit of `{name}`"));
         }
+        if let Some(FormerDisk::Trashed(Trashed { item, .. })) = present.disks.get(key)
+            && differences(&before, &after).contains("image")
+            && !differences(&target, &live.record).contains("image")
+        {
+            let text = format!(
+                "keeps its present root disk. The disk from before the rollout expires in the trash, unless you run \
+                 `holm trash restore {item} --replace-disk`"
+            );
+            self.warn(key, &text);
+        }
         if earlier.was_on && (is_marked || present.halted.iter().any(|it| it == key)) {
             self.reversal.starts.push(live.record.name().to_owned());
         } else if earlier.was_on && !live.is_on {

@@ -77,6 +77,20 @@ fn pruned_or_rebuilt_vm_needs_its_own_disk() {
 }
 
 #[test]
+fn earlier_disk_of_a_locally_rebuilt_vm_is_named() {
+    let (journal, mut now) =
+        (journal("image: a", "image: b", "image: b", StepResult::Made), present("image: a"));
+    assert!(reverse(&journal, &now).warnings.is_empty());
+    now.disks
+        .insert(KEY.to_owned(), FormerDisk::Trashed(Trashed { item: TrashId::default(), node: NodeId(1) }));
+    let reversal = reverse(&journal, &now);
+    assert!(
+        reversal.steps.is_empty() && reversal.warnings[0].contains("expires in the trash"),
+        "{reversal:?}"
+    );
+}
+
+#[test]
 fn step_is_not_permitted_after_the_trash_has_changed() {
     let (journal, mut now) =
         (journal("image: a", "image: b", "image: b", StepResult::Made), present("image: b"));
