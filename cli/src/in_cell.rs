@@ -116,6 +116,11 @@ pub fn advice(text: &str) -> String {
         .map_or_else(|| text.to_owned(), |(cell, _)| with_option(text, cell).replace(MASKED, "holm "))
 }
 
+/// A cell's own message, for a user of its top.
+pub fn from_cell(text: &str, cell: &str) -> String {
+    with_option(&text.replace("holm --in-cell CELL ", "holm "), cell)
+}
+
 /// As [`advice`], for stdout. The formats for programs print records unchanged.
 pub fn output(text: &str) -> Option<String> {
     cell_of_tables().map(|_| advice(text))
@@ -163,6 +168,7 @@ mod tests {
         let text = "run `holm check` or\n  holm vm ssh a -- ls";
         let expected = "run `holm --in-cell b check` or\n  holm --in-cell b vm ssh a -- ls";
         assert_eq!(with_option(text, "b"), expected);
+        assert_eq!(from_cell("`holm --in-cell CELL trash list`", "b"), "`holm --in-cell b trash list`");
         for kept in [
             expected,
             "`holm quota lend b VMS=1`",

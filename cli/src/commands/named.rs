@@ -22,6 +22,9 @@ pub struct ResolvedName {
     /// The snapshots of a VM, which end with it.
     #[serde(default)]
     pub snapshots: Vec<String>,
+    /// The cell in which a VM of a top runs.
+    #[serde(default)]
+    pub cell: Option<String>,
     /// The collection that has the record, if it is an image without a file or a network without a subnet.
     #[serde(skip)]
     pub incomplete_in: Option<&'static str>,

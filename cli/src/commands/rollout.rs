@@ -89,8 +89,9 @@ async fn start(cx: &Context, typed: &Start) -> Result<(), Error> {
     if let Some((cell, obstacle)) = blocked.first().filter(|_| !typed.ignore_plan) {
         return Err(Error::Failed {
             detail: format!(
-                "the rollout was not started, because {} would fail. In cell {cell}, {obstacle}",
-                text::count(blocked.len(), "cell")
+                "the rollout was not started, because {} would fail. In cell {cell}, {}",
+                text::count(blocked.len(), "cell"),
+                crate::in_cell::from_cell(obstacle, cell)
             ),
             hint: Some("remove the obstacles, leave these cells out, or add --ignore-plan".to_owned()),
         });

@@ -26,14 +26,14 @@ pub async fn run(cx: &Context, typed: &Delete) -> Result<(), Error> {
             Error::print(&earlier, cx.output.format);
         }
     };
-    for ResolvedName { id, name, snapshots, .. } in &vms {
+    for ResolvedName { id, name, snapshots, cell, .. } in &vms {
         let sent = send(cx, id, name, typed).await;
         if sent.is_ok() && !snapshots.is_empty() {
             warn(&[format!("the snapshots of VM {name} are deleted with it: {}", snapshots.join(", "))]);
         }
         if let Ok(deleted) = &sent {
             warn(&deleted.warnings);
-            note_trash(deleted, name, cx.is_project_chosen.then_some(&cx.project));
+            note_trash(deleted, name, cx.is_project_chosen.then_some(&cx.project), cell.as_deref());
         }
         match sent {
             Ok(deleted) if limit.is_none() => {

@@ -42,7 +42,7 @@ async fn delete_with_data(
     let target = path::with_query(&record, &DeleteVolumeQuery { delete_data: true, purge }, &[]);
     let deleted: Deleted =
         cx.client.write(Method::DELETE, &target, &(), &format!("holm volume show {name}")).await?;
-    note_trash(&deleted, name, cx.is_project_chosen.then_some(&cx.project));
+    note_trash(&deleted, name, cx.is_project_chosen.then_some(&cx.project), None);
     let Some(limit) = limit else {
         return cx.output.done(&deleted, &format!("volume {name}: delete accepted"));
     };

@@ -7,6 +7,7 @@ use holm_api::site::{Action, Effect, SitePlan, Stage};
 
 use super::site::line;
 use super::{Record, field, optional, project};
+use crate::in_cell::from_cell;
 use crate::output::table::{self, Table};
 use crate::output::text::{self, Now};
 
@@ -71,7 +72,7 @@ impl Record for RolloutPlan {
                     .into_iter()
                     .chain(losses)
                     .chain(warnings)
-                    .map(|note| format!("{}: {note}\n", cell.cell)),
+                    .map(|note| format!("{}: {}\n", cell.cell, from_cell(&note, &cell.cell))),
             );
         }
         let groups: String = self.groups.iter().map(group).collect();
@@ -208,9 +209,15 @@ impl Record for Rollout {
                 if cell.is_released || cell.stage.has_ended() { cell.stage.as_str() } else { "not released" };
             let status =
                 if cell.up || cell.stage.has_ended() { stage.to_owned() } else { format!("{stage}, away") };
-            cells.row(vec![cell.cell.clone(), cell.wave.to_string(), status, cell.message.clone()]);
-            notes.extend(cell.unproven.iter().map(|why| format!("{} proved nothing: {why}\n", cell.cell)));
-            notes.extend(cell.warnings.iter().map(|warning| format!("{}: {warning}\n", cell.cell)));
+            cells.row(vec![
+                cell.cell.clone(),
+                cell.wave.to_string(),
+                status,
+                from_cell(&cell.message, &cell.cell),
+            ]);
+            let (name, shown) = (&cell.cell, |text: &String| from_cell(text, &cell.cell));
+            notes.extend(cell.unproven.iter().map(|why| format!("{name} proved nothing: {}\n", shown(why))));
+            notes.extend(cell.warnings.iter().map(|warning| format!("{name}: {}\n", shown(warning))));
         }
         if self.state == RolloutState::Failed {
             let undo = if self.is_undo {
@@ -218,8 +225,10 @@ impl Record for Rollout {
             } else {
                 format!(" To go back, run `holm rollout undo {}`.", self.id)
             };
-            notes +=
-                &format!("To try the failed cells again, run `holm rollout resume {}`.{undo}\n", self.id);
+            notes += &format!(
+                "Unless a message above names another step, remove the cause and run `holm rollout resume {}`.{undo}\n",
+                self.id
+            );
         }
         format!("{fields}\n{}{notes}", cells.render())
     }

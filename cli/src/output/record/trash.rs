@@ -10,12 +10,13 @@ use crate::output::note;
 use crate::output::table;
 
 /// Tells the user how to undo the deletion of `name`, if the trash keeps its disks.
-pub fn note_trash(deleted: &Deleted, name: &str, chosen_project: Option<&str>) {
+pub fn note_trash(deleted: &Deleted, name: &str, chosen_project: Option<&str>, cell: Option<&str>) {
     if let Some(ms) = deleted.trash_ms {
         let time = text::span(Duration::from_millis(ms));
         let project = chosen_project.map(|project| format!(" --project {project}")).unwrap_or_default();
+        let cell = cell.map(|cell| format!(" --in-cell {cell}")).unwrap_or_default();
         note(&format!(
-            "`holm trash restore {name}{project}` undoes this for up to {time}, unless the node needs the space"
+            "`holm{cell} trash restore {name}{project}` undoes this for up to {time}, unless the node needs the space"
         ));
     }
 }

@@ -66,6 +66,9 @@ fn commands_act_on_the_cell_and_keep_the_quotas() {
     audit_record(&top, "POST /v1/cells/berlin/api/v1/vms/", "/backup/stored");
     assert!(!top.good("access audit").contains("PUT /v1/cells/berlin/api/v1/uploads"));
 
+    let deleted = String::from_utf8(top.run("vm delete till").stderr).unwrap();
+    assert!(deleted.contains("`holm --in-cell berlin trash restore till`"), "{deleted}");
+
     top.variables.push(("HOLM_IN_CELL", "berlin".to_owned()));
     assert_eq!(top.json("cluster status")["id"], cell.json("cluster status")["id"]);
     top.bad("rollout list", &["unset HOLM_IN_CELL"]);
