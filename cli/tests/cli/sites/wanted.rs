@@ -73,6 +73,12 @@ fn restored_top_leaves_a_cell_that_is_ahead_and_undoes_only_its_own_rollout() {
     assert!(top.json("rollout status").to_string().contains("which the top has lost"));
     top.bad("rollout undo", &["which the top has lost"]);
     assert_eq!(events(&cell, "requested"), 2);
+    until_some("the plan warns of the lost image file", || {
+        top.json("rollout plan -f @/site.yaml")["warnings"]
+            .to_string()
+            .contains("has the file of image v1")
+            .then_some(())
+    });
     roll_out(&top, "--set store=Harbour");
     until_state(&top, "north", "current");
     top.good("rollout undo 2");

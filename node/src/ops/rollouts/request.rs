@@ -64,6 +64,7 @@ pub fn check(state: &State, project: &Project, body: &StartRollout, keeps_orders
         .flat_map(|(.., order)| &order.images)
         .map(|it| (it.name.clone(), it.sha256.clone()))
         .collect();
+    warnings.extend(stored.images.keys().filter_map(|name| unheld_image(state, project, name)));
     let (file, mut approvals, mut ahead) =
         ((project.name(), site.as_str()), Approvals::default(), Vec::new());
     for (cell, _, order) in all.iter_mut().filter(|_| keeps_orders) {
@@ -86,6 +87,17 @@ pub fn check(state: &State, project: &Project, body: &StartRollout, keeps_orders
         );
     }
     Ok(Checked { site, renamed_from, stored, cells: all, warnings })
+}
+
+/// A restored top has the records of its images, but not their files. Cells that already have the image do not need them.
+fn unheld_image(state: &State, project: &Project, name: &str) -> Option<String> {
+    let holders = &state.find_usable_image(project.name(), name)?.holders;
+    (!holders.iter().any(|node| state.nodes.get(node).is_some_and(|it| it.up))).then(|| {
+        format!(
+            "no running node of the top has the file of image {name}, so cells that lack it will fail. Import the same file again \
+             with `holm image import FILE --name {name}`"
+        )
+    })
 }
 
 impl Checked {
