@@ -41,7 +41,10 @@ fn refusals_precede_all_changes_and_prune_follows_restores_and_renames() {
     let vms = [b, "name: c, image: v1, publish: ['8080:80']"];
     site.put("site.yaml", file("name: store", &[b]));
     let warnings = site.json("diff -f @/site.yaml")["warnings"].to_string();
-    assert!(warnings.contains("renamed_from: shop"), "{warnings}");
+    assert!(
+        warnings.contains("renamed_from: shop") && warnings.contains("holm site forget shop"),
+        "{warnings}"
+    );
     site.put("site.yaml", file("name: store\nrenamed_from: shop", &vms));
     site.bad("apply -f @/site.yaml", &["VM a is no longer in the file"]);
     site.good("apply -f @/site.yaml --prune");

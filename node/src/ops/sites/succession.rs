@@ -56,20 +56,31 @@ pub fn warnings(state: &State, project: &str, file: &Site, prunes: bool) -> Vec<
             "`renamed_from` takes over no records, because the project has no site file {name}"
         ));
     }
+    let mut unrelated = Vec::new();
     for other in state.fleet.sites.values().filter(|it| it.project == project && it.name != file.name) {
         // Separate files often share images and networks.
         let is_alike =
             other.owned.keys().any(|key| declared.contains(key) && (is_new || key.starts_with("vms/")));
-        if is_alike || is_new && prunes && earlier.is_none() && !other.owned.is_empty() {
+        if is_alike {
             let mut keys: Vec<String> = other.owned.keys().cloned().collect();
             keys.sort_by_key(|key| declared.contains(key));
             warnings.push(format!(
                 "this file cannot change or prune the records of site file {0}: {1}. If you have renamed that file, add \
-                 `renamed_from: {0}` to this one",
+                 `renamed_from: {0}` to this one. Otherwise a --prune of {0} can still delete them. To move a record to this \
+                 file, remove it from {0}, run `holm site forget {0}`, and apply both files again",
                 other.name,
                 listed(&keys)
             ));
+        } else if is_new && prunes && earlier.is_none() && !other.owned.is_empty() {
+            unrelated.push(other.name.clone());
         }
+    }
+    if !unrelated.is_empty() {
+        warnings.push(format!(
+            "--prune deletes no records of these other site files: {}. Only if this file replaces one of them, name it with \
+             `renamed_from`",
+            listed(&unrelated)
+        ));
     }
     warnings
 }
