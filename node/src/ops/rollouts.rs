@@ -155,6 +155,12 @@ fn lost_order(state: &State, cell: ClusterId, rollout: &Rollout) -> Option<Strin
     (has_succeeded && wanted::is_ahead_of(state, cell, rollout)).then(|| wording::AHEAD.to_owned())
 }
 
+/// Another cell may have the name by now.
+fn removal(state: &State, cell: ClusterId) -> Option<String> {
+    let text = "this cell was removed from the top. A cell that has joined under its name is not part of this rollout";
+    (!state.cells.cells.contains_key(&cell)).then(|| text.to_owned())
+}
+
 pub fn shown(state: &State, rollout: &Rollout) -> api::Rollout {
     let cell = |(id, target): (&ClusterId, &holm_model::rollout::Target)| api::RolloutCell {
         cell: target.name.clone(),
@@ -163,7 +169,14 @@ pub fn shown(state: &State, rollout: &Rollout) -> api::Rollout {
         up: state.cells.cells.get(id).is_some_and(|cell| cell.up),
         stage: target.progress.stage,
         message: target.progress.message.clone(),
-        warnings: target.progress.notes.iter().cloned().chain(lost_order(state, *id, rollout)).collect(),
+        warnings: target
+            .progress
+            .notes
+            .iter()
+            .cloned()
+            .chain(lost_order(state, *id, rollout))
+            .chain(removal(state, *id))
+            .collect(),
         unproven: match target.proof.as_ref().filter(|_| target.progress.stage == Stage::Succeeded) {
             None | Some(Proof::Given) => None,
             Some(Proof::Missing(why) | Proof::Pending(why)) => Some(why.clone()),
