@@ -34,6 +34,20 @@ pub enum ApprovalKind {
     Replace,
 }
 
+impl Approval {
+    pub fn can_destroy_disks(&self) -> bool {
+        match self {
+            Self::Change { kind, .. } => *kind != ApprovalKind::Restart,
+            Self::Prune { .. } => true,
+            Self::Unprotect(_) => false,
+        }
+    }
+}
+
+pub fn can_destroy_disks(options: ApplyOptions) -> bool {
+    options.prune || options.allow_rebuild || options.allow_replace
+}
+
 /// The approvals that `options` give to `file`. The removal of a protection needs no option.
 pub fn approvals(file: &Site, options: ApplyOptions) -> Vec<Approval> {
     let kinds = [

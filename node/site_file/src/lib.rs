@@ -27,7 +27,7 @@ mod write;
 mod yaml;
 
 pub use self::approvals::{
-    Approval, ApprovalKind, approvals, approves_restart, still_wanted, with_same_disks,
+    Approval, ApprovalKind, approvals, approves_restart, can_destroy_disks, still_wanted, with_same_disks,
 };
 pub use self::config::{Config, ConfigKind, ConfigStep, Removal};
 pub use self::ownership::{claim_unrecorded, just_created, local_edits};

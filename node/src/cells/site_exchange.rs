@@ -32,6 +32,9 @@ pub struct SiteOrder {
     /// None if the top ran 0.4.0 when the rollout began.
     #[serde(default)]
     pub approved_at: Option<ApprovedAt>,
+    /// The time since the rollout started. The clocks of the two clusters can differ.
+    #[serde(default)]
+    pub age_ms: Option<u64>,
     /// For an undo, as [`UndoQuery::of_missed_rollout`].
     #[serde(default)]
     pub of_missed_rollout: BTreeSet<String>,

@@ -207,6 +207,34 @@ fn restored_cell_warns_of_the_blank_disk_of_a_vm_that_it_has_forgotten() {
 }
 
 #[test]
+fn approval_does_not_cover_the_vms_of_a_later_local_application() {
+    let Some(top) = Cluster::up(1) else { return };
+    let cell = join(&top, "north", None);
+    top.put("site.yaml", TILL);
+    roll_out(&top, "");
+    top.good("rollout start -f @/site.yaml --set image=v2 --prune --ignore-plan");
+    until_stage(&top, "north", "failed");
+    let local = "  - {name: local, image: v2, memory: 64M, disk: 1G}\n";
+    let file = TILL.replace("${cell}", "north").replace(", source: '${image}.raw'", "") + local;
+    cell.put("site.yaml", file.replace("image: v1, memory: 64M, store", "image: v2, memory: 64M, store"));
+    cell.good("apply -f @/site.yaml --allow-rebuild --prune");
+
+    for _ in 0..2 {
+        top.good("rollout resume");
+        top.bad("rollout wait", &["is failed"]);
+        assert!(
+            until_stage(&top, "north", "failed")["message"]
+                .as_str()
+                .unwrap()
+                .contains("its plan has not shown")
+        );
+    }
+    assert_eq!(cell.list("vm list").len(), 2);
+    roll_out(&top, "--set image=v2 --prune");
+    until_some("the new rollout prunes the VM", || (cell.list("vm list").len() == 1).then_some(()));
+}
+
+#[test]
 fn labelled_cell_follows_its_file_and_gets_it_again_after_a_restore() {
     let Some(top) = Cluster::up(1) else { return };
     let [_first, second] = ["first", "second"].map(|name| join(&top, name, None));

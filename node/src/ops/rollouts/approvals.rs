@@ -7,7 +7,7 @@ use holm_api::Code;
 use holm_model::rollout::{FileName, Rollout};
 use holm_model::site::Stage;
 use holm_model::{ClusterId, State, wanted};
-use holm_site_file::{Approval, approvals, still_wanted, with_same_disks};
+use holm_site_file::{Approval, approvals, can_destroy_disks, still_wanted, with_same_disks};
 
 use super::orders::{Orders, Stored};
 use crate::cells::exchange::SiteOrder;
@@ -77,8 +77,7 @@ pub(super) fn of_missed_rollout(
 pub(super) fn require_current(state: &State, rollout: &Rollout) -> Result<()> {
     let ahead = rollout.targets.iter().find(|(cell, _)| wanted::is_ahead_of(state, **cell, rollout));
     let Some((_, target)) = ahead.filter(|_| !rollout.is_undo) else { return Ok(()) };
-    let options = unpack::<Stored>(&rollout.order)?.options;
-    if !(options.prune || options.allow_rebuild || options.allow_replace) {
+    if !can_destroy_disks(unpack::<Stored>(&rollout.order)?.options) {
         return Ok(());
     }
     let detail = format!(

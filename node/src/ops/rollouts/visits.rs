@@ -137,7 +137,7 @@ pub fn order(state: &State, cell: ClusterId, rollout: &Rollout, is_old_cell: boo
 
 /// A cell of 0.4.0 takes no disks from the trash, and recognizes a rollout only by its number.
 pub(super) fn risk_in_old_cell(state: &State, rollout: &Rollout, options: ApplyOptions) -> Option<String> {
-    let risk = if options.prune || options.allow_replace || options.allow_rebuild {
+    let risk = if holm_site_file::can_destroy_disks(options) {
         "would give deleted and rebuilt VMs blank disks"
     } else if rollout.identity.map_or(state.generation(), |it| it.began.generation) > 1 {
         "could also undo a rollout that the restored top has lost"

@@ -10,7 +10,8 @@ use holm_api::Code;
 use holm_model::command::SiteChange;
 use holm_model::secret::Secret;
 use holm_model::site::{Assignment, IDS_VERSION, Progress, Site, Stage, Ticket, Undo};
-use holm_model::{ClusterId, State};
+use holm_model::{ClusterId, State, Timestamp};
+use holm_site_file::{Approval, can_destroy_disks};
 
 use super::order::{Order, pack};
 use super::{evidence, undo};
@@ -21,6 +22,8 @@ use crate::ops::{Failure, Intent, Result};
 const RESTORE_GAP: u64 = 1_000_000;
 
 pub const NOT_REACHED: &str = "the rollout had not reached the cell";
+const APPLIED_SINCE: &str = "the file was applied in the cell itself after the rollout started, so the rollout could rebuild or \
+    delete VMs that its plan has not shown. Start a new rollout, and check its plan";
 const REPLACED: &str = "a later rollout has replaced this one";
 const LOST_ORDER: &str = "the cell has had a later order, which the top has lost. Start a new rollout";
 const LATER_ROLLOUT: &str = "the cell has taken a later rollout. A rollout of the earlier file gives blank disks to the VMs that it creates or \
@@ -101,6 +104,17 @@ pub fn decide(state: &State, intent: &Intent, call: &SiteCall) -> Result<Decisio
         Some(order) => Order::of_top(intent, order),
     };
     Ok(take(state, site, call.ticket, Some(pack(&order)?)))
+}
+
+/// Refuses an order that can destroy disks, if the file was applied in the cell after the rollout started. No plan has shown those VMs.
+/// The cell takes no ticket, so that a resume is refused too.
+pub fn outdated_approval(state: &State, project: &str, call: &SiteCall, now: Timestamp) -> Option<SiteReply> {
+    let order = call.order.as_ref().filter(|_| !call.is_undo)?;
+    let local = Some(&state.fleet.site(project, &call.site)?.application).filter(|it| !it.is_from_top)?;
+    let is_later = now.since_ms(local.requested_at) < order.age_ms?;
+    let can_destroy =
+        can_destroy_disks(order.request.options) || order.approvals.iter().any(Approval::can_destroy_disks);
+    (is_later && can_destroy).then(|| Progress::new(Stage::Failed, APPLIED_SINCE).into())
 }
 
 /// The progress with the call's ticket, if the cell has it. Evidence still needs the [`evidence::probes`].
