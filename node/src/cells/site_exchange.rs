@@ -159,6 +159,9 @@ pub struct UndoQuery {
     pub accepts_data_loss: bool,
     #[serde(default)]
     pub approved_at: Option<ApprovedAt>,
+    /// Whether the top knows that the cell has applied the rollout.
+    #[serde(default)]
+    pub has_succeeded: bool,
     /// The keys of the VMs whose disks the rollout has only taken over from an earlier one, which the cell had missed.
     #[serde(default)]
     pub of_missed_rollout: BTreeSet<String>,

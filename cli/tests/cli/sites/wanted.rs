@@ -232,6 +232,9 @@ fn approval_does_not_cover_the_vms_of_a_later_local_application() {
     assert_eq!(cell.list("vm list").len(), 2);
     roll_out(&top, "--set image=v2 --prune");
     until_some("the new rollout prunes the VM", || (cell.list("vm list").len() == 1).then_some(()));
+
+    cell.good("site forget shop");
+    top.bad("rollout undo", &["has lost its journal", "`holm --in-cell north trash list`"]);
 }
 
 #[test]

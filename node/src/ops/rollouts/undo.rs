@@ -6,6 +6,7 @@ use holm_api::{Code, text};
 use holm_model::command::RolloutChange;
 use holm_model::rollout::Rollout;
 use holm_model::rollouts::overtaken_by;
+use holm_model::site::Stage;
 use holm_model::{ClusterId, State, wanted};
 use holm_wording::Worded;
 
@@ -52,6 +53,7 @@ pub fn query(state: &State, rollout: &Rollout, cell: ClusterId, body: &UndoRollo
         site: rollout.site.clone(),
         accepts_data_loss: body.accept_data_loss || rollout.accepts_data_loss,
         approved_at: None,
+        has_succeeded: !rollout.is_undo && rollout.targets.get(&cell)?.progress.stage == Stage::Succeeded,
         of_missed_rollout: Default::default(),
     })
 }
@@ -60,7 +62,10 @@ pub fn refuse_obstacles(plan: &RolloutPlan) -> Result<()> {
     let blocked: Vec<_> =
         plan.cells.iter().filter_map(|it| Some((&it.cell, it.obstacles().into_iter().next()?))).collect();
     let Some((cell, obstacle)) = blocked.first() else { return Ok(()) };
-    let count = text::count(blocked.len(), "cell");
+    let (count, obstacle) = (
+        text::count(blocked.len(), "cell"),
+        obstacle.replace("--in-cell CELL ", &format!("--in-cell {cell} ")),
+    );
     let detail = format!("the undo was not started, because {count} would fail. In cell {cell}, {obstacle}");
     Err(Failure::new(Code::WrongState, detail)
         .hint("--dry-run shows all obstacles. To undo the rollout in the other cells, add --ignore-plan"))

@@ -22,6 +22,10 @@ use crate::ops::{Failure, Intent, Result};
 const RESTORE_GAP: u64 = 1_000_000;
 
 pub const NOT_REACHED: &str = "the rollout had not reached the cell";
+const NO_RECORD: &str = "the cell has no record of a rollout of the file, so it has undone nothing. Either the rollout had not reached the cell, or \
+    `holm site forget` has removed its journal";
+pub const FORGOTTEN: &str = "the cell has applied the rollout, but has lost its journal through `holm site forget` or a restore. Look for \
+    earlier disks with `holm --in-cell CELL trash list`";
 const APPLIED_SINCE: &str = "the file was applied in the cell itself after the rollout started, so the rollout could rebuild or \
     delete VMs that its plan has not shown. Start a new rollout, and check its plan";
 const REPLACED: &str = "a later rollout has replaced this one";
@@ -71,7 +75,9 @@ pub fn decide(state: &State, intent: &Intent, call: &SiteCall) -> Result<Decisio
     if call.is_undo {
         match to_undo(held, call.ticket) {
             Err(why) => return Ok(reply(Stage::Failed, why)),
-            Ok(None) => return Ok(reply(Stage::Skipped, NOT_REACHED)),
+            Ok(None) => {
+                return Ok(reply(Stage::Skipped, if held.is_some() { NOT_REACHED } else { NO_RECORD }));
+            }
             Ok(Some(Undo::Unneeded)) => return Ok(take(state, site, call.ticket, None)),
             Ok(Some(Undo::Overtaken)) => {
                 return Ok(reply(Stage::Failed, &undo::overtaken().with_hint()));

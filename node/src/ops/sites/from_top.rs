@@ -40,6 +40,9 @@ pub async fn plan_undo(app: &Shared, intent: &Intent, query: &UndoQuery) -> Resu
     };
     match decision::to_undo(held, query.ticket) {
         Ok(Some(_)) => Box::pin(undo::plan(app, intent, query)).await,
+        Ok(None) if query.has_succeeded => {
+            Ok(SitePlan { obstacles: vec![decision::FORGOTTEN.to_owned()], ..empty })
+        }
         Ok(None) => Ok(SitePlan { warnings: vec![decision::NOT_REACHED.to_owned()], ..empty }),
         Err(why) => Ok(SitePlan { obstacles: vec![why.to_owned()], ..empty }),
     }
