@@ -174,7 +174,14 @@ fn undo_keeps_the_vm_of_a_missed_rollout_and_the_top_shows_local_edits() {
     until_state(&top, "south", "current");
     let id = south.vm("till-south")["id"].clone();
 
-    top.bad("rollout undo", &["In cell south", "an earlier rollout that the cell had missed"]);
+    top.bad(
+        "rollout undo",
+        &[
+            "rollout 1 follows the undo in cell south",
+            "In cell south",
+            "an earlier rollout that the cell had missed",
+        ],
+    );
     top.good("rollout undo --ignore-plan");
     until_stage(&top, "south", "failed");
     roll_out(&top, "--waves 100%");

@@ -1,5 +1,7 @@
 //! The top's side of an undo: it collects the plans of the cells, and begins only if they have no obstacles.
 
+use std::collections::BTreeMap;
+
 use futures::StreamExt;
 use holm_api::rollout::{CellPlan, RolloutPlan, UndoRollout};
 use holm_api::{Code, text};
@@ -110,8 +112,26 @@ async fn ask_cells(app: &App, state: &State, rollout: &Rollout, body: UndoRollou
             copy.number
         )
     });
-    let warnings = warnings.chain(unplanned_warning(&cells)).collect();
+    let warnings = warnings.chain(unplanned_warning(&cells)).chain(missed_warnings(state, rollout)).collect();
     Ok(RolloutPlan::new(rollout.site.clone(), cells, warnings))
+}
+
+/// The plan of such a cell does not show its final state.
+fn missed_warnings(state: &State, undone: &Rollout) -> Vec<String> {
+    let mut cells: BTreeMap<u32, Vec<&str>> = BTreeMap::new();
+    for cell in undone.targets.keys() {
+        if let Some((missed, target)) = wanted::after_undo(state, *cell, undone.file(), undone.number) {
+            cells.entry(missed.number).or_default().push(&target.name);
+        }
+    }
+    let warning = |(number, names): (u32, Vec<&str>)| {
+        format!(
+            "rollout {number} follows the undo in {}, where it was missed. It can rebuild, replace or prune VMs as its options \
+             allow, and this plan does not show those changes",
+            named_cells(&names)
+        )
+    };
+    cells.into_iter().map(warning).collect()
 }
 
 /// Names the cells that will undo the rollout without a plan.
