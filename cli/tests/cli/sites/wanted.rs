@@ -218,6 +218,8 @@ fn approval_does_not_cover_the_vms_of_a_later_local_application() {
     let Some(top) = Cluster::up(1) else { return };
     let cell = join(&top, "north", None);
     top.put("site.yaml", TILL);
+    top.put("unlisted.yaml", TILL.replace("image: ${image}", "image: other"));
+    top.bad("rollout start -f @/unlisted.yaml", &["list it under `images`"]);
     roll_out(&top, "");
     top.good("rollout start -f @/site.yaml --set image=v2 --prune --ignore-plan");
     until_stage(&top, "north", "failed");

@@ -57,8 +57,10 @@ pub async fn assess(
         compare(state, order, project, site).await?;
     let (after, refusals) =
         Box::pin(rehearse(app, state, order, project, &site, &steps, expects_imports)).await?;
-    let mut problems: BTreeMap<String, (Effect, String)> =
-        refusals.into_iter().map(|(record, failure)| (record, problem(&failure))).collect();
+    let mut problems: BTreeMap<String, (Effect, String)> = refusals
+        .into_iter()
+        .map(|(record, failure)| (record, problem(&failure, order.is_from_top)))
+        .collect();
     problems.extend(unreachable_guests(&after, project.name(), &site, &changes));
     let n_plus_one = after.scheduler.n_plus_one;
     let (mut node_loss, mut survives_node_loss_now) = (Vec::new(), true);
@@ -114,10 +116,18 @@ pub fn kept_edit(change: &SiteChange) -> String {
     }
 }
 
-fn problem(failure: &Failure) -> (Effect, String) {
+fn problem(failure: &Failure, is_from_top: bool) -> (Effect, String) {
     let why = in_file_terms(failure);
     match (failure.code, &failure.hint) {
         (Code::LimitReached | Code::QuotaExceeded, _) => (Effect::DoesNotFit, why),
+        (Code::UnknownReference, _)
+            if is_from_top && matches!(failure.field.as_deref(), Some("image" | "kernel")) =>
+        {
+            (
+                Effect::Refused,
+                format!("{why}. Next step: list it under `images` in the file, so that the top sends it"),
+            )
+        }
         (_, Some(hint)) => (Effect::Refused, format!("{why}. Next step: {hint}")),
         (_, None) => (Effect::Refused, why),
     }
