@@ -22,7 +22,7 @@ use uuid::Uuid;
 
 use crate::app::Shared;
 use crate::cells::client::{CellClient, RequestError, is_final};
-use crate::cells::exchange::{SITE, SITE_STATES, SiteCall, SiteOrder, SiteReply, SiteStates, StatesQuery};
+use crate::cells::exchange::{SITE, SITE_STATES, SiteCall, SiteReply, SiteStates, StatesQuery};
 use crate::ops::rollouts::refusal;
 use crate::ops::rollouts::visits::{self, Next};
 use crate::ops::sites::command;
@@ -158,9 +158,7 @@ async fn visit(app: Shared, cell: ClusterId, is_old: Arc<AtomicBool>) {
     }
     for (rollout, _) in wanted::due(&state, cell) {
         let changes = match visits::next(&state, cell, rollout, states.as_ref(), app.raft.now()) {
-            Next::Call(call) => {
-                Box::pin(ask(&client, &state, rollout, *call, states.is_none(), app.raft.now())).await
-            }
+            Next::Call(call) => Box::pin(ask(&client, &state, rollout, *call, states.is_none())).await,
             Next::Record(change) => vec![*change],
             Next::Wait => continue,
         };
@@ -186,7 +184,6 @@ async fn ask(
     rollout: &Rollout,
     mut call: SiteCall,
     is_old: bool,
-    now: Timestamp,
 ) -> Vec<FleetChange> {
     let cell = client.cell;
     let mut reply: Result<Option<SiteReply>, RequestError> =
@@ -195,7 +192,7 @@ async fn ask(
         let (state, number) = (state.clone(), rollout.number);
         let order = run_blocking(move || visits::order(&state, cell, &state.fleet.rollouts[&number], is_old));
         call.order = match order.await.flatten() {
-            Ok(order) => Some(SiteOrder { age_ms: Some(now.since_ms(rollout.started_at)), ..order }),
+            Ok(order) => Some(order),
             Err(failure) => return vec![visits::failure(cell, call.ticket, failure.with_hint())],
         };
         reply = client.post_for(&rollout.project, SITE, &call, ORDER_TIMEOUT).await;

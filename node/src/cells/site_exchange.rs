@@ -32,9 +32,6 @@ pub struct SiteOrder {
     /// None if the top ran 0.4.0 when the rollout began.
     #[serde(default)]
     pub approved_at: Option<ApprovedAt>,
-    /// The time since the rollout started. The clocks of the two clusters can differ.
-    #[serde(default)]
-    pub age_ms: Option<u64>,
     /// For an undo, as [`UndoQuery::of_missed_rollout`].
     #[serde(default)]
     pub of_missed_rollout: BTreeSet<String>,
@@ -66,6 +63,9 @@ pub struct SiteCall {
     /// Whether the soak is over, so that the cell also repeats the readiness checks.
     #[serde(default)]
     pub wants_evidence: bool,
+    /// The time since the rollout started. The clocks of the two clusters can differ.
+    #[serde(default)]
+    pub age_ms: Option<u64>,
 }
 
 /// The ticket that the top has last seen in the cell. The cell takes a new one only in its place.

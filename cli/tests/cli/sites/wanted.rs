@@ -243,7 +243,28 @@ fn approval_does_not_cover_the_vms_of_a_later_local_application() {
     until_some("the new rollout prunes the VM", || (cell.list("vm list").len() == 1).then_some(()));
 
     cell.good("site forget shop");
-    top.bad("rollout undo", &["has lost its journal", "`holm --in-cell north trash list`"]);
+    top.bad("rollout undo", &["has lost the journal", "`holm --in-cell north trash list`"]);
+}
+
+#[test]
+fn canary_that_forgets_its_file_fails_and_gets_no_second_order() {
+    let Some(top) = Cluster::up(1) else { return };
+    let [north, _south] = ["north", "south"].map(|name| join(&top, name, None));
+    top.put("site.yaml", TILL);
+    top.good("rollout start -f @/site.yaml --allow-rebuild --soak 1h");
+    until_stage(&top, "north", "succeeded");
+    north.good("site forget shop");
+    let has_refused = |words: &str| {
+        top.bad("rollout wait", &["is failed"]);
+        let row = until_stage(&top, "north", "failed");
+        assert!(row["message"].as_str().unwrap().contains(words), "{row}");
+    };
+    has_refused("`holm site forget` was run");
+    top.good("rollout resume");
+    has_refused("`holm site forget` was run");
+    top.good("rollout undo --ignore-plan");
+    has_refused("has lost the journal");
+    assert_eq!(events(&north, "requested"), 1);
 }
 
 #[test]

@@ -108,6 +108,7 @@ pub fn next(
         expected,
         is_soaking: rollout.targets[&cell].progress.stage == Stage::Succeeded,
         wants_evidence: wants_proof(rollout, &rollout.targets[&cell], now),
+        age_ms: Some(now.since_ms(rollout.started_at)),
     }))
 }
 

@@ -8,9 +8,10 @@ mod tests;
 
 use holm_api::Code;
 use holm_model::command::SiteChange;
+use holm_model::event::Since;
 use holm_model::secret::Secret;
 use holm_model::site::{Assignment, IDS_VERSION, Progress, Site, Stage, Ticket, Undo};
-use holm_model::{ClusterId, State, Timestamp};
+use holm_model::{ClusterId, Kind, State, Timestamp};
 use holm_site_file::{Approval, can_destroy_disks};
 
 use super::order::{Order, pack};
@@ -24,8 +25,9 @@ const RESTORE_GAP: u64 = 1_000_000;
 pub const NOT_REACHED: &str = "the rollout had not reached the cell";
 const NO_RECORD: &str = "the cell has no record of a rollout of the file, so it has undone nothing. Either the rollout had not reached the cell, or \
     `holm site forget` has removed its journal";
-pub const FORGOTTEN: &str = "the cell has applied the rollout, but has lost its journal through `holm site forget` or a restore. Look for \
+pub const FORGOTTEN: &str = "the cell has lost the journal of the rollout through `holm site forget` or a restore. Look for \
     earlier disks with `holm --in-cell CELL trash list`";
+const FORGOTTEN_SINCE: &str = "`holm site forget` was run in the cell after the rollout started. Start a new rollout, and check its plan";
 const APPLIED_SINCE: &str = "the file was applied in the cell itself after the rollout started, so the rollout could rebuild or \
     delete VMs that its plan has not shown. Start a new rollout, and check its plan";
 const REPLACED: &str = "a later rollout has replaced this one";
@@ -117,10 +119,33 @@ pub fn decide(state: &State, intent: &Intent, call: &SiteCall) -> Result<Decisio
 pub fn outdated_approval(state: &State, project: &str, call: &SiteCall, now: Timestamp) -> Option<SiteReply> {
     let order = call.order.as_ref().filter(|_| !call.is_undo)?;
     let local = Some(&state.fleet.site(project, &call.site)?.application).filter(|it| !it.is_from_top)?;
-    let is_later = now.since_ms(local.requested_at) < order.age_ms?;
+    let is_later = now.since_ms(local.requested_at) < call.age_ms?;
     let can_destroy =
         can_destroy_disks(order.request.options) || order.approvals.iter().any(Approval::can_destroy_disks);
     (is_later && can_destroy).then(|| Progress::new(Stage::Failed, APPLIED_SINCE).into())
+}
+
+/// Refuses every call about a rollout that started before `holm site forget`. The cell would take its order a second time, or report
+/// that it had nothing to undo.
+pub fn forgotten_since(state: &State, project: &str, call: &SiteCall, now: Timestamp) -> Option<SiteReply> {
+    if call.is_held
+        || call.is_replaced
+        || state.fleet.site(project, &call.site).and_then(assignment).is_some()
+    {
+        return None;
+    }
+    let (age_ms, Since::Events(events)) = (call.age_ms?, state.events.since(state.events.oldest())) else {
+        return None;
+    };
+    let is_forgotten = events.iter().any(|it| {
+        it.kind == Kind::Site
+            && it.what == "forgotten"
+            && it.name == call.site
+            && it.project.as_deref().is_none_or(|own| own == project)
+            && now.since_ms(it.at) < age_ms
+    });
+    is_forgotten
+        .then(|| Progress::new(Stage::Failed, if call.is_undo { FORGOTTEN } else { FORGOTTEN_SINCE }).into())
 }
 
 /// The progress with the call's ticket, if the cell has it. Evidence still needs the [`evidence::probes`].

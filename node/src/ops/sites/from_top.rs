@@ -57,11 +57,13 @@ pub async fn states(app: &App) -> Result<SiteStates> {
 /// Returns the progress with the call's ticket, or none if the call must be repeated with its order.
 pub async fn take(app: &App, intent: &Intent, call: &SiteCall) -> Result<Option<SiteReply>> {
     let mut published = app.raft.read(READ_TIMEOUT).await?;
-    let decided =
-        match decision::outdated_approval(&published.state, intent.project.name(), call, app.raft.now()) {
-            Some(refusal) => Decision::Reply(refusal),
-            None => decision::decide(&published.state, intent, call)?,
-        };
+    let (state, project, now) = (&published.state, intent.project.name(), app.raft.now());
+    let refusal = decision::forgotten_since(state, project, call, now)
+        .or_else(|| decision::outdated_approval(state, project, call, now));
+    let decided = match refusal {
+        Some(refusal) => Decision::Reply(refusal),
+        None => decision::decide(&published.state, intent, call)?,
+    };
     if !matches!(decided, Decision::Write(_)) {
         crate::audit::notes::dry_run();
     }

@@ -82,6 +82,7 @@ fn call(id: Option<u128>, (generation, revision): (u32, u64), expected: Expected
         expected,
         is_soaking: false,
         wants_evidence: false,
+        age_ms: None,
     }
 }
 
