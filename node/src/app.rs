@@ -127,8 +127,7 @@ impl App {
         origins: OwnOrigins,
         web: Web,
     ) -> Self {
-        let drbd =
-            holm_vmm::drbd::Drbd::new(hypervisor.vm_root(), run_dir, crate::host::hypervisor::vmm_user());
+        let drbd = holm_vmm::drbd::Drbd::new(hypervisor.vm_root(), run_dir);
         Self {
             mirrors: Mirrors::new(drbd),
             raft,

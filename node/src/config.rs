@@ -172,6 +172,9 @@ impl Config {
             );
             return Err(Error::Invalid { field: "cpu.dedicated", message });
         }
+        self.hypervisor
+            .users()
+            .map_err(|message| Error::Invalid { field: "hypervisor.first_user_id", message })?;
         for pci in &self.pci {
             pci.check().map_err(|message| Error::Invalid { field: "pci", message })?;
         }

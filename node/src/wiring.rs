@@ -114,6 +114,7 @@ pub async fn serve(
     essential(&tasks, &stop, "audit log", app.audit.clone().follow(app.raft.clone(), stop.clone()));
     essential(&tasks, &stop, "event log", event_log::run(app.raft.clone(), stop.clone()));
     essential_until_done(&tasks, "removal", log_if_removed(app.clone(), data_dir.to_owned()));
+    hypervisor::close_files(app.hypervisor.as_ref(), data_dir).await;
     systemd::notify(NotifyState::Ready);
 
     let end = tokio::select! {

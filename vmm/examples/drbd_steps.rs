@@ -26,7 +26,7 @@ fn main() -> Outcome<()> {
     let [dir, slot, steps @ ..] = arguments.as_slice() else {
         return Err("usage: drbd_steps DIR VM STEP...".into());
     };
-    let drbd = Drbd::new(Path::new(dir), Path::new(RUN_DIR), None);
+    let drbd = Drbd::new(Path::new(dir), Path::new(RUN_DIR));
     steps.iter().try_for_each(|step| perform(&drbd, slot.parse()?, &step.split(' ').collect::<Vec<_>>()))
 }
 

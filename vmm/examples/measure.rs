@@ -122,7 +122,7 @@ fn driver(root: &Path) -> CloudHypervisor {
         shim: ShimCommand { exe, args: args.collect() },
         vmm_binary: None,
         firmware: None,
-        vmm_user: None,
+        vmm_users: None,
     })
     .expect("driver")
 }

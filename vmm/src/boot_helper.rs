@@ -5,7 +5,6 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use crate::host::VmmUser;
 use crate::seed::disk::write_fat;
 
 const CONFIGURATION: &str = include_str!("boot_helper.cfg");
@@ -38,7 +37,7 @@ impl Grub {
     }
 
     /// Replaces the helper disk at `path`. Blocks.
-    pub fn write_disk(&self, path: &Path, user: Option<VmmUser>) -> io::Result<()> {
+    pub fn write_disk(&self, path: &Path) -> io::Result<()> {
         let (memdisk, program) = (path.with_extension("tar"), path.with_extension("efi"));
         std::fs::write(&memdisk, memdisk_archive()?)?;
         let modules =
@@ -54,7 +53,7 @@ impl Grub {
             let reason = String::from_utf8_lossy(&output.stderr);
             return Err(io::Error::other(format!("{} failed: {}", self.program.display(), reason.trim())));
         }
-        write_fat(path, LABEL, &[("EFI/BOOT/BOOTX64.EFI", &built?)], user)
+        write_fat(path, LABEL, &[("EFI/BOOT/BOOTX64.EFI", &built?)])
     }
 }
 

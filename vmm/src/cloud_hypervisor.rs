@@ -40,10 +40,10 @@ use tokio::net::UnixStream;
 use tokio::sync::mpsc;
 
 pub use self::settings::{Settings, ShimCommand};
+use crate::confinement::{self, shared_devices, sockets};
 use crate::durable;
 use crate::guest_agent::GuestInterface;
 use crate::host;
-pub use crate::host::VmmUser;
 use crate::hypervisor::{
     Error, Hypervisor, Lease, NewRootDisk, Observation, Outgoing, Pause, Reconfigured, SendOptions,
     StartSpec, WantedHardware,
@@ -157,10 +157,14 @@ impl CloudHypervisor {
         self.run_dir(vm).join(CONSOLE_SOCKET)
     }
 
-    /// Removes what a killed shim left behind. Call it only when the shim is surely gone.
+    /// Removes the files that a killed shim has left, and frees the VM's user. Call it only when the shim is surely gone.
     fn remove_leftovers(&self, vm: VmId) {
-        let _ = std::fs::remove_dir_all(self.run_dir(vm));
-        let _ = std::fs::remove_dir_all(relay_socket::RelaySocket::dir(&self.settings.run_dir, vm));
+        // After a failure, the id stays reserved, and the node still leads to its loop device.
+        let _ = confinement::revoke(&self.dir(vm), vm);
+        if shared_devices::keep_only(&self.run_dir(vm), &[]).is_ok() {
+            let _ = std::fs::remove_dir_all(self.run_dir(vm));
+        }
+        let _ = std::fs::remove_dir_all(sockets::relay_dir(&self.run_dir(vm)));
         self.departures.forget(vm);
         cgroup::remove_of(&vm.to_string());
     }

@@ -27,7 +27,7 @@ pub use self::layout::{
 };
 pub use self::scratch::{remove_if_empty, remove_received, remove_scratch, remove_volume_link};
 pub use self::space::{give_way, offer};
-use crate::durable;
+use crate::{durable, vm_group};
 
 /// Removes the root disk and the snapshots in `home`, which is the directory of a VM or of its copy.
 pub fn dispose_of_home(root: &Path, home: &Path, vm: VmId, disposal: &Disposal) -> io::Result<()> {
@@ -76,6 +76,7 @@ pub(crate) fn replace_disk(
     trash: Option<TrashId>,
 ) -> io::Result<()> {
     if let Some(item) = trash.filter(|_| target.exists()) {
+        leave_vm(target)?;
         let kept = item_dir(root, item).join(file_name(disk));
         let link = || create_parents(&kept).and_then(|()| std::fs::hard_link(target, &kept));
         match with_space(root, link) {
@@ -157,10 +158,16 @@ fn keep_apart(root: &Path, path: &Path, snapshot: SnapshotId) -> io::Result<()> 
 /// Moves `path` to `name` in the item of `disposal`, or deletes it if there is no item or no space for one.
 fn dispose(root: &Path, path: &Path, name: &Path, disposal: &Disposal) -> io::Result<()> {
     let Some(item) = disposal.trash() else { return remove(path) };
+    leave_vm(path)?;
     match with_space(root, || move_to(path, &item_dir(root, item).join(name))) {
         Err(error) if is_full(&error) => remove(path),
         moved => moved,
     }
+}
+
+/// The id of the VM's group is reused, and must not come with a file in the trash.
+fn leave_vm(path: &Path) -> io::Result<()> {
+    path.parent().map_or(Ok(()), |home| vm_group::withdraw(path, home))
 }
 
 /// Repeats `change` while it fails for lack of space and the trash has an older item to delete.

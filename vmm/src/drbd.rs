@@ -17,7 +17,6 @@ mod hints;
 mod kernel_module;
 mod layout;
 mod listing;
-mod loop_device;
 mod metadata;
 mod nodes;
 mod notes;
@@ -50,24 +49,21 @@ pub use self::observe::{AttachedDisk, Observed};
 pub use self::resource::Resource;
 use self::session::Session;
 pub use crate::device_nodes::{device_dir, device_path};
-use crate::host::VmmUser;
 
 /// The DRBD resources of one node. Cheap to clone.
 #[derive(Clone, Debug)]
 pub struct Drbd {
     vm_root: PathBuf,
     run_dir: PathBuf,
-    vmm_user: Option<VmmUser>,
     is_file_system_checked: Arc<AtomicBool>,
 }
 
 impl Drbd {
-    /// `vm_root` contains the directories of VMs. `run_dir` should be on tmpfs. The device nodes belong to `vmm_user`.
-    pub fn new(vm_root: &Path, run_dir: &Path, vmm_user: Option<VmmUser>) -> Self {
+    /// `vm_root` contains the directories of VMs. `run_dir` should be on tmpfs.
+    pub fn new(vm_root: &Path, run_dir: &Path) -> Self {
         Self {
             vm_root: vm_root.to_owned(),
             run_dir: run_dir.to_owned(),
-            vmm_user,
             is_file_system_checked: Arc::default(),
         }
     }

@@ -143,7 +143,16 @@ pub struct ProcessId {
     pub start_ticks: u64,
 }
 
-/// A user of the host.
+pub fn kernel_release() -> String {
+    std::fs::read_to_string("/proc/sys/kernel/osrelease").unwrap_or_default().trim_end().to_owned()
+}
+
+/// The effective capabilities of this process, one per bit.
+pub fn capabilities() -> Option<u64> {
+    Some(procfs::process::Process::myself().ok()?.status().ok()?.capeff)
+}
+
+/// The user and group of a confined VMM.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct VmmUser {
     pub uid: u32,

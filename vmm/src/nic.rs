@@ -5,7 +5,7 @@ use std::net::Ipv4Addr;
 use holm_model::port::Mac;
 use serde::{Deserialize, Serialize};
 
-/// A network interface on a tap device that is up, has its MTU, and belongs to the user of the VMM.
+/// A network interface on a tap device that is up and has its MTU. The driver gives it to the user of the VMM.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Nic {
     pub tap: String,

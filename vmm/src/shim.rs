@@ -28,6 +28,7 @@ mod reset_counter;
 mod run;
 pub mod setup;
 mod step_down;
+mod surroundings;
 pub(crate) mod vmm_log;
 
 use std::ffi::OsString;
@@ -160,7 +161,7 @@ fn prepare(args: Args) -> Result<ShimResources, Refusal> {
     // The source keeps writing until the hand-over, so a receiver takes no reservation (FENCING.md, rule 21h).
     let mut volumes = spec.start.volumes.clone();
     volumes.iter_mut().for_each(|volume| volume.reserved &= spec.incoming.is_none());
-    volume::prepare(&volumes, spec.start.epoch, spec.vmm_user).map_err(|refused| {
+    volume::prepare(&volumes, spec.start.epoch).map_err(|refused| {
         if refused.passing { Refusal::NotYet(refused.why) } else { Refusal::Other(refused.why) }
     })?;
     let run_dir = args.run_dir;

@@ -35,6 +35,7 @@
 mod lock;
 
 use std::io;
+use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 
 use holm_model::vm::Hardware;
@@ -188,6 +189,12 @@ impl VmDir {
         &self.path
     }
 
+    /// Creates the directory unless it exists. The users of other VMs cannot enter it.
+    pub fn create(&self) -> io::Result<()> {
+        std::fs::create_dir_all(self.root())?;
+        std::fs::DirBuilder::new().recursive(true).mode(0o700).create(&self.path)
+    }
+
     /// Path of the file `name` in the directory.
     pub fn file(&self, name: &str) -> PathBuf {
         self.path.join(name)
@@ -303,7 +310,7 @@ impl VmDir {
 
     /// Replaces the epoch mark durably, making the directory where it is missing.
     pub fn set_mark(&self, record: &EpochRecord) -> io::Result<()> {
-        std::fs::create_dir_all(&self.path)?;
+        self.create()?;
         durable::sync_parent(&self.path)?;
         // A deletion needs the lock, and a full file system may have no inode for it.
         let _ = std::fs::OpenOptions::new().append(true).create(true).open(self.lock_file());

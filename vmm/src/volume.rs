@@ -20,7 +20,6 @@ use serde::{Deserialize, Serialize};
 
 use self::device::Device;
 pub use self::reservation::{Key, Reservation, Unit};
-use crate::host::VmmUser;
 
 /// How long the storage may take to lock the volumes of a VM. The daemon waits for a shim a little longer.
 const PATIENCE: Duration = Duration::from_secs(15);
@@ -63,17 +62,6 @@ pub enum Error {
     NoStorage { path: PathBuf },
     #[error("{} is in use on this node. It is either mounted or one path of a multipath device", path.display())]
     Busy { path: PathBuf },
-    #[error(
-        "Cloud Hypervisor runs as user {uid} on this node and cannot open {}. Give that user access to it",
-        path.display()
-    )]
-    Forbidden { path: PathBuf, uid: u32 },
-    #[error("cannot give Cloud Hypervisor's user access to {}", path.display())]
-    Give {
-        path: PathBuf,
-        #[source]
-        source: std::io::Error,
-    },
     #[error("{} is {what}, but `lock: persistent-reservation` needs a whole SCSI disk", path.display())]
     NotReservable { path: PathBuf, what: &'static str },
     #[error("cannot lock {}", path.display())]
@@ -106,35 +94,27 @@ pub struct VolumeRefusal {
     pub passing: bool,
 }
 
-/// Makes every volume ready for a VMM of `user` that runs under `epoch`. Blocks while the storage is opened, and for a
+/// Makes every volume ready for a VMM that runs under `epoch`. Blocks while the storage is opened, and for a
 /// limited time while it is locked.
 ///
 /// # Errors
 /// The first volume that cannot be used; locks that were taken on earlier volumes stay: the epoch owns them.
-pub fn prepare(volumes: &[SharedVolume], epoch: Epoch, user: Option<VmmUser>) -> Result<(), VolumeRefusal> {
+pub fn prepare(volumes: &[SharedVolume], epoch: Epoch) -> Result<(), VolumeRefusal> {
     let until = Instant::now() + PATIENCE;
     volumes.iter().try_for_each(|volume| {
-        prepare_one(volume, epoch, user, until)
+        prepare_one(volume, epoch, until)
             .map_err(|error| VolumeRefusal { why: told(&volume.name, &error), passing: error.is_passing() })
     })
 }
 
-fn prepare_one(
-    volume: &SharedVolume,
-    epoch: Epoch,
-    user: Option<VmmUser>,
-    until: Instant,
-) -> Result<(), Error> {
+fn prepare_one(volume: &SharedVolume, epoch: Epoch, until: Instant) -> Result<(), Error> {
     let device = Device::open(&volume.path, volume.read_only)?;
     if volume.reserved {
         let unit = device.reservable(until)?;
         let taken = reservation::take(&unit, Key::of(volume.id, epoch));
         taken.map_err(|source| Error::Lock { path: volume.path.clone(), source })?;
     }
-    match user {
-        Some(user) => device.give(user, volume.read_only),
-        None => Ok(()),
-    }
+    Ok(())
 }
 
 /// Gives up the locks that `epoch` holds, if it still does. A lock that cannot be given up stays until the next epoch

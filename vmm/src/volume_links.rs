@@ -9,10 +9,14 @@ use std::path::{Path, PathBuf};
 use holm_model::VolumeId;
 
 use crate::disposal::{names, remove_scratch, remove_volume_link};
-use crate::host::VmmUser;
 use crate::vm_dir::VmDir;
+use crate::vm_group;
 
 const DIRECTORY: &str = "attached";
+
+pub fn directory(dir: &VmDir) -> PathBuf {
+    dir.file(DIRECTORY)
+}
 
 /// The path by which the VMM opens a volume.
 pub fn path(dir: &VmDir, volume: VolumeId) -> PathBuf {
@@ -24,15 +28,12 @@ pub fn exist(dir: &VmDir) -> bool {
     dir.file(DIRECTORY).exists()
 }
 
-/// Links `file` as the volume, replacing an earlier link. The file is given to `owner`.
-pub fn create(dir: &VmDir, volume: VolumeId, file: &Path, owner: Option<VmmUser>) -> io::Result<PathBuf> {
+/// Links `file` as the volume, replacing an earlier link.
+pub fn create(dir: &VmDir, volume: VolumeId, file: &Path) -> io::Result<PathBuf> {
     let link = path(dir, volume);
     std::fs::create_dir_all(dir.file(DIRECTORY))?;
-    remove_volume_link(dir.root(), &link)?;
+    remove(dir, &link)?;
     std::fs::hard_link(file, &link)?;
-    if let Some(owner) = owner {
-        std::os::unix::fs::chown(file, Some(owner.uid), Some(owner.gid))?;
-    }
     Ok(link)
 }
 
@@ -41,11 +42,16 @@ pub fn keep_only(dir: &VmDir, kept: &[VolumeId]) -> io::Result<()> {
     let links = dir.file(DIRECTORY);
     for link in names(&links)?.iter().map(|name| links.join(name)) {
         if !kept.iter().any(|volume| path(dir, *volume) == link) {
-            remove_volume_link(dir.root(), &link)?;
+            remove(dir, &link)?;
         }
     }
     if kept.is_empty() {
         remove_scratch(&links)?;
     }
     Ok(())
+}
+
+fn remove(dir: &VmDir, link: &Path) -> io::Result<()> {
+    vm_group::withdraw(link, dir.path())?;
+    remove_volume_link(dir.root(), link)
 }

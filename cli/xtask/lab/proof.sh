@@ -103,3 +103,20 @@ SCRIPT
     socat "TCP-LISTEN:8099,bind=$1,reuseaddr,fork" 'EXEC:bash /root/webhook' &
     run holm alert target create pager --webhook "http://$1:8099/"
 }
+
+# Fails unless this host runs VMMs, and each has a user of its own, no capabilities, and no access to the daemon's files.
+vmms_are_confined() {
+    local pid id ids=() forbidden
+    for pid in $(pgrep -x cloud-hyperviso); do
+        id=$(sed -n 's/^Uid:\t\([0-9]*\).*/\1/p' "/proc/$pid/status")
+        ((id >= 2100000000)) && [[ " ${ids[*]} " != *" $id "* ]] || fail "the VMM $pid runs as user $id"
+        grep -qP '^CapPrm:\t0+$' "/proc/$pid/status" || fail "the VMM $pid has capabilities"
+        for forbidden in /var/lib/holm/{holmd.toml,private.key,wal,images,vms/*/spec.json} /run/holm/{api.sock,lease}; do
+            [ ! -e "/proc/$pid/root$forbidden" ] || [[ $forbidden == */spec.json ]] || fail "the VMM $pid sees $forbidden"
+            ! setpriv --reuid "$id" --regid "$id" --clear-groups test -r "$forbidden" || fail "user $id can read $forbidden"
+        done
+        ids+=("$id")
+    done
+    ((${#ids[@]})) || fail "no VMM runs"
+    echo "the VMMs are confined, as users ${ids[*]}"
+}

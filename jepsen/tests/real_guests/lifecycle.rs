@@ -10,11 +10,11 @@ use holm_jepsen::harness::client::Call;
 use holm_jepsen::harness::{Client, Cluster, Setup, real, wait_for};
 use serde_json::json;
 
-const LIMIT: Duration = Duration::from_secs(30);
+pub const LIMIT: Duration = Duration::from_secs(30);
 const BANNER: &str = "Holm test guest";
 
 /// A one-node cluster with a flavor and one guest imported as `guest`.
-async fn cluster(variant: &str) -> Result<(Cluster, Client)> {
+pub async fn cluster(variant: &str) -> Result<(Cluster, Client)> {
     let cluster = Cluster::start(&Setup::real(1)).await?;
     let mut client = cluster.daemons[0].client();
     client.create_tiny_flavor().await?;

@@ -3,6 +3,7 @@
 
 mod assumptions;
 mod cold_start;
+mod confinement;
 mod failover;
 mod host_shutdown;
 #[path = "../isolation/mod.rs"]

@@ -54,9 +54,12 @@ pub fn guest_limits(node: &Node) -> Vec<String> {
             .to_owned()
     });
     let landlock = has("landlock").filter(|landlock| *landlock != "yes");
-    let landlock =
-        landlock.map(|why| format!("Cloud Hypervisor is confined only by seccomp, because Landlock {why}"));
-    firmware.into_iter().chain(landlock).collect()
+    let landlock = landlock
+        .map(|why| format!("Cloud Hypervisor runs without one of its safeguards, because Landlock {why}"));
+    let root = has("vm_users").filter(|users| *users != "yes").map(|why| {
+        format!("Cloud Hypervisor runs as root, because {why}. Run holmd directly on the host, with its shipped unit")
+    });
+    firmware.into_iter().chain(root).chain(landlock).collect()
 }
 
 /// Describes the failure of the schedule of the VM that is shown as `vm`.

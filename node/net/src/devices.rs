@@ -124,7 +124,7 @@ impl Underlay {
     }
 }
 
-/// The interfaces that `wanted` needs. `owner` is the user that VMs run as.
+/// The interfaces that `wanted` needs. `owner` is the user of the daemon.
 pub fn devices(scope: Scope, wanted: &DesiredState, underlay: Underlay, owner: u32, lans: &Lans) -> Devices {
     let mut devices = Devices::new();
     for network in &wanted.networks {

@@ -108,14 +108,18 @@ pub fn plan(wanted: &Devices, found: &Devices) -> Vec<Step> {
     steps
 }
 
-/// Whether one device can be changed into the other, without being made again.
+/// Whether `other` can be changed into the wanted device `one`, without being made again.
 fn is_same_device(one: &Device, other: &Device) -> bool {
     match (&one.kind, &other.kind) {
         (Kind::Bridge(_), Kind::Bridge(_)) => true,
         (
             Kind::Tap { owner, is_multi_queue, .. },
             Kind::Tap { owner: other, is_multi_queue: has_queues, .. },
-        ) => owner == other && is_multi_queue.zip(*has_queues).is_none_or(|(one, other)| one == other),
+            // Root can use any tap, and gives it to the user of a VM for as long as that has an id.
+        ) => {
+            (*owner == 0 || owner == other)
+                && is_multi_queue.zip(*has_queues).is_none_or(|(one, other)| one == other)
+        }
         (Kind::Vlan { .. }, Kind::Vlan { .. }) => one.kind == other.kind,
         (Kind::Tunnel(one), Kind::Tunnel(other)) => (one.number, one.local) == (other.number, other.local),
         _ => false,

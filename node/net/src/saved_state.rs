@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::{self, Write};
+use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
 
 use serde::{Deserialize, Serialize};
@@ -57,7 +58,7 @@ impl SavedState {
     /// When the file cannot be written to the run directory.
     pub fn write(&self, run_dir: &Path) -> io::Result<()> {
         let (path, new) = (run_dir.join(FILE), run_dir.join("networks.json.new"));
-        let mut file = File::create(&new)?;
+        let mut file = File::options().write(true).create(true).truncate(true).mode(0o600).open(&new)?;
         file.write_all(&serde_json::to_vec(self)?)?;
         std::fs::rename(new, path)
     }

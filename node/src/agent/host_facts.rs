@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use holm_model::node::{HypervisorFacts, HypervisorKind};
+use holm_vmm::confinement::HostLimit;
 
 use crate::health::Watchdog;
 
@@ -135,6 +136,17 @@ pub fn capabilities(
     ];
     let known = facts.into_iter().filter_map(|(key, value)| Some((key, value.filter(|v| !v.is_empty())?)));
     known.map(|(key, value)| (key.to_owned(), value.to_owned())).collect()
+}
+
+/// Whether each VM gets a user of its own, or why it runs as root. None if no VM can run as root.
+pub fn confinement(hypervisor: &HypervisorFacts, check: Result<(), HostLimit>) -> Option<(String, String)> {
+    let value = match check {
+        _ if hypervisor.kind == HypervisorKind::Simulated => return None,
+        Err(HostLimit::NotRoot) => return None,
+        Err(limit) => limit.to_string(),
+        Ok(()) => "yes".to_owned(),
+    };
+    Some(("vm_users".to_owned(), value))
 }
 
 /// Rounds `load` for a report: the load that was `reported` last stays until `load` is a whole step off.

@@ -258,6 +258,7 @@ async fn next_report(
     let boots_disks = firmware::find(here.firmware.as_deref()).is_ok();
     let mut capabilities =
         host_facts::capabilities(&here.cpu, &facts, boots_disks, landlock::check(), host.watchdog);
+    capabilities.extend(host_facts::confinement(&facts, holm_vmm::confinement::check()));
     capabilities.extend(topology.capabilities());
     capabilities.extend(app.power_status.borrow().capabilities());
     capabilities

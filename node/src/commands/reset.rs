@@ -107,7 +107,7 @@ pub fn run(args: &Reset) -> Result<()> {
 
 /// Removes the DRBD resources and their tunnel, which outlive the daemon and keep the files open.
 fn stop_replication(disks: &Path, run_dir: &Path) -> Result<()> {
-    let drbd = holm_vmm::drbd::Drbd::new(disks, run_dir, None);
+    let drbd = holm_vmm::drbd::Drbd::new(disks, run_dir);
     let vms = drbd.vms().context("cannot list the copies of replicated VMs")?;
     for vm in &vms {
         drbd.resource(*vm).down().with_context(|| format!("cannot remove the DRBD resource of VM {vm}"))?;

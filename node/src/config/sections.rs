@@ -57,6 +57,20 @@ pub struct HypervisorConfig {
     /// Firmware for disk images that come without a kernel.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub firmware: Option<PathBuf>,
+    /// The first id for the users and groups of VMs.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub first_user_id: Option<u32>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub user_id_count: Option<u32>,
+}
+
+impl HypervisorConfig {
+    /// # Errors
+    /// A text that continues the name of the setting.
+    pub fn users(&self) -> Result<holm_vmm::confinement::UserRange, String> {
+        holm_vmm::confinement::UserRange::new(self.first_user_id, self.user_id_count)
+            .map_err(|why| format!("and `user_id_count` {why}"))
+    }
 }
 
 /// Choice of the driver.

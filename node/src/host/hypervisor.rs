@@ -12,12 +12,10 @@ use anyhow::{Context, Result};
 use holm_model::node::HypervisorKind;
 use holm_model::{NodeId, State, hypervisors};
 use holm_raft::Handle;
-use holm_vmm::cloud_hypervisor::{
-    CloudHypervisor, Settings, ShimCommand, VmmUser, detect, may_have_run_guests,
-};
-use holm_vmm::durable;
+use holm_vmm::cloud_hypervisor::{CloudHypervisor, Settings, ShimCommand, detect, may_have_run_guests};
 use holm_vmm::hypervisor::Hypervisor;
 use holm_vmm::simulated::Simulated;
+use holm_vmm::{confinement, durable};
 
 use crate::config::{Config, HypervisorChoice};
 
@@ -105,19 +103,38 @@ fn mark(data_dir: &Path) -> std::io::Result<()> {
 }
 
 fn real(config: &Config, data_dir: &Path) -> Result<Arc<dyn Hypervisor>> {
+    let users = config.hypervisor.users().map_err(anyhow::Error::msg)?;
+    let vmm_users = confinement::check().ok().map(|()| users);
+    // A daemon must start even on a failed disk.
+    if vmm_users.is_some()
+        && let Err(error) = confinement::reclaim_unclaimed(&vm_dir(data_dir))
+    {
+        tracing::warn!(%error, "cannot keep the users of VMs out of the directories of other VMs");
+    }
     Ok(Arc::new(CloudHypervisor::new(Settings {
         vm_dir: vm_dir(data_dir),
         run_dir: config.run_dir.clone(),
         shim: shim_command()?,
         vmm_binary: config.hypervisor.binary.clone(),
         firmware: config.hypervisor.firmware.clone(),
-        vmm_user: vmm_user(),
+        vmm_users,
     })?))
 }
 
-/// The user that VMMs run as; without one, the daemon's own.
-pub fn vmm_user() -> Option<VmmUser> {
-    None
+/// Keeps the users of VMs out of those files of the daemon that are not private from the start. The driver protects the VMs' own.
+pub async fn close_files(driver: &dyn Hypervisor, data_dir: &Path) {
+    if driver.facts().await.kind == HypervisorKind::Simulated || confinement::check().is_err() {
+        return;
+    }
+    // The history would create its directory only with its first sample.
+    let usage = data_dir.join(crate::usage::DIR);
+    let closed = std::fs::create_dir_all(&usage).and_then(|()| confinement::close_to_others(&usage));
+    let others =
+        [crate::config::FILE, "images", "web", "backup-cache", "reserve"].map(|name| data_dir.join(name));
+    if let Err(error) = others.iter().map(|path| confinement::close_to_others(path)).fold(closed, Result::and)
+    {
+        tracing::error!(%error, "cannot make the daemon's files private");
+    }
 }
 
 /// The command that starts a shim: this very binary, since daemon and shim are one program.

@@ -24,7 +24,7 @@ use crate::agent::{power, reboot};
 use crate::app::Shared;
 use crate::config::{Config, HypervisorChoice};
 use crate::health::{ProbePaths, SmartSource};
-use crate::host::hypervisor::{vm_dir, vmm_user};
+use crate::host::hypervisor::vm_dir;
 use crate::lease;
 
 /// Nodes for development and tests must not report the disks of the machine that they share.
@@ -111,7 +111,7 @@ pub fn start(
     let networks = config.networks.enabled.then(|| holm_net::Settings {
         run_dir: config.run_dir.clone(),
         cluster: app.raft.identity().cluster,
-        owner: vmm_user().map_or_else(|| nix::unistd::geteuid().as_raw(), |user| user.uid),
+        owner: nix::unistd::geteuid().as_raw(),
         address: peer_addresses::resolve(&config.peer.advertised())
             .first()
             .copied()

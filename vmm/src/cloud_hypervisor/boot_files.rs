@@ -6,15 +6,16 @@ use std::path::{Path, PathBuf};
 use holm_model::DiskId;
 use holm_model::image::ImageKind;
 
-use super::{Settings, VmmUser, firmware};
+use super::{Settings, firmware};
 use crate::boot_helper::Grub;
 use crate::device_nodes::{device_path, usable_bytes};
 use crate::durable::{self, Sync};
+use crate::host::VmmUser;
 use crate::hypervisor::{Boot, DiskFormat, Error, StartSpec};
 use crate::storage::Storage;
 use crate::vm_dir::VmDir;
 use crate::vm_files::{self, io_error};
-use crate::{image_check, seed, volume_links};
+use crate::{confinement, image_check, seed, volume_links};
 
 /// The payload of a run: the kernel that is linked into the VM's directory, or else the firmware.
 pub struct Payload {
@@ -23,14 +24,18 @@ pub struct Payload {
 }
 
 /// Creates the files that are missing, and grows the disks that are too small, unless they are replicated. Blocks.
-pub fn prepare(dir: &VmDir, spec: &StartSpec, settings: &Settings) -> Result<Payload, Error> {
-    let user = settings.vmm_user;
+pub fn prepare(
+    dir: &VmDir,
+    spec: &StartSpec,
+    settings: &Settings,
+    user: Option<VmmUser>,
+) -> Result<Payload, Error> {
     vm_files::settle_disks(dir)?;
     let payload = match &spec.rescue {
         Some(image) => {
             let rescue = rescue_dir(dir, image)?;
             let payload = link_payload(&rescue, image, settings)?;
-            make_root_disk(&rescue, image, 0, user)?;
+            make_root_disk(&rescue, image, 0)?;
             payload
         }
         None => {
@@ -42,18 +47,28 @@ pub fn prepare(dir: &VmDir, spec: &StartSpec, settings: &Settings) -> Result<Pay
     if spec.is_replicated {
         require_devices(spec)?;
     } else {
-        provide_plain_disks(dir, spec, settings)?;
+        provide_plain_disks(dir, spec, settings, user)?;
     }
     if let Some(seed) = spec.seed_disk() {
         let path = dir.seed_disk();
-        let written = seed::write(&path, seed, spec.vm, &spec.name, &spec.nics, user);
+        let written = seed::write(&path, seed, spec.vm, &spec.name, &spec.nics);
         written.map_err(io_error("cannot write the cloud-init disk", &path))?;
     }
-    provide_boot_helper(dir, spec, user)?;
+    provide_boot_helper(dir, spec)?;
+    grant(dir, spec, user)?;
     Ok(payload)
 }
 
-fn provide_boot_helper(dir: &VmDir, spec: &StartSpec, user: Option<VmmUser>) -> Result<(), Error> {
+/// Lets a confined VMM open the disks and taps of its run.
+pub fn grant(dir: &VmDir, spec: &StartSpec, user: Option<VmmUser>) -> Result<(), Error> {
+    confinement::grant_run(dir, spec.vm, spec.is_replicated, user)
+        .map_err(io_error("cannot give the VM's group access to", dir.path()))?;
+    spec.nics.iter().try_for_each(|nic| {
+        confinement::give_tap(nic, user).map_err(|error| Error::BuildFailed(error.to_string()))
+    })
+}
+
+fn provide_boot_helper(dir: &VmDir, spec: &StartSpec) -> Result<(), Error> {
     let path = dir.boot_helper();
     if !spec.has_boot_helper() {
         // A migration would send a file that remains.
@@ -61,21 +76,26 @@ fn provide_boot_helper(dir: &VmDir, spec: &StartSpec, user: Option<VmmUser>) -> 
         return Ok(());
     }
     match Grub::find() {
-        Ok(grub) => grub.write_disk(&path, user).map_err(io_error("cannot write the boot helper", &path)),
+        Ok(grub) => grub.write_disk(&path).map_err(io_error("cannot write the boot helper", &path)),
         // The VM has brought it from another node, or the host's GRUB was removed.
         Err(_) if path.is_file() => Ok(()),
         Err(missing) => Err(Error::BuildFailed(missing.to_owned())),
     }
 }
 
-fn provide_plain_disks(dir: &VmDir, spec: &StartSpec, settings: &Settings) -> Result<(), Error> {
+fn provide_plain_disks(
+    dir: &VmDir,
+    spec: &StartSpec,
+    settings: &Settings,
+    user: Option<VmmUser>,
+) -> Result<(), Error> {
     vm_files::require_root_disk(dir, spec)?;
-    make_root_disk(dir, &spec.boot, spec.disk_gib, settings.vmm_user)?;
+    make_root_disk(dir, &spec.boot, spec.disk_gib)?;
     let storage = Storage::new(&settings.vm_dir);
     storage.provide(spec.vm, &spec.hardware())?;
     for volume in &spec.local_volumes {
         let file = storage.volume_path(volume.id.into());
-        volume_links::create(dir, volume.id, &file, settings.vmm_user)
+        confinement::link_volume(dir, volume.id, &file, user)
             .map_err(io_error("cannot link the volume", &file))?;
     }
     Ok(())
@@ -141,7 +161,7 @@ fn link_or_copy(source: &Path, target: &Path) -> Result<(), Error> {
 }
 
 /// Creates the root disk in `dir` unless it exists.
-pub fn make_root_disk(dir: &VmDir, boot: &Boot, disk_gib: u64, user: Option<VmmUser>) -> Result<(), Error> {
+pub fn make_root_disk(dir: &VmDir, boot: &Boot, disk_gib: u64) -> Result<(), Error> {
     let target = dir.plain_root_disk();
     if let Boot::Disk { source, format, .. } = boot
         && !target.exists()
@@ -153,10 +173,5 @@ pub fn make_root_disk(dir: &VmDir, boot: &Boot, disk_gib: u64, user: Option<VmmU
         image_check::check(source, kind)
             .map_err(|refusal| Error::BuildFailed(format!("the disk image cannot be used: {refusal}")))?;
     }
-    vm_files::create_root_disk(dir, boot, disk_gib)?;
-    if let Some(user) = user.filter(|_| target.exists()) {
-        std::os::unix::fs::chown(&target, Some(user.uid), Some(user.gid))
-            .map_err(io_error("cannot give Cloud Hypervisor's user access to the root disk", &target))?;
-    }
-    Ok(())
+    vm_files::create_root_disk(dir, boot, disk_gib)
 }

@@ -4,7 +4,6 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use super::VmmUser;
 use crate::host;
 use crate::hypervisor::{PciAddress, StartSpec};
 
@@ -16,24 +15,14 @@ const DRIVER: &str = "vfio-pci";
 const HARMLESS_DRIVERS: [&str; 2] = ["pci-stub", "pcieport"];
 
 /// Refuses a spec that asks for what this host does not have. The message names the field and the next step.
-/// The device files that the VMM must open are given to its user.
-pub fn check(spec: &StartSpec, user: Option<VmmUser>) -> Result<(), String> {
+/// Returns the device files of the IOMMU groups.
+pub fn check(spec: &StartSpec) -> Result<Vec<PathBuf>, String> {
     if !spec.cpu_affinity.is_empty() {
         let online = host::online_cpus().map_err(|e| format!("cannot list the CPUs of this host: {e}"))?;
         check_cpus(spec, &online)?;
     }
-    for device in &spec.pci_devices {
-        let group = vfio_group(Path::new(PCI), *device)?;
-        if let Some(user) = user {
-            std::os::unix::fs::chown(&group, Some(user.uid), Some(user.gid)).map_err(|e| {
-                format!(
-                    "cannot give Cloud Hypervisor's user access to the PCI group {}: {e}",
-                    group.display()
-                )
-            })?;
-        }
-    }
-    Ok(())
+    let groups = spec.pci_devices.iter().map(|device| vfio_group(Path::new(PCI), *device));
+    Ok(Vec::from_iter(groups.collect::<Result<BTreeSet<_>, _>>()?))
 }
 
 fn check_cpus(spec: &StartSpec, online: &BTreeSet<u32>) -> Result<(), String> {

@@ -9,7 +9,9 @@ use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use super::reminder::{Reminders, is_reminder};
-use crate::hypervisor::Error;
+use crate::confinement;
+use crate::host::VmmUser;
+use crate::hypervisor::{Error, Nic};
 use crate::shim::client::{self, Connection};
 use crate::shim::protocol::{Endpoint, ErrorKind, Op, Reply};
 use crate::vm_dir::VmDir;
@@ -49,11 +51,12 @@ impl From<Error> for Setback {
 pub struct Guest {
     shim_socket: PathBuf,
     reminders: Reminders,
+    user: Option<VmmUser>,
 }
 
 impl Guest {
-    pub fn new(shim_socket: PathBuf, dir: &VmDir) -> Self {
-        Self { shim_socket, reminders: Reminders::of(dir) }
+    pub fn new(shim_socket: PathBuf, dir: &VmDir, user: Option<VmmUser>) -> Self {
+        Self { shim_socket, reminders: Reminders::of(dir), user }
     }
 
     pub async fn info(&self) -> Result<Info, Setback> {
@@ -90,8 +93,10 @@ impl Guest {
         self.change(Endpoint::AddDisk, json!(disk)).await
     }
 
-    pub async fn add_net(&self, net: &Net) -> Result<(), Setback> {
-        self.change(Endpoint::AddNet, json!(net)).await
+    pub async fn add_net(&self, nic: &Nic, vcpus: u32) -> Result<(), Setback> {
+        confinement::give_tap(nic, self.user)
+            .map_err(|error| Obstacle::Failed { reason: error.to_string() })?;
+        self.change(Endpoint::AddNet, json!(Net::added(nic, vcpus))).await
     }
 
     /// Asks the guest to release the devices `ids`, and returns its devices when it has done so or its time is over. A guest
@@ -136,6 +141,8 @@ impl Guest {
             Error::Unknown(format!("cannot create a file in the VM's directory: {error}"))
         })?;
         let Some((id, disk)) = next else { return Ok(false) };
+        confinement::grant(&disk.path, self.user, false)
+            .map_err(io_error("cannot give the VM's group access to", &disk.path))?;
         // This fails if the guest has no free PCI slot, and the device then stays pending.
         if self.add_disk(&disk).await.is_err() {
             return Ok(false);

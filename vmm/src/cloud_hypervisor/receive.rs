@@ -5,7 +5,7 @@
 
 use std::fs::Permissions;
 use std::io;
-use std::os::unix::fs::{PermissionsExt, chown};
+use std::os::unix::fs::PermissionsExt;
 use std::time::Duration;
 
 use holm_model::vm::StopMode;
@@ -13,6 +13,7 @@ use holm_model::{Epoch, VmId};
 
 use super::relay_socket::RelaySocket;
 use super::{CloudHypervisor, boot_files, reconfigure};
+use crate::confinement::{self, shared_devices};
 use crate::hypervisor::{Error, StartSpec};
 use crate::link::Link;
 use crate::migration::channel::{
@@ -28,7 +29,7 @@ use crate::vm_state::Phase;
 use crate::vmm_process::config::RunSpec;
 use crate::vmm_process::migration_stream::{Command, Request, Stream};
 use crate::vmm_process::relocate::{Relocated, relocate};
-use crate::{host, volume, volume_links};
+use crate::{host, volume};
 
 /// A receiver that has not got the whole guest yet.
 struct Receiver {
@@ -108,7 +109,8 @@ impl CloudHypervisor {
                     receiver.call(Request::new(Command::Memory, table_bytes), &payload).await?;
                 }
                 Message::State => {
-                    self.provide_files(&receiver.dir, &receiver.run.start, &files)?;
+                    self.provide_files(&receiver.dir, &receiver.run, &files)?;
+                    self.provide_shared_volumes(&receiver.run).await?;
                     receiver.call(Request::new(Command::State, payload.len()), &payload).await?;
                 }
                 Message::Complete { paused_for_us } => {
@@ -121,16 +123,17 @@ impl CloudHypervisor {
     }
 
     /// Gives the VMM access to the transferred files. A missing disk is an error, and is never created.
-    fn provide_files(&self, dir: &VmDir, spec: &StartSpec, files: &Relocated) -> Result<(), Error> {
+    fn provide_files(&self, dir: &VmDir, run: &RunSpec, files: &Relocated) -> Result<(), Error> {
+        let (spec, user) = (&run.start, run.vmm_user);
         require_complete_disks(dir, spec.epoch)?;
-        let user = self.settings.vmm_user;
         for disk in &files.disks {
-            let given = chown(disk, user.map(|user| user.uid), user.map(|user| user.gid));
-            given.map_err(io_error("cannot use the transferred disk", disk))?;
+            disk.metadata().map_err(io_error("cannot use the transferred disk", disk))?;
         }
+        confinement::grant_run(dir, spec.vm, spec.is_replicated, user)
+            .map_err(io_error("cannot give the VM's group access to", dir.path()))?;
         for &volume in &files.local_volumes {
             let file = self.storage().volume_path(volume.into());
-            let linked = volume_links::create(dir, volume, &file, user);
+            let linked = confinement::link_volume(dir, volume, &file, user);
             linked.map_err(io_error("cannot use the transferred volume", &file))?;
         }
         if spec.boot.kernel().is_some() {
@@ -140,6 +143,20 @@ impl CloudHypervisor {
             }
             let readable = std::fs::set_permissions(&kernel, Permissions::from_mode(0o444));
             readable.map_err(io_error("cannot use the transferred kernel", &kernel))?;
+        }
+        Ok(())
+    }
+
+    /// A network file system drops its cache of a file when that is opened, so this must follow the source's last write.
+    async fn provide_shared_volumes(&self, run: &RunSpec) -> Result<(), Error> {
+        let Some(user) = run.vmm_user else { return Ok(()) };
+        for volume in run.start.volumes.clone() {
+            let (run_dir, path) = (self.run_dir(run.start.vm), volume.path.clone());
+            let created =
+                crate::task::spawn_blocking(move || shared_devices::create(&run_dir, &volume, user, true));
+            within(STEP_PATIENCE, async { created.await? })
+                .await
+                .map_err(io_error("cannot use the shared volume", &path))?;
         }
         Ok(())
     }
@@ -214,7 +231,7 @@ impl Receiver {
 async fn take_over_volumes(run: RunSpec) -> Result<(), Error> {
     let (has, StartSpec { mut volumes, epoch, .. }) = (run.hardware(), run.start);
     volumes.retain(|volume| volume.reserved && has.has_volume(volume.id));
-    let take = crate::task::spawn_blocking(move || volume::prepare(&volumes, epoch, None));
+    let take = crate::task::spawn_blocking(move || volume::prepare(&volumes, epoch));
     let taken = within(STEP_PATIENCE, async { Ok(take.await?) }).await;
     match taken.map_err(|error| Error::NotYet(format!("the shared storage is not responding: {error}")))? {
         Ok(()) => Ok(()),

@@ -1,12 +1,15 @@
 //! Brings a VM to the wanted hardware. Each call begins with `vm.info` and makes only the missing changes, so a call
 //! that was interrupted can be repeated. An obstacle to one change does not prevent the others.
 
+use std::path::PathBuf;
+
 use holm_model::vm::{AttachedVolume, Hardware, Obstacle};
 use holm_model::{VmId, VolumeId};
 
 use super::hotplug::{Guest, Setback};
 use super::interfaces::Interfaces;
 use super::{CloudHypervisor, give_up_volumes};
+use crate::confinement::{self, shared_devices};
 use crate::durable::{self, Sync};
 use crate::hypervisor::{Error, LocalVolume, Reconfigured, SharedVolume, StartSpec, WantedHardware};
 use crate::storage::Storage;
@@ -40,7 +43,8 @@ impl CloudHypervisor {
             .map_err(|_| Error::NotYet("the VM is migrating".to_owned()))?;
         let mut change = Change {
             storage: self.storage(),
-            guest: Guest::new(record.control_socket, &dir),
+            guest: Guest::new(record.control_socket, &dir, run.vmm_user),
+            run_dir: self.run_dir(vm),
             dir: &dir,
             has: run.hardware(),
             interfaces: Interfaces::new(&run.start.nics),
@@ -79,6 +83,8 @@ impl CloudHypervisor {
     ) -> Result<Reconfigured, Error> {
         let has = wanted.as_hardware();
         keep_links(dir, &[])?;
+        // A killed shim has left its devices.
+        keep_devices(self.run_dir(vm), Vec::new()).await?;
         give_up_volumes(dir, &has).await;
         if dir.has_copy() {
             return Ok(Reconfigured { has, obstacle: None });
@@ -98,6 +104,7 @@ struct Change<'a> {
     storage: Storage,
     guest: Guest,
     dir: &'a VmDir,
+    run_dir: PathBuf,
     run: &'a RunSpec,
     has: Hardware,
     interfaces: Interfaces,
@@ -140,7 +147,8 @@ impl Change<'_> {
         let outcome = self.interfaces.change(&self.guest, wanted).await;
         self.note(outcome)?;
         let attached: Vec<_> = self.has.volumes.iter().map(|volume| volume.id).collect();
-        Ok(keep_links(self.dir, &attached)?)
+        keep_links(self.dir, &attached)?;
+        Ok(keep_devices(self.run_dir.clone(), attached).await?)
     }
 
     /// Remembers an obstacle, and passes on an error.
@@ -235,16 +243,22 @@ impl Change<'_> {
             return Ok(());
         }
         let mut disk = Disk::shared(volume);
-        if volume.reserved || self.run.vm_config.landlock_enable && volume.is_direct() {
+        let needs_link = self.run.vm_config.landlock_enable && self.run.vmm_user.is_none();
+        if volume.reserved || needs_link && volume.is_direct() {
             return Err(Obstacle::VolumeNeedsRestart.into());
         }
-        let (checked, epoch, user) = ([volume.clone()], self.run.start.epoch, self.run.vmm_user);
-        let prepared = blocking(move || volume::prepare(&checked, epoch, user)).await?;
+        let (checked, epoch) = ([volume.clone()], self.run.start.epoch);
+        let prepared = blocking(move || volume::prepare(&checked, epoch)).await?;
         prepared.map_err(|refusal| Obstacle::Failed { reason: refusal.why })?;
-        if self.run.vm_config.landlock_enable {
+        if let Some(user) = self.run.vmm_user {
+            let (run_dir, wanted) = (self.run_dir.clone(), volume.clone());
+            let created = blocking(move || shared_devices::create(&run_dir, &wanted, user, false)).await?;
+            created.map_err(|error| Obstacle::Failed { reason: volume::told(&volume.name, &error) })?;
+            disk.use_private_device(&self.run_dir, volume.id);
+        } else if needs_link {
             // Only a file on the VM's own file system can be linked.
             let file = volume.path.canonicalize().ok().filter(|file| file.is_file());
-            let link = file.and_then(|file| volume_links::create(self.dir, volume.id, &file, None).ok());
+            let link = file.and_then(|file| volume_links::create(self.dir, volume.id, &file).ok());
             disk.path = link.ok_or(Obstacle::VolumeNeedsRestart)?;
         }
         self.add(disk, AttachedVolume { id: volume.id, size_gib: 0 }).await
@@ -262,16 +276,18 @@ impl Change<'_> {
             return Ok(());
         }
         if self.run.start.is_replicated {
-            return match self.device_bytes(&disk, size_gib).await? {
-                Some(_) => self.add(disk, AttachedVolume { id, size_gib }).await,
-                None => Ok(()),
-            };
+            if self.device_bytes(&disk, size_gib).await?.is_none() {
+                return Ok(());
+            }
+            confinement::grant(&disk.path, self.run.vmm_user, true)
+                .map_err(|error| failed(volume, &error))?;
+            return self.add(disk, AttachedVolume { id, size_gib }).await;
         }
         let storage = self.storage.clone();
         let created = blocking(move || storage.ensure_volume(id.into(), size_gib)).await?;
         created.map_err(|error| failed(volume, &error))?;
         let file = self.storage.volume_path(id.into());
-        volume_links::create(self.dir, id, &file, self.run.vmm_user)
+        confinement::link_volume(self.dir, id, &file, self.run.vmm_user)
             .map_err(|error| failed(volume, &error))?;
         self.add(disk, AttachedVolume { id, size_gib }).await
     }
@@ -289,6 +305,14 @@ fn failed(volume: &LocalVolume, error: &dyn std::error::Error) -> Obstacle {
 
 fn keep_links(dir: &VmDir, kept: &[VolumeId]) -> Result<(), Error> {
     volume_links::keep_only(dir, kept).map_err(io_error("cannot remove the volume links in", dir.path()))
+}
+
+async fn keep_devices(run_dir: PathBuf, kept: Vec<VolumeId>) -> Result<(), Error> {
+    blocking(move || {
+        shared_devices::keep_only(&run_dir, &kept)
+            .map_err(io_error("cannot remove the devices of detached volumes in", &run_dir))
+    })
+    .await?
 }
 
 async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T, Error> {

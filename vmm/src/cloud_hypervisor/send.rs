@@ -112,7 +112,7 @@ impl CloudHypervisor {
             stage: None,
             _sending: sending,
         };
-        let socket = RelaySocket::create(&self.settings.run_dir, vm, run.vmm_user)?;
+        let socket = RelaySocket::create(&self.run_dir(vm), run.vmm_user)?;
         let outcome = sender.relay_config(socket, options.downtime_ms / u64::from(PAUSE_MARGIN)).await;
         sender.explain(outcome).await?;
         Ok(Box::new(sender))

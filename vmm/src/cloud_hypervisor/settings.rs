@@ -4,7 +4,7 @@
 use std::ffi::OsString;
 use std::path::PathBuf;
 
-use crate::host::VmmUser;
+use crate::confinement::UserRange;
 
 /// Settings of [`CloudHypervisor`](super::CloudHypervisor).
 #[derive(Clone, Debug)]
@@ -19,8 +19,8 @@ pub struct Settings {
     pub vmm_binary: Option<PathBuf>,
     /// Firmware that boots disk images without a kernel; looked for in the usual places when absent.
     pub firmware: Option<PathBuf>,
-    /// User that the VMM runs as; the daemon's own user when absent.
-    pub vmm_user: Option<VmmUser>,
+    /// The ids with which VMMs are confined. Without them, VMMs run as the daemon's user.
+    pub vmm_users: Option<UserRange>,
 }
 
 /// A program that calls [`shim::main`](crate::shim::main) with the arguments after `args`.

@@ -1,6 +1,7 @@
 //! Begins a run: validates everything, prepares the directory once per epoch, writes `spec.json`, starts a
 //! shim, waits for its answer. Once the shim runs, the start goes on without the daemon.
 
+use std::path::PathBuf;
 use std::time::Duration;
 
 use holm_model::{ClusterId, Epoch};
@@ -9,7 +10,7 @@ use super::boot_files::{self, Payload};
 use super::relay_socket::RelaySocket;
 use super::{CloudHypervisor, firmware, give_up_volumes, host_devices, landlock};
 use crate::durable::{self, Sync};
-use crate::host;
+use crate::host::{self, VmmUser};
 use crate::hypervisor::{Error, ExitCause, NewRootDisk, StartSpec};
 use crate::migration::channel::{Offer, failure};
 use crate::shim::client::Connection;
@@ -23,13 +24,19 @@ use crate::vmm_process::config::{self, Incoming, RunSpec};
 use crate::vmm_process::program;
 use crate::vmm_process::validate::validate;
 use crate::volume_links;
-use crate::{last_run, seal};
+use crate::{confinement, last_run, seal};
 
 /// A shim detaches and forks within milliseconds; a loaded host may take seconds.
 const SHIM_PATIENCE: Duration = Duration::from_secs(30);
 /// A guest with much memory to prefault boots for seconds. Past this the outcome is unknown, and the
 /// observation says what the VMM does not answer.
 const START_PATIENCE: Duration = Duration::from_secs(20);
+
+/// The parts of the host that a run uses.
+struct Host {
+    binary: program::Binary,
+    vfio_groups: Vec<PathBuf>,
+}
 
 impl CloudHypervisor {
     pub(super) async fn start_vm(&self, spec: StartSpec) -> Result<(), Error> {
@@ -38,8 +45,8 @@ impl CloudHypervisor {
         if self.refuse_or_join(&dir, &spec)? {
             return self.await_start(&dir, &spec).await;
         }
-        let binary = self.check_start(&spec).await?;
-        if let Err(error) = self.launch(&dir, &spec, binary).await {
+        let host = self.check_start(&spec).await?;
+        if let Err(error) = self.launch(&dir, &spec, host).await {
             if matches!(dir.is_locked(), Ok(false)) {
                 // The next start, or the detachment of a volume, removes links that remain.
                 let _ = volume_links::keep_only(&dir, &[]);
@@ -70,7 +77,7 @@ impl CloudHypervisor {
         if self.refuse_or_join(&dir, &spec)? {
             return Err(Error::Refused("this run of the VM is already active".to_owned()));
         }
-        let binary = self.check_start(&spec).await?;
+        let host = self.check_start(&spec).await?;
         let payload = match spec.boot.kernel() {
             Some(_) => Payload { kernel: Some(dir.kernel()), firmware: None },
             None => {
@@ -79,14 +86,14 @@ impl CloudHypervisor {
                 Payload { kernel: None, firmware: Some(firmware) }
             }
         };
-        self.enter_epoch(&dir, &spec)?;
-        self.remove_leftovers(vm);
-        let socket = RelaySocket::create(&self.settings.run_dir, vm, self.settings.vmm_user)?;
+        let user = self.begin_run(&dir, &spec, &host)?;
+        boot_files::grant(&dir, &spec, user)?;
+        let socket = RelaySocket::create(&self.run_dir(vm), user)?;
         socket.let_vmm_listen()?;
         let mut run = RunSpec {
             changed: Some(hardware),
             incoming: Some(Incoming { socket: socket.path(), headroom }),
-            ..self.run_spec(&dir, StartSpec { profile: offer.profile, ..spec }, &payload, binary)
+            ..self.run_spec(&dir, StartSpec { profile: offer.profile, ..spec }, &payload, host, user)
         };
         // The guest keeps the devices that it was booted with, whatever its record says now.
         run.vm_config.add_agent_device(&self.run_dir(vm));
@@ -94,34 +101,52 @@ impl CloudHypervisor {
         Ok((run, socket))
     }
 
-    async fn check_start(&self, spec: &StartSpec) -> Result<program::Binary, Error> {
+    async fn check_start(&self, spec: &StartSpec) -> Result<Host, Error> {
         validate(spec).map_err(Error::BuildFailed)?;
         vm_files::require_plain_disks(&self.dir(spec.vm), spec)?;
-        host_devices::check(spec, self.settings.vmm_user).map_err(Error::BuildFailed)?;
+        let vfio_groups = host_devices::check(spec).map_err(Error::BuildFailed)?;
         let binary = self.detect().await.map_err(Error::BuildFailed)?;
         if let Some(lease) = &spec.lease {
             // Checked early, before anything is made; the shim checks again and decides.
             lease.deadline().map_err(Error::NoLease)?;
         }
-        Ok(binary)
+        Ok(Host { binary, vfio_groups })
     }
 
-    async fn launch(&self, dir: &VmDir, spec: &StartSpec, binary: program::Binary) -> Result<(), Error> {
-        let payload = self.prepare(dir, spec).await?;
+    /// Clears the remains of the previous run, and chooses the user of the VMM.
+    fn begin_run(&self, dir: &VmDir, spec: &StartSpec, host: &Host) -> Result<Option<VmmUser>, Error> {
+        self.enter_epoch(dir, spec)?;
+        confinement::revoke(dir, spec.vm)
+            .map_err(io_error("cannot end the previous user's access to", dir.path()))?;
         self.remove_leftovers(spec.vm);
+        // The stand-in of the tests runs no guest, and reports to files outside of its VM.
+        let Some(users) = self.settings.vmm_users.filter(|_| host.binary.needs_kvm()) else {
+            return Ok(None);
+        };
+        let user = users.claim(spec.vm, dir.path());
+        let user = Some(
+            user.map_err(|error| Error::BuildFailed(format!("cannot choose a user for the VM: {error}")))?,
+        );
+        confinement::grant(dir.path(), user, false)
+            .map_err(io_error("cannot give the VM's group access to", dir.path()))?;
+        Ok(user)
+    }
+
+    async fn launch(&self, dir: &VmDir, spec: &StartSpec, host: Host) -> Result<(), Error> {
+        let user = self.begin_run(dir, spec, &host)?;
+        let payload = self.prepare(dir, spec, user).await?;
         // Only the previous `spec.json` lists the volumes that were detached since the previous run.
         give_up_volumes(dir, &spec.hardware().as_hardware()).await;
-        self.start_shim(dir, &self.run_spec(dir, spec.clone(), &payload, binary)).await
+        self.start_shim(dir, &self.run_spec(dir, spec.clone(), &payload, host, user)).await
     }
 
     pub(super) async fn prepare_root_disk(&self, disk: NewRootDisk) {
         let NewRootDisk { vm, epoch, cluster, boot, disk_gib } = disk;
-        let (dir, user) = (self.dir(vm), self.settings.vmm_user);
+        let dir = self.dir(vm);
         if dir.path().exists() || dir.has_copy() || self.begin_epoch(&dir, epoch, Some(cluster)).is_err() {
             return;
         }
-        let _ = crate::task::spawn_blocking(move || boot_files::make_root_disk(&dir, &boot, disk_gib, user))
-            .await;
+        let _ = crate::task::spawn_blocking(move || boot_files::make_root_disk(&dir, &boot, disk_gib)).await;
     }
 
     /// Whether this very run goes on already, so that only its start is to be awaited.
@@ -147,12 +172,11 @@ impl CloudHypervisor {
 
     /// Links the kernel and makes the disks that the epoch boots from. Existing ones stay: disks are made
     /// once.
-    async fn prepare(&self, dir: &VmDir, spec: &StartSpec) -> Result<Payload, Error> {
-        self.enter_epoch(dir, spec)?;
+    async fn prepare(&self, dir: &VmDir, spec: &StartSpec, user: Option<VmmUser>) -> Result<Payload, Error> {
         let (dir, spec, settings) = (dir.clone(), spec.clone(), self.settings.clone());
         // If the start is dropped, this task goes on: it ends with a whole disk or none, and spoils no later
         // one.
-        crate::task::spawn_blocking(move || boot_files::prepare(&dir, &spec, &settings))
+        crate::task::spawn_blocking(move || boot_files::prepare(&dir, &spec, &settings, user))
             .await
             .map_err(|e| Error::Unknown(format!("the creation of the disk was interrupted: {e}")))?
     }
@@ -168,13 +192,20 @@ impl CloudHypervisor {
 
     /// Marks the directory with the new epoch. The disks of an older epoch must be gone.
     fn begin_epoch(&self, dir: &VmDir, epoch: Epoch, cluster: Option<ClusterId>) -> Result<(), Error> {
-        std::fs::create_dir_all(dir.path()).map_err(io_error("cannot create", dir.path()))?;
+        dir.create().map_err(io_error("cannot create", dir.path()))?;
         let _lock = vm_files::lock_stopped(dir)?;
         vm_files::clear_for_new_epoch(dir)?;
         dir.begin_epoch(epoch, cluster).map_err(io_error("cannot write the epoch of", dir.path()))
     }
 
-    fn run_spec(&self, dir: &VmDir, spec: StartSpec, payload: &Payload, binary: program::Binary) -> RunSpec {
+    fn run_spec(
+        &self,
+        dir: &VmDir,
+        spec: StartSpec,
+        payload: &Payload,
+        host: Host,
+        user: Option<VmmUser>,
+    ) -> RunSpec {
         let (kernel, firmware) = (payload.kernel.as_deref(), payload.firmware.as_deref());
         let mut vm_config = config::vm_config(&spec, dir.path(), kernel, firmware, landlock::check().is_ok());
         vm_config.allow_taps();
@@ -182,7 +213,10 @@ impl CloudHypervisor {
             vm_config.add_agent_device(&self.run_dir(spec.vm));
         }
         vm_config.fix_address_width(crate::host::guest_address_bits());
-        RunSpec::new(spec, vm_config, binary.path, self.settings.vmm_user)
+        if user.is_some() {
+            vm_config.use_private_devices(&spec, &self.run_dir(spec.vm));
+        }
+        RunSpec { vfio_groups: host.vfio_groups, ..RunSpec::new(spec, vm_config, host.binary.path, user) }
     }
 
     /// Writes `spec.json` and starts the shim, which has detached from this process when the call returns.

@@ -6,26 +6,20 @@
 use holm_model::mirror::record::AttachmentId;
 
 use super::copy_files::{self, CopyFiles};
-use super::loop_device::{self, Loop};
 use super::notes::{self, Fencing, Volume};
 use super::proc_drbd::{self, State};
 use super::provision::{self, Provision};
 use super::roles::{FENCING_OFF, FENCING_ON};
 use super::session::Session;
 use super::{Error, LaidOutDisk, Layout, kernel_module, listing, metadata, nodes, sizes, summary};
-use crate::host::VmmUser;
+use crate::loop_device::{self, Loop};
 use crate::storage::files;
 
 /// A resynchronisation sends a range of zeros as a discard, which keeps the peer's file sparse.
 const OPTIONS: [&str; 2] = ["--on-io-error=detach", "--discard-zeroes-if-aligned=yes"];
 
 impl Session {
-    pub fn attach(
-        &mut self,
-        files: &CopyFiles,
-        layout: &Layout,
-        user: Option<VmmUser>,
-    ) -> Result<AttachmentId, Error> {
+    pub fn attach(&mut self, files: &CopyFiles, layout: &Layout) -> Result<AttachmentId, Error> {
         kernel_module::load(&self.run_dir)?;
         loop_device::hide_from_udev().map_err(Error::Loop)?;
         if !summary::is_stand_alone(&self.states()?) {
@@ -75,7 +69,7 @@ impl Session {
             self.set_rate(layout.resync_rate_bytes_per_s)?;
         }
         for volume in &self.notes.volumes {
-            nodes::create(self.vm, volume.id, volume.minor, user)?;
+            nodes::create(self.vm, volume.id, volume.minor)?;
         }
         let id = provision::random()?;
         self.note(|notes| notes.attachment = Some(id))?;

@@ -15,7 +15,8 @@ pub fn check() -> Result<(), Unavailable> {
     if let Ok(text) = std::fs::read_to_string(proc_drbd::PATH) {
         return check_loaded(&text);
     }
-    let index = std::fs::read_to_string(format!("/lib/modules/{}/modules.dep", kernel_release()));
+    let index =
+        std::fs::read_to_string(format!("/lib/modules/{}/modules.dep", crate::host::kernel_release()));
     check_installed(&index.unwrap_or_default())?;
     Program::Modprobe.find().map(drop)
 }
@@ -23,7 +24,7 @@ pub fn check() -> Result<(), Unavailable> {
 /// Loads DRBD and the loop driver, and sets DRBD's helper.
 pub fn load(run_dir: &Path) -> Result<(), Error> {
     availability::check_software()?;
-    for (module, sign) in [("drbd", proc_drbd::PATH), ("loop", super::loop_device::CONTROL)] {
+    for (module, sign) in [("drbd", proc_drbd::PATH), ("loop", crate::loop_device::CONTROL)] {
         if !Path::new(sign).exists() {
             Program::Modprobe.run(&[module], None)?;
         }
@@ -38,10 +39,6 @@ pub fn load(run_dir: &Path) -> Result<(), Error> {
 }
 
 /// For example `6.1.0-37-amd64`.
-pub fn kernel_release() -> String {
-    std::fs::read_to_string("/proc/sys/kernel/osrelease").unwrap_or_default().trim_end().to_owned()
-}
-
 fn check_loaded(proc_drbd: &str) -> Result<(), Unavailable> {
     match proc_drbd.split_whitespace().nth(1).unwrap_or_default() {
         version if version.starts_with("8.4.") => Ok(()),

@@ -32,7 +32,7 @@ impl Resource {
     /// # Errors
     /// [`Error::AttachRefused`] if a primary cannot continue with a failed disk, and [`Error::Open`] if a disk that must leave is in use.
     pub fn attach(&self, layout: &Layout) -> Result<AttachmentId, Error> {
-        self.begin()?.attach(&self.files, layout, self.drbd.vmm_user)
+        self.begin()?.attach(&self.files, layout)
     }
 
     /// Begins to connect. With `discard`, this copy loses a split brain.

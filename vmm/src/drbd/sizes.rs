@@ -8,7 +8,8 @@ use holm_model::DiskId;
 
 use super::copy_files::{self, CopyFiles};
 use super::session::{POLL, Session};
-use super::{Error, loop_device, metadata};
+use super::{Error, metadata};
+use crate::loop_device;
 
 /// The limits of DRBD's `c-max-rate`.
 const RATE_KIB_PER_S: (u64, u64) = (250, 4 << 20);

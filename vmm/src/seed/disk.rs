@@ -10,23 +10,15 @@ use fatfs::{FileSystem, FormatVolumeOptions, FsOptions};
 use holm_model::VmId;
 
 use super::{Files, Seed, files};
-use crate::host::VmmUser;
 use crate::nic::Nic;
 
 const LABEL: [u8; 11] = *b"CIDATA     ";
 const MIB: usize = 1 << 20;
 const BLOCK: usize = 4096;
 
-/// Replaces the seed disk at `path`, which only the user of the VMM may read.
-pub fn write(
-    path: &Path,
-    seed: &Seed,
-    vm: VmId,
-    name: &str,
-    nics: &[Nic],
-    user: Option<VmmUser>,
-) -> io::Result<()> {
-    write_fat(path, LABEL, &contents(&files(seed, vm, name, nics)), user)
+/// Replaces the seed disk at `path`. Only its owner may read it.
+pub fn write(path: &Path, seed: &Seed, vm: VmId, name: &str, nics: &[Nic]) -> io::Result<()> {
+    write_fat(path, LABEL, &contents(&files(seed, vm, name, nics)))
 }
 
 fn contents(files: &Files) -> Vec<(&str, &[u8])> {
@@ -34,12 +26,7 @@ fn contents(files: &Files) -> Vec<(&str, &[u8])> {
 }
 
 /// Replaces the file at `path` with a FAT file system that contains `files`.
-pub(crate) fn write_fat(
-    path: &Path,
-    label: [u8; 11],
-    files: &[(&str, &[u8])],
-    user: Option<VmmUser>,
-) -> io::Result<()> {
+pub(crate) fn write_fat(path: &Path, label: [u8; 11], files: &[(&str, &[u8])]) -> io::Result<()> {
     let image = image(label, files)?;
     let temporary = path.with_extension("tmp");
     // A file that a crash left may belong to another user by now.
@@ -50,9 +37,6 @@ pub(crate) fn write_fat(
         image.chunks(BLOCK).rposition(|block| block != [0; BLOCK]).map_or(0, |last| (last + 1) * BLOCK);
     file.write_all(&image[..used])?;
     file.set_len(image.len() as u64)?;
-    if let Some(user) = user {
-        std::os::unix::fs::fchown(&file, Some(user.uid), Some(user.gid))?;
-    }
     std::fs::rename(&temporary, path)
 }
 
@@ -114,7 +98,7 @@ mod tests {
         let path = dir.path().join("seed.img");
         let vm = VmId(uuid::Uuid::from_u128(7));
         for _ in 0..2 {
-            write(&path, &Seed::default(), vm, "web", &[], None).expect("written");
+            write(&path, &Seed::default(), vm, "web", &[]).expect("written");
         }
         assert_eq!(path.metadata().expect("seed").permissions().mode() & 0o777, 0o600);
         let expected = seed_image(&files(&Seed::default(), vm, "web", &[])).expect("image");
@@ -126,7 +110,7 @@ mod tests {
     fn linux_finds_the_seed_disk_by_its_label() {
         let dir = tempfile::tempdir().expect("temporary directory");
         let path = dir.path().join("seed.img");
-        write(&path, &Seed::default(), VmId(uuid::Uuid::from_u128(7)), "web", &[], None).expect("written");
+        write(&path, &Seed::default(), VmId(uuid::Uuid::from_u128(7)), "web", &[]).expect("written");
         let output = std::process::Command::new("blkid").args(["-p", "-o", "export"]).arg(&path).output();
         let Ok(output) = output else {
             holm_testing::skip("label of the seed disk", "blkid is not installed");

@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 
 use nix::sys::socket::{AddressFamily, SockFlag, SockType, UnixAddr, connect, socket};
 
+use crate::confinement::sockets::Pinned;
 use crate::guest_agent::{PORT, REPLY_BYTES_MAX};
 
 /// A guest without a vsock driver never responds.
@@ -33,7 +34,8 @@ impl AgentCall {
     pub fn begin(path: &Path, command: &'static str, patience: Duration, now: Instant) -> io::Result<Self> {
         let flags = SockFlag::SOCK_NONBLOCK | SockFlag::SOCK_CLOEXEC;
         let descriptor = socket(AddressFamily::Unix, SockType::Stream, flags, None)?;
-        connect(descriptor.as_raw_fd(), &UnixAddr::new(path)?)?;
+        let pinned = Pinned::open(path)?;
+        connect(descriptor.as_raw_fd(), &UnixAddr::new(&pinned.path())?)?;
         let mut stream = UnixStream::from(descriptor);
         stream.write_all(format!("CONNECT {PORT}\n").as_bytes())?;
         Ok(Self {

@@ -18,9 +18,11 @@ use super::pause_state::PauseState;
 use super::reset_counter::ResetCounter;
 use super::run::{LOCK_MEMORY_DELAY, Run};
 use super::setup::{self, note};
+use super::surroundings;
 use super::vmm_log::VmmLog;
 use super::{API_SOCKET, CONSOLE_SOCKET, CONTROL_SOCKET, Refusal, ShimResources};
 use crate::bounded_log::BoundedLog;
+use crate::confinement::Jail;
 use crate::durable::FORMAT;
 use crate::guest_agent;
 use crate::host::{self, ProcessId};
@@ -73,10 +75,10 @@ impl Run {
         dir.set_shim(&record).map_err(|e| format!("cannot write shim.json: {e}"))?;
 
         let listeners = Listeners { api, console };
-        let prepared = make_agent_dir(&spec, &run_dir)
-            .map_err(|e| Refusal::Other(format!("cannot prepare the guest agent's socket: {e}")));
-        let launched =
-            prepared.and_then(|()| launch(&dir, &spec, listeners, &lock, &mut lease)).and_then(|launched| {
+        let prepared = surroundings::prepare(&dir, &spec, &run_dir).map_err(Refusal::Other);
+        let launched = prepared
+            .and_then(|jail| launch(&dir, &spec, jail, listeners, &lock, &mut lease))
+            .and_then(|launched| {
                 record.vmm = Some(process_id(launched.vmm.pid()));
                 tell_of_vmm(&dir, &run_dir, &record, needed).map_err(|why| {
                     // No guest runs in this VMM yet.
@@ -163,6 +165,7 @@ struct LaunchedVmm {
 fn launch(
     dir: &VmDir,
     spec: &RunSpec,
+    jail: Option<Jail>,
     listeners: Listeners,
     lock: &SharedLock,
     lease: &mut LeaseGuard,
@@ -192,10 +195,10 @@ fn launch(
         terminal_in: input,
         terminal_out: output,
         stderr,
-        user: spec.vmm_user,
+        jail,
         cpus: &spec.vmm_cpus,
     })
-    .map_err(failed)?;
+    .map_err(|error| failed(error) + &vmm_log.last_output())?;
     // The copies of `api` and `events_writer` end here; with them open, a dead VMM would look alive.
     Ok(LaunchedVmm { log_writer, vmm, console, events, vmm_log })
 }
@@ -219,11 +222,4 @@ fn tell_of_vmm(
 
 fn process_id(pid: u32) -> ProcessId {
     ProcessId { pid, start_ticks: host::process_start_ticks(pid).unwrap_or(0) }
-}
-
-fn make_agent_dir(spec: &RunSpec, run_dir: &std::path::Path) -> std::io::Result<()> {
-    let socket = guest_agent::socket(run_dir);
-    let Some(dir) = socket.parent().filter(|_| spec.vm_config.has_agent_device()) else { return Ok(()) };
-    std::fs::create_dir_all(dir)?;
-    spec.vmm_user.map_or(Ok(()), |user| std::os::unix::fs::chown(dir, Some(user.uid), Some(user.gid)))
 }

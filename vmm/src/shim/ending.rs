@@ -7,7 +7,7 @@ use std::process::ExitStatus;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use super::setup::note;
-use super::{KILL_MARK, cgroup};
+use super::{KILL_MARK, cgroup, surroundings};
 use crate::durable::FORMAT;
 use crate::hypervisor::ExitCause;
 use crate::lease::ArmedRecord;
@@ -71,9 +71,7 @@ pub fn clean_up(run_dir: &Path, record: &ShimRecord) {
     for socket in [&record.api_socket, &record.control_socket, &record.console_socket] {
         let _ = std::fs::remove_file(socket);
     }
-    let agent_socket = crate::guest_agent::socket(run_dir);
-    let _ = std::fs::remove_file(&agent_socket);
-    let _ = agent_socket.parent().map(std::fs::remove_dir);
+    surroundings::remove(run_dir);
     let _ = ArmedRecord::remove(run_dir);
     let _ = std::fs::remove_file(run_dir.join(KILL_MARK));
     let _ = std::fs::remove_dir(run_dir);

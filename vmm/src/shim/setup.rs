@@ -121,8 +121,7 @@ const CAP_SYS_RESOURCE: u64 = 1 << 24;
 /// The protections that shims of this process would lack, in words for the operator: the notes of their
 /// `shim.log`, known beforehand.
 pub fn missing_protection() -> Vec<&'static str> {
-    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
-    let capabilities = effective_capabilities(&status);
+    let capabilities = crate::host::capabilities().unwrap_or(0);
     let mut memory = libc::rlimit { rlim_cur: 0, rlim_max: 0 };
     // SAFETY: the kernel fills the structure it is given.
     let unlimited = unsafe { libc::getrlimit(libc::RLIMIT_MEMLOCK, &mut memory) } == 0
@@ -147,23 +146,17 @@ fn missing(capabilities: u64, memory_unlimited: bool) -> Vec<&'static str> {
     missing
 }
 
-fn effective_capabilities(status: &str) -> u64 {
-    let bits = status.lines().find_map(|line| line.strip_prefix("CapEff:"));
-    bits.and_then(|bits| u64::from_str_radix(bits.trim(), 16).ok()).unwrap_or(0)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
     fn protection_that_shims_lack_is_named_with_the_remedy() {
-        let of = |status: &str, unlimited| missing(effective_capabilities(status), unlimited);
-        assert_eq!(of("Name:\tholmd\nCapEff:\t000001ffffffffff\n", false), [""; 0]);
-        let no_resource = of("CapEff:\t000001fffeffffff\n", false);
+        assert_eq!(missing(0x01ff_ffff_ffff, false), [""; 0]);
+        let no_resource = missing(0x01ff_feff_ffff, false);
         assert!(matches!(no_resource[..], [one] if one.contains("CAP_SYS_RESOURCE")), "{no_resource:?}");
-        assert_eq!(of("CapEff:\t0000000000000000\n", false).len(), 2);
-        assert_eq!(of("CapEff:\t0000000000000000\n", true).len(), 1);
+        assert_eq!(missing(0, false).len(), 2);
+        assert_eq!(missing(0, true).len(), 1);
     }
 
     #[test]

@@ -131,7 +131,7 @@ impl Storage {
 
 /// Takes the lock of a VM that runs on neither driver, and creates its directory if necessary.
 pub(crate) fn lock_stopped(dir: &VmDir) -> Result<Lock, Error> {
-    std::fs::create_dir_all(dir.path())?;
+    dir.create()?;
     let lock = vm_files::lock_stopped(dir).map_err(|error| match error {
         hypervisor::Error::Refused(_) => Error::Running,
         hypervisor::Error::NotHere => Error::Moved,

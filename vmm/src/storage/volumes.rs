@@ -102,7 +102,7 @@ impl Storage {
 
     /// Creates [`Storage::volumes_dir`]. The VMM's user can open its own volumes there, and cannot list or change the rest.
     pub fn create_volumes_dir(&self) -> Result<(), Error> {
-        Ok(files::create_dir(&self.volumes_dir(), 0o711)?)
+        Ok(files::create_dir(&self.volumes_dir(), 0o700)?)
     }
 }
 

@@ -2,10 +2,12 @@
 
 use std::path::{Path, PathBuf};
 
+use holm_model::VolumeId;
 use holm_model::vm::{GuestProfile, Hardware};
 use serde::{Deserialize, Serialize};
 
 use super::disks::{self, Disk};
+use crate::confinement::shared_devices;
 use crate::device_nodes::device_dir;
 use crate::durable::FORMAT;
 use crate::guest_agent;
@@ -23,7 +25,11 @@ pub struct RunSpec {
     /// The body of `vm.create`.
     pub vm_config: VmConfig,
     pub vmm_binary: PathBuf,
+    /// With a user, the VMM is confined.
     pub vmm_user: Option<VmmUser>,
+    /// The device files for the guest's PCI devices.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub vfio_groups: Vec<PathBuf>,
     /// Host CPUs that the whole VMM runs on; anywhere when empty.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub vmm_cpus: Vec<u32>,
@@ -58,6 +64,7 @@ impl RunSpec {
             vm_config,
             vmm_binary,
             vmm_user,
+            vfio_groups: Vec::new(),
             vmm_cpus,
             changed: None,
             incoming: None,
@@ -307,6 +314,28 @@ impl VmConfig {
     /// Adds the device through which the shim reaches the guest's agent.
     pub fn add_agent_device(&mut self, run_dir: &Path) {
         self.vsock = Some(Vsock { cid: guest_agent::CID, socket: guest_agent::socket(run_dir) });
+    }
+
+    /// Lets a confined VMM open its shared volumes, including those that are attached later.
+    pub fn use_private_devices(&mut self, spec: &StartSpec, run_dir: &Path) {
+        for volume in &spec.volumes {
+            for disk in self.disks.iter_mut().filter(|disk| disk.id == disks::device_id(volume.id)) {
+                disk.use_private_device(run_dir, volume.id);
+            }
+        }
+        if self.landlock_enable {
+            self.landlock_rules
+                .push(LandlockRule { path: shared_devices::directory(run_dir), access: "rw".to_owned() });
+        }
+    }
+
+    /// The disk of a volume that the guest has at its start.
+    pub fn disk_of(&self, volume: VolumeId) -> Option<&Disk> {
+        self.disks.iter().find(|disk| disk.id == disks::device_id(volume))
+    }
+
+    pub fn firmware(&self) -> Option<&Path> {
+        self.payload.firmware.as_deref()
     }
 
     pub fn has_agent_device(&self) -> bool {

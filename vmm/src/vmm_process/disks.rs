@@ -1,12 +1,13 @@
 //! The disks of a guest, as `vm.create` and `vm.add-disk` take them.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use holm_model::vm::GuestProfile;
 use holm_model::volume::serial;
 use holm_model::{DiskId, VolumeId};
 use serde::{Deserialize, Serialize};
 
+use crate::confinement::shared_devices;
 use crate::device_nodes::device_path;
 use crate::hypervisor::{Boot, DiskFormat, LocalVolume, SharedVolume, StartSpec};
 use crate::vm_dir::VmDir;
@@ -29,12 +30,12 @@ pub struct Disk {
     pub path: PathBuf,
     /// Always sent: an untyped raw disk has its sector-0 writes blocked.
     image_type: String,
-    id: String,
+    pub id: String,
     #[serde(skip_serializing_if = "std::ops::Not::not", default)]
     readonly: bool,
     /// Whether the disk is accessed past the host's page cache.
     #[serde(skip_serializing_if = "std::ops::Not::not", default)]
-    direct: bool,
+    pub direct: bool,
     /// Serial number by which the guest tells disks apart (`/dev/disk/by-id/virtio-…`).
     #[serde(skip_serializing_if = "Option::is_none", default)]
     serial: Option<String>,
@@ -82,6 +83,11 @@ impl Disk {
             serial: Some(serial(volume.id, &volume.name)),
             ..Self::raw(volume.path.clone(), device_id(volume.id))
         }
+    }
+
+    /// A loop device must cache no writes, because a migration flushes only its file.
+    pub fn use_private_device(&mut self, run_dir: &Path, volume: VolumeId) {
+        (self.path, self.direct) = (shared_devices::path(run_dir, volume), true);
     }
 
     pub fn local(spec: &StartSpec, dir: &VmDir, volume: &LocalVolume) -> Self {

@@ -3,7 +3,6 @@
 use std::fs::File;
 use std::io;
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd, FromRawFd, OwnedFd};
-use std::os::unix::fs::MetadataExt;
 use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::{Child, Command};
@@ -11,7 +10,7 @@ use std::process::{Child, Command};
 use nix::errno::Errno;
 
 use super::program::check_privileges;
-use crate::host::VmmUser;
+use crate::confinement::Jail;
 
 /// Cloud Hypervisor needs about 70 descriptors and 5 a vCPU.
 const VMM_OPEN_FILES: u64 = 65536;
@@ -29,7 +28,8 @@ pub struct Launch<'a> {
     pub terminal_in: File,
     pub terminal_out: File,
     pub stderr: File,
-    pub user: Option<VmmUser>,
+    /// The program is added to its files.
+    pub jail: Option<Jail>,
     /// Host CPUs that the VMM runs on; anywhere when empty.
     pub cpus: &'a [u32],
 }
@@ -46,8 +46,14 @@ impl Vmm {
     pub fn launch(launch: Launch<'_>) -> io::Result<Self> {
         check_privileges(launch.binary).map_err(io::Error::other)?;
         let inherited = [launch.api.as_raw_fd(), launch.events.as_raw_fd(), launch.lock.as_raw_fd()];
-        let mut command = Command::new(launch.binary);
+        // A jail lacks the places to which a link may lead.
+        let program =
+            if launch.jail.is_some() { launch.binary.canonicalize()? } else { launch.binary.to_owned() };
+        let mut jail = launch.jail;
+        jail.iter_mut().for_each(|jail| jail.files.push(program.clone()));
+        let mut command = Command::new(program);
         command
+            .arg0(launch.binary)
             .arg("--api-socket")
             .arg(format!("fd={}", inherited[0]))
             .arg("--event-monitor")
@@ -59,11 +65,10 @@ impl Vmm {
             .stdout(launch.terminal_out)
             .stderr(launch.stderr);
         let shim = std::process::id() as libc::pid_t;
-        let identity = launch.user.map(|user| Identity { user, kvm_group: kvm_group() });
         let cpus = cpu_mask(launch.cpus);
-        // SAFETY: the shim has one thread, and `prepare_child` makes system calls only.
+        // SAFETY: the shim has one thread, so its child may use any function.
         unsafe {
-            command.pre_exec(move || prepare_child(shim, &inherited, identity.as_ref(), &cpus));
+            command.pre_exec(move || prepare_child(shim, &inherited, jail.as_ref(), &cpus));
         }
         let child = command.spawn()?;
         // SAFETY: the child is not reaped yet, so its pid is its own; flags 0.
@@ -125,11 +130,6 @@ pub fn send_signal(pidfd: BorrowedFd<'_>, signal: i32) -> io::Result<()> {
     }
 }
 
-struct Identity {
-    user: VmmUser,
-    kvm_group: Option<libc::gid_t>,
-}
-
 /// The mask of CPUs that the kernel takes: one bit each, from the lowest of the first word.
 fn cpu_mask(cpus: &[u32]) -> Vec<u64> {
     let words = cpus.iter().max().map_or(0, |last| *last as usize / 64 + 1);
@@ -140,19 +140,9 @@ fn cpu_mask(cpus: &[u32]) -> Vec<u64> {
     mask
 }
 
-/// The group that may open `/dev/kvm`.
-fn kvm_group() -> Option<libc::gid_t> {
-    Path::new("/dev/kvm").metadata().ok().map(|m| m.gid()).filter(|gid| *gid != 0)
-}
-
-/// Prepares the child between fork and exec, by system calls only: sets its user first, then the parent-death
+/// Prepares the child between fork and exec. It sets its user first, then the parent-death
 /// signal (a later setuid would clear it), then checks that the parent is still there.
-fn prepare_child(
-    shim: libc::pid_t,
-    inherited: &[i32],
-    identity: Option<&Identity>,
-    cpus: &[u64],
-) -> io::Result<()> {
+fn prepare_child(shim: libc::pid_t, inherited: &[i32], jail: Option<&Jail>, cpus: &[u64]) -> io::Result<()> {
     fn check(result: libc::c_int) -> io::Result<()> {
         if result < 0 { Err(io::Error::last_os_error()) } else { Ok(()) }
     }
@@ -179,11 +169,13 @@ fn prepare_child(
         libc::sigemptyset(&mut none);
         check(libc::sigprocmask(libc::SIG_SETMASK, &none, std::ptr::null_mut()))?;
         libc::signal(libc::SIGPIPE, libc::SIG_DFL);
-        if let Some(Identity { user, kvm_group }) = identity {
-            let groups = kvm_group.unwrap_or(user.gid);
-            check(libc::setgroups(1, &groups))?;
-            check(libc::setgid(user.gid))?;
-            check(libc::setuid(user.uid))?;
+        if let Some(Err(why)) = jail.map(Jail::enter) {
+            // Only the number of an error reaches the parent, which then quotes the VMM's log.
+            let _ = io::Write::write_all(
+                &mut io::stderr(),
+                format!("its confinement failed: {why}\n").as_bytes(),
+            );
+            return Err(io::Error::from_raw_os_error(libc::ECANCELED));
         }
         check(libc::prctl(libc::PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0))?;
         check(libc::prctl(libc::PR_SET_PDEATHSIG, libc::SIGKILL))?;

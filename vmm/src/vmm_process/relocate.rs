@@ -80,7 +80,7 @@ pub fn relocate(payload: &[u8], run: &RunSpec, dir: &VmDir) -> Result<Relocated,
     }
     let (mut relocated, mut missing_volumes) = (Relocated::default(), run.hardware().volumes);
     for disk in devices(config, "disks") {
-        let volume = relocate_disk(disk, &run.start, dir, &mut relocated)?;
+        let volume = relocate_disk(disk, run, dir, &mut relocated)?;
         missing_volumes.retain(|attached| Some(attached.id) != volume);
     }
     // A device that the guest was asked to release is in its state, but no longer in its configuration.
@@ -134,16 +134,18 @@ fn relocate_net(net: &mut Value, spec: &StartSpec) -> Result<(), String> {
 /// Returns the volume, if the disk is one.
 fn relocate_disk(
     disk: &mut Value,
-    spec: &StartSpec,
+    run: &RunSpec,
     dir: &VmDir,
     files: &mut Relocated,
 ) -> Result<Option<VolumeId>, String> {
-    let id = disk["id"].as_str().unwrap_or_default();
+    let (spec, id) = (&run.start, disk["id"].as_str().unwrap_or_default());
     let volume = disks::volume_of(id);
     // Earlier releases numbered the shared volumes instead of using their ids.
     let shared = spec.volumes.iter().find(|shared| match volume {
         Some(volume) => shared.id == volume,
-        None => disk["path"].as_str() == shared.path.to_str(),
+        None => disk["path"]
+            .as_str()
+            .is_some_and(|path| Some(path) == shared.path.to_str() || path.ends_with(&shared.id.to_string())),
     });
     let local = spec.local_volumes.iter().find(|local| Some(local.id) == volume);
     // Only replicated disks use direct I/O. A guest on plain files has written data that the devices here lack.
@@ -164,7 +166,13 @@ fn relocate_disk(
             files.disks.push(dir.boot_helper());
             (dir.boot_helper(), None)
         }
-        (_, Some(shared), _) => (shared.path.clone(), Some(shared.id)),
+        (_, Some(shared), _) => {
+            let here = run.vm_config.disk_of(shared.id).ok_or_else(|| still_attached(id))?;
+            if (disk["direct"] == true) != here.direct {
+                disk["direct"] = json!(here.direct);
+            }
+            (here.path.clone(), Some(shared.id))
+        }
         (_, _, Some(local)) => {
             files.local_volumes.extend((!spec.is_replicated).then_some(local.id));
             (Disk::local(spec, dir, local).path, Some(local.id))

@@ -2,13 +2,12 @@
 
 use std::fs::{File, Metadata, OpenOptions};
 use std::io;
-use std::os::unix::fs::{FileTypeExt, MetadataExt, OpenOptionsExt, chown};
+use std::os::unix::fs::{FileTypeExt, MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 
 use super::Error;
 use super::scsi::Disk;
-use crate::host::VmmUser;
 
 /// Directory in which Linux describes block devices by their numbers.
 const BLOCK_DEVICES: &str = "/sys/dev/block";
@@ -38,20 +37,6 @@ impl Device {
         let flags = if kind.is_block_device() && !read_only { libc::O_EXCL } else { 0 };
         let file = OpenOptions::new().read(true).write(!read_only).custom_flags(flags).open(path);
         Ok(Self { path: path.to_owned(), file: file.map_err(failed)?, meta })
-    }
-
-    /// Lets Cloud Hypervisor's user open the storage. A disk is given to that user; a file keeps its owner and must be
-    /// open to the user already, since the path may lead to a file of the host's own.
-    pub fn give(&self, user: VmmUser, read_only: bool) -> Result<(), Error> {
-        if self.meta.file_type().is_block_device() {
-            let given = chown(&self.path, Some(user.uid), Some(user.gid));
-            return given.map_err(|source| Error::Give { path: self.path.clone(), source });
-        }
-        if is_open_to(&self.meta, user, read_only) {
-            Ok(())
-        } else {
-            Err(Error::Forbidden { path: self.path.clone(), uid: user.uid })
-        }
     }
 
     /// The disk, if it can be locked by reservations. A reservation is of the whole disk, through the one path by which
@@ -88,20 +73,6 @@ fn unfit_block_device(described: &Path) -> Option<&'static str> {
     }
 }
 
-/// Whether the file's mode lets `user` open it, by owner, group and others, as the kernel decides for a user without
-/// supplementary groups.
-fn is_open_to(meta: &Metadata, user: VmmUser, read_only: bool) -> bool {
-    let wanted = if read_only { 0o4 } else { 0o6 };
-    let granted = if meta.uid() == user.uid {
-        meta.mode() >> 6
-    } else if meta.gid() == user.gid {
-        meta.mode() >> 3
-    } else {
-        meta.mode()
-    };
-    granted & wanted == wanted
-}
-
 #[cfg(test)]
 mod tests {
     use std::os::unix::fs::{PermissionsExt, symlink};
@@ -122,21 +93,6 @@ mod tests {
         assert!(refused(&dir.path().join("none")).contains("Connect the storage"));
         assert!(refused(dir.path()).contains("neither a disk nor a file"));
         assert!(refused(Path::new("/dev/null")).contains("neither a disk nor a file"));
-    }
-
-    #[test]
-    fn a_file_keeps_its_owner_and_must_be_open_to_the_user() {
-        let dir = tempfile::tempdir().expect("temporary directory");
-        let stranger = VmmUser { uid: 64_999, gid: 64_999 };
-        for (mode, read_only, open) in
-            [(0o600, false, false), (0o644, true, true), (0o644, false, false), (0o666, false, true)]
-        {
-            let path = file(dir.path(), mode);
-            let owner = std::fs::metadata(&path).expect("metadata").uid();
-            let device = Device::open(&path, read_only).expect("opened");
-            assert_eq!(device.give(stranger, read_only).is_ok(), open, "{mode:o}, read-only {read_only}");
-            assert_eq!(std::fs::metadata(&path).expect("metadata").uid(), owner);
-        }
     }
 
     #[test]

@@ -1,11 +1,10 @@
-//! Root disks and identities that the real Cloud Hypervisor accepts, under its own sandbox.
+//! Root disks that the real Cloud Hypervisor accepts, under its own sandbox.
 
-use std::os::unix::fs::{MetadataExt, PermissionsExt};
+use std::os::unix::fs::MetadataExt;
 
 use holm_model::vm::StopMode;
 use holm_testing::skip;
 use holm_vmm::Hypervisor;
-use holm_vmm::cloud_hypervisor::VmmUser;
 use holm_vmm::hypervisor::{
     Boot, DiskFormat, Error, ExitCause, InstanceState, NewRootDisk, Seed, SharedVolume, StartSpec,
 };
@@ -184,35 +183,6 @@ async fn a_full_disk_loses_neither_the_guest_nor_how_it_ended() {
 
     let full = rig.driver.start(StartSpec { vm: random_vm(), ..rig.spec(Variant::Banner) }).await;
     assert!(full.is_err(), "{full:?}");
-}
-
-#[tokio::test]
-async fn a_vmm_runs_as_its_own_user_without_privileges() {
-    const NOBODY: VmmUser = VmmUser { uid: 65534, gid: 65534 };
-    // SAFETY: a plain system call.
-    if unsafe { libc::geteuid() } != 0 {
-        skip("VMM user", "only root can give a process another user");
-        return;
-    }
-    let Some(rig) = Rig::real_with("VMM user", |_, settings| settings.vmm_user = Some(NOBODY)).await else {
-        return;
-    };
-    let kvm = std::fs::metadata("/dev/kvm").expect("kvm");
-    if kvm.permissions().mode() & 0o006 != 0o006
-        && (kvm.gid() == 0 || kvm.permissions().mode() & 0o060 != 0o060)
-    {
-        skip("VMM user", "/dev/kvm is for root only on this host");
-        return;
-    }
-    let mut spec = rig.spec(Variant::Banner);
-    spec.disk_gib = 1;
-    rig.driver.start(spec.clone()).await.expect("started");
-    let status =
-        std::fs::read_to_string(format!("/proc/{}/status", rig.processes(spec.vm).1)).expect("status");
-    assert!(status.contains("Uid:\t65534\t65534\t65534\t65534"), "{status}");
-    assert!(status.contains("CapEff:\t0000000000000000"), "{status}");
-    assert!(status.contains("NoNewPrivs:\t1"), "{status}");
-    rig.driver.stop(spec.vm, StopMode::Force).await.expect("stopped");
 }
 
 #[tokio::test]

@@ -274,8 +274,10 @@ async fn volume_stays_attached_until_the_guest_releases_it() {
 }
 
 #[tokio::test]
-async fn vmm_cannot_open_the_volume_of_another_vm() {
-    let Some(rig) = Rig::real("volume isolation").await else { return };
+async fn landlock_alone_keeps_a_vmm_from_the_volume_of_another_vm() {
+    let Some(rig) = Rig::real_with("volume isolation", |_, settings| settings.vmm_users = None).await else {
+        return;
+    };
     if let Err(why) = landlock::check() {
         return skip("volume isolation", format!("Landlock {why}"));
     }

@@ -399,14 +399,12 @@ async fn a_shim_that_was_asleep_over_the_deadline_kills_before_it_hears_anything
 
 #[tokio::test]
 async fn a_shim_that_is_killed_takes_a_vmm_of_another_user_with_it() {
-    // SAFETY: a plain system call.
-    if unsafe { libc::geteuid() } != 0 {
-        skip("shim of a VMM user killed", "only root can give a process another user");
+    if let Err(limit) = holm_vmm::confinement::check() {
+        skip("shim of a VMM user killed", limit);
         return;
     }
     let other_user = |root: &std::path::Path, settings: &mut holm_vmm::cloud_hypervisor::Settings| {
-        let user = holm_vmm::cloud_hypervisor::VmmUser { uid: 65534, gid: 65534 };
-        settings.vmm_user = Some(user);
+        settings.vmm_users = Some(holm_vmm::confinement::UserRange::DEFAULT);
         let waiting = MARKING.replace(": > \"$(dirname \"$0\")/started\"\n", "");
         settings.vmm_binary = Some(crate::rig::script(root, "waiting", &waiting));
     };
@@ -415,7 +413,7 @@ async fn a_shim_that_is_killed_takes_a_vmm_of_another_user_with_it() {
     rig.cut_start_short(&spec).await;
     let (shim, vmm) = rig.processes(spec.vm);
     let status = std::fs::read_to_string(format!("/proc/{vmm}/status")).expect("status");
-    assert!(status.contains("Uid:\t65534\t65534\t65534\t65534"), "{status}");
+    assert!(status.contains("Uid:\t21000"), "{status}");
     let death = Death::of(vmm);
     signal(shim, libc::SIGKILL);
     tokio::time::timeout(PATIENCE, death.seen()).await.expect("it died with its shim");

@@ -2,6 +2,7 @@
 //! If Cloud Hypervisor or `/dev/kvm` is missing, each test says so in a line and passes.
 
 mod api_description;
+mod confinement;
 mod console;
 mod disks;
 mod failed_pause;

@@ -1,7 +1,7 @@
 //! Runs on replicated disks, with real shims and `stand-in-vmm`. Loop devices take the place of DRBD's devices.
 
 use std::fs::File;
-use std::os::unix::fs::{MetadataExt, chown};
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -36,7 +36,6 @@ impl Device {
         let number = Path::new(&made.device).metadata().expect("loop device").rdev();
         mknod(&made.node, SFlag::S_IFBLK, Mode::S_IRUSR | Mode::S_IWUSR, number)
             .map_err(|e| e.to_string())?;
-        chown(&made.node, Some(65534), Some(65534)).expect("given to the VMM's user");
         Ok(made)
     }
 
@@ -54,7 +53,7 @@ impl Drop for Device {
     }
 }
 
-fn losetup(args: &[&str]) -> Result<String, String> {
+pub fn losetup(args: &[&str]) -> Result<String, String> {
     let output = Command::new("losetup").args(args).output().map_err(|e| format!("losetup: {e}"))?;
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).trim().to_owned();
     if output.status.success() { Ok(text(&output.stdout)) } else { Err(text(&output.stderr)) }

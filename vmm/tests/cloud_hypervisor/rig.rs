@@ -9,6 +9,7 @@ use holm_model::vm::GuestProfile;
 use holm_model::{Epoch, Revision, VmId};
 use holm_testing::{Wait, skip};
 use holm_vmm::cloud_hypervisor::{CloudHypervisor, Settings, ShimCommand, detect};
+use holm_vmm::confinement::{self, UserRange};
 use holm_vmm::hypervisor::{Boot, HostSize, Instance, InstanceState, Observation, StartSpec};
 use holm_vmm::test_guest::{self, Variant};
 use holm_vmm::{Hypervisor, host};
@@ -22,11 +23,12 @@ pub struct Rig {
     root: tempfile::TempDir,
     /// A file system of its own lies over the VM directories.
     shrunk: bool,
+    vmm_users: Option<UserRange>,
     pub driver: CloudHypervisor,
 }
 
 impl Rig {
-    /// A rig with the real Cloud Hypervisor; `None`, and a visible line, where it cannot run.
+    /// A rig with the real Cloud Hypervisor, which is confined if the host allows it. `None`, and a visible line, where it cannot run.
     pub async fn real(test: &str) -> Option<Self> {
         Self::real_with(test, |_, _| {}).await
     }
@@ -34,7 +36,10 @@ impl Rig {
     /// As [`Rig::real`], with settings changed; `change` gets the directory of the test.
     pub async fn real_with(test: &str, change: impl FnOnce(&Path, &mut Settings)) -> Option<Self> {
         match detect(None).await {
-            Ok(_) => Some(Self::at(temporary(), change)),
+            Ok(_) => Some(Self::at(temporary(), |root, settings| {
+                settings.vmm_users = confinement::check().ok().map(|()| UserRange::DEFAULT);
+                change(root, settings);
+            })),
             Err(reason) => {
                 skip(test, reason);
                 None
@@ -71,13 +76,16 @@ impl Rig {
     fn at(root: tempfile::TempDir, change: impl FnOnce(&Path, &mut Settings)) -> Self {
         let mut settings = settings(root.path());
         change(root.path(), &mut settings);
+        let vmm_users = settings.vmm_users;
         let driver = CloudHypervisor::new(settings).expect("driver");
-        Self { root, shrunk: false, driver }
+        Self { root, shrunk: false, vmm_users, driver }
     }
 
     /// Replaces the driver, as a restart of the daemon does: nothing but the directories survives.
     pub fn restart(&mut self) {
-        self.driver = CloudHypervisor::new(settings(self.root.path())).expect("driver");
+        self.driver =
+            CloudHypervisor::new(Settings { vmm_users: self.vmm_users, ..settings(self.root.path()) })
+                .expect("driver");
     }
 
     /// Puts the VM directories on a small file system; needs root.
@@ -414,7 +422,7 @@ fn settings(root: &Path) -> Settings {
         shim: ShimCommand { exe: env!("CARGO_BIN_EXE_holm-vmm-shim").into(), args: Vec::new() },
         vmm_binary: None,
         firmware: None,
-        vmm_user: None,
+        vmm_users: None,
     }
 }
 

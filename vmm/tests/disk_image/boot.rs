@@ -69,7 +69,7 @@ fn boot_helper_is_a_disk_with_the_default_loader() {
         return;
     };
     let dir = tempfile::tempdir().unwrap();
-    grub.write_disk(&dir.path().join("boot.img"), None).unwrap();
+    grub.write_disk(&dir.path().join("boot.img")).unwrap();
     let disk = std::io::Cursor::new(fs::read(dir.path().join("boot.img")).unwrap());
     let files = fatfs::FileSystem::new(disk, fatfs::FsOptions::new()).unwrap();
     let mut program = Vec::new();

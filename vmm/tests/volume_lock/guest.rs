@@ -107,7 +107,7 @@ impl Host {
 
     /// Takes the lock, as a shim does before it starts a VMM.
     fn take(&self, epoch: u64) -> Result<(), String> {
-        let taken = volume::prepare(std::slice::from_ref(&self.volume), Epoch(Revision(epoch)), None);
+        let taken = volume::prepare(std::slice::from_ref(&self.volume), Epoch(Revision(epoch)));
         let taken = taken.map_err(|refused| refused.why);
         say(&format!("host {} takes the lock under epoch {epoch}: {taken:?}", self.name));
         taken

@@ -100,6 +100,7 @@ same "clone: file and volume" "${facts[data]} ${facts[volume_data]}" "before bef
 same "clone: host name" "${facts[host_name]}" web2
 same "clone: SMBIOS UUID" "${facts[uuid]}" "$(vm_id)"
 [ "${facts[host_key]}" != "$key" ] || fail "the clone has the host key of the original"
+vmms_are_confined
 run holm vm top
 run holm vm stop web2 --force
 

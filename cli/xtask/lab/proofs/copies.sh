@@ -116,6 +116,7 @@ migrate_back() {
     same "mode and state of the migration" \
         "$(holm operation list -o json | jq -r '.[] | select(.kind == "migration") | "\(.details.mode) \(.state)"')" "live succeeded"
 
+    on "$primary" vmms_are_confined || fail "the VMM on $primary is not confined"
     threads=$(on "$primary" confined_threads)
     grep -qx vmm <<<"$threads" || fail "the VMM has not entered Landlock: $(on "$primary" traced landlock)"
     echo "threads of the VMM that have entered Landlock: $(xargs <<<"$threads")"

@@ -42,5 +42,6 @@ until_so 300 "the VM can migrate" holm vm migrate writer --node host2 --max-paus
 for host in host2 host1; do
     run holm vm migrate writer --node "$host" --max-pause 30s || fail "the migration to $host failed"
     continues_on "$host"
+    on "$host" vmms_are_confined || fail "the VMM on $host is not confined"
 done
 no_differences

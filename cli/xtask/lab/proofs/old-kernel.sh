@@ -1,6 +1,6 @@
 #!/bin/bash
 # On a kernel before Linux 6.2, which lacks the Landlock that Cloud Hypervisor needs, VMs run without it, and the node
-# says so.
+# reports that. They are still confined.
 # needs: linux-6.1 real-time
 source /lab/proof.sh
 
@@ -21,5 +21,6 @@ import_tiny_guest
 run holm vm create hello --image tiny --memory 64M || fail "no VM"
 run holm vm log hello
 holm vm log hello | grep -q 'Holm test guest' || fail "the guest does not run"
+vmms_are_confined
 run holm vm list
 run holm vm delete hello

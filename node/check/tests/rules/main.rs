@@ -295,6 +295,18 @@ fn missing_firmware_and_landlock_are_one_note_each_for_all_nodes() {
 }
 
 #[test]
+fn node_whose_vmms_run_as_root_is_named_with_the_cause() {
+    let mut observed = healthy();
+    observed.nodes[0].capabilities.insert("vm_users".into(), "yes".into());
+    observed.nodes[1].capabilities.insert("vm_users".into(), "holmd lacks CAP_MKNOD".into());
+    let told = of(&observed, "guests");
+    assert!(
+        matches!(&told[..], [(Level::Note, text)] if text.starts_with("n2: Cloud Hypervisor runs as root, because holmd lacks")),
+        "{told:?}"
+    );
+}
+
+#[test]
 fn a_fence_that_lasts_although_its_node_answers_is_a_fault() {
     let mut observed = healthy();
     observed.nodes[2].fence = Some(fence());

@@ -1,6 +1,5 @@
 //! Two drivers, and one guest that moves between them. The tests play the agent's part, and copy the disks themselves.
 
-use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,7 +8,6 @@ use holm_model::vm::{GuestProfile, StopMode};
 use holm_model::{Epoch, Revision, VmId};
 use holm_testing::{Wait, skip};
 use holm_vmm::Hypervisor;
-use holm_vmm::cloud_hypervisor::VmmUser;
 use holm_vmm::hypervisor::{Error, InstanceState, Outgoing, SendOptions, StartSpec};
 use holm_vmm::test_guest::Variant;
 use serde_json::Value;
@@ -29,7 +27,7 @@ pub struct Pair {
     witness: PathBuf,
 }
 
-/// A rig whose VMM is the stand-in from `jepsen`, under an unprivileged user if possible.
+/// A rig whose VMM is the stand-in from `jepsen`.
 pub fn stand_in(test: &str) -> Option<Rig> {
     let program = Path::new(env!("CARGO_BIN_EXE_holm-vmm-shim")).with_file_name("stand-in-vmm");
     if !program.exists() {
@@ -40,7 +38,6 @@ pub fn stand_in(test: &str) -> Option<Rig> {
         let copy = root.join("stand-in-vmm");
         holm_harness::binary::copy(&program, &copy).expect("copied");
         settings.vmm_binary = Some(copy);
-        settings.vmm_user = nix::unistd::geteuid().is_root().then_some(VmmUser { uid: 65534, gid: 65534 });
     }))
 }
 
@@ -57,8 +54,6 @@ impl Pair {
         let (source, destination) = (stand_in(test)?, stand_in(test)?);
         let witness = source.path().join("witness");
         std::fs::write(&witness, "").expect("witness");
-        std::fs::set_permissions(&witness, std::fs::Permissions::from_mode(0o666))
-            .expect("opened to the VMM");
         let cmdline = Some(format!("stand-in.witness={} {options}", witness.display()));
         let mut pair = Self::start(source, destination, Variant::Banner, cmdline).await;
         pair.witness = witness;
