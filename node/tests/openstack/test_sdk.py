@@ -1,6 +1,7 @@
 """openstacksdk, on which Ansible and most scripts are built."""
 
 import hashlib
+import re
 import subprocess
 import threading
 
@@ -227,6 +228,19 @@ def test_server_that_fits_nowhere_shows_the_reason(admin):
     compute.delete_server(server)
     until("the server is gone", lambda: compute.find_server("huge") is None)
     compute.delete_flavor(flavor)
+
+
+def test_admin_password_is_stored_only_as_a_hash(site, admin):
+    password = "swordfish, übrigens"
+    server = admin.server("secret", admin_password=password)
+    files = [path for path in site.folder.glob("**/wal/*") if path.is_file()]
+    stored = b"".join(path.read_bytes() for path in files)
+    assert b"swordfish" not in stored
+    found = re.search(rb"\$6\$(rounds=\d+\$[./\w]{16})\$[./\w]{86}", stored)
+    expected = subprocess.check_output(["openssl", "passwd", "-6", "-salt", found[1], password])
+    assert found[0] == expected.strip()
+    admin.sdk.compute.delete_server(server)
+    until("the server is gone", lambda: admin.sdk.compute.find_server("secret") is None)
 
 
 def test_whatever_cannot_be_mapped_is_refused_and_changes_nothing(site, admin):

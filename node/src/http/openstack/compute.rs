@@ -10,6 +10,7 @@ mod history;
 mod hosts;
 mod keypairs;
 mod metadata;
+mod password;
 mod quotas;
 mod search;
 mod security_groups;

@@ -11,7 +11,7 @@ use holm_model::{Kind, State};
 use serde_json::{Value, json};
 
 use super::server_record::{DISK_CONFIG, KEY_NAME, USER_ID};
-use super::{flavors, metadata};
+use super::{flavors, metadata, password};
 use crate::http::openstack::call::{Call, Reply, reply, with_header};
 use crate::http::openstack::fields::{Fields, unsupported};
 use crate::http::openstack::formats::links;
@@ -33,7 +33,8 @@ struct NewServer {
 }
 
 async fn create(call: &Call) -> Reply {
-    let (new, intent) = (read(call, Fields::of("the body", call.json().await?)?)?, call.intent());
+    let (mut new, intent) = (read(call, Fields::of("the body", call.json().await?)?)?, call.intent());
+    new.vm.password_hash = password::hash(&new.password).await?;
     // Ids always mean the same records, so only a default or a failure needs a state that a quorum confirms.
     let local = call.app.raft.state();
     let has_groups = !new.groups.is_empty() || has_default_group(call, &local.state);
@@ -201,14 +202,10 @@ fn read_hints(mut hints: Fields, vm: &mut CreateVm) -> Result<()> {
     hints.finish()
 }
 
-/// Holm can set a password only through cloud-init, and it never edits the user's own data.
+/// The user's own data could override the password without a message.
 fn read_user_data(encoded: Option<String>, password: &str) -> Result<Option<String>> {
     match (encoded, password) {
-        (None, "") => Ok(None),
-        (None, _) => Ok(Some(format!(
-            "#cloud-config\n{}\n",
-            json!({"password": password, "chpasswd": {"expire": false}})
-        ))),
+        (None, _) => Ok(None),
         (Some(encoded), "") => {
             let bytes = BASE64_STANDARD.decode(encoded.split_whitespace().collect::<String>());
             let bytes = bytes.map_err(|_| Failure::invalid("user_data", "is not valid base64"))?;
