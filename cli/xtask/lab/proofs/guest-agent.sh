@@ -17,7 +17,7 @@ reports_addresses() {
 # The hook announces each freeze and thaw. It delays the freeze, so that the proof can act during it.
 restart_agent_with_hook() {
     inside 'printf "#!/bin/sh\necho hook-\$1 >/dev/console\n[ \$1 = thaw ] || sleep 8\n" >/run/hook; chmod +x /run/hook; busybox killall qemu-ga'
-    inside 'qemu-ga -m vsock-listen -p 3:1234 -F/run/hook >/dev/null 2>&1 &'
+    inside 'qemu-ga -m vsock-listen -p 3:1234 --allow-rpcs=guest-fsfreeze-freeze,guest-fsfreeze-thaw,guest-network-get-interfaces -F/run/hook >/dev/null 2>&1 &'
     until_so 120 "the agent runs with the hook" reports_addresses
 }
 
