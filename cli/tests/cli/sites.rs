@@ -4,6 +4,7 @@ mod evidence;
 mod generated;
 mod inputs;
 mod links;
+mod local_changes;
 mod planning;
 mod remote;
 mod rollouts;

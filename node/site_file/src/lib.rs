@@ -30,7 +30,7 @@ pub use self::approvals::{
     Approval, ApprovalKind, approvals, approves_restart, can_destroy_disks, still_wanted, with_same_disks,
 };
 pub use self::config::{Config, ConfigKind, ConfigStep, Removal};
-pub use self::ownership::{claim_unrecorded, just_created, local_edits};
+pub use self::ownership::{claim_unrecorded, has_local_image, just_created, local_edits};
 pub use self::plan::{Live, Plan, plan};
 pub use self::protection::Unprotected;
 pub use self::read::{Parsed, read};

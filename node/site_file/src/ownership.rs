@@ -91,6 +91,12 @@ pub fn local_edits(live: &BTreeMap<String, Live>, owned: &BTreeMap<String, Owned
     edits
 }
 
+/// Whether a VM has another image than the one that the file has given it.
+pub fn has_local_image(owned: &Owned, live: &Live) -> bool {
+    let now = digest(text(settings(&live.record).get("image")));
+    owned.settings.get("image").is_some_and(|left| *left != CHANGING && *left != now)
+}
+
 /// Whether the file has protected this VM, and not only an earlier one with its name.
 pub fn has_set_protection(before: Option<&Owned>, live: &Live) -> bool {
     let before = before.filter(|it| it.id.as_ref() == Some(&live.id));

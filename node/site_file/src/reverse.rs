@@ -15,7 +15,7 @@ use holm_api::site::SiteChange;
 use holm_model::site::Owned;
 use holm_model::{NodeId, TrashId};
 
-pub use self::journal::{StepResult, close_step, open_step};
+pub use self::journal::{StepResult, close_step, is_overridden, open_step};
 pub use self::planner::reverse;
 pub use self::without_journal::{FormerVm, journal_of_file};
 use crate::{Live, Step, VmStep, Work};

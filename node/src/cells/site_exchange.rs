@@ -26,6 +26,9 @@ pub struct SiteOrder {
     /// The approvals of the rollouts that the cell has missed.
     #[serde(default)]
     pub approvals: Vec<Approval>,
+    /// How long before this rollout the first of the missed ones started that may rebuild or replace VMs.
+    #[serde(default)]
+    pub missed_lead_ms: u64,
     /// Whether an undo continues although earlier disks are gone.
     #[serde(default)]
     pub accepts_data_loss: bool,
@@ -162,6 +165,9 @@ pub struct UndoQuery {
     /// Whether the top knows that the cell has applied the rollout.
     #[serde(default)]
     pub has_succeeded: bool,
+    /// As [`SiteCall::age_ms`].
+    #[serde(default)]
+    pub age_ms: Option<u64>,
     /// The keys of the VMs whose disks the rollout has only taken over from an earlier one, which the cell had missed.
     #[serde(default)]
     pub of_missed_rollout: BTreeSet<String>,

@@ -11,6 +11,7 @@ pub mod from_top;
 pub mod link;
 pub mod live;
 pub mod missing_images;
+pub mod newcomers;
 pub mod newer_disks;
 pub mod order;
 pub mod present;

@@ -262,6 +262,7 @@ fn canary_that_forgets_its_file_fails_and_gets_no_second_order() {
     has_refused("`holm site forget` was run");
     top.good("rollout resume");
     has_refused("`holm site forget` was run");
+    top.bad("rollout undo", &["has lost the journal"]);
     top.good("rollout undo --ignore-plan");
     has_refused("has lost the journal");
     assert_eq!(events(&north, "requested"), 1);

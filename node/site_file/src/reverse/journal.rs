@@ -104,6 +104,20 @@ pub fn close_step(mut entry: JournalEntry, live: Option<&Live>, result: StepResu
     entry
 }
 
+/// Whether the record that now has the entry's name is no longer as the rollout has left it, in a respect that the rollout changed.
+pub fn is_overridden(entry: &JournalEntry, live: &Live) -> bool {
+    match (&entry.created, &entry.earlier) {
+        (Some(created), _) => created.id != live.id,
+        (None, Some(earlier)) if earlier.is_deleted => earlier.id == live.id,
+        (None, Some(earlier)) => {
+            loaded(&earlier.before).zip(loaded(&earlier.after)).is_none_or(|(before, after)| {
+                !differences(&before, &after).is_disjoint(&differences(&after, &live.record))
+            })
+        }
+        (None, None) => false,
+    }
+}
+
 /// A user may have created another record with the name while the cluster changed its leader.
 fn is_made_from(live: &Record, wanted: &Record) -> bool {
     let given = settings(wanted);

@@ -10,10 +10,10 @@ use std::time::Instant;
 
 use holm_api::Code;
 use holm_api::site::{Action, label};
-use holm_model::Revision;
 use holm_model::command::{SiteChange, SiteReport};
 use holm_model::site::{IDS_VERSION, Owned, Progress, Stage, Watched};
 use holm_model::vm::WantPower;
+use holm_model::{Revision, State};
 use holm_site_file::{Plan, Site, Step, VmStep, Work};
 
 use super::account::Account;
@@ -24,7 +24,7 @@ use super::verification;
 use crate::host::time_window::{HOST_ZONE, is_known_zone};
 use crate::ops::backups::calendar;
 use crate::ops::sites::order::{pack, unpack};
-use crate::ops::sites::{self, assess, evidence, live, step};
+use crate::ops::sites::{self, assess, evidence, live, newcomers, step};
 use crate::ops::vms::power;
 use crate::ops::{Failure, READ_TIMEOUT, Result};
 
@@ -207,6 +207,7 @@ impl Application<'_> {
         let plan = Box::pin(assess::assess(app, &published.state, &self.order, project, file.clone(), false))
             .await?;
         sites::refuse_obstacles(&plan.obstacles)?;
+        self.spare_newcomers(&published.state, &plan.changes)?;
         let published = match sites::succession::earlier_name(&published.state, project.name(), file) {
             Some(from) => {
                 let (intent, change) = (self.order.intent(project), SiteChange::TakeOver { from });
@@ -223,12 +224,17 @@ impl Application<'_> {
         Ok(())
     }
 
+    fn spare_newcomers(&self, state: &State, changes: &[holm_api::site::SiteChange]) -> Result<()> {
+        sites::refuse_obstacles(&newcomers::obstacles(state, self.site.record(state)?, changes, &self.order))
+    }
+
     async fn plan_and_own(&mut self, file: &Site) -> Result<(Plan, Site)> {
         let published = self.site.app.raft.read(READ_TIMEOUT).await?;
         let (plan, canonical) =
             assess::compare(&published.state, &self.order, &self.site.project, file.clone()).await?;
         self.account.planned = plan.steps.clone();
         sites::refuse_obstacles(&plan.obstacles(self.order.request.options))?;
+        self.spare_newcomers(&published.state, &plan.changes)?;
         let record = self.site.record(&published.state)?;
         self.watch(evidence::before_changes(&published.state, record, &canonical, &plan.steps)).await?;
         let old = &record.owned;

@@ -55,6 +55,7 @@ pub fn query(state: &State, rollout: &Rollout, cell: ClusterId, body: &UndoRollo
         site: rollout.site.clone(),
         accepts_data_loss: body.accept_data_loss || rollout.accepts_data_loss,
         approved_at: None,
+        age_ms: None,
         has_succeeded: !rollout.is_undo && rollout.targets.get(&cell)?.progress.stage == Stage::Succeeded,
         of_missed_rollout: Default::default(),
     })
@@ -87,6 +88,7 @@ async fn ask_cells(app: &App, state: &State, rollout: &Rollout, body: UndoRollou
         let Some(query) = query(state, rollout, id, &body) else { continue };
         let query = UndoQuery {
             approved_at: stored.approved_at(id),
+            age_ms: Some(app.raft.now().since_ms(rollout.started_at)),
             of_missed_rollout: of_missed_rollout(state, id, rollout, &stored)?,
             ..query
         };

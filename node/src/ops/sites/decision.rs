@@ -109,7 +109,7 @@ pub fn decide(state: &State, intent: &Intent, call: &SiteCall) -> Result<Decisio
                 Err(failure) => return Ok(reply(Stage::Failed, &failure.with_hint())),
             }
         }
-        Some(order) => Order::of_top(intent, order),
+        Some(order) => Order { age_ms: call.age_ms, ..Order::of_top(intent, order) },
     };
     Ok(take(state, site, call.ticket, Some(pack(&order)?)))
 }
@@ -128,24 +128,24 @@ pub fn outdated_approval(state: &State, project: &str, call: &SiteCall, now: Tim
 /// Refuses every call about a rollout that started before `holm site forget`. The cell would take its order a second time, or report
 /// that it had nothing to undo.
 pub fn forgotten_since(state: &State, project: &str, call: &SiteCall, now: Timestamp) -> Option<SiteReply> {
-    if call.is_held
-        || call.is_replaced
-        || state.fleet.site(project, &call.site).and_then(assignment).is_some()
-    {
-        return None;
+    let why = if call.is_undo { FORGOTTEN } else { FORGOTTEN_SINCE };
+    (!call.is_held && !call.is_replaced && was_forgotten(state, project, &call.site, call.age_ms?, now))
+        .then(|| Progress::new(Stage::Failed, why).into())
+}
+
+/// Whether the cell has forgotten the file in the last `age_ms`, and has had no order for it since.
+pub fn was_forgotten(state: &State, project: &str, site: &str, age_ms: u64, now: Timestamp) -> bool {
+    if state.fleet.site(project, site).and_then(assignment).is_some() {
+        return false;
     }
-    let (age_ms, Since::Events(events)) = (call.age_ms?, state.events.since(state.events.oldest())) else {
-        return None;
-    };
-    let is_forgotten = events.iter().any(|it| {
+    let Since::Events(events) = state.events.since(state.events.oldest()) else { return false };
+    events.iter().any(|it| {
         it.kind == Kind::Site
             && it.what == "forgotten"
-            && it.name == call.site
+            && it.name == site
             && it.project.as_deref().is_none_or(|own| own == project)
             && now.since_ms(it.at) < age_ms
-    });
-    is_forgotten
-        .then(|| Progress::new(Stage::Failed, if call.is_undo { FORGOTTEN } else { FORGOTTEN_SINCE }).into())
+    })
 }
 
 /// The progress with the call's ticket, if the cell has it. Evidence still needs the [`evidence::probes`].

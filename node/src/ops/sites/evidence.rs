@@ -8,10 +8,13 @@ use holm_model::shutdown::ShutdownPhase;
 use holm_model::site::{Assignment, Baseline, Readiness, Site, Undo, Watched};
 use holm_model::vm::{TaskState, Vm, VmStatus, WantPower};
 use holm_model::{State, VmId};
-use holm_site_file::{Record, Step, VmStep, Work};
+use holm_site_file::reverse::is_overridden;
+use holm_site_file::{Record, Step, VmStep, Work, has_local_image};
 use holm_wording::Worded;
 
+use super::live;
 use crate::cells::exchange::Evidence;
+use crate::ops::Project;
 
 /// Whether the step changes a VM in a way that only a running guest can prove.
 pub fn affects_guest(step: &Step) -> bool {
@@ -109,7 +112,25 @@ pub fn of(state: &State, site: &Site, own: &Assignment) -> Result<Option<Evidenc
         (Some(Evidence::Proved | Evidence::Unneeded), Some(vm)) => {
             Some(Evidence::Nothing(format!("VM {} has stopped by itself, and is still off", vm.name)))
         }
+        (Some(given @ (Evidence::Proved | Evidence::Unneeded)), None) => {
+            Some(overridden(state, site, own).map_or(given, Evidence::Nothing))
+        }
         (evidence, _) => evidence,
+    })
+}
+
+/// Explains that a VM works with a local change in place of the rollout's.
+fn overridden(state: &State, site: &Site, own: &Assignment) -> Option<String> {
+    let Undo::Journal(journal) = &own.undo else { return None };
+    let records = live::records(state, &Project::default().of_record(&site.project), &site.name);
+    records.iter().find_map(|(key, vm)| {
+        let name = key.strip_prefix("vms/")?;
+        if journal.entries.get(key).is_some_and(|entry| is_overridden(entry, vm)) {
+            return Some(format!("a local change of VM {name} has replaced that of the rollout"));
+        }
+        let is_evidence = journal.entries.is_empty() || own.watched.contains_key(name);
+        (is_evidence && has_local_image(site.owned.get(key)?, vm))
+            .then(|| format!("VM {name} has an image that was chosen in the cell"))
     })
 }
 

@@ -38,9 +38,11 @@ pub async fn plan_undo(app: &Shared, intent: &Intent, query: &UndoQuery) -> Resu
         survives_node_loss_now: true,
         ..SitePlan::default()
     };
+    let is_forgotten =
+        |age_ms: u64| decision::was_forgotten(&published.state, project, &query.site, age_ms, app.raft.now());
     match decision::to_undo(held, query.ticket) {
         Ok(Some(_)) => Box::pin(undo::plan(app, intent, query)).await,
-        Ok(None) if query.has_succeeded => {
+        Ok(None) if query.has_succeeded || query.age_ms.is_some_and(is_forgotten) => {
             Ok(SitePlan { obstacles: vec![decision::FORGOTTEN.to_owned()], ..empty })
         }
         Ok(None) => Ok(SitePlan { warnings: vec![decision::NOT_REACHED.to_owned()], ..empty }),

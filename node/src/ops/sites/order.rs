@@ -38,6 +38,12 @@ pub struct Order {
     pub approvals: Vec<Approval>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub approved_at: Option<ApprovedAt>,
+    /// The age of the rollout when the cell took this order.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub age_ms: Option<u64>,
+    /// As [`SiteOrder::missed_lead_ms`].
+    #[serde(default)]
+    pub missed_lead_ms: u64,
     /// With this, the order reverses its rollout and has no file.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub undo: Option<UndoOrder>,
@@ -67,6 +73,8 @@ impl Order {
             window: None,
             approvals: Vec::new(),
             approved_at: None,
+            age_ms: None,
+            missed_lead_ms: 0,
             undo: None,
         }
     }
@@ -78,6 +86,7 @@ impl Order {
             window: order.window.clone(),
             approvals: order.approvals.clone(),
             approved_at: order.approved_at.clone(),
+            missed_lead_ms: order.missed_lead_ms,
             ..Self::of(intent, &order.request)
         }
     }
