@@ -26,7 +26,7 @@ pub struct SiteOrder {
     /// The approvals of the rollouts that the cell has missed.
     #[serde(default)]
     pub approvals: Vec<Approval>,
-    /// How long before this rollout the first of the missed ones started that may rebuild or replace VMs.
+    /// How long before this rollout the first of the missed ones started that can destroy disks.
     #[serde(default)]
     pub missed_lead_ms: u64,
     /// Whether an undo continues although earlier disks are gone.

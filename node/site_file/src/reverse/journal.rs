@@ -108,7 +108,7 @@ pub fn close_step(mut entry: JournalEntry, live: Option<&Live>, result: StepResu
 pub fn is_overridden(entry: &JournalEntry, live: &Live) -> bool {
     match (&entry.created, &entry.earlier) {
         (Some(created), _) => created.id != live.id,
-        (None, Some(earlier)) if earlier.is_deleted => earlier.id == live.id,
+        (None, Some(earlier)) if earlier.is_deleted => true,
         (None, Some(earlier)) => {
             loaded(&earlier.before).zip(loaded(&earlier.after)).is_none_or(|(before, after)| {
                 !differences(&before, &after).is_disjoint(&differences(&after, &live.record))

@@ -24,7 +24,7 @@ use super::verification;
 use crate::host::time_window::{HOST_ZONE, is_known_zone};
 use crate::ops::backups::calendar;
 use crate::ops::sites::order::{pack, unpack};
-use crate::ops::sites::{self, assess, evidence, live, newcomers, step};
+use crate::ops::sites::{self, assess, evidence, late_changes, live, step};
 use crate::ops::vms::power;
 use crate::ops::{Failure, READ_TIMEOUT, Result};
 
@@ -207,7 +207,7 @@ impl Application<'_> {
         let plan = Box::pin(assess::assess(app, &published.state, &self.order, project, file.clone(), false))
             .await?;
         sites::refuse_obstacles(&plan.obstacles)?;
-        self.spare_newcomers(&published.state, &plan.changes)?;
+        self.check_late_changes(&published.state, &plan.changes)?;
         let published = match sites::succession::earlier_name(&published.state, project.name(), file) {
             Some(from) => {
                 let (intent, change) = (self.order.intent(project), SiteChange::TakeOver { from });
@@ -224,8 +224,11 @@ impl Application<'_> {
         Ok(())
     }
 
-    fn spare_newcomers(&self, state: &State, changes: &[holm_api::site::SiteChange]) -> Result<()> {
-        sites::refuse_obstacles(&newcomers::obstacles(state, self.site.record(state)?, changes, &self.order))
+    fn check_late_changes(&mut self, state: &State, changes: &[holm_api::site::SiteChange]) -> Result<()> {
+        let found = late_changes::check(state, self.site.record(state)?, changes, &self.order);
+        sites::refuse_obstacles(&Vec::from_iter(found.obstacles))?;
+        found.warnings.into_iter().for_each(|warning| self.note(warning));
+        Ok(())
     }
 
     async fn plan_and_own(&mut self, file: &Site) -> Result<(Plan, Site)> {
@@ -234,7 +237,7 @@ impl Application<'_> {
             assess::compare(&published.state, &self.order, &self.site.project, file.clone()).await?;
         self.account.planned = plan.steps.clone();
         sites::refuse_obstacles(&plan.obstacles(self.order.request.options))?;
-        self.spare_newcomers(&published.state, &plan.changes)?;
+        self.check_late_changes(&published.state, &plan.changes)?;
         let record = self.site.record(&published.state)?;
         self.watch(evidence::before_changes(&published.state, record, &canonical, &plan.steps)).await?;
         let old = &record.owned;

@@ -45,13 +45,14 @@ impl Approvals {
             all = [kept, still_wanted(&limited, &site)].concat();
             if target.is_open() && !rollout.is_undo {
                 all.extend(approvals(&site, stored.options));
-                if !stored.options.allow_rebuild && !stored.options.allow_replace {
-                    continue;
-                }
-                if let Some(at) = &mut order.approved_at {
+                if let Some(at) = &mut order.approved_at
+                    && (stored.options.allow_rebuild || stored.options.allow_replace)
+                {
                     at.missed.push(stored.approved_at(cell).unwrap_or_default().own);
                 }
-                if let Some(own) = state.fleet.rollouts.get(&before) {
+                if let Some(own) =
+                    state.fleet.rollouts.get(&before).filter(|_| can_destroy_disks(stored.options))
+                {
                     order.missed_lead_ms =
                         order.missed_lead_ms.max(own.started_at.since_ms(rollout.started_at));
                 }
