@@ -27,13 +27,17 @@ fn approval_does_not_reach_a_vm_that_got_its_name_later() {
     let create = |name: &str| south.good(&format!("vm create {name} --image v1 --memory 64M --disk 1G"));
     create("books");
     create("early");
+    create("safe");
+    south.good("snapshot create safe before");
+    south.good("vm stop safe --force");
     // The canary fails, which keeps the rollout from the other cell.
-    top.put("site.yaml", file("v2", &["till", "scale", "early"]));
+    top.put("site.yaml", file("v2", &["till", "scale", "early", "safe"]));
     top.good("rollout start -f @/site.yaml --waves 1,100% --soak 1h --allow-rebuild");
     until_stage(&top, "north", "succeeded");
     north.good("vm stop till --force");
     until_stage(&top, "north", "failed");
     create("scale");
+    south.good("snapshot restore safe before");
     south.good("vm rename till old");
     south.good("vm rename books till");
 
@@ -42,12 +46,14 @@ fn approval_does_not_reach_a_vm_that_got_its_name_later() {
         let row = top.json("rollout status")["cells"][1].clone();
         (row["stage"] == "failed" || row["stage"] == "succeeded").then(|| row.to_string())
     });
-    for (name, is_refused) in [("till", true), ("scale", true), ("early", false)] {
+    for (name, is_refused) in [("till", true), ("scale", true), ("safe", true), ("early", false)] {
         assert_eq!(row.contains(&format!("VM {name} would lose its disk")), is_refused, "{row}");
     }
-    assert!(south.list("trash list").is_empty());
+    let trashed = south.list("trash list");
+    assert!(trashed.iter().all(|it| it["name"] == "safe"));
 
     south.good("vm rename scale own");
+    south.good("vm rename safe kept");
     south.good("vm rename till books");
     south.good("vm rename old till");
     // The file's own VM has left its name and returned.
@@ -60,7 +66,7 @@ fn approval_does_not_reach_a_vm_that_got_its_name_later() {
     top.good("rollout resume");
     let row = until_stage(&top, "south", "succeeded").to_string();
     assert!(row.contains("VM till loses its disk") && !row.contains("VM early loses"), "{row}");
-    assert_eq!(south.list("trash list").len(), 2);
+    assert_eq!(south.list("trash list").len(), trashed.len() + 2);
 }
 
 #[test]

@@ -12,7 +12,7 @@ use super::order::Order;
 use crate::ops::trash;
 
 /// The events after which a name can refer to another VM or disk.
-const EVENTS: [&str; 4] = ["renamed", "restored", "adopted", "rebuilt"];
+const EVENTS: [&str; 5] = ["renamed", "restored", "snapshot-restored", "adopted", "rebuilt"];
 
 #[derive(Default)]
 pub struct Findings {
