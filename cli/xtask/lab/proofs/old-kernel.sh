@@ -9,10 +9,15 @@ explain() {
     tail -n 15 /lab/out/holmd.log
 }
 
+node_is_up() {
+    holm node show host1 -o json | jq -e .up
+}
+
 run uname -r
 run cat /sys/kernel/security/lsm
 echo
 start_node
+until_so 120 "the node is up" node_is_up
 run holm node show host1 | tee /root/node
 grep -q 'Landlock needs Linux 6.2 or later' /root/node || fail "the node does not name what it lacks"
 run holm check || true
