@@ -49,8 +49,7 @@ fn approval_does_not_reach_a_vm_that_got_its_name_later() {
     for (name, is_refused) in [("till", true), ("scale", true), ("safe", true), ("early", false)] {
         assert_eq!(row.contains(&format!("VM {name} would lose its disk")), is_refused, "{row}");
     }
-    let trashed = south.list("trash list");
-    assert!(trashed.iter().all(|it| it["name"] == "safe"));
+    assert!(south.list("trash list").iter().all(|it| it["name"] == "safe"));
 
     south.good("vm rename scale own");
     south.good("vm rename safe kept");
@@ -66,7 +65,7 @@ fn approval_does_not_reach_a_vm_that_got_its_name_later() {
     top.good("rollout resume");
     let row = until_stage(&top, "south", "succeeded").to_string();
     assert!(row.contains("VM till loses its disk") && !row.contains("VM early loses"), "{row}");
-    assert_eq!(south.list("trash list").len(), trashed.len() + 2);
+    assert_eq!(south.list("trash list").len(), 2);
 }
 
 #[test]
