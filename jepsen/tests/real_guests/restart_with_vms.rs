@@ -3,6 +3,8 @@
 //! it receives. The same with many processes that stand in for VMMs, under real shims: `HOLM_STAND_INS=1000` sets their
 //! number.
 
+use std::fs::Permissions;
+use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
@@ -25,8 +27,10 @@ async fn a_restart_of_the_daemon_touches_no_vm() -> Result<()> {
     if real::skipped("a_restart_of_the_daemon_touches_no_vm") {
         return Ok(());
     }
-    let dir = tempfile::tempdir()?;
-    let search_path = Some(real::path_with_stand_in(&dir.path().join("bin"), &logging_vmm(dir.path()))?);
+    // A confined VMM sees the host's libraries, but no other directory that could hold the real program.
+    let dir =
+        tempfile::Builder::new().permissions(Permissions::from_mode(0o755)).tempdir_in("/usr/local/lib")?;
+    let search_path = Some(real::path_with_stand_in(&dir.path().join("bin"), &logging_vmm(dir.path())?)?);
     let setup = Setup { search_path, ..Setup::real(1) };
     let mut cluster = Cluster::start(&setup).await?;
     allow_many_vms(&mut cluster).await?;
@@ -42,7 +46,7 @@ async fn a_restart_of_the_daemon_touches_no_vm() -> Result<()> {
     let before = cluster.vmms();
     assert_eq!(before.len(), VMS);
     let records = client.all_vms().await?;
-    let requests = changing_requests(dir.path())?;
+    let requests = changing_requests(&cluster.daemons[0])?;
     assert_eq!(requests, VMS * 2, "each VMM was asked to create and to boot its VM, and nothing else");
 
     for by in ["SIGTERM", "SIGKILL"] {
@@ -51,7 +55,11 @@ async fn a_restart_of_the_daemon_touches_no_vm() -> Result<()> {
         let were_late = restart(&mut cluster, by, VMS).await?;
         // The daemon has observed every VM again, and the VMMs are still the same:
         assert_eq!(cluster.vmms(), before, "after {by}");
-        assert_eq!(changing_requests(dir.path())?, requests, "a VMM was asked to change its VM after {by}");
+        assert_eq!(
+            changing_requests(&cluster.daemons[0])?,
+            requests,
+            "a VMM was asked to change its VM after {by}"
+        );
         assert_unchanged(&cluster.daemons[0], &records, were_late, by).await?;
         for vm in 0..VMS {
             let log =
@@ -153,23 +161,24 @@ fn adopted_lines(daemon: &Daemon) -> Result<Vec<String>> {
     Ok(log.lines().filter(|line| line.contains("adopted the VMs of this host")).map(str::to_owned).collect())
 }
 
-/// The real VMM, with a log of its API requests by process.
-fn logging_vmm(dir: &Path) -> String {
-    let program = real::vmm_program().expect("checked before").display().to_string();
-    format!(
+/// A script for a copy of the real VMM in `dir`, which logs its API requests.
+fn logging_vmm(dir: &Path) -> Result<String> {
+    let copy = dir.join(real::VMM);
+    binary::copy(&real::vmm_program().expect("checked before"), &copy)?;
+    let program = copy.display();
+    Ok(format!(
         "#!/bin/sh\n\
          [ \"$1\" = --version ] && exec {program} --version\n\
-         exec {program} -v --log-file {}/requests-$$.log \"$@\"\n",
-        dir.display()
-    )
+         exec {program} -v \"$@\"\n"
+    ))
 }
 
 /// Number of requests to all VMMs so far that change something.
-fn changing_requests(dir: &Path) -> Result<usize> {
+fn changing_requests(daemon: &Daemon) -> Result<usize> {
     let mut count = 0;
-    for entry in std::fs::read_dir(dir)? {
-        let path = entry?.path();
-        if path.extension().is_some_and(|extension| extension == "log") {
+    for entry in std::fs::read_dir(daemon.data_dir().join("vms"))? {
+        let path = entry?.path().join("vmm.log");
+        if path.exists() {
             let log = std::fs::read_to_string(&path).with_context(|| path.display().to_string())?;
             let requests = log.lines().filter_map(|line| line.split_once("API request event: "));
             count += requests
