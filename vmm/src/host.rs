@@ -143,6 +143,7 @@ pub struct ProcessId {
     pub start_ticks: u64,
 }
 
+/// For example `6.1.0-37-amd64`.
 pub fn kernel_release() -> String {
     std::fs::read_to_string("/proc/sys/kernel/osrelease").unwrap_or_default().trim_end().to_owned()
 }

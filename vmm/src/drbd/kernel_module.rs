@@ -38,7 +38,6 @@ pub fn load(run_dir: &Path) -> Result<(), Error> {
     Ok(())
 }
 
-/// For example `6.1.0-37-amd64`.
 fn check_loaded(proc_drbd: &str) -> Result<(), Unavailable> {
     match proc_drbd.split_whitespace().nth(1).unwrap_or_default() {
         version if version.starts_with("8.4.") => Ok(()),
