@@ -19,11 +19,14 @@ mod boot;
 mod budget;
 mod file_system;
 mod guest_os;
+mod initramfs;
 mod iso;
 mod loader;
 mod lzop;
+mod machine;
 mod make;
 mod ova;
+mod ova_vm;
 mod ovf;
 mod part;
 mod partition;
@@ -43,13 +46,17 @@ mod vhd;
 mod vhdx;
 mod vma;
 mod vmdk;
+mod xml;
 mod zeros;
 
-pub use appliance::{Appliance, ApplianceDisk, open_vm_archive};
+pub use appliance::{Appliance, ApplianceDisk, Volume, open_vm_archive};
 pub use guest_os::{GuestOs, guest_os};
+pub use initramfs::is_initramfs;
 pub use iso::Iso;
-pub use make::{Disk, PreparedDisk, make, make_checked, make_declared_raw, open_appliance};
-pub use proxmox::Interface;
+pub use machine::{Interface, Machine, Role};
+pub use make::{
+    Disk, PreparedDisk, describe_appliance, make, make_checked, make_declared_raw, open_appliance,
+};
 pub use recognise::{Format, Packing};
 pub use refusal::Refusal;
 pub(crate) use sparse::{next_data, write_sparse};

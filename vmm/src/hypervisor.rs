@@ -274,6 +274,8 @@ pub struct StartSpec {
 pub struct Extras {
     /// An installer's file in the image store. The guest gets it as a read-only disk after its root disk.
     pub iso: Option<PathBuf>,
+    /// The initramfs in the image store, for a run that boots a kernel.
+    pub initramfs: Option<PathBuf>,
     /// Whether the booted disk needs the [boot helper](crate::boot_helper).
     pub needs_boot_helper: bool,
     /// Whether the guest gets a vsock device for its [agent](crate::guest_agent).

@@ -132,11 +132,13 @@ pub fn detach_named(device: u64, name: &str) -> io::Result<()> {
         Ok(_) | Err(_) => return Ok(()),
     }
     // On NFS, late writes from this cache could overwrite those of the guest's next node. An error must not keep the file locked.
-    let _ = device.sync_all();
+    let flushed = device.sync_all().map_err(|error| {
+        io::Error::other(format!("the guest's last writes to a shared volume may be lost: {error}"))
+    });
     // No other file can get the device while it is open.
     let _ = std::fs::remove_file(Path::new(NAMED).join(kernel_name));
     // SAFETY: the descriptor is open, and the request has no argument.
-    checked(unsafe { libc::ioctl(device.as_raw_fd(), LOOP_CLR_FD, 0) }).map(drop)
+    checked(unsafe { libc::ioctl(device.as_raw_fd(), LOOP_CLR_FD, 0) }).and(flushed)
 }
 
 /// Keeps udev from probing the guests' data. The host would otherwise link a guest's file system labels under `/dev/disk`,

@@ -156,6 +156,11 @@ impl Storage {
         self.dir(vm).kernel()
     }
 
+    /// The same for the initramfs.
+    pub fn initramfs_path(&self, vm: VmId) -> PathBuf {
+        self.dir(vm).initramfs()
+    }
+
     /// The path of the mark that the VM was booted before its live migration to this node had ended.
     pub fn guest_lost_path(&self, vm: VmId) -> PathBuf {
         self.dir(vm).file("guest-lost")

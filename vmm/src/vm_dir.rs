@@ -205,6 +205,11 @@ impl VmDir {
         self.file("kernel")
     }
 
+    /// Path of the link to the initramfs.
+    pub fn initramfs(&self) -> PathBuf {
+        self.file("initramfs")
+    }
+
     /// The directory that contains the directories of VMs.
     pub fn root(&self) -> &Path {
         self.path.parent().unwrap_or(&self.path)

@@ -232,7 +232,7 @@ fn remove_boot_files(dir: &VmDir) -> Result<(), Error> {
     volume_links::keep_only(dir, &[]).map_err(io_error("cannot remove the volume links in", dir.path()))?;
     remove_rescue(dir)?;
     disk::remove_unfinished(&dir.plain_root_disk()).map_err(io_error("cannot clear", dir.path()))?;
-    [dir.kernel(), dir.seed_disk(), dir.boot_helper(), dir.file(RESTORED)]
+    [dir.kernel(), dir.initramfs(), dir.seed_disk(), dir.boot_helper(), dir.file(RESTORED)]
         .iter()
         .try_for_each(|path| remove(path))
 }

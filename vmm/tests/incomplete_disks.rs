@@ -3,7 +3,7 @@
 use std::process::Command;
 
 use holm_testing::skips_without;
-use holm_vmm::disk_image::{PreparedDisk, make, make_checked, open_appliance};
+use holm_vmm::disk_image::{PreparedDisk, Volume, make, make_checked, open_appliance};
 use tempfile::TempDir;
 
 /// `disk` has a GPT with an EFI system partition, and more ranges of data than one GNU tar header can list.
@@ -105,7 +105,9 @@ fn ova_is_verified_against_its_manifest() {
     );
     assert!(folder.import("unlisted.ova").unwrap().unverified.unwrap().contains("does not list it"));
     assert_eq!(folder.import("sparse.ova").unwrap().unverified, None);
-    folder.assert_refused("two.ova", "describes 2 disks, but contains only \"a.vmdk\"");
+    folder.assert_refused("two.ova", "has 2 disks");
+    let opened = open_appliance(&folder.0.path().join("two.ova"), &folder.0.path().join("made"), true);
+    assert!(opened.err().unwrap().to_string().contains("but does not contain it"));
 }
 
 #[test]
@@ -179,7 +181,7 @@ fn disk_that_the_firmware_cannot_boot_is_accepted_with_the_reason() {
 fn ova_with_several_disks_lists_them_in_the_order_of_its_description() {
     let Some(folder) = Folder::new("ova with several disks", &["qemu-img", "tar"]) else { return };
     let description = r#"<Envelope><References><File ovf:href="z%20z.vmdk" ovf:id="f1"/><File ovf:id="f2" ovf:href="a.vmdk"/>
-        </References><Disk ovf:diskId="1" ovf:fileRef="f1"/><Disk ovf:diskId="2" ovf:fileRef="f2"/><Disk ovf:diskId="3"/>
+        </References><Disk ovf:diskId="1" ovf:fileRef="f1"/><Disk ovf:diskId="2" ovf:fileRef="f2"/><Disk ovf:diskId="3" ovf:capacity="1"/>
         <VirtualSystem><Item><rasd:ResourceType>3</rasd:ResourceType><rasd:VirtualQuantity>2</rasd:VirtualQuantity></Item>
         <Item><rasd:AllocationUnits>byte * 2^30</rasd:AllocationUnits><rasd:ResourceType>4</rasd:ResourceType>
         <rasd:VirtualQuantity>3</rasd:VirtualQuantity></Item></VirtualSystem></Envelope>"#;
@@ -196,14 +198,10 @@ fn ova_with_several_disks_lists_them_in_the_order_of_its_description() {
         let appliance = open(file).expect(file);
         let names: Vec<_> = appliance.disks.iter().map(|disk| disk.file_name()).collect();
         assert_eq!(
-            (names, appliance.vcpus, appliance.memory_mib),
+            (names, appliance.machine.vcpus, appliance.machine.memory_mib),
             (vec!["z z.vmdk", "a.vmdk"], Some(2), Some(3072))
         );
-        assert!(
-            matches!(&appliance.warnings[..], [only] if only.contains("empty disks (1)")),
-            "{:?}",
-            appliance.warnings
-        );
+        assert_eq!(appliance.volumes, [Volume::Image(1), Volume::Empty { size_gib: 1 }]);
     }
     for (file, cause) in [("bad.ova", "\"a.vmdk\" does not match"), ("systems.ova", "describes 2 VMs")] {
         let refusal = open(file).err().expect(file).to_string();

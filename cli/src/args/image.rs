@@ -9,7 +9,7 @@ use super::value::{key_change, key_value};
 
 #[derive(Debug, Subcommand)]
 pub enum Verb {
-    /// Import a disk image or a kernel from a file, standard input, a URL or the catalogue.
+    /// Import a disk image, a kernel or an initramfs from a file, standard input, a URL or the catalogue.
     ///
     /// Holm recognises the common disk formats, also inside compressed files and archives. An OVA with several
     /// disks becomes one image per disk.

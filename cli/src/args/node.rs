@@ -166,7 +166,7 @@ pub struct Drain {
 /// How a node is emptied.
 #[derive(Clone, Copy, Debug, Args)]
 pub struct DrainOptions {
-    /// How long each guest has to shut down before it is powered off [default: 60s].
+    /// How long each guest has to shut down before it is powered off [default: 60s, or 5m if the node has a Windows VM].
     #[arg(long, value_name = "DURATION", value_parser = duration)]
     pub timeout: Option<Duration>,
     /// Whether to stop or keep the node's pinned VMs. Required if the node has any. With --migrate, this is optional and

@@ -34,7 +34,7 @@ pub struct Create {
     pub image: Option<String>,
     /// Install a system from this ISO onto an empty disk, through the serial console. Give a file, a URL or an imported image.
     /// The VM needs --disk, and gets 2 GiB of memory by default. Graphical installers cannot work, because VMs have no display.
-    #[arg(long, conflicts_with_all = ["image", "kernel", "cmdline"])]
+    #[arg(long, conflicts_with_all = ["image", "kernel", "initramfs", "cmdline"])]
     pub iso: Option<String>,
     #[command(flatten)]
     pub mirror: super::image::Mirror,
@@ -47,6 +47,9 @@ pub struct Create {
     /// Boot the disk image with this kernel image instead of the node's firmware.
     #[arg(long, value_name = "IMAGE")]
     pub kernel: Option<String>,
+    /// Give the kernel this imported initramfs. The kernels of distributions need one.
+    #[arg(long, value_name = "IMAGE")]
+    pub initramfs: Option<String>,
     /// The kernel command line.
     #[arg(long, value_name = "TEXT")]
     pub cmdline: Option<String>,
@@ -103,6 +106,9 @@ pub struct Guest {
     /// A file with user data for cloud-init, which begins with `#cloud-config` or `#!`. Use `-` for standard input.
     #[arg(long, value_name = "FILE")]
     pub user_data: Option<PathBuf>,
+    /// Give cloud-init no data, so that an existing system keeps its host name, its SSH host keys and its network settings.
+    #[arg(long, conflicts_with = "user_data")]
+    pub no_seed: bool,
 }
 
 /// Demands of a VM on its host. Every demand must be met.

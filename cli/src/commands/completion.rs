@@ -59,7 +59,7 @@ fn collection(argument: &str, noun: &str) -> Option<&'static str> {
         ("vm" | "vms" | "different_host" | "same_host", _) => "vms",
         ("node" | "nodes" | "lose", _) => "nodes",
         ("flavor", _) | ("names", "flavor") => "flavors",
-        ("image" | "kernel", _) | ("names", "image") => "images",
+        ("image" | "kernel" | "initramfs", _) | ("names", "image") => "images",
         ("volume" | "volumes", _) | ("names", "volume") => "volumes",
         ("group", _) | ("names", "group") => "server-groups",
         ("aggregate", _) | ("names", "aggregate") => "aggregates",

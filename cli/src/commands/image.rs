@@ -1,6 +1,5 @@
 //! `holm image …`
 
-mod appliance;
 pub mod catalog;
 pub mod checksum;
 mod create;

@@ -53,6 +53,21 @@ impl Cluster {
         succeeded(line, self.run(line))
     }
 
+    /// The warnings of a command that succeeds.
+    pub fn warnings(&self, line: &str) -> String {
+        let output = self.run(line);
+        let warnings = String::from_utf8_lossy(&output.stderr).into_owned();
+        succeeded(line, output);
+        warnings
+    }
+
+    /// Runs the line with `holm vm create` in the output of an import.
+    pub fn create_as_printed(&self, printed: &str) {
+        for command in printed.lines().find(|line| line.contains("holm vm create")).unwrap().split("&&") {
+            self.good(command.trim().strip_prefix("holm ").unwrap());
+        }
+    }
+
     pub fn bad(&self, line: &str, expected: &[&str]) {
         let output = self.run(line);
         let errors = String::from_utf8_lossy(&output.stderr);

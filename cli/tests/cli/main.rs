@@ -6,6 +6,7 @@ mod audit;
 mod backup_mounts;
 mod backups;
 mod bad_values;
+mod boot_options;
 mod catalog;
 mod check;
 mod cluster;

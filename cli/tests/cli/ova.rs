@@ -1,10 +1,11 @@
-//! An OVA with several disks becomes one image per disk, and the printed command creates its VM.
+//! An OVA becomes one image per disk, and the printed command creates its VM.
 
 use std::fs;
 use std::process::Command;
 
 use serde_json::Value;
 
+use crate::cluster::Cluster;
 use crate::dev::Dev;
 
 const DESCRIPTION: &str = r#"<Envelope><References><File ovf:id="f1" ovf:href="system.img"/><File ovf:id="f2" ovf:href="data.img"/>
@@ -31,7 +32,7 @@ fn printed_command_creates_the_vm_with_the_data_of_all_disks() {
     let printed = dev.good(&["image", "import", &path("shop.ova")]);
     dev.good(&["volume", "create", "unused", "--image", "taken-disk2"]);
     assert!(dev.bad(&["image", "delete", "taken-disk2"]).contains("volume unused"));
-    for command in printed.lines().last().unwrap().split("&&") {
+    for command in printed.lines().find(|line| line.contains("holm vm create")).unwrap().split("&&") {
         dev.good(&command.split_whitespace().skip(1).collect::<Vec<_>>());
     }
     let show =
@@ -43,4 +44,29 @@ fn printed_command_creates_the_vm_with_the_data_of_all_disks() {
     let mut begin = [0; 4];
     std::io::Read::read_exact(&mut fs::File::open(&file).unwrap(), &mut begin).unwrap();
     assert_eq!((begin, fs::metadata(&file).unwrap().len()), ([2; 4], 1 << 30));
+}
+
+#[test]
+fn ova_with_one_disk_is_its_own_image_and_prints_the_command_for_its_vm() {
+    let Some(site) = Cluster::down() else { return };
+    site.good("dev up --nodes 1 --hypervisor simulated");
+    let interface =
+        "<Item><ResourceType>10</ResourceType><Address>00:50:56:00:00:01</Address></Item></VirtualSystem>";
+    let description = DESCRIPTION
+        .replace(r#"<Disk ovf:fileRef="f2"/>"#, r#"<Disk ovf:capacity="2147483648"/>"#)
+        .replace("</VirtualSystem>", interface);
+    fs::write(site.path("shop.ovf"), description).unwrap();
+    fs::write(site.path("system.img"), vec![1; 1 << 20]).unwrap();
+    let tar = ["-cf", "shop.ova", "shop.ovf", "system.img"];
+    assert!(Command::new("tar").args(tar).current_dir(&site.dir).status().unwrap().success());
+
+    site.create_as_printed(&site.good("image import @/shop.ova"));
+    assert_eq!(site.json("image show shop")["disk"]["packed"], "ova");
+    let vm = site.json("vm show shop");
+    assert_eq!(
+        serde_json::json!([vm["ports"][0]["mac"], vm["no_seed"]]),
+        serde_json::json!(["00:50:56:00:00:01", true])
+    );
+    assert_eq!(site.json("volume show shop-empty1")["size_gib"], 2);
+    assert!(site.warnings("vm create seeded --image shop --memory 256M").contains("--no-seed"));
 }

@@ -22,9 +22,7 @@ fn printed_command_creates_the_vm_with_its_size_address_and_data() {
 
     fs::write(site.path("vzdump-qemu-100-2026_12_01-02_00_00.vma"), archive).unwrap();
     let printed = site.good("image import @/vzdump-qemu-100-2026_12_01-02_00_00.vma");
-    for command in printed.lines().find(|line| line.contains("holm vm create")).unwrap().split("&&") {
-        site.good(command.trim().strip_prefix("holm ").unwrap());
-    }
+    site.create_as_printed(&printed);
     let vm = site.json("vm show till");
     assert_eq!(
         (&vm["flavor"]["memory_mib"], &vm["ports"][0]["mac"]),
@@ -34,4 +32,30 @@ fn printed_command_creates_the_vm_with_its_size_address_and_data() {
     let mut begin = [0; 4];
     std::io::Read::read_exact(&mut fs::File::open(site.disk("till")).unwrap(), &mut begin).unwrap();
     assert_eq!(begin, [1; 4]);
+}
+
+#[test]
+fn eight_disks_and_nine_interfaces_are_kept_or_named() {
+    let Some(site) = Cluster::down() else { return };
+    site.good("dev up --nodes 1 --hypervisor simulated");
+    let disks = (0..8).map(|n| format!("scsi{n}: local:vm-100-disk-{n}\n"));
+    let interfaces = (0..9).map(|n| format!("net{n}: virtio=BC:24:11:00:00:0{n},bridge=vmbr{n},tag=100\n"));
+    let config =
+        format!("name: till\nmemory: 96\nstartup: order=3\n{}", String::from_iter(disks.chain(interfaces)));
+    let names: Vec<_> = (0..8).map(|n| format!("drive-scsi{n}")).collect();
+    let disks: Vec<_> = names.iter().map(|name| (name.as_str(), &[1; 512][..])).collect();
+    fs::write(site.path("vzdump-qemu-100-2026_12_01-02_00_00.vma"), vma_writer::archive(&config, &disks))
+        .unwrap();
+
+    let output = site.run("image import @/vzdump-qemu-100-2026_12_01-02_00_00.vma");
+    let warnings = String::from_utf8_lossy(&output.stderr).into_owned();
+    assert!(warnings.contains("net8 on vmbr8-vlan100 with the MAC address bc:24:11:00:00:08"), "{warnings}");
+    let printed = crate::cluster::succeeded("import", output);
+    assert_eq!(printed.matches("holm vm interface attach till").count(), 7);
+    site.create_as_printed(&printed);
+    let vm = site.json("vm show till");
+    assert_eq!(
+        serde_json::json!([vm["volumes"].as_array().unwrap().len(), vm["start_order"], vm["no_seed"]]),
+        serde_json::json!([7, 3, true])
+    );
 }

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Makes a Linux guest that boots quickly: `busybox.sh FOLDER` writes Debian's cloud kernel to FOLDER/linux.elf, its command
-# line to FOLDER/cmdline, and a root disk with ext4 and busybox to FOLDER/busybox.img.
+# Makes a Linux guest that boots quickly: `busybox.sh FOLDER` writes Debian's cloud kernel to FOLDER/linux.elf, its
+# initramfs to FOLDER/initrd, its command line to FOLDER/cmdline, and a root disk with ext4 and busybox to FOLDER/busybox.img.
 #
 # At its first boot, the guest writes a file of random data. At every boot it then counts in another file. It prints:
 #   wrote SHA256         once the file is synced
@@ -17,24 +17,11 @@ folder=$1
 work=$folder/work
 debian=$work/debian
 kernel=$folder/linux.elf
-# In the guest's memory, above the kernel.
-initramfs_address=$((96 << 20))
 mkdir "$work"
 
 # number FILE OFFSET BYTES
 number() {
     od --address-radix=n --format="u$3" --skip-bytes="$2" --read-bytes="$3" "$1" | tr -d ' '
-}
-
-# bytes COUNT NUMBER…: prints each number with its lowest byte first.
-bytes() {
-    local count=$1 value index
-    shift
-    for value; do
-        for ((index = 0; index < count; index++)); do
-            printf '%b' "\\x$(printf %02x $((value >> 8 * index & 255)))"
-        done
-    done
 }
 
 # An emulated guest would take long to unpack its kernel. The offsets are those of Linux's x86 boot protocol.
@@ -46,24 +33,6 @@ unpack_kernel() {
     length=$(($(number "$packed" 0x24c 4) - 4))
     dd if="$packed" iflag=skip_bytes,count_bytes skip="$start" count="$length" bs=1M status=none |
         zstd --decompress --quiet >"$kernel"
-}
-
-# Debian's driver for the disk is a module, and Holm passes no initramfs to a kernel. The initramfs therefore becomes one
-# more segment of the ELF file, whose address the command line names.
-append_initramfs() {
-    local size offset headers
-    size=$(stat -c %s "$1")
-    truncate --size %4096 "$kernel"
-    offset=$(stat -c %s "$kernel")
-    cat "$1" >>"$kernel"
-    headers=$(number "$kernel" 56 2)
-    # A loadable and readable segment. Padding follows the existing program headers.
-    { bytes 4 1 4 && bytes 8 "$offset" $initramfs_address $initramfs_address "$size" "$size" 4096; } |
-        dd of="$kernel" bs=1 seek=$(($(number "$kernel" 32 8) + headers * 56)) conv=notrunc status=none
-    bytes 2 $((headers + 1)) | dd of="$kernel" bs=1 seek=56 conv=notrunc status=none
-    # Linux does not reserve that memory by itself.
-    echo "initrdmem=$initramfs_address,$size memmap=8M\$$initramfs_address console=ttyS0 quiet no_timer_check" \
-        "mitigations=off lsm=capability audit=0 random.trust_cpu=on cryptomgr.notests" >"$folder/cmdline"
 }
 
 add_online_guest() {
@@ -153,7 +122,7 @@ INIT
 
 unpack_debian "$suite" "$debian" --variant=extract --include=linux-image-cloud-amd64,busybox-static
 unpack_kernel
-small_initramfs >"$work/initrd"
-append_initramfs "$work/initrd"
+small_initramfs >"$folder/initrd"
+echo console=ttyS0 quiet no_timer_check mitigations=off lsm=capability audit=0 random.trust_cpu=on cryptomgr.notests >"$folder/cmdline"
 root_disk
 rm -rf "$work"

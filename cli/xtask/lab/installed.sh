@@ -4,6 +4,7 @@
 #   agent.qcow2         the kernel and the guest agent of that system, on a disk that is much faster to copy
 #   layout-NAME.qcow2   a disk with a GRUB configuration that only prints `layout NAME`
 #   installer.iso       asks a question on the serial console, and then writes a UEFI system without EFI/BOOT to the first disk
+#   netboot/            `linux` and `initrd.gz` of Debian's own installer
 #
 # The Debian guest prints `online VERSION`. It then reads lines of the form `ID COMMAND` from its console, and prints
 # `ID: OUTPUT;` for each. The system of the installer prints `the installed system runs`.
@@ -176,6 +177,12 @@ INIT
     xorriso -as mkisofs -quiet -r -V INSTALLER -e efi.img -no-emul-boot -o "$folder/installer.iso" "$work/iso" 2>/dev/null
 }
 
+netboot_installer() {
+    unpack_debian "$suite" "$work/netboot" --variant=extract --include=debian-installer-13-netboot-amd64
+    mkdir "$folder/netboot"
+    cp "$work"/netboot/usr/lib/debian-installer/images/13/amd64/text/debian-installer/amd64/{linux,initrd.gz} "$folder/netboot/"
+}
+
 debian_system
 bios_disk
 layout gpt 'label: gpt\n2048,1M,21686148-6449-6E6F-744E-656564454649\n,,L\n' boot/grub/grub.cfg 2
@@ -183,4 +190,5 @@ layout separate-boot '2048,16M,83\n,,8e\n' grub/grub.cfg 1
 layout logical '2048,1M,82\n4096,,5\n6144,,83\n' boot/grub2/grub.cfg 3
 layout lvm '2048,,8e\n' boot/grub/grub.cfg 2
 installer
+netboot_installer
 rm -rf "$work"

@@ -33,9 +33,10 @@ has_addresses() {
 }
 
 create_guests() {
-    local vm options=(--image busybox --kernel linux --memory 160M --disk 1G --network first)
+    local vm options=(--image busybox --kernel linux --initramfs initrd --memory 160M --disk 1G --network first)
     options+=(--cmdline "$(cat /images/cmdline) rdinit=/online")
     run on host1 holm image import /images/linux.elf --name linux
+    run on host1 holm image import /images/initrd --name initrd
     run on host1 holm image import /images/busybox.img --name busybox
     create_on_host1 left "${options[@]}"
     run holm vm create right --node host2 "${options[@]}" || fail "no VM"

@@ -226,3 +226,27 @@ async fn takes_no_vms(cluster: Cluster, mut client: Client, words: &[&str]) -> R
     assert!(vm.refusals.iter().any(|refusal| refusal.message.contains(words[0])), "{:?}", vm.refusals);
     end(cluster, client).await
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn guest_gets_its_initramfs_and_a_seed_only_as_requested() -> Result<()> {
+    if real::skipped("an initramfs and no seed") {
+        return Ok(());
+    }
+    let (cluster, mut client) = cluster("banner").await?;
+    client.import_kernel("initrd", [b"070701".as_slice(), &[b'0'; 506]].concat()).await?;
+    let disk = Call::new(hyper::Method::POST, "/v1/images?name=disk&kind=raw-disk").bytes(vec![1; 4096]);
+    client.call::<holm_api::Image>(disk).await?;
+    for (name, initramfs, no_seed) in [("plain", None, false), ("existing", Some("initrd"), true)] {
+        let body = json!({
+            "name": name, "image": "disk", "kernel": "guest", "initramfs": initramfs, "no_seed": no_seed, "memory_mib": 64,
+            "password_hash": format!("$6$salt${}", "a".repeat(86)),
+        });
+        let id = client.post::<Vm>("/v1/vms", body).await?.id;
+        client.wait_status(name, VmStatus::Active, LIMIT).await?;
+        let home = cluster.daemons[0].vm_root().join(id.to_string());
+        let spec = std::fs::read_to_string(home.join("spec.json"))?;
+        let uses = |file: &str| spec.contains(home.join(file).to_str().expect("the path is text"));
+        assert_eq!((uses("initramfs"), uses("seed.img")), (initramfs.is_some(), !no_seed), "{spec}");
+    }
+    end(cluster, client).await
+}

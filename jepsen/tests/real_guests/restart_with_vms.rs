@@ -27,9 +27,9 @@ async fn a_restart_of_the_daemon_touches_no_vm() -> Result<()> {
     if real::skipped("a_restart_of_the_daemon_touches_no_vm") {
         return Ok(());
     }
-    // A confined VMM sees the host's libraries, but no other directory that could hold the real program.
+    // A confined VMM sees the usual places of programs, but no temporary directory.
     let dir =
-        tempfile::Builder::new().permissions(Permissions::from_mode(0o755)).tempdir_in("/usr/local/lib")?;
+        tempfile::Builder::new().permissions(Permissions::from_mode(0o755)).tempdir_in("/usr/local/bin")?;
     let search_path = Some(real::path_with_stand_in(&dir.path().join("bin"), &logging_vmm(dir.path())?)?);
     let setup = Setup { search_path, ..Setup::real(1) };
     let mut cluster = Cluster::start(&setup).await?;

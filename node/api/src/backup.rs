@@ -24,6 +24,9 @@ pub const FORMAT_WITH_VOLUMES: u32 = 2;
 /// The format of a backup whose interfaces have security groups, bandwidth limits or extra addresses. Earlier releases
 /// refuse it, because they would restore the VM without them. It can have local volumes too.
 pub const FORMAT_WITH_INTERFACE_OPTIONS: u32 = 3;
+/// The format of a backup of a VM with an initramfs or without a seed. It can have everything of the earlier formats too.
+pub const FORMAT_WITH_BOOT_OPTIONS: u32 = 4;
+pub const LATEST_FORMAT: u32 = FORMAT_WITH_BOOT_OPTIONS;
 /// A longer part is damage.
 const PART_MAX: usize = 16 << 20;
 

@@ -13,7 +13,8 @@ use crate::vm::{Availability, HostReason};
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct DrainNode {
-    /// Seconds to wait for a guest to shut down before it is powered off, from 1 to 3600. The default is 60.
+    /// Seconds to wait for a guest to shut down before it is powered off, from 1 to 3600. The default is 60, or 300 if the node
+    /// has a Windows VM.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub timeout_s: Option<u32>,
     /// How to handle pinned VMs. Required if the node runs any.
@@ -38,7 +39,8 @@ pub struct BeginMaintenance {
     /// Reason to show to other operators.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
-    /// Seconds to wait for a guest to shut down before it is powered off, from 1 to 3600. The default is 60.
+    /// Seconds to wait for a guest to shut down before it is powered off, from 1 to 3600. The default is 60, or 300 if the node
+    /// has a Windows VM.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub timeout_s: Option<u32>,
     /// How to handle pinned VMs. Required if the node runs any.

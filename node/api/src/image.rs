@@ -1,25 +1,19 @@
 //! Images: disks and kernels from which VMs boot. The bytes are uploaded as the body of `POST /v1/images`.
 
+mod archive;
+
 use std::collections::BTreeMap;
 
+use holm_model::image::INITRAMFS;
 pub use holm_model::image::ImageKind;
+pub use holm_model::names::proposal as nearest_name;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use uuid::Uuid;
 
+pub use self::archive::*;
 use crate::node::NodeRef;
 use crate::time::Timestamp;
-
-/// A property of the first image from an OVA or a backup from Proxmox: the names of the other images, separated by commas.
-pub const OVA_DISKS: &str = "ova_disks";
-/// A property of the same image: the SHA-256 of the whole archive.
-pub const ARCHIVE_SHA256: &str = "archive_sha256";
-/// Properties of the same image: the size of the VM that the OVA describes.
-pub const OVA_VCPUS: &str = "ova_vcpus";
-pub const OVA_MEMORY_MIB: &str = "ova_memory_mib";
-/// Properties of the first image from a Proxmox backup: the VM's name, and its interfaces as a list of `NETWORK=MAC`.
-pub const VMA_NAME: &str = "vma_name";
-pub const VMA_INTERFACES: &str = "vma_interfaces";
 
 /// A disk or kernel from which VMs boot.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -44,6 +38,26 @@ pub struct Image {
     /// Reasons why VMs might not boot from the image. They are returned only when it is imported.
     #[serde(default)]
     pub warnings: Vec<String>,
+    /// The commands that create the VM of an OVA or a backup from Proxmox. They are returned only when it is imported.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub next_steps: Vec<NextStep>,
+}
+
+impl Image {
+    /// The kind for people. An initramfs is a `kernel` with a property, because earlier clients know no further kind.
+    pub fn kind_name(&self) -> &'static str {
+        let is_marked = self.properties.get(INITRAMFS).is_some_and(|value| value == "true");
+        if is_marked && self.kind == ImageKind::Kernel { "initramfs" } else { self.kind.as_str() }
+    }
+}
+
+/// A step that follows an import.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct NextStep {
+    pub text: String,
+    /// A line for a shell, to which the text leads.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub command: Option<String>,
 }
 
 /// The disk in an uploaded file.

@@ -1,5 +1,12 @@
 //! The hashes of console passwords.
 
+use sha_crypt::{Params, PasswordHasher, ShaCrypt};
+
+/// The same as in the web page. A guest needs less than a tenth of a second to check the hash.
+const ROUNDS: u32 = 100_000;
+/// Their text has 16 characters, and crypt(3) ignores any further ones.
+pub const SALT_BYTES: usize = 12;
+
 /// cloud-init takes a text with any other beginning for the password itself.
 const SCHEMES: [&str; 4] = ["$2a$", "$2y$", "$5$", "$6$"];
 const HASH_MAX: usize = 160;
@@ -17,4 +24,18 @@ pub fn checked_hash(text: &str) -> Option<String> {
     let is_plain = hash.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"$./=".contains(&byte));
     (is_plain && !salt.is_empty() && digest.len() >= SHORTEST_DIGEST && hash.len() <= HASH_MAX)
         .then_some(hash)
+}
+
+/// Hashes with SHA-512 crypt. Guests whose crypt(3) is that of glibc, such as RHEL 7 and Ubuntu 18.04, cannot verify bcrypt.
+pub fn hash(password: &str, salt: &[u8; SALT_BYTES]) -> String {
+    let hasher = ShaCrypt::from(Params::new(ROUNDS).expect("the rounds are in range"));
+    hasher.hash_password_with_salt(password.as_bytes(), salt).expect("the salt is valid").as_str().to_owned()
+}
+
+/// A warning for a hash that only some guests can verify.
+pub fn warning(hash: &str) -> Option<&'static str> {
+    hash.starts_with("$2").then_some(
+        "older guests, such as RHEL 7, Debian 10 and Ubuntu 18.04, cannot verify a bcrypt hash. For those, make the hash with \
+         `openssl passwd -6`",
+    )
 }

@@ -140,7 +140,7 @@ pub struct BackupQuery {
     #[param(minimum = 1, maximum = 3600)]
     pub max_pause_s: Option<u32>,
     /// The latest format that the client can store. The default is 1. A VM with local volumes needs 2, and one
-    /// with security groups, bandwidth limits or extra addresses needs 3.
+    /// with security groups, bandwidth limits or extra addresses needs 3. One with an initramfs or without a seed needs 4.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub format: Option<u32>,
 }
@@ -161,7 +161,7 @@ pub struct TunnelQuery {
 #[into_params(parameter_in = Query)]
 pub struct CreateImageQuery {
     pub name: String,
-    /// `kernel`, or any other kind for a disk. Holm detects the format of a disk from its content.
+    /// `kernel`, or any other kind for a disk. Holm detects the format of a disk, and an initramfs, from the content.
     #[param(inline)]
     pub kind: ImageKind,
     /// Name of the file. It identifies the distribution, or a piece of a split disk, if the content does not.

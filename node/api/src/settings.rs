@@ -101,6 +101,8 @@ impl Settings {
             // A backup has no installer.
             iso: _,
             kernel,
+            initramfs,
+            no_seed,
             cmdline,
             node,
             on_no_host,
@@ -149,6 +151,8 @@ impl Settings {
             .with(Setting::Disk, disk_gib.map(|gib| format!("{gib} GiB")))
             .with(Setting::Image, [image])
             .with(Setting::Kernel, kernel)
+            .with(Setting::Initramfs, initramfs)
+            .with(Setting::NoSeed, flag(*no_seed))
             .with(Setting::Cmdline, cmdline)
             .with(Setting::Node, node)
             .with(Setting::OnNoHost, [format!("{on_no_host:?}").to_lowercase()])

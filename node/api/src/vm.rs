@@ -47,6 +47,13 @@ pub struct CreateVm {
     /// Name or id of a kernel image that boots the disk instead of the node's firmware.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub kernel: Option<String>,
+    /// Name or id of the image that the kernel gets as its initramfs.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub initramfs: Option<String>,
+    /// Gives the guest no data for cloud-init, so that an existing system keeps its host name, its SSH host keys and its
+    /// network settings. SSH keys and the password then reach only a rescue system.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub no_seed: bool,
     /// Kernel command line.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cmdline: Option<String>,
@@ -170,6 +177,13 @@ pub struct CreateVm {
     pub atomic: Option<bool>,
 }
 
+impl Vm {
+    /// The VM's image, its kernel and its initramfs, in the order in which backups list them.
+    pub fn images(&self) -> impl Iterator<Item = &ImageRef> {
+        [&self.image].into_iter().chain(&self.kernel).chain(&self.initramfs)
+    }
+}
+
 fn is_default<T: Default + PartialEq>(value: &T) -> bool {
     *value == T::default()
 }
@@ -289,6 +303,11 @@ pub struct Vm {
     pub pending: Option<PendingHardware>,
     pub image: ImageRef,
     pub kernel: Option<ImageRef>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub initramfs: Option<ImageRef>,
+    /// Whether the guest gets no data for cloud-init.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub no_seed: bool,
     /// The image that the VM boots during a rescue.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rescue: Option<ImageRef>,

@@ -81,6 +81,8 @@ pub fn record(node: NodeId) -> Vm {
             size: Size { vcpus: 1, memory_mib: 64, disk_gib: 0 },
             image: ImageId(Uuid::nil()),
             kernel: None,
+            initramfs: None,
+            has_no_seed: false,
             cmdline: None,
             node: None,
             availability: Availability::Pinned,

@@ -280,7 +280,10 @@ impl Executor {
 
     async fn boots(&self, state: &State, record: &Vm, epoch: Epoch) -> Result<Boots, NoBoot> {
         let own = self.boot(state, record, epoch, record.spec.image).await?;
-        let mut boots = Boots { own, rescue: None, iso: None };
+        let mut boots = Boots { own, rescue: None, iso: None, initramfs: None };
+        if let Some(initramfs) = holm_model::guests::initramfs(state, record) {
+            boots.initramfs = Some(self.fetch(record, epoch, find(state, initramfs)?).await?);
+        }
         if let Some(rescue) = record.rescue {
             boots.rescue = Some(self.boot(state, record, epoch, rescue.image).await?);
         } else if let Some(iso) = record.iso {

@@ -18,6 +18,7 @@ pub struct Boots {
     pub rescue: Option<Boot>,
     /// The file of the VM's installer.
     pub iso: Option<PathBuf>,
+    pub initramfs: Option<PathBuf>,
 }
 
 /// The specification of the record's run, with the CPUs and devices of its claim.
@@ -60,6 +61,7 @@ pub fn build(
         keeps_root_disk: !holm_model::disk_faults::may_create_root_disk(state, record),
         extras: Extras {
             iso: boots.iso,
+            initramfs: boots.initramfs,
             needs_boot_helper: guests::needs_boot_helper(state, record),
             has_guest_agent: guests::has_guest_agent(state, record),
         },
@@ -79,6 +81,9 @@ pub fn boot(image: &Image, source: PathBuf, kernel: Option<PathBuf>) -> Boot {
 /// The seed for the guest's cloud-init. A VM from before there were networks and keys gets none: its guest would take
 /// itself for a new machine, and set itself up once more.
 fn seed(state: &State, vm: &Vm) -> Option<Seed> {
+    if vm.spec.has_no_seed && vm.rescue.is_none() {
+        return None;
+    }
     let (given, ports) = (state.seeds.get(&vm.id), state.ports_of(vm.id));
     // A rescue keeps the instance id, so cloud-init changes nothing if the guest mounts the VM's own root disk by mistake.
     let runs_user_data = !vm.skips_user_data() && vm.rescue.is_none();

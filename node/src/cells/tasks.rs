@@ -64,7 +64,7 @@ impl CellClient {
                 "the request was written by a later release of the top".to_owned(),
             ));
         };
-        for image in std::iter::once(&mut body.image).chain(&mut body.kernel) {
+        for image in std::iter::once(&mut body.image).chain(&mut body.kernel).chain(&mut body.initramfs) {
             let record = image.parse::<ImageId>().ok().and_then(|id| state.images.get(&id));
             let Some(record) = record else { continue };
             match self.fetch_image(&WantedImage::of(record)).await? {

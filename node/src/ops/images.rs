@@ -41,6 +41,23 @@ pub fn find_readable<'a>(state: &'a Model, project: &Project, name: &str) -> Res
         .ok_or_else(|| Failure::not_found(Kind::Image, name))
 }
 
+/// Checks that `field` of a request names an initramfs if it must, and otherwise none.
+pub fn check_use(field: &str, image: &image::Image) -> Result<()> {
+    let (name, wants_initramfs) = (&image.name, field == "initramfs");
+    let (message, hint) = match (wants_initramfs, image.is_initramfs()) {
+        (true, false) => (
+            format!("image `{name}` is not an initramfs"),
+            "import the kernel's initramfs, which is a cpio archive such as /boot/initrd.img",
+        ),
+        (false, true) => (
+            format!("image `{name}` is an initramfs, which cannot boot alone"),
+            "give it to a new VM with --initramfs",
+        ),
+        (true, true) | (false, false) => return Ok(()),
+    };
+    Err(Failure::invalid(field, message).own_sentence().hint(hint))
+}
+
 /// Finds the image that `field` of a request names. A name from the catalogue refers to the image that was imported for it.
 pub fn find_for_vm<'a>(state: &'a Model, project: &str, field: &str, name: &str) -> Result<&'a image::Image> {
     let listed = name.contains(':').then(|| holm_api::catalog::find(name)).flatten();

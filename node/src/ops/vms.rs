@@ -26,6 +26,7 @@ pub mod recipe;
 pub mod reimage;
 pub mod resize;
 pub mod restore;
+mod seed_warnings;
 pub mod settings;
 pub mod tunnel;
 

@@ -60,7 +60,7 @@ test('the first view needs less than 150 KiB and no inline script @sample', asyn
   expect(kib).toBeGreaterThan(50);
   expect(kib).toBeLessThan(150);
   expect(
-    [...firstOfEach.keys()].filter((name) => /terminal|plot|bcrypt|create-panel|(?<!vms|overview)-page/.test(name)),
+    [...firstOfEach.keys()].filter((name) => /terminal|plot|sha512|create-panel|(?<!vms|overview)-page/.test(name)),
   ).toEqual([]);
   await screenshot(page, 'overview');
 });

@@ -1,5 +1,5 @@
+import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { compareSync } from 'bcryptjs';
 import type { Image, Network } from '../src/api/types';
 import { diskImage } from './fixtures/cluster';
 import {
@@ -71,7 +71,8 @@ test('one form puts a VM on the LAN with an address, a password and user data @s
     await cluster.sh('mkdir lan-backup && holm vm backup till --to lan-backup >&2 && cat lan-backup/till/*/vm.json'),
   );
   expect(vm).toMatchObject({ memory_mib: 2048, user_data: '#cloud-config\npackages: [htop]\n' });
-  expect(compareSync(PASSWORD, vm.password_hash)).toBe(true);
+  const salt = vm.password_hash.split('$').slice(2, 4).join('$');
+  expect(execFileSync('openssl', ['passwd', '-6', '-salt', salt, PASSWORD]).toString().trim()).toBe(vm.password_hash);
   expect(sent.filter((body) => body.includes('horse'))).toEqual([]);
 });
 

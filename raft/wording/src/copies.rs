@@ -24,7 +24,7 @@ pub const TEXTS: &[(&str, &str)] = &[
     ),
     (
         "rebuild_needs_kernel_image",
-        "image `{image}` is a disk, but VM `{vm}` has a kernel command line and no other kernel. Choose a kernel image",
+        "image `{image}` is a disk, but VM `{vm}` has a kernel command line or an initramfs, and no other kernel. Choose a kernel image",
     ),
     ("with_image", "with image {image}"),
     (

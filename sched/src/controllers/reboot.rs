@@ -6,10 +6,10 @@ mod returning;
 mod verdict;
 
 use holm_model::command::{AdvanceReboot, Command, DrainRequest, RebootDecision};
+use holm_model::guests::longest_stop_timeout_s;
 use holm_model::node::{DrainMigration, DrainPinned, Node};
 use holm_model::rebootable::{check_drained_node, check_now};
 use holm_model::rolling_reboot::{RebootOptions, RebootStep, Turn};
-use holm_model::vm::DEFAULT_STOP_TIMEOUT_S;
 use holm_model::{Message, NodeId, State, codes};
 
 use self::verdict::{Delay, Verdict, check_no_guest_restarted};
@@ -99,7 +99,8 @@ impl Step<'_> {
         self.await_voters()?;
         let migration =
             DrainMigration { max_pause_ms: Some(self.options.max_pause_ms), ..DrainMigration::default() };
-        let (stop_timeout_s, migration) = (DEFAULT_STOP_TIMEOUT_S, Some(migration));
+        let stop_timeout_s = longest_stop_timeout_s(self.state, self.state.vms_on(self.node.id));
+        let migration = Some(migration);
         Ok(RebootDecision::Drain(DrainRequest { stop_timeout_s, pinned: DrainPinned::Keep, migration }))
     }
 

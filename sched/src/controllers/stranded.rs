@@ -5,9 +5,10 @@
 //! so its node starts it when the hypervisor returns. Running guests are left alone.
 
 use holm_model::command::{Command, TaskOverdue, VacateVms};
+use holm_model::guests::stop_timeout_s;
 use holm_model::hypervisors::{fault, simulates, stranded};
 use holm_model::required_node::required_node;
-use holm_model::vm::{DEFAULT_STOP_TIMEOUT_S, StopMode, Vm};
+use holm_model::vm::{StopMode, Vm};
 use holm_model::{State, VmId};
 
 use crate::controllers::controller::{Controller, Facts};
@@ -19,7 +20,6 @@ use crate::rules::queue_order::sort;
 /// Most commands of one decision. The others follow in the next.
 const COMMANDS_MAX: usize = 100;
 /// A guest exists only if it was starting while the hypervisor failed.
-const STOP: StopMode = StopMode::Graceful { timeout_s: DEFAULT_STOP_TIMEOUT_S };
 
 /// Moves stranded VMs, or marks them as failed.
 #[derive(Clone, Copy, Debug)]
@@ -51,7 +51,7 @@ impl Controller for Stranded {
                     leadership,
                     vms: vec![vm.id],
                     reason,
-                    stop: STOP,
+                    stop: StopMode::Graceful { timeout_s: stop_timeout_s(state, vm) },
                 }));
             }
             let (task_state, run) = (vm.task_state?, vm.power.run);

@@ -202,9 +202,9 @@ impl<'a> Request<'a> {
             image: state.images.get(&spec.image),
             needs_boot_helper: spec.kernel.is_none() && is_set(&spec.image_properties, BOOT_HELPER),
             needs_real_hypervisor: is_real(state, vm),
-            boots_from: std::iter::once(&spec.image)
-                .chain(&spec.kernel)
-                .filter_map(|image| state.images.get(image))
+            boots_from: spec
+                .images()
+                .filter_map(|image| state.images.get(&image))
                 .map(StoredData::of)
                 .collect(),
             group: Group::of(state, placed, vm),

@@ -236,6 +236,8 @@ impl Cluster {
             flavor,
             image: ImageId(Uuid::from_u128(1)),
             kernel: None,
+            initramfs: None,
+            has_no_seed: false,
             cmdline: None,
             node: None,
             availability: Default::default(),

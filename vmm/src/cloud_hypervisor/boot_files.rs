@@ -43,6 +43,9 @@ pub fn prepare(
             link_payload(dir, &spec.boot, settings)?
         }
     };
+    if let Some(source) = &spec.extras.initramfs {
+        link_or_copy(source, &dir.initramfs())?;
+    }
     volume_links::keep_only(dir, &[]).map_err(io_error("cannot remove the volume links in", dir.path()))?;
     if spec.is_replicated {
         require_devices(spec)?;
@@ -130,23 +133,24 @@ pub fn link_payload(dir: &VmDir, boot: &Boot, settings: &Settings) -> Result<Pay
         return Ok(Payload { kernel: None, firmware: Some(firmware) });
     };
     let kernel = dir.kernel();
-    // A rebuild can give the VM another kernel within its epoch.
-    let identity = |path: &Path| std::fs::metadata(path).ok().map(|file| (file.dev(), file.ino()));
-    let linked = identity(&kernel);
-    if linked.is_none() || identity(source).is_some_and(|source| Some(source) != linked) {
-        link_or_copy(source, &kernel)?;
-    }
+    link_or_copy(source, &kernel)?;
     image_check::check(&kernel, ImageKind::Kernel)
         .map_err(|refusal| Error::BuildFailed(format!("the kernel cannot be used: {refusal}")))?;
     Ok(Payload { kernel: Some(kernel), firmware: None })
 }
 
 fn link_or_copy(source: &Path, target: &Path) -> Result<(), Error> {
+    // A rebuild can give the VM another kernel within its epoch.
+    let identity = |path: &Path| std::fs::metadata(path).ok().map(|file| (file.dev(), file.ino()));
+    let linked = identity(target);
+    if linked.is_some() && identity(source).is_none_or(|source| Some(source) == linked) {
+        return Ok(());
+    }
     let failed = |e: std::io::Error| match e.kind() {
         std::io::ErrorKind::NotFound => {
             Error::BuildFailed(format!("the image file {} is missing on this node", source.display()))
         }
-        _ => io_error("cannot copy the kernel from", source)(e),
+        _ => io_error("cannot copy the image", source)(e),
     };
     // A link does not replace the kernel of an earlier image.
     let _ = std::fs::remove_file(target);

@@ -144,6 +144,10 @@ impl CloudHypervisor {
             let readable = std::fs::set_permissions(&kernel, Permissions::from_mode(0o444));
             readable.map_err(io_error("cannot use the transferred kernel", &kernel))?;
         }
+        if spec.extras.initramfs.is_some() {
+            let readable = std::fs::set_permissions(dir.initramfs(), Permissions::from_mode(0o444));
+            readable.map_err(io_error("cannot use the transferred initramfs", &dir.initramfs()))?;
+        }
         Ok(())
     }
 

@@ -27,7 +27,7 @@ pub fn grant(path: &Path, user: Option<VmmUser>, is_writable: bool) -> io::Resul
     std::fs::set_permissions(path, Permissions::from_mode(mode))
 }
 
-/// Grants those files of a run that exist. The kernel is a link to a shared image, which everybody may read.
+/// Grants those files of a run that exist. The kernel and the initramfs are links to shared images, which everybody may read.
 pub fn grant_run(dir: &VmDir, vm: VmId, is_replicated: bool, user: Option<VmmUser>) -> io::Result<()> {
     let mut writable = vec![dir.rescue().plain_root_disk()];
     match is_replicated {
@@ -43,7 +43,9 @@ pub fn grant_run(dir: &VmDir, vm: VmId, is_replicated: bool, user: Option<VmmUse
     }
     // The lock and a transferred console log would be readable.
     let files = names(dir.path())?.into_iter().map(|name| dir.file(&name));
-    files.filter(|file| user.is_some() && *file != dir.kernel()).try_for_each(|file| close_to_others(&file))
+    files
+        .filter(|file| user.is_some() && ![dir.kernel(), dir.initramfs()].contains(file))
+        .try_for_each(|file| close_to_others(&file))
 }
 
 /// Links the file of a local volume into the VM's directory, and grants it.

@@ -15,9 +15,20 @@ use nix::unistd::{Gid, Uid, chdir, chroot, pivot_root, setgid, setgroups, setuid
 use super::{grant, ioctl_filter};
 use crate::host::VmmUser;
 
-/// The places of shared libraries and interpreters.
-const PROGRAM_DIRS: [&str; 8] =
-    ["/bin", "/lib", "/lib64", "/usr/bin", "/usr/lib", "/usr/lib64", "/usr/local/lib", "/nix/store"];
+/// The places of shared libraries and interpreters, and of the program if `hypervisor.binary` is a script that starts it.
+const PROGRAM_DIRS: [&str; 11] = [
+    "/bin",
+    "/lib",
+    "/lib64",
+    "/usr/bin",
+    "/usr/lib",
+    "/usr/lib64",
+    "/usr/libexec",
+    "/usr/local/bin",
+    "/usr/local/lib",
+    "/usr/local/libexec",
+    "/nix/store",
+];
 const DEVICES: [&str; 6] =
     ["/dev/null", "/dev/zero", "/dev/random", "/dev/urandom", "/dev/kvm", "/dev/net/tun"];
 const NONE: Option<&str> = None;

@@ -1,145 +1,191 @@
-//! An archive of a whole VM, which is an .ova with several disks or a backup from Proxmox. Each disk becomes an image of its own.
+//! An archive of a whole VM, which is an .ova or a backup from Proxmox. Each of its disks and CDs becomes an image.
 
 use std::fs::File;
 use std::io;
 use std::path::Path;
+use std::sync::Arc;
 
-use super::ovf::Description;
+use holm_model::limits::VM_VOLUMES_MAX;
+
+use super::machine::{Drive, Machine, Omission, Role};
 use super::part::Part;
-use super::proxmox::{Config, Interface};
-use super::tar_member::{self, Member};
-use super::{Refusal, ova, piece, vma};
+use super::tar_member::Member;
+use super::{Refusal, proxmox, vma};
 
 /// The largest number of disks in one archive.
 pub const MAX_DISKS: usize = 16;
+const BLANK: [u8; 4096] = [0; 4096];
 
-/// The disks of an archive, and the VM that it describes.
-#[derive(Default)]
+/// The files of an archive, and the VM that it describes.
 pub struct Appliance {
     /// The kind of archive, for messages.
     pub kind: &'static str,
-    pub name: Option<String>,
-    pub interfaces: Vec<Interface>,
-    pub is_windows: bool,
-    /// The first disk is the one that the VM boots from.
+    pub machine: Machine,
+    /// The first one is the root disk.
     pub disks: Vec<ApplianceDisk>,
-    pub vcpus: Option<u32>,
-    pub memory_mib: Option<u64>,
-    pub warnings: Vec<String>,
+    /// The size of a root disk that begins empty.
+    pub empty_root_gib: Option<u64>,
+    /// The VM's further disks, in order.
+    pub volumes: Vec<Volume>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Volume {
+    /// The position in [`Appliance::disks`].
+    Image(usize),
+    Empty {
+        size_gib: u64,
+    },
 }
 
 /// One file of the archive. It stays readable after the archive is deleted.
-pub struct ApplianceDisk(Source);
+pub struct ApplianceDisk {
+    pub role: Role,
+    source: Source,
+}
 
-enum Source {
-    Ova(Member),
+pub(super) enum Source {
+    Ova(Arc<Member>),
     Vma(vma::Disk),
+    Blank,
 }
 
 impl ApplianceDisk {
     pub fn file_name(&self) -> &str {
-        match &self.0 {
+        match &self.source {
             Source::Ova(member) => member.file_name(),
             Source::Vma(disk) => &disk.name,
+            Source::Blank => "empty",
         }
     }
 
     /// Writes the disk as a file that can be imported.
     pub fn copy_to(&self, mut target: &mut dyn io::Write) -> io::Result<()> {
-        match &self.0 {
+        match &self.source {
             Source::Ova(member) => member.copy_to(&mut target),
             Source::Vma(disk) => disk.write_to(target),
+            Source::Blank => target.write_all(&BLANK),
         }
+    }
+}
+
+impl Appliance {
+    /// Joins the drives of `machine` with their files. Those that `find` lacks are named as missing.
+    pub(super) fn new(
+        kind: &'static str,
+        mut machine: Machine,
+        mut find: impl FnMut(&str) -> Option<Source>,
+    ) -> Result<Self, Refusal> {
+        let (mut disks, mut volumes) = (Vec::new(), Vec::new());
+        for drive in std::mem::take(&mut machine.drives) {
+            match drive {
+                Drive::Empty { size_gib } => volumes.push(Volume::Empty { size_gib }),
+                Drive::File(role, name) => match find(&name) {
+                    Some(source) => {
+                        volumes.extend((role != Role::Detached).then_some(Volume::Image(disks.len())));
+                        disks.push(ApplianceDisk { role, source });
+                    }
+                    None => machine.omit(Omission::MissingFile, name),
+                },
+            }
+        }
+        if disks.len() > MAX_DISKS || disks.is_empty() && volumes.is_empty() {
+            return Err(wrong_count(kind, disks.len()));
+        }
+        let mut appliance = Self { kind, machine, disks, empty_root_gib: None, volumes };
+        appliance.choose_root();
+        appliance.omit_surplus();
+        Ok(appliance)
+    }
+
+    /// Moves the first disk with data to the front. Without one, the root disk is the first empty one.
+    fn choose_root(&mut self) {
+        let first = self.disks.iter().position(|disk| disk.role == Role::Disk);
+        let root = first.unwrap_or_else(|| {
+            self.machine.note(format!(
+                "the {} has no disk with data for the VM, so its root disk is empty",
+                self.kind
+            ));
+            self.disks.push(ApplianceDisk { role: Role::Disk, source: Source::Blank });
+            self.disks.len() - 1
+        });
+        let is_root = |volume: &Volume| match volume {
+            Volume::Image(at) => *at == root,
+            Volume::Empty { .. } => first.is_none(),
+        };
+        if let Some(at) = self.volumes.iter().position(is_root) {
+            match self.volumes.remove(at) {
+                Volume::Empty { size_gib } => self.empty_root_gib = Some(size_gib),
+                Volume::Image(_) if at > 0 => {
+                    self.machine
+                        .note("the VM's first disk was empty, so the first one with data takes its place");
+                }
+                Volume::Image(_) => {}
+            }
+        }
+        self.disks[..=root].rotate_right(1);
+        for volume in &mut self.volumes {
+            if let Volume::Image(at) = volume
+                && *at < root
+            {
+                *at += 1;
+            }
+        }
+    }
+
+    fn omit_surplus(&mut self) {
+        for volume in self.volumes.split_off(VM_VOLUMES_MAX.min(self.volumes.len())) {
+            let name = match volume {
+                Volume::Image(at) => self.disks[at].file_name().to_owned(),
+                Volume::Empty { size_gib } => format!("an empty disk of {size_gib} GiB"),
+            };
+            self.machine.omit(Omission::SurplusDisk, name);
+        }
+    }
+}
+
+fn wrong_count(kind: &str, count: usize) -> Refusal {
+    match count {
+        0 => Refusal::Archive {
+            what: format!("{kind} contains no disk"),
+            advice: "Export the VM with its disks. In Proxmox, turn on their option `Backup`",
+        },
+        _ => Refusal::Archive {
+            what: format!("{kind} has {count} disks, and the limit is {MAX_DISKS}"),
+            advice: "Unpack it with `tar` or `vma extract`, and import each disk",
+        },
     }
 }
 
 /// Opens an unpacked backup from Proxmox, see [`PreparedDisk::is_vm_archive`](super::PreparedDisk::is_vm_archive).
 pub fn open_vm_archive(path: &Path) -> Result<Appliance, Refusal> {
     let part = File::open(path).and_then(Part::whole).map_err(Refusal::io("cannot open the archive"))?;
-    let vma::Archive { config, mut disks } = vma::open(&part)?;
-    let config = Config::parse(&config);
-    // These hold the firmware's variables and the keys of the TPM.
-    disks.retain(|disk| !disk.name.starts_with("efidisk") && !disk.name.starts_with("tpmstate"));
-    if !(1..=MAX_DISKS).contains(&disks.len()) {
-        return Err(Refusal::Archive {
-            what: format!("vzdump archive has {} disks, but Holm imports 1 to {MAX_DISKS}", disks.len()),
-            advice: "Choose the disks with their option `Backup` in Proxmox, and make a new backup",
-        });
+    let vma::Archive { config, mut disks, other_files } = vma::open(&part)?;
+    let mut machine = config.as_deref().map(proxmox::parse).unwrap_or_default();
+    if config.is_none() {
+        machine.note("the archive has no configuration, so the VM's size and interfaces are unknown");
     }
-    let order = [config.boot_order(), config.disks()].concat();
-    disks.sort_by_key(|disk| order.iter().position(|name| *name == disk.name).unwrap_or(usize::MAX));
-    let mut missing = config.disks();
-    missing.retain(|name| disks.iter().all(|disk| disk.name != *name));
-    let left_out = [
-        (missing, "the archive does not contain these disks of the VM, so import them separately"),
-        (config.other_devices(), "these devices of the VM are not imported"),
-    ];
-    let warnings = left_out.iter().filter(|(names, _)| !names.is_empty());
-    Ok(Appliance {
-        kind: "vzdump archive",
-        name: config.name().map(str::to_owned),
-        interfaces: config.interfaces(),
-        is_windows: config.is_windows(),
-        disks: disks.into_iter().map(|disk| ApplianceDisk(Source::Vma(disk))).collect(),
-        vcpus: Some(config.vcpus()),
-        memory_mib: Some(config.memory_mib()),
-        warnings: warnings.map(|(names, text)| format!("{text}: {}", names.join(", "))).collect(),
-    })
-}
-
-/// Lists the disks of the tar archive `part` in the order of its description. If `is_checked`, they must match its manifest.
-pub(super) fn open(part: &Part, is_checked: bool) -> Result<Appliance, Refusal> {
-    let mut members = tar_member::list(part)?;
-    members.iter_mut().try_for_each(|member| member.defect.take().map_or(Ok(()), Err))?;
-    let description = ova::description(&members)?.unwrap_or_default();
-    refuse_unsupported(&description)?;
-    let mut names = Vec::new();
-    for name in &description.disk_files {
-        let exists =
-            |name: &String| members.iter().any(|member| member.file_name() == name) && !names.contains(name);
-        let found =
-            [name.clone(), decoded(name)].into_iter().find(exists).ok_or_else(|| Refusal::Archive {
-                what: format!("ova archive describes the disk {name:?}, but does not contain it"),
-                advice: "Download or export it again",
-            })?;
-        names.push(found);
-    }
-    let mut warnings = if is_checked { ova::verify_manifests(&members, true, &names)? } else { Vec::new() };
-    warnings.extend(ova::empty_disks_warning(&description));
-    let take = |name: &String| {
-        let at = members.iter().position(|member| member.file_name() == name)?;
-        Some(ApplianceDisk(Source::Ova(members.swap_remove(at))))
-    };
-    let disks = names.iter().filter_map(take).collect();
-    let Description { vcpus, memory_mib, .. } = description;
-    Ok(Appliance { kind: "OVA", disks, vcpus, memory_mib, warnings, ..Appliance::default() })
-}
-
-fn refuse_unsupported(description: &Description) -> Result<(), Refusal> {
-    let (systems, disks) = (description.systems, description.disk_files.len());
-    match description.disk_files.first() {
-        Some(name) if description.chunk_bytes.is_some() => Err(piece::in_archive("ova", name)),
-        _ if systems > 1 => Err(Refusal::Archive {
-            what: format!("ova archive describes {systems} VMs"),
-            advice: "Export each VM separately, or unpack the archive and import each disk",
-        }),
-        _ if disks > MAX_DISKS => Err(Refusal::Archive {
-            what: format!("ova archive has {disks} disks, and the limit is {MAX_DISKS}"),
-            advice: "Unpack it, and import each disk",
-        }),
-        _ => Ok(()),
-    }
-}
-
-/// A reference is a URL, so an exporter may have escaped the characters of its file's name.
-fn decoded(name: &str) -> String {
-    let mut parts = name.split('%');
-    let mut bytes = parts.next().unwrap_or_default().as_bytes().to_vec();
-    for part in parts {
-        match part.get(..2).and_then(|hex| u8::from_str_radix(hex, 16).ok()) {
-            Some(byte) => bytes.extend([byte].iter().chain(&part.as_bytes()[2..])),
-            None => bytes.extend(b"%".iter().chain(part.as_bytes())),
+    other_files.iter().for_each(|name| machine.omit(Omission::File, name));
+    for name in disks.iter().map(|disk| &disk.name) {
+        let drive = Drive::File(Role::Disk, name.clone());
+        // These hold the firmware's variables and the keys of the TPM.
+        if name.starts_with("efidisk") || name.starts_with("tpmstate") {
+            machine.omit(Omission::File, name);
+        } else if !machine.drives.contains(&drive) {
+            machine.drives.push(drive);
         }
     }
-    String::from_utf8_lossy(&bytes).into_owned()
+    let boot_disk = machine.drives.first().cloned();
+    if let Some(Drive::File(_, name)) = boot_disk
+        && disks.iter().all(|disk| disk.name != name)
+    {
+        let name = super::machine::printable(&name);
+        machine.note(format!(
+            "the VM's boot disk {name} is not in the archive, so another disk takes its place"
+        ));
+    }
+    Appliance::new("vzdump archive", machine, |name| {
+        let at = disks.iter().position(|disk| disk.name == name)?;
+        Some(Source::Vma(disks.swap_remove(at)))
+    })
 }

@@ -1,6 +1,7 @@
 //! The disk in a tar archive: an .ova, which is one with an OVF description, or a disk that was packed with
 //! `tar`. The archive is read in place.
 
+use super::ovf::Description;
 use super::part::Part;
 use super::recognise::{Content, VMDK_DESCRIPTOR, recognise};
 use super::tar_member::{self, Member};
@@ -54,6 +55,12 @@ pub(super) fn find(part: &Part, is_checked: bool) -> Result<ArchivedDisk, Refusa
             is_disk(&members[*at].stored) || members[*at].sparse.as_ref().is_some_and(|map| !map.is_pax)
         });
     }
+    // A stored image with one disk must open whatever its description says.
+    let description = if is_checked || disks.len() != 1 { ova::description(&members)? } else { None };
+    let found: Vec<&Member> = disks.iter().map(|at| &members[*at]).collect();
+    if let Some(description) = description.filter(|description| is_whole_vm(description, &found)) {
+        return Err(Refusal::SeveralDisks { count: description.disk_files().len() });
+    }
     match disks[..] {
         [] => {
             if is_checked {
@@ -68,15 +75,31 @@ pub(super) fn find(part: &Part, is_checked: bool) -> Result<ArchivedDisk, Refusa
             let warning = if is_checked { ova::verify(&members, Some(&members[at]))? } else { None };
             Ok(ArchivedDisk { packing, disk: members.swap_remove(at), warning })
         }
-        _ => match ova::description(&members)?.map(|description| description.disk_files.len()) {
-            Some(count) if count == disks.len() => Err(Refusal::SeveralDisks { count }),
-            Some(count) if count > disks.len() => Err(Refusal::Archive {
-                what: format!("ova archive describes {count} disks, but contains only {}", disks.len()),
-                advice: "Download or export it again",
-            }),
-            _ => Err(several(kind, &disks.iter().map(|at| members[*at].name.as_str()).collect::<Vec<_>>())),
-        },
+        _ => Err(several(kind, &found.iter().map(|member| member.name.as_str()).collect::<Vec<_>>())),
     }
+}
+
+/// Whether the archive must be split according to its description. `found` are the files that look like disks.
+fn is_whole_vm(description: &Description, found: &[&Member]) -> bool {
+    let is_listed = |member: &&Member| description.files.iter().any(|name| member.is_named(name));
+    let disks = description.disk_files();
+    let is_disk = |member: &&Member| disks.iter().any(|name| member.is_named(name));
+    match found {
+        [] => !description.machine.drives.is_empty(),
+        [only] => disks.len() > 1 || is_listed(only) && !is_disk(only),
+        _ => found.iter().all(|member| is_listed(member) || is_disk(member)),
+    }
+}
+
+/// Whether a file is an ISO, or is compressed and could be one.
+pub(super) fn may_be_cd(member: &Member) -> bool {
+    is_iso(&member.stored)
+        || member.sparse.is_some()
+        || matches!(recognise(&member.stored), Ok(Content::Packed(_)))
+}
+
+fn is_iso(part: &Part) -> bool {
+    part.up_to(0x8001, 5).is_ok_and(|magic| magic == b"CD001")
 }
 
 fn may_be_disk(member: &Member) -> bool {
@@ -89,9 +112,7 @@ fn may_be_disk(member: &Member) -> bool {
 /// not.
 fn is_disk(part: &Part) -> bool {
     match recognise(part) {
-        Ok(Content::Disk(Format::Raw)) => {
-            part.len() >= MIN_RAW_BYTES && part.up_to(0x8001, 5).is_ok_and(|magic| magic != b"CD001")
-        }
+        Ok(Content::Disk(Format::Raw)) => part.len() >= MIN_RAW_BYTES && !is_iso(part),
         Ok(Content::Disk(_) | Content::Packed(_)) => true,
         Err(_) => false,
     }

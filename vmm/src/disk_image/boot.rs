@@ -18,6 +18,9 @@ const ENTRIES_IN_FILES: &str = "its GRUB reads the menu from /boot/loader/entrie
 const MAYBE_ENTRIES_IN_FILES: &str = "it may be RHEL 8 or later, or a related system, whose menu entries the boot helper cannot \
      read. Such a guest needs GRUB_ENABLE_BLSCFG=false in /etc/default/grub and `grub2-mkconfig -o /boot/grub2/grub.cfg` before \
      you export it";
+const MAYBE_IN_SUBVOLUME: &str = "its btrfs has a default subvolume, as SUSE's snapshots do, and the boot helper cannot find \
+     GRUB's files there. Give the guest an EFI system partition or a separate /boot before you export it, or create the VM with \
+     --kernel and --initramfs";
 const ISO_WITHOUT_UEFI: &str = "the image is a CD or DVD that cannot boot with UEFI, and VMs have no BIOS";
 pub(super) const NO_CONTENT: &str =
     "the image has neither a partition table nor a file system, so VMs might not boot from it";
@@ -51,6 +54,7 @@ pub(super) fn assess(
             Loader::Registered | Loader::BiosGrub(Entries::InConfiguration) => (true, None),
             Loader::BiosGrub(Entries::InFiles) => (true, Some(ENTRIES_IN_FILES)),
             Loader::BiosGrub(Entries::MaybeInFiles) => (true, Some(MAYBE_ENTRIES_IN_FILES)),
+            Loader::BiosGrub(Entries::MaybeInSubvolume) => (true, Some(MAYBE_IN_SUBVOLUME)),
             Loader::BiosWindows => (false, Some(BIOS_WINDOWS)),
             Loader::Unknown => (false, Some(NO_EFI)),
         },

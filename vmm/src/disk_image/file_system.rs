@@ -6,6 +6,15 @@ use super::part::{Part, number::*};
 const BTRFS: usize = 0x10000;
 const ISO: usize = 0x8000;
 
+/// Whether `part` is a btrfs that mounts a subvolume instead of its top, as with SUSE's snapshots.
+pub(super) fn has_default_subvolume(part: &Part) -> Result<bool, Refusal> {
+    let superblock = part.up_to(BTRFS as u64, 4096)?;
+    // This is the incompatible feature `DEFAULT_SUBVOL`.
+    Ok(superblock.len() == 4096
+        && superblock[0x40..].starts_with(b"_BHRfS_M")
+        && le64(&superblock, 0xbc) & 2 != 0)
+}
+
 /// The size in bytes of the file system that begins at the start of `part`, if there is one.
 pub(super) fn find(part: &Part) -> Result<Option<u64>, Refusal> {
     let mut head = part.up_to(0, BTRFS + 4096)?;
@@ -18,7 +27,7 @@ pub(super) fn find(part: &Part) -> Result<Option<u64>, Refusal> {
     } else if has(BTRFS + 0x40, b"_BHRfS_M") {
         // The size of this device, which may be one of several.
         (le64(&head, BTRFS + 0xd1), 1)
-    } else if has(ISO + 1, b"CD001") {
+    } else if has(ISO, b"\x01CD001") {
         (le32(&head, ISO + 80).into(), 2048)
     } else if has(1024, &0xe0f5_e1e2_u32.to_le_bytes()) && head[1036] <= 16 {
         // EROFS

@@ -4,10 +4,10 @@ use std::io::{self, Read, Seek, SeekFrom, Write};
 
 use ext4_view::Ext4;
 
-use super::Refusal;
 use super::guest_os::{Volume, read};
 use super::part::{Part, Reader};
 use super::partition::Table;
+use super::{Refusal, file_system};
 
 const GRUB_CONFIGURATIONS: [&str; 4] =
     ["/grub2/grub.cfg", "/boot/grub2/grub.cfg", "/grub/grub.cfg", "/boot/grub/grub.cfg"];
@@ -33,6 +33,8 @@ pub(super) enum Entries {
     InFiles,
     /// The configuration is on XFS, which Holm cannot read and which RHEL uses.
     MaybeInFiles,
+    /// The configuration is on btrfs, and its paths may be relative to the default subvolume. Only SUSE's GRUB reads those.
+    MaybeInSubvolume,
 }
 
 pub(super) fn find(disk: &Part, table: &Table) -> Result<Loader, Refusal> {
@@ -55,9 +57,11 @@ pub(super) fn find(disk: &Part, table: &Table) -> Result<Loader, Refusal> {
         GRUB_CONFIGURATIONS.iter().find_map(|path| read(&files, path))
     });
     let has_grub_code = disk.up_to(0, 440)?.windows(4).any(|text| text == b"GRUB");
+    let has_subvolume = parts.iter().any(|part| file_system::has_default_subvolume(part).is_ok_and(|it| it));
     Ok(match configuration {
         Some(text) if text.lines().any(|line| line.trim() == "blscfg") => Loader::BiosGrub(Entries::InFiles),
         Some(_) => Loader::BiosGrub(Entries::InConfiguration),
+        None if has_grub_code && has_subvolume => Loader::BiosGrub(Entries::MaybeInSubvolume),
         None if has_grub_code && has(0, b"XFSB") => Loader::BiosGrub(Entries::MaybeInFiles),
         None if has_grub_code => Loader::BiosGrub(Entries::InConfiguration),
         None if has(3, b"NTFS    ") => Loader::BiosWindows,

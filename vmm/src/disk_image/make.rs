@@ -5,13 +5,15 @@ use std::io::{Seek, Write};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use super::appliance::{self, Appliance};
+use super::appliance::Appliance;
 use super::assemble::{self, LIMIT_BYTES};
 use super::iso::{self, Iso};
 use super::part::Part;
 use super::recognise::{Content, recognise};
 use super::run::{Data, Layout, Run};
-use super::{Format, Packing, Refusal, archive, boot, piece, qcow2, unpack, vdi, vhd, vhdx, vma, vmdk};
+use super::{
+    Format, Packing, Refusal, archive, boot, ova_vm, piece, qcow2, unpack, vdi, vhd, vhdx, vma, vmdk,
+};
 
 /// How often a disk may be packed: a `.zip` with an `.img.xz` in it counts 2. Archives that are read in place
 /// do not count.
@@ -83,14 +85,23 @@ enum Checks {
 
 /// Opens a file that was refused with [`Refusal::SeveralDisks`]. If it is compressed, it is unpacked beside `scratch` first.
 pub fn open_appliance(source: &Path, scratch: &Path, is_checked: bool) -> Result<Appliance, Refusal> {
+    ova_vm::open(&find_ova(source, scratch)?, is_checked)
+}
+
+/// Describes the VM of an .ova from which a disk was made. That disk is the first one of the result.
+pub fn describe_appliance(source: &Path, scratch: &Path) -> Result<Appliance, Refusal> {
+    ova_vm::describe(&find_ova(source, scratch)?)
+}
+
+fn find_ova(source: &Path, scratch: &Path) -> Result<Part, Refusal> {
     let file = File::open(source).map_err(Refusal::io("cannot open the image"))?;
     let mut part = Part::whole(file).map_err(Refusal::io("cannot read the size of the image"))?;
-    // The refusal came after the same layers, which were therefore within their limits.
+    // The same layers were read before, so they are within their limits.
     for _ in 0..=2 * MAX_PACKINGS {
         part = match recognise(&part)? {
             Content::Packed(Packing::Tar) => match archive::find(&part, false) {
                 Ok(outer) if outer.packing == Packing::Tar => outer.disk.stored,
-                _ => return appliance::open(&part, is_checked),
+                _ => return Ok(part),
             },
             Content::Packed(packing) => {
                 let unpacked = Scratch::beside(scratch)?;

@@ -14,16 +14,15 @@ use super::tar_member::Member;
 const MAX_TEXT_BYTES: usize = 4 << 20;
 const AGAIN: &str = "Download or export it again";
 
-/// Refuses an archive that lacks a disk of its description, or differs from its manifest. Returns a warning if the
+/// Refuses an archive that has only a chunk of its disk, or differs from its manifest. Returns a warning if the
 /// manifest does not cover `disk`.
 pub(super) fn verify(members: &[Member], disk: Option<&Member>) -> Result<Option<String>, Refusal> {
     let description = description(members)?;
     if let Some((description, disk)) = description.as_ref().zip(disk) {
-        refuse_missing_disks(description, disk)?;
+        refuse_chunk(description, disk)?;
     }
     let names: Vec<_> = disk.iter().map(|disk| disk.file_name().to_owned()).collect();
-    let mut warnings = verify_manifests(members, description.is_some(), &names)?;
-    warnings.extend(description.as_ref().and_then(empty_disks_warning));
+    let warnings = verify_manifests(members, description.is_some(), &names)?;
     Ok((!warnings.is_empty()).then(|| warnings.join(", and ")))
 }
 
@@ -31,15 +30,6 @@ pub(super) fn verify(members: &[Member], disk: Option<&Member>) -> Result<Option
 pub(super) fn description(members: &[Member]) -> Result<Option<Description>, Refusal> {
     let found = members.iter().find(|member| member.has_ending(".ovf"));
     found.map(|member| Ok(Description::parse(&text(member)?))).transpose()
-}
-
-pub(super) fn empty_disks_warning(description: &Description) -> Option<String> {
-    let count = description.empty_disks;
-    (count > 0).then(|| {
-        format!(
-            "the OVA also describes empty disks ({count}), which you can add with `holm volume create --size`"
-        )
-    })
 }
 
 /// Refuses files that differ from a manifest. Returns a warning for each of `disks` that a manifest does not list.
@@ -70,19 +60,24 @@ fn text(member: &Member) -> Result<String, Refusal> {
         return Err(Refusal::Inconsistent { why, advice: AGAIN });
     }
     let bytes = member.stored.up_to(0, MAX_TEXT_BYTES)?;
-    Ok(String::from_utf8_lossy(&bytes).trim_start_matches('\u{feff}').to_owned())
+    let utf16 = |unit: fn([u8; 2]) -> u16| {
+        String::from_utf16_lossy(
+            &bytes.chunks_exact(2).map(|pair| unit([pair[0], pair[1]])).collect::<Vec<_>>(),
+        )
+    };
+    let text = match bytes[..] {
+        [0xff, 0xfe, ..] => utf16(u16::from_le_bytes),
+        [0xfe, 0xff, ..] => utf16(u16::from_be_bytes),
+        _ => String::from_utf8_lossy(&bytes).into_owned(),
+    };
+    Ok(text.trim_start_matches('\u{feff}').to_owned())
 }
 
-fn refuse_missing_disks(description: &Description, disk: &Member) -> Result<(), Refusal> {
-    let (disks, chunk_bytes) = (description.disk_files.len(), description.chunk_bytes);
+fn refuse_chunk(description: &Description, disk: &Member) -> Result<(), Refusal> {
     // Only the last chunk of a file is shorter than the chunk size.
     let is_only_chunk = |bytes| disk.name.ends_with(".000000000") && disk.stored.len() < bytes;
-    if super::piece::is_chunk(&disk.name) && !chunk_bytes.is_some_and(is_only_chunk) {
+    if super::piece::is_chunk(&disk.name) && !description.chunk_bytes.is_some_and(is_only_chunk) {
         return Err(super::piece::in_archive("ova", &disk.name));
-    }
-    if disks > 1 {
-        let why = format!("the ova archive describes {disks} disks, but contains only {:?}", disk.name);
-        return Err(Refusal::Inconsistent { why, advice: AGAIN });
     }
     Ok(())
 }

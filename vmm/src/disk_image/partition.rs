@@ -95,10 +95,12 @@ fn mbr(disk: &Part) -> Result<Option<Table>, Refusal> {
     let Some(first) = used.clone().next().map(|entry| u64::from(le32(entry, 8))) else { return Ok(None) };
     // An MBR does not record the size of its sectors, but the place of a file system shows it.
     let fits = |sector_bytes| file_system::find(&disk.part(first * sector_bytes, u64::MAX));
-    let is_large = fits(SECTOR)?.is_none() && fits(LARGE_SECTOR)?.is_some() && {
-        let starts_another = |entry: &[u8]| u64::from(le32(entry, 8)) * SECTOR == first * LARGE_SECTOR;
-        !used.clone().any(starts_another)
-    };
+    // A hybrid ISO is itself the file system, and its partition can begin anywhere in it.
+    let is_large =
+        file_system::find(disk)?.is_none() && fits(SECTOR)?.is_none() && fits(LARGE_SECTOR)?.is_some() && {
+            let starts_another = |entry: &[u8]| u64::from(le32(entry, 8)) * SECTOR == first * LARGE_SECTOR;
+            !used.clone().any(starts_another)
+        };
     let sector_bytes = if is_large { LARGE_SECTOR } else { SECTOR };
     let partitions = numbered.map(|(entry, number)| {
         let (first, count) = (u64::from(le32(entry, 8)), u64::from(le32(entry, 12)));

@@ -129,7 +129,7 @@ fn refuse(head: &[u8]) -> Result<(), Refusal> {
         (0, b"\x04\x22\x4d\x18", "compressed with lz4", UNPACK),
         (0, b"LZIP", "compressed with lzip", UNPACK),
         (0, b"\x5d\0\0\x80\0", "compressed with lzma", UNPACK),
-        (0, b"070701", "a cpio archive, such as an initramfs", ISO_OR_DISK),
+        (0, b"070701", "a cpio archive, such as an initramfs", UNPACK),
         (0, b"\xed\xab\xee\xdb", "an RPM package", ISO_OR_DISK),
         (0, b"!<arch>\n", "a Debian package or ar archive", ISO_OR_DISK),
         (0, b"LUKS\xba\xbe", "a LUKS-encrypted volume", "Import the decrypted disk"),

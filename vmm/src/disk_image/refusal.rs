@@ -38,7 +38,7 @@ pub enum Refusal {
     /// The archive holds several files, or none that is a disk.
     #[error("the {what}. {advice}")]
     Archive { what: String, advice: &'static str },
-    /// The file is an .ova that [`open_appliance`](super::open_appliance) can split.
+    /// The file is an .ova that does not consist of exactly one disk, and that [`open_appliance`](super::open_appliance) can split.
     #[error("the ova archive has {count} disks, which cannot be one image")]
     SeveralDisks { count: usize },
     /// The disk would be larger than that of any VM.

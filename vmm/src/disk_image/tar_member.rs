@@ -197,6 +197,11 @@ impl Member {
         self.name.rsplit('/').next().unwrap_or_default()
     }
 
+    /// Whether an OVF description means this file with `reference`. That is a URL, so its characters can be escaped.
+    pub fn is_named(&self, reference: &str) -> bool {
+        self.file_name() == reference || reference.contains('%') && self.file_name() == decoded(reference)
+    }
+
     /// Whether the name ends with `ending`. The `._` files that macOS adds to archives never do.
     pub fn has_ending(&self, ending: &str) -> bool {
         self.name.to_ascii_lowercase().ends_with(ending) && !self.file_name().starts_with("._")
@@ -213,4 +218,16 @@ impl Member {
         }
         io::copy(&mut io::repeat(0).take(map.size_bytes - end), target).map(drop)
     }
+}
+
+fn decoded(name: &str) -> String {
+    let mut parts = name.split('%');
+    let mut bytes = parts.next().unwrap_or_default().as_bytes().to_vec();
+    for part in parts {
+        match part.get(..2).and_then(|hex| u8::from_str_radix(hex, 16).ok()) {
+            Some(byte) => bytes.extend([byte].iter().chain(&part.as_bytes()[2..])),
+            None => bytes.extend(b"%".iter().chain(part.as_bytes())),
+        }
+    }
+    String::from_utf8_lossy(&bytes).into_owned()
 }

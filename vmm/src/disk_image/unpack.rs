@@ -6,7 +6,7 @@ use std::io::{self, BufReader, Read};
 use std::path::Path;
 
 use super::assemble::{WrittenDisk, write_stream};
-use super::part::Part;
+use super::part::{Part, Reader};
 use super::{Packing, Refusal, lzop};
 
 /// Memory that xz may take, in KiB: enough for its strongest presets, and for those of distributions.
@@ -35,15 +35,6 @@ pub(super) fn unpack(
     };
     let write = |source: &mut dyn Read| write_stream(source, limit_bytes, target, path, failed);
     match packing {
-        Packing::Gzip => write(&mut flate2::bufread::MultiGzDecoder::new(reader)),
-        Packing::Bzip2 => write(&mut bzip2::bufread::MultiBzDecoder::new(reader)),
-        Packing::Lzo => write(&mut lzop::Decoder::new(reader).map_err(failed)?),
-        Packing::Xz => write(&mut lzma_rust2::XzReader::new_mem_limit(reader, true, XZ_MEMORY_KIB)),
-        Packing::Zstd => {
-            let mut decoder = zstd::stream::read::Decoder::with_buffer(reader).map_err(failed)?;
-            decoder.window_log_max(ZSTD_WINDOW_LOG).map_err(failed)?;
-            write(&mut decoder)
-        }
         Packing::Zip => {
             let damaged = |error: zip::result::ZipError| match error {
                 zip::result::ZipError::Io(error) => failed(error),
@@ -57,8 +48,24 @@ pub(super) fn unpack(
             let only = only_file(&names.map_err(damaged)?)?;
             write(&mut archive.by_index(only).map_err(damaged)?)
         }
-        Packing::Tar | Packing::Ova => unreachable!("archives are read in place"),
+        _ => write(&mut decoder(reader, packing).map_err(failed)?),
     }
+}
+
+/// Reads a compressed stream. An archive is not one.
+pub(super) fn decoder(reader: BufReader<Reader>, packing: Packing) -> io::Result<Box<dyn Read>> {
+    Ok(match packing {
+        Packing::Gzip => Box::new(flate2::bufread::MultiGzDecoder::new(reader)),
+        Packing::Bzip2 => Box::new(bzip2::bufread::MultiBzDecoder::new(reader)),
+        Packing::Lzo => Box::new(lzop::Decoder::new(reader)?),
+        Packing::Xz => Box::new(lzma_rust2::XzReader::new_mem_limit(reader, true, XZ_MEMORY_KIB)),
+        Packing::Zstd => {
+            let mut decoder = zstd::stream::read::Decoder::with_buffer(reader)?;
+            decoder.window_log_max(ZSTD_WINDOW_LOG)?;
+            Box::new(decoder)
+        }
+        Packing::Zip | Packing::Tar | Packing::Ova => return Err(io::ErrorKind::Unsupported.into()),
+    })
 }
 
 /// The place of the only file in a zip archive, folders and what macOS adds aside.

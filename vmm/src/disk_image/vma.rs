@@ -31,8 +31,10 @@ const MEMORY_STREAM: &str = "vmstate";
 
 pub(super) struct Archive {
     /// The file `qemu-server.conf`.
-    pub config: String,
+    pub config: Option<String>,
     pub disks: Vec<Disk>,
+    /// The names of everything else, such as the firewall's rules.
+    pub other_files: Vec<String>,
 }
 
 pub(super) struct Disk {
@@ -71,6 +73,8 @@ pub(super) fn open(part: &Part) -> Result<Archive, Refusal> {
         at = read_extent(part, at, &header[8..24], &mut streams, &mut indexed)?;
     }
     let mut disks = Vec::new();
+    let mut other_files =
+        Vec::from_iter(streams.values().any(Option::is_none).then(|| MEMORY_STREAM.to_owned()));
     for Stream { mut disk, missing, .. } in streams.into_values().flatten() {
         if missing > 0 {
             return Err(incomplete(&disk.name));
@@ -80,7 +84,9 @@ pub(super) fn open(part: &Part) -> Result<Archive, Refusal> {
     }
     let text = |table: usize, index: usize| string(&header, be32(&header, table + 4 * index));
     let index = (0..256).find(|index| text(CONFIG_NAMES, *index).as_deref() == Some("qemu-server.conf"));
-    Ok(Archive { config: index.and_then(|index| text(CONFIG_DATA, index)).unwrap_or_default(), disks })
+    other_files
+        .extend((0..256).filter(|other| Some(*other) != index).filter_map(|other| text(CONFIG_NAMES, other)));
+    Ok(Archive { config: index.and_then(|index| text(CONFIG_DATA, index)), disks, other_files })
 }
 
 impl Disk {

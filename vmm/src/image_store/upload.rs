@@ -164,6 +164,11 @@ impl VerifiedUpload {
         disk_image::open_appliance(self.path(), &self.store.disk_path(&self.stored.sha256), is_checked)
     }
 
+    /// Describes the VM of an .ova from which a disk was made.
+    pub fn describe_appliance(&self) -> Result<Appliance, Refusal> {
+        disk_image::describe_appliance(self.path(), &self.store.disk_path(&self.stored.sha256))
+    }
+
     /// Stores the image.
     pub async fn store(self) -> Result<StoredImage, Error> {
         let path = self.temporary.0.clone();

@@ -44,8 +44,9 @@ pub fn prepare(dir: &VmDir, spec: &RunSpec, run_dir: &Path) -> Result<Option<Jai
 
 /// The daemon removes whatever remains.
 pub fn remove(run_dir: &Path) {
-    if shared_devices::keep_only(run_dir, &[]).is_ok() {
-        let _ = std::fs::remove_dir(shared_devices::directory(run_dir));
+    match shared_devices::keep_only(run_dir, &[]) {
+        Ok(()) => drop(std::fs::remove_dir(shared_devices::directory(run_dir))),
+        Err(error) => super::setup::note(&format!("cannot release the shared volumes: {error}")),
     }
     let _ = std::fs::remove_dir(run_dir.join(JAIL));
     for dir in [agent_dir(run_dir), sockets::relay_dir(run_dir)] {

@@ -91,7 +91,9 @@ pub fn admit(storage: &Storage, placement: Placement, offer: &Offer) -> Result<A
 fn resumable_bytes(item: Item, path: &Path) -> io::Result<Option<u64>> {
     match path.metadata() {
         // The driver has replaced the file with a link to an image, which must never be written.
-        Ok(meta) if matches!(item, Item::Kernel | Item::RescueKernel) && meta.nlink() > 1 => {
+        Ok(meta)
+            if matches!(item, Item::Kernel | Item::Initramfs | Item::RescueKernel) && meta.nlink() > 1 =>
+        {
             remove(path).map(|()| None)
         }
         Ok(meta) => Ok(Some(meta.blocks() * 512)),

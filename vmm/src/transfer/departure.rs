@@ -79,6 +79,7 @@ impl Sources {
             Item::Seed,
             Item::BootHelper,
             Item::Kernel,
+            Item::Initramfs,
             Item::RescueRoot,
             Item::RescueKernel,
             Item::RescueImage,

@@ -29,6 +29,7 @@ pub enum Item {
     ConsoleLog,
     RotatedConsoleLog,
     BootHelper,
+    Initramfs,
 }
 
 impl Item {
@@ -44,6 +45,7 @@ impl Item {
             Self::Seed => dir.seed_disk(),
             Self::BootHelper => dir.boot_helper(),
             Self::Kernel => dir.kernel(),
+            Self::Initramfs => dir.initramfs(),
             Self::RescueRoot => dir.rescue().plain_root_disk(),
             Self::RescueKernel => dir.rescue().kernel(),
             Self::RescueImage => dir.rescue().file("image.json"),
@@ -57,7 +59,7 @@ impl Item {
     pub fn mode(self) -> u32 {
         match self {
             Self::Snapshot(..) => 0o400,
-            Self::Kernel | Self::RescueKernel => 0o444,
+            Self::Kernel | Self::Initramfs | Self::RescueKernel => 0o444,
             Self::ConsoleLog | Self::RotatedConsoleLog => 0o644,
             _ => 0o600,
         }
@@ -66,7 +68,9 @@ impl Item {
     pub fn max_bytes(self) -> u64 {
         match self {
             Self::Root | Self::Volume(_) | Self::Snapshot(..) | Self::RescueRoot => MAX_DISK_BYTES,
-            Self::Seed | Self::BootHelper | Self::Kernel | Self::RescueKernel => MAX_BOOT_FILE_BYTES,
+            Self::Seed | Self::BootHelper | Self::Kernel | Self::Initramfs | Self::RescueKernel => {
+                MAX_BOOT_FILE_BYTES
+            }
             Self::RescueImage | Self::Detached | Self::ConsoleLog | Self::RotatedConsoleLog => MAX_TEXT_BYTES,
         }
     }

@@ -160,6 +160,8 @@ struct Payload {
     firmware: Option<PathBuf>,
     #[serde(skip_serializing_if = "Option::is_none")]
     cmdline: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    initramfs: Option<PathBuf>,
 }
 
 /// The beginning of the device id of every network interface.
@@ -264,6 +266,9 @@ pub fn vm_config(
             kernel: kernel.map(Path::to_owned),
             firmware: firmware.map(Path::to_owned),
             cmdline: spec.cmdline.clone().filter(|_| kernel.is_some()),
+            initramfs: kernel
+                .and(spec.extras.initramfs.as_ref())
+                .map(|_| VmDir::at(dir.to_owned()).initramfs()),
         },
         disks: disks::at_boot(spec, &VmDir::at(dir.to_owned())),
         net: spec.nics.iter().enumerate().map(|(number, nic)| Net::new(number, nic, spec.vcpus)).collect(),

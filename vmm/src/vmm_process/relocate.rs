@@ -29,7 +29,7 @@ const PARTS: [&str; 13] = [
     "serial",
     "vsock",
 ];
-const PAYLOAD_PARTS: [&str; 3] = ["cmdline", "firmware", "kernel"];
+const PAYLOAD_PARTS: [&str; 4] = ["cmdline", "firmware", "initramfs", "kernel"];
 
 /// A configuration for this host, and the files that must exist before the guest's state arrives.
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -63,7 +63,7 @@ pub fn relocate(payload: &[u8], run: &RunSpec, dir: &VmDir) -> Result<Relocated,
         config["vsock"]["socket"] = local["vsock"]["socket"].clone();
     }
     // A reboot loads these files again.
-    for file in ["kernel", "firmware"] {
+    for file in ["kernel", "firmware", "initramfs"] {
         if config["payload"][file].is_null() != local["payload"][file].is_null() {
             return Err(
                 "the guest was booted from another kind of image than the VM has now. Use --cold".into()

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use holm_testing::skips_without;
 use holm_vmm::boot_helper::Grub;
-use holm_vmm::disk_image::{Disk, Iso, Refusal, make_checked};
+use holm_vmm::disk_image::{Disk, Iso, Refusal, is_initramfs, make_checked};
 
 use super::run;
 
@@ -60,6 +60,55 @@ fn disks_get_the_boot_helper_or_a_warning_according_to_their_loader() {
         );
         assert!(warning.is_none_or(|text| disk.boot_obstacles[0].contains(text)), "{disk:?}");
     }
+}
+
+#[test]
+fn btrfs_with_a_default_subvolume_gets_a_warning() {
+    let dir = tempfile::tempdir().unwrap();
+    for (features, warnings) in [(0x41, 0), (0x43, 1)] {
+        let mut btrfs = vec![0; 1 << 17];
+        btrfs[0x10040..0x10048].copy_from_slice(b"_BHRfS_M");
+        btrfs[0x100bc] = features;
+        let mut disk = partitioned(0x83, &btrfs);
+        disk[400..404].copy_from_slice(b"GRUB");
+        fs::write(dir.path().join("disk"), disk).unwrap();
+        assert_eq!(inspect(dir.path(), "disk").unwrap().boot_obstacles.len(), warnings);
+    }
+}
+
+/// GRUB's rescue CD has such a partition.
+#[test]
+fn hybrid_iso_whose_partition_begins_at_the_second_sector_is_whole() {
+    if skips_without("hybrid ISOs", &["xorriso"]) {
+        return;
+    }
+    let dir = tempfile::tempdir().unwrap();
+    run(
+        dir.path(),
+        "mkdir root; head -c 8192 /dev/zero >root/bios.img
+         xorriso -as mkisofs --protective-msdos-label -o a.iso -b bios.img -no-emul-boot root",
+    );
+    assert_eq!(inspect(dir.path(), "a.iso").unwrap().boot_obstacles, [""; 0]);
+}
+
+#[test]
+fn initramfs_is_recognised_in_each_compression_and_refused_if_truncated() {
+    if skips_without("initramfs", &["gzip", "xz", "zstd", "bzip2"]) {
+        return;
+    }
+    let dir = tempfile::tempdir().unwrap();
+    run(
+        dir.path(),
+        "{ printf 070701; seq 100000; } >plain; gzip -k plain; xz -k plain; zstd -q plain; bzip2 -k plain
+         { cat plain.gz; head -c 3 /dev/zero; } >padded; cat plain.gz plain.xz >mixed; seq 1000 | gzip >other
+         { head -c 50000 plain.gz; printf x; } >short",
+    );
+    let is = |name: &str| is_initramfs(&dir.path().join(name)).map_err(|refusal| refusal.to_string());
+    for name in ["plain", "plain.gz", "plain.xz", "plain.zst", "plain.bz2", "padded", "mixed"] {
+        assert_eq!(is(name), Ok(true), "{name}");
+    }
+    assert_eq!(is("other"), Ok(false));
+    assert!(is("short").unwrap_err().contains("truncated"));
 }
 
 #[test]

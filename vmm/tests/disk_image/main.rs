@@ -1,6 +1,7 @@
 //! Every format, plain and packed, gives the disk that `qemu-img` reads in it; damage is refused.
 
 mod boot;
+mod ovf;
 mod vma;
 mod vma_writer;
 

@@ -59,15 +59,23 @@ fn archive_gives_its_disks_and_its_vm_with_each_compression() {
     run(dir.path(), "gzip -k a.vma; zstd -q a.vma; lzop a.vma; lzop --crc32 -9 -o b.vma.lzo a.vma");
     for name in ["a.vma", "a.vma.gz", "a.vma.zst", "a.vma.lzo", "b.vma.lzo"] {
         let vm = open(dir.path(), name).unwrap_or_else(|error| panic!("{name}: {error}"));
+        let machine = &vm.machine;
         assert_eq!(
-            (vm.name.as_deref(), vm.vcpus, vm.memory_mib, vm.is_windows),
+            (machine.name.as_deref(), machine.vcpus, machine.memory_mib, machine.is_windows),
             (Some("till"), Some(4), Some(3072), true)
         );
-        let interfaces: Vec<_> =
-            vm.interfaces.iter().map(|it| format!("{} {}", it.network, it.mac)).collect();
+        let interfaces: Vec<_> = machine
+            .interfaces
+            .iter()
+            .flatten()
+            .map(|it| format!("{} {}", it.network, it.mac.unwrap()))
+            .collect();
         assert_eq!(interfaces, ["vmbr0 bc:24:11:00:00:01", "net1-vlan20 bc:24:11:00:00:02"]);
+        let warnings = machine.warnings();
+        assert!(warnings[0].ends_with("separately: scsi1"), "{warnings:?}");
         assert!(
-            matches!(&vm.warnings[..], [disks, devices] if disks.ends_with(": scsi1") && devices.ends_with(": hostpci0"))
+            warnings[1].ends_with(": efidisk0, hostpci0, ide2 (CD drive with local:iso/debian.iso)"),
+            "{warnings:?}"
         );
         assert_eq!(vm.disks.len(), 2);
         for (disk, expected) in vm.disks.iter().zip(["system", "data"]) {
@@ -91,6 +99,34 @@ fn archive_gives_its_disks_and_its_vm_with_each_compression() {
         fs::write(path("changed"), bytes).unwrap();
         assert!(open(dir.path(), "changed").is_err(), "{name}");
     }
+}
+
+#[test]
+fn every_key_of_the_configuration_is_kept_or_named() {
+    let config = "arch: aarch64\ncipassword: $5$secret\nfuture7: 1\nipconfig0: ip=192.0.2.5/24,gw=192.0.2.1\nipconfig1: ip=dhcp
+memory: lots\nnet0: virtio=BC:24:11:00:00:01,bridge=vmbr0,link_down=1\nnet1: virtio=BC:24:11:00:00:02,bridge=vmbr1,rate=5
+scsi0: local:disk,ro=1,size=1M\nsmbios1: uuid=6e51303b\nsshkeys: ssh-rsa%20secret\nstartup: order=2,up=30\ntpmstate0: local:tpm\n";
+    let dir = tempfile::tempdir().unwrap();
+    fs::write(dir.path().join("a.vma"), archive(config, &[("drive-scsi0", &[1; 512])])).unwrap();
+    let machine = open(dir.path(), "a.vma").unwrap().machine;
+    assert_eq!((machine.architecture.as_deref(), machine.start_order), (Some("aarch64"), Some(2)));
+    assert_eq!(machine.interfaces.iter().flatten().map(|it| &it.network).collect::<Vec<_>>(), ["vmbr1"]);
+    let warnings = machine.warnings();
+    assert_eq!(
+        warnings
+            .iter()
+            .map(|it| it.split_once(": ").map_or(it.as_str(), |(_, names)| names))
+            .collect::<Vec<_>>(),
+        [
+            "the VM has the architecture aarch64, and Holm does not emulate processors",
+            "tpmstate0",
+            "ipconfig0 (ip=192.0.2.5/24,gw=192.0.2.1)",
+            "net0 (link_down) on vmbr0 with the MAC address bc:24:11:00:00:01",
+            "smbios1",
+            "cipassword, ipconfig1, sshkeys",
+            "future7, memory, rate of net1, ro of scsi0, up of startup",
+        ]
+    );
 }
 
 #[test]

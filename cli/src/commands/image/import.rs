@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 use tokio::time::interval;
 
 use super::source::Source;
-use super::{appliance, catalog, checksum};
+use super::{catalog, checksum};
 use crate::args::image::{Import, Kind};
 use crate::client::path;
 use crate::client::upload::{Upload, counted};
@@ -37,7 +37,10 @@ pub async fn is_held(cx: &Context, image: &Image) -> bool {
 
 pub async fn run(cx: &Context, typed: &Import) -> Result<(), Error> {
     let image = download_and_import(cx, typed).await?;
-    let next = appliance::next_steps(&image).unwrap_or_default();
+    // A node of an earlier release sends only the properties.
+    let steps = holm_api::image::next_steps(&image).into_iter();
+    let lines = steps.flat_map(|step| [Some(step.text), step.command.map(|command| format!("  {command}"))]);
+    let next: String = lines.flatten().map(|line| format!("\n{line}")).collect();
     cx.output.done(&image, &format!("{}{next}", imported(&image)))
 }
 
@@ -116,7 +119,7 @@ pub(super) fn imported(image: &Image) -> String {
             let packed = disk.packed.as_ref().map(|packed| format!(" in {packed}")).unwrap_or_default();
             format!("a disk of {} from {}{packed} ({size})", text::bytes(disk.size_bytes), disk.format)
         }
-        None => format!("{}, {size}", image.kind),
+        None => format!("{}, {size}", image.kind_name()),
     };
     let login =
         image.properties.get("os_admin_user").map(|user| format!(", login {user}")).unwrap_or_default();
@@ -150,7 +153,7 @@ async fn expected(typed: &Import, source: &Source) -> Result<Option<Expected>, E
     blocking(move || checksum::listed(&sums, &names)).await.map(Some)
 }
 
-/// The file's name without the endings of formats and packings.
+/// The nearest valid name to the file's name without the endings of formats and packings.
 pub fn default_name(file: &str) -> String {
     let mut name = file;
     while let Some((stem, ending)) = name.rsplit_once('.') {
@@ -159,7 +162,7 @@ pub fn default_name(file: &str) -> String {
         }
         name = stem;
     }
-    name.into()
+    holm_api::image::nearest_name(name).unwrap_or_else(|| name.into())
 }
 
 async fn upload(
@@ -269,7 +272,9 @@ mod tests {
             ("vmlinux-6.12", "vmlinux-6.12"),
             ("guest.ELF", "guest"),
             ("disk", "disk"),
-            (".img", ".img"),
+            (".img", "img"),
+            ("memtest86+x64.iso", "memtest86-x64"),
+            ("Setup DVD (1).iso", "Setup-DVD-1"),
             ("debian-13-genericcloud-amd64.tar.xz", "debian-13-genericcloud-amd64"),
         ];
         for (file, name) in cases {

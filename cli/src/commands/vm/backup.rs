@@ -20,7 +20,7 @@ mod tests;
 use std::sync::Arc;
 use std::time::Instant;
 
-use holm_api::backup::FORMAT_WITH_INTERFACE_OPTIONS;
+use holm_api::backup::LATEST_FORMAT;
 use holm_api::{Code, Vm, VmListQuery, VmStatus};
 
 use self::catalog::Catalog;
@@ -113,7 +113,7 @@ async fn save(
         &vm.key,
         &format!("/backup?max_pause_s={}", seconds("--max-pause", typed.max_pause)?),
     )?;
-    let response = match cx.client.open(&format!("{target}&format={FORMAT_WITH_INTERFACE_OPTIONS}")).await {
+    let response = match cx.client.open(&format!("{target}&format={LATEST_FORMAT}")).await {
         // A node of an earlier release does not know the parameter. A VM with local volumes is refused without it.
         Err(Error::Problem(problem)) if problem.code == Code::InvalidQuery => cx.client.open(&target).await?,
         opened => opened?,

@@ -119,6 +119,8 @@ fn request(typed: Create) -> Result<CreateVm, Error> {
         image: typed.image.unwrap_or_default(),
         iso: typed.iso,
         kernel: typed.kernel,
+        initramfs: typed.initramfs,
+        no_seed: guest.no_seed,
         cmdline: typed.cmdline,
         node: typed.node,
         cell: typed.cell,

@@ -4,14 +4,14 @@ use std::fs::File;
 use std::io;
 use std::path::Path;
 
+use holm_api::password::SALT_BYTES;
+
 use crate::args::vm_create::Guest;
 use crate::error::Error;
 use crate::text_file;
 
-/// bcrypt ignores further bytes.
+/// The same as in the web page, where the time for the hash grows with the length.
 const MAX_BYTES: usize = 72;
-/// The same as in the web page. A guest needs about a tenth of a second to check it.
-const COST: u32 = 10;
 
 /// # Errors
 /// When the password cannot be read, or cannot be typed at a console.
@@ -32,8 +32,10 @@ pub fn hash(typed: &Guest) -> Result<Option<String>, Error> {
             format!("the password must be one line of 1 to {MAX_BYTES} bytes, without control characters");
         return Err(Error::usage(detail, "choose another password"));
     }
-    let parts = bcrypt::hash_with_result(password, COST).map_err(|error| Error::failed(error.to_string()))?;
-    Ok(Some(parts.format_for_version(bcrypt::Version::TwoY)))
+    let salt = ring::rand::generate(&ring::rand::SystemRandom::new());
+    let salt: [u8; SALT_BYTES] =
+        salt.map_err(|_| Error::failed("the system provides no random bytes"))?.expose();
+    Ok(Some(holm_api::password::hash(&password, &salt)))
 }
 
 fn read(file: &Path) -> Result<String, Error> {

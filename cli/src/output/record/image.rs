@@ -16,7 +16,7 @@ impl Record for Image {
     fn row(&self, now: Now) -> Vec<String> {
         vec![
             self.name.clone(),
-            self.kind.to_string(),
+            self.kind_name().to_owned(),
             text::bytes(self.size_bytes),
             self.disk.as_ref().map_or_else(|| "-".into(), |disk| text::bytes(disk.size_bytes)),
             holders(self),
@@ -29,7 +29,7 @@ impl Record for Image {
             field("Name", &self.name),
             field("Id", self.id),
             project(&self.project),
-            field("Kind", self.kind),
+            field("Kind", self.kind_name()),
             field("Size", format!("{} ({} bytes)", text::bytes(self.size_bytes), self.size_bytes)),
             field("Disk", disk(self)),
             field("SHA-256", &self.sha256),

@@ -116,6 +116,8 @@ impl Record for Vm {
             optional("Pending", super::pending::detail(self)),
             field("Image", &self.image.name),
             optional("Kernel", self.kernel.as_ref().map(|kernel| &kernel.name)),
+            optional("Initramfs", self.initramfs.as_ref().map(|initramfs| &initramfs.name)),
+            optional("Seed", self.no_seed.then_some("none (cloud-init gets no data)")),
             optional("Command line", self.cmdline.as_deref().map(verbatim)),
             optional("Instance id", self.origin.as_ref().and_then(|origin| origin.instance_id)),
             optional(

@@ -80,7 +80,13 @@ fn deleted_vm_returns_with_its_image_settings_and_password() {
     let folder = site.json("vm backup till --to @/out").to_string();
     let record = walk(&site.path("out")).into_iter().find(|file| file.ends_with("vm.json")).expect(&folder);
     let record: Value = fs::read_to_string(record).unwrap().parse().unwrap();
-    assert!(bcrypt::verify("correct horse", record["vm"]["password_hash"].as_str().unwrap()).unwrap());
+    let hash = record["vm"]["password_hash"].as_str().unwrap();
+    let salt = hash.strip_prefix("$6$").unwrap().rsplit_once('$').unwrap().0;
+    if !holm_testing::skips_without("the password's hash", &["openssl"]) {
+        let options = ["passwd", "-6", "-salt", salt, "correct horse"];
+        let expected = std::process::Command::new("openssl").args(options).output().unwrap().stdout;
+        assert_eq!(hash, String::from_utf8_lossy(&expected).trim());
+    }
 }
 
 #[test]

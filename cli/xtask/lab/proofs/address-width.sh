@@ -30,8 +30,9 @@ for host in host1:39 host2:46; do
 done
 run holm network create first
 run holm network create second
-options=(--image busybox --kernel linux --memory 160M --disk 1G --network first --cmdline "$(cat /images/cmdline) rdinit=/online")
+options=(--image busybox --kernel linux --initramfs initrd --memory 160M --disk 1G --network first --cmdline "$(cat /images/cmdline) rdinit=/online")
 run on host1 holm image import /images/linux.elf --name linux
+run on host1 holm image import /images/initrd --name initrd
 run on host1 holm image import /images/busybox.img --name busybox
 create_on_host1 left "${options[@]}"
 ids[left]=$(field left .id)

@@ -28,8 +28,9 @@ is_active_on() {
 
 create_guest() {
     import_image linux /images/linux.elf
+    import_image initrd /images/initrd
     import_image busybox /images/busybox.img
-    create_replicated --image busybox --kernel linux --cmdline "$(cat /images/cmdline)" --memory 160M
+    create_replicated --image busybox --kernel linux --initramfs initrd --cmdline "$(cat /images/cmdline)" --memory 160M
     until_so 180 "the guest has written and synced its file" printed wrote
     checksum=$(printed wrote)
     keeps_syncing

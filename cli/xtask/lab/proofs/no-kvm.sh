@@ -42,8 +42,9 @@ moves_with_its_data() {
 
 start_cluster
 import_image linux /images/linux.elf
+import_image initrd /images/initrd
 import_image busybox /images/busybox.img
-create_replicated --image busybox --kernel linux --cmdline "$(cat /images/cmdline)" --memory 160M --restart always
+create_replicated --image busybox --kernel linux --initramfs initrd --cmdline "$(cat /images/cmdline)" --memory 160M --restart always
 until_so 180 "the guest has written and synced its file" printed wrote
 checksum=$(printed wrote)
 run holm cluster freeze --for 30m

@@ -46,8 +46,9 @@ is_active_on() {
 start_nut
 start_cluster
 import_image linux /images/linux.elf
+import_image initrd /images/initrd
 import_image busybox /images/busybox.img
-create_replicated --image busybox --kernel linux --cmdline "$(cat /images/cmdline)" --memory 160M
+create_replicated --image busybox --kernel linux --initramfs initrd --cmdline "$(cat /images/cmdline)" --memory 160M
 run holm vm create idle --image linux --memory 64M --no-network --off --node "$secondary"
 run holm alert target create log --webhook http://127.0.0.1:9/
 until_so 180 "the guest counts" printed synced

@@ -47,7 +47,7 @@ has_stage() {
 }
 
 mkdir -p root/{proc,sys,www}
-tail -c "$(sed 's/^initrdmem=[0-9]*,\([0-9]*\) .*/\1/' /images/cmdline)" /images/linux.elf | (cd root && busybox cpio -i)
+(cd root && busybox cpio -i </images/initrd)
 make_image v1 'httpd -h /www'
 make_image v2 'httpd -h /www'
 make_image broken true
@@ -56,12 +56,14 @@ version: 1
 name: shop
 images:
   - {name: linux, source: /images/linux.elf}
+  - {name: initrd, source: /images/initrd}
   - {name: "\${image}", source: "\${image}.img"}
 volumes: [{name: sales, size: 2G}]
 vms:
   - name: $vm
     image: \${image}
     kernel: linux
+    initramfs: initrd
     cmdline: $(cat /images/cmdline)
     memory: 160M
     disk: 1G

@@ -42,8 +42,9 @@ may_start() {
 
 start_node
 run holm image import /images/linux.elf --name linux
+run holm image import /images/initrd --name initrd
 run holm image import /images/busybox.img --name busybox
-run holm vm create $vm --image busybox --kernel linux --cmdline "$(cat /images/cmdline)" --memory 160M --disk 1G
+run holm vm create $vm --image busybox --kernel linux --initramfs initrd --cmdline "$(cat /images/cmdline)" --memory 160M --disk 1G
 until_so 180 "the guest has written and synced its file" printed wrote
 checksum=$(printed wrote)
 id=$(id_of_vm)

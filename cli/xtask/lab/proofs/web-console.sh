@@ -91,8 +91,9 @@ until_booted() {
 # The shell of the initramfs replaces the guest's usual program.
 create_guest() {
     run holm image import /images/linux.elf --name linux
+    run holm image import /images/initrd --name initrd
     run holm image import /images/busybox.img --name busybox
-    run holm vm create $vm --image busybox --kernel linux --memory 160M --disk 1G --no-network \
+    run holm vm create $vm --image busybox --kernel linux --initramfs initrd --memory 160M --disk 1G --no-network \
         --cmdline "$(cat /images/cmdline) rdinit=/bin/busybox -- sh" || fail "no VM"
 }
 

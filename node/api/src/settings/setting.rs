@@ -13,7 +13,8 @@ pub enum Setting {
     /// The name of the image.
     Image,
     Kernel,
-    /// The SHA-256 of the image, followed by that of the kernel.
+    Initramfs,
+    /// The SHA-256 of the image, followed by those of the kernel and the initramfs.
     ImageDigest,
     Cmdline,
     Network,
@@ -41,6 +42,7 @@ pub enum Setting {
     RestartPolicy,
     StartOrder,
     StartDelay,
+    NoSeed,
     SshKey,
     UserData,
     Password,
@@ -64,6 +66,8 @@ impl Setting {
             Self::Profile => "virtual hardware",
             Self::Image | Self::ImageDigest => "image",
             Self::Kernel => "kernel",
+            Self::Initramfs => "initramfs",
+            Self::NoSeed => "--no-seed",
             Self::Cmdline => "kernel command line",
             Self::Network => "network",
             Self::Mac => "MAC address",
@@ -106,6 +110,7 @@ impl Setting {
     pub fn describe(self, value: &str) -> String {
         match self {
             Self::Preemptible
+            | Self::NoSeed
             | Self::Failover
             | Self::Copies
             | Self::Protection

@@ -29,6 +29,8 @@ impl Settings {
             image: vm.image.name.clone(),
             iso: None,
             kernel: vm.kernel.as_ref().map(|kernel| kernel.name.clone()),
+            initramfs: vm.initramfs.as_ref().map(|initramfs| initramfs.name.clone()),
+            no_seed: vm.no_seed,
             cmdline: vm.cmdline.clone(),
             node: vm.requested_node.clone(),
             on_no_host: vm.on_no_host,

@@ -26,6 +26,38 @@ pub fn omits_default_user(text: &str) -> bool {
     !has_user && !includes_default
 }
 
+/// Why the VM's console password may not reach the guest, if `text` is its user data. cloud-init's `cc_set_passwords` uses
+/// `password` only for the default user, and only if `chpasswd` lists no account.
+pub fn password_obstacle(text: &str) -> Option<&'static str> {
+    let Some(config) = parse(text) else {
+        let is_script = text.trim().is_empty() || text.trim_start().starts_with("#!");
+        let may_have_one =
+            ["chpasswd", "users:", "password:", "#include", "base64"].iter().any(|it| text.contains(it));
+        return (!is_script && may_have_one).then_some(
+            "Holm cannot read this user data. If it has `password`, `chpasswd`, or `users` without `default`, cloud-init ignores \
+             the console password",
+        );
+    };
+    let is_given = |value: &Value| match value {
+        Value::Null => false,
+        Value::Sequence(items) => !items.is_empty(),
+        other => other.as_str() != Some(""),
+    };
+    if is_given(&config["chpasswd"]["users"]) || is_given(&config["chpasswd"]["list"]) {
+        Some(
+            "cloud-init ignores the console password, because the user data lists accounts under `chpasswd`. Add the default \
+             user to that list",
+        )
+    } else if omits_default_user(text) {
+        Some(
+            "cloud-init ignores the console password, because the user data has `users:` without `default`. Add `- default` to \
+             the list",
+        )
+    } else {
+        config.get("password").map(|_| "the `password` in the user data replaces the console password")
+    }
+}
+
 fn is_default(user: &Value) -> bool {
     match user {
         Value::String(names) => names.split(',').any(|name| name.trim() == "default"),

@@ -110,6 +110,8 @@ pub fn building() -> Vm {
         flavor: VmFlavor { id: id(2), name: "small".into(), vcpus: 2, memory_mib: 512, disk_gib: 4 },
         image: ImageRef { id: id(3), name: "debian-13".into() },
         kernel: None,
+        initramfs: None,
+        no_seed: false,
         cmdline: None,
         volumes: vec!["data".into()],
         disks: Vec::new(),

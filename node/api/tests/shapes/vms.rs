@@ -52,6 +52,8 @@ fn vm() -> Vm {
         flavor: vm::VmFlavor { id: id(2), name: "small".to_owned(), vcpus: 1, memory_mib: 64, disk_gib: 0 },
         image: vm::ImageRef { id: id(3), name: "guest".to_owned() },
         kernel: None,
+        initramfs: None,
+        no_seed: false,
         cmdline: Some("console=ttyS0".to_owned()),
         volumes: vec!["data".to_owned()],
         disks: Vec::new(),
@@ -151,6 +153,7 @@ fn shapes_of_flavor_and_image_are_stable() {
         created_at: at(0),
         revision: 3,
         warnings: vec!["it may not boot".to_owned()],
+        next_steps: Vec::new(),
     };
     assert_json_snapshot!((flavor, image));
 }

@@ -138,6 +138,8 @@ pub fn create(id: VmId, name: &str, size: Size) -> CreateVm {
         flavor: FlavorId::default(),
         image: IMAGE,
         kernel: None,
+        initramfs: None,
+        has_no_seed: false,
         cmdline: None,
         node: None,
         availability: Default::default(),

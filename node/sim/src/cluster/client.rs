@@ -144,6 +144,8 @@ impl Sim {
             flavor: start::flavor([1, 1, 2, 4][self.rng.below(4) as usize]),
             image: start::image(),
             kernel: None,
+            initramfs: None,
+            has_no_seed: false,
             cmdline: None,
             node: None,
             availability: self.availability(),

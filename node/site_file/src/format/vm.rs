@@ -38,6 +38,7 @@ pub const VM: &[Field] = &[
     field("description", Text, "One line of text."),
     field("image", Text, "Another image replaces the root disk.").required(),
     field("kernel", Text, "A kernel image that boots the disk.").fixed(),
+    field("initramfs", Text, "The image that the kernel gets as its initramfs.").fixed(),
     field("cmdline", Text, "The kernel command line.").fixed(),
     field("flavor", Text, "Gives the sizes that the other keys omit.").open(),
     field("vcpus", Whole, "The default is 1."),
@@ -79,6 +80,8 @@ pub const VM: &[Field] = &[
         .api("user_data")
         .initial(),
     field("password_hash", Text, "The hash of its console password.").secret().fixed().open(),
+    field("no_seed", Flag, "Gives cloud-init no data, so that an existing system keeps its identity.")
+        .fixed(),
     field("tags", TEXTS, "Its tags."),
     field("metadata", Pairs, "Pairs for your own use."),
     field("protected", Flag, "Refuses its deletion and its rebuild."),

@@ -151,8 +151,17 @@ async fn receiver(app: &App, vm: VmId, epoch: Epoch, request: Request) -> Result
     let source =
         if image.kind == ImageKind::Kernel { storage.kernel_path(vm) } else { storage.root_path(vm) };
     let own = start_spec::boot(image, source, record.spec.kernel.map(|_| storage.kernel_path(vm)));
-    start_spec::build(app, state, &record, epoch, Boots { own, rescue: None, iso: None }, nics, lease)
-        .map_err(|error| chain(&error))
+    let initramfs = record.spec.initramfs.map(|_| storage.initramfs_path(vm));
+    start_spec::build(
+        app,
+        state,
+        &record,
+        epoch,
+        Boots { own, rescue: None, iso: None, initramfs },
+        nics,
+        lease,
+    )
+    .map_err(|error| chain(&error))
 }
 
 /// This node's lease. The receiver is bound to it, and the plan checks rule 11 before the guest resumes.

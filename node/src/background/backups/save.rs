@@ -11,7 +11,7 @@ use std::os::unix::fs::MetadataExt;
 use std::sync::Arc;
 use std::time::Duration;
 
-use holm_api::backup::FORMAT_WITH_INTERFACE_OPTIONS;
+use holm_api::backup::LATEST_FORMAT;
 use holm_model::backup::{Content, Item, Save, SavedVm};
 use holm_model::command::TurnEnd;
 use holm_model::disk_series::{of_disk, of_image};
@@ -79,7 +79,7 @@ async fn read_source(turn: &Turn, id: VmId, item: Item) -> Result<Source, TurnEn
         return Err(TurnEnd::Failed(problem));
     }
     let is_busy = vm.operation.is_some() || vm.task_state.is_some();
-    let source = Source::read(&turn.app, state, &Project::default(), id, FORMAT_WITH_INTERFACE_OPTIONS).await;
+    let source = Source::read(&turn.app, state, &Project::default(), id, LATEST_FORMAT).await;
     source.map_err(|failure| if is_busy { later(failure.with_hint()) } else { failed(failure) })
 }
 

@@ -78,7 +78,7 @@ impl CellClient {
     ) -> Result<(), MoveError> {
         // A cell of an earlier release has no options, and does not know the parameter.
         let target = match ports.iter().any(has_options) {
-            true => format!("{path}/backup?format={}", holm_api::backup::FORMAT_WITH_INTERFACE_OPTIONS),
+            true => format!("{path}/backup?format={}", holm_api::backup::LATEST_FORMAT),
             false => format!("{path}/backup"),
         };
         let body = self.open(Method::GET, &target, &[], Body::empty()).await?.into_body();

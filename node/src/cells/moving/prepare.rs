@@ -78,7 +78,7 @@ impl CellClient {
         recipe: &VmBackup,
     ) -> Result<Vec<ImageId>, MoveError> {
         let mut images = Vec::new();
-        for (image, here) in recipe.images.iter().zip([&record.image].into_iter().chain(&record.kernel)) {
+        for (image, here) in recipe.images.iter().zip(record.images()) {
             let brought = self.bring_image(there, state, &record.project, image, here.id).await;
             let brought =
                 brought.map_err(|error| error.about(|why| codes::move_image_failed(&image.name, why)));

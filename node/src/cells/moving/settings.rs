@@ -32,7 +32,7 @@ fn handling(Difference { setting, before, after }: &Difference) -> Handling {
         Setting::Mac | Setting::Address | Setting::ExtraAddress | Setting::PublishedPort => {
             Handling::OfInterface
         }
-        Setting::Image | Setting::Kernel => {
+        Setting::Image | Setting::Kernel | Setting::Initramfs => {
             Handling::Reported(format!("image `{was}` is named `{now}` in the new cell"))
         }
         Setting::Flavor if after.is_empty() => Handling::Reported(format!(
@@ -47,6 +47,7 @@ fn handling(Difference { setting, before, after }: &Difference) -> Handling {
         Setting::Name
         | Setting::Flavor
         | Setting::ExtraSpec
+        | Setting::NoSeed
         | Setting::Vcpus
         | Setting::Memory
         | Setting::Disk
@@ -110,7 +111,7 @@ impl CellClient {
         copy: &Vm,
     ) -> Result<Vec<String>, MoveError> {
         let mut digests = Vec::new();
-        for image in [&copy.image].into_iter().chain(&copy.kernel) {
+        for image in copy.images() {
             digests
                 .extend(self.find::<Image>(&format!("/v1/images/{}", image.id)).await?.map(|it| it.sha256));
         }

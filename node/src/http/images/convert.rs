@@ -23,5 +23,6 @@ pub fn image(state: &State, image: &model::image::Image) -> api::Image {
         created_at: timestamp(image.created_at),
         revision: image.revision.0,
         warnings: Vec::new(),
+        next_steps: Vec::new(),
     }
 }

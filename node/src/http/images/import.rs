@@ -51,7 +51,8 @@ async fn create(
     let state = &accepted.published.state;
     let image = state.images.get(&id).ok_or_else(|| Failure::gone(Kind::Image, &accepted))?;
     crate::audit::notes::name(Kind::Image, &image.name);
-    let image = Image { warnings, ..convert::image(state, image) };
+    let image = convert::image(state, image);
+    let image = Image { warnings, next_steps: holm_api::image::next_steps(&image), ..image };
     let (location, revision) = (format!("/v1/images/{}", image.id), image.revision);
     Ok(Answer::accepted(StatusCode::CREATED, &accepted, image).location(location).etag(revision))
 }

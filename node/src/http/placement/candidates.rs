@@ -161,6 +161,8 @@ fn spec(state: &Model, of: &Workload) -> Result<VmSpec> {
         size: Size { vcpus: 0, memory_mib: 0, disk_gib: 0 },
         image: ImageId(Uuid::nil()),
         kernel: None,
+        initramfs: None,
+        has_no_seed: false,
         cmdline: None,
         node: None,
         availability: Availability::Pinned,

@@ -21,7 +21,7 @@ pub async fn conflicts(app: &App, intent: &Intent, vm: VmId, record: VmBackup) -
     let published = app.raft.read(READ_TIMEOUT).await?;
     let state = &published.state;
     let Some(copy) = state.vms.get(&vm) else { return Ok(Vec::new()) };
-    let images = std::iter::once(copy.spec.image).chain(copy.spec.kernel).collect();
+    let images = copy.spec.images().collect();
     let conflicts = restores::conflicts(state, intent, &request(state, vm, RestoreCopy { record, images }))?;
     Ok(conflicts.into_iter().map(|it| RefusedValue { value: it.value, reason: it.reason }).collect())
 }

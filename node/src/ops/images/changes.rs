@@ -2,7 +2,9 @@
 
 use holm_api::{PatchImage, QueueImage};
 use holm_model::access::AccessRole;
-use holm_model::image::{BOOT_HELPER, FROM_VM, GUEST_AGENT, ISO, MIN_DISK_GIB, MIN_MEMORY_MIB, PROTECTED};
+use holm_model::image::{
+    BOOT_HELPER, FROM_VM, GUEST_AGENT, INITRAMFS, ISO, MIN_DISK_GIB, MIN_MEMORY_MIB, PROTECTED,
+};
 use holm_model::reply::Kind;
 use holm_model::{Command, ImageId, State, command, limits};
 use uuid::Uuid;
@@ -17,7 +19,7 @@ pub async fn queue(app: &App, intent: &Intent, body: &QueueImage) -> Result<Acce
     intent.require(AccessRole::Operator)?;
     intent.refuse_if_match()?;
     checked_name(&body.name)?;
-    limits::map("properties", &body.properties)?;
+    limits::properties("properties", &body.properties)?;
     body.properties.keys().try_for_each(|key| check_has_effect(key))?;
     let QueueImage { name, properties } = body.clone();
     let queue = command::QueueImage { id: ImageId(Uuid::now_v7()), name, properties };
@@ -26,7 +28,7 @@ pub async fn queue(app: &App, intent: &Intent, body: &QueueImage) -> Result<Acce
 
 /// Refuses a property that looks like one which Holm interprets, but is not.
 fn check_has_effect(key: &str) -> Result<()> {
-    let known = [MIN_MEMORY_MIB, MIN_DISK_GIB, PROTECTED, FROM_VM, BOOT_HELPER, GUEST_AGENT, ISO];
+    let known = [MIN_MEMORY_MIB, MIN_DISK_GIB, PROTECTED, FROM_VM, BOOT_HELPER, GUEST_AGENT, ISO, INITRAMFS];
     if ["min_ram", "min_disk", "protected"].contains(&key)
         || key.starts_with("holm:") && !known.contains(&key)
     {

@@ -57,7 +57,7 @@ pub async fn prepare(app: &App, intent: Intent, image: NewImage) -> Result<Prepa
     intent.require(AccessRole::Operator)?;
     let NewImage { query, properties, sha256, queued, is_declared_raw } = image;
     checked_name(&query.name)?;
-    limits::map("property", &properties)?;
+    limits::properties("property", &properties)?;
     // A repeated request waits here until the first one is done, and then gets its result.
     let turn = match query.upload {
         Some(upload) => app.images.resume(&upload.to_string()).await,
@@ -140,8 +140,8 @@ async fn store(
     let sha256 = verified.stored().sha256.clone();
     let mut inspected = match inspect(app, &import.query, verified, import.is_declared_raw).await? {
         Inspection::Image(inspected) => *inspected,
-        Inspection::Appliance(found) => {
-            let mut first = store_further_disks(app, import, found).await?;
+        Inspection::Appliance { found, first } => {
+            let mut first = store_further_disks(app, import, *found, first).await?;
             first.properties.insert(holm_api::image::ARCHIVE_SHA256.to_owned(), sha256);
             first
         }
@@ -158,9 +158,14 @@ async fn store(
 
 /// Makes images of all disks of an archive except the first, which it returns. The first image therefore exists only if all do, and a
 /// repeated import keeps the images that an interrupted one made.
-async fn store_further_disks(app: &App, import: &Import, found: Appliance) -> Result<Inspected> {
+async fn store_further_disks(
+    app: &App,
+    import: &Import,
+    found: Appliance,
+    first: Option<Box<Inspected>>,
+) -> Result<Inspected> {
     let names = appliance::names(&import.query.name, &found)?;
-    let mut disks = appliance::inspect_disks(app, &import.query, &names, found).await?;
+    let mut disks = appliance::inspect_disks(app, &import.query, &names, found, first).await?;
     let published = app.raft.read(READ_TIMEOUT).await?;
     let (state, further) = (&published.state, disks.split_off(1));
     let mut missing = Vec::new();

@@ -1,11 +1,11 @@
-//! Inspects an uploaded file: a kernel, or a disk, from which the raw disk is made at once.
+//! Inspects an uploaded file: a kernel, an initramfs, or a disk, from which the raw disk is made at once.
 
 use std::collections::BTreeMap;
 
 use holm_api::{Code, CreateImageQuery};
 use holm_model::image::{self, ImageDisk, ImageKind};
 use holm_vmm::disk_image::{
-    Appliance, Format, GuestOs, Iso, Packing, PreparedDisk, Refusal, guest_os, open_vm_archive,
+    Appliance, Format, GuestOs, Iso, Packing, PreparedDisk, Refusal, guest_os, is_initramfs, open_vm_archive,
 };
 use holm_vmm::image_check;
 use holm_vmm::image_store::{self, VerifiedUpload};
@@ -25,8 +25,12 @@ const NO_HELPER_YET: &str = "it needs the boot helper, which this cluster does n
 /// The content of an uploaded file.
 pub(super) enum Inspection {
     Image(Box<Inspected>),
-    /// An OVA with several disks, or a backup from Proxmox.
-    Appliance(Appliance),
+    /// An OVA or a backup from Proxmox.
+    Appliance {
+        found: Box<Appliance>,
+        /// An OVA with one disk is itself the image of that disk.
+        first: Option<Box<Inspected>>,
+    },
 }
 
 /// An uploaded file that is ready to become an image.
@@ -53,25 +57,20 @@ pub(super) async fn inspect(
         (state.version() >= DISKS_SINCE, state.version() >= PAX_SPARSE_SINCE);
     let has_boot_helper = state.version() >= BOOT_HELPER_SINCE;
     // After a restore of the cluster, the same file brings back the bytes of an image that was accepted earlier.
-    let is_recorded = state
-        .images
-        .values()
-        .any(|image| image.name == query.name && image.sha256 == verified.stored().sha256);
+    let recorded =
+        state.images.values().find(|it| it.name == query.name && it.sha256 == verified.stored().sha256);
+    let (is_recorded, is_recorded_disk) =
+        (recorded.is_some(), recorded.is_some_and(|it| it.kind != ImageKind::Kernel));
     let (is_checked, file_name) = (!query.allow_damaged && !is_recorded, query.file_name.clone());
     let names: Vec<String> = query.file_name.iter().chain([&query.name]).cloned().collect();
     let store = app.images.clone();
     let inspected = run_blocking(move || {
+        if !is_recorded_disk && is_initramfs(verified.path()).map_err(refused)? {
+            return Ok(boot_file(verified, [(image::INITRAMFS.to_owned(), true.to_string())].into()));
+        }
         let checked = image_check::check(verified.path(), kind);
         match (kind, checked) {
-            (ImageKind::Kernel, Ok(())) => {
-                return Ok(Inspection::Image(Box::new(Inspected {
-                    verified,
-                    kind,
-                    disk: None,
-                    properties: BTreeMap::new(),
-                    warnings: Vec::new(),
-                })));
-            }
+            (ImageKind::Kernel, Ok(())) => return Ok(boot_file(verified, BTreeMap::new())),
             (ImageKind::Kernel, Err(refusal))
             | (ImageKind::Qcow2Disk, Err(refusal @ image_check::Refusal::NotQcow2)) => {
                 return Err(kind_failure(refusal));
@@ -83,7 +82,7 @@ pub(super) async fn inspect(
             if is_checked { verified.make_checked_disk(file_name.as_deref()) } else { verified.make_disk() };
         let made = match made {
             Err(Refusal::SeveralDisks { .. }) => {
-                return verified.open_appliance(is_checked).map(Inspection::Appliance).map_err(refused);
+                return verified.open_appliance(is_checked).map(split).map_err(refused);
             }
             Err(Refusal::NoSectors { .. }) if is_declared_raw => {
                 verified.make_declared_raw_disk().map_err(refused)?
@@ -100,7 +99,7 @@ pub(super) async fn inspect(
             if made.converted {
                 let _ = std::fs::remove_file(disk);
             }
-            return opened.map(Inspection::Appliance).map_err(refused);
+            return opened.map(split).map_err(refused);
         }
         let too_new = [
             (made.is_pax_sparse && !reads_pax_sparse, "a sparse file in a PAX tar archive"),
@@ -132,15 +131,36 @@ pub(super) async fn inspect(
             let _ = std::fs::remove_file(disk);
         }
         let disk = (!as_before).then(|| record(&made, &verified.stored().sha256));
-        Ok(Inspection::Image(Box::new(Inspected {
-            verified,
-            kind,
-            disk,
-            properties: properties(os, made.disk.iso, made.disk.needs_boot_helper && has_boot_helper),
-            warnings,
-        })))
+        let properties = properties(os, made.disk.iso, made.disk.needs_boot_helper && has_boot_helper);
+        let inspected = Box::new(Inspected { verified, kind, disk, properties, warnings });
+        if made.disk.packed.contains(&Packing::Ova) {
+            describe(inspected, is_checked)
+        } else {
+            Ok(Inspection::Image(inspected))
+        }
     });
     inspected.await?
+}
+
+fn boot_file(verified: VerifiedUpload, properties: BTreeMap<String, String>) -> Inspection {
+    let (kind, warnings) = (ImageKind::Kernel, Vec::new());
+    Inspection::Image(Box::new(Inspected { verified, kind, disk: None, properties, warnings }))
+}
+
+fn split(found: Appliance) -> Inspection {
+    Inspection::Appliance { found: Box::new(found), first: None }
+}
+
+/// Adds the VM to an OVA with one disk.
+fn describe(mut first: Box<Inspected>, is_checked: bool) -> Result<Inspection> {
+    match first.verified.describe_appliance() {
+        Ok(found) => Ok(Inspection::Appliance { found: Box::new(found), first: Some(first) }),
+        Err(refusal) if is_checked || refusal.is_of_the_node() => Err(refused(refusal)),
+        Err(refusal) => {
+            first.warnings.push(format!("only the disk is imported, without its VM: {refusal}"));
+            Ok(Inspection::Image(first))
+        }
+    }
 }
 
 fn record(made: &PreparedDisk, sha256: &str) -> ImageDisk {

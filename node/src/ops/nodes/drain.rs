@@ -4,7 +4,7 @@ use holm_api::{BeginMaintenance, Code, DrainNode};
 use holm_model::access::AccessRole;
 use holm_model::command::{DrainRequest, SetNodeDrain, SetNodeMaintenance, WorkflowChange};
 use holm_model::reply::Kind;
-use holm_model::vm::{Availability, DEFAULT_STOP_TIMEOUT_S, Vm};
+use holm_model::vm::{Availability, Vm};
 use holm_model::{Command, State as Model, limits, node, workflow};
 use holm_sched::drain_outlook::may_run;
 
@@ -137,7 +137,9 @@ fn request(state: &Model, node: &node::Node, body: &DrainNode) -> Result<DrainRe
             node::DrainPinned::Keep
         }
     };
-    Ok(DrainRequest { stop_timeout_s: stop_timeout_s.unwrap_or(DEFAULT_STOP_TIMEOUT_S), pinned, migration })
+    let stop_timeout_s = stop_timeout_s
+        .unwrap_or_else(|| holm_model::guests::longest_stop_timeout_s(state, state.vms_on(node.id)));
+    Ok(DrainRequest { stop_timeout_s, pinned, migration })
 }
 
 /// The options for migrations, if the drain migrates.

@@ -8,7 +8,7 @@ use holm_model::access::AccessRole;
 use holm_model::command::{MoveVms, Relocation};
 use holm_model::operation::{DEFAULT_MAX_PAUSE_MS, MAX_PAUSE_MS_MAX, MigrationCause, MigrationRequest};
 use holm_model::reply::Outcome;
-use holm_model::vm::{DEFAULT_STOP_TIMEOUT_S, StopMode};
+use holm_model::vm::StopMode;
 use holm_model::{Command, NodeId, Reason, State as Model, VmId};
 use holm_sched::Policy;
 use holm_sched::rebalance::{Bounds, Method, Move, Plan, rebalance_by, under_way};
@@ -197,7 +197,8 @@ fn command(
     };
     let later = plan.moves.iter().filter(|it| whole_plan && !due.contains(it)).filter_map(one).collect();
     let moves: Vec<Relocation> = due.into_iter().filter_map(one).collect();
-    let stop = StopMode::Graceful { timeout_s: DEFAULT_STOP_TIMEOUT_S };
+    let moved = plan.moves.iter().filter_map(|moved| state.vms.get(&moved.vm));
+    let stop = StopMode::Graceful { timeout_s: holm_model::guests::longest_stop_timeout_s(state, moved) };
     let planned = u32::try_from(plan.moves.len()).ok();
     (!moves.is_empty()).then_some(Command::MoveVms(MoveVms {
         moves,

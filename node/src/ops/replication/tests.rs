@@ -40,6 +40,8 @@ fn cluster() -> State {
             size: Some(flavor::Size { vcpus: 1, memory_mib: 256, disk_gib: 10 }),
             image,
             kernel: None,
+            initramfs: None,
+            has_no_seed: false,
             cmdline: None,
             node: None,
             availability: Availability::Pinned,

@@ -62,7 +62,7 @@ pub fn continued(state: &State, request: &Request, vm: &Vm, restore: &Restore) -
 }
 
 fn images_of(vm: &Vm) -> Vec<ImageId> {
-    vm.spec.kernel.into_iter().chain([vm.spec.image]).collect()
+    vm.spec.images().collect()
 }
 
 fn check_can_take_disks(Request { record, .. }: &Request, vm: &Vm) -> Result<()> {

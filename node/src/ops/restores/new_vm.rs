@@ -65,10 +65,13 @@ fn ids(state: &State, intent: &Intent, request: &Request) -> Result<(VmId, Vec<I
 
 fn wanted(request: &Request, images: &[ImageId]) -> CreateVm {
     let Request { record, options, .. } = request;
+    let mut others = images.iter().skip(1).map(ToString::to_string);
+    let initramfs = record.vm.initramfs.as_ref().and_then(|_| others.next_back());
     CreateVm {
         name: request.name().to_owned(),
         image: images.first().map(ToString::to_string).unwrap_or_default(),
-        kernel: images.get(1).map(ToString::to_string),
+        kernel: others.next(),
+        initramfs,
         node: options.node.clone().or_else(|| record.vm.node.clone().filter(|_| !request.is_move())),
         off: true,
         // The VM gets its protection after its disks.

@@ -1,6 +1,6 @@
 //! The request for a restore, and the record that the cluster keeps of it.
 
-use holm_api::backup::FORMAT_WITH_INTERFACE_OPTIONS;
+use holm_api::backup::LATEST_FORMAT;
 use holm_api::backups::{PLACE_PREFIX, RestoreBackup};
 use holm_api::restores::{DiskFile, RestoreUpload};
 use holm_api::{BeginRestore, CreateVm, Origin, RestoreVolume, VmBackup};
@@ -83,9 +83,14 @@ impl Request {
         let is_incomplete = upload.is_some_and(|it| {
             it.disk.is_some() != record.disk_bytes.is_some() || it.volume_files.len() != record.volumes.len()
         });
+        let least = 1 + usize::from(record.vm.initramfs.is_some());
         let faults = [
-            (record.format > FORMAT_WITH_INTERFACE_OPTIONS, "record", "is from a later release of Holm"),
-            (!(1..=2).contains(&record.images.len()), "record", "must name an image, and at most one kernel"),
+            (record.format > LATEST_FORMAT, "record", "is from a later release of Holm"),
+            (
+                !(least..=least + 1).contains(&record.images.len()),
+                "record",
+                "must name an image, and at most one kernel and one initramfs",
+            ),
             (is_incomplete, "upload", "must have one file for each disk in the record"),
             (upload.is_some() && options.salvage, "salvage", "applies only to a backup in a repository"),
             (options.replace_disk && options.node.is_some(), "node", "applies only to a new VM"),
@@ -116,6 +121,8 @@ impl Request {
             vcpus: record.vm.vcpus,
             memory_mib: record.vm.memory_mib,
             disk_gib: record.vm.disk_gib,
+            initramfs: record.vm.initramfs.take(),
+            no_seed: record.vm.no_seed,
             cmdline: record.vm.cmdline.take(),
             availability: Some(Availability::Pinned),
             networks: Some(Vec::new()),

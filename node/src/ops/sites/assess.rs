@@ -121,7 +121,7 @@ fn problem(failure: &Failure, is_from_top: bool) -> (Effect, String) {
     match (failure.code, &failure.hint) {
         (Code::LimitReached | Code::QuotaExceeded, _) => (Effect::DoesNotFit, why),
         (Code::UnknownReference, _)
-            if is_from_top && matches!(failure.field.as_deref(), Some("image" | "kernel")) =>
+            if is_from_top && matches!(failure.field.as_deref(), Some("image" | "kernel" | "initramfs")) =>
         {
             (
                 Effect::Refused,

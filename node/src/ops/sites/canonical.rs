@@ -132,8 +132,12 @@ fn vm(
     }
     request.vcpus.get_or_insert(1);
     request.memory_mib.ok_or_else(|| Failure::missing("memory", "is required for a VM without a flavor"))?;
-    let references =
-        [&request.image].into_iter().chain(&request.kernel).chain(&request.group).chain(&request.volumes);
+    let references = [&request.image]
+        .into_iter()
+        .chain(&request.kernel)
+        .chain(&request.initramfs)
+        .chain(&request.group)
+        .chain(&request.volumes);
     let of_ports = request
         .networks
         .iter()

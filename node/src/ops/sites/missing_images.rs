@@ -36,29 +36,34 @@ pub(super) struct StandIns<'a> {
     of_top: BTreeMap<&'a str, &'a WantedImage>,
     /// Only the file's use of an image tells its kind before the import.
     kernels: BTreeSet<&'a str>,
+    initramfs_images: BTreeSet<&'a str>,
     expects_imports: bool,
 }
 
 impl<'a> StandIns<'a> {
     pub fn new(order: &'a Order, site: &'a Site, expects_imports: bool) -> Self {
-        let mut kernels = BTreeSet::new();
+        let (mut kernels, mut initramfs_images) = (BTreeSet::new(), BTreeSet::new());
         for declared in &site.records {
             if let Record::Vm(vm) = &declared.record {
                 let vm = &vm.request;
-                let boots_image = vm.cmdline.is_some() || vm.disk_gib == Some(0);
+                let boots_image = vm.cmdline.is_some() || vm.initramfs.is_some() || vm.disk_gib == Some(0);
                 kernels.extend(vm.kernel.as_deref().or(boots_image.then_some(vm.image.as_str())));
+                initramfs_images.extend(vm.initramfs.as_deref());
             }
         }
         let of_top = order.images.iter().map(|it| (it.name.as_str(), it)).collect();
-        Self { order, of_top, kernels, expects_imports }
+        Self { order, of_top, kernels, initramfs_images, expects_imports }
     }
 
     /// The image that the top will provide, or a stand-in for one that will be imported.
     pub fn of(&self, app: &Shared, image: &SiteImage) -> Result<Option<CreateImage>> {
+        let is_initramfs = self.initramfs_images.contains(image.name.as_str());
+        let mut properties = image.properties.clone();
+        properties.extend(is_initramfs.then(|| (holm_model::image::INITRAMFS.to_owned(), true.to_string())));
         let stand_in = CreateImage {
             id: ImageId(uuid::Uuid::now_v7()),
             name: image.name.clone(),
-            kind: if self.kernels.contains(image.name.as_str()) {
+            kind: if is_initramfs || self.kernels.contains(image.name.as_str()) {
                 ImageKind::Kernel
             } else {
                 ImageKind::RawDisk
@@ -66,7 +71,7 @@ impl<'a> StandIns<'a> {
             size_bytes: 1,
             sha256: image.sha256.clone().unwrap_or_else(|| "0".repeat(64)),
             holder: app.raft.node_id(),
-            properties: image.properties.clone(),
+            properties,
             disk: None,
         };
         if let Some(it) = self.of_top.get(image.name.as_str()) {

@@ -193,6 +193,10 @@ fn differences(state: &State, project: &Project, job: &CloneDisks, source: &Vm, 
     if clone.skips_user_data() {
         missing.push("the user data, so cloud-init does not run it again on the copied disks".to_owned());
     }
+    if clone.spec.has_no_seed {
+        missing
+            .push("its own host name, SSH host keys and network settings, because it has no seed".to_owned());
+    }
     missing.into_iter().map(|item| format!("VM {} does not get {item}", clone.name)).collect()
 }
 
@@ -212,9 +216,11 @@ fn image_warnings(state: &State, vm: &Vm) -> Vec<String> {
         ));
     }
     if let Some(kernel) = vm.spec.kernel.and_then(|kernel| state.images.get(&kernel)) {
+        let initramfs = vm.spec.initramfs.and_then(|initramfs| state.images.get(&initramfs));
+        let initramfs = initramfs.map(|image| format!(" --initramfs {}", image.name)).unwrap_or_default();
         let (vm, kernel) = (&vm.name, &kernel.name);
         warnings.push(format!(
-            "VM {vm} boots with the kernel {kernel}, so VMs from this image may need `--kernel {kernel}`"
+            "VM {vm} boots with the kernel {kernel}, so VMs from this image may need `--kernel {kernel}{initramfs}`"
         ));
     }
     warnings

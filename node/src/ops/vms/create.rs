@@ -10,7 +10,7 @@ use holm_sched::ignored;
 use uuid::Uuid;
 
 use super::create_in_cell::{self, Destination, destination};
-use super::{create_here, guest, iso, metadata, publish};
+use super::{create_here, guest, iso, metadata, publish, seed_warnings};
 use crate::app::{App, Shared};
 use crate::ops::admission::{Admitted, perform_admitted};
 use crate::ops::placement::dry_run;
@@ -147,7 +147,7 @@ pub async fn admit(
         // A restored VM has its size and its logins from the backup.
         if body.restore.is_none() {
             warnings.extend(limits::odd_size(&vm.spec.size));
-            warnings.extend(guest::login_warning(state, vm).filter(|_| vm.iso.is_none()));
+            warnings.extend(seed_warnings::of(state, vm, body));
         }
         warnings.extend(metadata::protection_warning(vm));
         warnings.extend(replication::disk_loss_warning(vm));
@@ -206,6 +206,10 @@ pub fn check(body: &CreateVm) -> Result<()> {
             "password_hash",
             "does not apply to an ISO. Choose the password in its installer",
         ));
+    }
+    if body.no_seed && body.user_data.as_ref().is_some_and(|text| !text.trim().is_empty()) {
+        return Err(Failure::invalid("user_data", "cannot reach a guest without a seed")
+            .hint("leave out --no-seed or the user data"));
     }
     if body.restore.is_some() && body.count.is_some() {
         return Err(Failure::invalid("restore", "cannot be used when you create several VMs"));

@@ -52,7 +52,14 @@ pub fn template(
             Some(flavor.ok_or_else(|| Failure::unknown_reference("flavor", Kind::Flavor, name))?)
         }
     };
-    let image = |field: &str, name: &str| images::find_for_vm(state, known, field, name);
+    let image = |field: &str, name: &str| {
+        let image = images::find_for_vm(state, known, field, name)?;
+        // A restore finds its images by their digests, whatever their properties are now.
+        if body.restore.is_none() {
+            images::check_use(field, image)?;
+        }
+        Ok::<_, Failure>(image)
+    };
     let node = |name: &String| {
         state
             .find_node(name)
@@ -76,6 +83,12 @@ pub fn template(
         flavor: flavor.map(|flavor| flavor.id).unwrap_or_default(),
         image: boots.id,
         kernel: body.kernel.as_deref().map(|name| image("kernel", name).map(|image| image.id)).transpose()?,
+        initramfs: body
+            .initramfs
+            .as_deref()
+            .map(|name| image("initramfs", name).map(|image| image.id))
+            .transpose()?,
+        has_no_seed: body.no_seed,
         cmdline: body.cmdline.clone(),
         node: body.node.as_ref().map(node).transpose()?,
         availability: replication::availability_of(body),
@@ -102,6 +115,13 @@ pub fn check_minimums(state: &Model, command: &Command) -> Result<()> {
         .filter(|image| image.is_placeholder())
         .map_or(Ok(()), images::lost::refuse)?;
     let size = vm.size.or(state.flavors.get(&vm.flavor).map(|flavor| flavor.size));
+    if let Some((initramfs, size)) = vm.initramfs.and_then(|id| state.images.get(&id)).zip(size)
+        && initramfs.size_bytes >= size.memory_mib.saturating_mul(1 << 19)
+    {
+        let message = format!("is too small for the kernel to unpack the initramfs `{}`", initramfs.name);
+        let hint = format!("give the VM several times its {} MiB", initramfs.size_bytes.div_ceil(1 << 20));
+        return Err(Failure::invalid("memory_mib", message).hint(hint));
+    }
     state.images.get(&vm.image).zip(size).map_or(Ok(()), |(image, size)| images::check_minimums(image, size))
 }
 
@@ -150,7 +170,12 @@ fn named(body: &CreateVm) -> impl Iterator<Item = (Kind, &str)> {
     let flavor = Some(&body.flavor).filter(|flavor| !flavor.is_empty());
     let vms = body.different_host.iter().chain(&body.same_host);
     let of = |kind: Kind| move |name| (kind, name);
-    let one = [&body.image].into_iter().chain(&body.kernel).chain(&body.iso).map(of(Kind::Image));
+    let one = [&body.image]
+        .into_iter()
+        .chain(&body.kernel)
+        .chain(&body.initramfs)
+        .chain(&body.iso)
+        .map(of(Kind::Image));
     let one = one.chain(flavor.map(of(Kind::Flavor))).chain(body.node.iter().map(of(Kind::Node)));
     let one = one.chain(body.group.iter().map(of(Kind::Group))).chain(networks.map(of(Kind::Network)));
     let many = vms.map(of(Kind::Vm)).chain(body.volumes.iter().map(of(Kind::Volume)));

@@ -83,10 +83,11 @@ pub fn to_command(
     let find = |field: &str, name: &str| match images::find_for_vm(state, known, field, name) {
         // The cell may have it.
         Err(_) if to_one => Ok(None),
-        found => found.map(Some),
+        found => found.and_then(|image| images::check_use(field, image).map(|()| Some(image))),
     };
     let image = find("image", &body.image)?;
     let kernel = body.kernel.as_deref().map(|name| find("kernel", name)).transpose()?.flatten();
+    let initramfs = body.initramfs.as_deref().map(|name| find("initramfs", name)).transpose()?.flatten();
     let size = match (image, flavor) {
         (Some(image), flavor) => guest::size(body, flavor, image)?.or(flavor.map(|flavor| flavor.size)),
         (None, Some(flavor)) => Some(flavor.size),
@@ -109,6 +110,7 @@ pub fn to_command(
         disk_gib: Some(size.disk_gib),
         image: name_of(image, &body.image),
         kernel: body.kernel.as_deref().map(|name| name_of(kernel, name)),
+        initramfs: body.initramfs.as_deref().map(|name| name_of(initramfs, name)),
         ssh_keys: keys,
         keypairs: Vec::new(),
         // A cell of an earlier release does not know this field.

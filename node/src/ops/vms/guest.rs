@@ -2,6 +2,7 @@
 //! in a request to the values that the cluster records.
 
 use holm_api::{CreateVm, PortRequest, password, user_data};
+use holm_model::State as Model;
 use holm_model::command::{NewGuest, NewPort};
 use holm_model::flavor::{Flavor, Size};
 use holm_model::guest::GuestSeed;
@@ -9,7 +10,6 @@ use holm_model::image::{Image, ImageKind};
 use holm_model::network::{DEFAULT_NETWORK, NetworkKind};
 use holm_model::port::{Port, Publish};
 use holm_model::reply::Kind;
-use holm_model::{State as Model, vm};
 
 use super::restore::to_request;
 use super::{port_options, publish};
@@ -90,30 +90,6 @@ pub fn guest(state: &Model, project: &str, body: &CreateVm, image: &Image) -> Re
         metadata,
         restore,
     })
-}
-
-/// A warning if the user may be unable to log in to the guest.
-pub fn login_warning(state: &Model, vm: &vm::Vm) -> Option<String> {
-    let image = state.images.get(&vm.spec.image)?;
-    if let Some(seed) = state.seeds.get(&vm.id) {
-        if image.kind == ImageKind::Kernel && (seed.user_data.is_some() || seed.password_hash.is_some()) {
-            let (name, given) =
-                (&image.name, if seed.user_data.is_some() { "user data" } else { "password" });
-            return Some(format!(
-                "image `{name}` is a kernel, so the {given} only works if it contains cloud-init"
-            ));
-        }
-        let omits_default = seed.user_data.as_deref().is_some_and(user_data::omits_default_user);
-        return omits_default.then(|| user_data::NO_DEFAULT_USER.to_owned());
-    }
-    if image.kind == ImageKind::Kernel {
-        return None;
-    }
-    let fix = match state.version() {
-        1 => "To use SSH keys, install this release on every node and run `holm cluster upgrade`",
-        _ => "Run `holm keypair create NAME`, and create the VM with `--keypair NAME` or `--password`",
-    };
-    Some(format!("no SSH key was given, so you may not be able to log in to the guest. {fix}"))
 }
 
 /// The requested networks; a request that names none gets the network `default`, if there is one.

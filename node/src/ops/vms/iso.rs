@@ -18,6 +18,7 @@ pub(super) async fn check(app: &App, intent: &Intent, body: &CreateVm) -> Result
     let others = [
         ("image", !body.image.is_empty()),
         ("kernel", body.kernel.is_some()),
+        ("initramfs", body.initramfs.is_some()),
         ("restore", body.restore.is_some()),
     ];
     if let Some((field, _)) = others.into_iter().find(|(_, is_given)| *is_given) {

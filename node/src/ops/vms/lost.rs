@@ -120,12 +120,10 @@ fn lost_data(state: &State, vm: &Vm) -> Option<String> {
 }
 
 fn missing_image(state: &State, vm: &Vm) -> Option<String> {
-    let image = vm.spec.kernel.iter().chain([&vm.spec.image]).filter_map(|id| state.images.get(id)).find(
-        |image| {
-            let is_needed = image.kind == ImageKind::Kernel || !has_root_disk(state, vm);
-            is_needed && vm.power.want == WantPower::On && !state.holds_image(image)
-        },
-    )?;
+    let image = vm.spec.images().filter_map(|id| state.images.get(&id)).find(|image| {
+        let is_needed = image.kind == ImageKind::Kernel || !has_root_disk(state, vm);
+        is_needed && vm.power.want == WantPower::On && !state.holds_image(image)
+    })?;
     Some(format!(
         "VM {} waits for its image {}, which no running node has. Import the same file with `{}`",
         vm.name,

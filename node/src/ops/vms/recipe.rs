@@ -49,11 +49,12 @@ pub fn recipe(state: &State, project: &Project, vm: &Vm, now: holm_model::Timest
     });
     let volumes: Vec<_> = volumes.collect();
     let format = match (has_interface_options(state, vm), volumes.is_empty()) {
+        _ if has_boot_options(vm) => backup::FORMAT_WITH_BOOT_OPTIONS,
         (true, _) => backup::FORMAT_WITH_INTERFACE_OPTIONS,
         (false, false) => backup::FORMAT_WITH_VOLUMES,
         (false, true) => backup::FORMAT,
     };
-    let images = [Some(spec.image), spec.kernel].into_iter().flatten().filter_map(|id| state.images.get(&id));
+    let images = spec.images().filter_map(|id| state.images.get(&id));
     let origin = to_api_origin(&origin);
     // Higher slots are those of attached interfaces, which guests configure under any name.
     let mut slots = ports.iter().filter_map(|port| port.slot);
@@ -94,6 +95,10 @@ pub fn has_interface_options(state: &State, vm: &Vm) -> bool {
     state.ports_of(vm.id).iter().any(|port| port.options != PortOptions::default())
 }
 
+pub fn has_boot_options(vm: &Vm) -> bool {
+    vm.spec.initramfs.is_some() || vm.spec.has_no_seed
+}
+
 fn described(image: &Image) -> BackupImage {
     BackupImage {
         name: image.name.clone(),
@@ -118,6 +123,8 @@ fn request(
         size,
         image,
         kernel,
+        initramfs,
+        has_no_seed,
         cmdline,
         node,
         availability,
@@ -157,6 +164,8 @@ fn request(
         image: image_name(image),
         iso: None,
         kernel: kernel.as_ref().map(image_name),
+        initramfs: initramfs.as_ref().map(image_name),
+        no_seed: *has_no_seed,
         cmdline: cmdline.clone(),
         cell: None,
         node: node.map(|node| node_name(state, node)),

@@ -70,6 +70,7 @@ fn find_image<'a>(state: &'a State, vm: &Vm, body: &ImageChoice, verb: &str) -> 
         ))
     })?;
     images::lost::refuse(image)?;
+    images::check_use("image", image)?;
     node_fit::check_image(state, vm, image)?;
     Ok(image)
 }

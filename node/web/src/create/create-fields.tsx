@@ -16,7 +16,7 @@ import type { Draft } from '../widgets/draft';
 import { CheckField, type Choice, choicesOf, SelectField, TextField } from '../widgets/fields';
 import { FileField, TextFileField } from '../widgets/file-fields';
 import { FROM_FILE, FROM_URL, NEW_LAN_NETWORK, type Protection, type Resolved, type VmDraft } from './create-request';
-import { isIso, type Offers } from './offers';
+import { isExistingSystem, isIso, type Offers } from './offers';
 import { passwordError } from './password';
 
 export interface FieldsProps {
@@ -38,6 +38,20 @@ const PROTECTION_HELP: Record<Protection, string> = {
   replicated: 'Two nodes store the disk. Both need DRBD.',
   stateless: 'A failover discards the root disk and creates it again from the image.',
 };
+
+function isImported({ source }: VmDraft, { images }: Offers): boolean {
+  return isExistingSystem(images.find(({ name }) => name === source));
+}
+
+function SeedField({ edit, resolved }: { edit: Draft<VmDraft>['edit']; resolved: Resolved }): VNode {
+  return (
+    <CheckField
+      label="Keep the system's own host name, logins and network settings"
+      value={!resolved.hasSeed}
+      onChange={(noSeed) => edit({ noSeed })}
+    />
+  );
+}
 
 export function SystemFields({ draft: { values, edit, bind }, offers, resolved }: FieldsProps): VNode {
   const choices: Choice<string>[] = [
@@ -79,6 +93,7 @@ export function SystemFields({ draft: { values, edit, bind }, offers, resolved }
           text="You install the system on the Console tab, and then eject the ISO. VMs have no display, so the installer must support a serial console."
         />
       )}
+      {isImported(values, offers) && <SeedField edit={edit} resolved={resolved} />}
       {flavors.length > 0 && (
         <SelectField label="Flavor" {...bind('flavor')} choices={[['', 'None: enter the sizes'], ...flavors]} />
       )}
@@ -187,7 +202,8 @@ export function PlacementFields({ draft: { values, edit, bind }, offers, resolve
         <summary>More settings</summary>
         <div class="stack">
           <TextField label="Description" {...bind('description')} />
-          {!resolved.isIso && (
+          {!resolved.isIso && !isImported(values, offers) && <SeedField edit={edit} resolved={resolved} />}
+          {resolved.hasSeed && (
             <TextFileField
               label="User data"
               {...bind('userData')}

@@ -23,7 +23,7 @@ import { createVm } from './create-steps';
 import { NO_OFFERS, type Offers, readOffers } from './offers';
 
 /** The API accepts any valid hash in a dry run. With one, it does not warn that nobody can log in. */
-const SAMPLE_HASH = `$2y$10$${'a'.repeat(53)}`;
+const SAMPLE_HASH = `$6$salt$${'a'.repeat(86)}`;
 
 function defaults(name: string, project: string, { images, catalog, keypairs }: Offers): VmDraft {
   const image = images.find((one) => one.name === param('on')) ?? images[0];
@@ -49,6 +49,7 @@ function defaults(name: string, project: string, { images, catalog, keypairs }: 
     cell: '',
     node: '',
     userData: '',
+    noSeed: null,
     description: '',
   };
 }
@@ -68,7 +69,7 @@ export function CreateVmPanel(): VNode {
 
   const body = {
     ...createRequest(values, resolved),
-    password_hash: values.password && !resolved.isIso ? SAMPLE_HASH : undefined,
+    password_hash: values.password && resolved.hasSeed ? SAMPLE_HASH : undefined,
   };
   const hasSize = body.flavor || (body.memory_mib && body.vcpus);
   const isComplete =
@@ -117,7 +118,7 @@ export function CreateVmPanel(): VNode {
         {() => (
           <>
             <SystemFields {...fields} />
-            {!resolved.isIso && <LoginFields {...fields} />}
+            {resolved.hasSeed && <LoginFields {...fields} />}
             <NetworkFields {...fields} />
             <PlacementFields {...fields} />
           </>

@@ -8,7 +8,7 @@ import { publishedPorts } from '../networks/published-ports';
 import { holm } from '../text/command';
 import { parseGibibytes, parseMemory } from '../text/sizes';
 import { sizeArgument } from '../text/units';
-import { isIso, type Offers } from './offers';
+import { isExistingSystem, isIso, type Offers } from './offers';
 
 /** What happens to the VM when its node fails. */
 export type Protection = 'pinned' | 'stateless' | 'replicated';
@@ -43,6 +43,8 @@ export interface VmDraft {
   cell: string;
   node: string;
   userData: string;
+  /** Null leaves it to the image. */
+  noSeed: boolean | null;
   description: string;
 }
 
@@ -52,6 +54,8 @@ export interface Resolved {
   imageName: string;
   isImageStored: boolean;
   isIso: boolean;
+  /** Whether cloud-init gets the password, the key and the user data. */
+  hasSeed: boolean;
   networkName: string;
   /** Only a private network has published ports, and a LAN with its own DHCP server has no fixed addresses. */
   canPublish: boolean;
@@ -76,12 +80,14 @@ export function resolve(draft: VmDraft, { images, catalog, networks }: Offers): 
         : undefined;
   const stem = suggestedName(fileName ?? '');
   const newName = fileName === undefined ? undefined : unusedName(/^\d*$/.test(stem) ? `image${stem}` : stem, images);
+  const isInstaller = isIso(stored) || /\.iso$/i.test(fileName ?? '');
   const isNewLan = draft.network === NEW_LAN_NETWORK;
   const network: Network | undefined = networks.find(({ name }) => name === (draft.network || 'default'));
   return {
     imageName: newName ?? catalog.find(({ name }) => name === draft.source)?.image_name ?? draft.source,
     isImageStored: !/^\+|:/.test(draft.source),
-    isIso: isIso(stored) || /\.iso$/i.test(fileName ?? ''),
+    isIso: isInstaller,
+    hasSeed: !isInstaller && !(draft.noSeed ?? isExistingSystem(stored)),
     networkName: isNewLan ? unusedName('lan', networks) : draft.network,
     canPublish: !isNewLan && network?.kind !== 'bridge',
     canFixAddress: isNewLan ? draft.lan.hasOwnAddresses : !network || Boolean(network.subnet),
@@ -96,7 +102,7 @@ const PROTECTIONS: Record<Protection, Partial<CreateVm>> = {
 
 /** The request lacks the password, whose hash takes time. Fields that the form hides are left out. */
 export function createRequest(draft: VmDraft, resolved: Resolved): CreateVm {
-  const { imageName, isIso, networkName, canPublish, canFixAddress } = resolved;
+  const { imageName, isIso, hasSeed, networkName, canPublish, canFixAddress } = resolved;
   const groups = draft.securityGroups.length > 0 ? draft.securityGroups : undefined;
   const ip = (canFixAddress && draft.ip) || undefined;
   const publish = canPublish ? publishedPorts(draft.ports) : [];
@@ -107,13 +113,9 @@ export function createRequest(draft: VmDraft, resolved: Resolved): CreateVm {
   };
   return {
     name: draft.name,
-    ...(isIso
-      ? { iso: imageName }
-      : {
-          image: imageName,
-          keypairs: draft.keypair ? [draft.keypair] : undefined,
-          user_data: draft.userData.trim() ? draft.userData : undefined,
-        }),
+    ...(isIso ? { iso: imageName } : { image: imageName, no_seed: !hasSeed || undefined }),
+    keypairs: hasSeed && draft.keypair ? [draft.keypair] : undefined,
+    user_data: hasSeed && draft.userData.trim() ? draft.userData : undefined,
     ...(draft.flavor ? { flavor: draft.flavor } : sizes),
     networks:
       networkName || groups || ip ? [{ network: networkName || 'default', security_groups: groups, ip }] : undefined,
@@ -141,7 +143,8 @@ export function createCommands(draft: VmDraft, resolved: Resolved): string {
     vcpus: !request.flavor && draft.vcpus,
     memory: !request.flavor && (request.memory_mib ? sizeArgument(request.memory_mib) : 'SIZE'),
     disk: request.disk_gib === undefined ? undefined : `${request.disk_gib}G`,
-    password: !request.iso && draft.password !== '',
+    'no-seed': request.no_seed,
+    password: resolved.hasSeed && draft.password !== '',
     keypair: request.keypairs,
     'user-data': request.user_data && 'FILE',
     availability: request.availability,

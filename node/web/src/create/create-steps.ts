@@ -42,7 +42,7 @@ async function downloadAndCreate(
 /** Returns the id of the VM. */
 export async function createVm(draft: VmDraft, resolved: Resolved, listener: Listener): Promise<string | undefined> {
   const { project, file } = draft;
-  const passwordHash = draft.password && !resolved.isIso ? await hashPassword(draft.password) : undefined;
+  const passwordHash = draft.password && resolved.hasSeed ? await hashPassword(draft.password) : undefined;
   if (draft.network === NEW_LAN_NETWORK) {
     const { name, warnings } = await write('post', '/v1/networks', {
       project,

@@ -33,6 +33,11 @@ export function isIso(image: Image | undefined): boolean {
   return Boolean(image?.properties?.['holm:iso']);
 }
 
+/** Whether the image came from the archive of a VM that has its own identity. */
+export function isExistingSystem(image: Image | undefined): boolean {
+  return image?.properties?.ova_no_seed === 'true' && !image.properties['holm:from_vm'];
+}
+
 /** A record of the project hides one of `default` with the same name. */
 function usable<T extends { name: string; project: string }>(records: T[], project: string): T[] {
   return records.filter(
@@ -53,7 +58,7 @@ export async function readOffers(project: string, signal: AbortSignal): Promise<
   const rank = (image: Image): number => (image.kind === 'kernel' ? 2 : Number(isIso(image)));
   return {
     images: usable(images, project)
-      .filter(({ name }) => name !== BLANK_IMAGE)
+      .filter(({ name, properties }) => name !== BLANK_IMAGE && !properties?.['holm:initramfs'])
       .reverse()
       .sort((a, b) => rank(a) - rank(b)),
     catalog: catalog.items.filter(({ image_name }) => !images.some(({ name }) => name === image_name)),

@@ -1,9 +1,9 @@
 // The console password is hashed in the browser, so the cluster never receives it.
 
-/** bcrypt ignores further bytes. */
+/** The time for the hash grows with the length. */
 const MAX_BYTES = 72;
 /** The same as in the `holm` command. */
-const COST = 10;
+const ROUNDS = 100_000;
 
 export function passwordError(password: string): string | undefined {
   if (/\p{Cc}/u.test(password)) return 'A console cannot take tabs or other control characters.';
@@ -11,5 +11,6 @@ export function passwordError(password: string): string | undefined {
 }
 
 export async function hashPassword(password: string): Promise<string> {
-  return (await import('bcryptjs')).hash(password, COST);
+  const { randomSalt, sha512Crypt } = await import('./sha512-crypt');
+  return sha512Crypt(password, randomSalt(), ROUNDS);
 }

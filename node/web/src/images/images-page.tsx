@@ -63,7 +63,9 @@ export function ImagesPage(): VNode {
                     properties?.['holm:iso']
                       ? 'ISO'
                       : kind === 'kernel'
-                        ? 'Kernel'
+                        ? properties?.['holm:initramfs']
+                          ? 'Initramfs'
+                          : 'Kernel'
                         : `Disk${disk ? ` of ${bytes(disk.size_bytes)}` : ''}`,
                 },
                 { title: 'File size', cell: (image) => bytes(image.size_bytes) },

@@ -31,7 +31,8 @@ export function UploadPanel({ queued }: { queued?: QueuedImage }): VNode {
     setSentBytes(0);
     try {
       const image = await uploadImage({ file, name, project, sha256 }, setSentBytes, closed);
-      notify(`Imported image ${image.name}.`, image.warnings);
+      const steps = (image.next_steps ?? []).map(({ text, command }) => (command ? `${text} \`${command}\`` : text));
+      notify(`Imported image ${image.name}.`, [...steps, ...(image.warnings ?? [])]);
     } finally {
       setSentBytes(undefined);
     }
@@ -47,7 +48,7 @@ export function UploadPanel({ queued }: { queued?: QueuedImage }): VNode {
       <Field
         id={id}
         label="File"
-        help="A disk in raw, qcow2, VMDK, VDI, VHD or OVA format, which can be compressed, an ISO, or a kernel."
+        help="A disk in raw, qcow2, VMDK, VDI, VHD or OVA format, which can be compressed, an ISO, a kernel or an initramfs."
       >
         <input
           id={id}

@@ -34,6 +34,9 @@ export function SummaryTab({ vm }: { vm: Vm }): VNode {
               Created: <Time at={vm.created_at} />,
               Flavor: vm.flavor.name,
               Image: vm.image.name,
+              Kernel: vm.kernel?.name,
+              Initramfs: vm.initramfs?.name,
+              'Data for cloud-init': vm.no_seed && 'None',
               'Login user': user,
               Network:
                 ports.length > 0 &&

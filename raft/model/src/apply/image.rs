@@ -131,8 +131,9 @@ impl Cx<'_> {
     }
 }
 
-pub(super) fn check_properties(properties: &BTreeMap<String, String>) -> Result<(), Reason> {
-    limits::map("properties", properties)?;
+pub(super) fn check_properties(properties: &BTreeMap<String, String>, rules: u32) -> Result<(), Reason> {
+    let check = if rules >= 9 { limits::properties } else { limits::map };
+    check("properties", properties)?;
     properties.iter().try_for_each(|(key, value)| limits::trait_demand("properties", key, value))?;
     let mut traits = properties.keys().filter_map(|key| key.strip_prefix(extra_specs::TRAIT));
     traits.try_for_each(|name| limits::trait_name("properties", name))

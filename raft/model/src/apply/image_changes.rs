@@ -107,7 +107,7 @@ impl Cx<'_> {
 
     /// Checks the properties of an image, including the values of those that Holm interprets.
     pub(super) fn check_properties(&self, properties: &Properties) -> Result<(), Reason> {
-        check_properties(properties)?;
+        check_properties(properties, self.rules)?;
         for (key, value) in properties.iter().filter(|_| self.knows(7)) {
             match key.as_str() {
                 MIN_MEMORY_MIB | MIN_DISK_GIB if value.parse::<u64>().is_err() => {

@@ -42,7 +42,7 @@ impl Cx<'_> {
         if is_kernel && has_kernel {
             return Err(invalid("image", codes::rebuild_needs_disk_image(&image.name, &vm.name)));
         }
-        if !is_kernel && !has_kernel && vm.spec.cmdline.is_some() {
+        if !is_kernel && !has_kernel && (vm.spec.cmdline.is_some() || vm.spec.initramfs.is_some()) {
             return Err(invalid("image", codes::rebuild_needs_kernel_image(&image.name, &vm.name)));
         }
         self.state.seeds.get(&vm.id).map_or(Ok(()), |seed| check_seed(seed, image, self.rules))

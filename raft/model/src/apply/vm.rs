@@ -144,6 +144,16 @@ impl Cx<'_> {
                 return Err(invalid("kernel", codes::image_not_a_kernel(&kernel.name)));
             }
         }
+        let initramfs = c.initramfs.filter(|_| self.knows(9));
+        if let Some(initramfs) = initramfs {
+            if image.kind != ImageKind::Kernel && c.kernel.is_none() {
+                return Err(invalid("initramfs", codes::cmdline_without_kernel()));
+            }
+            let initramfs = self.image(initramfs)?;
+            if initramfs.kind != ImageKind::Kernel {
+                return Err(invalid("initramfs", codes::image_not_a_kernel(&initramfs.name)));
+            }
+        }
         self.check_disk(c, size, image)?;
         if let Some(cmdline) = &c.cmdline {
             limits::text("cmdline", cmdline, limits::CMDLINE_MAX)?;
@@ -162,6 +172,8 @@ impl Cx<'_> {
             size,
             image: c.image,
             kernel: c.kernel,
+            initramfs,
+            has_no_seed: c.has_no_seed && self.knows(9),
             cmdline: c.cmdline.clone(),
             node: c.node,
             availability: c.availability,

@@ -25,6 +25,10 @@ pub struct CreateVm {
     pub image: ImageId,
     #[serde(default)]
     pub kernel: Option<ImageId>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub initramfs: Option<ImageId>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_no_seed: bool,
     #[serde(default)]
     pub cmdline: Option<String>,
     #[serde(default)]
@@ -51,6 +55,14 @@ pub struct CreateVm {
     /// Whether the top of this cluster hands the VM over, and has counted it in the project's quota.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub from_top: bool,
+}
+
+impl CreateVm {
+    pub(super) fn needs_version_8(&self) -> bool {
+        self.initramfs.is_some()
+            || self.has_no_seed
+            || self.guest.restore.as_ref().is_some_and(|restore| restore.needs_version_8())
+    }
 }
 
 /// Creates several VMs in one entry. `atomic`: all are created or none.

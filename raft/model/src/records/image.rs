@@ -25,6 +25,8 @@ pub const BOOT_HELPER: &str = "holm:boot_helper";
 /// The property of a CD or DVD image. It is [`ISO_UEFI`] if a VM can boot it.
 pub const ISO: &str = "holm:iso";
 pub const ISO_UEFI: &str = "uefi";
+/// The property that is `true` for an initramfs. Its kind is that of a kernel, because it is stored and copied like one.
+pub const INITRAMFS: &str = "holm:initramfs";
 /// OpenStack's property that is `windows` for a Windows guest.
 pub const OS_TYPE: &str = "os_type";
 /// The property that is `true` if the guest runs `qemu-guest-agent` on vsock. OpenStack's `hw_qemu_guest_agent` means a serial port,
@@ -74,6 +76,10 @@ impl Image {
     /// Whether a restore has recorded this disk image without its file. No disk can be made from it.
     pub fn is_placeholder(&self) -> bool {
         self.disk.as_ref().is_some_and(|disk| disk.format == UNKNOWN_FORMAT)
+    }
+
+    pub fn is_initramfs(&self) -> bool {
+        self.kind == ImageKind::Kernel && self.properties.get(INITRAMFS).is_some_and(|value| value == "true")
     }
 
     /// Whether VMs of `project` may boot from the image: images of `default` are usable by all.

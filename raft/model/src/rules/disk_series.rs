@@ -61,12 +61,7 @@ pub fn is_last_of_disk(state: &State, backup: &Backup) -> bool {
     let heir = || state.vms.values().find(|vm| is_backup_of(state, backup, vm));
     let Some(vm) = backup.vm().and_then(|id| state.vms.get(&id).or_else(heir)) else { return false };
     let disks = vm.spec.volumes.iter().map(|volume| DiskId::from(*volume)).chain([vm.id.into()]);
-    let images = vm
-        .spec
-        .kernel
-        .iter()
-        .chain([&vm.spec.image])
-        .filter_map(|id| of_image(&state.images.get(id)?.sha256));
+    let images = vm.spec.images().filter_map(|id| of_image(&state.images.get(&id)?.sha256));
     let present: Vec<DiskId> = disks.map(|disk| of_disk(state, disk)).chain(images).collect();
     let is_later = |other: &&Backup| {
         other.sequence > backup.sequence

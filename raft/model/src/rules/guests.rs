@@ -2,9 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use crate::records::image::{BOOT_HELPER, GUEST_AGENT, OS_TYPE};
+use crate::records::image::{BOOT_HELPER, GUEST_AGENT, ImageKind, OS_TYPE};
 use crate::records::vm::{DEFAULT_STOP_TIMEOUT_S, GUEST_AGENT_TAG, Vm, WINDOWS_STOP_TIMEOUT_S};
 use crate::state::replicated::State;
+use crate::values::id::ImageId;
 
 pub fn is_windows(state: &State, vm: &Vm) -> bool {
     let os_type = state.images.get(&vm.spec.image).and_then(|image| image.properties.get(OS_TYPE));
@@ -20,6 +21,20 @@ pub fn stop_timeout_s(state: &State, vm: &Vm) -> u32 {
     } else {
         DEFAULT_STOP_TIMEOUT_S
     }
+}
+
+/// The time for a command that shuts all of `vms` down.
+pub fn longest_stop_timeout_s<'a>(state: &State, vms: impl IntoIterator<Item = &'a Vm>) -> u32 {
+    vms.into_iter().map(|vm| stop_timeout_s(state, vm)).fold(DEFAULT_STOP_TIMEOUT_S, u32::max)
+}
+
+/// The initramfs of the VM's next run. A rescue with another kernel, or with none, does not get it.
+pub fn initramfs(state: &State, vm: &Vm) -> Option<ImageId> {
+    let is_own_kernel = vm.rescue.is_none_or(|rescue| {
+        let is_disk = state.images.get(&rescue.image).is_some_and(|image| image.kind != ImageKind::Kernel);
+        rescue.image == vm.spec.image || is_disk && vm.spec.kernel.is_some()
+    });
+    vm.spec.initramfs.filter(|_| is_own_kernel)
 }
 
 /// Whether the disk that the VM boots now needs the boot helper.

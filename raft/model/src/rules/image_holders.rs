@@ -60,14 +60,11 @@ pub fn may_evict(state: &State, image: &Image, node: NodeId) -> bool {
 
 /// The images that VMs, their snapshots, volumes and site files refer to.
 pub fn in_use(state: &State) -> BTreeSet<ImageId> {
-    let of_vms = state
-        .vms
-        .values()
-        .flat_map(|vm| [Some(vm.spec.image), vm.spec.kernel, vm.iso, vm.rescue.map(|it| it.image)])
-        .flatten();
+    let of_vms =
+        state.vms.values().flat_map(|vm| vm.spec.images().chain(vm.iso).chain(vm.rescue.map(|it| it.image)));
     let of_snapshots = state.snapshots.values().map(|snapshot| snapshot.image);
     let of_volumes = state.volumes.values().filter_map(|volume| volume.file.image);
-    let of_trash = state.trash.values().filter_map(|item| Some(item.vm.as_ref()?.spec.image));
+    let of_trash = state.trash.values().filter_map(|item| item.vm.as_ref()).flat_map(|vm| vm.spec.images());
     let owned = state.fleet.sites.values().flat_map(|site| site.owned.values());
     let of_sites = owned.filter_map(|owned| owned.id.as_ref()?.parse::<ImageId>().ok());
     of_vms

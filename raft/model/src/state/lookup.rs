@@ -197,9 +197,9 @@ impl State {
             && image.holders.iter().any(|holder| self.nodes.get(holder).is_some_and(|node| node.up))
     }
 
-    /// VMs that boot from `image`, or with it as their kernel.
+    /// VMs that boot from `image`, or with it as their kernel or initramfs.
     pub fn users_of_image(&self, image: ImageId) -> impl Iterator<Item = &Vm> {
-        self.vms.values().filter(move |vm| vm.spec.image == image || vm.spec.kernel == Some(image))
+        self.vms.values().filter(move |vm| vm.spec.images().any(|id| id == image))
     }
 
     /// VMs that are on `network`.

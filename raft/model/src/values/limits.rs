@@ -253,6 +253,25 @@ pub fn map(field: &str, map: &std::collections::BTreeMap<String, String>) -> Res
     Ok(())
 }
 
+/// The properties in which an image lists the disks and the interfaces of an imported VM.
+pub const LIST_PROPERTIES: [&str; 3] = ["ova_disks", "ova_volumes", "vma_interfaces"];
+/// Longest value of those properties from cluster version 8, in bytes.
+pub const LIST_PROPERTY_BYTES_MAX: usize = 2048;
+
+/// Checks the properties of an image from cluster version 8.
+///
+/// # Errors
+/// [`Reason::Invalid`] naming `field`.
+pub fn properties(field: &str, map: &std::collections::BTreeMap<String, String>) -> Result<(), Reason> {
+    count(field, map.len())?;
+    for (name, value) in map {
+        key(field, name)?;
+        let is_list = LIST_PROPERTIES.contains(&name.as_str());
+        text(field, value, if is_list { LIST_PROPERTY_BYTES_MAX } else { KEY_BYTES_MAX })?;
+    }
+    Ok(())
+}
+
 /// Checks that the value of `trait:NAME`, in a flavor or an image, is `required` or `forbidden`.
 ///
 /// # Errors

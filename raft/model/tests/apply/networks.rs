@@ -76,6 +76,8 @@ fn create(n: u128) -> CreateVm {
         flavor: FlavorId::default(),
         image: ImageId(Uuid::from_u128(2)),
         kernel: None,
+        initramfs: None,
+        has_no_seed: false,
         cmdline: None,
         node: None,
         availability: Availability::Pinned,

@@ -99,6 +99,8 @@ fn vm(n: u128, name: &str) -> CreateVm {
         flavor: FlavorId(id(2)),
         image: ImageId(id(3)),
         kernel: None,
+        initramfs: None,
+        has_no_seed: false,
         cmdline: None,
         node: None,
         availability: Availability::Pinned,

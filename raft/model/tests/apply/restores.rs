@@ -73,6 +73,8 @@ impl Cluster {
             flavor: FlavorId::default(),
             image,
             kernel: None,
+            initramfs: None,
+            has_no_seed: false,
             cmdline: None,
             node: None,
             availability: Default::default(),

@@ -58,6 +58,8 @@ fn vm(n: u128, scheduling: Scheduling) -> Command {
         flavor: FlavorId(id(1)),
         image: ImageId(id(1)),
         kernel: None,
+        initramfs: None,
+        has_no_seed: false,
         cmdline: None,
         node: None,
         availability: Availability::Pinned,

@@ -92,6 +92,8 @@ fn vm(n: u128, availability: Availability, volumes: &[u128]) -> Command {
         flavor: FlavorId(Uuid::from_u128(2)),
         image: ImageId(Uuid::from_u128(3)),
         kernel: None,
+        initramfs: None,
+        has_no_seed: false,
         cmdline: None,
         node: None,
         availability,

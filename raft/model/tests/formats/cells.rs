@@ -216,6 +216,8 @@ fn handed_over() -> Command {
         flavor: FlavorId(uuid(4)),
         image: ImageId(uuid(5)),
         kernel: None,
+        initramfs: None,
+        has_no_seed: false,
         cmdline: None,
         node: None,
         availability: Default::default(),

@@ -1,4 +1,4 @@
-//! The commands and records of a VM with an installer or a console password.
+//! The commands and records of a VM with an installer, an initramfs, a console password or no seed.
 
 use holm_model::command::*;
 use holm_model::vm::StopMode;
@@ -39,4 +39,26 @@ fn vm_with_a_password_needs_version_7_and_is_written_unchanged() {
     assert_eq!(entry.proposal.command.needs_version(), 7);
     let committed = committed("entry-CreateVm-password.mp", &entry.encode());
     assert_eq!((Entry::decode(&committed).unwrap(), entry.encode()), (entry, committed));
+}
+
+#[test]
+fn vm_with_an_initramfs_or_without_a_seed_needs_version_8_and_is_written_unchanged() {
+    let (plain, initramfs) = (samples::steered(GroupId(uuid(8))), Some(ImageId(uuid(6))));
+    for one in [CreateVm { initramfs, ..plain.clone() }, CreateVm { has_no_seed: true, ..plain.clone() }] {
+        assert_eq!(Command::CreateVm(one.clone()).needs_version(), 8);
+        assert_eq!(Command::CreateVms(CreateVms { items: vec![one], atomic: false }).needs_version(), 8);
+    }
+    let entry = entry(Command::CreateVm(CreateVm { initramfs, has_no_seed: true, ..plain }));
+    let committed = committed("entry-CreateVm-initramfs.mp", &entry.encode());
+    assert_eq!((Entry::decode(&committed).unwrap(), entry.encode()), (entry, committed));
+
+    let mut state = State::default();
+    for command in trouble::in_trouble() {
+        let mut entry = Entry { rules: 2, ..super::entry(command) };
+        entry.proposal.key = None;
+        apply(&mut state, &entry);
+    }
+    let spec = &mut state.vms.get_mut(&VmId(uuid(2))).unwrap().spec;
+    (spec.initramfs, spec.has_no_seed) = (initramfs, true);
+    cells::check("snapshot-initramfs.mp", &state);
 }

@@ -68,6 +68,8 @@ pub fn samples() -> Vec<Command> {
             on_no_host: OnNoHost::Fail,
             scheduling: Scheduling::default(),
             volumes: Vec::new(),
+            has_no_seed: false,
+            initramfs: None,
         }),
         Command::PlaceVms(PlaceVms {
             leadership,
@@ -405,6 +407,8 @@ pub fn steered(group: GroupId) -> CreateVm {
         flavor: FlavorId(uuid(4)),
         image: ImageId(uuid(5)),
         kernel: None,
+        initramfs: None,
+        has_no_seed: false,
         cmdline: None,
         node: None,
         availability: Availability::Pinned,

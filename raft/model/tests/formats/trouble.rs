@@ -179,6 +179,8 @@ pub fn in_trouble() -> Vec<Command> {
             flavor,
             image,
             kernel: None,
+            initramfs: None,
+            has_no_seed: false,
             cmdline: None,
             node: None,
             availability,

@@ -70,6 +70,8 @@ fn a_snapshot_with_volumes_is_read_and_written_unchanged() {
             flavor: FlavorId(uuid(4)),
             image: ImageId(uuid(5)),
             kernel: None,
+            initramfs: None,
+            has_no_seed: false,
             cmdline: None,
             node: None,
             availability: Availability::Failover,

@@ -214,7 +214,7 @@ pub fn step() -> impl Strategy<Value = Step> {
                 cmdline: None, node: n.map(NodeId), availability: Availability::Pinned, policies: Default::default(), on_no_host: OnNoHost::Queue,
                 scheduling: Scheduling { group: g.map(group_id), availability_zone: z.map(|z| format!("z{z}")),
                     priority: i32::from(v) % 3, preemptible: v % 2 == 0, ..Scheduling::default() },
-                volumes: (v > 5).then(|| volume_id(v % 2)).into_iter().collect(),
+                volumes: (v > 5).then(|| volume_id(v % 2)).into_iter().collect(), has_no_seed: false, initramfs: None,
             }))
         }),
         10 => (node.clone(), proptest::collection::vec(vm.clone(), 0..5), any::<bool>())
@@ -500,6 +500,8 @@ pub fn create(n: u8) -> CreateVm {
         flavor: flavor_id(0),
         image: image_id(0),
         kernel: None,
+        initramfs: None,
+        has_no_seed: false,
         cmdline: None,
         node: None,
         availability: Availability::Pinned,

@@ -21,7 +21,6 @@ use crate::decide::migration::outlook;
 pub const MIGRATION_PAUSE_MS: u64 = 30_000;
 /// The number of failed migrations after which the VM restarts instead.
 const FAILURES_MAX: usize = 2;
-const STOP: StopMode = StopMode::Graceful { timeout_s: 60 };
 
 /// The next move to begin. A migration takes a slot on both nodes, so each needs a new decision.
 pub fn next_move(
@@ -47,7 +46,8 @@ pub fn next_move(
             ends.iter().filter(|end| matches!(end.result, OperationResult::MigrationFailed { .. }));
         if failures.count() >= FAILURES_MAX && required_node(state, vm).is_none() {
             let reason = codes::own_copy_not_current();
-            return Some(Command::VacateVms(VacateVms { leadership, vms: vec![vm.id], reason, stop: STOP }));
+            let stop = StopMode::Graceful { timeout_s: holm_model::guests::stop_timeout_s(state, vm) };
+            return Some(Command::VacateVms(VacateVms { leadership, vms: vec![vm.id], reason, stop }));
         }
         let is_due = ends.iter().all(|end| facts.now.since_ms(end.at) >= MIGRATION_PAUSE_MS);
         let (vm, leadership) = (vm.id, Some(leadership));

@@ -120,7 +120,7 @@ impl<'a> Catalog<'a> {
             );
             prospect.weaken(Weakness::UnconfirmedSheet, reason);
         }
-        let images = vm.spec.kernel.iter().chain([&vm.spec.image]).filter_map(|id| state.images.get(id));
+        let images = vm.spec.images().filter_map(|id| state.images.get(&id));
         let images: BTreeSet<_> = images.filter_map(|image| of_image(&image.sha256)).collect();
         if !content.left_out.is_empty() && images.iter().any(|image| !content.series.contains(image)) {
             let reason = format!("the backup lacks {}. {}", content.left_out.join(", "), self.advice(vm));

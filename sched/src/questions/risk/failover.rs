@@ -82,7 +82,7 @@ pub fn has_two_current_copies(state: &State, vm: &Vm) -> bool {
 /// An image that the next start of `vm` needs, and that would be lost with `node`.
 fn image_only_on<'a>(state: &'a State, vm: &Vm, node: NodeId) -> Option<&'a Image> {
     let remains = |holder: &NodeId| *holder != node && state.nodes.get(holder).is_some_and(|it| it.up);
-    let images = vm.spec.kernel.iter().chain([&vm.spec.image]).filter_map(|id| state.images.get(id));
+    let images = vm.spec.images().filter_map(|id| state.images.get(&id));
     let mut needed = images.filter(|image| image.kind == ImageKind::Kernel || !vm.keeps_disks());
     needed.find(|image| !image.holders.iter().any(remains))
 }

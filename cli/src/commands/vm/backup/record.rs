@@ -79,7 +79,7 @@ impl BackupRecord {
         }
         let invalid = |error| io::Error::new(io::ErrorKind::InvalidData, error);
         let Format { format } = serde_json::from_slice(&text).map_err(invalid)?;
-        if format > backup::FORMAT_WITH_INTERFACE_OPTIONS {
+        if format > backup::LATEST_FORMAT {
             let reason = "this backup was made by a later release of Holm. Use that release to read it";
             return Err(io::Error::new(io::ErrorKind::InvalidData, reason));
         }

@@ -38,6 +38,7 @@ fn images_are_printed_in_all_formats() {
         created_at: at("11:00:00"),
         revision: 8,
         warnings: Vec::new(),
+        next_steps: Vec::new(),
     };
     insta::assert_snapshot!(all_formats(&[image]));
 }

@@ -247,6 +247,8 @@ fn vm(id: VmId, name: &str, node: NodeId) -> Vm {
         size: Size { vcpus: 1, memory_mib: 64, disk_gib: 0 },
         image: ImageId(Uuid::nil()),
         kernel: None,
+        initramfs: None,
+        has_no_seed: false,
         cmdline: None,
         node: None,
         availability,

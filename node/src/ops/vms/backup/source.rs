@@ -14,7 +14,7 @@ use holm_wording::Worded;
 
 use crate::app::{App, chain};
 use crate::ops::vms::lost;
-use crate::ops::vms::recipe::{has_interface_options, recipe};
+use crate::ops::vms::recipe::{has_boot_options, has_interface_options, recipe};
 use crate::ops::{Failure, Project, Result};
 
 const MISSING_HINT: &str = "run `holm check` for the next step";
@@ -63,7 +63,7 @@ impl Source {
         let has_root = holm_model::disk_faults::has_root_disk(state, record);
         let if_missing = has_root.then(|| "the VM's disk is missing from its node".to_owned());
         let mut disks = vec![SourceDisk { id: vm.into(), if_missing }];
-        check_interfaces(state, record, format)?;
+        check_settings(state, record, format)?;
         disks.extend(volumes(state, record, format)?);
         Ok(Self { record: recipe(state, &project, record, app.raft.now()), epoch: claim.epoch, disks })
     }
@@ -119,17 +119,21 @@ struct SourceDisk {
     if_missing: Option<String>,
 }
 
-/// Checks that a client that stores `format` can back up the interfaces of `vm`.
-fn check_interfaces(state: &Model, vm: &Vm, format: u32) -> Result<()> {
-    if format >= backup::FORMAT_WITH_INTERFACE_OPTIONS || !has_interface_options(state, vm) {
+/// Checks that a client that stores `format` can back up the settings of `vm`.
+fn check_settings(state: &Model, vm: &Vm, format: u32) -> Result<()> {
+    let needs = [
+        (has_boot_options(vm), backup::FORMAT_WITH_BOOT_OPTIONS, "an initramfs or no seed"),
+        (
+            has_interface_options(state, vm),
+            backup::FORMAT_WITH_INTERFACE_OPTIONS,
+            "security groups, bandwidth limits or extra addresses",
+        ),
+    ];
+    let Some((_, needed, what)) = needs.into_iter().find(|(has, needed, _)| *has && format < *needed) else {
         return Ok(());
-    }
-    let detail = format!(
-        "VM `{}` has security groups, bandwidth limits or extra addresses, which this client cannot save",
-        vm.name
-    );
-    Err(Failure::new(Code::WrongState, detail)
-        .hint("make the backup with the current release of `holm`. Over REST, add `format=3` to the query"))
+    };
+    Err(Failure::new(Code::WrongState, format!("VM `{}` has {what}, which this client cannot save", vm.name))
+        .hint(format!("make the backup with the current release of `holm`. Over REST, add `format={needed}` to the query")))
 }
 
 /// The local volumes of `vm`, if a client that stores `format` can back them up.

@@ -55,6 +55,8 @@ fn cluster() -> (State, VmDescription) {
         flavor: FlavorId::default(),
         image: IMAGE,
         kernel: None,
+        initramfs: None,
+        has_no_seed: false,
         cmdline: None,
         node: Some(NodeId(1)),
         availability: Default::default(),

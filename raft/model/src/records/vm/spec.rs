@@ -20,6 +20,12 @@ pub struct VmSpec {
     /// Kernel image that boots the disk image instead of the node's firmware.
     #[serde(default)]
     pub kernel: Option<ImageId>,
+    /// The image that the kernel gets as its initramfs. From cluster version 8.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub initramfs: Option<ImageId>,
+    /// Whether the guest gets no data for cloud-init, and so keeps its identity. From cluster version 8.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub has_no_seed: bool,
     /// Kernel command line.
     #[serde(default)]
     pub cmdline: Option<String>,
@@ -145,6 +151,11 @@ impl RestartPolicy {
 }
 
 impl VmSpec {
+    /// The VM's image, its kernel and its initramfs, in the order in which backups list them.
+    pub fn images(&self) -> impl Iterator<Item = ImageId> + use<> {
+        [Some(self.image), self.kernel, self.initramfs].into_iter().flatten()
+    }
+
     /// Whether the VM may leave its node: it has no local disk, one that may be recreated, or two copies of it.
     pub fn is_movable(&self) -> bool {
         self.size.disk_gib == 0

@@ -37,6 +37,8 @@ pub fn new_vm(is_replicated: bool) -> CreateVm {
         size: Some(flavor::Size { vcpus: 1, memory_mib: 256, disk_gib: 10 }),
         image: IMAGE,
         kernel: None,
+        initramfs: None,
+        has_no_seed: false,
         cmdline: None,
         node: None,
         availability: if is_replicated { Availability::Failover } else { Availability::Pinned },

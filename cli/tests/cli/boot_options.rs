@@ -1,0 +1,110 @@
+//! An initramfs, a missing seed, a console password and the type of a guest have their effect, or a warning says why not.
+
+use std::fs;
+
+use serde_json::{Value, json};
+
+use crate::cluster::Cluster;
+
+const OPTIONS: &str = "--image disk --kernel linux --initramfs initrd --no-seed --memory 64M";
+
+fn site() -> Option<Cluster> {
+    let site = Cluster::down()?;
+    site.good("dev up --nodes 2 --hypervisor simulated");
+    site.good("dev guest @/linux");
+    fs::write(site.path("initrd.img"), [b"070701".as_slice(), &[b'0'; 506]].concat()).unwrap();
+    fs::write(site.path("disk"), [1; 4096]).unwrap();
+    assert!(site.good("image import @/initrd.img").contains("initramfs"));
+    site.good("image import @/linux");
+    site.good("image import @/disk");
+    Some(site)
+}
+
+fn assert_has_options(site: &Cluster, name: &str) {
+    let vm = site.json(&format!("vm show {name}"));
+    assert_eq!(
+        json!([vm["kernel"]["name"], vm["initramfs"]["name"], vm["no_seed"]]),
+        json!(["linux", "initrd", true])
+    );
+}
+
+#[test]
+fn initramfs_and_missing_seed_follow_the_vm() {
+    let Some(site) = site() else { return };
+    site.good(&format!("vm create web {OPTIONS}"));
+    site.bad("image delete initrd", &["web"]);
+    site.good("vm migrate web");
+    assert!(site.warnings("vm clone web copy").contains("because it has no seed"));
+    assert_has_options(&site, "copy");
+    site.good("vm delete copy");
+    site.good("trash restore copy");
+    assert_has_options(&site, "copy");
+    assert!(site.good("export").contains("initramfs: initrd"));
+
+    fs::create_dir(site.path("out")).unwrap();
+    site.good("vm backup web --to @/out");
+    let folder = fs::read_dir(site.path("out/web")).unwrap().next().unwrap().unwrap().path();
+    let record: Value = fs::read_to_string(folder.join("vm.json")).unwrap().parse().unwrap();
+    assert_eq!(record["format"], 4);
+    site.good("vm delete web copy --purge");
+    site.good("image delete initrd");
+    site.good(&format!("vm restore {}", folder.display()));
+    assert_has_options(&site, "web");
+}
+
+#[test]
+fn site_file_gives_a_kernel_its_initramfs() {
+    let Some(site) = site() else { return };
+    let file = "version: 1\nname: shop\nimages: [{name: own, source: initrd.img}]
+vms: [{name: setup, image: linux, initramfs: own, no_seed: true, memory: 64M}]\n";
+    fs::write(site.path("site.yaml"), file).unwrap();
+    site.good("apply -f @/site.yaml");
+    assert_eq!(site.json("vm show setup")["initramfs"]["name"], "own");
+    site.good("apply -f @/site.yaml");
+}
+
+#[test]
+fn initramfs_is_refused_where_it_cannot_work() {
+    let Some(site) = site() else { return };
+    for (options, cause) in [
+        ("--image disk --initramfs initrd", "only with a kernel"),
+        ("--image linux --initramfs linux", "not an initramfs"),
+        ("--image initrd", "cannot boot alone"),
+        ("--image disk --kernel initrd", "cannot boot alone"),
+    ] {
+        site.bad(&format!("vm create web --memory 64M {options}"), &[cause]);
+    }
+    site.good("vm create web --memory 64M --disk 1G --image linux --initramfs initrd");
+    site.bad("vm rebuild web --image disk", &["initramfs"]);
+    site.bad("vm rebuild web --image initrd", &["cannot boot alone"]);
+}
+
+#[test]
+fn password_that_does_not_reach_the_guest_gets_a_warning() {
+    let Some(site) = site() else { return };
+    fs::write(site.path("password"), "correct horse").unwrap();
+    let cases = [
+        ("chpasswd: {users: [{name: root, password: x}]}", true),
+        ("chpasswd: {list: 'root:x'}", true),
+        ("users: [{name: anna}]", true),
+        ("chpasswd: {expire: false}\nusers: [default]", false),
+    ];
+    let create = "--image disk --memory 256M --password-file @/password";
+    for (number, (text, is_ignored)) in cases.into_iter().enumerate() {
+        fs::write(site.path("data"), format!("#cloud-config\n{text}\n")).unwrap();
+        let warnings = site.warnings(&format!("vm create vm{number} {create} --user-data @/data"));
+        assert_eq!(warnings.contains("ignores the console password"), is_ignored, "{text}: {warnings}");
+    }
+    assert!(site.warnings(&format!("vm create bare {create} --no-seed")).contains("only a rescue system"));
+}
+
+#[test]
+fn drain_gives_windows_its_longer_time_to_stop() {
+    let Some(site) = site() else { return };
+    site.good("image import @/disk --name windows --property os_type=windows");
+    site.good("vm create office --image windows --memory 256M --node n1");
+    for (node, option, seconds) in [("n2", "", 60), ("n1", "", 300), ("n1", " --timeout 60s", 60)] {
+        site.good(&format!("node drain {node} --pinned keep --no-wait{option}"));
+        assert_eq!(site.json(&format!("node show {node}"))["drain"]["stop_timeout_s"], seconds);
+    }
+}
