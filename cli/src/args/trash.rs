@@ -78,6 +78,9 @@ pub struct Adopt {
     /// The image that the VM was created from. A VM without a record needs it.
     #[arg(long)]
     pub image: Option<String>,
+    /// The VM had no seed. This is the default if its image came from the archive of an existing system.
+    #[arg(long, requires = "image")]
+    pub no_seed: bool,
 }
 
 #[derive(Debug, Args)]

@@ -21,9 +21,11 @@ pub async fn run(cx: &Context, verb: OrphanVerb) -> Result<(), Error> {
     }
 }
 
-async fn adopt(cx: &Context, Adopt { target, name, image }: Adopt) -> Result<(), Error> {
-    let (path, body) =
-        (path::of("orphans", &target.orphan, "/adopt")?, AdoptOrphan { node: target.node, name, image });
+async fn adopt(cx: &Context, Adopt { target, name, image, no_seed }: Adopt) -> Result<(), Error> {
+    let (path, body) = (
+        path::of("orphans", &target.orphan, "/adopt")?,
+        AdoptOrphan { node: target.node, name, image, no_seed },
+    );
     let adopted: Adopted = cx.client.write(Method::POST, &path, &body, LOOK).await?;
     warn(&adopted.warnings);
     let kind = if adopted.kind == "vm" { "VM" } else { &adopted.kind };

@@ -108,3 +108,18 @@ fn drain_gives_windows_its_longer_time_to_stop() {
         assert_eq!(site.json(&format!("node show {node}"))["drain"]["stop_timeout_s"], seconds);
     }
 }
+
+#[test]
+fn vm_with_an_initramfs_and_no_seed_is_created_in_a_cell_and_moves_to_another() {
+    let (Some(top), Some(first), Some(second)) = (site(), Cluster::down(), Cluster::down()) else { return };
+    for (cell, name) in [(&first, "berlin"), (&second, "paris")] {
+        cell.good("dev up --nodes 1 --hypervisor simulated");
+        cell.good(&format!("cell join {} --name {name}", top.good("cell token create").trim()));
+        holm_testing::until_some("the cell is up", || {
+            (top.json(&format!("cell show {name}"))["up"] == true).then_some(())
+        });
+    }
+    top.good(&format!("vm create web {OPTIONS} --cell berlin"));
+    top.good("vm move web --cell paris");
+    assert_has_options(&second, "web");
+}

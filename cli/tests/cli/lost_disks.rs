@@ -143,7 +143,8 @@ fn unexplained_files_are_kept_until_they_are_adopted_or_deleted() {
     until("both are orphans", || run(&site, "orphan list -o name").lines().count() == 2);
     until_check_says(&site, &format!("holm orphan adopt {id} --node n1 --name NAME --image IMAGE"), true);
 
-    run(&site, &format!("orphan adopt {id} --name found --image debian"));
+    run(&site, &format!("orphan adopt {id} --name found --image debian --no-seed"));
+    assert_eq!(site.vm("found")["no_seed"], true);
     run(&site, "vm start found");
     site.assert_disk("found", "what the guest wrote");
 

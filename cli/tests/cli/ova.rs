@@ -70,3 +70,19 @@ fn ova_with_one_disk_is_its_own_image_and_prints_the_command_for_its_vm() {
     assert_eq!(site.json("volume show shop-empty1")["size_gib"], 2);
     assert!(site.warnings("vm create seeded --image shop --memory 256M").contains("--no-seed"));
 }
+
+#[test]
+fn ova_with_one_disk_is_imported_without_its_damaged_iso() {
+    let Some(site) = Cluster::down() else { return };
+    site.good("dev up --nodes 1 --hypervisor simulated");
+    let drive = "<Item><ResourceType>15</ResourceType><HostResource>ovf:/file/f2</HostResource></Item></VirtualSystem>";
+    let description =
+        DESCRIPTION.replace(r#"<Disk ovf:fileRef="f2"/>"#, "").replace("</VirtualSystem>", drive);
+    fs::write(site.path("shop.ovf"), description).unwrap();
+    fs::write(site.path("system.img"), vec![1; 1 << 20]).unwrap();
+    fs::write(site.path("data.img"), [&[0; 0x8000][..], b"\x01CD001", &[0; 506]].concat()).unwrap();
+    let tar = ["-cf", "shop.ova", "shop.ovf", "system.img", "data.img"];
+    assert!(Command::new("tar").args(tar).current_dir(&site.dir).status().unwrap().success());
+    assert!(site.warnings("image import @/shop.ova").contains("\"data.img\" of the OVA is not imported"));
+    assert_eq!(site.good("image list -o name"), "shop\n");
+}

@@ -111,6 +111,9 @@ pub struct AdoptOrphan {
     /// The name or id of the image that the VM was created from. Required for a VM that has no record.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub image: Option<String>,
+    /// Gives a VM that has no record no seed. This is the default if its image came from the archive of an existing system.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub no_seed: bool,
 }
 
 /// The record that an orphan has got.

@@ -81,7 +81,9 @@ pub fn boot(image: &Image, source: PathBuf, kernel: Option<PathBuf>) -> Boot {
 /// The seed for the guest's cloud-init. A VM from before there were networks and keys gets none: its guest would take
 /// itself for a new machine, and set itself up once more.
 fn seed(state: &State, vm: &Vm) -> Option<Seed> {
-    if vm.spec.has_no_seed && vm.rescue.is_none() {
+    // A rescue with the VM's own image can mount the root disk by mistake, so only another system gets a seed.
+    let digest = |image| state.images.get(&image).map(|image| &image.sha256);
+    if vm.spec.has_no_seed && vm.rescue.is_none_or(|rescue| digest(rescue.image) == digest(vm.spec.image)) {
         return None;
     }
     let (given, ports) = (state.seeds.get(&vm.id), state.ports_of(vm.id));

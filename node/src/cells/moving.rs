@@ -88,7 +88,7 @@ impl CellClient {
         let record = self.shut_down(&path, moving).await?;
         // The switch detects only changes after this record.
         settings::check_unchanged(&prepared, &settings::of_original(&record, &self.recipe_of(vm).await?))?;
-        self.copy_disk(there, &path, &record.ports, restore)
+        self.copy_disk(there, &path, &record, restore)
             .await
             .map_err(|error| error.about(|why| codes::move_disk_failed(why)))?;
         there.copy_metadata(&path, &record).await?;

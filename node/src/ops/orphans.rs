@@ -1,5 +1,6 @@
 //! An administrator's decisions about the files of a node: adopting and deleting orphans, and accepting its storage.
 
+use holm_api::image::OVA_NO_SEED;
 use holm_api::{AdoptOrphan, Code, CreateVm, DeleteOrphanQuery};
 use holm_model::access::AccessRole;
 use holm_model::disk_faults::orphan_name;
@@ -84,7 +85,12 @@ fn new_vm(
         disk_gib: Some(orphan.disks.first().map_or(0, |root| root.size_gib)),
         ..CreateVm::default()
     };
-    create_here::template(state, project, id, name, &request).map(Some)
+    let vm = create_here::template(state, project, id, name, &request)?;
+    // A seed could replace the guest's identity, whereas a guest that has had one only misses later changes.
+    let is_existing_system =
+        state.images.get(&vm.image).is_some_and(|it| holm_model::guests::is_set(&it.properties, OVA_NO_SEED));
+    let has_no_seed = body.no_seed || is_existing_system && state.version() >= 8;
+    Ok(Some(command::CreateVm { has_no_seed, ..vm }))
 }
 
 /// Moves an orphan to the trash.

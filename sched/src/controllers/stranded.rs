@@ -19,7 +19,6 @@ use crate::rules::queue_order::sort;
 
 /// Most commands of one decision. The others follow in the next.
 const COMMANDS_MAX: usize = 100;
-/// A guest exists only if it was starting while the hypervisor failed.
 
 /// Moves stranded VMs, or marks them as failed.
 #[derive(Clone, Copy, Debug)]

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use holm_model::limits::VM_PORTS_MAX;
+use holm_model::limits::{VM_PORTS_MAX, VM_VOLUMES_MAX};
 use holm_model::port::Mac;
 
 /// The most names in one warning. The rest is counted.
@@ -79,13 +79,16 @@ struct Names {
     more: usize,
 }
 
+// The texts below state these limits.
+const _: () = assert!(VM_VOLUMES_MAX == 16 && VM_PORTS_MAX == 8);
+
 impl Omission {
     fn text(self) -> &'static str {
         match self {
             Self::MissingFile => {
                 "the archive does not contain these disks of the VM, so import them separately"
             }
-            Self::SurplusDisk => "a VM cannot have so many volumes, so it does not get these",
+            Self::SurplusDisk => "a VM has at most 16 volumes, so it does not get these",
             Self::Tpm => {
                 "VMs have no TPM. A guest that keeps its disk's key in one, as BitLocker does, needs its recovery key. \
                  Not imported"
@@ -95,10 +98,12 @@ impl Omission {
                  their subnet"
             }
             Self::Disconnected => "these network interfaces were disconnected, so the VM does not get them",
-            Self::SurplusInterface => "a VM cannot have so many network interfaces, so it does not get these",
-            Self::Identity => "the guest gets a new SMBIOS identity, which can end a licence. Not imported",
+            Self::SurplusInterface => "a VM has at most 8 network interfaces, so it does not get these",
+            Self::Identity => {
+                "the guest gets a new SMBIOS identity, which can invalidate a licence. Not imported"
+            }
             Self::CloudInit => {
-                "these cloud-init settings are not imported, but a guest that has booted with them keeps them"
+                "these cloud-init settings are not imported, but a guest without a seed keeps those that it has applied"
             }
             Self::Property => {
                 "Holm does not pass these OVF properties to the guest, so set them in the guest itself"

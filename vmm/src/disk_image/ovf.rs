@@ -40,7 +40,7 @@ impl Description {
             ));
         }
         let size = choose_size(&document, &mut machine);
-        let mut storage = Storage::read(&document, size);
+        let mut storage = Storage::read(&document, size, &mut machine);
         let systems = document.find_all(&|element| kind(element) == "VirtualSystem");
         if let Some(system) = systems.first() {
             read_system(system, size, &mut storage, &mut machine);
@@ -49,6 +49,8 @@ impl Description {
             omit_outer_section(section, &mut machine);
         }
         storage.add_drives(&mut machine);
+        // A template has no addresses. A VM that was made from one keeps its properties.
+        machine.expects_seed &= machine.interfaces.iter().flatten().all(|interface| interface.mac.is_none());
         Self {
             machine,
             systems: systems.len(),

@@ -6,11 +6,11 @@ use std::io::{self, BufReader, Read};
 use std::path::Path;
 
 use super::assemble::{WrittenDisk, write_stream};
-use super::part::{Part, Reader};
+use super::part::Part;
 use super::{Packing, Refusal, lzop};
 
 /// Memory that xz may take, in KiB: enough for its strongest presets, and for those of distributions.
-const XZ_MEMORY_KIB: u32 = 1 << 20;
+pub(super) const XZ_MEMORY_KIB: u32 = 1 << 20;
 /// The largest window of zstd, as a power of two: `--long=31`.
 const ZSTD_WINDOW_LOG: u32 = 31;
 /// Bytes that are read from the file at once.
@@ -35,6 +35,15 @@ pub(super) fn unpack(
     };
     let write = |source: &mut dyn Read| write_stream(source, limit_bytes, target, path, failed);
     match packing {
+        Packing::Gzip => write(&mut flate2::bufread::MultiGzDecoder::new(reader)),
+        Packing::Bzip2 => write(&mut bzip2::bufread::MultiBzDecoder::new(reader)),
+        Packing::Lzo => write(&mut lzop::Decoder::new(reader).map_err(failed)?),
+        Packing::Xz => write(&mut lzma_rust2::XzReader::new_mem_limit(reader, true, XZ_MEMORY_KIB)),
+        Packing::Zstd => {
+            let mut decoder = zstd::stream::read::Decoder::with_buffer(reader).map_err(failed)?;
+            decoder.window_log_max(ZSTD_WINDOW_LOG).map_err(failed)?;
+            write(&mut decoder)
+        }
         Packing::Zip => {
             let damaged = |error: zip::result::ZipError| match error {
                 zip::result::ZipError::Io(error) => failed(error),
@@ -48,24 +57,8 @@ pub(super) fn unpack(
             let only = only_file(&names.map_err(damaged)?)?;
             write(&mut archive.by_index(only).map_err(damaged)?)
         }
-        _ => write(&mut decoder(reader, packing).map_err(failed)?),
+        Packing::Tar | Packing::Ova => unreachable!("archives are read in place"),
     }
-}
-
-/// Reads a compressed stream. An archive is not one.
-pub(super) fn decoder(reader: BufReader<Reader>, packing: Packing) -> io::Result<Box<dyn Read>> {
-    Ok(match packing {
-        Packing::Gzip => Box::new(flate2::bufread::MultiGzDecoder::new(reader)),
-        Packing::Bzip2 => Box::new(bzip2::bufread::MultiBzDecoder::new(reader)),
-        Packing::Lzo => Box::new(lzop::Decoder::new(reader)?),
-        Packing::Xz => Box::new(lzma_rust2::XzReader::new_mem_limit(reader, true, XZ_MEMORY_KIB)),
-        Packing::Zstd => {
-            let mut decoder = zstd::stream::read::Decoder::with_buffer(reader)?;
-            decoder.window_log_max(ZSTD_WINDOW_LOG)?;
-            Box::new(decoder)
-        }
-        Packing::Zip | Packing::Tar | Packing::Ova => return Err(io::ErrorKind::Unsupported.into()),
-    })
 }
 
 /// The place of the only file in a zip archive, folders and what macOS adds aside.

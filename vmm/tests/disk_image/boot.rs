@@ -93,22 +93,27 @@ fn hybrid_iso_whose_partition_begins_at_the_second_sector_is_whole() {
 
 #[test]
 fn initramfs_is_recognised_in_each_compression_and_refused_if_truncated() {
-    if skips_without("initramfs", &["gzip", "xz", "zstd", "bzip2"]) {
+    if skips_without("initramfs", &["bsdtar", "gzip", "xz", "zstd", "bzip2"]) {
         return;
     }
     let dir = tempfile::tempdir().unwrap();
     run(
         dir.path(),
-        "{ printf 070701; seq 100000; } >plain; gzip -k plain; xz -k plain; zstd -q plain; bzip2 -k plain
-         { cat plain.gz; head -c 3 /dev/zero; } >padded; cat plain.gz plain.xz >mixed; seq 1000 | gzip >other
-         { head -c 50000 plain.gz; printf x; } >short",
+        "seq 100001 >init; bsdtar --format newc -cf plain init; gzip -k plain; xz -k plain; zstd -q plain; bzip2 -k plain
+         { cat plain.gz; head -c 3 /dev/zero; } >padded; cat plain.gz plain.xz >mixed; cat plain plain.zst >microcode
+         gzip -k init; for name in plain plain.gz microcode; do head -c -9000 $name >short-$name; done",
     );
-    let is = |name: &str| is_initramfs(&dir.path().join(name)).map_err(|refusal| refusal.to_string());
-    for name in ["plain", "plain.gz", "plain.xz", "plain.zst", "plain.bz2", "padded", "mixed"] {
-        assert_eq!(is(name), Ok(true), "{name}");
+    let is = |name: &str, is_checked| {
+        is_initramfs(&dir.path().join(name), is_checked).map_err(|it| it.to_string())
+    };
+    for name in ["plain", "plain.gz", "plain.xz", "plain.zst", "plain.bz2", "padded", "mixed", "microcode"] {
+        assert_eq!(is(name, true), Ok(true), "{name}");
     }
-    assert_eq!(is("other"), Ok(false));
-    assert!(is("short").unwrap_err().contains("truncated"));
+    assert_eq!(is("init.gz", true), Ok(false));
+    for name in ["short-plain", "short-plain.gz", "short-microcode"] {
+        assert!(is(name, true).expect_err(name).contains("truncated"));
+        assert_eq!(is(name, false), Ok(true));
+    }
 }
 
 #[test]

@@ -171,4 +171,25 @@ fn utf16_gives_the_same_machine_and_a_broken_description_is_reported() {
 fn cloud_image_expects_a_seed() {
     let product = r#"<ProductSection><Property ovf:key="user-data"/></ProductSection>"#;
     assert!(open(one_disk(product, &[]), &["a.img"]).unwrap().machine.expects_seed);
+    let used = [item(10, "LAN", "<r:Address>00:50:56:AA:00:01</r:Address>")];
+    assert!(!open(one_disk(product, &used), &["a.img"]).unwrap().machine.expects_seed);
+}
+
+#[test]
+fn each_drive_gets_a_disk_in_the_order_of_the_hardware() {
+    let disks = r#"<Disk ovf:diskId="small" ovf:capacity="1"/><Disk ovf:diskId="large" ovf:capacity="2147483648"/>
+        <Disk ovf:diskId="d1" ovf:fileRef="f1"/><Disk ovf:diskId="d2" ovf:fileRef="f2"/>"#;
+    let drives = ["d1", "large", "small", "large"]
+        .map(|id| item(17, "Disk", &format!("<r:HostResource>ovf:/disk/{id}</r:HostResource>")));
+    let vm = open(envelope(disks, "", &drives), &["a.img", "b.img"]).unwrap();
+    assert_eq!(files(&vm), [("a.img", Role::Disk), ("b.img", Role::Detached)]);
+    assert_eq!(vm.volumes, [2, 1, 2].map(|size_gib| Volume::Empty { size_gib }));
+    assert_eq!(vm.machine.warnings(), [""; 0]);
+}
+
+#[test]
+fn many_disks_with_a_long_name_are_refused_without_copying_it() {
+    let file = format!(r#"<File ovf:id="long" ovf:href="{}"/>"#, "a".repeat(2 << 20));
+    let disks = file + &r#"<Disk fileRef="long"/>"#.repeat(80_000);
+    assert!(open(envelope(&disks, "", &[]), &["a.img"]).err().unwrap().to_string().len() < 2000);
 }

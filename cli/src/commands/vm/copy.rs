@@ -66,6 +66,12 @@ pub async fn rebuild(cx: &Context, typed: &typed::WithImage) -> Result<(), Error
     let done = format!("the root disk of VM {} was replaced with image {image}", rebuilt.target.name);
     let vm = path::of("vms", &rebuilt.target.id.to_string(), "")?;
     let vm = started(cx, &vm, limit.saturating_sub(start.elapsed()), &done).await?;
+    if vm.no_seed && typed.image.is_some() {
+        warn(&[format!(
+            "VM {} has no seed, so cloud-init gives the new system no SSH keys and no network settings",
+            vm.name
+        )]);
+    }
     cx.output.done(&vm, &format!("{done}. The VM {}", state(&vm, start)))
 }
 

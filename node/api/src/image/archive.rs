@@ -78,6 +78,10 @@ pub fn next_steps(image: &Image) -> Vec<NextStep> {
             None,
         ));
     }
+    if property(OVA_NO_SEED) == Some("false") {
+        let text = "It looks like a template, so cloud-init will configure it. If it has already been in use, add --no-seed.";
+        steps.push(step(text.to_owned(), None));
+    }
     for (at, (network, mac)) in interfaces.unwrap_or_default().into_iter().enumerate() {
         let mac = option("mac", mac.map(str::to_owned));
         steps.push(match at {

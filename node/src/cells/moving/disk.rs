@@ -73,11 +73,11 @@ impl CellClient {
         &self,
         there: &CellClient,
         path: &str,
-        ports: &[holm_api::Port],
+        vm: &holm_api::Vm,
         restore: BeginRestore,
     ) -> Result<(), MoveError> {
         // A cell of an earlier release has no options, and does not know the parameter.
-        let target = match ports.iter().any(has_options) {
+        let target = match vm.no_seed || vm.initramfs.is_some() || vm.ports.iter().any(has_options) {
             true => format!("{path}/backup?format={}", holm_api::backup::LATEST_FORMAT),
             false => format!("{path}/backup"),
         };

@@ -16,6 +16,9 @@ use crate::http::server::{Answer, Repeated, Route, WriteHeaders, route};
 use crate::ops::images::import::{self, NewImage, Prepared};
 use crate::ops::{Failure, Intent, Result};
 
+const WARNINGS_LOST: &str = "the request was repeated, so the warnings that name the VM's omitted items are lost. To see them, \
+     delete the image and import it again";
+
 pub fn routes() -> Vec<Route> {
     vec![route!(create, Operator, Project)]
 }
@@ -36,7 +39,7 @@ async fn create(
     request: Request,
 ) -> Result<Answer<Image>> {
     let (parts, body) = request.into_parts();
-    let (accepted, warnings) = match prepare(&app, &parts, query).await {
+    let (accepted, mut warnings) = match prepare(&app, &parts, query).await {
         Ok(Prepared::New(import)) => import.run(app, byte_stream(body)).await?,
         Ok(Prepared::Repeated(accepted)) => {
             skip(&parts, body).await;
@@ -52,7 +55,11 @@ async fn create(
     let image = state.images.get(&id).ok_or_else(|| Failure::gone(Kind::Image, &accepted))?;
     crate::audit::notes::name(Kind::Image, &image.name);
     let image = convert::image(state, image);
-    let image = Image { warnings, next_steps: holm_api::image::next_steps(&image), ..image };
+    let next_steps = holm_api::image::next_steps(&image);
+    if accepted.duplicate && warnings.is_empty() && !next_steps.is_empty() {
+        warnings.push(WARNINGS_LOST.to_owned());
+    }
+    let image = Image { warnings, next_steps, ..image };
     let (location, revision) = (format!("/v1/images/{}", image.id), image.revision);
     Ok(Answer::accepted(StatusCode::CREATED, &accepted, image).location(location).etag(revision))
 }

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use holm_api::image::ARCHIVE_SHA256;
 use holm_api::{Code, CreateImageQuery};
 use holm_model::access::AccessRole;
 use holm_model::reply::Kind;
@@ -140,9 +141,13 @@ async fn store(
     let sha256 = verified.stored().sha256.clone();
     let mut inspected = match inspect(app, &import.query, verified, import.is_declared_raw).await? {
         Inspection::Image(inspected) => *inspected,
+        // A restore brings back only the image, whose properties describe the VM already.
+        Inspection::Appliance { first: Some(only), .. } if import.properties.contains_key(ARCHIVE_SHA256) => {
+            *only
+        }
         Inspection::Appliance { found, first } => {
             let mut first = store_further_disks(app, import, *found, first).await?;
-            first.properties.insert(holm_api::image::ARCHIVE_SHA256.to_owned(), sha256);
+            first.properties.insert(ARCHIVE_SHA256.to_owned(), sha256);
             first
         }
     };
@@ -164,27 +169,11 @@ async fn store_further_disks(
     found: Appliance,
     first: Option<Box<Inspected>>,
 ) -> Result<Inspected> {
-    let names = appliance::names(&import.query.name, &found)?;
-    let mut disks = appliance::inspect_disks(app, &import.query, &names, found, first).await?;
-    let published = app.raft.read(READ_TIMEOUT).await?;
-    let (state, further) = (&published.state, disks.split_off(1));
-    let mut missing = Vec::new();
-    for (name, disk) in names[1..].iter().zip(further) {
-        match state.find_image(import.intent.project.known(state)?, name) {
-            Some(image) if image.sha256 != disk.verified.stored().sha256 => {
-                let taken = Failure::from(Reason::NameTaken { kind: Kind::Image, name: name.clone() });
-                return Err(taken.hint(
-                    "a further disk of the archive needs this name. Import the archive under another name",
-                ));
-            }
-            Some(image) if state.holds_image(image) => {}
-            _ => missing.push((name, disk)),
-        }
+    let split = appliance::split(app, &import.intent.project, &import.query, found, first).await?;
+    for (name, disk) in split.further {
+        record(app, &import.intent.once_more(&name), &name, None, ImageId(Uuid::now_v7()), disk).await?;
     }
-    for (name, disk) in missing {
-        record(app, &import.intent.once_more(name), name, None, ImageId(Uuid::now_v7()), disk).await?;
-    }
-    Ok(disks.remove(0))
+    Ok(split.first)
 }
 
 /// Stores an inspected file, and creates its record.

@@ -65,7 +65,7 @@ pub(super) async fn inspect(
     let names: Vec<String> = query.file_name.iter().chain([&query.name]).cloned().collect();
     let store = app.images.clone();
     let inspected = run_blocking(move || {
-        if !is_recorded_disk && is_initramfs(verified.path()).map_err(refused)? {
+        if !is_recorded_disk && is_initramfs(verified.path(), is_checked).map_err(refused)? {
             return Ok(boot_file(verified, [(image::INITRAMFS.to_owned(), true.to_string())].into()));
         }
         let checked = image_check::check(verified.path(), kind);

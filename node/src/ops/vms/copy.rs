@@ -193,11 +193,11 @@ fn differences(state: &State, project: &Project, job: &CloneDisks, source: &Vm, 
     if clone.skips_user_data() {
         missing.push("the user data, so cloud-init does not run it again on the copied disks".to_owned());
     }
-    if clone.spec.has_no_seed {
-        missing
-            .push("its own host name, SSH host keys and network settings, because it has no seed".to_owned());
-    }
-    missing.into_iter().map(|item| format!("VM {} does not get {item}", clone.name)).collect()
+    let (name, original) = (&clone.name, &source.name);
+    let same_identity = clone.spec.has_no_seed.then(|| {
+        format!("VM {name} has the same host name, SSH host keys and network settings as {original}, because it has no seed")
+    });
+    missing.into_iter().map(|item| format!("VM {name} does not get {item}")).chain(same_identity).collect()
 }
 
 fn image_warnings(state: &State, vm: &Vm) -> Vec<String> {

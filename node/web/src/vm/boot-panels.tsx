@@ -43,7 +43,7 @@ export function RebuildPanel({ vm }: { vm: Vm }): VNode {
         value={image}
         onChange={setImage}
         none={`Its own image, ${vm.image.name}`}
-        help="The VM keeps its name, addresses, volumes and snapshots. A running VM restarts."
+        help={`The VM keeps its name, addresses, volumes and snapshots. A running VM restarts.${vm.no_seed ? ' It gives cloud-init no data, so a cloud image would have no login.' : ''}`}
       />
     </ConfirmPanel>
   );
