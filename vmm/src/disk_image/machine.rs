@@ -69,6 +69,7 @@ pub(super) enum Omission {
     Device,
     Controller,
     OtherSize,
+    OtherVm,
     File,
     Setting,
 }
@@ -113,6 +114,7 @@ impl Omission {
             Self::OtherSize => {
                 "these other deployment sizes, and the hardware that only they have, are not imported"
             }
+            Self::OtherVm => "the hardware of the other VMs is not imported",
             Self::File => "these files of the archive are not imported",
             Self::Setting => "these settings are not imported",
         }
@@ -123,7 +125,8 @@ impl Machine {
     pub(super) fn omit(&mut self, why: Omission, name: impl AsRef<str>) {
         let (names, name) = (self.omissions.entry(why).or_default(), printable(name.as_ref()));
         // Several devices can have the same setting, and several sizes the same device.
-        let may_repeat = matches!(why, Omission::Setting | Omission::Property | Omission::OtherSize);
+        let may_repeat =
+            matches!(why, Omission::Setting | Omission::Property | Omission::OtherSize | Omission::OtherVm);
         if may_repeat && names.listed.contains(&name) {
             return;
         }

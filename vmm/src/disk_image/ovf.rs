@@ -45,6 +45,9 @@ impl Description {
         if let Some(system) = systems.first() {
             read_system(system, size, &mut storage, &mut machine);
         }
+        for other in systems.iter().skip(1) {
+            item::omit_all(other, Omission::OtherVm, &mut machine);
+        }
         for section in document.children.iter().flat_map(|envelope| &envelope.children) {
             omit_outer_section(section, &mut machine);
         }
@@ -128,7 +131,10 @@ fn omit_section(section: &Element<'_>, machine: &mut Machine) {
                 machine.omit(Omission::Property, key);
             }
         }
-        other => machine.omit(Omission::Setting, other),
+        other => {
+            machine.omit(Omission::Setting, other);
+            item::omit_all(section, Omission::Setting, machine);
+        }
     }
 }
 

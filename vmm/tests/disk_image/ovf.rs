@@ -109,7 +109,7 @@ fn vm_has_the_default_deployment_size() {
     ];
     let vm = open(envelope(sizes, "", &hardware), &["a.img"]).unwrap();
     assert_eq!((vm.machine.vcpus, vm.machine.memory_mib), (Some(4), Some(8192)));
-    assert_named(&vm, "other deployment sizes", ": tiny, 2 CPUs");
+    assert_named(&vm, "other deployment sizes", ": tiny, 2 CPUs, 1 GB");
 }
 
 #[test]
@@ -192,4 +192,11 @@ fn many_disks_with_a_long_name_are_refused_without_copying_it() {
     let file = format!(r#"<File ovf:id="long" ovf:href="{}"/>"#, "a".repeat(2 << 20));
     let disks = file + &r#"<Disk fileRef="long"/>"#.repeat(80_000);
     assert!(open(envelope(&disks, "", &[]), &["a.img"]).err().unwrap().to_string().len() < 2000);
+}
+
+#[test]
+fn hardware_of_a_further_vm_is_named() {
+    let other = format!("<VirtualSystem>{}</VirtualSystem></Envelope>", item(3, "Second CPU", ""));
+    let vm = open(one_disk("", &[]).replace("</Envelope>", &other), &["a.img"]).unwrap();
+    assert_named(&vm, "other VMs", ": Second CPU");
 }

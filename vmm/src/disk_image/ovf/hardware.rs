@@ -111,9 +111,7 @@ fn parse_mac(text: &str) -> Option<Mac> {
 /// A description can have the hardware for several hypervisors.
 pub fn omit_alternative(section: &Element<'_>, machine: &mut Machine) {
     machine.omit(Omission::OtherSize, "a further VirtualHardwareSection");
-    for element in section.children.iter().filter(|it| item::is_item(it)) {
-        machine.omit(Omission::OtherSize, Item::of(element).label());
-    }
+    item::omit_all(section, Omission::OtherSize, machine);
 }
 
 /// VirtualBox repeats the hardware in its own format, with some devices that the items lack.

@@ -60,8 +60,14 @@ pub fn select<'a>(section: &'a Element<'a>, size: Option<&str>, machine: &mut Ma
             // The element of a size refines a general one with the same id.
             let has_key = id.is_some() || matches!(item.kind(), Some(PROCESSOR | MEMORY));
             match places.get(&key).filter(|_| has_key).map(|at| &mut items[*at]) {
-                Some(general) if item.is_of_a_size() => general.0.insert(0, element),
-                Some(specific) if specific.is_of_a_size() => specific.0.push(element),
+                Some(general) if item.is_of_a_size() => {
+                    machine.omit(Omission::OtherSize, general.label());
+                    general.0.insert(0, element);
+                }
+                Some(specific) if specific.is_of_a_size() => {
+                    machine.omit(Omission::OtherSize, item.label());
+                    specific.0.push(element);
+                }
                 _ => {
                     places.insert(key, items.len());
                     items.push(item);
@@ -70,6 +76,12 @@ pub fn select<'a>(section: &'a Element<'a>, size: Option<&str>, machine: &mut Ma
         }
     }
     items
+}
+
+/// Names all hardware at any depth in `element`.
+pub fn omit_all(element: &Element<'_>, why: Omission, machine: &mut Machine) {
+    let items = element.find_all(&is_item).into_iter().map(Item::of);
+    items.filter(|item| item.get("ResourceType").is_some()).for_each(|item| machine.omit(why, item.label()));
 }
 
 impl<'a> Item<'a> {
