@@ -276,6 +276,8 @@ pub struct Extras {
     pub iso: Option<PathBuf>,
     /// The initramfs in the image store, for a run that boots a kernel.
     pub initramfs: Option<PathBuf>,
+    /// Whether the VM was created without a seed. An adoption reads this if the VM's record is lost.
+    pub has_no_seed: bool,
     /// Whether the booted disk needs the [boot helper](crate::boot_helper).
     pub needs_boot_helper: bool,
     /// Whether the guest gets a vsock device for its [agent](crate::guest_agent).

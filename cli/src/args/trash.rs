@@ -78,7 +78,13 @@ pub struct Adopt {
     /// The image that the VM was created from. A VM without a record needs it.
     #[arg(long)]
     pub image: Option<String>,
-    /// The VM had no seed. This is the default if its image came from the archive of an existing system.
+    /// The kernel that the VM has booted with, if it had one.
+    #[arg(long, value_name = "IMAGE", requires = "image")]
+    pub kernel: Option<String>,
+    /// The initramfs that the VM has booted with, if it had one.
+    #[arg(long, value_name = "IMAGE", requires = "image")]
+    pub initramfs: Option<String>,
+    /// Give the VM no seed, even if neither its latest run nor its image shows that it had none.
     #[arg(long, requires = "image")]
     pub no_seed: bool,
 }

@@ -21,10 +21,13 @@ pub async fn run(cx: &Context, verb: OrphanVerb) -> Result<(), Error> {
     }
 }
 
-async fn adopt(cx: &Context, Adopt { target, name, image, no_seed }: Adopt) -> Result<(), Error> {
+async fn adopt(
+    cx: &Context,
+    Adopt { target, name, image, kernel, initramfs, no_seed }: Adopt,
+) -> Result<(), Error> {
     let (path, body) = (
         path::of("orphans", &target.orphan, "/adopt")?,
-        AdoptOrphan { node: target.node, name, image, no_seed },
+        AdoptOrphan { node: target.node, name, image, kernel, initramfs, no_seed },
     );
     let adopted: Adopted = cx.client.write(Method::POST, &path, &body, LOOK).await?;
     warn(&adopted.warnings);

@@ -46,7 +46,8 @@ fn initramfs_and_missing_seed_follow_the_vm() {
     let folder = fs::read_dir(site.path("out/web")).unwrap().next().unwrap().unwrap().path();
     let record: Value = fs::read_to_string(folder.join("vm.json")).unwrap().parse().unwrap();
     assert_eq!(record["format"], 4);
-    site.good("vm delete web copy --purge");
+    assert!(site.warnings(&format!("vm restore {} --name twin", folder.display())).contains("and no seed"));
+    site.good("vm delete web copy twin --purge");
     site.good("image delete initrd");
     site.good(&format!("vm restore {}", folder.display()));
     assert_has_options(&site, "web");
@@ -87,13 +88,17 @@ fn password_that_does_not_reach_the_guest_gets_a_warning() {
         ("chpasswd: {users: [{name: root, password: x}]}", true),
         ("chpasswd: {list: 'root:x'}", true),
         ("users: [{name: anna}]", true),
+        ("x: &a {users: [anna]}\n<<: *a", true),
+        ("vendor_data: {enabled: false}", true),
+        ("cloud_config_modules: [runcmd]", true),
+        ("cloud_config_modules: [runcmd, set-passwords]", false),
         ("chpasswd: {expire: false}\nusers: [default]", false),
     ];
     let create = "--image disk --memory 256M --password-file @/password";
     for (number, (text, is_ignored)) in cases.into_iter().enumerate() {
         fs::write(site.path("data"), format!("#cloud-config\n{text}\n")).unwrap();
         let warnings = site.warnings(&format!("vm create vm{number} {create} --user-data @/data"));
-        assert_eq!(warnings.contains("ignores the console password"), is_ignored, "{text}: {warnings}");
+        assert_eq!(warnings.contains("the console password"), is_ignored, "{text}: {warnings}");
     }
     assert!(site.warnings(&format!("vm create bare {create} --no-seed")).contains("only a rescue system"));
 }
@@ -119,7 +124,8 @@ fn vm_with_an_initramfs_and_no_seed_is_created_in_a_cell_and_moves_to_another() 
             (top.json(&format!("cell show {name}"))["up"] == true).then_some(())
         });
     }
-    top.good(&format!("vm create web {OPTIONS} --cell berlin"));
+    fs::write(top.path("password"), "correct horse").unwrap();
+    top.good(&format!("vm create web {OPTIONS} --cell berlin --password-file @/password"));
     top.good("vm move web --cell paris");
     assert_has_options(&second, "web");
 }

@@ -68,7 +68,8 @@ fn ova_with_one_disk_is_its_own_image_and_prints_the_command_for_its_vm() {
         serde_json::json!(["00:50:56:00:00:01", true])
     );
     assert_eq!(site.json("volume show shop-empty1")["size_gib"], 2);
-    assert!(site.warnings("vm create seeded --image shop --memory 256M").contains("--no-seed"));
+    let warnings = site.warnings("vm create seeded --image shop --memory 256M");
+    assert!(warnings.contains("--no-seed") && !warnings.contains("has no effect"), "{warnings}");
 }
 
 #[test]

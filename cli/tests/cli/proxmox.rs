@@ -32,6 +32,9 @@ fn printed_command_creates_the_vm_with_its_size_address_and_data() {
     let mut begin = [0; 4];
     std::io::Read::read_exact(&mut fs::File::open(site.disk("till")).unwrap(), &mut begin).unwrap();
     assert_eq!(begin, [1; 4]);
+
+    let printed = site.good("image import @/vzdump-qemu-100-2026_12_01-02_00_00.vma --name second");
+    assert!(printed.contains("holm vm create second "), "{printed}");
 }
 
 #[test]

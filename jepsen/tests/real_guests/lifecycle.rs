@@ -8,7 +8,7 @@ use holm_api::vm::{ObservedState, Power};
 use holm_api::{Node, Vm, VmStatus};
 use holm_jepsen::harness::client::Call;
 use holm_jepsen::harness::{Client, Cluster, Setup, real, wait_for};
-use serde_json::json;
+use serde_json::{Value, json};
 
 pub const LIMIT: Duration = Duration::from_secs(30);
 const BANNER: &str = "Holm test guest";
@@ -248,5 +248,25 @@ async fn guest_gets_its_initramfs_and_a_seed_only_as_requested() -> Result<()> {
         let uses = |file: &str| spec.contains(home.join(file).to_str().expect("the path is text"));
         assert_eq!((uses("initramfs"), uses("seed.img")), (initramfs.is_some(), !no_seed), "{spec}");
     }
+
+    // The files of a VM that has lost its record show these options.
+    let id = client.get::<Vm>("/v1/vms/existing").await?.id;
+    let (home, aside) =
+        (cluster.daemons[0].vm_root().join(id.to_string()), cluster.daemons[0].dir().join("aside"));
+    client.post::<Vm>("/v1/vms/existing/stop", json!({"force": true})).await?;
+    client.wait_status("existing", VmStatus::Shutoff, LIMIT).await?;
+    assert!(std::process::Command::new("cp").arg("-a").args([&home, &aside]).status()?.success());
+    client.delete_vm("existing", LIMIT).await?;
+    wait_for("the files have left", LIMIT, || async { Ok((!home.exists()).then_some(())) }).await?;
+    std::fs::rename(&aside, &home)?;
+    let orphans = || async {
+        Ok(cluster.daemons[0].client().get::<Value>("/v1/orphans").await?["items"].get(0).map(drop))
+    };
+    wait_for("the orphan", LIMIT, orphans).await?;
+    let adopt = format!("/v1/orphans/{id}/adopt");
+    let refused = client.post::<Value>(&adopt, json!({"image": "disk", "kernel": "guest"})).await;
+    assert!(format!("{:#}", refused.expect_err("it had an initramfs")).contains("initramfs"));
+    client.post::<Value>(&adopt, json!({"image": "disk", "kernel": "guest", "initramfs": "initrd"})).await?;
+    assert!(client.get::<Vm>("/v1/vms/existing").await?.no_seed);
     end(cluster, client).await
 }

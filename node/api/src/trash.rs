@@ -111,7 +111,13 @@ pub struct AdoptOrphan {
     /// The name or id of the image that the VM was created from. Required for a VM that has no record.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub image: Option<String>,
-    /// Gives a VM that has no record no seed. This is the default if its image came from the archive of an existing system.
+    /// The name or id of the kernel. Required for a VM that has no record and has booted with one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub kernel: Option<String>,
+    /// The same for the initramfs.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub initramfs: Option<String>,
+    /// Gives a VM that has no record no seed, even if neither its latest run nor its image shows that it had none.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub no_seed: bool,
 }

@@ -307,7 +307,7 @@ fn check_cloud_config(text: &str) -> Result<Vec<String>, Refusal> {
             return Ok(vec![format!("cloud-init uses only the last value of a duplicate key: {error}")]);
         }
     };
-    let unknown = config.keys().filter_map(Value::as_str).filter(|key| !KEYS.contains(key));
+    let unknown = config.keys().filter_map(Value::as_str).filter(|key| !KEYS.contains(key) && *key != "<<");
     Ok(unknown.map(|key| format!("cloud-init ignores the unknown key `{key}`")).collect())
 }
 

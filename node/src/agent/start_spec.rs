@@ -62,6 +62,7 @@ pub fn build(
         extras: Extras {
             iso: boots.iso,
             initramfs: boots.initramfs,
+            has_no_seed: record.spec.has_no_seed,
             needs_boot_helper: guests::needs_boot_helper(state, record),
             has_guest_agent: guests::has_guest_agent(state, record),
         },

@@ -69,15 +69,35 @@ fn new_vm(
 ) -> Result<Option<command::CreateVm>> {
     let (id, OrphanKind::Vm(found)) = (VmId(orphan.id), &orphan.kind) else { return Ok(None) };
     if state.vms.contains_key(&id) {
-        let given =
-            [("name", &body.name), ("image", &body.image)].into_iter().find(|(_, value)| value.is_some());
+        let given = [
+            ("name", &body.name),
+            ("image", &body.image),
+            ("kernel", &body.kernel),
+            ("initramfs", &body.initramfs),
+        ]
+        .into_iter()
+        .find(|(_, value)| value.is_some());
         return given.map_or(Ok(None), |(field, _)| {
             Err(Failure::invalid(field, "cannot be given, because the VM has a record"))
         });
     }
     let required = |field: &str| Failure::invalid(field, "is required, because the VM has no record");
     let name = body.name.as_ref().or(orphan.name.as_ref()).ok_or_else(|| required("name"))?;
+    let boot = found.boot.clone().unwrap_or_default();
+    for (field, had, given) in
+        [("kernel", boot.has_kernel, &body.kernel), ("initramfs", boot.has_initramfs, &body.initramfs)]
+    {
+        if had && given.is_none() {
+            return Err(Failure::invalid(field, "is required, because the VM has booted with one").hint(format!(
+                "add `--{field} IMAGE` to `holm orphan adopt`. If the cluster lacks that image, import the file `{field}` from the \
+                 directory vms/{id} on the node"
+            )));
+        }
+    }
     let request = CreateVm {
+        kernel: body.kernel.clone(),
+        initramfs: body.initramfs.clone(),
+        cmdline: boot.cmdline,
         name: name.clone(),
         image: body.image.clone().ok_or_else(|| required("image"))?,
         vcpus: found.size.map(|(vcpus, _)| vcpus),
@@ -89,7 +109,7 @@ fn new_vm(
     // A seed could replace the guest's identity, whereas a guest that has had one only misses later changes.
     let is_existing_system =
         state.images.get(&vm.image).is_some_and(|it| holm_model::guests::is_set(&it.properties, OVA_NO_SEED));
-    let has_no_seed = body.no_seed || is_existing_system && state.version() >= 8;
+    let has_no_seed = body.no_seed || boot.has_no_seed || is_existing_system && state.version() >= 8;
     Ok(Some(command::CreateVm { has_no_seed, ..vm }))
 }
 

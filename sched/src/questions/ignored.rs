@@ -13,7 +13,7 @@ use crate::rules::filters::{ComputeCapabilities, ImageProperties};
 /// to the scheduler.
 const ABOUT_THE_IMAGE: [&str; 3] = ["os_admin_user", "os_distro", "os_type"];
 /// The same for Holm's own properties, and for those that an import takes from an archive.
-const OWN_PREFIXES: [&str; 3] = ["holm:", "ova_", "vma_"];
+const OWN_PREFIXES: [&str; 4] = ["archive_sha256", "holm:", "ova_", "vma_"];
 
 /// A sentence for each filter that `spec` needs and the policy does not ask, and one for the keys that nothing reads.
 pub fn ignored(state: &State, spec: &VmSpec) -> Vec<String> {

@@ -104,7 +104,7 @@ impl Omission {
                 "the guest gets a new SMBIOS identity, which can invalidate a licence. Not imported"
             }
             Self::CloudInit => {
-                "these cloud-init settings are not imported, but a guest without a seed keeps those that it has applied"
+                "these cloud-init settings are not imported. With --no-seed, the guest keeps those that it has applied"
             }
             Self::Property => {
                 "Holm does not pass these OVF properties to the guest, so set them in the guest itself"

@@ -154,6 +154,7 @@ fn read_system(system: &Element<'_>, size: Option<&str>, storage: &mut Storage<'
             "OperatingSystemSection" => read_operating_system(section, machine),
             "Machine" => hardware::omit_virtualbox(section, machine),
             "Name" => {}
+            "BootOrderSection" if section.attribute("type") == Some("disk") => {}
             "Item" | "StorageItem" | "EthernetPortItem" if is_first_hardware => {}
             _ => omit_section(section, machine),
         }

@@ -5,7 +5,7 @@ use std::io;
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
-use holm_model::node_files::FoundDisk;
+use holm_model::node_files::{FoundDisk, OrphanBoot};
 use holm_model::{ClusterId, DiskId, Epoch, SnapshotId, VmId, VolumeId};
 
 use super::{Error, Placement, Storage, files, lock_stopped};
@@ -24,6 +24,7 @@ pub struct FoundVm {
     pub size: Option<(u32, u64)>,
     /// The local volumes of the latest run, each with its serial number if that was recorded.
     pub volumes: Vec<(VolumeId, Option<String>)>,
+    pub boot: Option<OrphanBoot>,
 }
 
 /// The directory of a replicated VM's copy.
@@ -67,7 +68,14 @@ impl Storage {
         };
         let volumes =
             hardware.iter().flat_map(|hardware| &hardware.volumes).filter(|volume| volume.size_gib > 0);
+        let boot = run.as_ref().map(|run| OrphanBoot {
+            has_kernel: matches!(run.start.boot, crate::hypervisor::Boot::Disk { kernel: Some(_), .. }),
+            has_initramfs: run.start.extras.initramfs.is_some(),
+            cmdline: run.start.cmdline.clone(),
+            has_no_seed: run.start.extras.has_no_seed,
+        });
         Ok(FoundVm {
+            boot: boot.filter(|boot| *boot != OrphanBoot::default()),
             root: found(vm.into(), &dir.plain_root_disk())?,
             snapshots: files::list_ids(&dir.plain_snapshots(), "")?,
             name: run.as_ref().map(|run| run.start.name.clone()),

@@ -200,3 +200,29 @@ fn hardware_of_a_further_vm_is_named() {
     let vm = open(one_disk("", &[]).replace("</Envelope>", &other), &["a.img"]).unwrap();
     assert_named(&vm, "other VMs", ": Second CPU");
 }
+
+#[test]
+fn disks_follow_their_addresses_unless_one_is_chosen_to_boot() {
+    let disks = r#"<Disk ovf:diskId="d1" ovf:fileRef="f1"/><Disk ovf:diskId="d2" ovf:fileRef="f2"/>
+        <Disk ovf:diskId="e" ovf:capacity="1"/>"#;
+    let controller =
+        |id, bus| item(6, "SCSI", &format!("<InstanceID>{id}</InstanceID><Address>{bus}</Address>"));
+    let drive = |id, parent, unit| {
+        let place = format!("<Parent>{parent}</Parent><AddressOnParent>{unit}</AddressOnParent>");
+        item(
+            17,
+            "Disk",
+            &format!("<InstanceID>{id}</InstanceID><HostResource>/disk/{id}</HostResource>{place}"),
+        )
+    };
+    let hardware =
+        [controller(3, 1), controller(4, 0), drive("d1", 3, 0), drive("e", 4, 10), drive("d2", 4, 2)];
+    let vm = open(envelope(disks, "", &hardware), &["a.img", "b.img"]).unwrap();
+    assert_eq!(files(&vm), [("b.img", Role::Disk), ("a.img", Role::Disk)]);
+    assert_eq!(vm.volumes, [Volume::Empty { size_gib: 1 }, Volume::Image(1)]);
+    let order = r#"<BootOrderSection vmw:type="disk" vmw:instanceId="d1"/>"#;
+    assert_eq!(
+        open(envelope(disks, order, &hardware), &["a.img", "b.img"]).unwrap().disks[0].file_name(),
+        "a.img"
+    );
+}

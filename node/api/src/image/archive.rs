@@ -82,12 +82,18 @@ pub fn next_steps(image: &Image) -> Vec<NextStep> {
         let text = "It looks like a template, so cloud-init will configure it. If it has already been in use, add --no-seed.";
         steps.push(step(text.to_owned(), None));
     }
+    let mut networks = std::collections::BTreeSet::new();
     for (at, (network, mac)) in interfaces.unwrap_or_default().into_iter().enumerate() {
         let mac = option("mac", mac.map(str::to_owned));
+        let is_new = networks.insert(network);
         steps.push(match at {
             0 => step(
                 format!("Its first interface was on {network}. To choose another network than `default`, add --network NETWORK."),
                 None,
+            ),
+            _ if !is_new => step(
+                format!("It had another interface on {network}, but a VM has only one on each network. With a further network, run:"),
+                Some(format!("holm vm interface attach {name} NETWORK{mac}{project}")),
             ),
             _ => step(
                 format!("It had a further interface on {network}. With your name for that network, run:"),

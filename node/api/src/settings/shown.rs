@@ -70,7 +70,9 @@ impl Settings {
             atomic: None,
         };
         let mut settings = Self::of_request(&request);
-        settings.0.retain(|setting, _| !matches!(setting, Setting::SshKey | Setting::UserData));
+        settings
+            .0
+            .retain(|setting, _| !matches!(setting, Setting::SshKey | Setting::UserData | Setting::Password));
         settings.with_schedule(vm.snapshot_schedule.as_ref().map(SnapshotSchedule::request))
     }
 }

@@ -31,8 +31,9 @@ pub fn omits_default_user(text: &str) -> bool {
 pub fn password_obstacle(text: &str) -> Option<&'static str> {
     let Some(config) = parse(text) else {
         let is_script = text.trim().is_empty() || text.trim_start().starts_with("#!");
-        let may_have_one =
-            ["chpasswd", "users:", "password:", "#include", "base64"].iter().any(|it| text.contains(it));
+        let may_have_one = ["chpasswd", "users:", "password:", "vendor_data", "#include", "base64"]
+            .iter()
+            .any(|it| text.contains(it));
         return (!is_script && may_have_one).then_some(
             "Holm cannot read this user data. If it has `password`, `chpasswd`, or `users` without `default`, cloud-init ignores \
              the console password",
@@ -43,10 +44,31 @@ pub fn password_obstacle(text: &str) -> Option<&'static str> {
         Value::Sequence(items) => !items.is_empty(),
         other => other.as_str() != Some(""),
     };
+    // Holm passes the password as vendor data.
+    let skips_vendor_data = match &config["vendor_data"]["enabled"] {
+        Value::Null => config["vendor_data"].get("disabled_handlers").is_some(),
+        Value::String(word) => !["true", "yes", "on", "1"].contains(&word.to_ascii_lowercase().as_str()),
+        other => other.as_bool() != Some(true),
+    };
+    let modules = Vec::from_iter(
+        ["cloud_init_modules", "cloud_config_modules"].iter().filter_map(|key| config.get(key)),
+    );
+    let sets_passwords = |list: &&Value| {
+        let names = list.as_sequence().into_iter().flatten().filter_map(|it| it.as_str().or(it[0].as_str()));
+        names.map(|name| name.replace('-', "_")).any(|name| name == "set_passwords")
+    };
     if is_given(&config["chpasswd"]["users"]) || is_given(&config["chpasswd"]["list"]) {
         Some(
             "cloud-init ignores the console password, because the user data lists accounts under `chpasswd`. Add the default \
              user to that list",
+        )
+    } else if skips_vendor_data {
+        Some(
+            "cloud-init ignores the console password, because the user data turns `vendor_data` off. Remove that key",
+        )
+    } else if !modules.is_empty() && !modules.iter().any(sets_passwords) {
+        Some(
+            "cloud-init may ignore the console password, because the user data lists modules without `set_passwords`. Add it",
         )
     } else if omits_default_user(text) {
         Some(
@@ -85,5 +107,6 @@ pub(super) fn authorizes_private_key(text: &str) -> bool {
 fn parse(text: &str) -> Option<Value> {
     let mut first_lines = text.trim_start().lines().take(2);
     let is_config = first_lines.any(|line| line.trim_end().eq_ignore_ascii_case(super::CLOUD_CONFIG));
-    is_config.then(|| serde_yaml_ng::from_str(text).ok()).flatten()
+    let mut config: Value = is_config.then(|| serde_yaml_ng::from_str(text).ok()).flatten()?;
+    config.apply_merge().ok().map(|()| config)
 }

@@ -40,6 +40,7 @@ pub fn find(app: &App, state: &State) -> Result<Vec<Orphan>, Error> {
             size: found.size,
             volumes: found.volumes.iter().map(|(id, _)| *id).collect(),
             snapshots: found.snapshots,
+            boot: found.boot.filter(|_| state.version() >= 8 && !state.vms.contains_key(&vm)),
         });
         orphans.push(Orphan { name: found.name, ..orphan(vm.0, kind, disks) });
         serials.extend(found.volumes);

@@ -6,6 +6,7 @@ use uuid::Uuid;
 
 const NEW_MACHINE: &str = "cloud-init treats the guest as a new machine. It configures the network, creates new SSH host keys \
                            and locks the password of the default user. The old user data is not run again";
+const NO_SEED: &str = "the guest has no seed, so it keeps its network settings. Check on its console that they fit its new interfaces";
 
 /// The arrival of a VM in its new cell.
 pub struct Arrival<'a> {
@@ -46,7 +47,8 @@ impl Arrival<'_> {
 
     /// Describes the effect of the move on the guest's cloud-init, if it has one.
     pub fn change(&self, copy: &Vm) -> Option<String> {
-        self.needs_new_network(copy).then(|| NEW_MACHINE.to_owned())
+        let change = if self.record.no_seed { NO_SEED } else { NEW_MACHINE };
+        self.needs_new_network(copy).then(|| change.to_owned())
     }
 
     fn has_booted(&self) -> bool {

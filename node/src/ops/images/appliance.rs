@@ -62,9 +62,15 @@ pub(super) async fn split(
             Err(failure) => return Err(failure),
         }
     }
-    let mut properties = layout.properties(&appliance);
-    if app.raft.state().state.version() < LONG_LISTS_SINCE && limits::map("properties", &properties).is_err()
+    let state = &app.raft.state().state;
+    let known = project.known(state)?;
+    if let Some(name) =
+        appliance.machine.name.take_if(|name| *name != query.name && state.find_vm(known, name).is_some())
     {
+        first.warnings.push(format!("a VM named `{name}` exists, so the new one is named after its image"));
+    }
+    let mut properties = layout.properties(&appliance);
+    if state.version() < LONG_LISTS_SINCE && limits::map("properties", &properties).is_err() {
         let detail = format!("the {archive} has more disks or interfaces than this cluster can record");
         let hint = "upgrade all nodes, run `holm cluster upgrade`, and import it again";
         if !is_lenient {

@@ -47,7 +47,7 @@ pub fn for_new_vm(
         },
     };
     let changed = if record.has_shifted_interfaces { "interface names" } else { "MAC addresses" };
-    (origin, is_new_machine.then(|| warning(&body.name, changed, body.password_hash.is_some())))
+    (origin, is_new_machine.then(|| warning(&body.name, changed, body.password_hash.is_some(), body.no_seed)))
 }
 
 /// The origin of `vm` once it has the restored disk, and the warning if its guest becomes a new machine.
@@ -63,10 +63,20 @@ pub fn for_disk(state: &State, request: &Request, vm: &Vm, is_own_backup: bool) 
         predecessors: before.predecessors,
     };
     let has_password = state.seeds.get(&vm.id).is_some_and(|seed| seed.password_hash.is_some());
-    (origin, (!fits && request.has_booted()).then(|| warning(&vm.name, "MAC addresses", has_password)))
+    (
+        origin,
+        (!fits && request.has_booted())
+            .then(|| warning(&vm.name, "MAC addresses", has_password, vm.spec.has_no_seed)),
+    )
 }
 
-fn warning(name: &str, changed: &str, has_password: bool) -> String {
+fn warning(name: &str, changed: &str, has_password: bool, has_no_seed: bool) -> String {
+    if has_no_seed {
+        return format!(
+            "VM {name} has different {changed} from the backup, and no seed. It keeps the backup's host name, SSH host keys and \
+             network settings, so you may have to change those on its console"
+        );
+    }
     let password = if has_password {
         "sets the console password again"
     } else {

@@ -63,6 +63,19 @@ pub struct OrphanVm {
     /// The local volumes of the latest run.
     pub volumes: Vec<VolumeId>,
     pub snapshots: Vec<SnapshotId>,
+    /// None if the latest run booted in the usual way, or is unknown. From cluster version 8.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub boot: Option<OrphanBoot>,
+}
+
+/// The options with which an orphan last booted.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OrphanBoot {
+    /// Whether a separate kernel booted its disk.
+    pub has_kernel: bool,
+    pub has_initramfs: bool,
+    pub cmdline: Option<String>,
+    pub has_no_seed: bool,
 }
 
 /// A disk file.
@@ -73,6 +86,10 @@ pub struct FoundDisk {
 }
 
 impl NodeFiles {
+    pub(crate) fn needs_version_8(&self) -> bool {
+        self.orphans.iter().any(|orphan| matches!(&orphan.kind, OrphanKind::Vm(vm) if vm.boot.is_some()))
+    }
+
     pub fn orphan(&self, id: Uuid) -> Option<&Orphan> {
         self.orphans.iter().find(|orphan| orphan.id == id)
     }

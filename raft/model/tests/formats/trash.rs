@@ -28,6 +28,7 @@ fn files() -> NodeFiles {
         size: Some((2, 512)),
         volumes: vec![volume],
         snapshots: vec![snapshot],
+        boot: None,
     };
     let kinds = [
         OrphanKind::Vm(found),
@@ -233,4 +234,19 @@ fn snapshot_with_a_trash_and_orphans_is_read_and_written_unchanged() {
     };
     state.operations.insert(operation, finished);
     check("snapshot-trash.mp", &state);
+}
+
+#[test]
+fn boot_options_of_an_orphan_need_version_8_and_are_written_unchanged() {
+    let mut files = files();
+    let OrphanKind::Vm(found) = &mut files.orphans[0].kind else { unreachable!() };
+    let cmdline = Some("console=ttyS0".to_owned());
+    found.boot =
+        Some(node_files::OrphanBoot { has_kernel: true, has_initramfs: true, cmdline, has_no_seed: true });
+    let (boot_id, seen) = (BootId(uuid(9)), Revision(3));
+    let report = ReportFiles { node: NODE, boot_id, seen, present: Vec::new(), missing: Vec::new(), files };
+    let entry = entry(Command::ReportFiles(report));
+    assert_eq!(entry.proposal.command.needs_version(), 8);
+    let committed = committed("entry-ReportFiles-boot.mp", &entry.encode());
+    assert_eq!((Entry::decode(&committed).unwrap(), entry.encode()), (entry, committed));
 }

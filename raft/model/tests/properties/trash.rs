@@ -52,6 +52,7 @@ fn orphans(state: &State, vm: VmId, volume: VolumeId, variant: u8, n: u64) -> Ve
         size: Some((1, 64)),
         volumes: vec![volume],
         snapshots: state.snapshots.keys().copied().take(2).collect(),
+        boot: None,
     };
     vec![
         orphan(vm.0, OrphanKind::Vm(found)),

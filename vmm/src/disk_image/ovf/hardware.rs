@@ -1,5 +1,7 @@
 //! Puts each hardware item of an OVF description into the machine, or names it as left out.
 
+use std::collections::BTreeMap;
+
 use holm_model::names::proposal;
 use holm_model::port::Mac;
 
@@ -40,7 +42,7 @@ pub fn read_items(
     // VirtualBox has the addresses only in its own section, in the order of the items.
     let mut adapters =
         system.all_named("Adapter").into_iter().filter(|it| it.attribute("enabled").is_some_and(is_true));
-    for item in item::select(section, size, machine) {
+    for item in in_order_of_addresses(item::select(section, size, machine)) {
         let is_kept = match item.kind() {
             Some(item::PROCESSOR) => {
                 set_once(&mut machine.vcpus, quantity(&item).and_then(|n| n.try_into().ok()))
@@ -61,6 +63,25 @@ pub fn read_items(
             false => machine.omit(omission(&item), item.label()),
         }
     }
+}
+
+/// Puts the disks last, ordered by their controller's bus number and their unit. The kinds of controllers keep the order of
+/// their first disks.
+fn in_order_of_addresses(items: Vec<Item<'_>>) -> Vec<Item<'_>> {
+    let number = |item: &Item<'_>, name| item.get(name).and_then(|text| text.parse::<u32>().ok());
+    let bus = |item: &Item<'_>| (item.kind(), number(item, "BusNumber").or(number(item, "Address")));
+    let buses: BTreeMap<_, _> = items.iter().filter_map(|item| Some((item.id()?, bus(item)))).collect();
+    let (mut kinds, mut keyed) = (BTreeMap::new(), Vec::new());
+    for item in items {
+        let address = matches!(item.kind(), Some(item::DISK_DRIVE | item::LOGICAL_DISK)).then(|| {
+            let (kind, bus) = item.get("Parent").and_then(|id| buses.get(id).copied()).unwrap_or_default();
+            let count = kinds.len();
+            (*kinds.entry(kind).or_insert(count), bus, number(&item, "AddressOnParent").unwrap_or(u32::MAX))
+        });
+        keyed.push((address, item));
+    }
+    keyed.sort_by_key(|(address, _)| *address);
+    keyed.into_iter().map(|(_, item)| item).collect()
 }
 
 fn set_once<T>(place: &mut Option<T>, value: Option<T>) -> bool {
@@ -121,6 +142,7 @@ pub fn omit_virtualbox(section: &Element<'_>, machine: &mut Machine) {
             "TrustedPlatformModule" if part.attribute("type") != Some("None") => {
                 machine.omit(Omission::Tpm, part.name);
             }
+            "Network" => machine.omit(Omission::Setting, "VirtualBox's network modes"),
             name => machine.omit(Omission::Setting, format!("VirtualBox's {name}")),
         }
     }

@@ -248,6 +248,7 @@ fn orphan_without_a_disk_is_not_adopted_and_blocks_migrations_to_its_node() {
         size: None,
         volumes: Vec::new(),
         snapshots: Vec::new(),
+        boot: None,
     };
     let (id, kind) = (vm_id(1).0, node_files::OrphanKind::Vm(found));
     let orphans = vec![node_files::Orphan { id, kind, name: None, disks: Vec::new(), data_bytes: 0 }];
