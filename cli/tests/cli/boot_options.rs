@@ -101,6 +101,11 @@ fn password_that_does_not_reach_the_guest_gets_a_warning() {
         assert_eq!(warnings.contains("the console password"), is_ignored, "{text}: {warnings}");
     }
     assert!(site.warnings(&format!("vm create bare {create} --no-seed")).contains("only a rescue system"));
+    site.good("image import @/disk --name windows --property os_type=windows");
+    for image in ["windows", "linux"] {
+        let create = format!("vm create {image} --image {image} --memory 256M --password-file @/password");
+        assert!(site.warnings(&create).contains("the password has no effect"), "{image}");
+    }
 }
 
 #[test]
@@ -125,7 +130,8 @@ fn vm_with_an_initramfs_and_no_seed_is_created_in_a_cell_and_moves_to_another() 
         });
     }
     fs::write(top.path("password"), "correct horse").unwrap();
-    top.good(&format!("vm create web {OPTIONS} --cell berlin --password-file @/password"));
+    let warnings = top.warnings(&format!("vm create web {OPTIONS} --cell berlin --password-file @/password"));
+    assert!(warnings.contains("only a rescue system"), "{warnings}");
     top.good("vm move web --cell paris");
     assert_has_options(&second, "web");
 }

@@ -35,6 +35,12 @@ fn printed_command_creates_the_vm_with_its_size_address_and_data() {
 
     let printed = site.good("image import @/vzdump-qemu-100-2026_12_01-02_00_00.vma --name second");
     assert!(printed.contains("holm vm create second "), "{printed}");
+    site.good("volume create third-disk2 --size 1G");
+    let warnings = site.warnings("image import @/vzdump-qemu-100-2026_12_01-02_00_00.vma --name third");
+    assert!(
+        warnings.contains("another VM has the MAC address") && warnings.contains("`third-disk2` exists"),
+        "{warnings}"
+    );
 }
 
 #[test]

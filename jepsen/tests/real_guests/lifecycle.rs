@@ -257,12 +257,13 @@ async fn guest_gets_its_initramfs_and_a_seed_only_as_requested() -> Result<()> {
     client.wait_status("existing", VmStatus::Shutoff, LIMIT).await?;
     assert!(std::process::Command::new("cp").arg("-a").args([&home, &aside]).status()?.success());
     client.delete_vm("existing", LIMIT).await?;
-    wait_for("the files have left", LIMIT, || async { Ok((!home.exists()).then_some(())) }).await?;
-    std::fs::rename(&aside, &home)?;
-    let orphans = || async {
-        Ok(cluster.daemons[0].client().get::<Value>("/v1/orphans").await?["items"].get(0).map(drop))
+    let lists = async |path: &str, text: &str| {
+        let list = cluster.daemons[0].client().get::<Value>(path).await?;
+        Ok(list.to_string().contains(text).then_some(()))
     };
-    wait_for("the orphan", LIMIT, orphans).await?;
+    wait_for("the files in the trash", LIMIT, || lists("/v1/trash", "stored")).await?;
+    std::fs::rename(&aside, &home)?;
+    wait_for("the orphan", LIMIT, || lists("/v1/orphans", "existing")).await?;
     let adopt = format!("/v1/orphans/{id}/adopt");
     let refused = client.post::<Value>(&adopt, json!({"image": "disk", "kernel": "guest"})).await;
     assert!(format!("{:#}", refused.expect_err("it had an initramfs")).contains("initramfs"));

@@ -89,8 +89,8 @@ fn new_vm(
     {
         if had && given.is_none() {
             return Err(Failure::invalid(field, "is required, because the VM has booted with one").hint(format!(
-                "add `--{field} IMAGE` to `holm orphan adopt`. If the cluster lacks that image, import the file `{field}` from the \
-                 directory vms/{id} on the node"
+                "add `--{field} IMAGE` to `holm orphan adopt`. If the cluster lacks that image, import the file \
+                 vms/{id}/{field} from the node's data directory"
             )));
         }
     }

@@ -56,6 +56,9 @@ pub fn prepare(
         let path = dir.seed_disk();
         let written = seed::write(&path, seed, spec.vm, &spec.name, &spec.nics);
         written.map_err(io_error("cannot write the cloud-init disk", &path))?;
+    } else if spec.extras.has_no_seed {
+        // A rescue has left it. The guest does not get it, even if it remains.
+        let _ = std::fs::remove_file(dir.seed_disk());
     }
     provide_boot_helper(dir, spec)?;
     grant(dir, spec, user)?;

@@ -36,6 +36,10 @@ finds_file() {
     same "checksum of the file" "$found" "$checksum"
 }
 
+is_in_trash() {
+    holm trash list -o json | grep -q '"cause": "rebuilt"'
+}
+
 may_start() {
     holm vm show $vm -o json | jq -e '.allowed_actions | index("start")' >/dev/null
 }
@@ -59,6 +63,7 @@ same "snapshots" "$(holm snapshot list -o json | grep -c '"state": "ready"')" 1
 
 run holm vm stop $vm --force
 run holm vm rebuild $vm --image busybox
+until_so 60 "the node has reported the old disk" is_in_trash
 run holm trash restore $vm --replace-disk
 run holm vm start $vm
 finds_file 2

@@ -5,7 +5,7 @@ mod layout;
 use holm_api::{Code, CreateImageQuery};
 use holm_model::image::ImageKind;
 use holm_model::reply::Kind;
-use holm_model::{Reason, limits};
+use holm_model::{Reason, State, limits};
 use holm_vmm::disk_image::{Appliance, ApplianceDisk};
 
 use self::layout::Layout;
@@ -16,6 +16,8 @@ use crate::ops::{Failure, Project, READ_TIMEOUT, Result, checked_name};
 
 /// The first cluster version in which properties can have long lists.
 const LONG_LISTS_SINCE: u32 = 8;
+/// The first cluster version in which a VM can have no seed.
+const NO_SEED_SINCE: u32 = 8;
 
 pub(super) struct Split {
     /// Its properties and warnings describe the VM.
@@ -79,9 +81,26 @@ pub(super) async fn split(
         first.warnings.push(format!("only the disk is imported, because {detail}. To get its VM, {hint}"));
         properties.clear();
     }
+    first.warnings.extend(obstacles(state, known, &layout, &appliance));
     first.properties.extend(properties);
     first.warnings.extend(layout.warnings(&appliance));
     Ok(Split { first, further })
+}
+
+/// The reasons why the printed command would fail, or would do more than it shows.
+fn obstacles(state: &State, project: &str, layout: &Layout, appliance: &Appliance) -> Vec<String> {
+    let machine = &appliance.machine;
+    let macs = machine.interfaces.iter().flatten().filter_map(|interface| interface.mac);
+    let macs = macs
+        .filter(|mac| state.port_index.by_mac.contains_key(mac))
+        .map(|mac| format!("another VM has the MAC address {mac}. Delete that VM first, or leave out --mac"));
+    let volumes = layout.volume_names().filter(|name| state.find_volume(project, name).is_some()).map(|name| {
+        format!("a volume named `{name}` exists, so the command fails. Delete that volume first, or change its name in the command")
+    });
+    let upgrade = (state.version() < NO_SEED_SINCE && !machine.expects_seed).then(|| {
+        "--no-seed needs this release on every node. It finishes the cluster's upgrade, after which you cannot roll back".to_owned()
+    });
+    macs.chain(volumes).chain(upgrade).collect()
 }
 
 /// None if an interrupted import has already made the image.

@@ -82,7 +82,11 @@ pub async fn create(app: &Shared, intent: &Intent, body: &CreateVm) -> Result<Cr
         return admit(app, intent, body, &batch.names, &build).await;
     }
     // Apply does not resolve the names in a request for a cell, so it could not detect an outdated lookup.
-    result(perform(&app.raft, intent, Basis::Fresh, build).await?, &batch.names)
+    let created = result(perform(&app.raft, intent, Basis::Fresh, build).await?, &batch.names)?;
+    let image =
+        images::find_for_vm(&created.accepted.published.state, intent.project.name(), "image", &body.image);
+    let warnings = seed_warnings::of_request(body, image.ok());
+    Ok(Created { warnings, ..created })
 }
 
 /// Explains what [`create`] would do, without changing anything.

@@ -39,6 +39,10 @@ impl Layout {
         self.images.iter().map(|(name, _)| name.as_str())
     }
 
+    pub fn volume_names(&self) -> impl Iterator<Item = &str> {
+        self.volumes.iter().filter_map(|item| item.split('=').next())
+    }
+
     pub fn leave_out(&mut self, image: &str) {
         self.images.retain(|(name, _)| name != image);
         self.volumes.retain(|name| name != image);
