@@ -25,7 +25,7 @@ pub struct Restore {
     #[arg(long)]
     pub name: Option<String>,
     /// Give the disks back to the VM that had them. Its present disks move to the trash, and a running VM restarts.
-    #[arg(long, conflicts_with_all = ["name", "off", "image"])]
+    #[arg(long, conflicts_with_all = ["name", "off", "image", "kernel", "initramfs"])]
     pub replace_disk: bool,
     /// Leave the restored VM off.
     #[arg(long)]
@@ -33,6 +33,12 @@ pub struct Restore {
     /// The image to record for a VM whose own image was deleted. It does not change the data.
     #[arg(long)]
     pub image: Option<String>,
+    /// The kernel for a VM whose own kernel was deleted.
+    #[arg(long, value_name = "IMAGE")]
+    pub kernel: Option<String>,
+    /// The initramfs for a VM whose own initramfs was deleted.
+    #[arg(long, value_name = "IMAGE")]
+    pub initramfs: Option<String>,
     #[command(flatten)]
     pub wait: BoundedWait,
 }
@@ -78,10 +84,10 @@ pub struct Adopt {
     /// The image that the VM was created from. A VM without a record needs it.
     #[arg(long)]
     pub image: Option<String>,
-    /// The kernel that the VM has booted with, if it had one.
+    /// The kernel that the VM has booted with, unless Holm finds it by its checksum.
     #[arg(long, value_name = "IMAGE", requires = "image")]
     pub kernel: Option<String>,
-    /// The initramfs that the VM has booted with, if it had one.
+    /// The initramfs that the VM has booted with, unless Holm finds it by its checksum.
     #[arg(long, value_name = "IMAGE", requires = "image")]
     pub initramfs: Option<String>,
     /// Give the VM no seed, even if neither its latest run nor its image shows that it had none.

@@ -35,6 +35,8 @@ async fn restore(cx: &Context, typed: &Restore) -> Result<(), Error> {
         replace_disk: typed.replace_disk,
         off: typed.off,
         image: typed.image.clone(),
+        kernel: typed.kernel.clone(),
+        initramfs: typed.initramfs.clone(),
     };
     let target = path::of("trash", &typed.item, "/restore")?;
     let begun: TrashRestore = cx.client.write(Method::POST, &target, &body, "holm trash list").await?;

@@ -135,3 +135,16 @@ fn vm_with_an_initramfs_and_no_seed_is_created_in_a_cell_and_moves_to_another() 
     top.good("vm move web --cell paris");
     assert_has_options(&second, "web");
 }
+
+#[test]
+fn vm_returns_from_the_trash_after_its_kernel_and_initramfs_were_deleted() {
+    let Some(site) = site() else { return };
+    site.good(&format!("vm create web {OPTIONS}"));
+    site.good("vm delete web");
+    site.good("image delete linux initrd");
+    site.bad("trash restore web", &["--kernel IMAGE"]);
+    site.good("image import @/linux");
+    site.good("image import @/initrd.img");
+    site.good("trash restore web --kernel linux --initramfs initrd");
+    assert_has_options(&site, "web");
+}

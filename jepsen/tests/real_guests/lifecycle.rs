@@ -265,9 +265,12 @@ async fn guest_gets_its_initramfs_and_a_seed_only_as_requested() -> Result<()> {
     std::fs::rename(&aside, &home)?;
     wait_for("the orphan", LIMIT, || lists("/v1/orphans", "existing")).await?;
     let adopt = format!("/v1/orphans/{id}/adopt");
-    let refused = client.post::<Value>(&adopt, json!({"image": "disk", "kernel": "guest"})).await;
-    assert!(format!("{:#}", refused.expect_err("it had an initramfs")).contains("initramfs"));
-    client.post::<Value>(&adopt, json!({"image": "disk", "kernel": "guest", "initramfs": "initrd"})).await?;
-    assert!(client.get::<Vm>("/v1/vms/existing").await?.no_seed);
+    client.import_kernel("other", [b"070701".as_slice(), &[b'0'; 1018]].concat()).await?;
+    let refused = client.post::<Value>(&adopt, json!({"image": "disk", "initramfs": "other"})).await;
+    assert!(format!("{:#}", refused.expect_err("it had another one")).contains("not the file"));
+    client.post::<Value>(&adopt, json!({"image": "disk"})).await?;
+    let vm = client.get::<Vm>("/v1/vms/existing").await?;
+    assert_eq!(Vec::from_iter(vm.images().map(|image| &image.name)), ["disk", "guest", "initrd"]);
+    assert!(vm.no_seed);
     end(cluster, client).await
 }

@@ -49,6 +49,12 @@ pub struct RestoreTrash {
     /// The name or id of an image, for a VM whose own image was deleted. It does not change the data.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub image: Option<String>,
+    /// The same for a kernel that was deleted.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub kernel: Option<String>,
+    /// The same for an initramfs that was deleted.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub initramfs: Option<String>,
 }
 
 /// A restore from the trash that has begun.
@@ -111,7 +117,7 @@ pub struct AdoptOrphan {
     /// The name or id of the image that the VM was created from. Required for a VM that has no record.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub image: Option<String>,
-    /// The name or id of the kernel. Required for a VM that has no record and has booted with one.
+    /// The name or id of the kernel of a VM that has no record, unless Holm finds it by the checksum from the latest run.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub kernel: Option<String>,
     /// The same for the initramfs.

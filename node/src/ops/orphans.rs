@@ -84,19 +84,12 @@ fn new_vm(
     let required = |field: &str| Failure::invalid(field, "is required, because the VM has no record");
     let name = body.name.as_ref().or(orphan.name.as_ref()).ok_or_else(|| required("name"))?;
     let boot = found.boot.clone().unwrap_or_default();
-    for (field, had, given) in
-        [("kernel", boot.has_kernel, &body.kernel), ("initramfs", boot.has_initramfs, &body.initramfs)]
-    {
-        if had && given.is_none() {
-            return Err(Failure::invalid(field, "is required, because the VM has booted with one").hint(format!(
-                "add `--{field} IMAGE` to `holm orphan adopt`. If the cluster lacks that image, import the file \
-                 vms/{id}/{field} from the node's data directory"
-            )));
-        }
-    }
+    let file = |field: &str, had: bool, sha256: &Option<String>, given: &Option<String>| {
+        boot_file(state, project.name(), id, field, sha256.as_deref(), given.as_deref(), had)
+    };
     let request = CreateVm {
-        kernel: body.kernel.clone(),
-        initramfs: body.initramfs.clone(),
+        kernel: file("kernel", boot.has_kernel, &boot.kernel_sha256, &body.kernel)?,
+        initramfs: file("initramfs", boot.has_initramfs, &boot.initramfs_sha256, &body.initramfs)?,
         cmdline: boot.cmdline,
         name: name.clone(),
         image: body.image.clone().ok_or_else(|| required("image"))?,
@@ -111,6 +104,32 @@ fn new_vm(
         state.images.get(&vm.image).is_some_and(|it| holm_model::guests::is_set(&it.properties, OVA_NO_SEED));
     let has_no_seed = body.no_seed || boot.has_no_seed || is_existing_system && state.version() >= 8;
     Ok(Some(command::CreateVm { has_no_seed, ..vm }))
+}
+
+/// The image for the kernel or the initramfs of `vm`. It must be the file of the latest run, as far as that is known.
+fn boot_file(
+    state: &State,
+    project: &str,
+    vm: VmId,
+    field: &str,
+    sha256: Option<&str>,
+    given: Option<&str>,
+    had_one: bool,
+) -> Result<Option<String>> {
+    let same =
+        state.images.values().find(|image| image.is_usable_by(project) && Some(&*image.sha256) == sha256);
+    let image =
+        given.map(|name| super::images::find_for_vm(state, project, field, name)).transpose()?.or(same);
+    let message = match image {
+        Some(image) if sha256.is_some_and(|it| it != image.sha256) => {
+            "is not the file that the VM has booted with"
+        }
+        None if had_one => "is required, because the VM has booted with one",
+        _ => return Ok(image.map(|image| image.id.to_string())),
+    };
+    Err(Failure::invalid(field, message).hint(format!(
+        "import the file vms/{vm}/{field} from the node's data directory, and add `--{field} IMAGE` to `holm orphan adopt`"
+    )))
 }
 
 /// Moves an orphan to the trash.

@@ -6,7 +6,7 @@ use holm_api::{Code, RestoreTrash, TrashEmptied};
 use holm_model::access::AccessRole;
 use holm_model::reply::Kind;
 use holm_model::trash::{Cause, Stage, TrashItem};
-use holm_model::{Command, State, TrashId, command};
+use holm_model::{Command, ImageId, State, TrashId, command};
 
 use super::admission::{Admitted, perform_admitted};
 use super::{
@@ -93,7 +93,25 @@ pub async fn restore(
         let image = |image: &String| {
             images::find_for_vm(state, in_project.project.name(), "image", image).map(|it| it.id)
         };
+        let spec =
+            item.vm.as_ref().filter(|_| item.root().is_some() && !body.replace_disk).map(|vm| &vm.spec);
+        let boot_file = |field: &str, own: Option<ImageId>, given: &Option<String>| match (own, given) {
+            (Some(_), Some(given)) => {
+                let image = images::find_for_vm(state, in_project.project.name(), field, given)?;
+                images::check_use(field, image).map(|()| Some(image.id))
+            }
+            (None, Some(_)) => {
+                Err(Failure::invalid(field, "applies only to the restore of a VM that had one"))
+            }
+            (Some(own), None) if !state.images.contains_key(&own) => {
+                Err(Failure::invalid(field, "is required, because the VM's own was deleted")
+                    .hint(format!("import it again, and add `--{field} IMAGE` to `holm trash restore`")))
+            }
+            (_, None) => Ok(None),
+        };
         Ok(Command::RestoreTrash(command::RestoreTrash {
+            kernel: boot_file("kernel", spec.and_then(|spec| spec.kernel), &body.kernel)?,
+            initramfs: boot_file("initramfs", spec.and_then(|spec| spec.initramfs), &body.initramfs)?,
             item: item.id,
             name: body.name.clone(),
             replaces: body.replace_disk,

@@ -3,14 +3,14 @@
 
 use std::io;
 use std::os::unix::fs::MetadataExt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use holm_model::node_files::{FoundDisk, OrphanBoot};
 use holm_model::{ClusterId, DiskId, Epoch, SnapshotId, VmId, VolumeId};
 
 use super::{Error, Placement, Storage, files, lock_stopped};
 use crate::disposal::{file_name, has_guest_data};
-use crate::hypervisor::DiskFormat;
+use crate::hypervisor::{Boot, DiskFormat};
 use crate::vm_dir::SimulatedRecord;
 use crate::{disk, vm_files};
 
@@ -68,9 +68,17 @@ impl Storage {
         };
         let volumes =
             hardware.iter().flat_map(|hardware| &hardware.volumes).filter(|volume| volume.size_gib > 0);
+        // The image store names its files by their digests.
+        let digest =
+            |file: &PathBuf| Some(file.file_name()?.to_str().filter(|name| name.len() == 64)?.to_owned());
         let boot = run.as_ref().map(|run| OrphanBoot {
-            has_kernel: matches!(run.start.boot, crate::hypervisor::Boot::Disk { kernel: Some(_), .. }),
+            has_kernel: matches!(run.start.boot, Boot::Disk { kernel: Some(_), .. }),
             has_initramfs: run.start.extras.initramfs.is_some(),
+            kernel_sha256: match &run.start.boot {
+                Boot::Disk { kernel, .. } => kernel.as_ref().and_then(digest),
+                Boot::Kernel { .. } => None,
+            },
+            initramfs_sha256: run.start.extras.initramfs.as_ref().and_then(digest),
             cmdline: run.start.cmdline.clone(),
             has_no_seed: run.start.extras.has_no_seed,
         });

@@ -97,6 +97,10 @@ impl Cx<'_> {
         } else if !self.state.images.contains_key(&described.spec.image) {
             return Err(wrong_state(codes::trashed_vm_lacks_image(&item.name)));
         }
+        if self.knows(9) {
+            described.spec.kernel = c.kernel.or(described.spec.kernel);
+            described.spec.initramfs = c.initramfs.or(described.spec.initramfs);
+        }
         let size_gib = item.root().map_or(0, |root| root.size_gib).max(described.spec.size.disk_gib);
         described.spec.size.disk_gib = size_gib;
         described.spec.node = described.spec.node.map(|_| item.node);

@@ -26,6 +26,11 @@ pub struct RestoreTrash {
     pub off: bool,
     /// The image for the record of a VM whose own image was deleted.
     pub image: Option<ImageId>,
+    /// The same for its kernel and its initramfs. From cluster version 8.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub kernel: Option<ImageId>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub initramfs: Option<ImageId>,
     pub admitted: Option<Revision>,
 }
 

@@ -30,6 +30,7 @@ impl Command {
             Self::CreateVm(vm) if vm.needs_version_8() => 8,
             Self::CreateVms(vms) if vms.items.iter().any(CreateVm::needs_version_8) => 8,
             Self::ReportFiles(report) if report.files.needs_version_8() => 8,
+            Self::RestoreTrash(restore) if restore.kernel.or(restore.initramfs).is_some() => 8,
             Self::AdoptOrphan(adopt) if adopt.vm.as_ref().is_some_and(|vm| vm.needs_version_8()) => 8,
             Self::ChangeBackups(change) if change.needs_version_8() => 8,
             Self::ReportCell(report) if report.summary.as_ref().is_some_and(|it| it.problems.is_some()) => 8,

@@ -74,6 +74,9 @@ pub struct OrphanBoot {
     /// Whether a separate kernel booted its disk.
     pub has_kernel: bool,
     pub has_initramfs: bool,
+    /// The SHA-256 of each, unless the file came with a migration.
+    pub kernel_sha256: Option<String>,
+    pub initramfs_sha256: Option<String>,
     pub cmdline: Option<String>,
     pub has_no_seed: bool,
 }

@@ -56,6 +56,8 @@ pub fn commands() -> Vec<Command> {
         Command::PurgeVm(PurgeVm { vm: vm(), expected }),
         Command::PurgeVolume(DeleteVolume { id: VolumeId(uuid(16)), expected }),
         Command::RestoreTrash(RestoreTrash {
+            kernel: None,
+            initramfs: None,
             item: ITEM,
             name: Some("web".into()),
             replaces: true,
@@ -241,12 +243,28 @@ fn boot_options_of_an_orphan_need_version_8_and_are_written_unchanged() {
     let mut files = files();
     let OrphanKind::Vm(found) = &mut files.orphans[0].kind else { unreachable!() };
     let cmdline = Some("console=ttyS0".to_owned());
-    found.boot =
-        Some(node_files::OrphanBoot { has_kernel: true, has_initramfs: true, cmdline, has_no_seed: true });
+    found.boot = Some(node_files::OrphanBoot {
+        has_kernel: true,
+        has_initramfs: true,
+        kernel_sha256: Some("a".repeat(64)),
+        initramfs_sha256: Some("b".repeat(64)),
+        cmdline,
+        has_no_seed: true,
+    });
     let (boot_id, seen) = (BootId(uuid(9)), Revision(3));
     let report = ReportFiles { node: NODE, boot_id, seen, present: Vec::new(), missing: Vec::new(), files };
     let entry = entry(Command::ReportFiles(report));
     assert_eq!(entry.proposal.command.needs_version(), 8);
     let committed = committed("entry-ReportFiles-boot.mp", &entry.encode());
+    assert_eq!((Entry::decode(&committed).unwrap(), entry.encode()), (entry, committed));
+}
+
+#[test]
+fn restore_with_another_kernel_needs_version_8_and_is_written_unchanged() {
+    let Command::RestoreTrash(restore) = commands().remove(2) else { unreachable!() };
+    let (kernel, initramfs) = (Some(ImageId(uuid(61))), Some(ImageId(uuid(62))));
+    let entry = entry(Command::RestoreTrash(RestoreTrash { kernel, initramfs, ..restore }));
+    assert_eq!(entry.proposal.command.needs_version(), 8);
+    let committed = committed("entry-RestoreTrash-kernel.mp", &entry.encode());
     assert_eq!((Entry::decode(&committed).unwrap(), entry.encode()), (entry, committed));
 }

@@ -90,6 +90,8 @@ pub fn command(TrashStep { target, action, variant }: TrashStep, state: &State, 
             Command::ReportTrash(ReportTrash { found: vec![lost], ..report })
         }
         6..=9 => Command::RestoreTrash(RestoreTrash {
+            kernel: None,
+            initramfs: None,
             item: id,
             name: (variant % 3 == 1).then(|| format!("restored-{n}")),
             replaces: variant % 3 == 2,

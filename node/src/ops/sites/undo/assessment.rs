@@ -86,7 +86,20 @@ pub fn restore_command(state: &State, project: &Project, step: &Step, trashed: T
         }
         work => (matches!(work, Work::Vm(VmStep::UpdateImage(_))), None),
     };
+    let created = match &step.work {
+        Work::Vm(VmStep::Create(vm)) => former.zip(Some(vm)),
+        _ => None,
+    };
+    let if_deleted = |field: &str, own: Option<holm_model::ImageId>, named: Option<&String>| {
+        let named = named.filter(|_| own.is_some_and(|own| !state.images.contains_key(&own)));
+        named.map(|name| images::find_for_vm(state, project.name(), field, name).map(|image| image.id))
+    };
+    let kernel = created.and_then(|(was, vm)| if_deleted("kernel", was.spec.kernel, vm.kernel.as_ref()));
+    let initramfs =
+        created.and_then(|(was, vm)| if_deleted("initramfs", was.spec.initramfs, vm.initramfs.as_ref()));
     Ok(Command::RestoreTrash(RestoreTrash {
+        kernel: kernel.transpose()?,
+        initramfs: initramfs.transpose()?,
         item: trashed.item,
         name: None,
         replaces,

@@ -49,6 +49,8 @@ fn deleted() -> (State, TrashId) {
 
 fn restore(item: TrashId) -> Command {
     Command::RestoreTrash(RestoreTrash {
+        kernel: None,
+        initramfs: None,
         item,
         name: None,
         replaces: false,
