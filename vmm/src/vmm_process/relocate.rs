@@ -255,7 +255,7 @@ mod tests {
         assert_eq!(local_volumes, [LOCAL.parse().expect("id")]);
         let expected = json!({
             "cpus": {"boot_vcpus": 1, "max_vcpus": 1, "affinity": [{"vcpu": 0, "host_cpus": [4]}]},
-            "payload": {"firmware": "/fw", "kernel": null},
+            "payload": {"firmware": "/fw", "kernel": null, "initramfs": null},
             "rng": {"src": "/dev/urandom", "id": "__rng"},
             "disks": [
                 {"id": "root", "path": "/new/root.img", "num_queues": 1},
@@ -305,7 +305,8 @@ mod tests {
             ("/payload", json!({"kernel": "/old/kernel"}), "another kind of image"),
             ("/pmem", json!([{"file": "/old/pmem"}]), "`pmem`"),
             ("/memory/zones", json!([{"file": "/old/zone"}]), "`zones`"),
-            ("/payload", json!({"firmware": "/old/fw", "initramfs": "/old/initrd"}), "`initramfs`"),
+            ("/payload", json!({"firmware": "/old/fw", "initramfs": "/old/initrd"}), "another kind"),
+            ("/payload", json!({"firmware": "/old/fw", "igvm": "/old/igvm"}), "`igvm`"),
             ("/disks/0", json!({"id": "root", "vhost_socket": "/old/socket"}), "`vhost_socket`"),
             ("/cpus", json!(1), "incomplete"),
         ] {
