@@ -1,0 +1,150 @@
+//! Unpacks releases into their directories, and removes those that are no longer needed.
+
+use std::collections::BTreeSet;
+use std::fs::{self, File, Permissions};
+use std::io;
+use std::os::unix::fs::{MetadataExt, PermissionsExt};
+use std::path::Path;
+
+use sha2::{Digest, Sha256};
+
+use crate::archive::{self, CLI, DAEMON, HYPERVISOR, HYPERVISOR_DIR, MANIFEST, Manifest};
+use crate::error::{Error, failed};
+use crate::host::{if_present, replace, sync_parent};
+use crate::installation::Installation;
+use crate::signature::TrustedKeys;
+use crate::version;
+
+/// Holds a release while it is being unpacked or removed.
+const PARTIAL: &str = "partial";
+/// In the directory of a release: the SHA-256 of its archive.
+const SOURCE: &str = "archive-sha256";
+
+impl Installation {
+    /// Verifies an archive, and unpacks it beside the other releases. It selects nothing, and leaves nothing after a failure.
+    pub fn stage(&self, archive: &Path, signature: &str, keys: &TrustedKeys) -> Result<Manifest, Error> {
+        keys.verify(archive, signature)?;
+        self.unpack(archive)
+    }
+
+    fn unpack(&self, archive: &Path) -> Result<Manifest, Error> {
+        let (dir, partial) = (self.dir(), self.dir().join(PARTIAL));
+        if !dir.exists() {
+            fs::create_dir_all(&dir)
+                .and_then(|()| fs::set_permissions(&dir, Permissions::from_mode(0o755)))
+                .map_err(failed("create", &dir))?;
+            sync_parent(&dir)?;
+        }
+        remove(&partial)?;
+        archive::check_space(&dir, 0)?;
+        fs::create_dir(&partial).map_err(failed("create", &partial))?;
+        let named = archive::unpack(archive, &partial).and_then(|manifest| self.name(archive, manifest));
+        remove(&partial)?;
+        named.map_err(|error| match error {
+            Error::NoSpace { needed_mib, .. } => Error::NoSpace { dir, needed_mib },
+            error => error,
+        })
+    }
+
+    /// Gives the complete directory its name, unless the same archive is unpacked already.
+    fn name(&self, archive: &Path, manifest: Manifest) -> Result<Manifest, Error> {
+        let Manifest { version, architecture } = &manifest;
+        if architecture != std::env::consts::ARCH {
+            return Err(Error::Architecture { version: version.clone(), built_for: architecture.clone() });
+        }
+        let (partial, target, sha256) =
+            (self.dir().join(PARTIAL), self.dir().join(version), sha256(archive)?);
+        if self.needed()?.contains(version) && target.exists() {
+            let is_same = fs::read_to_string(target.join(SOURCE)).is_ok_and(|found| found == sha256);
+            return if is_same { Ok(manifest) } else { Err(Error::InUse(version.clone())) };
+        }
+        replace(&partial.join(SOURCE), sha256.as_bytes(), true)?;
+        remove(&target)?;
+        fs::rename(&partial, &target).map_err(failed("create", &target))?;
+        sync_parent(&target).map(|()| manifest)
+    }
+
+    /// Removes each release that no link names and no process runs. Call it only while no upgrade is in progress.
+    pub fn remove_unused(&self) -> Result<(), Error> {
+        let (needed, partial) = (self.needed()?, self.dir().join(PARTIAL));
+        remove(&partial)?;
+        for release in self.releases()?.difference(&needed) {
+            let dir = self.dir().join(release);
+            fs::rename(&dir, &partial).map_err(failed("remove", &dir))?;
+            remove(&partial)?;
+        }
+        Ok(())
+    }
+
+    fn releases(&self) -> Result<BTreeSet<String>, Error> {
+        let dir = self.dir();
+        let entries = if_present(fs::read_dir(&dir)).map_err(failed("read", &dir))?;
+        let names =
+            entries.into_iter().flatten().flatten().filter_map(|it| it.file_name().into_string().ok());
+        Ok(names.filter(|name| version::is_valid(name) && self.file(name, MANIFEST).is_file()).collect())
+    }
+
+    /// Shims and VMMs outlive their daemon. A confined VMM has other paths, so programs are compared by their inodes.
+    fn needed(&self) -> Result<BTreeSet<String>, Error> {
+        let inode = |path: &Path| fs::metadata(path).ok().map(|file| (file.dev(), file.ino()));
+        let processes = fs::read_dir("/proc").map_err(failed("read", Path::new("/proc")))?;
+        let running: BTreeSet<_> =
+            processes.flatten().filter_map(|it| inode(&it.path().join("exe"))).collect();
+        let runs = |release: &String| {
+            let mut inodes =
+                [DAEMON, CLI, HYPERVISOR].into_iter().filter_map(|name| inode(&self.file(release, name)));
+            inodes.any(|inode| running.contains(&inode))
+        };
+        let linked = self.good()?.into_iter().chain(self.linked(HYPERVISOR_DIR)?);
+        Ok(self.releases()?.into_iter().filter(runs).chain(linked).collect())
+    }
+}
+
+fn remove(dir: &Path) -> Result<(), Error> {
+    if_present(fs::remove_dir_all(dir)).map(drop).map_err(failed("remove", dir))
+}
+
+fn sha256(path: &Path) -> Result<String, Error> {
+    let mut hash = Sha256::new();
+    File::open(path).and_then(|mut file| io::copy(&mut file, &mut hash)).map_err(failed("read", path))?;
+    Ok(format!("{:x}", hash.finalize()))
+}
+
+#[cfg(test)]
+mod tests {
+    use tar::EntryType;
+
+    use super::*;
+    use crate::archive::tests::{PLAIN, archive};
+
+    const WITHOUT_HYPERVISOR: (&str, EntryType) = ("holm-1/README", EntryType::Regular);
+
+    #[test]
+    fn good_release_and_the_last_hypervisor_stay() {
+        let dir = tempfile::tempdir().unwrap();
+        let installation = Installation::below(dir.path().to_owned());
+        for (version, extra) in
+            [("1.0.0", PLAIN), ("2.0.0", WITHOUT_HYPERVISOR), ("3.0.0", WITHOUT_HYPERVISOR)]
+        {
+            installation.unpack(&archive(dir.path(), version, extra)).unwrap();
+            installation.commit(version, "0.5.0").unwrap();
+        }
+        installation.remove_unused().unwrap();
+        assert_eq!(Vec::from_iter(installation.releases().unwrap()), ["1.0.0", "3.0.0"]);
+        assert!(installation.dir().join(HYPERVISOR).is_file());
+    }
+
+    #[test]
+    fn another_build_replaces_only_an_unused_release() {
+        let dir = tempfile::tempdir().unwrap();
+        let installation = Installation::below(dir.path().to_owned());
+        let unpack = |extra| installation.unpack(&archive(dir.path(), "1.0.0", extra));
+        unpack(PLAIN).unwrap();
+        unpack(WITHOUT_HYPERVISOR).unwrap();
+        assert!(!installation.file("1.0.0", HYPERVISOR).exists());
+        installation.commit("1.0.0", "0.5.0").unwrap();
+        unpack(WITHOUT_HYPERVISOR).unwrap();
+        assert!(matches!(unpack(PLAIN), Err(Error::InUse(_))));
+        assert!(!installation.dir().join(PARTIAL).exists());
+    }
+}

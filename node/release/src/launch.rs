@@ -1,0 +1,107 @@
+//! The first step of `holm` and `holmd`: a packaged program executes the release that the host has selected.
+
+use std::io::Write;
+use std::os::unix::process::CommandExt;
+use std::process::Command;
+
+use crate::error::Error;
+use crate::installation::Installation;
+use crate::trial::{Moment, Process};
+use crate::version;
+
+/// The release that a process belongs to. With it, the process executes no other.
+const RELEASE_VARIABLE: &str = "HOLM_RELEASE";
+/// The `--version` of the packaged program that has executed the release.
+const PACKAGED_VARIABLE: &str = "HOLM_PACKAGED";
+
+/// The release that was executed in place of the packaged program.
+pub fn executed_release() -> Option<String> {
+    std::env::var(RELEASE_VARIABLE).ok().filter(|release| version::is_valid(release))
+}
+
+/// The release that this process belongs to.
+pub fn running_release() -> String {
+    executed_release().unwrap_or_else(|| env!("CARGO_PKG_VERSION").to_owned())
+}
+
+/// The `--version` of the packaged program. Empty unless that program has executed a release.
+pub fn packaged() -> String {
+    std::env::var(PACKAGED_VARIABLE).unwrap_or_default()
+}
+
+/// Returns only if this program is the one to run. `own` is its `--version`. Only the daemon can begin a trial.
+pub fn execute_selected(program: &str, own: &str, is_daemon: bool) {
+    let Some(installation) = Installation::find().filter(|_| executed_release().is_none()) else { return };
+    let good = installation.good().unwrap_or_else(|error| warned(&error));
+    let trial = match is_daemon {
+        true => take_trial(&installation, good.as_deref()).unwrap_or_else(|error| warned(&error)),
+        false => None,
+    };
+    let good = good.filter(|good| !replaces(own, good, installation.packaged_at_commit(good).as_deref()));
+    for release in trial.into_iter().chain(good) {
+        let path = installation.file(&release, program);
+        let cause = command(&installation, &release, program, own).args(std::env::args_os().skip(1)).exec();
+        warned::<()>(&Error::File { action: "execute", path, cause });
+    }
+}
+
+/// A program of an unpacked release, which then executes no other. `packaged` is the `--version` of the packaged one.
+pub fn command(installation: &Installation, release: &str, program: &str, packaged: &str) -> Command {
+    let mut command = Command::new(installation.file(release, program));
+    command.arg0(program).env(RELEASE_VARIABLE, release).env(PACKAGED_VARIABLE, packaged);
+    command
+}
+
+fn warned<T>(error: &Error) -> Option<T> {
+    // Standard error may be closed.
+    let _ = writeln!(std::io::stderr(), "warning: {error}. An earlier release runs instead");
+    None
+}
+
+/// Whether the packaged program `own` was installed after the release `good`, and is at least as new.
+fn replaces(own: &str, good: &str, packaged_at_commit: Option<&str>) -> bool {
+    let number = own.split(' ').next().unwrap_or_default();
+    packaged_at_commit != Some(own) && !version::has_lower_numbers(number, good)
+}
+
+/// Records this process as the daemon of a trial that has begun, and returns its release. Records the failure of any other.
+fn take_trial(installation: &Installation, good: Option<&str>) -> Result<Option<String>, Error> {
+    let Some(mut trial) = installation.trial().filter(|it| !it.is_committed(good) && it.failure.is_none())
+    else {
+        return Ok(None);
+    };
+    let now = Moment::now()?;
+    if trial.may_start(&now) && trial.guard.is_alive() {
+        trial.daemon = Process::current();
+        installation.put_trial(&trial)?;
+        if trial.daemon.is_some() && !trial.has_expired(&Moment::now()?, None) {
+            return Ok(Some(trial.release));
+        }
+        trial.daemon = None;
+    } else if now.boot == trial.began.boot && trial.daemon.is_some_and(Process::is_alive) {
+        // This is a second daemon, which the lock of the data directory will refuse.
+        return Ok(None);
+    }
+    trial.failure = Some(trial.reason(&Moment::now()?, installation.renewal().as_ref()));
+    installation.put_trial(&trial).map(|()| None)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_newly_installed_package_that_is_not_older_replaces_a_release() {
+        let before = Some("0.5.0 (commit a)");
+        for (own, good, expected) in [
+            ("0.5.0 (commit a)", "0.5.1", false),
+            ("0.5.0 (commit a)", "0.5.0+2027.b", false),
+            ("0.5.0 (commit a)", "0.4.9", false),
+            ("0.5.1 (commit c)", "0.6.0", false),
+            ("0.5.1 (commit c)", "0.5.1+2027.b", true),
+            ("0.6.0 (commit c)", "0.5.1", true),
+        ] {
+            assert_eq!(replaces(own, good, before), expected, "{own} and {good}");
+        }
+    }
+}

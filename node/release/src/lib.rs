@@ -1,0 +1,15 @@
+//! Signed releases of Holm on one host. See README.md.
+
+pub mod archive;
+mod directories;
+mod error;
+pub mod guard;
+mod host;
+mod installation;
+pub mod launch;
+pub mod signature;
+pub mod trial;
+pub mod version;
+
+pub use error::Error;
+pub use installation::Installation;
