@@ -36,10 +36,12 @@ pub mod security_group;
 pub mod shutdown;
 pub mod site;
 pub mod snapshot;
+pub mod spare;
 pub mod support;
 mod topics;
 pub mod trash;
 pub mod ui;
+pub mod upgrade;
 pub mod usage;
 pub mod value;
 pub mod vm;
@@ -389,16 +391,14 @@ pub enum ClusterVerb {
     /// Show the cluster's version, members, leader and log.
     #[command(visible_alias = "show")]
     Status,
-    /// Finish an upgrade by enabling the features of the new release.
+    /// Install a signed release on all nodes, or finish an upgrade by raising the cluster version.
     ///
-    /// Every node must run the new release. Afterwards, you cannot go back to an older release. A command that needs
-    /// a new feature finishes the upgrade automatically.
-    Upgrade {
-        /// Upgrade only if every node has run the new release for this long without a restart. holm-upgrade.timer
-        /// uses this option.
-        #[arg(long, value_name = "DURATION", value_parser = value::duration)]
-        settled: Option<std::time::Duration>,
-    },
+    /// With --to, the nodes try the release one after another while their guests keep running. If it fails on any node, all
+    /// return to their old release.
+    ///
+    /// Without options, the command raises the cluster version. Every node must run the new release. Afterwards, you cannot go
+    /// back to an older release. A command that needs a new feature does this automatically.
+    Upgrade(upgrade::Upgrade),
     /// Reboot the hosts of the nodes one after another, without stopping a guest.
     ///
     /// Each node is drained by migration, rebooted and checked. The leader is last. The rolling reboot never risks the

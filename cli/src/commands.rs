@@ -216,9 +216,7 @@ async fn run_with_cluster(cx: &Context, noun: Noun) -> Result<(), Error> {
         Noun::Cluster(ClusterVerb::Reboot(typed)) => cluster::reboot::run(cx, &typed).boxed_local().await,
         Noun::Cluster(ClusterVerb::Status) => cluster::status::run(cx).boxed_local().await,
         Noun::Cluster(ClusterVerb::Backup(typed)) => cluster::backup::save(cx, &typed).boxed_local().await,
-        Noun::Cluster(ClusterVerb::Upgrade { settled }) => {
-            cluster::upgrade::run(cx, settled).boxed_local().await
-        }
+        Noun::Cluster(ClusterVerb::Upgrade(typed)) => cluster::upgrade::run(cx, &typed).boxed_local().await,
         Noun::Cluster(ClusterVerb::Freeze { time: Some(time), reason, .. }) => {
             cluster::freeze::begin(cx, time, reason).boxed_local().await
         }

@@ -25,6 +25,7 @@ use crate::error::Error;
 
 /// Runs the command in the arguments of this process. `version` is the text for `--version` and the man pages.
 pub fn main(version: &'static str) -> ExitCode {
+    holm_release::launch::execute_selected(holm_release::archive::CLI, version, false);
     commands::completion::answer();
     if let Err(error) = secrets::refuse_private_arguments(std::env::args_os()) {
         error.print(Format::Table);

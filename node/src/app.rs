@@ -15,6 +15,7 @@ pub mod transfers;
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::time::{Duration, Instant};
 
 use holm_model::{State, VmId};
@@ -77,6 +78,8 @@ pub struct App {
     pub tasks: Health,
     /// Connections that the cells of this cluster have opened to this node.
     pub links: Arc<Links>,
+    /// Whether a request of this cell's top has reached this process.
+    pub has_served_top: AtomicBool,
     /// Images that this node fetches from the top.
     pub fetches: Mutex<Fetches>,
     /// How fast each address on the network makes requests.
@@ -148,6 +151,7 @@ impl App {
             usage: Usage::default(),
             tasks: Health::from_environment(),
             links: Arc::default(),
+            has_served_top: AtomicBool::new(false),
             fetches: Mutex::default(),
             requests: Mutex::new(RateLimiter::new(REQUESTS_AT_ONCE, REQUESTS_A_SECOND)),
             stopping: CancellationToken::new(),

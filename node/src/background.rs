@@ -7,4 +7,5 @@ pub mod event_log;
 pub mod leader;
 pub mod rollouts;
 pub mod sites;
+pub mod upgrade;
 pub mod workflows;

@@ -8,6 +8,7 @@ pub mod client;
 pub mod dial;
 pub mod exchange;
 pub mod fetch;
+mod host_exchange;
 pub mod moving;
 pub mod outcome;
 pub mod prefetch;

@@ -2,6 +2,7 @@
 
 mod guests;
 mod install;
+mod release;
 mod repair;
 mod run;
 mod values;
@@ -12,6 +13,7 @@ use clap::{Parser, Subcommand};
 
 pub use self::guests::{AllowGuests, Shim, StopGuests, TestGuest, Variant, Watchdog};
 pub use self::install::{HypervisorRelease, Init, InstallHypervisor, Join, Node, VmStorage};
+pub use self::release::{CheckRelease, Spare};
 pub use self::repair::{Recover, Reset, SetAddress};
 pub use self::run::Run;
 
@@ -30,6 +32,10 @@ pub enum Command {
     Init(Init),
     /// Add this host to an existing cluster as a new node.
     Join(Join),
+    /// Wait as a spare machine until an administrator adopts this host with `holm node adopt`.
+    ///
+    /// The command prints a code for the machine's label. The code stays the same until the host is adopted.
+    Spare(Spare),
     /// Install Cloud Hypervisor and its UEFI firmware in /usr/local, if they are missing.
     ///
     /// Downloads the tested releases from github.com/cloud-hypervisor with curl, and verifies their checksums. A Cloud Hypervisor in
@@ -62,6 +68,19 @@ pub enum Command {
     /// Supervise one VM. The daemon starts this process.
     #[command(hide = true, disable_help_flag = true)]
     Shim(Shim),
+    /// Check that this release can run the node. The daemon of the previous release starts this process.
+    #[command(hide = true)]
+    CheckRelease(CheckRelease),
+    /// Compare this host with the demands on standard input. `holmd spare` starts this process.
+    #[command(hide = true)]
+    CheckSpare {
+        /// Data directory of the future node.
+        #[arg(long, value_name = "DIR")]
+        data_dir: PathBuf,
+    },
+    /// End the trial of a release if its daemon fails. The daemon of the previous release starts this process.
+    #[command(hide = true)]
+    Guard { id: String },
     /// Write the built-in test guest, a kernel image of a few hundred bytes, to a file.
     TestGuest(TestGuest),
     /// Print the licences of the packages in the web page. Fails if this program does not include the page.

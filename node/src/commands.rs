@@ -1,5 +1,6 @@
 //! The commands of `holmd`. All of them except `run` and `watchdog --enable` work on this host's files, without the REST API.
 
+mod check_release;
 mod guests;
 mod hypervisor_release;
 mod init;
@@ -11,6 +12,7 @@ mod recover;
 mod reset;
 mod run;
 mod set_address;
+mod spare;
 mod support_files;
 mod test_guest;
 mod units;
@@ -23,17 +25,30 @@ use std::process::ExitCode;
 
 use anyhow::Context;
 use clap::{CommandFactory, FromArgMatches};
+use holm_release::{Installation, archive, guard, launch};
 
 use crate::cli::{Cli, Command};
 use crate::web::EmbeddedFiles;
 
 /// Runs the program and returns its exit code.
 pub fn main(page: EmbeddedFiles, version: &'static str) -> ExitCode {
+    // A shim and a guard belong to the daemon that starts them. A newer release can have commands that this one lacks.
+    let words = Vec::from_iter(std::env::args_os().skip(1));
+    if words.first().is_none_or(|word| word != "shim" && word != "guard") {
+        let is_question =
+            words.iter().any(|word| ["-h", "--help", "-V", "--version"].iter().any(|it| word == it));
+        let is_daemon = words.first().is_some_and(|word| word == "run") && !is_question;
+        launch::execute_selected(archive::DAEMON, version, is_daemon);
+    }
     let command = || Cli::command().version(version);
     let cli = Cli::from_arg_matches(&command().get_matches()).unwrap_or_else(|error| error.exit());
     let result = match cli.command {
         Command::Init(args) => init::run(args),
         Command::Join(args) => join::run(args),
+        Command::Spare(args) => spare::run(&args, version),
+        Command::CheckSpare { data_dir } => spare::fitness::run(&data_dir),
+        Command::CheckRelease(args) => check_release::run(&args),
+        Command::Guard { id } => guard::run(&Installation::any(), &id).map_err(Into::into),
         Command::InstallHypervisor(args) => install_hypervisor::run(&args),
         Command::InstallUnits => units::install(),
         Command::Run(args) => run::run(args, page),

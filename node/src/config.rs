@@ -4,6 +4,7 @@
 mod devices;
 mod error;
 mod power;
+pub mod profile;
 mod reboot;
 mod sections;
 
@@ -72,6 +73,27 @@ fn default_run_dir() -> PathBuf {
 }
 
 impl Config {
+    /// The default settings of a node.
+    pub fn new(name: String, peer: Listen, api: Listen) -> Self {
+        Self {
+            name,
+            peer,
+            api,
+            run_dir: default_run_dir(),
+            insecure: false,
+            hypervisor: HypervisorConfig::default(),
+            inventory: InventoryConfig::default(),
+            cpu: CpuConfig::default(),
+            pci: Vec::new(),
+            networks: NetworksConfig::default(),
+            web: WebConfig::default(),
+            reboot: RebootConfig::default(),
+            shutdown: ShutdownConfig::default(),
+            ups: None,
+            log: LogConfig::default(),
+        }
+    }
+
     /// Reads `<data_dir>/holmd.toml`.
     ///
     /// # Errors

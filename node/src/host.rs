@@ -4,6 +4,7 @@ pub mod clock;
 pub mod guest_hold;
 pub mod guest_stop;
 pub mod hypervisor;
+pub mod release;
 pub mod reserved_ports;
 pub mod systemd;
 pub mod time_window;

@@ -19,6 +19,7 @@ pub mod listen;
 pub mod notify;
 pub mod ops;
 pub mod peer;
+pub mod spare;
 pub mod tasks;
 pub mod usage;
 pub mod web;

@@ -66,6 +66,7 @@ pub async fn serve(
     let settings = data_dir.join(FILE);
     let api = listen::bind(config.api.listen);
     let api = api.map_err(|error| listen::bind_error("api", config.api.listen, &settings, error))?;
+    crate::host::release::limit_cluster_version()?;
     let raft = holm_raft::start(holm_raft::Config {
         data_dir: data_dir.to_owned(),
         listen: config.peer.listen,
@@ -91,7 +92,7 @@ pub async fn serve(
         name = config.name,
         api = %config.api.listen,
         peer = %config.peer.listen,
-        version = env!("CARGO_PKG_VERSION"),
+        version = holm_release::launch::running_release(),
         "started"
     );
 

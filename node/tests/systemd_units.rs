@@ -82,6 +82,16 @@ fn the_watchdog_is_fed_through_anything_and_rests_after_the_guests() {
 }
 
 #[test]
+fn spare_runs_only_until_it_is_adopted() {
+    let unit = unit("holm-spare.service");
+    assert_eq!(unit["ExecStart"], ["/usr/local/bin/holmd spare"]);
+    assert_eq!(unit["ConditionPathExists"], ["/var/lib/holm/spare.json"]);
+    assert_eq!(unit["RequiresMountsFor"], ["/var/lib/holm"]);
+    assert_eq!(unit["Restart"], ["on-failure"], "it ends with success after an adoption");
+    assert_eq!(unit["StartLimitIntervalSec"], ["0"], "it is never given up");
+}
+
+#[test]
 fn backups_require_the_mount_of_their_directory() {
     let cluster = unit("holm-backup.service");
     assert_eq!(cluster["RequiresMountsFor"], ["/var/backups/holm"]);

@@ -14,6 +14,7 @@ pub mod generation;
 #[cfg(test)]
 mod golden;
 mod handle;
+mod held_version;
 mod history;
 mod host;
 pub mod identity;
@@ -40,6 +41,7 @@ mod wall_clocks;
 
 pub use generation::restore_cluster;
 pub use handle::Handle;
+pub use held_version::hold_version;
 pub use history::HistoryError;
 pub use host::fatal::{EXIT_CODE, essential};
 pub use identity::Identity;

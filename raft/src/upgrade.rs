@@ -115,7 +115,14 @@ impl Core {
             if published.state.version() >= to {
                 return Ok(());
             }
-            if to > CLUSTER_VERSION {
+            if let Some(run) = published.state.switching_upgrade() {
+                return refuse(format!(
+                    "this change requires cluster version {to}, which must wait until the upgrade to {} has ended. \
+                     Follow it with `holm cluster upgrade --follow`",
+                    run.order.release
+                ));
+            }
+            if to > crate::held_version::limited(CLUSTER_VERSION) {
                 return refuse(format!("cluster version {to} requires a newer release than the leader runs"));
             }
             if actor.is_daemon() {

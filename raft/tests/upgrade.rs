@@ -11,9 +11,13 @@ use std::time::Duration;
 use holm_model::command::RaiseVersion;
 use holm_model::version::CLUSTER_VERSION;
 use holm_model::{Command, Reply};
-use holm_raft::{Handle, faults};
+use holm_raft::{Handle, faults, hold_version};
 use holm_wording::Worded;
 use support::{Cluster, PATIENCE, done, eventually, flavor, has_flavor, keyed, steady};
+use tokio::sync::RwLock;
+
+/// [`hold_version`] affects the whole process. The test that calls it takes this lock for writing, and all others for reading.
+static VERSION_LIMIT: RwLock<()> = RwLock::const_new(());
 
 async fn of_the_first_release() -> Cluster {
     faults::make_clusters_of_the_first_release();
@@ -41,6 +45,7 @@ fn format(cluster: &Cluster, at: usize) -> u64 {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_version_waits_for_members_that_do_not_know_it_or_do_not_answer() {
+    let _unlimited = VERSION_LIMIT.read().await;
     let mut cluster = of_the_first_release().await;
     let leader = cluster.leader().await;
     let (late, other) = ((leader + 1) % 3, (leader + 2) % 3);
@@ -95,6 +100,7 @@ async fn the_version_waits_for_members_that_do_not_know_it_or_do_not_answer() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_version_rises_under_load_and_changing_leaders() {
+    let _unlimited = VERSION_LIMIT.read().await;
     let mut cluster = of_the_first_release().await;
     let ended = Arc::new(AtomicBool::new(false));
     let writers: Vec<_> = (0..3)
@@ -128,5 +134,36 @@ async fn the_version_rises_under_load_and_changing_leaders() {
         assert!(!written.is_empty() && written.iter().all(|name| has_flavor(cluster.node(0), name)));
     }
     assert_eq!(cluster.node(0).state().state.version(), CLUSTER_VERSION);
+    cluster.stop_all().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn held_version_is_raised_only_after_the_limit_is_lifted() {
+    /// Lifts the limit even if the test fails.
+    struct Held;
+    impl Drop for Held {
+        fn drop(&mut self) {
+            hold_version(None);
+        }
+    }
+
+    let _alone = VERSION_LIMIT.write().await;
+    let mut cluster = of_the_first_release().await;
+    let leader = cluster.node(cluster.leader().await);
+
+    let held = Held;
+    hold_version(Some(1));
+    let blockers: Vec<String> = leader.laggards(2).await.iter().map(ToString::to_string).collect();
+    assert_eq!(blockers.iter().filter(|it| it.contains("runs an older release")).count(), 2, "{blockers:?}");
+    let refused = refusal(leader).await;
+    assert!(refused.contains("requires a newer release than the leader runs"), "{refused}");
+    assert_eq!(leader.state().state.version(), 1);
+
+    drop(held);
+    assert!(done(&leader.propose(keyed(leader, raise()), PATIENCE).await.unwrap().reply));
+    eventually("all have the new version", || {
+        cluster.running().all(|node| node.state().state.version() == CLUSTER_VERSION)
+    })
+    .await;
     cluster.stop_all().await;
 }

@@ -8,12 +8,14 @@ pub mod drain;
 pub mod fencing;
 pub mod migration;
 mod node_health;
+mod node_return;
 pub mod overdue;
 mod placement;
 pub mod reboot;
 pub mod restart;
 pub mod shutdown;
 mod stranded;
+pub mod upgrade;
 
 pub use alerts::AlertWatch;
 pub use cells::Cells;
@@ -28,6 +30,7 @@ pub use reboot::Reboot;
 pub use restart::Restart;
 pub use shutdown::ClusterShutdown;
 pub use stranded::Stranded;
+pub use upgrade::ReleaseUpgrade;
 
 use crate::controllers::controller::Controller;
 
@@ -45,6 +48,7 @@ pub fn all() -> Vec<Box<dyn Controller>> {
         Box::new(Drain),
         Box::new(Migration),
         Box::new(Reboot),
+        Box::new(ReleaseUpgrade),
         Box::new(Cells),
     ]
 }

@@ -54,7 +54,9 @@ use crate::shim::{CONSOLE_SOCKET, cgroup};
 use crate::storage::Storage;
 use crate::vm_dir::VmDir;
 use crate::vm_files;
-pub use crate::vmm_process::program::{Finder as ProgramFinder, file_sha256, find as find_program};
+pub use crate::vmm_process::program::{
+    Finder as ProgramFinder, RELEASE_DIR, file_sha256, find as find_program,
+};
 use crate::vmm_process::{config, program};
 use crate::volume;
 

@@ -39,7 +39,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use holm_model::VmId;
 
-pub use self::availability::Unavailable;
+pub use self::availability::{Unavailable, check_software};
 pub use self::connection::Peer;
 use self::copy_files::CopyFiles;
 pub use self::copy_files::Home;

@@ -29,6 +29,8 @@ const RENAMED: &[(&str, &str, &str)] = &[
     ("image import", "file_name", "source"),
     ("network explain", "port", "to"),
     ("node label", "labels", "changes"),
+    ("node adopt", "replaces", "replace"),
+    ("node adopt", "image", "release"),
     ("node replace", "replaces", "node"),
     ("node taint", "taints", "changes"),
     ("node trait", "traits", "changes"),

@@ -68,6 +68,17 @@ pub enum Verb {
     /// under the old name. The old node is removed when the new machine joins. Until then, the old node stays in the
     /// cluster.
     Replace(Replace),
+    /// List the spare machines on the cluster's network.
+    Spares {
+        /// Look only at this IP address or IP:PORT, instead of sending a broadcast.
+        #[arg(long, value_name = "IP")]
+        address: Option<String>,
+    },
+    /// Replace a node that has failed permanently with a spare machine, without a command on that machine.
+    ///
+    /// The spare gets the cluster's release, and the name, labels, settings, storage layout and copies of the old node. The old node
+    /// is removed only after the spare has passed its checks.
+    Adopt(super::spare::Adopt),
     /// Manage the join tokens with which new nodes join a closed cluster.
     #[command(subcommand)]
     Token(JoinTokenVerb),

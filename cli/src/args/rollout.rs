@@ -2,11 +2,12 @@
 
 use std::path::PathBuf;
 
-use clap::{ArgGroup, Args, Subcommand};
+use clap::{ArgGroup, Args, Subcommand, ValueEnum};
 use holm_api::Requirement;
 
-use super::site::{Allowed, File};
-use super::value::{Wait, seconds};
+use super::site::Allowed;
+use super::upgrade::Trial;
+use super::value::{Wait, key_value, seconds};
 
 #[derive(Debug, Subcommand)]
 pub enum Verb {
@@ -67,9 +68,21 @@ pub struct Target {
 }
 
 #[derive(Debug, Args)]
+#[command(group(ArgGroup::new("work").required(true).multiple(true).args(["file", "archive", "reboot"])))]
+#[command(group(ArgGroup::new("hosts").multiple(true).args(["archive", "reboot"]).conflicts_with_all(FOR_FILES)))]
 pub struct Release {
-    #[command(flatten)]
-    pub source: File,
+    /// The site file, or `-` for standard input.
+    #[arg(short, long, value_name = "FILE", conflicts_with_all = ["Trial", "trial_soak"])]
+    pub file: Option<PathBuf>,
+    /// The value of a variable. Can be repeated.
+    #[arg(long = "set", value_name = "NAME=VALUE", value_parser = key_value)]
+    pub variables: Vec<(String, String)>,
+    /// Instead of a site file, install this signed release archive on the nodes of each cell.
+    #[arg(long = "release", value_name = "FILE")]
+    pub archive: Option<PathBuf>,
+    /// Instead of a site file, reboot the hosts of each cell one after another. With --release, the reboot follows the upgrade.
+    #[arg(long, value_enum, value_name = "HOSTS", num_args = 0..=1, default_missing_value = "pending")]
+    pub reboot: Option<Hosts>,
     /// A CSV file with a column `cell`, and one column for each variable [default: all cells, with their stored variables].
     #[arg(long, value_name = "FILE")]
     pub cells: Option<PathBuf>,
@@ -82,7 +95,7 @@ pub struct Release {
     /// Include only the cells with this label, such as region=north. Can be repeated.
     #[arg(long, value_name = "REQUIREMENT")]
     pub selector: Vec<Requirement>,
-    /// How many cells have the file after each wave [default: 1,10%,100%].
+    /// How many cells are included after each wave [default: 1,10%,100%].
     #[arg(long, value_name = "TOTALS", value_delimiter = ',')]
     pub waves: Vec<String>,
     /// The time between the success of a wave and the next one.
@@ -96,6 +109,31 @@ pub struct Release {
     pub time_zone: Option<String>,
     #[command(flatten)]
     pub allowed: Allowed,
+    #[command(flatten)]
+    pub trial: Trial,
+    /// How long the nodes of a cell stay on trial together before the release becomes permanent [default: 2m].
+    #[arg(long, value_name = "DURATION", value_parser = seconds, requires = "archive")]
+    pub trial_soak: Option<u32>,
+}
+
+const FOR_FILES: [&str; 9] = [
+    "file",
+    "variables",
+    "reset",
+    "follow",
+    "allow_restart",
+    "allow_rebuild",
+    "allow_replace",
+    "prune",
+    "revert_edits",
+];
+
+#[derive(Clone, Copy, Debug, ValueEnum)]
+pub enum Hosts {
+    /// The hosts with updates that need a reboot.
+    Pending,
+    /// All hosts.
+    All,
 }
 
 #[derive(Debug, Args)]

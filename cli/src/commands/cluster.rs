@@ -6,6 +6,7 @@ pub mod freeze;
 pub mod policy;
 pub mod rebalance;
 pub mod reboot;
+mod release;
 pub mod shutdown;
 pub mod status;
 pub mod upgrade;

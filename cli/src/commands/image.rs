@@ -7,6 +7,7 @@ pub mod import;
 mod list;
 mod push;
 mod queued;
+pub mod release;
 mod set;
 mod show;
 mod source;

@@ -1,5 +1,6 @@
 //! `holm node …`
 
+mod adopt;
 mod cordon;
 mod describe;
 mod drain;
@@ -38,6 +39,8 @@ pub async fn run(cx: &Context, verb: Verb) -> Result<(), Error> {
         Verb::AcceptStorage { node } => storage::accept(cx, &node).boxed_local().await,
         Verb::Remove(typed) => remove::run(cx, &typed).boxed_local().await,
         Verb::Replace(typed) => replace::run(cx, &typed).boxed_local().await,
+        Verb::Spares { address } => adopt::list(cx, address).boxed_local().await,
+        Verb::Adopt(typed) => adopt::run(cx, &typed).boxed_local().await,
         Verb::Token(verb) => join_token::run(cx, verb).boxed_local().await,
     }
 }

@@ -1,5 +1,6 @@
 //! `holm rollout …`
 
+mod hosts;
 mod prepare;
 mod table;
 mod target;
@@ -22,12 +23,13 @@ use crate::client::path;
 use crate::error::Error;
 use crate::output;
 use crate::output::record::Record;
-use crate::output::record::rollout::summary;
+use crate::output::record::rollout::{subject, summary};
 
 pub async fn run(cx: &Context, verb: Verb) -> Result<(), Error> {
     match verb {
         Verb::Plan(typed) => {
-            let Prepared { cx, file, body, changed_sources } = Box::pin(prepare(cx, &typed)).await?;
+            let Some(path) = &typed.file else { return Box::pin(hosts::plan(cx, &typed)).await };
+            let Prepared { cx, file, body, changed_sources } = Box::pin(prepare(cx, &typed, path)).await?;
             let mut plan = plan(&cx, &file, &body).await?;
             plan.warnings.extend(changed_sources);
             show_plan(&cx, &plan)
@@ -77,10 +79,26 @@ fn announce_plan(cx: &Context, plan: &RolloutPlan) -> Result<(), Error> {
 }
 
 async fn start(cx: &Context, typed: &Start) -> Result<(), Error> {
-    let Prepared { cx, file, body, changed_sources } = Box::pin(prepare(cx, &typed.release)).await?;
+    let Some(path) = &typed.release.file else { return Box::pin(hosts::start(cx, typed)).await };
+    let Prepared { cx, file, body, changed_sources } = Box::pin(prepare(cx, &typed.release, path)).await?;
     sources::refuse(&changed_sources, "the rollout was not started")?;
     let plan = plan(&cx, &file, &body).await?;
     announce_plan(&cx, &plan)?;
+    refuse_obstacles(&plan, typed)?;
+    let emptied: Vec<usize> =
+        plan.cells.iter().filter_map(|it| prune::of_every_vm(it.plan.as_ref()?)).collect();
+    if body.options.prune && !typed.yes && !emptied.is_empty() {
+        prune::confirm(&plan.site, emptied.iter().sum(), &text::count(emptied.len(), "cell"))?;
+    }
+    let started = cx
+        .client
+        .for_store()
+        .write::<Rollout>(Method::POST, "/v1/rollouts", &body, "holm rollout list")
+        .await;
+    announce_start(&cx, &started.map_err(|error| file.about(error))?)
+}
+
+fn refuse_obstacles(plan: &RolloutPlan, typed: &Start) -> Result<(), Error> {
     let blocked: Vec<_> = plan
         .cells
         .iter()
@@ -96,21 +114,14 @@ async fn start(cx: &Context, typed: &Start) -> Result<(), Error> {
             hint: Some("remove the obstacles, leave these cells out, or add --ignore-plan".to_owned()),
         });
     }
-    let emptied: Vec<usize> =
-        plan.cells.iter().filter_map(|it| prune::of_every_vm(it.plan.as_ref()?)).collect();
-    if body.options.prune && !typed.yes && !emptied.is_empty() {
-        prune::confirm(&plan.site, emptied.iter().sum(), &text::count(emptied.len(), "cell"))?;
-    }
-    let started = cx
-        .client
-        .for_store()
-        .write::<Rollout>(Method::POST, "/v1/rollouts", &body, "holm rollout list")
-        .await;
-    let rollout = started.map_err(|error| file.about(error))?;
+    Ok(())
+}
+
+fn announce_start(cx: &Context, rollout: &Rollout) -> Result<(), Error> {
     let (cells, waves) =
         (text::count(rollout.cells.len(), "cell"), text::count(rollout.waves as usize, "wave"));
     cx.output.done(
-        &rollout,
+        rollout,
         &format!(
             "rollout {0} has started, for {cells} in {waves}. Follow it with `holm rollout wait {0}`",
             rollout.id
@@ -179,5 +190,6 @@ async fn steer(
         .for_store()
         .write(Method::POST, &path::of("rollouts", number, action)?, body, "holm rollout list")
         .await?;
-    cx.output.done(&rollout, &format!("rollout {} of site file {} {result}", rollout.id, rollout.site))
+    let kind = if rollout.is_for_hosts() { "" } else { "site file " };
+    cx.output.done(&rollout, &format!("rollout {} of {kind}{} {result}", rollout.id, subject(&rollout)))
 }

@@ -15,6 +15,7 @@ mod dev;
 mod dev_paths;
 mod downloads;
 mod failures;
+mod hosts;
 mod images;
 mod install;
 mod interruptions;

@@ -182,8 +182,10 @@ fn every_kind_has_a_case() {
     let cases = [HOST, VMS, CELLS, NODES, POWER].into_iter().flatten();
     let covered: BTreeSet<_> = cases.flat_map(|case| case.problems).map(|problem| problem.0).collect();
     let all = holm_api::check::AlertKind::ALL.iter().map(|kind| kind.as_str());
-    // The first needs DRBD, so the lab's proof `no-kvm` has its case. The second needs a restored top.
-    assert_eq!(Vec::from_iter(all.filter(|kind| !covered.contains(kind))), ["vm-unprotected", "cell-ahead"]);
+    // The first needs DRBD, so the lab's proof `no-kvm` has its case. The second needs a restored top. The third needs a
+    // service manager, so `hosts::upgrades` has its case.
+    let elsewhere = ["vm-unprotected", "cell-ahead", "upgrade-failed"];
+    assert_eq!(Vec::from_iter(all.filter(|kind| !covered.contains(kind))), elsewhere);
 }
 
 #[test]

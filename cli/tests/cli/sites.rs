@@ -8,7 +8,7 @@ mod local_changes;
 mod planning;
 mod remote;
 mod rollouts;
-mod slow_link;
+pub mod slow_link;
 mod undo;
 mod wanted;
 mod whole;

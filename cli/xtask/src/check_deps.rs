@@ -20,7 +20,7 @@ use serde::Deserialize;
 
 use crate::workspace;
 
-/// What each crate may depend on. `model ← api, net, raft, sched, vmm ← node ← sim, jepsen`; `cli → api, backup, macros, restic, store` only; `trust ← raft ← raft/sim`.
+/// What each crate may depend on. `model ← api, net, raft, sched, vmm ← node ← sim, jepsen`; `cli → api, backup, macros, release, restic, store` only; `trust ← raft ← raft/sim`.
 const ALLOWED: &[(&str, &[&str])] = &[
     ("base2histogram", &[]),
     ("holm-model", &[]),
@@ -31,6 +31,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("holm-trust", &["holm-model"]),
     ("holm-backup", &["holm-model"]),
     ("holm-store", &[]),
+    ("holm-release", &[]),
     ("holm-restic", &["holm-store"]),
     ("holm-raft", &["holm-model", "holm-trust", "holm-wording"]),
     ("holm-raft-shipped", &["holm-model", "holm-trust", "holm-wording"]),
@@ -55,6 +56,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "holm-check",
             "holm-backup",
             "holm-macros",
+            "holm-release",
             "holm-restic",
             "holm-store",
         ],
@@ -70,6 +72,7 @@ const BELOW_NODE: &[&str] = &[
     "holm-site-file",
     "holm-check",
     "holm-guest-files",
+    "holm-release",
     "holm-restic",
     "holm-store",
     "holm-net",
@@ -87,6 +90,7 @@ const FROM_NODE: &[&str] = &[
     "holm-site-file",
     "holm-check",
     "holm-guest-files",
+    "holm-release",
     "holm-restic",
     "holm-store",
     "holm-net",

@@ -1,4 +1,5 @@
-//! `cargo xtask package`: a Debian package and a tarball, each with both programs, the systemd units, completions and manual pages.
+//! `cargo xtask package`: a Debian package and a tarball, each with both programs, the systemd units, completions and manual pages,
+//! and a release archive for `holm cluster upgrade --to`.
 //! The templates and the scripts that run at installation lie in `cli/xtask/package/`.
 
 mod notices;
@@ -29,9 +30,12 @@ pub struct Arguments {
     /// Version of the package [default: the version of Holm, and the time of the last commit].
     #[arg(long)]
     version: Option<String>,
+    /// Add `cloud-hypervisor` and `CLOUDHV.fd` from this folder to the release archive.
+    #[arg(long, value_name = "FOLDER")]
+    hypervisor: Option<PathBuf>,
 }
 
-/// Builds the package, the tarball and their checksums, and prints their paths.
+/// Builds the package, the tarball, the release archive and their checksums, and prints their paths.
 ///
 /// # Errors
 /// When this machine lacks `dpkg-deb`, a program does not compile, or `holmd` has no web page.
@@ -57,7 +61,14 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let mut build = Command::new("dpkg-deb");
     process::capture(build.args(["--root-owner-group", "--build"]).arg(tree.path()).arg(&package))?;
     let tarball = tarball(&out, &format!("holm-{version}-linux-{}", std::env::consts::ARCH), &programs)?;
-    let names = [&package, &tarball].map(|file| file.file_name().unwrap_or_default());
+    let release = release_archive(
+        &out,
+        &version,
+        &programs,
+        &tree.path().join("usr/share/doc/holm"),
+        arguments.hypervisor.as_deref(),
+    )?;
+    let names = [&package, &tarball, &release].map(|file| file.file_name().unwrap_or_default());
     let sums = out.join("SHA256SUMS");
     put(&sums, process::capture(Command::new("sha256sum").args(names).current_dir(&out))?.as_bytes(), FILE)?;
     println!("{}\n  install it with: apt install {0}", package.display());
@@ -65,6 +76,7 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
         "{}\n  install it with: tar -xf {0} -C /usr/local --strip-components=1 --no-overwrite-dir",
         tarball.display()
     );
+    println!("{}\n  sign it with: minisign -Sm {0}", release.display());
     println!("{}\n  verify copies with: sha256sum --check --ignore-missing SHA256SUMS", sums.display());
     Ok(())
 }
@@ -73,10 +85,47 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
 fn tarball(out: &Path, name: &str, programs: &Programs) -> anyhow::Result<PathBuf> {
     let (tree, file) = (tempfile::tempdir()?, out.join(format!("{name}.tar.gz")));
     fill(&tree.path().join(name), "/usr/local", programs)?;
+    pack(tree.path(), name, "--gzip", &file).map(|()| file)
+}
+
+/// Packs the programs with their manifest and their `notices`, and returns the archive's path. `holm-release` reads it.
+fn release_archive(
+    out: &Path,
+    version: &str,
+    programs: &Programs,
+    notices: &Path,
+    hypervisor: Option<&Path>,
+) -> anyhow::Result<PathBuf> {
+    let (tree, name) = (tempfile::tempdir()?, format!("holm-{version}"));
+    let (folder, file) = (tree.path().join(&name), out.join(format!("{name}.tar.zst")));
+    let manifest = serde_json::json!({ "version": version, "architecture": std::env::consts::ARCH });
+    put(&folder.join("manifest.json"), format!("{manifest:#}\n").as_bytes(), FILE)?;
+    let mut files =
+        vec![(programs.holm.clone(), folder.join("holm")), (programs.holmd.clone(), folder.join("holmd"))];
+    for notice in fs::read_dir(notices)? {
+        let notice = notice?;
+        files.push((notice.path(), folder.join("notices").join(notice.file_name())));
+    }
+    for name in ["cloud-hypervisor", "CLOUDHV.fd"] {
+        files.extend(hypervisor.map(|dir| (dir.join(name), folder.join("hypervisor").join(name))));
+    }
+    for (source, target) in files {
+        put(
+            &target,
+            &fs::read(&source).with_context(|| format!("cannot read {}", source.display()))?,
+            PROGRAM,
+        )?;
+    }
+    pack(tree.path(), &name, "--use-compress-program=zstd -15 -T0", &file)
+        .context("the release archive needs the package zstd")?;
+    Ok(file)
+}
+
+fn pack(tree: &Path, folder: &str, compression: &str, file: &Path) -> anyhow::Result<()> {
     let mut tar = Command::new("tar");
     tar.args([
         "--create",
-        "--gzip",
+        compression,
         "--sort=name",
         "--owner=0",
         "--group=0",
@@ -84,8 +133,7 @@ fn tarball(out: &Path, name: &str, programs: &Programs) -> anyhow::Result<PathBu
         "--mode=go=rX",
         "--file",
     ]);
-    process::capture(tar.arg(&file).arg(name).current_dir(tree.path()))?;
-    Ok(file)
+    process::capture(tar.arg(file).arg(folder).current_dir(tree)).map(drop)
 }
 
 /// The version of Holm with the time and id of the last commit, so that a later build counts as an upgrade.

@@ -42,6 +42,9 @@ pub struct Cell {
     /// The problems that the cell last reported. Null if the cell or its top is too old for that.
     #[serde(default)]
     pub problems: Option<holm_model::cell::CellProblems>,
+    /// The releases and pending reboots that the cell last reported. Null if the cell or its top is too old for that.
+    #[serde(default)]
+    pub hosts: Option<crate::release::HostSummary>,
     /// Rollouts and pushes of images can select cells by these.
     #[serde(default)]
     pub labels: BTreeMap<String, String>,

@@ -42,6 +42,12 @@ pub struct Cluster {
     /// The progress of a shutdown of the cluster, until its VMs have started again.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub shutdown: Option<String>,
+    /// The releases of the nodes, and the hosts that need a reboot.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub hosts: Option<crate::release::HostSummary>,
+    /// The progress of an upgrade from an archive, while it runs or its failure has an alert.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub release_upgrade: Option<String>,
     /// Present if the cluster was ever recovered from quorum loss or restored from a backup.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub recovery: Option<ClusterRecovery>,

@@ -44,10 +44,14 @@ pub struct Image {
 }
 
 impl Image {
-    /// The kind for people. An initramfs is a `kernel` with a property, because earlier clients know no further kind.
+    /// The kind for people. An initramfs or a release is a `kernel` with a property, because earlier clients know no further kind.
     pub fn kind_name(&self) -> &'static str {
         let is_marked = self.properties.get(INITRAMFS).is_some_and(|value| value == "true");
-        if is_marked && self.kind == ImageKind::Kernel { "initramfs" } else { self.kind.as_str() }
+        match self.kind {
+            ImageKind::Kernel if is_marked => "initramfs",
+            ImageKind::Kernel if self.properties.contains_key(holm_model::image::RELEASE) => "release",
+            kind => kind.as_str(),
+        }
     }
 }
 

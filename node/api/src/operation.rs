@@ -60,6 +60,7 @@ kinds! {
     Rollout "rollout";
     SiteRestore "site-restore";
     Download "download";
+    Upgrade "upgrade";
 }
 
 /// A long job, such as the restore of a VM.

@@ -72,8 +72,14 @@ pub struct Rollout {
     /// Whether cells that join or begin to meet its selector also get the file.
     #[serde(default)]
     pub follow: bool,
-    /// The name in the site file.
+    /// The name in the site file. A rollout for hosts has `(release)` or `(reboot)`.
     pub site: String,
+    /// The release that the cells install.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub release: Option<String>,
+    /// The hosts that the cells reboot.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reboot: Option<crate::release::RebootHosts>,
     pub project: String,
     pub state: RolloutState,
     /// Whether the cells are returning, or have returned, to their state before the rollout.
@@ -90,6 +96,13 @@ pub struct Rollout {
     pub actor: String,
     pub started_at: Timestamp,
     pub revision: u64,
+}
+
+impl Rollout {
+    /// Whether it upgrades or reboots hosts instead of applying a site file.
+    pub fn is_for_hosts(&self) -> bool {
+        holm_model::rollout::is_for_hosts(&self.site)
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]

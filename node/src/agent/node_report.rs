@@ -12,6 +12,7 @@ use holm_model::condition::{
 };
 use holm_model::host_devices::Offer;
 use holm_model::node::{HypervisorFacts, NodeReport};
+use holm_model::node_profile::NodeProfile;
 use holm_model::reply::Done;
 use holm_model::resources::PCPU;
 use holm_model::{BootId, Inventory, Outcome, Reason, Reply, ResourceClass, Revision, VmId, rolling_reboot};
@@ -73,6 +74,7 @@ pub struct NodeSettings {
     pub cpu: Cpu,
     pub reboot: RebootConfig,
     pub power_off: RebootConfig,
+    pub profile: Option<NodeProfile>,
     /// Directories and addresses that the health checks examine.
     pub places: ProbePaths,
 }
@@ -260,6 +262,7 @@ async fn next_report(
         host_facts::capabilities(&here.cpu, &facts, boots_disks, landlock::check(), host.watchdog);
     capabilities.extend(host_facts::confinement(&facts, holm_vmm::confinement::check()));
     capabilities.extend(topology.capabilities());
+    capabilities.extend(crate::host::release::capabilities());
     capabilities.extend(app.power_status.borrow().capabilities());
     capabilities
         .extend(here.reboot.capability().map(|value| (rolling_reboot::CAPABILITY.into(), value.into())));
@@ -283,6 +286,11 @@ async fn next_report(
         orphans,
         migration: None,
         replication: None,
+        profile: here
+            .profile
+            .clone()
+            .filter(|_| known.state.version() >= holm_model::upgrade::VERSION)
+            .map(Box::new),
     };
     report.clip();
     report
@@ -295,9 +303,14 @@ fn shared_cpus(topology: &Topology, offer: &Offer) -> Option<u64> {
     Some(online.iter().filter(|cpu| !offer.cpus.contains_key(cpu)).count() as u64)
 }
 
+/// The memory that a host keeps for itself.
+pub fn memory_reserve_mib(total_mib: u64) -> u64 {
+    (total_mib / 20).max(1024)
+}
+
 /// Total and reserved amount of each class; none for a class that cannot be measured at present.
 fn amounts(facts: &Facts, cpus: Option<u64>) -> [(ResourceClass, Option<(u64, u64)>); 3] {
-    let memory = host::memory_mib().map(|mib| (mib, (mib / 20).max(1024)));
+    let memory = host::memory_mib().map(|mib| (mib, memory_reserve_mib(mib)));
     let disk =
         facts.amount.map(|disk| (disk.total_bytes / GIB, DISK_RESERVE_GIB + disk.images_bytes.div_ceil(GIB)));
     [

@@ -11,6 +11,8 @@ use holm_raft::{Handle, Published};
 use holm_sched::{Controller, Facts, IdleDecision};
 use tokio_util::sync::CancellationToken;
 
+use crate::host::time_window::{is_known_zone, is_open};
+
 /// Decisions that depend on time are made at least this often.
 const PERIOD: Duration = Duration::from_millis(500);
 /// A leader that was not scheduled for this long has not heard its nodes: their silence counts from now.
@@ -150,6 +152,7 @@ fn facts(state: &State, raft: &Handle, began: Instant, mark: u64) -> Facts {
     let unheard = state.nodes.keys().filter(|node| silent(node) > listened).copied().collect();
     let caught_up = status.matched.iter().filter(|(_, index)| **index >= mark).map(|(node, _)| *node);
     let leases = raft.lease_facts();
+    let window = state.running_upgrade().and_then(|run| run.order.window.as_ref());
     Facts {
         now: raft.now(),
         silent_ms,
@@ -159,5 +162,7 @@ fn facts(state: &State, raft: &Handle, began: Instant, mark: u64) -> Facts {
         thawed: leases.thawed,
         voters: status.voters.iter().copied().collect(),
         caught_up: caught_up.chain([me]).collect(),
+        is_upgrade_window_closed: window
+            .is_some_and(|it| !is_known_zone(&it.time_zone) || !is_open(window, raft.now())),
     }
 }

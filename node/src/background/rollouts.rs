@@ -22,9 +22,9 @@ use uuid::Uuid;
 
 use crate::app::Shared;
 use crate::cells::client::{CellClient, RequestError, is_final};
-use crate::cells::exchange::{SITE, SITE_STATES, SiteCall, SiteReply, SiteStates, StatesQuery};
-use crate::ops::rollouts::refusal;
+use crate::cells::exchange::{HOSTS, SITE, SITE_STATES, SiteCall, SiteReply, SiteStates, StatesQuery};
 use crate::ops::rollouts::visits::{self, Next};
+use crate::ops::rollouts::{hosts, refusal};
 use crate::ops::sites::command;
 use crate::ops::{Project, run_blocking};
 use crate::tasks::{Backoff, Supervisor};
@@ -186,8 +186,16 @@ async fn ask(
     is_old: bool,
 ) -> Vec<FleetChange> {
     let cell = client.cell;
-    let mut reply: Result<Option<SiteReply>, RequestError> =
-        client.post_for(&rollout.project, SITE, &call, TIMEOUT).await;
+    let mut reply: Result<Option<SiteReply>, RequestError> = if rollout.is_for_hosts() {
+        let call = match hosts::call(rollout, cell, &call) {
+            Ok(call) => call,
+            Err(failure) => return vec![visits::failure(cell, call.ticket, failure.with_hint())],
+        };
+        let reply = client.post_for(&rollout.project, HOSTS, &call, TIMEOUT).await;
+        reply.map(Some).map_err(hosts::explained)
+    } else {
+        client.post_for(&rollout.project, SITE, &call, TIMEOUT).await
+    };
     if matches!(reply, Ok(None)) {
         let (state, number) = (state.clone(), rollout.number);
         let order = run_blocking(move || visits::order(&state, cell, &state.fleet.rollouts[&number], is_old));

@@ -28,7 +28,7 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
-use super::exchange::{CELL_ID, LINK, PROTOCOL};
+use super::exchange::{CELL_ID, LINK, PROBE, PROTOCOL};
 use super::secret;
 use crate::app::{App, Shared};
 use crate::listen::{HeldBody, Origin};
@@ -164,7 +164,7 @@ async fn link_to(app: Shared, address: String, top: Top, router: Router, refusal
             _ = wanted.wait_for(needs_one) => {}
             Some(_) = served.join_next() => continue,
         }
-        match dial(&app, &address, &top).await {
+        match connect(&app, &address, &top, false).await {
             Ok(connection) => {
                 backoff.reset();
                 refusals.0.lock().clear();
@@ -193,17 +193,22 @@ pub enum DialError {
     Failed(#[from] io::Error),
 }
 
-/// Opens one connection. A restored top that has a former secret of this cell receives the present one first.
+/// Checks that the top accepts a connection. It sends no request on this one.
 ///
 /// # Errors
 /// When the top cannot be reached at this address, or refuses the cell.
-pub async fn dial(app: &App, address: &str, top: &Top) -> Result<Upgraded, DialError> {
+pub async fn dial(app: &App, address: &str, top: &Top) -> Result<(), DialError> {
+    connect(app, address, top, true).await.map(drop)
+}
+
+/// A restored top that has a former secret of this cell receives the present one first.
+async fn connect(app: &App, address: &str, top: &Top, is_probe: bool) -> Result<Upgraded, DialError> {
     let (cell, former) = {
         let published = app.raft.state();
         let state = &published.state;
         (state.cluster.as_ref().map(|it| it.id).unwrap_or_default(), state.top_link.renewal.former.clone())
     };
-    match open(cell, address, top).boxed().await {
+    match open(cell, address, top, is_probe).boxed().await {
         Err(DialError::WrongSecret) => {}
         outcome => return outcome,
     }
@@ -212,13 +217,14 @@ pub async fn dial(app: &App, address: &str, top: &Top) -> Result<Upgraded, DialE
         .boxed()
         .await
         .map_err(|_| DialError::WrongSecret)?;
-    open(cell, address, top).boxed().await
+    open(cell, address, top, is_probe).boxed().await
 }
 
-async fn open(cell: ClusterId, address: &str, top: &Top) -> Result<Upgraded, DialError> {
+async fn open(cell: ClusterId, address: &str, top: &Top, is_probe: bool) -> Result<Upgraded, DialError> {
     let secret = String::from_utf8_lossy(top.secret.reveal());
     let peer = Peer::Top { address, fingerprint: top.fingerprint, secret: &secret };
     let request = Request::get(LINK).header(CONNECTION, "upgrade").header(UPGRADE, PROTOCOL);
+    let request = if is_probe { request.header(PROBE, "true") } else { request };
     let request = request.header(CELL_ID, cell.to_string()).body(Body::empty()).map_err(io::Error::other)?;
     let response = peer.send(request, Timeouts { response: TIMEOUT, ..Timeouts::DEFAULT }).await?;
     match response.status() {

@@ -9,6 +9,7 @@ use holm_model::secret::Digest;
 use holm_model::{ClusterId, ImageId, Revision, VmId};
 use serde::{Deserialize, Serialize};
 
+pub use super::host_exchange::{HOST_PLAN, HOSTS, HostCall, HostOrder, ReleaseOrder};
 pub use super::site_exchange::{
     ApprovedAt, Evidence, Expected, SITE_STATES, SiteCall, SiteOrder, SiteReply, SiteState, SiteStates,
     StatesQuery, UNDO_PLAN, UndoQuery,
@@ -34,6 +35,9 @@ pub const GENERATION: &str = "holm-top-generation";
 
 /// The header of a [`LINK`] with the cell's id. It proves nothing, but distinguishes a wrong secret from a removed cell.
 pub const CELL_ID: &str = "holm-cell-id";
+
+/// The header of a [`LINK`] that the cell closes at once. A request of the top on it would be lost.
+pub const PROBE: &str = "holm-probe";
 
 /// The protocol to which the connection of a [`LINK`] is upgraded: HTTP/1.1 in the other direction.
 pub const PROTOCOL: &str = "holm-cell";

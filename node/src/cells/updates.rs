@@ -144,12 +144,14 @@ impl UpdateTracker {
         // A report must not raise the version of the top.
         let backups = update.summary.backups.filter(|_| state.version() >= holm_model::backup::VERSION);
         let problems = update.summary.problems.as_ref().filter(|_| state.version() >= CellProblems::VERSION);
+        let hosts = update.summary.hosts.as_ref().filter(|_| state.version() >= holm_model::upgrade::VERSION);
         let report = ReportCell {
             up: cell.up || !update.has_more,
             known,
             summary: Some(CellSummary {
                 backups,
                 problems: problems.map(CellProblems::bounded),
+                hosts: hosts.map(holm_model::cell::HostSummary::bounded),
                 ..update.summary.clone()
             }),
             vms: vms.filter(|vm| has_changes(state, self.cell, vm)).collect(),

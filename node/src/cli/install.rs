@@ -47,6 +47,9 @@ pub struct Node {
     pub release: HypervisorRelease,
     #[command(flatten)]
     pub storage: VmStorage,
+    /// A setting for holmd.toml, such as reboot.enabled=true. Can be repeated.
+    #[arg(long = "set", value_name = "SECTION.KEY=VALUE")]
+    pub settings: Vec<String>,
     /// Also enable and start the systemd units. Omit this option if you want to edit holmd.toml before the first start.
     #[arg(long)]
     pub start: bool,

@@ -9,7 +9,7 @@ use std::process::Command;
 
 use anyhow::{Context, Result, anyhow, ensure};
 use holm_raft::ClusterHypervisor;
-use holm_vmm::cloud_hypervisor::{file_sha256, find_program, firmware};
+use holm_vmm::cloud_hypervisor::{RELEASE_DIR, file_sha256, find_program, firmware};
 
 use super::hypervisor_release::{self, Wanted, tag_of};
 use super::output::print;
@@ -50,6 +50,11 @@ const FIRMWARE_VOLUME: &[u8] = b"_FVH";
 pub fn run(args: &InstallHypervisor) -> Result<()> {
     if install_missing(args.from.as_deref(), &args.release, None)? {
         print("If holmd is running, run `systemctl restart holmd` so that it uses Cloud Hypervisor.");
+    }
+    if Path::new(RELEASE_DIR).is_dir() {
+        print(&format!(
+            "Warning: Holm prefers the hypervisor of its release in {RELEASE_DIR}. To use another one, remove that link."
+        ));
     }
     Ok(())
 }

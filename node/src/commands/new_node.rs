@@ -4,17 +4,14 @@ use std::io::ErrorKind;
 use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, anyhow, bail};
 use holm_raft::join::Members;
 use holm_raft::{ClusterHypervisor, Identity};
 
 use super::output::print;
 use super::{install_hypervisor, units, vm_storage};
 use crate::cli::Node;
-use crate::config::{
-    Config, CpuConfig, DEFAULT_DATA_DIR, HypervisorConfig, InventoryConfig, Listen, LogConfig,
-    NetworksConfig, WebConfig,
-};
+use crate::config::{Config, DEFAULT_DATA_DIR, Listen, profile};
 
 /// Starts the daemon if `--start` was given. Then prints the text that `summary` makes from the next command to run.
 pub fn finish(node: &Node, summary: &dyn Fn(&str) -> String) -> Result<()> {
@@ -37,23 +34,11 @@ pub fn config(node: &mut Node) -> Result<Config> {
         Some(name) => name.clone(),
         None => host_name()?,
     };
-    Ok(Config {
-        name,
-        peer: Listen { listen: node.peer_listen, advertise: node.peer_advertise.clone() },
-        api: Listen { listen: node.api_listen, advertise: node.api_advertise.clone() },
-        run_dir: absolute(&node.run_dir)?,
-        insecure: node.insecure,
-        hypervisor: HypervisorConfig::default(),
-        inventory: InventoryConfig::default(),
-        cpu: CpuConfig::default(),
-        pci: Vec::new(),
-        networks: NetworksConfig::default(),
-        web: WebConfig::default(),
-        reboot: Default::default(),
-        shutdown: Default::default(),
-        ups: None,
-        log: LogConfig::default(),
-    })
+    let peer = Listen { listen: node.peer_listen, advertise: node.peer_advertise.clone() };
+    let api = Listen { listen: node.api_listen, advertise: node.api_advertise.clone() };
+    let config =
+        Config { run_dir: absolute(&node.run_dir)?, insecure: node.insecure, ..Config::new(name, peer, api) };
+    profile::apply(&config, &node.settings).map_err(|why| anyhow!("--set {why}"))
 }
 
 /// Validates the options, installs the hypervisor if requested, and creates the data directory and the storage. `members` are the

@@ -25,6 +25,7 @@ const FILES: &[(&str, &str)] = unit_files![
     "holm-backup.service",
     "holm-backup.timer",
     "holm-guests.service",
+    "holm-spare.service",
     "holm-upgrade.service",
     "holm-upgrade.timer",
     "holm-vm-backup.service",

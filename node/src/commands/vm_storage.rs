@@ -26,9 +26,8 @@ use self::program::run;
 use super::output::print;
 use crate::agent::node_report::DISK_RESERVE_GIB;
 use crate::cli::VmStorage;
+use crate::config::profile::{XFS_FILE as FILE, XFS_RECORD as RECORD};
 
-const RECORD: &str = "xfs.json";
-const FILE: &str = "xfs.img";
 const GIB: u64 = 1 << 30;
 /// `mkfs.xfs` refuses a smaller device.
 const DEVICE_MIN_BYTES: u64 = 300 << 20;
@@ -67,7 +66,7 @@ pub fn create(data_dir: &Path, options: &VmStorage) -> Result<()> {
         );
         print(&format!("Using the file system that Holm has created in {}.", path.display()));
     } else {
-        run(Command::new("mkfs.xfs").arg("-V")).context("install the package xfsprogs")?;
+        require_mkfs()?;
         if own.is_none() && path.exists() {
             let unused = open_unused(&path)?;
             ensure!(
@@ -87,6 +86,27 @@ pub fn create(data_dir: &Path, options: &VmStorage) -> Result<()> {
     let source =
         if options.storage_file.is_some() { Source::File(&path) } else { Source::Device(&path, uuid) };
     report(&mounts::mount(data_dir, source)?)
+}
+
+/// The size of a device that [`create`] would accept, as far as its two ends show. It prints nothing.
+pub fn examine_device(data_dir: &Path, device: &Path) -> Result<u64> {
+    let path = block_device(device)?;
+    let recorded = durable::read_json::<Record>(&data_dir.join(RECORD))?;
+    let is_own = superblock(&path).is_some_and(|found| recorded.is_some_and(|it| it.uuid == found.uuid));
+    if !is_own {
+        blank::scan(&open_unused(&path)?, &path, true)?;
+    }
+    require_mkfs()?;
+    Ok(File::open(&path)?.seek(SeekFrom::End(0))?)
+}
+
+/// Checks that [`create`] has the space for a file.
+pub fn examine_file(data_dir: &Path, size: u64) -> Result<()> {
+    check_space(data_dir, &data_dir.join(FILE), size).and_then(|()| require_mkfs())
+}
+
+fn require_mkfs() -> Result<()> {
+    run(Command::new("mkfs.xfs").arg("-V")).map(drop).context("install the package xfsprogs")
 }
 
 /// The root of the node's XFS storage, if it has such storage. Its folder `vms` has the guests' disks.
@@ -180,8 +200,7 @@ fn open_unused(path: &Path) -> Result<File> {
     }
 }
 
-/// Reserves all blocks now, because XFS shuts down if its device runs out of space.
-fn allocate(data_dir: &Path, path: &Path, size: u64) -> Result<()> {
+fn check_space(data_dir: &Path, path: &Path, size: u64) -> Result<()> {
     let host = nix::sys::statvfs::statvfs(data_dir)?;
     let allocated = fs::metadata(path).map_or(0, |file| file.blocks() * 512);
     let available =
@@ -194,6 +213,12 @@ fn allocate(data_dir: &Path, path: &Path, size: u64) -> Result<()> {
         bytes(available / GIB * GIB),
         bytes(HOST_RESERVE_BYTES)
     );
+    Ok(())
+}
+
+/// Reserves all blocks now, because XFS shuts down if its device runs out of space.
+fn allocate(data_dir: &Path, path: &Path, size: u64) -> Result<()> {
+    check_space(data_dir, path, size)?;
     let file = OpenOptions::new().write(true).create(true).truncate(false).mode(0o600).open(path)?;
     file.set_len(size)?;
     fallocate(&file, FallocateFlags::empty(), 0, size.try_into()?)

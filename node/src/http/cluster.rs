@@ -11,6 +11,7 @@ pub mod policy;
 pub mod projects;
 pub mod quotas;
 pub mod reboot;
+mod release;
 mod shutdown;
 
 use crate::http::server::Route;
@@ -27,6 +28,7 @@ pub fn routes() -> Vec<Route> {
         health::routes(),
         backup::routes(),
         reboot::routes(),
+        release::routes(),
         shutdown::routes(),
     ]
     .concat()

@@ -2,6 +2,7 @@
 
 use axum::extract::State;
 use axum::http::StatusCode;
+use holm_api::release::StartHostRollout;
 use holm_api::rollout::{
     ImagePushes, PushImage, ResumeRollout, Rollout, RolloutPlan, RolloutVariables, StartRollout, UndoRollout,
     VariablesQuery,
@@ -25,6 +26,8 @@ pub fn routes() -> Vec<Route> {
     vec![
         route!(start, Administrator, Cluster),
         route!(plan, Administrator, Cluster),
+        route!(start_for_hosts, Administrator, Cluster),
+        route!(plan_for_hosts, Administrator, Cluster),
         route!(list, Reader, Cluster),
         route!(show, Reader, Cluster),
         route!(pause, Administrator, Cluster),
@@ -64,6 +67,32 @@ async fn plan(
     LargeChange(change): LargeChange<StartRollout>,
 ) -> Result<Answer<RolloutPlan>> {
     let plan = Box::pin(rollouts::plan(&app, &change.intent, &change.body)).await?;
+    Ok(Answer::read(&Snapshot::of(app.raft.state()), plan))
+}
+
+/// Upgrade or reboot the hosts of cells, in waves.
+///
+/// The cells are not asked, so request the plan first. The rollout is listed and steered like that of a site file, but has no undo.
+#[documented(post, path = "/v1/host-rollouts", tag = "rollouts", params(WriteHeaders),
+    request_body = StartHostRollout,
+    responses((status = 201, body = Rollout)))]
+async fn start_for_hosts(
+    State(app): State<Shared>,
+    LargeChange(change): LargeChange<StartHostRollout>,
+) -> Result<Answer<Rollout>> {
+    let accepted = Box::pin(rollouts::hosts::start(&app, &change.intent, &change.body)).await?;
+    created(&app, &change.intent, "/v1/rollouts", &accepted)
+}
+
+/// Ask each cell for its plan to upgrade or reboot its hosts, without changing anything.
+#[documented(post, path = "/v1/host-rollout-plan", tag = "rollouts", params(WriteHeaders),
+    request_body = StartHostRollout,
+    responses((status = 200, body = RolloutPlan)))]
+async fn plan_for_hosts(
+    State(app): State<Shared>,
+    LargeChange(change): LargeChange<StartHostRollout>,
+) -> Result<Answer<RolloutPlan>> {
+    let plan = Box::pin(rollouts::hosts::plan(&app, &change.intent, &change.body)).await?;
     Ok(Answer::read(&Snapshot::of(app.raft.state()), plan))
 }
 

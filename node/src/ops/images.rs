@@ -8,6 +8,7 @@ pub mod downloads;
 pub mod import;
 mod inspect;
 pub mod lost;
+mod release;
 pub mod uploads;
 
 use std::collections::BTreeMap;
@@ -45,6 +46,10 @@ pub fn find_readable<'a>(state: &'a Model, project: &Project, name: &str) -> Res
 pub fn check_use(field: &str, image: &image::Image) -> Result<()> {
     let (name, wants_initramfs) = (&image.name, field == "initramfs");
     let (message, hint) = match (wants_initramfs, image.is_initramfs()) {
+        _ if image.release().is_some() => (
+            format!("image `{name}` is a release of Holm, which no VM can use"),
+            "choose another image from `holm image list`",
+        ),
         (true, false) => (
             format!("image `{name}` is not an initramfs"),
             "import the kernel's initramfs, which is a cpio archive such as /boot/initrd.img",

@@ -2,6 +2,7 @@
 
 pub mod drain;
 pub mod inventory;
+pub mod setup;
 
 use std::collections::BTreeSet;
 use std::time::Duration;

@@ -1,6 +1,7 @@
 //! The requests about rollouts, labels of cells and pushes of images. `crate::background::rollouts` does the work.
 
 mod approvals;
+pub mod hosts;
 pub mod orders;
 pub mod pushes;
 pub mod request;
@@ -20,7 +21,7 @@ use holm_api::{Code, Problem};
 use holm_model::access::AccessRole;
 use holm_model::command::{FleetChange, RolloutChange};
 use holm_model::reply::Kind;
-use holm_model::rollout::{Proof, Rollout};
+use holm_model::rollout::{Proof, Rollout, is_for_hosts};
 use holm_model::site::Stage;
 use holm_model::{ClusterId, State, wanted};
 use serde::Serialize;
@@ -188,12 +189,14 @@ pub fn shown(state: &State, rollout: &Rollout) -> api::Rollout {
     };
     let mut cells: Vec<_> = rollout.targets.iter().map(cell).collect();
     cells.sort_by(|a, b| (a.wave, &a.cell).cmp(&(b.wave, &b.cell)));
-    let waiting = waiting::reason(state, rollout);
+    let (waiting, hosts) = (waiting::reason(state, rollout), orders::host_work(rollout));
     api::Rollout {
         id: rollout.number.to_string(),
         uuid: rollout.id().map(|id| id.to_string()),
         follow: rollout.follow.is_some(),
         site: rollout.site.clone(),
+        release: hosts.release.map(|release| release.version),
+        reboot: hosts.reboot,
         project: rollout.project.clone(),
         state: rollout.state,
         is_undo: rollout.is_undo,
@@ -214,7 +217,7 @@ pub fn shown(state: &State, rollout: &Rollout) -> api::Rollout {
 /// The wanted and the present state of each file of a cell.
 pub fn cell_sites(state: &State, cell: ClusterId) -> Vec<CellSite> {
     let mut sites = Vec::new();
-    for file in wanted::files(state, cell) {
+    for file in wanted::files(state, cell).into_iter().filter(|file| !is_for_hosts(file.1)) {
         let Some(site_state) = wanted::site_state(state, cell, file) else { continue };
         let present = wanted::present(state, cell, file);
         let taken = present.and_then(|present| match wanted::issuer(state, cell, present) {

@@ -1,11 +1,15 @@
-//! The sessions and sign-in links of browsers. They are only in this node's memory, so signing in needs no leader. Each
-//! belongs to an access token, which the gate checks on every request. Only digests of secrets are stored.
+//! The sessions and sign-in links of browsers. They are only on this node, so signing in needs no leader. Each belongs to an
+//! access token, which the gate checks on every request. Only digests of secrets are stored. A file in the run directory keeps the
+//! sessions through a restart of the daemon.
 
 use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use holm_model::secret::Digest;
 use holm_trust::token::new_secret;
+use holm_vmm::durable;
+use serde::{Deserialize, Serialize};
 use tokio_util::sync::CancellationToken;
 
 pub const LINK_TTL: Duration = Duration::from_secs(60);
@@ -17,6 +21,15 @@ const PER_TOKEN_MAX: usize = 64;
 pub struct Sessions {
     sessions: BTreeMap<Digest, Entry<Proof>>,
     links: BTreeMap<Digest, Entry<()>>,
+    file: Option<PathBuf>,
+}
+
+/// A session in the file. A daemon of another release may read it.
+#[derive(Serialize, Deserialize)]
+struct Saved {
+    header: Digest,
+    cookie: Digest,
+    token: Digest,
 }
 
 struct Entry<T> {
@@ -45,6 +58,32 @@ pub struct SignedIn {
 }
 
 impl Sessions {
+    /// The sessions of the previous daemon. If they cannot be read, their users sign in again.
+    pub fn open(run_dir: &Path, now: Instant) -> Self {
+        let file = run_dir.join("sessions.json");
+        let saved: Vec<Saved> = durable::read_json(&file).ok().flatten().unwrap_or_default();
+        let entry = |Saved { header, cookie, token }| {
+            (header, Entry { token, used_at: now, data: Proof { cookie, ended: CancellationToken::new() } })
+        };
+        Self { sessions: saved.into_iter().map(entry).collect(), links: BTreeMap::new(), file: Some(file) }
+    }
+
+    /// Call this after a session has begun or ended. An outdated file would bring an ended session back, so a failure removes it.
+    pub fn save(&self) {
+        let Some(file) = &self.file else { return };
+        let live = self.sessions.iter().filter(|(_, entry)| !entry.data.ended.is_cancelled());
+        let saved = Vec::from_iter(live.map(|(header, it)| Saved {
+            header: *header,
+            cookie: it.data.cookie,
+            token: it.token,
+        }));
+        let bytes = serde_json::to_vec(&saved).expect("digests are plain data");
+        if let Err(error) = durable::replace(file, &bytes, 0o600, durable::Sync::No) {
+            let is_removed = std::fs::remove_file(file).is_ok();
+            tracing::warn!(%error, is_removed, "cannot save the sessions of browsers, so a restart will end them");
+        }
+    }
+
     /// Begins a session of `token`.
     pub fn begin(&mut self, token: Digest, now: Instant) -> Secrets {
         let secrets = Secrets { cookie: new_secret(), header: new_secret() };
@@ -53,6 +92,7 @@ impl Sessions {
         if let Some(replaced) = insert(&mut self.sessions, &secrets.header, entry) {
             replaced.ended.cancel();
         }
+        self.save();
         secrets
     }
 

@@ -22,7 +22,8 @@ use crate::agent::{adopt, fence, image_deletions, load, network, peer_addresses,
 use crate::agent::{file_report, jobs, migration, snapshot_schedule, storage_identity, trash, volumes};
 use crate::agent::{power, reboot};
 use crate::app::Shared;
-use crate::config::{Config, HypervisorChoice};
+use crate::background::upgrade;
+use crate::config::{Config, HypervisorChoice, profile};
 use crate::health::{ProbePaths, SmartSource};
 use crate::host::hypervisor::vm_dir;
 use crate::lease;
@@ -80,6 +81,7 @@ pub fn start(
         cpu: Cpu::read(),
         reboot: config.reboot.clone(),
         power_off: config.power_off(),
+        profile: profile::read(data_dir),
         places: places(config, data_dir, &app.images),
     };
     essential(tasks, stop, "power", power::Watch::new(app.clone(), config, boot_id).run(stop.clone()));
@@ -106,6 +108,12 @@ pub fn start(
             reboot::run(app.raft.clone(), boot_id, command.to_vec(), stop.clone()),
         );
     }
+    essential(
+        tasks,
+        stop,
+        "upgrade",
+        upgrade::run(app.clone(), images.clone(), data_dir.to_owned(), stop.clone()),
+    );
     let _ = app.passwords.set(crate::diagnostics::redact::settings::passwords(config));
     let _ = app.settings.set(config.without_secrets());
     let networks = config.networks.enabled.then(|| holm_net::Settings {

@@ -14,7 +14,7 @@ use super::tasks::essential;
 use crate::app::Shared;
 use crate::config::Config;
 use crate::listen::{self, Browsers, Limits};
-use crate::web::{Certificate, Page, PemFiles, Web};
+use crate::web::{Certificate, Page, PemFiles, Sessions, Web};
 
 /// The state of the web page, and the socket of `web.listen`.
 pub fn open(config: &Config, data_dir: &Path, page: Page) -> (Web, Option<TcpListener>) {
@@ -24,7 +24,8 @@ pub fn open(config: &Config, data_dir: &Path, page: Page) -> (Web, Option<TcpLis
         None
     });
     let (certificate, listener) = opened.unzip();
-    (Web { page, sessions: Mutex::default(), certificate }, listener)
+    let sessions = Mutex::new(Sessions::open(&config.run_dir, std::time::Instant::now()));
+    (Web { page, sessions, certificate }, listener)
 }
 
 fn bind(config: &Config, data_dir: &Path) -> Result<Option<(Arc<Certificate>, TcpListener)>> {

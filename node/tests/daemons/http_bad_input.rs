@@ -1,5 +1,6 @@
 //! Bad input: every request is refused with a problem that names the field, and changes nothing.
 
+mod hosts;
 mod keep;
 mod migration;
 mod placement;
@@ -351,6 +352,7 @@ async fn bad_input_is_refused_by_name_and_changes_nothing() {
         requests_as_such(),
         images(),
         placement::cases(),
+        hosts::cases(),
         keep::cases(),
         migration::cases(),
         replication::cases(),

@@ -131,6 +131,20 @@ async fn sign_out_and_token_deletion_end_sessions_with_their_consoles() {
 }
 
 #[tokio::test]
+async fn restart_keeps_a_session_and_does_not_bring_back_an_ended_one() {
+    let mut nodes = [Daemon::first().await];
+    let browser = Browser::after_closing(&mut nodes).await;
+    let token = bearer(&nodes[0], "anna", "operator").await;
+    let (laptop, phone) = (browser.sign_in(&token).await, browser.sign_in(&token).await);
+    browser.send("DELETE /v1/sessions/current", &laptop.headers()).await.expect(204);
+
+    nodes[0].kill();
+    nodes[0].restart().await;
+    browser.send("GET /v1/whoami", &phone.headers()).await.expect(200);
+    browser.send("GET /v1/whoami", &laptop.headers()).await.expect(401);
+}
+
+#[tokio::test]
 async fn link_signs_in_once_and_is_not_a_credential_for_other_routes() {
     let mut nodes = [Daemon::first().await];
     let browser = Browser::after_closing(&mut nodes).await;

@@ -78,6 +78,7 @@ mod top_link;
 mod trash;
 mod trash_intake;
 mod trash_restore;
+mod upgrade;
 mod vm;
 mod vm_actions;
 mod vm_image;
@@ -88,6 +89,7 @@ pub use self::availability::{Available, PortSetting};
 use self::common::Tables;
 use self::context::Cx;
 pub use self::generation::{begin_generation, restore};
+pub use self::upgrade::check_upgrade_options;
 pub use self::vm_actions::changed_metadata;
 use crate::command::{Command, Entry, IdempotencyKey, Proposal, RaiseVersion};
 use crate::state::event::Event;
@@ -348,6 +350,7 @@ impl Cx<'_> {
             Command::ChangeShutdown(c) => self.change_shutdown(c),
             Command::ChangeDownload(c) => self.change_download(c),
             Command::ChangeTopLink(c) => self.change_top_link(c),
+            Command::ChangeUpgrade(c) => self.change_upgrade(c),
             Command::ChangeRisks(c) => self.change_risks(c),
             Command::ChangeWorkflow(c) => self.change_workflow(*c),
         }

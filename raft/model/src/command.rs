@@ -33,6 +33,7 @@ mod shutdown;
 mod site;
 mod top_link;
 mod trash;
+mod upgrade;
 mod version;
 mod vm;
 mod vm_actions;
@@ -101,6 +102,7 @@ pub use self::trash::{
     AcceptStorage, AdoptOrphan, DeleteOrphan, EmptyTrash, PurgeVm, ReportFiles, ReportTrash, RestoreTrash,
     TrashContent,
 };
+pub use self::upgrade::{ChangeUpgrade, UpgradeDecision, UpgradeReport, UpgradeStep};
 pub use self::vm::{
     BatchFit, Choice, CreateVm, CreateVms, DeleteVm, EjectIso, EvacuateVm, MoveVms, NoHost, PlaceVms,
     Placement, PreemptVms, ReleaseCause, Released, Relocation, ReportVms, ResetVmState, RestartVm,
@@ -356,6 +358,7 @@ pub enum Command {
     ChangeDownload(ChangeDownload),
     ChangeWorkflow(WorkflowChange),
     ChangeTopLink(TopLinkChange),
+    ChangeUpgrade(ChangeUpgrade),
 }
 
 /// Names the cluster and its first node. Refused when the cluster already has a name.

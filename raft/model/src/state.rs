@@ -37,6 +37,7 @@ mod shutdown;
 pub mod snapshot;
 pub mod table;
 mod trash;
+mod upgrade;
 mod volumes;
 pub mod window;
 pub mod workflows;

@@ -80,7 +80,7 @@ impl Caller {
 
     /// Checks that the call is meant for `node` of `cluster`.
     pub(crate) fn check(&self, cluster: ClusterId, node: NodeId) -> CallResult<()> {
-        let known = planted::known_version(cluster, node);
+        let known = crate::held_version::limited(planted::known_version(cluster, node));
         if self.needs > known {
             return Err(CallRefusal::Protocol(known));
         }

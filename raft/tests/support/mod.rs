@@ -313,6 +313,7 @@ pub fn report(node: &Handle, addr: SocketAddr) -> Proposal {
         migration: None,
         offer: Default::default(),
         replication: None,
+        profile: None,
     };
     let command = Command::ReportNode(ReportNode {
         node: node.node_id(),

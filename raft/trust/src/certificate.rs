@@ -60,6 +60,10 @@ impl NodeKey {
         self.digest
     }
 
+    pub(crate) fn pair(&self) -> &KeyPair {
+        &self.pair
+    }
+
     pub(crate) fn for_tls(&self) -> PrivateKeyDer<'static> {
         PrivatePkcs8KeyDer::from(self.pair.serialize_der()).into()
     }
@@ -146,7 +150,7 @@ fn authority_params(cluster: ClusterId) -> CertificateParams {
     params
 }
 
-fn params(common_name: &str) -> CertificateParams {
+pub(crate) fn params(common_name: &str) -> CertificateParams {
     let mut params = CertificateParams::default();
     params.not_before = date_time_ymd(1970, 1, 1);
     params.not_after = date_time_ymd(9999, 12, 31) + LAST_SECOND_OF_THE_DAY;

@@ -3,6 +3,7 @@
 mod certificate;
 mod holder;
 mod members;
+pub mod pairing;
 mod peer;
 mod read_ahead;
 mod slots;

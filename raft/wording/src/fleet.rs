@@ -25,7 +25,7 @@ pub const TEXTS: &[(&str, &str)] = &[
     ),
     (
         "rollout_running",
-        "rollout {number} of this file is still running. Wait for it, or run `holm rollout pause {number}` so \
+        "rollout {number} is still running for these cells. Wait for it, or run `holm rollout pause {number}` so \
          that a new one can replace it",
     ),
     ("rollout_in_state", "rollout {number} is {state}. Run `holm rollout status {number}` for details"),
@@ -39,6 +39,11 @@ pub const TEXTS: &[(&str, &str)] = &[
         "too_many_rollouts",
         "{max} rollouts are still running or waiting for cells. Remove the cells that no longer exist with \
          `holm cell remove NAME`",
+    ),
+    (
+        "rollout_of_hosts_not_undone",
+        "rollout {number} upgrades or reboots hosts, and cannot be undone. A cell that has failed has returned to its old \
+         release by itself. For the others, roll out the earlier archive with --allow-downgrade",
     ),
     ("rollout_cell", "cell {cell}: {cause}"),
 ];

@@ -39,6 +39,7 @@ mod switch_off;
 mod tests;
 mod transfers;
 mod trash;
+mod upgrade;
 mod vms;
 mod volumes;
 
@@ -84,6 +85,7 @@ const TEMPLATES: Templates = Templates {
         switch_off::TEXTS,
         transfers::TEXTS,
         trash::TEXTS,
+        upgrade::TEXTS,
         vms::TEXTS,
         volumes::TEXTS,
     ],

@@ -60,6 +60,9 @@ fn describe(kind: AlertKind) -> (&'static str, &'static str, Action) {
         AlertKind::CellUnhealthy => ("reports problems", "reported problems", Show),
         AlertKind::RolloutFailed => ("has a failed rollout", "had a failed rollout", Run("rollout list")),
         AlertKind::CellAhead => ("is ahead of its top", "was ahead of its top", Show),
+        AlertKind::UpgradeFailed => {
+            ("has a failed upgrade", "had a failed upgrade", Run("cluster upgrade --status"))
+        }
         AlertKind::AlertsFailing => {
             ("cannot deliver alerts", "could not deliver alerts", Run("alert target list"))
         }

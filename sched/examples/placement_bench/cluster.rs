@@ -293,6 +293,7 @@ fn report() -> NodeReport {
         migration: None,
         offer: Default::default(),
         replication: None,
+        profile: None,
     }
 }
 

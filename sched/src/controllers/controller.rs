@@ -28,6 +28,8 @@ pub struct Facts {
     pub voters: BTreeSet<NodeId>,
     /// Nodes that have stored the log up to a recent entry, and up to the latest change of a rolling reboot.
     pub caught_up: BTreeSet<NodeId>,
+    /// Whether the running upgrade has a window, and the time of day is outside it.
+    pub is_upgrade_window_closed: bool,
 }
 
 /// A decision to change nothing, and the inputs it was made on. The driver keeps it, so that a controller is not asked

@@ -10,11 +10,11 @@ use holm_model::guests::longest_stop_timeout_s;
 use holm_model::node::{DrainMigration, DrainPinned, Node};
 use holm_model::rebootable::{check_drained_node, check_now};
 use holm_model::rolling_reboot::{RebootOptions, RebootStep, Turn};
-use holm_model::{Message, NodeId, State, codes};
+use holm_model::{Message, State, codes};
 
 use self::verdict::{Delay, Verdict, check_no_guest_restarted};
 use crate::controllers::controller::{Controller, Facts};
-use crate::controllers::node_health::UP_BELOW_MS;
+use crate::controllers::node_return::{Trouble, is_caught_up, is_silent, trouble};
 use crate::decide::drain_outlook::may_run;
 use crate::decide::migrating_drain::{Status, status};
 use crate::decide::other_copy;
@@ -22,8 +22,6 @@ use crate::decide::reboot::{obstacles_of, running_blockers};
 
 /// The time limit of the steps that need only messages between the nodes.
 pub const SHORT_STEP_S: u32 = 60;
-/// Conditions that a healthy node can have after a reboot. Its time service often sets the clock then.
-const HARMLESS: &[&str] = &["ClockJump"];
 
 /// Reboots nodes in turn.
 #[derive(Clone, Copy, Debug)]
@@ -140,7 +138,7 @@ impl Step<'_> {
     fn requested(&self) -> Verdict {
         check_drained_node(self.state, self.node).map_err(Delay::Failed)?;
         let is_needed = copies::await_dispensable(self.state, self.node).is_err();
-        if is_needed || self.other_voters().any(|voter| self.is_silent(voter.id)) {
+        if is_needed || self.other_voters().any(|voter| is_silent(voter.id, self.facts)) {
             return Ok(RebootDecision::Withdraw);
         }
         check_now(self.state, self.node).map_err(Delay::Waiting)?;
@@ -157,21 +155,12 @@ impl Step<'_> {
 
     /// A node that lost its vote while it was away recovers as a learner. The next turn checks the voters of its own time.
     fn recovering(&self) -> Verdict {
-        let (node, before) = (self.node, &self.turn.before);
-        let is_new = |name: &str| !before.conditions.contains(name) && !HARMLESS.contains(&name);
-        let problem = if !node.up {
-            codes::reboot_node_down(&node.name)
-        } else if node.fence.is_some() {
-            codes::reboot_node_fenced(&node.name)
-        } else if !self.is_caught_up(node.id) {
-            codes::reboot_node_behind(&node.name)
-        } else if let Some((name, condition)) = node.conditions().find(|(name, _)| is_new(name)) {
-            codes::reboot_new_condition(&node.name, &name, &condition.message)
-        } else if node.report.as_ref().is_some_and(|report| report.hypervisor.kind != before.hypervisor) {
-            // A node that chooses its hypervisor by itself simulates VMs if the new kernel lacks KVM.
-            codes::reboot_hypervisor_changed(&node.name)
-        } else {
-            return self.settling();
+        let node = &self.node.name;
+        let problem = match trouble(self.node, &self.turn.before, self.facts) {
+            None => return self.settling(),
+            Some(Trouble::Absent(problem)) => problem,
+            Some(Trouble::NewCondition(name, message)) => codes::reboot_new_condition(node, &name, &message),
+            Some(Trouble::OtherHypervisor) => codes::reboot_hypervisor_changed(node),
         };
         match self.turn.healthy_since {
             Some(_) => Ok(RebootDecision::Settle { is_healthy: false }),
@@ -202,21 +191,13 @@ impl Step<'_> {
         if !self.state.voters.iter().eq(&self.facts.voters) {
             return Err(Delay::Waiting(codes::reboot_voters_changing()));
         }
-        let behind = self.other_voters().find(|voter| !self.is_caught_up(voter.id));
+        let behind = self.other_voters().find(|voter| !is_caught_up(voter.id, self.facts));
         behind.map_or(Ok(()), |voter| Err(Delay::Waiting(codes::reboot_node_behind(&voter.name))))
     }
 
     fn other_voters(&self) -> impl Iterator<Item = &Node> {
         let others = self.state.voters.iter().filter(|voter| **voter != self.node.id);
         others.filter_map(|voter| self.state.nodes.get(voter))
-    }
-
-    fn is_caught_up(&self, node: NodeId) -> bool {
-        self.facts.caught_up.contains(&node) && !self.is_silent(node)
-    }
-
-    fn is_silent(&self, node: NodeId) -> bool {
-        self.facts.silent_ms.get(&node).is_some_and(|silent_ms| *silent_ms > UP_BELOW_MS)
     }
 }
 

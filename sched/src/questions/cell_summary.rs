@@ -32,6 +32,7 @@ pub fn cell_summary(state: &State) -> CellSummary {
         images: images.filter_map(|image| image.sha256.parse().ok()).collect(),
         backups: holm_model::backups::age(state),
         problems: None,
+        hosts: None,
     }
 }
 

@@ -36,6 +36,7 @@ fn report(cluster: &Cluster, cell: ClusterId, free: u64, largest: u64) -> Report
         summary: Some(CellSummary {
             backups: None,
             problems: None,
+            hosts: None,
             nodes: 2,
             nodes_up: 2,
             zones: BTreeMap::from([("bow".into(), zone)]),

@@ -383,5 +383,6 @@ fn report(size: HostSize) -> NodeReport {
         migration: None,
         offer: Default::default(),
         replication: None,
+        profile: None,
     }
 }

@@ -44,6 +44,7 @@ mod retry;
 mod risk;
 mod shutdown;
 mod steps;
+mod upgrade;
 mod volumes;
 mod weighers;
 mod what_if;

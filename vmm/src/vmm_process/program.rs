@@ -12,6 +12,8 @@ use sha2::{Digest, Sha256};
 pub const MIN_VERSION: (u32, u32) = (53, 0);
 /// Name looked for on `PATH`.
 const BINARY: &str = "cloud-hypervisor";
+/// The link to the hypervisor that came with a release of Holm. It is searched before `PATH`.
+pub const RELEASE_DIR: &str = "/opt/holm/hypervisor";
 /// Time-out for printing the version, which takes milliseconds.
 const VERSION_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -24,6 +26,11 @@ pub struct Binary {
 }
 
 impl Binary {
+    /// Compares the numbers of the versions.
+    pub fn is_older_than(&self, other: &Self) -> bool {
+        parse_version(&self.version) < parse_version(&other.version)
+    }
+
     /// Only the stand-in VMM of the tests works without KVM. Its version string identifies it.
     pub fn needs_kvm(&self) -> bool {
         !self.version.ends_with("-stand-in")
@@ -98,8 +105,9 @@ pub fn file_sha256(path: &Path) -> std::io::Result<String> {
 }
 
 fn on_path() -> Option<PathBuf> {
-    let path = std::env::var_os("PATH")?;
-    std::env::split_paths(&path).map(|dir| dir.join(BINARY)).find(|file| file.is_file())
+    let path = std::env::var_os("PATH").unwrap_or_default();
+    let dirs = std::env::split_paths(&path).filter(|dir| !dir.as_os_str().is_empty());
+    std::iter::once(RELEASE_DIR.into()).chain(dirs).map(|dir| dir.join(BINARY)).find(|file| file.is_file())
 }
 
 /// An executable file without privileges of its own: set-id bits and file capabilities would clear the

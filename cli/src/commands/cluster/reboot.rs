@@ -58,7 +58,7 @@ pub async fn run(cx: &Context, typed: &Reboot) -> Result<(), Error> {
 }
 
 /// A client that also tries the other nodes. A local socket has no credentials for them.
-async fn with_all_members(client: &Client) -> Result<Client, Error> {
+pub(super) async fn with_all_members(client: &Client) -> Result<Client, Error> {
     let cluster: Cluster = client.get("/v1/cluster").await?;
     let (mut endpoints, first) = (client.endpoints().to_vec(), client.answered());
     if client.cell().is_none() && !matches!(first, Endpoint::Unix(_)) {

@@ -6,13 +6,24 @@ use holm_api::{AccessStatus, Cluster, ListQuery, Node, Upgrade};
 use holm_check::NodeResponse;
 use hyper::Method;
 
+use super::release;
 use crate::commands::Context;
 use crate::commands::check::collect;
 use crate::error::Error;
 use crate::output::text;
 
+pub async fn run(cx: &Context, typed: &crate::args::upgrade::Upgrade) -> Result<(), Error> {
+    match &typed.archive {
+        Some(file) => Box::pin(release::install(cx, file, typed)).await,
+        None if typed.status => release::show(cx).await,
+        None if typed.follow => Box::pin(release::follow_latest(cx)).await,
+        None if typed.cancel => Box::pin(release::cancel(cx)).await,
+        None => raise_version(cx, typed.settled).await,
+    }
+}
+
 /// Raises the cluster's version; with `settled`, only if every node has run the new release for so long.
-pub async fn run(cx: &Context, settled: Option<Duration>) -> Result<(), Error> {
+async fn raise_version(cx: &Context, settled: Option<Duration>) -> Result<(), Error> {
     if let Some(settled) = settled {
         if cx.client.cell().is_some() {
             let detail = "--settled must contact each node, so it does not work through the top";

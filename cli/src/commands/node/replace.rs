@@ -1,6 +1,7 @@
 //! `holm node replace`: gives the place of a machine that died for good to a new one. Changes nothing before that one joins.
 
-use holm_api::{AccessStatus, CreateJoinToken, ListQuery, Node, Vm, VmListQuery};
+use holm_api::spare::NodeSetup;
+use holm_api::{AccessStatus, Code, CreateJoinToken, ListQuery, Node, Vm, VmListQuery};
 use serde::Serialize;
 
 use crate::args::Format;
@@ -26,6 +27,8 @@ struct Replacement {
     command: String,
     /// What that command asks for, in a closed cluster.
     token: Option<String>,
+    /// The parts of the old node's set-up that the command does not carry over.
+    left_out: Vec<String>,
 }
 
 impl Record for Replacement {
@@ -56,7 +59,8 @@ pub async fn run(cx: &Context, typed: &Replace) -> Result<(), Error> {
     let lost_vms: Vec<String> = lost.map(|vm| name_among_all(&vm.project, &vm.name)).collect();
     check(&old, &lost_vms, typed.confirm_node_off)?;
     let access: AccessStatus = cx.client.get("/v1/access").await?;
-    let (command, token) = if access.fingerprint.is_some() {
+    let NodeSetup { join_arguments, left_out } = setup(cx, &old).await?;
+    let (mut command, token) = if access.fingerprint.is_some() {
         let body = CreateJoinToken {
             ttl_s: Some(typed.ttl.as_secs()),
             uses: Some(1),
@@ -72,7 +76,8 @@ pub async fn run(cx: &Context, typed: &Replace) -> Result<(), Error> {
         let nodes: Vec<Node> = cx.client.list("/v1/nodes", &ListQuery::default()).await?;
         (command_for_open(&old, &nodes, typed.confirm_node_off), None)
     };
-    let replacement = Replacement { node: old.name.clone(), lost_vms, command, token };
+    command.extend(join_arguments.iter().map(|word| format!(" {}", shell_word(word))));
+    let replacement = Replacement { node: old.name.clone(), lost_vms, command, token, left_out };
     let lines: Vec<&str> =
         [&replacement.command].into_iter().chain(&replacement.token).map(String::as_str).collect();
     cx.output.done(&replacement, &lines.join("\n"))?;
@@ -95,7 +100,27 @@ pub async fn run(cx: &Context, typed: &Replace) -> Result<(), Error> {
              cluster until the new machine joins. {lost}"
         ));
     }
+    crate::output::warn(&Vec::from_iter(
+        replacement.left_out.iter().map(|it| format!("not carried over: {it}")),
+    ));
     Ok(())
+}
+
+async fn setup(cx: &Context, old: &Node) -> Result<NodeSetup, Error> {
+    match cx.client.get(&path::of("nodes", &old.name, "/setup")?).await {
+        Err(Error::Problem(problem)) if problem.code == Code::NoSuchRoute => {
+            let unknown = "the cluster's release does not store holmd.toml. Set [ups], [shutdown], [reboot] and any other section again";
+            Ok(NodeSetup { join_arguments: Vec::new(), left_out: vec![unknown.to_owned()] })
+        }
+        found => found,
+    }
+}
+
+fn shell_word(word: &str) -> String {
+    match word.chars().all(|c| c.is_ascii_alphanumeric() || "-_.=/".contains(c)) {
+        true => word.to_owned(),
+        false => format!("'{}'", word.replace('\'', r"'\''")),
+    }
 }
 
 /// Refuses a node that is up, and one whose VMs nobody has given up yet.

@@ -1,6 +1,7 @@
 //! Makes the request for a rollout from the files on this machine.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
 
 use holm_api::rollout::{RolloutRow, RolloutVariables, StartRollout, VariablesQuery};
 use holm_api::{Cell, Code, Image, ListQuery, ProjectListQuery};
@@ -8,6 +9,7 @@ use holm_site_file::Site;
 
 use super::table::{BUILT_IN, Table};
 use crate::args::rollout::Release;
+use crate::args::site::File;
 use crate::client::path;
 use crate::commands::Context;
 use crate::commands::site::file::SiteFile;
@@ -23,8 +25,8 @@ pub struct Prepared {
 }
 
 /// Reads the file with the variables of each cell, and gives the top the images that it lacks.
-pub async fn prepare(cx: &Context, typed: &Release) -> Result<Prepared, Error> {
-    let mut file = SiteFile::open(&typed.source)?;
+pub async fn prepare(cx: &Context, typed: &Release, path: &Path) -> Result<Prepared, Error> {
+    let mut file = SiteFile::open(&File { file: path.to_owned(), variables: typed.variables.clone() })?;
     let names =
         file.parsed.variable_names().map_err(|error| Error::failed(format!("{}, {error}", file.name)))?;
     let cells: Vec<Cell> = cx.client.list("/v1/cells", &ListQuery::default()).await?;
@@ -99,7 +101,7 @@ async fn stored_variables(cx: &Context, file: &SiteFile, typed: &Release) -> Res
     if typed.cells.is_some() || typed.reset {
         return Ok(stored);
     }
-    let given: BTreeMap<String, String> = typed.source.variables.iter().cloned().collect();
+    let given: BTreeMap<String, String> = typed.variables.iter().cloned().collect();
     let head = |key: &str| file.parsed.head_value(key, &given);
     let cx = file.context(cx, &Site { project: head("project"), ..Site::default() })?;
     for site in [head("renamed_from"), head("name")].into_iter().flatten() {

@@ -1,6 +1,7 @@
 //! The output for cells and for the top.
 
 use holm_api::cell::CellStandby;
+use holm_api::release::HostSummary;
 use holm_api::rollout::{CellSite, CellSiteState};
 use holm_api::{Cell, Top};
 
@@ -21,6 +22,8 @@ impl Record for Cell {
         "PROBLEMS",
         "REVISION",
         "LOCAL EDITS",
+        "RELEASE",
+        "NEEDS REBOOT",
     ];
     const SPARE: &'static [&'static str] = &["JOINED", "LABELS", "FREE MEMORY"];
 
@@ -42,6 +45,8 @@ impl Record for Cell {
             problem_count(self),
             revisions(self),
             edit_count(self),
+            hosts(self, |hosts| &hosts.releases),
+            hosts(self, |hosts| &hosts.pending_reboots),
         ]
     }
 
@@ -55,6 +60,8 @@ impl Record for Cell {
             field("Site files", Vec::from_iter(self.sites.iter().map(revision)).join("\n")),
             field("Local edits", edits(self)),
             field("Nodes", nodes(self)),
+            field("Release", hosts(self, |hosts| &hosts.releases)),
+            field("Needs reboot", hosts(self, |hosts| &hosts.pending_reboots)),
             field("VMs", format!("{}, and {} being handed over", self.vms, self.vms_coming)),
             field("Oldest backup", backups(self, now)),
             optional("Labels", Some(labels(self)).filter(|text| !text.is_empty())),
@@ -82,6 +89,14 @@ impl Record for Cell {
         }
         lines.extend(cells.iter().find(|cell| cell.up && problem_total(cell) > 0).map(check_advice));
         lines
+    }
+}
+
+fn hosts(cell: &Cell, names: fn(&HostSummary) -> &Vec<String>) -> String {
+    match cell.hosts.as_ref().map(names) {
+        None => "unknown".to_owned(),
+        Some(names) if names.is_empty() => "-".to_owned(),
+        Some(names) => names.join(","),
     }
 }
 

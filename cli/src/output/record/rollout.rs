@@ -139,9 +139,20 @@ fn state(rollout: &Rollout) -> &'static str {
     }
 }
 
+/// The name of the site file, or the work for the hosts.
+pub fn subject(rollout: &Rollout) -> String {
+    match (&rollout.release, rollout.reboot) {
+        (Some(release), None) => format!("release {release}"),
+        (Some(release), Some(_)) => format!("release {release} and reboot"),
+        (None, Some(_)) => "reboot".to_owned(),
+        (None, None) => rollout.site.clone(),
+    }
+}
+
 fn is_unproven(rollout: &Rollout) -> bool {
     rollout.state == RolloutState::Done
         && !rollout.is_undo
+        && !rollout.is_for_hosts()
         && rollout.cells.iter().all(|it| it.stage != Stage::Succeeded || it.unproven.is_some())
 }
 
@@ -182,13 +193,13 @@ impl Record for Rollout {
     fn row(&self, now: Now) -> Vec<String> {
         let (wave, started) =
             (format!("{}/{}", self.wave, self.waves), format!("{} ago", now.age(&self.started_at)));
-        vec![self.name(), self.site.clone(), state(self).to_owned(), wave, counts(self), started]
+        vec![self.name(), subject(self), state(self).to_owned(), wave, counts(self), started]
     }
 
     fn detail(&self, now: Now) -> String {
         let fields = table::fields(&[
             field("Rollout", &self.id),
-            field("Site file", &self.site),
+            field(if self.is_for_hosts() { "Hosts" } else { "Site file" }, subject(self)),
             project(&self.project),
             field("Status", state(self)),
             optional(
@@ -220,7 +231,7 @@ impl Record for Rollout {
             notes.extend(cell.warnings.iter().map(|warning| format!("{name}: {}\n", shown(warning))));
         }
         if self.state == RolloutState::Failed {
-            let undo = if self.is_undo {
+            let undo = if self.is_undo || self.is_for_hosts() {
                 String::new()
             } else {
                 format!(" To go back, run `holm rollout undo {}`.", self.id)

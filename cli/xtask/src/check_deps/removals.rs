@@ -50,14 +50,18 @@ const EXEMPT: &[(&str, &str)] = &[
     ("node/src/agent/power.rs", "its marker"),
     ("node/src/background/alerts/quorum.rs", "its record"),
     ("node/src/background/backups/cache.rs", "copies of a repository's metadata"),
+    ("node/src/commands/check_release.rs", "the test guest"),
     ("node/src/commands/install_hypervisor.rs", "programs"),
     (
         "node/src/commands/reset.rs",
         "erases a node that is in no cluster, and its disks only with --delete-disks",
     ),
+    ("node/src/commands/spare", "its code, and the archive of a release"),
+    ("node/src/commands/spare.rs", "its code"),
     ("node/src/commands/vm_storage.rs", "sizes a file that contains only zeros"),
     ("node/src/host/guest_hold.rs", "its marker"),
     ("node/src/ops/images/inspect.rs", "images"),
+    ("node/src/web/sessions.rs", "the sessions of browsers"),
     ("node/src/usage/store.rs", "the usage history"),
     ("node/src/wiring.rs", "the run directory"),
 ];

@@ -107,6 +107,8 @@ fn shapes_of_cluster_checkpoint_and_health_are_stable() {
     };
     let cluster = Cluster {
         shutdown: None,
+        hosts: None,
+        release_upgrade: None,
         id: id(9),
         name: "edge".to_owned(),
         created_at: at(0),

@@ -64,6 +64,8 @@ fn healthy() -> Observations {
         quorum: Ok(()),
         cluster: Some(Cluster {
             shutdown: None,
+            hosts: None,
+            release_upgrade: None,
             id: id(1),
             name: "river".into(),
             created_at: at("08:00:00"),

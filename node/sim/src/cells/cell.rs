@@ -40,6 +40,7 @@ pub fn report(inventory: BTreeMap<ResourceClass, Inventory>) -> NodeReport {
         migration: None,
         offer: Default::default(),
         replication: None,
+        profile: None,
     }
 }
 

@@ -112,5 +112,6 @@ pub fn report(boot_id: BootId) -> NodeReport {
         migration: None,
         offer: Default::default(),
         replication: None,
+        profile: None,
     }
 }

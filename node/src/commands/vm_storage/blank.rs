@@ -19,12 +19,17 @@ const END_BYTES: u64 = 64 << 20;
 const PROGRESS_EVERY: Duration = Duration::from_secs(10);
 
 /// With `is_quick`, only both ends are read.
-pub fn check(mut device: &File, path: &Path, is_quick: bool) -> Result<()> {
+pub fn check(device: &File, path: &Path, is_quick: bool) -> Result<()> {
+    print(&format!("Checking that {} is empty.", path.display()));
+    scan(device, path, is_quick)
+}
+
+/// As [`check`], but a quick one prints nothing.
+pub fn scan(mut device: &File, path: &Path, is_quick: bool) -> Result<()> {
     let size = device.seek(SeekFrom::End(0))?;
     let head = END_BYTES.min(size);
     let tail = size.saturating_sub(END_BYTES).max(head);
     let parts = [Some(0..head), Some(tail..size), (!is_quick).then_some(head..tail)];
-    print(&format!("Checking that {} is empty.", path.display()));
     let (zeros, mut buffer) = (vec![0; CHUNK_BYTES], vec![0; CHUNK_BYTES]);
     let mut shown = Instant::now();
     for part in parts.into_iter().flatten() {
@@ -36,7 +41,7 @@ pub fn check(mut device: &File, path: &Path, is_quick: bool) -> Result<()> {
                 let first = at + chunk.iter().take_while(|byte| **byte == 0).count() as u64;
                 return refuse(path, first);
             }
-            if shown.elapsed() >= PROGRESS_EVERY {
+            if !is_quick && shown.elapsed() >= PROGRESS_EVERY {
                 shown = Instant::now();
                 print(&format!(
                     "Checked {} of {}. For a new disk, --storage-quick-check skips this step.",

@@ -32,7 +32,7 @@ pub fn routes() -> Vec<Route> {
 ///
 /// Send an access token as usual, or the secret of a sign-in link as `Authorization: Link SECRET`. The response sets a
 /// cookie. Later requests need both that cookie and the header `Holm-Session`. The session has the rights of the token.
-/// It ends when the token does, or when the node's daemon restarts. Signing in works without a leader.
+/// It ends when the token does, or when the node's host reboots. Signing in works without a leader.
 #[documented(post, path = "/v1/sessions", tag = "sessions", responses((status = 201, body = WebSession)))]
 async fn sign_in(State(app): State<Shared>, Extension(session): Extension<Session>) -> Result<Response> {
     let token = token_of(&session)?;
@@ -47,6 +47,7 @@ async fn sign_in(State(app): State<Shared>, Extension(session): Extension<Sessio
 #[documented(delete, path = "/v1/sessions/current", tag = "sessions", responses((status = 204)))]
 async fn sign_out(State(app): State<Shared>, Extension(session): Extension<Session>) -> Response {
     session.sign_out();
+    pruned(&app).save();
     (StatusCode::NO_CONTENT, [(header::SET_COOKIE, browser::set_cookie(&app, None))]).into_response()
 }
 
@@ -76,6 +77,7 @@ fn token_of(session: &Session) -> Result<Digest> {
 fn pruned(app: &App) -> MutexGuard<'_, Sessions> {
     let published = app.raft.state();
     let mut sessions = app.web.sessions.lock();
-    sessions.prune(|token| published.state.access.token_of(token).is_some());
+    // A daemon that has just started may not have applied the newest tokens yet.
+    sessions.prune(|token| !app.caught_up() || published.state.access.token_of(token).is_some());
     sessions
 }

@@ -33,6 +33,7 @@ pub fn cell(state: &State, cell: &Cell, now: Timestamp) -> api::Cell {
         oldest_backup_at: summary.backups.and_then(|age| age.oldest_at).map(timestamp),
         vms_without_backup: summary.backups.map(|age| age.vms_without_backup),
         problems: summary.problems,
+        hosts: summary.hosts,
         labels: state.fleet.labels.get(&cell.id).cloned().unwrap_or_default(),
         sites: crate::ops::rollouts::cell_sites(state, cell.id),
         joined_at: timestamp(cell.joined_at),

@@ -39,9 +39,10 @@ async fn link(State(app): State<Shared>, caller: Caller, mut request: Request) -
     upgrade::require(request.headers(), PROTOCOL, "holm cell join")?;
     let upgrading = hyper::upgrade::on(&mut request);
     let session = Session::of(&request);
-    let links = app.links.clone();
+    let (links, is_probe) =
+        (app.links.clone(), request.headers().contains_key(crate::cells::exchange::PROBE));
     holm_vmm::task::spawn(async move {
-        let Ok(upgraded) = upgrading.await else { return };
+        let Some(upgraded) = upgrading.await.ok().filter(|_| !is_probe) else { return };
         // The connection also ends when the cell is removed.
         Session::during(session, links.serve(cell, upgraded)).await;
     });

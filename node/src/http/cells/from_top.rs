@@ -12,16 +12,16 @@ use holm_model::command::CopyCommon;
 
 use crate::app::Shared;
 use crate::cells::exchange::{
-    COMMON, CellUpdate, GENERATION, IMAGE, ImageState, RefusedValue, Release, Released, RestoreCopy, SITE,
-    SITE_PLAN, SITE_STATES, SiteCall, SiteOrder, SiteReply, SiteStates, StatesQuery, TakeBack, TakenBack,
-    UNDO_PLAN, UPDATES, UndoQuery, UpdateQuery, VM, WantedImage,
+    COMMON, CellUpdate, GENERATION, HOST_PLAN, HOSTS, HostCall, HostOrder, IMAGE, ImageState, RefusedValue,
+    Release, Released, RestoreCopy, SITE, SITE_PLAN, SITE_STATES, SiteCall, SiteOrder, SiteReply, SiteStates,
+    StatesQuery, TakeBack, TakenBack, UNDO_PLAN, UPDATES, UndoQuery, UpdateQuery, VM, WantedImage,
 };
 use crate::cells::fetch;
 use crate::http::server::{Change, LargeChange, NoBody, Route, route};
 use crate::http::vms::create::render;
 use crate::listen::Origin;
 use crate::ops::cells::{arrival, from_top};
-use crate::ops::{Caller, Failure, Project, Result, sites};
+use crate::ops::{Caller, Failure, Project, Result, sites, upgrade};
 
 /// Most bytes of what a top writes for all its cells: some ten thousand records of each kind.
 const COMMON_MAX: usize = 32 << 20;
@@ -36,6 +36,8 @@ pub fn routes() -> Vec<Route> {
         route!(POST, SITE_PLAN, plan_site, Administrator, Cluster),
         route!(POST, SITE_STATES, report_sites, Administrator, Cluster),
         route!(POST, UNDO_PLAN, plan_undo, Administrator, Cluster),
+        route!(POST, HOSTS, take_hosts, Administrator, Cluster),
+        route!(POST, HOST_PLAN, plan_hosts, Administrator, Cluster),
         route!(GET, &format!("{VM}/{{vm}}"), describe, Operator, Project),
         route!(POST, &format!("{VM}/{{vm}}"), create, Operator, Project),
         route!(POST, &format!("{VM}/{{vm}}/restore"), restore_copy, Administrator, Cluster),
@@ -128,6 +130,25 @@ async fn plan_site(
 ) -> Result<Json<SitePlan>> {
     check(origin)?;
     Box::pin(sites::from_top::plan(&app, &change.intent, &change.body)).await.map(Json)
+}
+
+/// Takes the next step of a rollout for the hosts, and reports its progress.
+async fn take_hosts(
+    State(app): State<Shared>,
+    Extension(origin): Extension<Origin>,
+    change: Change<HostCall>,
+) -> Result<Json<SiteReply>> {
+    check(origin)?;
+    Box::pin(upgrade::from_top::take(&app, &change.intent, &change.body)).await.map(Json)
+}
+
+async fn plan_hosts(
+    State(app): State<Shared>,
+    Extension(origin): Extension<Origin>,
+    change: Change<HostOrder>,
+) -> Result<Json<SitePlan>> {
+    check(origin)?;
+    Box::pin(upgrade::from_top::plan(&app, &change.intent, &change.body)).await.map(Json)
 }
 
 /// Creates a VM under the id that it has at the top.

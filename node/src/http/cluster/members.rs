@@ -97,6 +97,8 @@ pub async fn cluster(app: &App, state: &Model) -> Result<Cluster> {
         freeze: state.freeze.as_ref().map(|freeze| policy::shown_freeze(freeze, app.raft.now())),
         reboot: ops::reboot::render::summary(state),
         shutdown: ops::shutdown::summary(state),
+        hosts: Some(state.host_summary()),
+        release_upgrade: ops::upgrade::render::summary(state),
         recovery: (!state.generations.is_empty()).then(|| recovery(state)),
         revision: state.revision.0,
     })

@@ -58,6 +58,7 @@ pub enum Rule {
     Vm(VmGoal),
     Drain,
     Reboot,
+    Upgrade,
     Move,
     FromTrash,
     /// The goal follows from the kind of the changed record.
@@ -91,6 +92,7 @@ pub fn rule(method: &str, route: &str) -> Option<Rule> {
         ("POST", ["nodes", "drain"]) | ("PUT", ["nodes", "maintenance"]) => Rule::Drain,
         ("POST", ["rebalance"]) => Rule::Fixed(Goal::Batch),
         ("POST", ["cluster", "reboot"]) => Rule::Reboot,
+        ("POST", ["cluster", "release"]) => Rule::Upgrade,
         ("POST", ["cluster", "shutdown"]) => Rule::Fixed(Goal::Workflow(Task::Shutdown)),
         ("POST", ["access", "rotate"]) => Rule::Fixed(Goal::Workflow(Task::KeyRotation)),
         ("POST", ["sites"]) => Rule::Fixed(Goal::Workflow(Task::SiteApplication)),
@@ -162,6 +164,7 @@ fn goal(state: &State, outcome: &Outcome, rule: Rule) -> Option<Goal> {
         },
         (Rule::Drain, &Outcome::Node(node)) => Goal::Workflow(Task::Drain(node)),
         (Rule::Reboot, _) => Goal::Workflow(Task::RollingReboot(state.reboot.as_ref()?.began)),
+        (Rule::Upgrade, _) => Goal::Workflow(Task::Upgrade(state.upgrade.as_ref()?.id)),
         (Rule::Move, &Outcome::Vm(vm)) => {
             let record = state.cells.vms().get(&vm)?;
             Goal::Workflow(Task::Move {

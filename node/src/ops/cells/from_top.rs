@@ -26,6 +26,7 @@ const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
 /// Reports the VMs that have changed. If there are none, waits for a change first.
 pub async fn report_changes(app: &Shared, query: UpdateQuery) -> Result<CellUpdate> {
     follow_top(app, &query);
+    app.has_served_top.store(true, std::sync::atomic::Ordering::Relaxed);
     let mut states = app.raft.watch();
     let before = states.borrow_and_update().state.clone();
     let copied = |state: &Model| state.top.as_ref().map(|top| top.common.as_of);
@@ -45,6 +46,7 @@ pub async fn report_changes(app: &Shared, query: UpdateQuery) -> Result<CellUpda
     run_blocking(move || {
         let mut update = updates::make(&published.state, &query);
         update.summary.problems = Some(crate::diagnostics::problems::for_top(&published.state, now));
+        update.summary.hosts = Some(published.state.host_summary());
         update
     })
     .await

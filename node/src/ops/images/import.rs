@@ -12,9 +12,9 @@ use holm_vmm::disk_image::Appliance;
 use holm_vmm::image_store::{Upload, UploadLock, VerifiedUpload};
 use uuid::Uuid;
 
-use super::appliance;
 use super::inspect::{Inspected, Inspection, inspect};
 use super::uploads::{Interruption, fill, store_failure};
+use super::{appliance, release};
 use crate::app::{App, Shared};
 use crate::ops::{
     Accepted, Basis, ByteStream, Failure, Intent, READ_TIMEOUT, Result, checked_name, perform, run_detached,
@@ -139,7 +139,11 @@ async fn store(
     let _import = app.imports.begin(&verified.stored().sha256);
     let (name, intent) = (&import.query.name, &import.intent);
     let sha256 = verified.stored().sha256.clone();
-    let mut inspected = match inspect(app, &import.query, verified, import.is_declared_raw).await? {
+    let inspection = match import.properties.get(image::RELEASE_SIGNATURE) {
+        Some(signature) => release::inspect(app, verified, signature.clone()).await?,
+        None => inspect(app, &import.query, verified, import.is_declared_raw).await?,
+    };
+    let mut inspected = match inspection {
         Inspection::Image(inspected) => *inspected,
         // A restore brings back only the image, whose properties describe the VM already.
         Inspection::Appliance { first: Some(only), .. } if import.properties.contains_key(ARCHIVE_SHA256) => {

@@ -102,6 +102,10 @@ fn outcomes(state: &State, task: Task, vms: &[MovedVm]) -> (String, String) {
             "All selected nodes have rebooted".into(),
             "To continue, run `holm cluster reboot --resume`".into(),
         ),
+        Task::Upgrade(_) => (
+            "All nodes run the release".into(),
+            "Check the nodes with `holm cluster upgrade --status`".into(),
+        ),
         Task::Shutdown => {
             ("All guests are off".into(), "Check the VMs with `holm vm list --all-projects`".into())
         }
@@ -180,6 +184,10 @@ fn progress(state: &State, task: Task, began: Revision, vms: &[MovedVm]) -> Opti
                 step,
                 format!("{node} (node {number} of {}): {step}", number + run.pending.len()),
             )
+        }
+        Task::Upgrade(_) => {
+            let run = state.upgrade.as_deref()?;
+            WaitStatus::running(run.phase.as_str(), crate::ops::upgrade::render::message(state, run))
         }
         Task::Shutdown => {
             let left = state.vms.values().filter(|vm| vm.is_on() || vm.is_powering_off()).count();

@@ -3,7 +3,7 @@
 use holm_api::operation::{OperationKind, WaitStatus};
 use holm_api::{Code, Operation, OperationTarget};
 use holm_model::access::AccessRole;
-use holm_model::command::{CancelReboot, FleetChange, SetNodeDrain, SiteChange, WorkflowChange};
+use holm_model::command::{CancelReboot, FleetChange, SetNodeDrain, SiteChange, UpgradeStep, WorkflowChange};
 use holm_model::project::DEFAULT;
 use holm_model::workflow::{Task, Workflow};
 use holm_model::{Command, State, VmId, lost_disks};
@@ -47,7 +47,12 @@ pub fn render(state: &State, workflow: &Workflow) -> Rendered {
         revision: workflow.revision.0,
         warnings: match workflow.task {
             Task::Rollout { .. } if !notes.is_empty() => {
-                vec![format!("these cells had not applied the file: {}", notes.join(", "))]
+                let work = if holm_model::rollout::is_for_hosts(&target.name) {
+                    "finished"
+                } else {
+                    "applied the file"
+                };
+                vec![format!("these cells had not {work}: {}", notes.join(", "))]
             }
             Task::Evacuation(vm) => loss_warning(state, workflow, vm).into_iter().collect(),
             _ => notes,
@@ -84,6 +89,7 @@ fn described(state: &State, workflow: &Workflow) -> (OperationKind, String) {
         Task::Evacuation(_) => (OperationKind::Evacuation, format!("Evacuate VM {name}")),
         Task::Rebalance { .. } => (OperationKind::Rebalance, "Rebalance the cluster".to_owned()),
         Task::RollingReboot(_) => (OperationKind::RollingReboot, "Reboot the nodes in turn".to_owned()),
+        Task::Upgrade(_) => (OperationKind::Upgrade, "Upgrade the nodes in turn".to_owned()),
         Task::Shutdown => (OperationKind::Shutdown, "Stop all guests for a shutdown".to_owned()),
         Task::KeyRotation => (OperationKind::KeyRotation, "Replace the keys of the cluster".to_owned()),
         Task::Move { to, .. } => {
@@ -120,6 +126,7 @@ fn cancellation(workflow: &Workflow) -> std::result::Result<Command, String> {
             Ok(Command::ChangeWorkflow(WorkflowChange::CancelMigrations(workflow.began)))
         }
         Task::RollingReboot(run) => Ok(Command::CancelReboot(CancelReboot { run })),
+        Task::Upgrade(id) => Ok(crate::ops::upgrade::command(id, UpgradeStep::Cancel)),
         Task::SiteApplication => Ok(Command::ChangeFleet(Box::new(FleetChange::Site {
             name: workflow.target.name.clone(),
             change: SiteChange::Cancel,

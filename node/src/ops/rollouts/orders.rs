@@ -6,15 +6,16 @@ use holm_api::Code;
 use holm_api::rollout::{RolloutRow, StartRollout};
 use holm_api::site::{ApplyOptions, ApplySite, LocalEdits, SiteSource};
 use holm_model::backup::TimeWindow;
-use holm_model::rollout::TARGETS_MAX;
+use holm_model::rollout::{Rollout, TARGETS_MAX};
 use holm_model::{ClusterId, Revision, State};
 use holm_site_file::{Parsed, Record, Site};
 use serde::{Deserialize, Serialize};
 
 use super::pushes::select;
-use crate::cells::exchange::{ApprovedAt, SiteOrder, WantedImage};
+use crate::cells::exchange::{ApprovedAt, HostOrder, SiteOrder, WantedImage};
 use crate::host::time_window::HOST_ZONE;
 use crate::ops::backups::calendar;
+use crate::ops::sites::order::unpack;
 use crate::ops::sites::{check_head, file_failure};
 use crate::ops::{Failure, Project, Result};
 
@@ -36,6 +37,9 @@ pub struct Stored {
     /// A revision of the generation that each cell had at the start. None if release 0.4.0 has started the rollout.
     #[serde(default)]
     pub(super) seen: Option<BTreeMap<ClusterId, Revision>>,
+    /// The work of a rollout for hosts, which has no file. Each cell has its own window.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) hosts: Option<HostOrder>,
 }
 
 pub struct Orders<'a> {
@@ -49,6 +53,12 @@ pub(super) fn seen_revisions(state: &State, cells: &[ClusterId]) -> BTreeMap<Clu
         None => state.cells.cells.get(id).map(|cell| (*id, cell.known)),
     };
     cells.iter().filter_map(seen).filter(|(_, revision)| revision.0 > 0).collect()
+}
+
+/// Empty for the rollout of a site file.
+pub(super) fn host_work(rollout: &Rollout) -> HostOrder {
+    let stored = rollout.is_for_hosts().then(|| unpack::<Stored>(&rollout.order).ok()).flatten();
+    stored.and_then(|stored| stored.hosts).unwrap_or_default()
 }
 
 impl Stored {
@@ -80,6 +90,7 @@ impl Stored {
                 is_inherited: false,
                 images: BTreeMap::new(),
                 seen: Some(seen_revisions(state, &cells)),
+                hosts: None,
             },
             cells,
         ))

@@ -90,7 +90,7 @@ pub fn check(state: &State, project: &Project, body: &StartRollout, keeps_orders
 }
 
 /// A restored top has the records of its images, but not their files. Cells that already have the image do not need them.
-fn unheld_image(state: &State, project: &Project, name: &str) -> Option<String> {
+pub(super) fn unheld_image(state: &State, project: &Project, name: &str) -> Option<String> {
     let holders = &state.find_usable_image(project.name(), name)?.holders;
     (!holders.iter().any(|node| state.nodes.get(node).is_some_and(|it| it.up))).then(|| {
         format!(

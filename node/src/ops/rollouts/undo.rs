@@ -27,6 +27,12 @@ pub async fn plan(app: &App, intent: &Intent, name: &str, body: UndoRollout) -> 
     crate::audit::notes::dry_run();
     let state = read_as_administrator(app, intent).await?;
     let rollout = find(&state, name)?;
+    if rollout.is_for_hosts() {
+        return Err(Failure::new(
+            Code::WrongState,
+            holm_model::codes::rollout_of_hosts_not_undone(&rollout.number).worded(),
+        ));
+    }
     if let Some(later) = overtaken_by(&state, rollout) {
         return Err(Failure::new(
             Code::WrongState,
@@ -40,7 +46,11 @@ pub async fn start(app: &App, intent: &Intent, name: &str, body: UndoRollout) ->
     let state = read_as_administrator(app, intent).await?;
     let rollout = find(&state, name)?;
     // Apply refuses the other cases, or repeats its reply to an earlier attempt of this request.
-    if !body.ignore_plan && !rollout.is_undo && overtaken_by(&state, rollout).is_none() {
+    if !body.ignore_plan
+        && !rollout.is_undo
+        && !rollout.is_for_hosts()
+        && overtaken_by(&state, rollout).is_none()
+    {
         refuse_obstacles(&ask_cells(app, &state, rollout, body).await?)?;
     }
     let undo = RolloutChange::Undo { is_urgent: body.now, accepts_data_loss: body.accept_data_loss };

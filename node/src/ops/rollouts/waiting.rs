@@ -17,7 +17,8 @@ pub(super) fn reason(state: &State, rollout: &Rollout) -> Option<String> {
         || reachable().filter(|it| (it.wave, it.progress.stage) == (rollout.wave, Stage::Succeeded));
     for target in witnesses() {
         if let Some(Proof::Pending(why)) = &target.proof {
-            return Some(format!("cell {} cannot check its VMs yet: {why}", target.name));
+            let subject = if rollout.is_for_hosts() { "hosts" } else { "VMs" };
+            return Some(format!("cell {} cannot check its {subject} yet: {why}", target.name));
         }
     }
     let can_continue = reachable().any(|it| it.issued.is_none())
@@ -29,14 +30,15 @@ pub(super) fn reason(state: &State, rollout: &Rollout) -> Option<String> {
     }
     away.sort_unstable();
     let number = rollout.number;
-    let retry = witnesses().next().map(|it| {
+    let retry = witnesses().next().filter(|_| !rollout.is_for_hosts()).map(|it| {
         format!(
             ". To check cell {} again, start its VMs, and run `holm rollout pause {number}` and `holm rollout resume {number}`",
             it.name
         )
     });
     Some(format!(
-        "no reachable cell has proved the file. The rollout continues when {}{} returns{}",
+        "no reachable cell has proved the {}. The rollout continues when {}{} returns{}",
+        if rollout.is_for_hosts() { "change" } else { "file" },
         if away.len() > 1 { "one of the " } else { "" },
         named_cells(&away),
         retry.unwrap_or_default()

@@ -60,6 +60,10 @@ impl Cx<'_> {
         if let Some(turn) = self.state.reboot.as_mut().and_then(|run| run.turn.as_mut()) {
             turn.since = moved(turn.since, c.by_ms);
         }
+        if let Some(run) = self.state.upgrade.as_mut() {
+            run.since = moved(run.since, c.by_ms);
+            run.healthy_since = run.healthy_since.map(|at| moved(at, c.by_ms));
+        }
         for id in self.state.trash.keys().copied().collect::<Vec<_>>() {
             let item = self.state.trash.get_mut(&id).expect("the item was just listed");
             item.since = moved(item.since, c.by_ms);

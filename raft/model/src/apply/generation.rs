@@ -64,6 +64,7 @@ pub fn begin_generation(
     cx.move_grace_periods(|_| at);
     cx.tell(number, source, kept);
     cx.end_reboot_after_recovery();
+    cx.end_upgrade_after_recovery();
     cx.end_shutdown_after_recovery(is_complete);
     cx.mark_down(off);
     cx.fail_migrations_after_recovery();

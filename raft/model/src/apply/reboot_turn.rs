@@ -6,7 +6,7 @@ use crate::apply::context::{Cx, check_expected, not_found, wrong_state};
 use crate::command::{
     AdvanceReboot, DrainRequest, RebootDecision, RebootReport, ReportReboot, SetNodeMaintenance,
 };
-use crate::records::node::{HypervisorKind, Node};
+use crate::records::node::Node;
 use crate::records::rolling_reboot::{
     Baseline, MAINTENANCE_REASON, RebootResult, RebootStep, RollingReboot, Turn,
 };
@@ -53,7 +53,7 @@ impl Cx<'_> {
             accepted_by: None,
             has_command_failed: false,
             healthy_since: None,
-            before: baseline(node),
+            before: Baseline::of(node),
             vms: BTreeSet::new(),
         });
         self.put_reboot(run);
@@ -106,7 +106,7 @@ impl Cx<'_> {
         })?;
         // A resumed turn keeps the state from before its first attempt.
         if !node.is_in_reboot_maintenance() {
-            turn.before = baseline(node);
+            turn.before = Baseline::of(node);
         }
         turn.vms.extend(self.state.vms_on(node.id).map(|vm| vm.id));
         Ok(())
@@ -147,13 +147,4 @@ impl Cx<'_> {
 
 fn boot_of(node: &Node) -> BootId {
     node.report.as_ref().map(|report| report.boot_id).unwrap_or_default()
-}
-
-fn baseline(node: &Node) -> Baseline {
-    Baseline {
-        enabled: node.enabled,
-        disabled_reason: node.disabled_reason.clone(),
-        hypervisor: node.report.as_ref().map_or(HypervisorKind::Simulated, |report| report.hypervisor.kind),
-        conditions: node.conditions().map(|(name, _)| name.to_owned()).collect(),
-    }
 }

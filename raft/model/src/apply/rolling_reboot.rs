@@ -18,6 +18,7 @@ impl Cx<'_> {
     pub(super) fn begin_reboot(&mut self, c: &BeginReboot) -> Result<Outcome, Reason> {
         check_options(c.options)?;
         self.check_not_shut_down()?;
+        self.check_no_trials()?;
         if c.nodes.is_empty() {
             return Err(invalid("nodes", codes::empty()));
         }
@@ -35,7 +36,7 @@ impl Cx<'_> {
             }
             check_turn(self.state, node, false).map_err(wrong_state)?;
         }
-        self.reboot_event("reboot-started", Message::default());
+        self.cluster_event("reboot-started", Message::default());
         self.put_reboot(RollingReboot {
             began: self.revision,
             started_at: self.at,
@@ -53,6 +54,7 @@ impl Cx<'_> {
     pub(super) fn resume_reboot(&mut self, c: &ResumeReboot) -> Result<Outcome, Reason> {
         check_options(c.options)?;
         self.check_not_shut_down()?;
+        self.check_no_trials()?;
         let mut run =
             self.reboot_that_began(c.run).ok_or_else(|| wrong_state(codes::reboot_not_stopped()))?;
         match run.end.take().map(|end| end.result) {
@@ -78,7 +80,7 @@ impl Cx<'_> {
             check_node(node).map_err(wrong_state)?;
         }
         run.options = c.options;
-        self.reboot_event("reboot-resumed", Message::default());
+        self.cluster_event("reboot-resumed", Message::default());
         self.put_reboot(run);
         Ok(Outcome::Nothing)
     }
@@ -104,9 +106,9 @@ impl Cx<'_> {
             self.end_reboot_maintenance(turn);
         }
         match &result {
-            RebootResult::Succeeded => self.reboot_event("reboot-succeeded", Message::default()),
-            RebootResult::Failed { reason } => self.reboot_event("reboot-failed", reason.clone()),
-            RebootResult::Cancelled { .. } => self.reboot_event("reboot-cancelled", Message::default()),
+            RebootResult::Succeeded => self.cluster_event("reboot-succeeded", Message::default()),
+            RebootResult::Failed { reason } => self.cluster_event("reboot-failed", reason.clone()),
+            RebootResult::Cancelled { .. } => self.cluster_event("reboot-cancelled", Message::default()),
         }
         run.end = Some(RebootEnd { at: self.at, result });
         self.put_reboot(run);
@@ -135,14 +137,15 @@ impl Cx<'_> {
         self.state.reboot = Some(RollingReboot { revision: self.revision, ..run }.into());
     }
 
-    fn reboot_that_began(&self, began: Revision) -> Option<RollingReboot> {
-        self.state.reboot.as_deref().filter(|run| run.began == began).cloned()
+    /// A reboot would end the trial of its node.
+    fn check_no_trials(&self) -> Result<(), Reason> {
+        self.state
+            .switching_upgrade()
+            .map_or(Ok(()), |run| Err(wrong_state(codes::upgrade_running(&run.order.release))))
     }
 
-    fn reboot_event(&mut self, what: &str, message: Message) {
-        let Some(cluster) = &self.state.cluster else { return };
-        let (id, name) = (cluster.id, cluster.name.clone());
-        self.event(Kind::Cluster, id, &name, what, message);
+    fn reboot_that_began(&self, began: Revision) -> Option<RollingReboot> {
+        self.state.reboot.as_deref().filter(|run| run.began == began).cloned()
     }
 }
 

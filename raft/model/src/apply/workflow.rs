@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 
 use crate::apply::context::{Cx, first_ten, not_found};
 use crate::command::{
-    BeginMigration, Command, FleetChange, RolloutChange, SetNodeMaintenance, SiteChange, WorkflowChange,
+    BeginMigration, Command, FleetChange, RolloutChange, SetNodeMaintenance, SiteChange, UpgradeStep,
+    WorkflowChange,
 };
 use crate::records::operation::{MigrationRequest, Operation, OperationResult, Target};
 use crate::records::vm::Vm;
@@ -92,6 +93,7 @@ impl Cx<'_> {
                 Task::RollingReboot(state.reboot.as_ref()?.began)
             }
             Command::ChangeShutdown(_) if state.shutdown.as_ref()?.began == self.revision => Task::Shutdown,
+            Command::ChangeUpgrade(c) if matches!(c.step, UpgradeStep::Begin(_)) => Task::Upgrade(c.id),
             Command::RotateKeys(_) => Task::KeyRotation,
             Command::MoveCellVm(c) => Task::Move { vm: c.vm, to: c.to },
             Command::ChangeFleet(c)
@@ -168,9 +170,11 @@ impl Cx<'_> {
             Task::Rollout { number, .. } => {
                 (None, Kind::Rollout, cluster.id.0, state.fleet.rollouts.get(&number)?.site.as_str())
             }
-            Task::Rebalance { .. } | Task::RollingReboot(_) | Task::Shutdown | Task::KeyRotation => {
-                (None, Kind::Cluster, cluster.id.0, cluster.name.as_str())
-            }
+            Task::Rebalance { .. }
+            | Task::RollingReboot(_)
+            | Task::Shutdown
+            | Task::KeyRotation
+            | Task::Upgrade(_) => (None, Kind::Cluster, cluster.id.0, cluster.name.as_str()),
         };
         Some((project.map(str::to_owned), Target { kind, id, name: name.to_owned() }))
     }

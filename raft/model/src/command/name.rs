@@ -174,6 +174,7 @@ impl Command {
             Self::ChangeShutdown(_) => "ChangeShutdown",
             Self::ChangeDownload(_) => "ChangeDownload",
             Self::ChangeTopLink(_) => "ChangeTopLink",
+            Self::ChangeUpgrade(_) => "ChangeUpgrade",
             Self::ChangeRisks(_) => "ChangeRisks",
             Self::ChangeWorkflow(_) => "ChangeWorkflow",
         }

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 use crate::values::id::{ClusterId, Revision, Timestamp};
-use crate::values::limits::clip;
+use crate::values::limits::{NODES_MAX, clip};
 use crate::values::resources::Resources;
 use crate::values::secret::{Digest, Secret};
 use crate::values::shared::Shared;
@@ -62,6 +62,27 @@ pub struct CellSummary {
     /// None if the cell cannot report them, and before cluster version 8.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub problems: Option<CellProblems>,
+    /// None if the cell cannot report them, and before cluster version 8.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub hosts: Option<HostSummary>,
+}
+
+/// The software on the hosts of a cluster, according to the latest report of each.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct HostSummary {
+    /// The releases of Holm that the nodes run.
+    pub releases: Vec<String>,
+    /// The names of the nodes whose hosts have updates that need a reboot.
+    pub pending_reboots: Vec<String>,
+}
+
+impl HostSummary {
+    /// A report within the limits of the top.
+    pub fn bounded(&self) -> Self {
+        let bounded = |texts: &[String]| texts.iter().take(NODES_MAX).map(|text| clip(text)).collect();
+        Self { releases: bounded(&self.releases), pending_reboots: bounded(&self.pending_reboots) }
+    }
 }
 
 /// The problems of a cell. They are texts, because the cell may know kinds that its top does not.

@@ -27,6 +27,10 @@ pub const ISO: &str = "holm:iso";
 pub const ISO_UEFI: &str = "uefi";
 /// The property that is `true` for an initramfs. Its kind is that of a kernel, because it is stored and copied like one.
 pub const INITRAMFS: &str = "holm:initramfs";
+/// The property with the version of a release of Holm. The kind of such an image is that of a kernel too.
+pub const RELEASE: &str = "holm:release";
+/// The property with the minisign signature of a release, in Base64.
+pub const RELEASE_SIGNATURE: &str = "holm:release_signature";
 /// OpenStack's property that is `windows` for a Windows guest.
 pub const OS_TYPE: &str = "os_type";
 /// The property that is `true` if the guest runs `qemu-guest-agent` on vsock. OpenStack's `hw_qemu_guest_agent` means a serial port,
@@ -80,6 +84,11 @@ impl Image {
 
     pub fn is_initramfs(&self) -> bool {
         self.kind == ImageKind::Kernel && self.properties.get(INITRAMFS).is_some_and(|value| value == "true")
+    }
+
+    /// The version, if the image is a release of Holm. Operators can change the property, so each node checks it again.
+    pub fn release(&self) -> Option<&str> {
+        self.properties.get(RELEASE).filter(|_| self.kind == ImageKind::Kernel).map(String::as_str)
     }
 
     /// Whether VMs of `project` may boot from the image: images of `default` are usable by all.

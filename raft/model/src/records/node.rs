@@ -9,6 +9,7 @@ use crate::records::free_capacity::FreeCapacity;
 use crate::records::host_devices::Offer;
 use crate::records::migration_facts::MigrationFacts;
 use crate::records::mirror::ReplicationFacts;
+use crate::records::node_profile::NodeProfile;
 use crate::records::scheduling::Taint;
 use crate::values::id::{BootId, Epoch, NodeId, Revision, Timestamp, VmId};
 use crate::values::legacy;
@@ -195,6 +196,9 @@ pub struct NodeReport {
     /// None before cluster version 6.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replication: Option<Box<ReplicationFacts>>,
+    /// None before cluster version 8.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub profile: Option<Box<NodeProfile>>,
 }
 
 fn is_first(revision: &Revision) -> bool {

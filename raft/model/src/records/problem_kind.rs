@@ -95,4 +95,5 @@ kinds! {
     TaskFailing: "task-failing", Critical, "conditions", 8;
     RolloutFailed: "rollout-failed", Critical, "rollouts", 8;
     CellAhead: "cell-ahead", Warning, "rollouts", 8;
+    UpgradeFailed: "upgrade-failed", Critical, "versions", 8;
 }

@@ -84,7 +84,7 @@ pub struct Turn {
     pub vms: BTreeSet<VmId>,
 }
 
-/// The state of a node before its maintenance.
+/// The state of a node before its maintenance, or before its trial of a release.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Baseline {
     pub enabled: bool,
@@ -137,6 +137,20 @@ impl RollingReboot {
     /// The turn in progress, if it is that of `node`.
     pub fn running_turn_of(&self, node: NodeId) -> Option<&Turn> {
         self.turn.as_ref().filter(|turn| self.is_running() && turn.node == node)
+    }
+}
+
+impl Baseline {
+    pub fn of(node: &Node) -> Self {
+        Self {
+            enabled: node.enabled,
+            disabled_reason: node.disabled_reason.clone(),
+            hypervisor: node
+                .report
+                .as_ref()
+                .map_or(HypervisorKind::Simulated, |report| report.hypervisor.kind),
+            conditions: node.conditions().map(|(name, _)| name.to_owned()).collect(),
+        }
     }
 }
 

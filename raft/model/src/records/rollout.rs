@@ -14,6 +14,10 @@ use crate::values::secret::Secret;
 
 /// The cluster version that introduced the ids of rollouts, evidence, and the present state of cells.
 pub const WANTED_VERSION: u32 = 8;
+/// These stand in place of the name of a site file, which cannot have them. They differ, because a later rollout replaces a missed
+/// one of the same name.
+pub const RELEASES: &str = "(release)";
+pub const REBOOTS: &str = "(reboot)";
 /// Most rollouts that a top remembers, unless cells depend on more.
 pub const ROLLOUTS_MAX: usize = 50;
 /// Most rollouts, including those that cells depend on.
@@ -132,6 +136,11 @@ impl PresentFile {
     }
 }
 
+/// Whether rollouts with this name upgrade or reboot hosts.
+pub fn is_for_hosts(site: &str) -> bool {
+    [RELEASES, REBOOTS].contains(&site)
+}
+
 /// The project of a site file, and the name in it.
 pub type FileName<'a> = (&'a str, &'a str);
 
@@ -190,6 +199,11 @@ impl Rollout {
 
     pub fn file(&self) -> FileName<'_> {
         (&self.project, &self.site)
+    }
+
+    /// Whether it upgrades or reboots the hosts of the cells instead of applying a site file.
+    pub fn is_for_hosts(&self) -> bool {
+        is_for_hosts(&self.site)
     }
 
     pub fn id(&self) -> Option<Uuid> {

@@ -4,6 +4,7 @@
 //! its result. It never changes after its end. Clusters before version 8 have none.
 
 use serde::{Deserialize, Serialize};
+use uuid::Uuid;
 
 use crate::records::operation::{MigrationRequest, Target};
 use crate::values::id::{ClusterId, Epoch, NodeId, OperationId, Revision, Timestamp, VmId};
@@ -59,6 +60,8 @@ pub enum Task {
         number: u32,
         is_undo: bool,
     },
+    /// By the id of the upgrade.
+    Upgrade(Uuid),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -71,6 +71,7 @@ fn rules(kind: AlertKind) -> &'static [Rule] {
         Kind::RolloutFailed => &[Rule::Listed(rollouts::failed)],
         Kind::CellAhead => &[Rule::Listed(rollouts::ahead)],
         Kind::PowerAtRisk => &[Rule::Cluster(power_setup::risks)],
+        Kind::UpgradeFailed => &[Rule::Cluster(failed_upgrade)],
         Kind::AlertsFailing => &[Rule::Cluster(failing_targets)],
     }
 }
@@ -179,4 +180,12 @@ fn failing_targets(state: &State) -> Vec<Message> {
     targets
         .filter_map(|it| Some(codes::problem_target_failing(&it.name, &it.problem.as_ref()?.message)))
         .collect()
+}
+
+fn failed_upgrade(state: &State) -> Vec<Message> {
+    Vec::from_iter(
+        state
+            .upgrade_failure()
+            .map(|(run, reason)| codes::problem_upgrade_failed(&run.order.release, reason)),
+    )
 }

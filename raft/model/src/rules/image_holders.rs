@@ -29,7 +29,7 @@ pub fn needed_on(state: &State, node: NodeId) -> BTreeSet<ImageId> {
         return state.images.keys().copied().collect();
     }
     if state.nodes.get(&node).is_none_or(|node| node.witness) {
-        return BTreeSet::new();
+        return state.running_upgrade().map(|run| run.order.image).into_iter().collect();
     }
     let is_kept = |image: &&Image| image.kind == ImageKind::Kernel || keepers(state, image).contains(&node);
     let mut needed: BTreeSet<ImageId> = state.images.values().filter(is_kept).map(|image| image.id).collect();
@@ -58,7 +58,7 @@ pub fn may_evict(state: &State, image: &Image, node: NodeId) -> bool {
     !needed_on(state, node).contains(&image.id) && keepers(state, image).iter().all(has_copy)
 }
 
-/// The images that VMs, their snapshots, volumes and site files refer to.
+/// The images that VMs, their snapshots, volumes and site files refer to, and the releases in use.
 pub fn in_use(state: &State) -> BTreeSet<ImageId> {
     let of_vms =
         state.vms.values().flat_map(|vm| vm.spec.images().chain(vm.iso).chain(vm.rescue.map(|it| it.image)));
@@ -67,7 +67,12 @@ pub fn in_use(state: &State) -> BTreeSet<ImageId> {
     let of_trash = state.trash.values().filter_map(|item| item.vm.as_ref()).flat_map(|vm| vm.spec.images());
     let owned = state.fleet.sites.values().flat_map(|site| site.owned.values());
     let of_sites = owned.filter_map(|owned| owned.id.as_ref()?.parse::<ImageId>().ok());
+    // A spare gets the release that the nodes run.
+    let is_run = |release: &str| state.nodes.values().any(|node| node.release() == Some(release));
+    let releases =
+        state.images.values().filter(|image| image.release().is_some_and(is_run)).map(|image| image.id);
     of_vms
+        .chain(releases.chain(state.running_upgrade().map(|run| run.order.image)))
         .chain(of_snapshots)
         .chain(of_volumes)
         .chain(of_trash)

@@ -7,6 +7,7 @@ use crate::records::rolling_reboot::RebootResult;
 use crate::records::rollout::RolloutState;
 use crate::records::shutdown::ShutdownPhase;
 use crate::records::site::{Site, Stage};
+use crate::records::upgrade::UpgradeStop;
 use crate::records::vm::{Vm, VmStatus};
 use crate::records::workflow::{Ending, MoveStage, MovedVm, Task};
 use crate::rules::names::qualified_name;
@@ -113,6 +114,14 @@ pub fn ending(state: &State, task: Task, began: Revision, vms: &[MovedVm], actor
             }
             Some(ShutdownPhase::Off) => Some(Ending::Succeeded),
             Some(ShutdownPhase::Starting | ShutdownPhase::Ended) | None => cancelled(),
+        },
+        Task::Upgrade(id) => match state.upgrade.as_deref().filter(|it| it.id == id) {
+            None => Some(Ending::Superseded),
+            Some(run) => run.ended_at.map(|_| match &run.stop {
+                None => Ending::Succeeded,
+                Some(UpgradeStop::Failed(reason)) => Ending::Failed(reason.clone()),
+                Some(UpgradeStop::Cancelled(by)) => Ending::Cancelled(by.clone()),
+            }),
         },
         Task::KeyRotation => state.access.rotation.is_none().then_some(Ending::Succeeded),
         Task::Move { vm, to } => of_move(state, vm, to, began),

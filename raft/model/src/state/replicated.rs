@@ -31,6 +31,7 @@ use crate::records::security_group::SecurityGroup;
 use crate::records::shutdown::Shutdown;
 use crate::records::top_link::TopLink;
 use crate::records::trash::TrashItem;
+use crate::records::upgrade::Upgrade;
 use crate::records::vm::Vm;
 use crate::records::volume::Volume;
 use crate::state::alerts::Alerts;
@@ -203,6 +204,9 @@ pub struct State {
     /// Empty before cluster version 8.
     #[serde(default, skip_serializing_if = "is_default")]
     pub top_link: TopLink,
+    /// The latest upgrade from a release archive.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub upgrade: Option<Shared<Upgrade>>,
     pub window: Window,
     pub events: Ring,
 }

@@ -34,6 +34,7 @@ mod snapshots;
 mod switch_off;
 mod transfers;
 mod trash;
+mod upgrade;
 mod volumes;
 
 pub use self::actions::*;
@@ -57,6 +58,7 @@ pub use self::snapshots::*;
 pub use self::switch_off::*;
 pub use self::transfers::*;
 pub use self::trash::*;
+pub use self::upgrade::*;
 pub use self::volumes::*;
 
 /// Every code, with the names of its arguments.
@@ -78,6 +80,7 @@ pub fn all() -> Vec<(&'static str, &'static [&'static str])> {
     all.extend(migrations::TABLE);
     all.extend(volumes::TABLE);
     all.extend(rolling_reboot::TABLE);
+    all.extend(upgrade::TABLE);
     all.extend(snapshots::TABLE);
     all.extend(security::TABLE);
     all.extend(openstack::TABLE);

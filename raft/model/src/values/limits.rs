@@ -266,8 +266,8 @@ pub fn properties(field: &str, map: &std::collections::BTreeMap<String, String>)
     count(field, map.len())?;
     for (name, value) in map {
         key(field, name)?;
-        let is_list = LIST_PROPERTIES.contains(&name.as_str());
-        text(field, value, if is_list { LIST_PROPERTY_BYTES_MAX } else { KEY_BYTES_MAX })?;
+        let is_long = LIST_PROPERTIES.contains(&name.as_str()) || name == "holm:release_signature";
+        text(field, value, if is_long { LIST_PROPERTY_BYTES_MAX } else { KEY_BYTES_MAX })?;
     }
     Ok(())
 }

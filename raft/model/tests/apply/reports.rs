@@ -19,5 +19,6 @@ pub fn empty(boot_id: BootId) -> NodeReport {
         migration: None,
         offer: Default::default(),
         replication: None,
+        profile: None,
     }
 }

@@ -2,7 +2,9 @@
 
 use holm_model::cell::AsOf;
 use holm_model::command::*;
-use holm_model::rollout::{Follow, PresentFile, PresentState, Proof, RolloutState, WANTED_VERSION};
+use holm_model::rollout::{
+    Follow, PresentFile, PresentState, Proof, REBOOTS, RELEASES, RolloutState, WANTED_VERSION,
+};
 use holm_model::scheduling::{Operator, Requirement};
 use holm_model::secret::Secret;
 use holm_model::site::{Stage, Ticket};
@@ -163,6 +165,32 @@ fn regions_roll_out_and_are_undone_side_by_side() {
     start(&mut state, &[&[2]]).unwrap();
     assert!(start(&mut state, &[&[1, 3]]).unwrap_err().contains("rollout 1"));
     steer(&mut state, 1, UNDO).unwrap();
+}
+
+fn start_for_hosts(state: &mut State, site: &str) -> Result<Outcome, String> {
+    let new = NewRollout { site: site.into(), ..request(state, &[&[1, 2]]) };
+    change(state, FleetChange::StartRollout(new))
+}
+
+#[test]
+fn rollout_for_hosts_cannot_be_undone() {
+    for site in [RELEASES, REBOOTS] {
+        let mut state = top();
+        start_for_hosts(&mut state, site).unwrap();
+        assert!(steer(&mut state, 1, UNDO).unwrap_err().contains("cannot be undone"), "{site}");
+    }
+}
+
+#[test]
+fn release_replaces_a_missed_release_but_not_a_missed_reboot() {
+    let mut state = top();
+    set_link(&mut state, 2, false);
+    for (number, site) in [(1, REBOOTS), (2, RELEASES), (3, RELEASES)] {
+        start_for_hosts(&mut state, site).unwrap();
+        end(&mut state, number, 1, Stage::Succeeded);
+        prove(&mut state, number, 1, Proof::Given);
+    }
+    assert_eq!(due(&state, 2), [1, 3]);
 }
 
 #[test]

@@ -91,6 +91,7 @@ pub fn commands() -> Vec<Command> {
             summary: Some(CellSummary {
                 backups: None,
                 problems: None,
+                hosts: None,
                 nodes: 3,
                 nodes_up: 2,
                 zones: BTreeMap::from([("bow".into(), zone)]),

@@ -36,6 +36,7 @@ mod site_orders;
 mod top_link;
 mod trash;
 mod trouble;
+mod upgrade;
 mod version;
 mod vm_actions;
 mod volumes;
@@ -99,6 +100,7 @@ fn report() -> NodeReport {
         migration: None,
         offer: Default::default(),
         replication: None,
+        profile: None,
     }
 }
 
@@ -198,6 +200,7 @@ fn snapshots_are_read_and_written_unchanged() {
         downloads::commands(),
         risks::commands(),
         top_link::commands(),
+        upgrade::commands(),
         workflows::commands(),
     ]
     .concat();

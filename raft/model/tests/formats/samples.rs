@@ -152,6 +152,7 @@ pub fn samples() -> Vec<Command> {
     samples.extend(super::iso::commands());
     samples.extend(super::downloads::commands());
     samples.extend(super::top_link::commands());
+    samples.extend(super::upgrade::commands());
     samples.extend(super::risks::commands());
     samples.extend(super::workflows::commands());
     samples.extend(copies::commands());
@@ -171,6 +172,7 @@ pub fn samples() -> Vec<Command> {
             | Command::EjectIso(_)
             | Command::ChangeDownload(_)
             | Command::ChangeTopLink(_)
+            | Command::ChangeUpgrade(_)
             | Command::ChangeRisks(_)
             | Command::ChangeWorkflow(_)
             | Command::PurgeVm(_)

@@ -146,6 +146,7 @@ pub fn report(boot_id: BootId, vcpus: u64, memory: u64) -> NodeReport {
         migration: None,
         offer: Default::default(),
         replication: (memory > 2_000).then(Default::default),
+        profile: None,
     }
 }
 

@@ -34,6 +34,8 @@ fn clusters_are_printed_in_all_formats() {
     };
     let cluster = Cluster {
         shutdown: None,
+        hosts: None,
+        release_upgrade: None,
         id: id(1),
         name: "river".into(),
         created_at: at("08:00:00"),

@@ -36,6 +36,9 @@ impl Cx<'_> {
             (RolloutChange::Resume { skips_failed }, RolloutState::Paused | RolloutState::Failed, _) => {
                 self.resume_rollout(&mut rollout, *skips_failed)
             }
+            (RolloutChange::Undo { .. }, ..) if rollout.is_for_hosts() => {
+                return Err(wrong_state(codes::rollout_of_hosts_not_undone(&number)));
+            }
             (RolloutChange::Undo { .. }, _, Some(later)) => {
                 return Err(wrong_state(codes::rollout_overtaken(&number, &later)));
             }

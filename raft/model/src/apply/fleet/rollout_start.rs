@@ -5,7 +5,9 @@ use imbl::OrdMap;
 use super::check_order;
 use crate::apply::context::{Cx, invalid, wrong_state};
 use crate::command::NewRollout;
-use crate::records::rollout::{Identity, KEPT_MAX, ROLLOUTS_MAX, Rollout, RolloutState, TARGETS_MAX, Target};
+use crate::records::rollout::{
+    Identity, KEPT_MAX, ROLLOUTS_MAX, Rollout, RolloutState, TARGETS_MAX, Target, is_for_hosts,
+};
 use crate::rules::rollouts::{assignments, overlapping};
 use crate::rules::wanted::{next_number, to_follow, to_retire};
 use crate::values::reply::{Outcome, Reason};
@@ -16,7 +18,9 @@ const RETIRED_MAX: usize = 10_000;
 
 impl Cx<'_> {
     pub(super) fn start_rollout(&mut self, new: &NewRollout) -> Result<Outcome, Reason> {
-        limits::name("name", &new.site)?;
+        if !(self.knows(9) && is_for_hosts(&new.site) && new.id.is_some()) {
+            limits::name("name", &new.site)?;
+        }
         new.renamed_from.iter().try_for_each(|name| limits::name("renamed_from", name))?;
         check_order(&new.order)?;
         let project = self.project_of_rollout(new)?;

@@ -12,4 +12,5 @@ codes! {
     rollout_overtaken(number, later);
     too_many_rollouts(max);
     rollout_cell(cell, cause);
+    rollout_of_hosts_not_undone(number);
 }

@@ -1,0 +1,9 @@
+//! Upgrades from release archives and spare machines, with real daemons and simulated guests.
+
+mod host;
+mod publisher;
+mod refusals;
+mod rollouts;
+mod site;
+mod spares;
+mod upgrades;

@@ -1,0 +1,57 @@
+//! `/v1/spares`, and the set-up that the replacement of a node needs.
+
+use axum::extract::State;
+use holm_api::spare::{AdoptSpare, Adoption, NodeSetup, Spare, SparesQuery};
+use holm_api::{List, ReadQuery};
+use holm_macros::documented;
+
+use crate::app::Shared;
+use crate::http::server::{Answer, Change, Named, Query, Route, WriteHeaders, route};
+use crate::ops::{Result, Snapshot, nodes, spares};
+
+pub fn routes() -> Vec<Route> {
+    vec![
+        route!(list_spares, Administrator, Cluster),
+        route!(adopt_spare, Administrator, Cluster),
+        route!(show_setup, Administrator, Cluster),
+    ]
+}
+
+/// List the spare machines that respond on the network of the responding node.
+///
+/// The search takes a second. The list has one page.
+#[documented(get, path = "/v1/spares", tag = "nodes", params(SparesQuery),
+    responses((status = 200, body = List<Spare>)))]
+async fn list_spares(
+    State(app): State<Shared>,
+    Query(query): Query<SparesQuery>,
+) -> Result<Answer<List<Spare>>> {
+    let items = spares::list(&app, query.address.as_deref()).await?;
+    let snapshot = Snapshot::of(app.raft.state());
+    Ok(Answer::read(&snapshot, List { items, next: None, revision: snapshot.state().revision.0 }))
+}
+
+/// Replace a dead node with a spare machine.
+///
+/// The spare gets the cluster's release, and is checked. It then prepares its storage and joins, which removes the dead node. The
+/// response comes when the checks have passed. Until the spare has joined, the list of spares shows its progress or its failure.
+#[documented(post, path = "/v1/spares/adopt", tag = "nodes", params(WriteHeaders),
+    request_body = AdoptSpare,
+    responses((status = 200, body = Adoption)))]
+async fn adopt_spare(State(app): State<Shared>, change: Change<AdoptSpare>) -> Result<Answer<Adoption>> {
+    let adoption = Box::pin(spares::adopt(&app, &change.intent, &change.body)).await?;
+    Ok(Answer::read(&Snapshot::of(app.raft.state()), adoption))
+}
+
+/// Show the arguments of `holmd join` that give a new machine the settings of this node.
+#[documented(get, path = "/v1/nodes/{node}/setup", tag = "nodes",
+    params(("node" = String, Path, description = "Name or id"), ReadQuery),
+    responses((status = 200, body = NodeSetup)))]
+async fn show_setup(
+    State(app): State<Shared>,
+    name: Named,
+    Query(query): Query<ReadQuery>,
+) -> Result<Answer<NodeSetup>> {
+    let snapshot = Snapshot::take(&app.raft, query.consistency).await?;
+    Ok(Answer::read(&snapshot, nodes::setup::shown(nodes::find(snapshot.state(), &name)?)))
+}

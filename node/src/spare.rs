@@ -1,0 +1,90 @@
+//! The exchange between a node and a spare machine. The node finds the spare by UDP, and instructs it over TLS, in which both
+//! prove that they know the spare's code.
+//!
+//! A spare can be years older than the cluster. It therefore only installs the cluster's release, and passes all decisions to the
+//! programs of that release. The messages here only gain fields with defaults.
+
+pub mod discovery;
+pub mod fitness;
+
+use std::io;
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use holm_trust::pairing::PairingCode;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
+use tokio::net::TcpStream;
+use tokio::time::timeout;
+use tokio_rustls::TlsStream;
+
+/// For UDP and TCP.
+pub const PORT: u16 = 7462;
+pub const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
+/// The time for one request, including the transfer of a release over the site's LAN.
+pub const REQUEST_TIMEOUT: Duration = Duration::from_secs(600);
+const MESSAGE_BYTES_MAX: u32 = 1 << 20;
+
+/// The requests of one connection. Each gets a [`Reply`].
+#[derive(Clone, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Request {
+    /// The archive follows. The later requests use its programs.
+    Install {
+        size_bytes: u64,
+        signature: String,
+        /// The trusted keys of the node. A spare that has its own ignores them.
+        keys: Vec<String>,
+    },
+    /// Runs `holmd check-spare` with this input, and replies with its output.
+    Check { input: String },
+    /// Replies at once, and then runs `holmd join`. Announcements report its progress. A spare without keys stores these.
+    Join { arguments: Vec<String>, input: String, keys: Vec<String> },
+}
+
+pub type Reply = Result<String, String>;
+
+pub async fn send(stream: &mut (impl AsyncWrite + Unpin), message: &impl Serialize) -> io::Result<()> {
+    let bytes = serde_json::to_vec(message)?;
+    stream.write_u32(u32::try_from(bytes.len()).map_err(io::Error::other)?).await?;
+    stream.write_all(&bytes).await?;
+    stream.flush().await
+}
+
+pub async fn receive<T: DeserializeOwned>(stream: &mut (impl AsyncRead + Unpin)) -> io::Result<T> {
+    let size_bytes = stream.read_u32().await?;
+    if size_bytes > MESSAGE_BYTES_MAX {
+        return Err(io::Error::new(io::ErrorKind::InvalidData, "the message is too long"));
+    }
+    let mut bytes = vec![0; size_bytes as usize];
+    stream.read_exact(&mut bytes).await?;
+    Ok(serde_json::from_slice(&bytes)?)
+}
+
+/// A node's connection to a spare.
+pub struct Connection(TlsStream<TcpStream>);
+
+impl Connection {
+    /// # Errors
+    /// `PermissionDenied` if the spare has another code.
+    pub async fn open(address: SocketAddr, code: &PairingCode) -> io::Result<Self> {
+        let connect = async { code.connect(TcpStream::connect(address).await?).await };
+        timeout(HANDSHAKE_TIMEOUT, connect).await?.map(Self)
+    }
+
+    /// Sends `content` after the request.
+    pub async fn call(
+        &mut self,
+        request: &Request,
+        mut content: impl AsyncRead + Unpin,
+    ) -> io::Result<Reply> {
+        let exchange = async {
+            send(&mut self.0, request).await?;
+            tokio::io::copy(&mut content, &mut self.0).await?;
+            self.0.flush().await?;
+            receive(&mut self.0).await
+        };
+        timeout(REQUEST_TIMEOUT, exchange).await?
+    }
+}

@@ -1,0 +1,123 @@
+//! Finds spares on request. Any host of the LAN can send or forge an announcement, so it contains no secret and decides nothing.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::time::Duration;
+
+use holm_api::spare::SpareState;
+use serde::{Deserialize, Serialize};
+use tokio::net::UdpSocket;
+use tokio::time::{Instant, timeout_at};
+
+const PROBE: &[u8] = b"holm spare?";
+/// A probe is padded to this size, and no response is larger. A forged sender therefore gains no traffic.
+const PACKET_BYTES: usize = 1_200;
+const PROBES: u32 = 3;
+const PROBE_PERIOD: Duration = Duration::from_millis(300);
+const SPARES_MAX: usize = 256;
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Announcement {
+    pub id: String,
+    pub host_name: String,
+    pub release: String,
+    pub memory_mib: u64,
+    pub state: SpareState,
+    pub message: String,
+}
+
+impl Announcement {
+    fn packet(mut self) -> Vec<u8> {
+        loop {
+            let bytes = serde_json::to_vec(&self).expect("an announcement is plain data");
+            if bytes.len() <= PACKET_BYTES || self.message.pop().is_none() {
+                return bytes;
+            }
+        }
+    }
+
+    /// The texts reach terminals.
+    fn printable(mut self) -> Self {
+        for text in [&mut self.id, &mut self.host_name, &mut self.release, &mut self.message] {
+            text.retain(|c| !c.is_control());
+        }
+        self
+    }
+}
+
+/// Responds to each probe.
+pub async fn announce(socket: &UdpSocket, current: impl Fn() -> Announcement) {
+    let mut packet = [0; PACKET_BYTES];
+    loop {
+        match socket.recv_from(&mut packet).await {
+            // A lost response is like a lost probe, which the node repeats.
+            Ok((PACKET_BYTES, node)) if packet.starts_with(PROBE) => {
+                _ = socket.send_to(&current().packet(), node).await
+            }
+            Ok(_) => {}
+            Err(_) => tokio::time::sleep(PROBE_PERIOD).await,
+        }
+    }
+}
+
+/// The spares that respond at `target`. With `is_single`, the first one ends the search.
+pub async fn search(target: SocketAddr, is_single: bool) -> io::Result<BTreeMap<SocketAddr, Announcement>> {
+    let any: IpAddr =
+        if target.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() };
+    let socket = UdpSocket::bind((any, 0)).await?;
+    socket.set_broadcast(true)?;
+    let (mut probe, mut packet, mut found) = (PROBE.to_vec(), [0; PACKET_BYTES], BTreeMap::new());
+    probe.resize(PACKET_BYTES, 0);
+    for _ in 0..PROBES {
+        socket.send_to(&probe, target).await?;
+        let until = Instant::now() + PROBE_PERIOD;
+        while let Ok(received) = timeout_at(until, socket.recv_from(&mut packet)).await {
+            let (size, spare) = received?;
+            found.extend(
+                serde_json::from_slice(&packet[..size]).ok().map(|it: Announcement| (spare, it.printable())),
+            );
+            if is_single && !found.is_empty() || found.len() >= SPARES_MAX {
+                return Ok(found);
+            }
+            if Instant::now() >= until {
+                break;
+            }
+        }
+    }
+    Ok(found)
+}
+
+/// The address that reaches all hosts on the network of `own`. None if that network has no broadcasts.
+pub fn broadcast_address(own: IpAddr) -> Option<IpAddr> {
+    if own.is_loopback() {
+        return Some(own);
+    }
+    let ip = |address: Option<nix::sys::socket::SockaddrStorage>| Some(address?.as_sockaddr_in()?.ip());
+    let interface =
+        nix::ifaddrs::getifaddrs().ok()?.find(|it| ip(it.address).map(IpAddr::from) == Some(own))?;
+    let (address, mask) = (ip(interface.address)?, ip(interface.netmask)?);
+    (mask.to_bits().count_zeros() > 1).then(|| (address | !mask).into())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn response_is_printable_and_never_larger_than_its_probe() {
+        let socket = UdpSocket::bind("127.0.0.1:0").await.unwrap();
+        let address = socket.local_addr().unwrap();
+        let spare = || Announcement {
+            host_name: "a\x1b[2Jb".into(),
+            message: "\"".repeat(2_000),
+            ..Announcement::default()
+        };
+        assert!(spare().packet().len() <= PACKET_BYTES);
+        let found = tokio::select! {
+            () = announce(&socket, spare) => unreachable!(),
+            found = search(address, true) => found.unwrap(),
+        };
+        assert_eq!(found[&address].host_name, "a[2Jb");
+    }
+}

@@ -1,0 +1,18 @@
+//! Codes about upgrades from release archives.
+
+codes! {
+    upgrade_running(release);
+    upgrade_not_running();
+    upgrade_committing();
+    upgrade_node_failed(node, reason);
+    upgrade_not_staged(node);
+    upgrade_not_ready(node);
+    upgrade_not_committed(node);
+    upgrade_not_raised();
+    upgrade_migration_running(vm, node);
+    upgrade_new_condition(node, condition, message);
+    upgrade_hypervisor_changed(node);
+    upgrade_guest_stopped(vm, node);
+    upgrade_cluster_recovered();
+    problem_upgrade_failed(release, reason);
+}
