@@ -119,6 +119,21 @@ test('each role is offered only its own actions @sample', async ({ page, newClus
   await expect(page.getByLabel('Login')).toBeVisible();
 });
 
+test('a browser stays signed in through a restart of the daemon', async ({ page, newCluster }) => {
+  const cluster = await closedCluster(await newCluster(1));
+  await page.goto(cluster.url('vms'));
+  await signIn(page, await cluster.sh('holm access token create ruth --role reader'));
+  await expect(row(page, 'web')).toBeVisible();
+  await cluster.kill('n1');
+  const banner = page.getByRole('alert').filter({ hasText: 'This data may be out of date' });
+  await expect(banner).toContainText('There is no response from');
+  await cluster.up();
+  await expect(banner).toBeHidden();
+  await page.reload();
+  await expect(row(page, 'web')).toBeVisible();
+  await expect(button(page, 'Sign out')).toBeVisible();
+});
+
 test('an administrator follows a link, gives access and adds a node', async ({ page, newCluster }) => {
   const cluster = await closedCluster(await newCluster(1));
   await page.goto(await cluster.sh('holm ui --link'));

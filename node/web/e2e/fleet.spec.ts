@@ -50,6 +50,7 @@ test('a cell joins, gets a rollout, and shows its health, backups and revision @
   await site.close();
 
   await expect(row(page, 'harbour')).toContainText(/connected.*1 of 1 up.*1 VM has none.*No rollout/);
+  await expect(row(page, 'harbour').locator('[data-label=Release]')).toHaveText(/^\d+\.\d+\.\d+/);
   await chooseFromMenu(row(page, 'harbour'), 'Edit labels');
   await button(page, 'Add key').click();
   await field(page, 'Key 1').fill('region');

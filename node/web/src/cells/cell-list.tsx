@@ -1,7 +1,7 @@
 import type { VNode } from 'preact';
 import { cellHref } from '../api/remote';
 import type { Cell, Rollout } from '../api/types';
-import { type Revision, revisionsByCell } from '../rollouts/revisions';
+import { hostWorkByCell, type Revision, revisionsByCell } from '../rollouts/revisions';
 import { STAGE_TONES } from '../rollouts/stages';
 import { may } from '../session/session';
 import { href, panelHref, panelTarget, param } from '../shell/router';
@@ -12,7 +12,7 @@ import { Age, Prose } from '../widgets/prose';
 import { SearchedTable } from '../widgets/searched-table';
 import { Stat } from '../widgets/stat';
 import { CellPanel } from './cell-panels';
-import { Problems, Sites } from './cell-reports';
+import { Hosts, Problems, Sites } from './cell-reports';
 import { cellStatus } from './cell-state';
 
 /** A daily schedule has missed a run after this time. */
@@ -88,12 +88,15 @@ function Revisions({ revisions = [] }: { revisions?: Revision[] }): VNode {
 
 /** The cells that need attention come first. */
 export function CellList({ cells, rollouts }: { cells: Cell[]; rollouts: Rollout[] }): VNode {
-  const revisions = revisionsByCell(rollouts);
+  const [revisions, hostWork] = [revisionsByCell(rollouts), hostWorkByCell(rollouts)];
   const isSick = (cell: Cell): boolean => cellStatus(cell).tone === 'bad';
-  const unfinished = ({ name, sites }: Cell): string[] =>
-    sites?.length
+  const stages = (all: Revision[] = []): string[] => all.flatMap((one) => one.pending?.stage ?? []);
+  const unfinished = ({ name, sites }: Cell): string[] => [
+    ...(sites?.length
       ? sites.map(({ state }) => state).filter((state) => state !== 'current')
-      : (revisions.get(name)?.flatMap((one) => one.pending?.stage ?? []) ?? []);
+      : stages(revisions.get(name))),
+    ...stages(hostWork.get(name)),
+  ];
   const isStuck = (cell: Cell): boolean => unfinished(cell).some((state) => state === 'failed' || state === 'ahead');
   const rank = (cell: Cell): number => (isSick(cell) ? 0 : isStuck(cell) ? 1 : lacksBackups(cell) ? 2 : 3);
   const canChange = may('PATCH /v1/cells/{cell}');
@@ -133,7 +136,9 @@ export function CellList({ cells, rollouts }: { cells: Cell[]; rollouts: Rollout
         label="Cells"
         rows={cells.toSorted((a, b) => rank(a) - rank(b))}
         rowKey={({ id }) => id}
-        searchText={(cell) => [cell.name, cellStatus(cell).label, ...labelsOf(cell)].join(' ')}
+        searchText={(cell) =>
+          [cell.name, cellStatus(cell).label, ...labelsOf(cell), ...(cell.hosts?.releases ?? [])].join(' ')
+        }
         columns={[
           {
             title: 'Name',
@@ -169,6 +174,15 @@ export function CellList({ cells, rollouts }: { cells: Cell[]; rollouts: Rollout
             title: 'Revision',
             cell: ({ name, sites }) =>
               sites?.length ? <Sites sites={sites} /> : <Revisions revisions={revisions.get(name)} />,
+          },
+          {
+            title: 'Release',
+            cell: ({ name, hosts }) => (
+              <>
+                <Hosts hosts={hosts} />
+                {hostWork.get(name)?.length ? <Revisions revisions={hostWork.get(name)} /> : null}
+              </>
+            ),
           },
           canChange && { title: '', cell: actions },
         ]}

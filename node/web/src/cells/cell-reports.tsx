@@ -1,9 +1,9 @@
-// The problems, revisions and local edits that a cell has reported.
+// The problems, releases, revisions and local edits that a cell has reported.
 
 import type { VNode } from 'preact';
 import type { Cell } from '../api/types';
 import { href } from '../shell/router';
-import { count } from '../text/units';
+import { count, listed } from '../text/units';
 import { Badge, type Tone } from '../widgets/badge';
 
 type Site = NonNullable<Cell['sites']>[number];
@@ -31,6 +31,17 @@ export function Problems({ cell: { name, up, problems } }: { cell: Cell }): VNod
       ))}
       {more > 0 && <p class="muted">and {more} more</p>}
       {up && <code>holm --in-cell {name} check</code>}
+    </>
+  );
+}
+
+export function Hosts({ hosts }: Pick<Cell, 'hosts'>): VNode {
+  if (!hosts?.releases.length) return <p class="muted">Unknown</p>;
+  const { releases, pending_reboots } = hosts;
+  return (
+    <>
+      <p class={releases.length > 1 ? 'warn toned' : undefined}>{listed(releases, 3)}</p>
+      {pending_reboots.length > 0 && <p class="warn toned">Needs a reboot: {listed(pending_reboots, 3)}</p>}
     </>
   );
 }

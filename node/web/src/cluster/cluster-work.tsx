@@ -12,6 +12,7 @@ import { ConfirmPanel } from '../widgets/confirm-panel';
 import { Menu } from '../widgets/menu';
 import { FreezePanel, FreezeStatus } from './freeze';
 import { RebootPanel, RebootStatus } from './reboot';
+import { HostFacts, InstallReleasePanel, ReleaseStatus, useReleaseUpgrade } from './release';
 import { ShutdownPanel, ShutdownStatus } from './shutdown';
 import { SupportBundlePanel } from './support-bundle';
 
@@ -20,6 +21,7 @@ export function ClusterMenu(): VNode {
     <Menu
       label="Whole cluster"
       items={[
+        { label: 'Install a release', href: panelHref('install-release') },
         { label: 'Rolling reboot', href: panelHref('reboot') },
         { label: 'Suspend failovers', href: panelHref('freeze') },
         { label: 'Support bundle', href: panelHref('support-bundle') },
@@ -33,13 +35,19 @@ export function ClusterWork(): VNode {
   const { data: cluster } = useQuery('cluster', (signal) => read('/v1/cluster', { signal }), {
     refreshMs: ({ reboot, shutdown, freeze }) => (reboot?.state === 'running' || shutdown || freeze ? 2000 : undefined),
   });
+  const release = useReleaseUpgrade(cluster);
+  // An upgrade from an archive raises the cluster version itself.
+  const isInstalling = release.data?.state === 'running';
   const panel = may('POST /v1/cluster/reboot') ? param('do') : '';
   return (
     <>
+      {cluster?.hosts && <HostFacts hosts={cluster.hosts} />}
+      <ReleaseStatus query={release} summary={cluster?.release_upgrade} />
       {cluster?.shutdown && <ShutdownStatus />}
       {cluster?.reboot && <RebootStatus />}
       {cluster?.freeze && <FreezeStatus freeze={cluster.freeze} />}
-      {cluster?.upgrade && <Upgrade upgrade={cluster.upgrade} />}
+      {cluster?.upgrade && !isInstalling && <Upgrade upgrade={cluster.upgrade} />}
+      {panel === 'install-release' && <InstallReleasePanel />}
       {panel === 'reboot' && <RebootPanel />}
       {panel === 'shutdown' && <ShutdownPanel />}
       {panel === 'freeze' && <FreezePanel />}

@@ -2,6 +2,7 @@
 
 import { list, read } from '../api/client';
 import type { CatalogImage, Flavor, Image, Network } from '../api/types';
+import { isRelease } from '../images/kinds';
 import { may } from '../session/session';
 
 export interface Offers {
@@ -59,6 +60,7 @@ export async function readOffers(project: string, signal: AbortSignal): Promise<
   return {
     images: usable(images, project)
       .filter(({ name, properties }) => name !== BLANK_IMAGE && !properties?.['holm:initramfs'])
+      .filter((image) => !isRelease(image))
       .reverse()
       .sort((a, b) => rank(a) - rank(b)),
     catalog: catalog.items.filter(({ image_name }) => !images.some(({ name }) => name === image_name)),

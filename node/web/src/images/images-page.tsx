@@ -13,6 +13,7 @@ import { Time } from '../widgets/prose';
 import { projectColumn, RowAction, Table } from '../widgets/table';
 import { DownloadPanel, Downloads } from './downloads';
 import { EditImagePanel } from './image-panels';
+import { isRelease, kindLabel } from './kinds';
 import { PushPanel } from './push-panel';
 import { QueuedImages } from './queued-images';
 import { UploadPanel } from './upload-panel';
@@ -57,17 +58,7 @@ export function ImagesPage(): VNode {
               columns={[
                 { title: 'Name', cell: (image) => <span class="name">{image.name}</span> },
                 projectColumn(images),
-                {
-                  title: 'Kind',
-                  cell: ({ kind, disk, properties }) =>
-                    properties?.['holm:iso']
-                      ? 'ISO'
-                      : kind === 'kernel'
-                        ? properties?.['holm:initramfs']
-                          ? 'Initramfs'
-                          : 'Kernel'
-                        : `Disk${disk ? ` of ${bytes(disk.size_bytes)}` : ''}`,
-                },
+                { title: 'Kind', cell: kindLabel },
                 { title: 'File size', cell: (image) => bytes(image.size_bytes) },
                 {
                   title: 'Stored on',
@@ -103,13 +94,16 @@ export function ImagesPage(): VNode {
   );
 }
 
-function Actions({ image: { id, name, project }, canPush }: { image: Image; canPush: boolean }): VNode {
+function Actions({ image, canPush }: { image: Image; canPush: boolean }): VNode {
+  const { id, name, project } = image;
   const create = href(['vms'], { do: 'create', on: name, project: project === 'default' ? undefined : project });
   return (
     <>
-      <a class="button small" href={create} aria-label={`Create VM from ${name}`}>
-        Create VM
-      </a>
+      {!isRelease(image) && (
+        <a class="button small" href={create} aria-label={`Create VM from ${name}`}>
+          Create VM
+        </a>
+      )}
       {canPush && <RowAction verb="Send to cells" name={name} href={panelHref('push', id)} />}
       {ownsProject(project) && <RowAction verb="Edit" name={name} href={panelHref('edit', id)} />}
       {ownsProject(project) && <RowAction verb="Delete" name={name} href={panelHref('delete', id)} />}

@@ -2,14 +2,16 @@ import type { VNode } from 'preact';
 import { ClusterMenu, ClusterWork } from '../cluster/cluster-work';
 import { may } from '../session/session';
 import { panelHref, param } from '../shell/router';
-import { CreateLink, Loaded, Page } from '../widgets/page';
+import { ButtonLink, CreateLink, Loaded, Page } from '../widgets/page';
 import { AddNodePanel } from './add-node-panel';
 import { NodeCards } from './node-cards';
 import { useNodes } from './node-state';
+import { SparesPanel } from './spares-panel';
 
 export function NodesPage(): VNode {
   const query = useNodes();
   const canAdd = may('POST /v1/join-tokens');
+  const canSeeSpares = may('GET /v1/spares');
   return (
     <Page
       title="Nodes"
@@ -18,6 +20,7 @@ export function NodesPage(): VNode {
         canAdd && (
           <>
             <ClusterMenu />
+            {canSeeSpares && <ButtonLink href={panelHref('spares')} label="Spares" />}
             <CreateLink href={panelHref('add')} label="Add node" />
           </>
         )
@@ -26,6 +29,7 @@ export function NodesPage(): VNode {
       <ClusterWork />
       <Loaded query={query}>{(nodes) => <NodeCards nodes={nodes} />}</Loaded>
       {canAdd && query.data && param('do') === 'add' && <AddNodePanel nodes={query.data} />}
+      {canSeeSpares && query.data && param('do') === 'spares' && <SparesPanel nodes={query.data} />}
     </Page>
   );
 }

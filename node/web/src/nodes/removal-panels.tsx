@@ -1,16 +1,17 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import { write } from '../api/client';
-import type { ClusterNode, Vm } from '../api/types';
+import type { ClusterNode, NodeSetup, Vm } from '../api/types';
 import { notify } from '../shell/notices';
 import { href, navigate, panelHref } from '../shell/router';
-import { holm, quote } from '../text/command';
+import { holm } from '../text/command';
 import { count, listed, moment } from '../text/units';
 import { Callout } from '../widgets/callout';
 import { Copyable } from '../widgets/copyable';
 import { CheckField } from '../widgets/fields';
 import { FormPanel, InfoPanel } from '../widgets/panel';
 import { createJoinToken, type JoinSecret } from './join-token';
+import { joinCommand, readSetup } from './replacement';
 
 interface RemovalProps {
   node: ClusterNode;
@@ -84,20 +85,24 @@ export function RemoveNodePanel({ node, vms }: RemovalProps): VNode {
 
 export function ReplaceNodePanel({ node, vms }: RemovalProps): VNode {
   const [isOff, setOff] = useState(false);
-  const [token, setToken] = useState<JoinSecret>();
+  const [join, setJoin] = useState<{ token: JoinSecret; setup: NodeSetup }>();
   async function submit(): Promise<'stay'> {
-    setToken(await createJoinToken({ replaces: String(node.id), confirm_node_off: isOff }));
+    // This comes first, so that its failure leaves no unused token.
+    const setup = await readSetup(node.id);
+    setJoin({ setup, token: await createJoinToken({ replaces: String(node.id), confirm_node_off: isOff }) });
     return 'stay';
   }
-  if (token) {
+  if (join) {
+    const { token, setup } = join;
     return (
       <InfoPanel title={`Replace ${node.name}`}>
         <p>
           Install Holm on the new machine, and run this command there as root. {node.name} is removed when that machine
           joins.
         </p>
-        <Copyable label="Command for the new machine" text={`holmd join ${quote(token.secret)} --start`} />
+        <Copyable label="Command for the new machine" text={joinCommand(token.secret, node, setup)} />
         <p class="muted">The token expires on {moment(token.expiresAt)}, and is not shown again.</p>
+        {setup.left_out.length > 0 && <Callout tone="warn" title="Not carried over" text={setup.left_out} />}
       </InfoPanel>
     );
   }
@@ -112,7 +117,11 @@ export function ReplaceNodePanel({ node, vms }: RemovalProps): VNode {
     >
       <p>
         A new machine takes the name of {node.name}, and can reuse its addresses. The next step shows the command to run
-        on it.
+        on it. If a spare machine is waiting,{' '}
+        <a class="inline" href={href(['nodes'], { do: 'spares', on: node.name })}>
+          adopt the spare
+        </a>{' '}
+        instead.
       </p>
       {node.vms > 0 && <Loss node={node} vms={vms} value={isOff} onChange={setOff} />}
     </FormPanel>

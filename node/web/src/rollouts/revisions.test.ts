@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import type { Rollout } from '../api/types';
-import { revisionsByCell } from './revisions';
+import { hostWorkByCell, revisionsByCell } from './revisions';
 
 const rollout = (id: string, stage: string, is_undo = false) =>
   ({ id, site: 'shop', project: 'default', is_undo, cells: [{ cell: 'berlin', stage }] }) as Rollout;
@@ -20,4 +20,14 @@ test('an undone rollout does not count', () => {
     { site: 'shop', applied: '1' },
   ]);
   expect(revision(rollout('1', 'succeeded', true))).toEqual([]);
+});
+
+test('an upgrade is not a revision, and is listed until it succeeds', () => {
+  const upgrade = (id: string, stage: string) => ({ ...rollout(id, stage), site: '(release)' });
+  const work = (...rollouts: Rollout[]) => hostWorkByCell(rollouts).get('berlin');
+  expect(revision(rollout('1', 'succeeded'), upgrade('2', 'failed'))).toEqual([{ site: 'shop', applied: '1' }]);
+  expect(work(rollout('1', 'failed'), upgrade('2', 'failed'))).toEqual([
+    { site: 'Upgrade', pending: { rollout: '2', stage: 'failed', isUndo: false } },
+  ]);
+  expect(work(upgrade('2', 'failed'), upgrade('3', 'succeeded'))).toEqual([]);
 });

@@ -1,6 +1,7 @@
 // Finds out from the rollouts which revision of each site file a cell has.
 
 import type { Rollout } from '../api/types';
+import { isForHosts, siteLabel } from './subject';
 
 export interface Revision {
   site: string;
@@ -12,6 +13,18 @@ export interface Revision {
 
 /** `rollouts` begin with the oldest. Returns the revisions by the name of the cell. */
 export function revisionsByCell(rollouts: Rollout[]): Map<string, Revision[]> {
+  return latestByCell(rollouts.filter((rollout) => !isForHosts(rollout)));
+}
+
+/** The upgrades and reboots that are under way or have failed, by the name of the cell. */
+export function hostWorkByCell(rollouts: Rollout[]): Map<string, Revision[]> {
+  const named = rollouts.filter(isForHosts).map((one) => ({ ...one, project: 'default', site: siteLabel(one.site) }));
+  const unfinished = (all: Revision[]): Revision[] =>
+    all.flatMap(({ site, pending }) => (pending ? { site, pending } : []));
+  return new Map([...latestByCell(named)].map(([cell, all]) => [cell, unfinished(all)]));
+}
+
+function latestByCell(rollouts: Rollout[]): Map<string, Revision[]> {
   const byCell = new Map<string, Map<string, Revision>>();
   for (const { id, site, project, is_undo: isUndo, cells } of rollouts) {
     for (const { cell, stage } of cells) {

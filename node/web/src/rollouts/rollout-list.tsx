@@ -9,6 +9,7 @@ import { Time } from '../widgets/prose';
 import { projectColumn, Table } from '../widgets/table';
 import { PlanPanel } from './plan-panel';
 import { rolloutStatus, succeededCells } from './stages';
+import { subjectOf } from './subject';
 
 export function RolloutList({ rollouts }: { rollouts: Rollout[] }): VNode {
   return (
@@ -17,7 +18,7 @@ export function RolloutList({ rollouts }: { rollouts: Rollout[] }): VNode {
         <Empty
           icon="cell"
           title="No rollouts"
-          text="A rollout applies one site file to many cells, in waves, and stops at the first failure."
+          text="A rollout applies one site file to many cells, in waves, and stops at the first failure. To upgrade the cells in the same way, run `holm rollout start --release FILE`. To reboot their hosts, run `holm rollout start --reboot`."
         />
       ) : (
         <Table
@@ -27,9 +28,9 @@ export function RolloutList({ rollouts }: { rollouts: Rollout[] }): VNode {
           columns={[
             {
               title: 'Rollout',
-              cell: ({ id, site }) => (
-                <a class="name" href={href(['cells', 'rollouts', id])}>
-                  Rollout {id} of {site}
+              cell: (rollout) => (
+                <a class="name" href={href(['cells', 'rollouts', rollout.id])}>
+                  Rollout {rollout.id} of {subjectOf(rollout)}
                 </a>
               ),
             },

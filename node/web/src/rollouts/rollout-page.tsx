@@ -17,6 +17,7 @@ import { SearchedTable } from '../widgets/searched-table';
 import { Stat } from '../widgets/stat';
 import { rolloutStatus, STAGE_TONES, succeededCells } from './stages';
 import { StoredVariables } from './stored-variables';
+import { canUndo, isForHosts, summaryOf } from './subject';
 import { UndoPanel } from './undo-panel';
 
 export function RolloutPage({ id }: { id: string }): VNode {
@@ -31,7 +32,7 @@ export function RolloutPage({ id }: { id: string }): VNode {
       {(current.state === 'paused' || current.state === 'failed') && (
         <ButtonLink href={panelHref('resume')} label="Resume" />
       )}
-      {current.state !== 'replaced' && !current.is_undo && <ButtonLink href={panelHref('undo')} label="Undo" />}
+      {canUndo(current) && <ButtonLink href={panelHref('undo')} label="Undo" />}
     </>
   );
   return (
@@ -39,11 +40,11 @@ export function RolloutPage({ id }: { id: string }): VNode {
       title={`Rollout ${id}`}
       parent={{ label: 'Rollouts', href: href(['cells', 'rollouts']) }}
       badges={current && <Badge {...rolloutStatus(current)} />}
-      summary={current && `Site file ${current.site}, started by ${current.actor} on ${moment(current.started_at)}`}
+      summary={current && `${summaryOf(current)}, started by ${current.actor} on ${moment(current.started_at)}`}
       actions={actions}
     >
       <Loaded query={query}>{(rollout) => <Progress rollout={rollout} />}</Loaded>
-      {current && canChange && <StoredVariables rollout={current} />}
+      {current && canChange && !isForHosts(current) && <StoredVariables rollout={current} />}
       {current && canChange && <SteerPanel key={param('do')} rollout={current} />}
     </Page>
   );
@@ -51,6 +52,7 @@ export function RolloutPage({ id }: { id: string }): VNode {
 
 function Progress({ rollout }: { rollout: Rollout }): VNode {
   const { cells, wave, waves, soak_until, waiting, follow } = rollout;
+  const hasFile = !isForHosts(rollout);
   const unprovenCells = cells.filter(({ unproven }) => unproven).map(({ cell }) => cell);
   const [done, isFailed] = [
     succeededCells(rollout),
@@ -70,14 +72,17 @@ function Progress({ rollout }: { rollout: Rollout }): VNode {
         <Stat label="Disconnected" figure={number(cells.filter(({ up }) => !up).length)} />
       </dl>
       {soak_until && (
-        <Callout tone="info" text={`The next wave begins on ${moment(soak_until)}, unless a VM fails before.`} />
+        <Callout
+          tone="info"
+          text={`The next wave begins on ${moment(soak_until)}, unless a ${hasFile ? 'VM' : 'cell'} fails before.`}
+        />
       )}
       {waiting && <Callout tone="warn" text={`The rollout is waiting, because ${waiting}.`} />}
       {unprovenCells.length > 0 && (
         <Callout
           tone="warn"
           title={`${count(unprovenCells.length, 'cell')} proved nothing`}
-          text={`The result in ${listed(unprovenCells)} does not show that the changed VMs work.`}
+          text={`The result in ${listed(unprovenCells)} does not show that ${hasFile ? 'the changed VMs work' : 'the change works'}.`}
         />
       )}
       {follow && <Callout tone="info" text="New cells also get this file if their labels match." />}
@@ -118,7 +123,8 @@ function Progress({ rollout }: { rollout: Rollout }): VNode {
   );
 }
 
-function SteerPanel({ rollout: { id, state } }: { rollout: Rollout }): VNode | null {
+function SteerPanel({ rollout }: { rollout: Rollout }): VNode | null {
+  const { id, state } = rollout;
   const [isChecked, setChecked] = useState(false);
   const [path, option] = [{ rollout: id }, { value: isChecked, onChange: setChecked }];
   switch (param('do')) {
@@ -148,7 +154,7 @@ function SteerPanel({ rollout: { id, state } }: { rollout: Rollout }): VNode | n
         </ConfirmPanel>
       );
     case 'undo':
-      return <UndoPanel id={id} />;
+      return isForHosts(rollout) ? null : <UndoPanel id={id} />;
     default:
       return null;
   }

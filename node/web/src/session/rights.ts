@@ -7,6 +7,7 @@ type Scope = 'project' | 'cluster';
 
 export const RIGHTS = {
   'DELETE /v1/backups/{backup}': ['administrator', 'cluster'],
+  'DELETE /v1/cluster/release': ['administrator', 'cluster'],
   'DELETE /v1/orphans/{orphan}': ['administrator', 'cluster'],
   'DELETE /v1/trash': ['operator', 'project'],
   'GET /v1/access-tokens': ['administrator', 'cluster'],
@@ -18,6 +19,7 @@ export const RIGHTS = {
   'GET /v1/nodes/{node}/interfaces': ['administrator', 'cluster'],
   'GET /v1/policy': ['reader', 'cluster'],
   'GET /v1/projects': ['reader', 'cluster'],
+  'GET /v1/spares': ['administrator', 'cluster'],
   'GET /v1/vms/{vm}/console': ['operator', 'project'],
   'GET /v1/vms/{vm}/guest': ['operator', 'project'],
   'GET /v1/what-if': ['reader', 'cluster'],

@@ -1,5 +1,6 @@
 import type { VNode } from 'preact';
 import { list } from '../api/client';
+import { isRelease } from '../images/kinds';
 import { useQuery } from '../live/query';
 import { choicesOf, SelectField } from './fields';
 
@@ -15,7 +16,7 @@ interface ImageFieldProps {
 /** Offers the images that the VMs of `project` can use. */
 export function ImageField({ project, none, ...field }: ImageFieldProps): VNode {
   const { data = [], problem } = useQuery(project, (signal) => list('/v1/images', { project, signal }));
-  const names = [...new Set(data.map((image) => image.name))];
+  const names = [...new Set(data.filter((image) => !isRelease(image)).map((image) => image.name))];
   return (
     <SelectField
       {...field}

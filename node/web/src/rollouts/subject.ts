@@ -1,0 +1,36 @@
+// A rollout applies a site file, or it upgrades or reboots the hosts of cells.
+
+import type { Rollout } from '../api/types';
+
+/** These take the place of the name of a site file, which cannot contain parentheses. */
+const HOST_WORK = new Map([
+  ['(release)', 'Upgrade'],
+  ['(reboot)', 'Reboot'],
+]);
+
+export function isForHosts({ site }: Pick<Rollout, 'site'>): boolean {
+  return HOST_WORK.has(site);
+}
+
+/** The name of the site file, or the kind of work for the hosts. */
+export function siteLabel(site: string): string {
+  return HOST_WORK.get(site) ?? site;
+}
+
+/** Completes "Rollout 3 of". */
+export function subjectOf({ site, release, reboot }: Rollout): string {
+  if (release) return reboot ? `release ${release} and reboots` : `release ${release}`;
+  return reboot ? 'reboots' : site;
+}
+
+export function summaryOf(rollout: Rollout): string {
+  const { site, release, reboot } = rollout;
+  const hosts = reboot === 'all' ? 'all hosts' : 'the hosts that need it';
+  if (release) return reboot ? `Release ${release} and a reboot of ${hosts}` : `Release ${release}`;
+  if (reboot) return `Reboot of ${hosts}`;
+  return isForHosts(rollout) ? siteLabel(site) : `Site file ${site}`;
+}
+
+export function canUndo(rollout: Rollout): boolean {
+  return rollout.state !== 'replaced' && !rollout.is_undo && !isForHosts(rollout);
+}
