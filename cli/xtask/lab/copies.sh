@@ -19,6 +19,23 @@ create_replicated() {
     until_protected wireguard
 }
 
+# create_busybox OPTIONS…: creates the VM from the guest of busybox.sh.
+create_busybox() {
+    import_image linux /images/linux.elf
+    import_image initrd /images/initrd
+    import_image busybox /images/busybox.img
+    create_replicated --image busybox --kernel linux --initramfs initrd --cmdline "$(cat /images/cmdline)" "$@"
+}
+
+# printed WORD: the rest of the guest's latest complete line that begins with this word.
+printed() {
+    holm vm log db | sed -n "s/^$1 \(.*\)\r\$/\1/p" | tail -n 1 | grep .
+}
+
+is_active_on() {
+    [ "$(field db '"\(.status) \(.node)"')" = "ACTIVE $1" ]
+}
+
 # Sets `primary` to the host of the VM, and `secondary` to the other one.
 find_roles() {
     primary=$(field db .node)
@@ -79,7 +96,7 @@ explain_host() {
     run tail -n 40 "/lab/out/$HOSTNAME.dmesg"
 }
 
-# Replaces the function of hosts.sh.
+# Replaces the function of hosts.sh. If the script has a function `explain_more`, that runs before the logs are printed.
 explain() {
     local host
     run timeout 20 holm node list || true
@@ -90,6 +107,7 @@ explain() {
         echo "== $host"
         [ "$host" = "${powerless-}" ] || on "$host" explain_host || true
     done
+    ! declare -F explain_more >/dev/null || explain_more || true
     tail -n 40 /lab/out/*.log
 }
 

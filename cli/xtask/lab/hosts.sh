@@ -5,12 +5,12 @@ hosts=(host1 host2)
 
 # on HOST COMMAND…: runs a command or a function of the proof on a host. Variables are not passed on.
 on() {
-    local host=$1
+    local host=$1 number=${1#host}
     shift
     # All machines have the same host key, which is also their login key.
     ssh -i /etc/ssh/ssh_host_ed25519_key -o BatchMode=yes -o LogLevel=error -o StrictHostKeyChecking=no \
         -o KexAlgorithms=curve25519-sha256 -o ConnectTimeout=20 -o ServerAliveInterval=10 -o ServerAliveCountMax=6 \
-        -o ControlMaster=auto -o "ControlPath=/run/$host.ssh" -o ControlPersist=yes "198.51.100.${host#host}" \
+        -o ControlMaster=auto -o "ControlPath=/run/$host.ssh" -o ControlPersist=yes "198.51.100.${number/spare/4}" \
         "$(declare -f); set -euo pipefail; $(printf '%q ' "$@")"
 }
 
@@ -26,7 +26,7 @@ boot_id() {
 
 # monitor HOST COMMAND [ARGUMENTS]: sends a QMP command to the host's QEMU, and waits for its response.
 monitor() {
-    local id=$RANDOM$RANDOM line
+    local id=$RANDOM$RANDOM port=${1#host} line
     {
         stty raw -echo 115200
         # The first byte resets the monitor's parser.
@@ -34,7 +34,7 @@ monitor() {
         while read -r -t 60 line; do
             [[ $line != *"\"id\": ${id#0}"* ]] || break
         done
-    } <>"/dev/ttyS${1#host}"
+    } <>"/dev/ttyS${port/spare/3}"
     [[ $line == *'"return"'* ]] || fail "the QEMU of $1 did not accept $2: $line"
 }
 
@@ -69,20 +69,30 @@ reboot_host() {
     until_so 900 "$1 has rebooted" is_new_boot "$1" "$before"
 }
 
+install_units() {
+    local folder
+    install -m 644 /lab/units/*.service /etc/systemd/system/
+    for folder in /etc/systemd/system/{holmd,holm-spare}.service.d; do
+        mkdir -p "$folder"
+        printf '[Service]\nStandardOutput=append:%s\n' "/lab/out/$HOSTNAME.log" >"$folder/log.conf"
+    done
+}
+
 # Starts the daemon of the machine on which it runs, as a service if there is systemd. Its log is /lab/out/NAME.log.
 start_holmd() {
-    local log=/lab/out/$HOSTNAME.log
     if [ ! -d /run/systemd/system ]; then
-        setsid holmd run >>"$log" 2>&1 </dev/null &
+        setsid holmd run >>"/lab/out/$HOSTNAME.log" 2>&1 </dev/null &
         echo $! >/run/holmd.pid
         return
     fi
-    install -m 644 /lab/units/*.service /etc/systemd/system/
-    mkdir -p /etc/systemd/system/holmd.service.d
-    printf '[Service]\nStandardOutput=append:%s\n' "$log" >/etc/systemd/system/holmd.service.d/log.conf
+    install_units
     systemctl --quiet enable --now holmd holm-guests
     # The installation must survive `cut_power`.
     sync
+}
+
+start_witness() {
+    start_holmd
 }
 
 has_three_voters() {
@@ -111,7 +121,7 @@ join_host1() {
     ! declare -F configure_host >/dev/null || on host2 configure_host
     on host2 start_holmd
     run holmd join - --name witness --witness <<<"$token"
-    start_holmd
+    start_witness
     until_so 600 "the cluster has three voters" has_three_voters
 }
 

@@ -6,11 +6,6 @@
 # needs: two-hosts busybox
 source /lab/copies.sh
 
-# printed WORD: the rest of the guest's latest complete line that begins with this word.
-printed() {
-    holm vm log db | sed -n "s/^$1 \(.*\)\r\$/\1/p" | tail -n 1 | grep .
-}
-
 has_synced_beyond() {
     [ "$(printed synced)" -gt "$1" ]
 }
@@ -22,15 +17,8 @@ keeps_syncing() {
     until_so 120 "the guest has synced more than $((synced + 2)) numbers" has_synced_beyond $((synced + 2))
 }
 
-is_active_on() {
-    [ "$(field db '"\(.status) \(.node)"')" = "ACTIVE $1" ]
-}
-
 create_guest() {
-    import_image linux /images/linux.elf
-    import_image initrd /images/initrd
-    import_image busybox /images/busybox.img
-    create_replicated --image busybox --kernel linux --initramfs initrd --cmdline "$(cat /images/cmdline)" --memory 160M
+    create_busybox --memory 160M
     until_so 180 "the guest has written and synced its file" printed wrote
     checksum=$(printed wrote)
     keeps_syncing

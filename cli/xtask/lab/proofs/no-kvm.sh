@@ -6,15 +6,6 @@
 # needs: two-hosts busybox
 source /lab/copies.sh
 
-# printed WORD: the rest of the guest's latest complete line that begins with this word.
-printed() {
-    holm vm log db | sed -n "s/^$1 \(.*\)\r\$/\1/p" | tail -n 1 | grep .
-}
-
-is_active_on() {
-    [ "$(field db '"\(.status) \(.node)"')" = "ACTIVE $1" ]
-}
-
 # lacks_kvm HOST true|false
 lacks_kvm() {
     [ "$(holm node show "$1" -o json | jq -r '"\(.hypervisor.kind) \(.conditions.KvmMissing != null)"')" = "cloud-hypervisor $2" ]
@@ -41,10 +32,7 @@ moves_with_its_data() {
 }
 
 start_cluster
-import_image linux /images/linux.elf
-import_image initrd /images/initrd
-import_image busybox /images/busybox.img
-create_replicated --image busybox --kernel linux --initramfs initrd --cmdline "$(cat /images/cmdline)" --memory 160M --restart always
+create_busybox --memory 160M --restart always
 until_so 180 "the guest has written and synced its file" printed wrote
 checksum=$(printed wrote)
 run holm cluster freeze --for 30m

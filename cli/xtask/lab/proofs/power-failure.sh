@@ -27,10 +27,6 @@ configure_host() {
         >>/var/lib/holm/holmd.toml
 }
 
-printed() {
-    holm vm log db | sed -n "s/^$1 \(.*\)\r\$/\1/p" | tail -n 1 | grep .
-}
-
 has_alert() {
     holm alert list | grep on-battery
 }
@@ -39,16 +35,9 @@ has_powered_off() {
     grep -aq 'reboot: Power down' /lab/out/"$1".*
 }
 
-is_active_on() {
-    [ "$(field db '"\(.status) \(.node)"')" = "ACTIVE $1" ]
-}
-
 start_nut
 start_cluster
-import_image linux /images/linux.elf
-import_image initrd /images/initrd
-import_image busybox /images/busybox.img
-create_replicated --image busybox --kernel linux --initramfs initrd --cmdline "$(cat /images/cmdline)" --memory 160M
+create_busybox --memory 160M
 run holm vm create idle --image linux --memory 64M --no-network --off --node "$secondary"
 run holm alert target create log --webhook http://127.0.0.1:9/
 until_so 180 "the guest counts" printed synced

@@ -1,8 +1,8 @@
 //! The emulated host: QEMU, started from the files in the store, with one folder shared between inside and outside.
 //!
 //! The folder holds the files that `cli/xtask/lab/start` expects there: `script`, `arguments`, programs in `bin`,
-//! `files`; shared functions in `proof.sh`, `hosts.sh`, `copies.sh` and `online.sh`, the guest `disk-writer.elf`, and a node's
-//! systemd units in `units`. The script leaves its `log`, its `exit-code` and its `out` there.
+//! `files`; shared functions in `proof.sh`, `hosts.sh`, `copies.sh`, `online.sh` and `upgrades.sh`, the guest `disk-writer.elf`,
+//! a node's systemd units in `units`, and archives in `releases`. The script leaves its `log`, its `exit-code` and its `out` there.
 //! Changes to the host's disk are dropped at the end.
 
 use std::fs::{self, File};
@@ -66,6 +66,10 @@ pub fn run(job: &Job, hardware: &Hardware, scratch: &Path) -> anyhow::Result<()>
     let scratch = scratch.path();
     let shared = scratch.join("shared");
     share(job, &shared)?;
+    if job.needs.releases {
+        let mut releases = Command::new(scripts().join("releases.sh"));
+        process::show(releases.arg(shared.join("releases")).arg(shared.join("bin")))?;
+    }
     let slow_clock = scratch.join(SLOW_CLOCK);
     let mut cc = Command::new("cc");
     process::show(
@@ -77,20 +81,21 @@ pub fn run(job: &Job, hardware: &Hardware, scratch: &Path) -> anyhow::Result<()>
     process::show(cc.arg(shared.join("disk-writer.elf")).arg(scripts().join("disk-writer.S")))?;
 
     let (name, _hosts, mut command) = if job.needs.two_hosts {
-        let hosts = site::start_hosts(scratch, |name| {
+        let wanted = site::hosts(job.needs.spare);
+        let hosts = site::start_hosts(scratch, wanted, |name| {
             let mut host = qemu(name, hardware, scratch);
             if job.needs.unequal_cpus {
-                let bits = if name == site::HOSTS[0] { 39 } else { 46 };
+                let bits = if name == site::FIRST_HOST { 39 } else { 46 };
                 host.args(["-global", &format!("max-x86_64-cpu.phys-bits={bits}")]);
             }
             host
         })?;
         let mut witness =
             qemu(site::WITNESS, &Hardware { memory_mib: site::WITNESS_MEMORY_MIB, ..*hardware }, scratch);
-        witness.args(site::witness_options());
+        witness.args(site::witness_options(wanted));
         (site::WITNESS, hosts, witness)
     } else {
-        (site::HOSTS[0], Vec::new(), qemu(site::HOSTS[0], hardware, scratch))
+        (site::FIRST_HOST, Vec::new(), qemu(site::FIRST_HOST, hardware, scratch))
     };
     if job.needs.failing_nvme {
         File::create(scratch.join("nvme.img"))?.set_len(2 << 30)?;
@@ -169,7 +174,7 @@ fn share(job: &Job, shared: &Path) -> anyhow::Result<()> {
     let start = shared.join("start");
     fs::copy(scripts().join("start"), &start)?;
     fs::set_permissions(&start, fs::Permissions::from_mode(0o755))?;
-    for file in ["proof.sh", "hosts.sh", "copies.sh", "online.sh", "verifier.py"] {
+    for file in ["proof.sh", "hosts.sh", "copies.sh", "online.sh", "upgrades.sh", "verifier.py"] {
         fs::copy(scripts().join(file), shared.join(file))?;
     }
     fs::copy(job.script, shared.join("script"))

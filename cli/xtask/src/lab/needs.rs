@@ -26,6 +26,10 @@ pub struct Needs {
     pub unequal_cpus: bool,
     /// `failing-nvme`: a single host also has an empty NVMe disk that reports degraded reliability.
     pub failing_nvme: bool,
+    /// `spare`: two hosts get a third one beside them.
+    pub spare: bool,
+    /// `releases`: `/lab/releases` holds the signed archives of `releases.sh`.
+    pub releases: bool,
 }
 
 impl Needs {
@@ -51,9 +55,12 @@ impl Needs {
                 "installed" => needs.installed = true,
                 "unequal-cpus" => needs.unequal_cpus = true,
                 "failing-nvme" => needs.failing_nvme = true,
+                "spare" => needs.spare = true,
+                "releases" => needs.releases = true,
                 _ => bail!(
                     "the script needs `{word}`, which the lab does not provide. Use `systemd`, `linux-6.1`, \
-                     `real-time`, `two-hosts`, `unequal-cpus`, `failing-nvme`, `installed` or `busybox`"
+                     `real-time`, `two-hosts`, `spare`, `releases`, `unequal-cpus`, `failing-nvme`, \
+                     `installed` or `busybox`"
                 ),
             }
         }

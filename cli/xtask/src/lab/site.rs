@@ -4,7 +4,8 @@
 //!   host1 ── lan, control, monitor ── witness ── lan, control, monitor ── host2
 //! ```
 //! The witness runs the script, so it outlives every failure of a host. Its QEMU contains a hub for each network, and its
-//! serial ports lead to the QEMU monitors of the hosts, through which `hosts.sh` cuts their power or their cable.
+//! serial ports lead to the QEMU monitors of the hosts, through which `hosts.sh` cuts their power or their cable. A spare
+//! is connected like a host.
 
 use std::fs::File;
 use std::path::Path;
@@ -16,7 +17,11 @@ use anyhow::{Context, bail};
 use crate::interrupt;
 use crate::process::Running;
 
-pub const HOSTS: [&str; 2] = ["host1", "host2"];
+/// The name of a machine, and the last byte of its addresses.
+pub type Host = (&'static str, u8);
+
+pub const FIRST_HOST: &str = "host1";
+const HOSTS: &[Host] = &[(FIRST_HOST, 1), ("host2", 2), ("spare", 4)];
 pub const WITNESS: &str = "witness";
 pub const WITNESS_MEMORY_MIB: u32 = 1024;
 
@@ -26,19 +31,27 @@ const NETWORKS: [&str; 2] = ["lan", "control"];
 const DATA_BYTES: u64 = 40 << 30;
 const LISTEN_TIMEOUT: Duration = Duration::from_secs(120);
 
+pub fn hosts(has_spare: bool) -> &'static [Host] {
+    if has_spare { HOSTS } else { &HOSTS[..2] }
+}
+
 /// Starts the hosts from the commands that `machine` makes, and waits until the witness can connect to them.
 ///
 /// # Errors
 /// When QEMU cannot be started, or ends at once.
-pub fn start_hosts(scratch: &Path, machine: impl Fn(&str) -> Command) -> anyhow::Result<Vec<Running>> {
-    let mut hosts = Vec::new();
-    for (number, name) in (1..).zip(HOSTS) {
+pub fn start_hosts(
+    scratch: &Path,
+    hosts: &[Host],
+    machine: impl Fn(&str) -> Command,
+) -> anyhow::Result<Vec<Running>> {
+    let mut running = Vec::new();
+    for &(name, number) in hosts {
         let disk = File::create(scratch.join(format!("{name}.data")));
         disk.and_then(|disk| disk.set_len(DATA_BYTES))
             .with_context(|| format!("cannot create a disk for {name}"))?;
-        hosts.push(Running::start(machine(name).args(host_options(name, number)))?);
+        running.push(Running::start(machine(name).args(host_options(name, number)))?);
     }
-    for (host, name) in hosts.iter_mut().zip(HOSTS) {
+    for (host, (name, _)) in running.iter_mut().zip(hosts) {
         interrupt::wait_for(&format!("the sockets of {name}"), LISTEN_TIMEOUT, || {
             if host.0.try_wait()?.is_some() {
                 bail!("QEMU could not start {name}. A lab with two hosts needs QEMU 7.2 or later");
@@ -49,7 +62,7 @@ pub fn start_hosts(scratch: &Path, machine: impl Fn(&str) -> Command) -> anyhow:
                 .then_some(()))
         })?;
     }
-    Ok(hosts)
+    Ok(running)
 }
 
 fn host_options(name: &str, number: u8) -> Vec<String> {
@@ -68,13 +81,13 @@ fn host_options(name: &str, number: u8) -> Vec<String> {
 }
 
 /// The options that connect the witness to the hosts.
-pub fn witness_options() -> Vec<String> {
+pub fn witness_options(hosts: &[Host]) -> Vec<String> {
     let mut options = vec![];
-    for name in HOSTS {
+    for (name, _) in hosts {
         options.push(("-serial", format!("unix:{name}.monitor")));
     }
     for (hub, network) in NETWORKS.iter().enumerate() {
-        for name in HOSTS {
+        for (name, _) in hosts {
             let cable = format!("{name}.{network}");
             options
                 .push(("-netdev", format!("stream,id={cable},server=off,addr.type=unix,addr.path={cable}")));
