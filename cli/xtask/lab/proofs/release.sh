@@ -38,12 +38,12 @@ has_more_lines() {
 keeps_counting() {
     local breaks gap last
     until_so 60 "the guest counts" has_more_lines $(($(wc -l <$counter) + 1))
-    read -r judged breaks gap last < <(awk -v judged="$judged" '
+    read -r judged breaks gap last <<<"$(awk -v judged="$judged" '
         NR > judged && ($2 == "found" || $2 == "wrote") { breaks++ }
         $2 != "synced" { next }
         NR > judged && last { breaks += ($3 != last + 1); if ($1 - time > gap) gap = $1 - time }
         { time = $1; last = $3 }
-        END { print NR, breaks + 0, gap + 0, last + 0 }' $counter)
+        END { print NR, breaks + 0, gap + 0, last + 0 }' $counter)"
     same "VMM on $primary" "$(on "$primary" pgrep -x cloud-hyperviso)" "$vmm"
     same "hosts with a VMM" "$(hosts_with_vmms)" "$primary"
     same "boots and skipped numbers up to $last" "$breaks" 0
