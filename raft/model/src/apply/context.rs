@@ -10,6 +10,7 @@ use crate::values::id::{Revision, Timestamp};
 use crate::values::legacy;
 use crate::values::message::Message;
 use crate::values::reply::{Kind, Reason};
+use crate::values::version::{Feature, rules_of};
 
 /// Context of one entry while it is applied.
 pub struct Cx<'a> {
@@ -26,7 +27,12 @@ pub struct Cx<'a> {
 }
 
 impl Cx<'_> {
-    /// Whether the cluster had the `rules` of this number when the entry was accepted.
+    /// Whether the cluster had `feature` when the entry was accepted.
+    pub fn supports(&self, feature: Feature) -> bool {
+        self.knows(rules_of(feature.version()))
+    }
+
+    /// The gate of changes up to cluster version 8. `rules` is one more than the version. New gates use [`Self::supports`].
     pub fn knows(&self, rules: u32) -> bool {
         self.rules >= rules
     }

@@ -52,6 +52,7 @@ use crate::values::id::{
 };
 use crate::values::resources::Resources;
 use crate::values::shared::{Scoped, Shared};
+use crate::values::version::Feature;
 
 /// Everything the cluster agrees on.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -215,6 +216,11 @@ impl State {
     /// The version of the cluster ([`crate::values::version`]); 1 before a cluster exists.
     pub fn version(&self) -> u32 {
         self.cluster.as_ref().map_or(1, |cluster| cluster.version)
+    }
+
+    /// Whether the cluster's version has `feature`.
+    pub fn supports(&self, feature: Feature) -> bool {
+        self.version() >= feature.version()
     }
 }
 

@@ -15,13 +15,14 @@
 //! | 6 | 7 | operations such as restores, and messages as codes |
 //! | 7 | 8 | the record of each root disk, the trash, and the comparison of records with files |
 //! | 8 | 9 | the grace period of backups, and retention for each disk |
+//! | 9 | 10 | see [`Feature`] |
 
 /// The highest cluster version that this binary knows, and the version of new clusters that it creates.
-pub const CLUSTER_VERSION: u32 = 8;
+pub const CLUSTER_VERSION: u32 = 9;
 
 /// The highest rules by which apply judges. Every entry names its rules and is always judged by them, so that a replica
 /// that replays the log reaches the same state as a replica that restored a snapshot. A rule that refuses more than a
-/// released rule, or acts otherwise, gets the next number and is guarded by [`Cx::knows`](crate::apply). A binary stops
+/// released rule, or acts otherwise, gets the next number and is guarded by a [`Feature`]. A binary stops
 /// at an entry of later rules than its own.
 ///
 /// | rules | what they brought |
@@ -34,7 +35,39 @@ pub const CLUSTER_VERSION: u32 = 8;
 /// | 7 | Cluster version 6. Messages are stored as codes with arguments. |
 /// | 8 | Cluster version 7. |
 /// | 9 | Cluster version 8. A failed check of a repository expires no backup. |
-pub const RULES: u32 = 9;
+/// | 10 | Cluster version 9. |
+pub const RULES: u32 = 10;
+
+/// A change to the log or to apply since cluster version 9. Test for it with `State::supports`, or `Cx::supports` in apply.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Feature {
+    /// A node takes a new address by itself.
+    NewAddresses,
+    /// The device, the subnet and the gateway of a LAN network can be changed.
+    LanChanges,
+    /// VMs avoid and leave a node with a fault of its storage or its networks.
+    FitNodes,
+    /// Failed starts and crash loops are retried.
+    Retries,
+    /// A VM has a readiness check.
+    Readiness,
+    /// A cell reports its warnings to its top.
+    CellWarnings,
+}
+
+impl Feature {
+    /// The first cluster version that has the feature.
+    pub const fn version(self) -> u32 {
+        match self {
+            Self::NewAddresses
+            | Self::LanChanges
+            | Self::FitNodes
+            | Self::Retries
+            | Self::Readiness
+            | Self::CellWarnings => 9,
+        }
+    }
+}
 
 /// The rules that a leader writes into the entries of a cluster of `version`.
 pub const fn rules_of(version: u32) -> u32 {
@@ -46,6 +79,7 @@ pub const fn rules_of(version: u32) -> u32 {
         5 => 6,
         6 => 7,
         7 => 8,
+        8 => 9,
         _ => RULES,
     }
 }
@@ -60,6 +94,7 @@ pub const fn version_of(rules: u32) -> u32 {
         6 => 5,
         7 => 6,
         8 => 7,
+        9 => 8,
         _ => CLUSTER_VERSION,
     }
 }
