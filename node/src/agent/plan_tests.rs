@@ -2,8 +2,7 @@
 
 use holm_model::flavor::Size;
 use holm_model::vm::{
-    Availability, Claim, Observed, ObservedState, OnNoHost, Power, StopMode, TaskState, Vm, VmSpec, VmStatus,
-    WantPower,
+    Availability, Claim, Observed, ObservedState, Power, StopMode, TaskState, Vm, VmSpec, VmStatus, WantPower,
 };
 use holm_model::{BootId, ClusterId, Epoch, FlavorId, ImageId, NodeId, Resources, Revision, Timestamp, VmId};
 use holm_vmm::hypervisor::{ExitCause, Instance, InstanceState, Observation};
@@ -80,19 +79,7 @@ pub fn record(node: NodeId) -> Vm {
             flavor_name: "small".into(),
             size: Size { vcpus: 1, memory_mib: 64, disk_gib: 0 },
             image: ImageId(Uuid::nil()),
-            kernel: None,
-            initramfs: None,
-            has_no_seed: false,
-            cmdline: None,
-            node: None,
-            availability: Availability::Pinned,
-            policies: Default::default(),
-            on_no_host: OnNoHost::Queue,
-            volumes: Vec::new(),
-            profile: Default::default(),
-            scheduling: Default::default(),
-            extra_specs: Default::default(),
-            image_properties: Default::default(),
+            ..VmSpec::default()
         },
         power: Power { want: WantPower::On, run: 1, stop: StopMode::Force },
         status: VmStatus::Build,

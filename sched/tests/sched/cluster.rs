@@ -226,24 +226,11 @@ impl Cluster {
     pub fn request(&mut self, flavor: FlavorId, change: impl FnOnce(&mut CreateVm)) -> CreateVm {
         self.last_id += 1;
         let mut request = CreateVm {
-            from_top: false,
-            size: None,
-            guest: Default::default(),
-            admitted: None,
-            volumes: Vec::new(),
             id: VmId(Uuid::from_u128(self.last_id)),
             name: format!("vm{}", self.last_id),
             flavor,
             image: ImageId(Uuid::from_u128(1)),
-            kernel: None,
-            initramfs: None,
-            has_no_seed: false,
-            cmdline: None,
-            node: None,
-            availability: Default::default(),
-            policies: Default::default(),
-            on_no_host: OnNoHost::Queue,
-            scheduling: Scheduling::default(),
+            ..CreateVm::default()
         };
         change(&mut request);
         request

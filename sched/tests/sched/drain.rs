@@ -254,19 +254,8 @@ fn a_group_stays_if_one_member_cannot_leave_and_the_reason_names_it() {
     let mut cluster = Cluster::of(&[MEDIUM; 3]);
     let vms = group_on_first(&mut cluster, 2);
     let keeper = vms[1];
-    let pinned = SetVmPolicies {
-        vm: keeper,
-        availability: Some(Availability::Pinned),
-        disk_loss: None,
-        restart_policy: None,
-        start_order: None,
-        start_delay_s: None,
-        admitted: None,
-        any_node: false,
-        expected: None,
-        metadata: None,
-        is_replicated: None,
-    };
+    let pinned =
+        SetVmPolicies { vm: keeper, availability: Some(Availability::Pinned), ..SetVmPolicies::default() };
     cluster.done(Command::SetVmPolicies(pinned));
     cluster.drain(1, DrainPinned::Keep);
     assert_eq!(decide(&cluster), []);

@@ -199,17 +199,9 @@ fn availability_is_in_force_when_the_node_says_so_and_not_longer() {
     let in_force = |cluster: &Cluster| cluster.record(vm).claim.as_ref().unwrap().availability;
     let set = |availability| {
         Command::SetVmPolicies(SetVmPolicies {
-            admitted: None,
             vm,
             availability: Some(availability),
-            disk_loss: None,
-            restart_policy: None,
-            start_order: None,
-            start_delay_s: None,
-            any_node: false,
-            expected: None,
-            metadata: None,
-            is_replicated: None,
+            ..SetVmPolicies::default()
         })
     };
     cluster.done(set(Availability::Failover));
@@ -351,19 +343,7 @@ fn a_vm_that_is_leaving_its_node_cannot_take_back_its_consent_to_disk_loss() {
     let vm = on(&mut cluster, 2, Availability::Pinned);
     let (leadership, stop) = (cluster.leadership(), StopMode::Force);
     cluster.done(Command::VacateVms(VacateVms { leadership, vms: vec![vm], reason: "drain".into(), stop }));
-    let refuse = SetVmPolicies {
-        admitted: None,
-        vm,
-        availability: None,
-        disk_loss: Some(DiskLoss::Refuse),
-        restart_policy: None,
-        start_order: None,
-        start_delay_s: None,
-        any_node: false,
-        expected: None,
-        metadata: None,
-        is_replicated: None,
-    };
+    let refuse = SetVmPolicies { vm, disk_loss: Some(DiskLoss::Refuse), ..SetVmPolicies::default() };
     match cluster.apply(Command::SetVmPolicies(refuse)) {
         Reply::Rejected(reason) => assert!(reason.worded().contains("disk_loss"), "{reason:?}"),
         other => panic!("{other:?}"),

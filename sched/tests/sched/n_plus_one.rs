@@ -99,14 +99,7 @@ pub fn to_failover(vm: VmId) -> Command {
         vm,
         availability: Some(Availability::Failover),
         disk_loss: Some(DiskLoss::Recreate),
-        restart_policy: None,
-        start_order: None,
-        start_delay_s: None,
-        any_node: false,
-        admitted: None,
-        expected: None,
-        metadata: None,
-        is_replicated: None,
+        ..SetVmPolicies::default()
     })
 }
 

@@ -135,22 +135,10 @@ pub fn create(id: VmId, name: &str, size: Size) -> CreateVm {
     CreateVm {
         id,
         name: name.to_owned(),
-        flavor: FlavorId::default(),
         image: IMAGE,
-        kernel: None,
-        initramfs: None,
-        has_no_seed: false,
-        cmdline: None,
-        node: None,
-        availability: Default::default(),
-        policies: Default::default(),
         on_no_host: OnNoHost::Fail,
-        scheduling: Default::default(),
-        admitted: None,
-        volumes: Vec::new(),
         size: Some(size),
-        guest: Default::default(),
-        from_top: false,
+        ..CreateVm::default()
     }
 }
 

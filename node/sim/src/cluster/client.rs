@@ -4,7 +4,6 @@
 use std::collections::BTreeMap;
 
 use holm_model::command::{Command, CreateVm, DeleteVm, SetVmPolicies, SetVmPower};
-use holm_model::scheduling::Scheduling;
 use holm_model::vm::{Availability, DiskLoss, OnNoHost, RestartPolicy, StopMode, VmPolicies, WantPower};
 use holm_model::{Reply, VmId};
 use uuid::Uuid;
@@ -89,17 +88,9 @@ impl Sim {
                 return (Command::DeleteVm(DeleteVm { vm, expected: None }), Request::Delete(vm));
             }
             6 | 7 => Command::SetVmPolicies(SetVmPolicies {
-                admitted: None,
                 vm,
                 availability: Some(self.availability()),
-                disk_loss: None,
-                restart_policy: None,
-                start_order: None,
-                start_delay_s: None,
-                any_node: false,
-                expected: None,
-                metadata: None,
-                is_replicated: None,
+                ..SetVmPolicies::default()
             }),
             _ => {
                 let on = self.rng.percent(60);
@@ -134,24 +125,14 @@ impl Sim {
         };
         let policies = VmPolicies { disk_loss: DiskLoss::Recreate, restart_policy, ..VmPolicies::default() };
         let command = Command::CreateVm(CreateVm {
-            size: None,
-            guest: Default::default(),
-            from_top: false,
-            admitted: None,
-            volumes: Vec::new(),
             id,
             name: format!("vm-{number}"),
             flavor: start::flavor([1, 1, 2, 4][self.rng.below(4) as usize]),
             image: start::image(),
-            kernel: None,
-            initramfs: None,
-            has_no_seed: false,
-            cmdline: None,
-            node: None,
             availability: self.availability(),
             policies,
             on_no_host: if self.rng.percent(80) { OnNoHost::Queue } else { OnNoHost::Fail },
-            scheduling: Scheduling::default(),
+            ..CreateVm::default()
         });
         (command, Request::Create(id))
     }

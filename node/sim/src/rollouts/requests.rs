@@ -56,17 +56,5 @@ impl Cluster {
 }
 
 fn patch(vm: VmId, change: MetadataChange) -> Command {
-    Command::SetVmPolicies(SetVmPolicies {
-        vm,
-        availability: None,
-        disk_loss: None,
-        restart_policy: None,
-        start_order: None,
-        start_delay_s: None,
-        is_replicated: None,
-        any_node: false,
-        metadata: Some(Box::new(change)),
-        admitted: None,
-        expected: None,
-    })
+    Command::SetVmPolicies(SetVmPolicies { vm, metadata: Some(Box::new(change)), ..SetVmPolicies::default() })
 }

@@ -13,12 +13,11 @@ use holm_api::{
 };
 use holm_macros::documented;
 use holm_model::feasible::{self, RESOURCES, claim_of};
-use holm_model::flavor::Size;
 use holm_model::node::Node;
 use holm_model::reply::Kind;
 use holm_model::resources::PCPU;
-use holm_model::vm::{Availability, OnNoHost, Power, StopMode, TaskState, Vm, VmSpec, VmStatus, WantPower};
-use holm_model::{FlavorId, ImageId, NodeId, Resources, State as Model, Timestamp, VmId, limits};
+use holm_model::vm::{Power, StopMode, TaskState, Vm, VmSpec, VmStatus, WantPower};
+use holm_model::{NodeId, Resources, State as Model, Timestamp, VmId, limits};
 use holm_sched::candidates::Demand;
 use holm_sched::{Batch, Policy};
 use uuid::Uuid;
@@ -155,25 +154,7 @@ fn free(node: &Node, claim: &Resources) -> Resources {
 
 /// The specification of the hypothetical VM.
 fn spec(state: &Model, of: &Workload) -> Result<VmSpec> {
-    let none = VmSpec {
-        flavor: FlavorId(Uuid::nil()),
-        flavor_name: String::new(),
-        size: Size { vcpus: 0, memory_mib: 0, disk_gib: 0 },
-        image: ImageId(Uuid::nil()),
-        kernel: None,
-        initramfs: None,
-        has_no_seed: false,
-        cmdline: None,
-        node: None,
-        availability: Availability::Pinned,
-        policies: Default::default(),
-        on_no_host: OnNoHost::Queue,
-        scheduling: Default::default(),
-        volumes: Vec::new(),
-        profile: Default::default(),
-        extra_specs: Default::default(),
-        image_properties: Default::default(),
-    };
+    let none = VmSpec::default();
     match of {
         Workload::Flavor(name) => {
             let flavor = state.find_flavor(name).ok_or_else(|| Failure {

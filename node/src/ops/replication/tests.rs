@@ -36,22 +36,9 @@ fn cluster() -> State {
         Command::CreateVm(command::CreateVm {
             id: DB,
             name: "db".into(),
-            flavor: Default::default(),
             size: Some(flavor::Size { vcpus: 1, memory_mib: 256, disk_gib: 10 }),
             image,
-            kernel: None,
-            initramfs: None,
-            has_no_seed: false,
-            cmdline: None,
-            node: None,
-            availability: Availability::Pinned,
-            policies: Default::default(),
-            on_no_host: Default::default(),
-            scheduling: Default::default(),
-            volumes: Vec::new(),
-            guest: Default::default(),
-            admitted: None,
-            from_top: false,
+            ..command::CreateVm::default()
         }),
     ] {
         let actor = Actor { name: "test".into(), project: "default".into() };

@@ -17,7 +17,9 @@ use crate::values::id::{BootId, Epoch, FlavorId, ImageId, NodeId, Revision, VmId
 use crate::values::message::Message;
 
 /// Creates a VM: its record is committed first, and the VM is placed afterwards.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+///
+/// Tests complete it with `..CreateVm::default()`. The product lists every field, so that it cannot drop a new setting.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CreateVm {
     pub id: VmId,
     pub name: String,
@@ -219,7 +221,7 @@ pub enum ReleaseCause {
 }
 
 /// Changes the settings of a VM. Fields that are `None` stay as they are.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SetVmPolicies {
     pub vm: VmId,
     #[serde(default, skip_serializing_if = "Option::is_none")]

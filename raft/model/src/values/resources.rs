@@ -56,7 +56,7 @@ impl fmt::Display for ResourceClass {
 }
 
 /// Sizes of a VM.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Size {
     pub vcpus: u32,
     pub memory_mib: u64,

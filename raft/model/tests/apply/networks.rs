@@ -13,8 +13,7 @@ use holm_model::image::{ImageDisk, ImageKind};
 use holm_model::network::{Addresses, Bridge, NetworkKind};
 use holm_model::node::NodeReport;
 use holm_model::port::{Port, Protocol, Publish};
-use holm_model::scheduling::Scheduling;
-use holm_model::vm::{Availability, ObservedState, OnNoHost, StopMode, WantPower};
+use holm_model::vm::{ObservedState, StopMode, WantPower};
 use holm_model::*;
 use holm_wording::Worded;
 use uuid::Uuid;
@@ -70,24 +69,12 @@ fn cluster() -> State {
 
 fn create(n: u128) -> CreateVm {
     CreateVm {
-        from_top: false,
         id: VmId(Uuid::from_u128(n)),
         name: format!("vm{n}"),
-        flavor: FlavorId::default(),
         image: ImageId(Uuid::from_u128(2)),
-        kernel: None,
-        initramfs: None,
-        has_no_seed: false,
-        cmdline: None,
-        node: None,
-        availability: Availability::Pinned,
-        policies: Default::default(),
-        on_no_host: OnNoHost::Queue,
-        scheduling: Scheduling::default(),
-        admitted: None,
-        volumes: Vec::new(),
         size: Some(Size { vcpus: 1, memory_mib: 1024, disk_gib: 2 }),
         guest: NewGuest { ports: vec![on(NetworkId::default())], ..NewGuest::default() },
+        ..CreateVm::default()
     }
 }
 

@@ -7,7 +7,7 @@ use holm_model::flavor::Size;
 use holm_model::group::GroupPolicy;
 use holm_model::image::ImageKind;
 use holm_model::policy::{NPlusOne, SchedulerPolicy};
-use holm_model::vm::{Availability, OnNoHost};
+use holm_model::vm::Availability;
 use holm_model::*;
 use uuid::Uuid;
 
@@ -91,24 +91,11 @@ fn delete(n: u128) -> Command {
 
 fn vm(n: u128, name: &str) -> CreateVm {
     CreateVm {
-        from_top: false,
-        size: None,
-        guest: Default::default(),
         id: VmId(id(n)),
         name: name.into(),
         flavor: FlavorId(id(2)),
         image: ImageId(id(3)),
-        kernel: None,
-        initramfs: None,
-        has_no_seed: false,
-        cmdline: None,
-        node: None,
-        availability: Availability::Pinned,
-        policies: Default::default(),
-        on_no_host: OnNoHost::Queue,
-        scheduling: Default::default(),
-        admitted: None,
-        volumes: Vec::new(),
+        ..CreateVm::default()
     }
 }
 
@@ -242,15 +229,8 @@ fn two_vms_judged_on_the_same_state_are_not_both_admitted() {
         Command::SetVmPolicies(SetVmPolicies {
             vm: VmId(id(13)),
             availability: Some(Availability::Failover),
-            disk_loss: None,
-            restart_policy: None,
-            start_order: None,
-            start_delay_s: None,
             admitted,
-            any_node: false,
-            expected: None,
-            metadata: None,
-            is_replicated: None,
+            ..SetVmPolicies::default()
         })
     };
     assert!(matches!(cluster.refused("default", set(Some(seen))), Reason::Unadmitted { .. }));

@@ -70,22 +70,10 @@ impl Cluster {
         cluster.done(Command::CreateVm(CreateVm {
             id: VM,
             name: "till".into(),
-            flavor: FlavorId::default(),
             image,
-            kernel: None,
-            initramfs: None,
-            has_no_seed: false,
-            cmdline: None,
-            node: None,
-            availability: Default::default(),
-            policies: Default::default(),
-            on_no_host: Default::default(),
-            scheduling: Default::default(),
-            admitted: None,
-            volumes: Vec::new(),
             size: Some(Size { vcpus: 1, memory_mib: 64, disk_gib: 1 }),
             guest: NewGuest { restore: restore.map(Box::new), ..NewGuest::default() },
-            from_top: false,
+            ..CreateVm::default()
         }));
         let placements = vec![Placement { vm: VM, node: NODE, choice: None }];
         cluster.done(Command::PlaceVms(PlaceVms { leadership, placements, atomic: true }));

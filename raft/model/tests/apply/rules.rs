@@ -12,7 +12,7 @@ use holm_model::policy::{NPlusOne, SchedulerPolicy};
 use holm_model::resources::{InventoryField, InventoryOverride};
 use holm_model::scheduling::{Effect, Scheduling, Taint};
 use holm_model::version::RULES;
-use holm_model::vm::{Availability, DiskLoss, OnNoHost, StopMode, VmPolicies, WantPower};
+use holm_model::vm::{Availability, DiskLoss, StopMode, VmPolicies, WantPower};
 use holm_model::*;
 use holm_wording::Worded;
 use uuid::Uuid;
@@ -49,24 +49,12 @@ fn flavor(n: u128, specs: &[(&str, &str)]) -> Command {
 
 fn vm(n: u128, scheduling: Scheduling) -> Command {
     Command::CreateVm(CreateVm {
-        from_top: false,
-        size: None,
-        guest: Default::default(),
-        admitted: None,
         id: VmId(id(n)),
         name: format!("vm{n}"),
         flavor: FlavorId(id(1)),
         image: ImageId(id(1)),
-        kernel: None,
-        initramfs: None,
-        has_no_seed: false,
-        cmdline: None,
-        node: None,
-        availability: Availability::Pinned,
-        policies: Default::default(),
-        on_no_host: OnNoHost::Queue,
         scheduling,
-        volumes: Vec::new(),
+        ..CreateVm::default()
     })
 }
 

@@ -8,8 +8,7 @@ use std::collections::BTreeMap;
 use holm_model::command::*;
 use holm_model::flavor::Size;
 use holm_model::image::ImageKind;
-use holm_model::scheduling::Scheduling;
-use holm_model::vm::{Availability, OnNoHost};
+use holm_model::vm::Availability;
 use holm_model::volume::VolumeLock;
 use holm_model::*;
 use holm_wording::Worded;
@@ -83,24 +82,13 @@ fn read_only(n: u128) -> CreateVolume {
 
 fn vm(n: u128, availability: Availability, volumes: &[u128]) -> Command {
     Command::CreateVm(CreateVm {
-        from_top: false,
-        size: None,
-        guest: Default::default(),
-        admitted: None,
         id: VmId(Uuid::from_u128(200 + n)),
         name: format!("vm{n}"),
         flavor: FlavorId(Uuid::from_u128(2)),
         image: ImageId(Uuid::from_u128(3)),
-        kernel: None,
-        initramfs: None,
-        has_no_seed: false,
-        cmdline: None,
-        node: None,
         availability,
-        policies: Default::default(),
-        on_no_host: OnNoHost::Queue,
-        scheduling: Scheduling::default(),
         volumes: volumes.iter().map(|n| id(*n)).collect(),
+        ..CreateVm::default()
     })
 }
 
@@ -133,17 +121,9 @@ fn failover_needs_a_lock_that_the_storage_enforces() {
     tell(&mut state, vm(2, Availability::Pinned, &[1])).unwrap();
     let later = |vm: u128, availability| {
         Command::SetVmPolicies(SetVmPolicies {
-            admitted: None,
             vm: VmId(Uuid::from_u128(200 + vm)),
             availability: Some(availability),
-            disk_loss: None,
-            restart_policy: None,
-            start_order: None,
-            start_delay_s: None,
-            any_node: false,
-            expected: None,
-            metadata: None,
-            is_replicated: None,
+            ..SetVmPolicies::default()
         })
     };
     let refusal = tell(&mut state, later(2, Availability::Failover)).unwrap_err();

@@ -209,23 +209,12 @@ pub fn full() -> Vec<(&'static str, Command)> {
 fn handed_over() -> Command {
     Command::CreateVm(CreateVm {
         from_top: true,
-        size: None,
-        guest: Default::default(),
-        admitted: None,
         id: VmId(uuid(92)),
         name: "web".into(),
         flavor: FlavorId(uuid(4)),
         image: ImageId(uuid(5)),
-        kernel: None,
-        initramfs: None,
-        has_no_seed: false,
-        cmdline: None,
-        node: None,
-        availability: Default::default(),
-        policies: Default::default(),
         on_no_host: OnNoHost::Fail,
-        scheduling: Default::default(),
-        volumes: Vec::new(),
+        ..CreateVm::default()
     })
 }
 

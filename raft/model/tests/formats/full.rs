@@ -102,8 +102,7 @@ fn entries() -> Vec<(&'static str, Command)> {
                 any_node: true,
                 admitted,
                 expected,
-                metadata: None,
-                is_replicated: None,
+                ..SetVmPolicies::default()
             }),
         ),
         (

@@ -51,19 +51,7 @@ pub fn full() -> Vec<(&'static str, Command)> {
         policies: VmPolicies { is_replicated: true, ..VmPolicies::default() },
         ..super::steered(GroupId(uuid(8)))
     };
-    let set = SetVmPolicies {
-        vm: vm(),
-        is_replicated: Some(false),
-        availability: None,
-        disk_loss: None,
-        restart_policy: None,
-        start_order: None,
-        start_delay_s: None,
-        any_node: false,
-        metadata: None,
-        admitted: None,
-        expected: None,
-    };
+    let set = SetVmPolicies { vm: vm(), is_replicated: Some(false), ..SetVmPolicies::default() };
     let facts = ReplicationFacts {
         no_drbd: Some("no module".into()),
         no_mesh: Some("no tools".into()),

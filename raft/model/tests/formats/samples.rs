@@ -52,10 +52,6 @@ pub fn samples() -> Vec<Command> {
         Command::ReportImage(ReportImage { node: NodeId(1), image: ImageId(uuid(5)), held: true }),
         Command::DeleteImage(DeleteImage { id: ImageId(uuid(5)), expected: Some(Revision(8)) }),
         Command::CreateVm(CreateVm {
-            from_top: false,
-            size: None,
-            guest: Default::default(),
-            admitted: None,
             id: vm(),
             name: "a".into(),
             flavor: FlavorId(uuid(4)),
@@ -63,13 +59,8 @@ pub fn samples() -> Vec<Command> {
             kernel: Some(ImageId(uuid(6))),
             cmdline: Some("console=ttyS0".into()),
             node: Some(NodeId(1)),
-            availability: Availability::Pinned,
-            policies: Default::default(),
             on_no_host: OnNoHost::Fail,
-            scheduling: Scheduling::default(),
-            volumes: Vec::new(),
-            has_no_seed: false,
-            initramfs: None,
+            ..CreateVm::default()
         }),
         Command::PlaceVms(PlaceVms {
             leadership,
@@ -400,22 +391,10 @@ pub fn steering() -> Vec<Command> {
 /// A VM that sets every requirement on its host.
 pub fn steered(group: GroupId) -> CreateVm {
     CreateVm {
-        from_top: false,
-        size: None,
-        guest: Default::default(),
-        admitted: None,
         id: VmId(uuid(11)),
         name: "web-1".into(),
         flavor: FlavorId(uuid(4)),
         image: ImageId(uuid(5)),
-        kernel: None,
-        initramfs: None,
-        has_no_seed: false,
-        cmdline: None,
-        node: None,
-        availability: Availability::Pinned,
-        policies: Default::default(),
-        on_no_host: OnNoHost::Queue,
         scheduling: Scheduling {
             network_needs: Default::default(),
             availability_zone: Some("bow".into()),
@@ -436,6 +415,6 @@ pub fn steered(group: GroupId) -> CreateVm {
             priority: 5,
             preemptible: false,
         },
-        volumes: Vec::new(),
+        ..CreateVm::default()
     }
 }

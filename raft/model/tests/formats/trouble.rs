@@ -6,8 +6,7 @@ use holm_model::command::*;
 use holm_model::flavor::Size;
 use holm_model::image::ImageKind;
 use holm_model::node::{DrainPinned, HypervisorFacts, HypervisorKind, NodeReport};
-use holm_model::scheduling::Scheduling;
-use holm_model::vm::{Availability, DiskLoss, ObservedState, OnNoHost, RestartPolicy, StopMode, TaskState};
+use holm_model::vm::{Availability, DiskLoss, ObservedState, RestartPolicy, StopMode, TaskState};
 use holm_model::*;
 
 use super::{check_snapshot, entry, epoch, report, uuid, vm};
@@ -35,17 +34,13 @@ pub fn commands() -> Vec<Command> {
         Command::SetFreeze(SetFreeze { for_ms: Some(1_800_000), reason: Some("new switch".into()) }),
         Command::EndFreeze(EndFreeze { leadership, freeze: Revision(45) }),
         Command::SetVmPolicies(SetVmPolicies {
-            admitted: None,
             vm: vm(),
             availability: Some(Availability::Failover),
             disk_loss: Some(DiskLoss::Recreate),
             restart_policy: Some(RestartPolicy::OnFailure),
             start_order: Some(2),
             start_delay_s: Some(10),
-            any_node: false,
-            expected: None,
-            metadata: None,
-            is_replicated: None,
+            ..SetVmPolicies::default()
         }),
         Command::VacateVms(VacateVms {
             leadership,
@@ -170,24 +165,13 @@ pub fn in_trouble() -> Vec<Command> {
         [(1, Availability::Failover), (2, Availability::Pinned), (3, Availability::Pinned)]
     {
         history.push(Command::CreateVm(CreateVm {
-            from_top: false,
-            size: None,
-            guest: Default::default(),
-            admitted: None,
             id: VmId(uuid(n)),
             name: format!("vm{n}"),
             flavor,
             image,
-            kernel: None,
-            initramfs: None,
-            has_no_seed: false,
-            cmdline: None,
-            node: None,
             availability,
             policies,
-            on_no_host: OnNoHost::Queue,
-            scheduling: Scheduling::default(),
-            volumes: Vec::new(),
+            ..CreateVm::default()
         }));
     }
     let placement = |n: u128, node| Placement { vm: VmId(uuid(n)), node: NodeId(node), choice: None };

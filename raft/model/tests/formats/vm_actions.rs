@@ -47,19 +47,7 @@ pub fn full() -> Vec<(&'static str, Command)> {
         protected: Some(true),
         pairs: Default::default(),
     };
-    let set = SetVmPolicies {
-        vm: vm(),
-        availability: None,
-        disk_loss: None,
-        restart_policy: None,
-        start_order: None,
-        start_delay_s: None,
-        any_node: false,
-        metadata: Some(Box::new(change)),
-        admitted: None,
-        expected: None,
-        is_replicated: None,
-    };
+    let set = SetVmPolicies { vm: vm(), metadata: Some(Box::new(change)), ..SetVmPolicies::default() };
     let in_cell = NewCellVm { metadata: metadata(), ..super::cells::requested(94, "till") };
     vec![
         ("CreateVm-metadata", create()),

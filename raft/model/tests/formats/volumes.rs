@@ -1,8 +1,7 @@
 //! Volumes: a sample of each command about them, and a snapshot that contains them.
 
 use holm_model::command::*;
-use holm_model::scheduling::Scheduling;
-use holm_model::vm::{Availability, DiskLoss, OnNoHost, VmPolicies};
+use holm_model::vm::{Availability, DiskLoss, VmPolicies};
 use holm_model::volume::{FileProblem, VolumeFile, VolumeLock};
 use holm_model::*;
 
@@ -61,24 +60,14 @@ fn a_snapshot_with_volumes_is_read_and_written_unchanged() {
         volume(14, true, VolumeLock::None),
         volume(15, false, VolumeLock::None),
         Command::CreateVm(CreateVm {
-            from_top: false,
-            size: None,
-            guest: Default::default(),
-            admitted: None,
             id: VmId(uuid(21)),
             name: "store".into(),
             flavor: FlavorId(uuid(4)),
             image: ImageId(uuid(5)),
-            kernel: None,
-            initramfs: None,
-            has_no_seed: false,
-            cmdline: None,
-            node: None,
             availability: Availability::Failover,
             policies: VmPolicies { disk_loss: DiskLoss::Recreate, ..VmPolicies::default() },
-            on_no_host: OnNoHost::Queue,
-            scheduling: Scheduling::default(),
             volumes: vec![VolumeId(uuid(13)), VolumeId(uuid(14))],
+            ..CreateVm::default()
         }),
     ]);
     let mut state = State::default();

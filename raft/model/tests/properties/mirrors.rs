@@ -177,13 +177,9 @@ fn of_user(record: &Vm, action: u8, variant: u8) -> Command {
             is_replicated: Some(!variant.is_multiple_of(3)),
             availability: (variant.is_multiple_of(5)).then_some(Availability::Failover),
             disk_loss: (variant.is_multiple_of(4)).then_some(vm::DiskLoss::Recreate),
-            restart_policy: None,
-            start_order: None,
-            start_delay_s: None,
-            any_node: false,
-            metadata: None,
             admitted,
             expected,
+            ..SetVmPolicies::default()
         }),
         4 => Command::CreateLocalVolume(CreateLocalVolume {
             id: volume,

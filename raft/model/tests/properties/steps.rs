@@ -11,9 +11,7 @@ use holm_model::port::{PortOptions, Protocol, Publish};
 use holm_model::resources::InventoryOverride;
 use holm_model::scheduling::Scheduling;
 use holm_model::security_group::{Remote, Rule};
-use holm_model::vm::{
-    Availability, DiskLoss, HostReason, ObservedState, OnNoHost, RestartPolicy, StopMode, WantPower,
-};
+use holm_model::vm::{Availability, DiskLoss, HostReason, ObservedState, RestartPolicy, StopMode, WantPower};
 use holm_model::volume::VolumeLock;
 use holm_model::*;
 use proptest::prelude::*;
@@ -209,13 +207,13 @@ pub fn step() -> impl Strategy<Value = Step> {
         1 => (0..2u8).prop_map(move |i| command(Command::DeleteImage(DeleteImage { id: image_id(i), expected: None }))),
         8 => (vm.clone(), flavor, image, proptest::option::weighted(0.2, node.clone()),
               proptest::option::weighted(0.4, 0..3u8), proptest::option::weighted(0.1, 0..2u8)).prop_map(move |(v, f, i, n, g, z)| {
-            command(Command::CreateVm(CreateVm { from_top: false, size: None, guest: guest(v),
+            command(Command::CreateVm(CreateVm { guest: guest(v),
                 admitted: judged(v),
-                id: vm_id(v), name: format!("vm{v}"), flavor: flavor_id(f), image: image_id(i), kernel: None,
-                cmdline: None, node: n.map(NodeId), availability: Availability::Pinned, policies: Default::default(), on_no_host: OnNoHost::Queue,
+                id: vm_id(v), name: format!("vm{v}"), flavor: flavor_id(f), image: image_id(i),
+                node: n.map(NodeId),
                 scheduling: Scheduling { group: g.map(group_id), availability_zone: z.map(|z| format!("z{z}")),
                     priority: i32::from(v) % 3, preemptible: v % 2 == 0, ..Scheduling::default() },
-                volumes: (v > 5).then(|| volume_id(v % 2)).into_iter().collect(), has_no_seed: false, initramfs: None,
+                volumes: (v > 5).then(|| volume_id(v % 2)).into_iter().collect(), ..CreateVm::default()
             }))
         }),
         10 => (node.clone(), proptest::collection::vec(vm.clone(), 0..5), any::<bool>())
@@ -294,7 +292,7 @@ pub fn trouble(vm: impl Strategy<Value = u8> + Clone + 'static) -> impl Strategy
             command(Command::SetVmPolicies(SetVmPolicies {
                 admitted: judged(vm),
                 vm: vm_id(vm), availability: Some(availability), disk_loss: Some(DiskLoss::Recreate),
-                restart_policy: Some(restart_policy), start_order: None, start_delay_s: None, any_node: false, expected: None, metadata: None, is_replicated: None }))
+                restart_policy: Some(restart_policy), ..SetVmPolicies::default() }))
         }),
         2 => vms.clone().prop_map(Step::Vacate),
         2 => (vm.clone(), vms.clone()).prop_map(|(vm, victims)| Step::Preempt { vm, victims }),
@@ -492,23 +490,10 @@ pub fn aggregate_id(n: u8) -> AggregateId {
 
 pub fn create(n: u8) -> CreateVm {
     CreateVm {
-        from_top: false,
-        size: None,
-        guest: Default::default(),
-        admitted: None,
         id: vm_id(n),
         name: format!("vm{n}"),
         flavor: flavor_id(0),
         image: image_id(0),
-        kernel: None,
-        initramfs: None,
-        has_no_seed: false,
-        cmdline: None,
-        node: None,
-        availability: Availability::Pinned,
-        policies: Default::default(),
-        on_no_host: OnNoHost::Queue,
-        scheduling: Scheduling::default(),
-        volumes: Vec::new(),
+        ..CreateVm::default()
     }
 }

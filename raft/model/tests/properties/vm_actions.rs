@@ -20,20 +20,13 @@ pub fn command() -> impl Strategy<Value = Command> {
             9 => Command::DiscardVm(DeleteVm { vm, expected }),
             _ => Command::SetVmPolicies(SetVmPolicies {
                 vm,
-                availability: None,
-                disk_loss: None,
-                restart_policy: None,
-                start_order: None,
-                start_delay_s: None,
-                any_node: false,
                 metadata: Some(Box::new(MetadataChange {
                     add_tags: [name].into(),
                     protected: Some(flag),
                     ..MetadataChange::default()
                 })),
-                admitted: None,
                 expected,
-                is_replicated: None,
+                ..SetVmPolicies::default()
             }),
         }
     })

@@ -8,7 +8,7 @@ use holm_model::network::{Addresses, Bridge, Network, NetworkKind};
 use holm_model::port::{Mac, Port, Protocol, Publish};
 use holm_model::port_index::PortIndex;
 use holm_model::security_group::{Direction, Remote, Rule, SecurityGroup};
-use holm_model::vm::{Availability, Claim, OnNoHost, Power, StopMode, Vm, VmSpec, VmStatus, WantPower};
+use holm_model::vm::{Availability, Claim, Power, StopMode, Vm, VmSpec, VmStatus, WantPower};
 use holm_model::{FlavorId, ImageId, NetworkId, NodeId, Revision, SecurityGroupId, State, Timestamp, VmId};
 use holm_net::desired::{self, DesiredState, PublishedElsewhere, Relay, RemotePort};
 use serde_json::json;
@@ -246,19 +246,8 @@ fn vm(id: VmId, name: &str, node: NodeId) -> Vm {
         flavor_name: "small".into(),
         size: Size { vcpus: 1, memory_mib: 64, disk_gib: 0 },
         image: ImageId(Uuid::nil()),
-        kernel: None,
-        initramfs: None,
-        has_no_seed: false,
-        cmdline: None,
-        node: None,
         availability,
-        policies: Default::default(),
-        on_no_host: OnNoHost::Queue,
-        volumes: Vec::new(),
-        profile: Default::default(),
-        scheduling: Default::default(),
-        extra_specs: Default::default(),
-        image_properties: Default::default(),
+        ..VmSpec::default()
     };
     let (epoch, (resources, parts)) = (holm_model::Epoch(Revision(1)), Default::default());
     let record = json!({

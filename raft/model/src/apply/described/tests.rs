@@ -52,22 +52,11 @@ fn cluster() -> (State, VmDescription) {
     let vm = CreateVm {
         id: OLD,
         name: "web".into(),
-        flavor: FlavorId::default(),
         image: IMAGE,
-        kernel: None,
-        initramfs: None,
-        has_no_seed: false,
-        cmdline: None,
         node: Some(NodeId(1)),
-        availability: Default::default(),
-        policies: Default::default(),
-        on_no_host: Default::default(),
-        scheduling: Default::default(),
-        admitted: None,
-        volumes: Vec::new(),
         size: Some(Size { vcpus: 1, memory_mib: 64, disk_gib: 1 }),
         guest: NewGuest { ports: vec![port], ..NewGuest::default() },
-        from_top: false,
+        ..CreateVm::default()
     };
     run(&mut state, Command::InitCluster(cluster));
     run(&mut state, Command::CreateImage(image));

@@ -10,8 +10,8 @@ use crate::values::defaults::is_default;
 use crate::values::id::{FlavorId, ImageId, NodeId, VolumeId};
 use crate::values::resources::Size;
 
-/// The specification of a VM as its user gave it.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+/// The specification of a VM as its user gave it. The default is for tests and hypothetical VMs.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct VmSpec {
     pub flavor: FlavorId,
     pub flavor_name: String,

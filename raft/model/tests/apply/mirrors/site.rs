@@ -33,22 +33,11 @@ pub fn new_vm(is_replicated: bool) -> CreateVm {
     CreateVm {
         id: DB,
         name: "db".into(),
-        flavor: FlavorId::default(),
         size: Some(flavor::Size { vcpus: 1, memory_mib: 256, disk_gib: 10 }),
         image: IMAGE,
-        kernel: None,
-        initramfs: None,
-        has_no_seed: false,
-        cmdline: None,
-        node: None,
         availability: if is_replicated { Availability::Failover } else { Availability::Pinned },
         policies: VmPolicies { is_replicated, ..VmPolicies::default() },
-        on_no_host: Default::default(),
-        scheduling: Default::default(),
-        volumes: Vec::new(),
-        guest: Default::default(),
-        admitted: None,
-        from_top: false,
+        ..CreateVm::default()
     }
 }
 
@@ -56,15 +45,7 @@ pub fn set_copies(copies: u8) -> Command {
     Command::SetVmPolicies(SetVmPolicies {
         vm: DB,
         is_replicated: Some(copies == 2),
-        availability: None,
-        disk_loss: None,
-        restart_policy: None,
-        start_order: None,
-        start_delay_s: None,
-        any_node: false,
-        metadata: None,
-        admitted: None,
-        expected: None,
+        ..SetVmPolicies::default()
     })
 }
 

@@ -184,17 +184,10 @@ fn failover_vms_take_only_locked_shared_volumes() {
     assert_refused(&mut state, attach(2, 3), "`v3` has no lock");
     tell(&mut state, attach(2, 4)).unwrap();
     let failover = Command::SetVmPolicies(SetVmPolicies {
-        admitted: None,
         vm: vm_id(1),
         availability: Some(Availability::Failover),
         disk_loss: Some(DiskLoss::Recreate),
-        restart_policy: None,
-        start_order: None,
-        start_delay_s: None,
-        any_node: false,
-        metadata: None,
-        expected: None,
-        is_replicated: None,
+        ..SetVmPolicies::default()
     });
     assert_refused(&mut state, failover.clone(), "`v1` is a local volume");
     tell(&mut state, detach(1, 1)).unwrap();
