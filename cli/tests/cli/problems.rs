@@ -105,6 +105,11 @@ const VMS: &[Case] = &[
 
 const CELLS: &[Case] = &[
     Case {
+        cause: &[InCell("alert policy set --disk-percent 1")],
+        problems: &[("cell-warning", "cell berlin reports warnings", false)],
+        cure: &[InCell("alert policy set --disk-percent 100")],
+    },
+    Case {
         cause: &[InCell("vm create far --image debian --memory 64M --selector rack=none --no-wait")],
         problems: &[("cell-unhealthy", "cell berlin reports problems", true)],
         cure: &[InCell("vm delete far")],

@@ -25,7 +25,9 @@ pub const TEXTS: &[(&str, &str)] = &[
     ),
     (
         "alert_cell_down",
-        "cell {cell} is unreachable. Check the power and the link of its site, and run `holm cell show {cell}`",
+        "cell {cell} is unreachable. Check the power and the link of its site, and run `holm cell show {cell}`. \
+         It reconnects automatically. If the top has a new address, or either cluster was restored, run \
+         `holm cell reconnect ADDRESS` in the cell. If it is permanently lost, run `holm cell remove {cell}`",
     ),
     ("alert_cell_back", "cell {cell} is reachable again"),
     ("alert_cell_removed", "cell {cell} was removed"),
@@ -77,6 +79,12 @@ pub const TEXTS: &[(&str, &str)] = &[
         "problem_of_cell",
         "cell {cell} reports problems: {headlines|semicolons}. Run `holm --in-cell {cell} check`",
     ),
+    (
+        "problem_cell_warnings",
+        "cell {cell} reports warnings: {headlines|semicolons}. Run `holm --in-cell {cell} check`",
+    ),
+    ("problem_unnamed", "{count} not listed here"),
+    ("problem_condition", "{node}: {condition}: {cause}"),
     (
         "problem_cell_nodes_down",
         "cell {cell} has only {up} of {nodes} nodes up. Run `holm --in-cell {cell} node list`",

@@ -58,6 +58,7 @@ fn describe(kind: AlertKind) -> (&'static str, &'static str, Action) {
         AlertKind::VmStuck => ("is stuck", "was stuck", Show),
         AlertKind::FailoverImpaired => ("cannot fail over", "could not fail over", OnSubject("risk show")),
         AlertKind::CellUnhealthy => ("reports problems", "reported problems", Show),
+        AlertKind::CellWarning => ("reports warnings", "reported warnings", Show),
         AlertKind::RolloutFailed => ("has a failed rollout", "had a failed rollout", Run("rollout list")),
         AlertKind::CellAhead => ("is ahead of its top", "was ahead of its top", Show),
         AlertKind::UpgradeFailed => {

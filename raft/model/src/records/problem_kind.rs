@@ -96,4 +96,5 @@ kinds! {
     RolloutFailed: "rollout-failed", Critical, "rollouts", 8;
     CellAhead: "cell-ahead", Warning, "rollouts", 8;
     UpgradeFailed: "upgrade-failed", Critical, "versions", 8;
+    CellWarning: "cell-warning", Warning, "cells", 9;
 }

@@ -1,11 +1,13 @@
 //! The rule for each kind of problem. Alerts and the [list of problems](crate::problems) both follow these verdicts.
 
+mod cells;
 mod nodes;
 mod recovery;
 mod rollouts;
 mod verdict;
 mod vms;
 
+pub use self::cells::is_renewable;
 pub use self::recovery::recovery;
 pub use self::verdict::{PLANNED_WORK_MS, Readings, Verdict};
 pub use self::vms::failure;
@@ -25,7 +27,7 @@ use crate::values::message::Message;
 enum Rule {
     Node(fn(&State, &Readings, AlertKind, &Node) -> Verdict),
     Vm(fn(&State, Timestamp, &Vm) -> Verdict),
-    Cell(fn(&Cell) -> Verdict),
+    Cell(fn(&State, &Cell) -> Verdict),
     Cluster(fn(&State) -> Vec<Message>),
     /// Lists only the subjects that have the problem.
     Listed(fn(&State) -> rollouts::Causes),
@@ -66,8 +68,9 @@ fn rules(kind: AlertKind) -> &'static [Rule] {
             Rule::Vm(|state, _, vm| backup_alerts::of_vm(state, Kind::DrillFailed, vm).into()),
         ],
         Kind::BackupCheckFailed => &[Rule::Repository],
-        Kind::CellDown => &[Rule::Cell(cell_down)],
-        Kind::CellUnhealthy => &[Rule::Cell(cell_unhealthy)],
+        Kind::CellDown => &[Rule::Cell(cells::down)],
+        Kind::CellUnhealthy => &[Rule::Cell(cells::unhealthy)],
+        Kind::CellWarning => &[Rule::Cell(cells::warnings)],
         Kind::RolloutFailed => &[Rule::Listed(rollouts::failed)],
         Kind::CellAhead => &[Rule::Listed(rollouts::ahead)],
         Kind::PowerAtRisk => &[Rule::Cluster(power_setup::risks)],
@@ -116,7 +119,7 @@ impl Rule {
                 }
             }
             Self::Cell(rule) => {
-                state.cells.cells.values().for_each(|cell| add(Subject::Cell(cell.id), rule(cell)))
+                state.cells.cells.values().for_each(|cell| add(Subject::Cell(cell.id), rule(state, cell)))
             }
             Self::Cluster(rule) => {
                 let causes = rule(state);
@@ -153,26 +156,6 @@ pub fn name_of(state: &State, subject: Subject) -> Option<(String, Option<String
 /// Whether the hosts are about to go off for a low battery, so that an alert about it must not wait.
 pub fn is_urgent(state: &State, kind: AlertKind) -> bool {
     kind == AlertKind::OnBattery && state.holding_shutdown().is_some()
-}
-
-fn cell_down(cell: &Cell) -> Verdict {
-    match (cell.up, cell.enabled) {
-        (true, _) => Verdict::Clear,
-        (false, true) => Verdict::Problem(codes::alert_cell_down(&cell.name)),
-        (false, false) => Verdict::Undecided,
-    }
-}
-
-fn cell_unhealthy(cell: &Cell) -> Verdict {
-    let Some(summary) = cell.summary.as_ref().filter(|_| cell.up) else { return Verdict::Undecided };
-    let Some(problems) = &summary.problems else {
-        // Earlier releases report only the number of their nodes.
-        let (up, all) = (summary.nodes_up, summary.nodes);
-        return (up < all).then(|| codes::problem_cell_nodes_down(&cell.name, &up, &all)).into();
-    };
-    let failing: Vec<_> =
-        problems.headlines.iter().take(problems.failing as usize).map(String::as_str).collect();
-    (problems.failing > 0).then(|| codes::problem_of_cell(&cell.name, &failing)).into()
 }
 
 fn failing_targets(state: &State) -> Vec<Message> {

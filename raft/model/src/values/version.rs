@@ -53,6 +53,8 @@ pub enum Feature {
     Readiness,
     /// A cell reports its warnings to its top.
     CellWarnings,
+    /// A backup or a drill that is dated in the future does not count as recent.
+    BackupDates,
 }
 
 impl Feature {
@@ -64,7 +66,8 @@ impl Feature {
             | Self::FitNodes
             | Self::Retries
             | Self::Readiness
-            | Self::CellWarnings => 9,
+            | Self::CellWarnings
+            | Self::BackupDates => 9,
         }
     }
 }

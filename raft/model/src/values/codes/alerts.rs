@@ -39,6 +39,9 @@ codes! {
     problem_no_failover(vm, cause);
     problem_too_few_nodes(min);
     problem_of_cell(cell, headlines);
+    problem_cell_warnings(cell, headlines);
+    problem_unnamed(count);
+    problem_condition(node, condition, cause);
     problem_cell_nodes_down(cell, up, nodes);
     problem_rollout_failed(rollout, cell, cause);
     problem_cell_ahead(cell, site);

@@ -1,0 +1,57 @@
+//! The problems of cells. A top has one alert for the warnings of each cell, and one for its other problems.
+
+use super::verdict::Verdict;
+use crate::records::alert::AlertKind;
+use crate::records::cell::Cell;
+use crate::state::replicated::State;
+use crate::values::codes;
+use crate::values::message::Message;
+use crate::values::version::Feature;
+
+/// Whether a firing alert is replaced when its message changes. It sums up several problems, and must not hide a new one.
+pub fn is_renewable(state: &State, kind: AlertKind) -> bool {
+    matches!(kind, AlertKind::CellUnhealthy | AlertKind::CellWarning) && state.supports(Feature::CellWarnings)
+}
+
+pub fn down(_: &State, cell: &Cell) -> Verdict {
+    match (cell.up, cell.enabled) {
+        (true, _) => Verdict::Clear,
+        (false, true) => Verdict::Problem(codes::alert_cell_down(&cell.name)),
+        (false, false) => Verdict::Expected(codes::alert_cell_down(&cell.name)),
+    }
+}
+
+pub fn unhealthy(state: &State, cell: &Cell) -> Verdict {
+    let Some(summary) = cell.summary.as_ref().filter(|_| cell.up) else { return Verdict::Undecided };
+    let Some(problems) = &summary.problems else {
+        // Earlier releases report only the number of their nodes.
+        let (up, all) = (summary.nodes_up, summary.nodes);
+        return (up < all).then(|| codes::problem_cell_nodes_down(&cell.name, &up, &all)).into();
+    };
+    let failing = named(state, &problems.headlines, problems.failing);
+    (problems.failing > 0).then(|| codes::problem_of_cell(&cell.name, &failing)).into()
+}
+
+pub fn warnings(state: &State, cell: &Cell) -> Verdict {
+    let Some(problems) = cell.summary.as_ref().filter(|_| cell.up).and_then(|it| it.problems.as_ref()) else {
+        return Verdict::Undecided;
+    };
+    let headlines = problems.headlines.get(problems.failing as usize..).unwrap_or_default();
+    match problems.warnings {
+        0 if problems.nodes_down.is_empty() => Verdict::Clear,
+        // The warnings of a node that is down are unknown.
+        0 => Verdict::Undecided,
+        count => Verdict::Problem(codes::problem_cell_warnings(&cell.name, &named(state, headlines, count))),
+    }
+}
+
+/// The headlines of `count` problems, and the number of those that the report has no headline for.
+fn named(state: &State, headlines: &[String], count: u32) -> Vec<Message> {
+    let mut named: Vec<Message> =
+        headlines.iter().take(count as usize).map(|it| it.as_str().into()).collect();
+    let unnamed = count as usize - named.len();
+    if unnamed > 0 && state.supports(Feature::CellWarnings) {
+        named.push(codes::problem_unnamed(&unnamed));
+    }
+    named
+}
