@@ -20,6 +20,7 @@ pub enum Action {
     Lose(usize),
     Request(Availability),
     Freeze,
+    Vacate,
     Evacuate(NodeIndex),
     SendHeartbeat(NodeIndex),
     DeliverHeartbeat(NodeIndex, usize, NodeIndex),
@@ -33,6 +34,7 @@ pub enum Action {
     Stop(NodeIndex),
     MarkReleased(NodeIndex),
     ProposeRelease(NodeIndex),
+    ReleaseUnmarked(NodeIndex),
     ProposeBuildFailed(NodeIndex),
     ForgetMark(NodeIndex),
     DeleteDirectory(NodeIndex),
@@ -61,6 +63,7 @@ impl Action {
         let mut all = vec![
             Self::Tick,
             Self::Freeze,
+            Self::Vacate,
             Self::Request(Availability::Failover),
             Self::Request(Availability::Pinned),
         ];
@@ -74,7 +77,7 @@ impl Action {
     }
 
     fn of_node(node: NodeIndex) -> Vec<Action> {
-        let plain: [fn(NodeIndex) -> Action; 32] = [
+        let plain: [fn(NodeIndex) -> Action; 33] = [
             Self::Elect,
             Self::CommitBegin,
             Self::BeginRound,
@@ -90,6 +93,7 @@ impl Action {
             Self::Stop,
             Self::MarkReleased,
             Self::ProposeRelease,
+            Self::ReleaseUnmarked,
             Self::ProposeBuildFailed,
             Self::ForgetMark,
             Self::DeleteDirectory,
@@ -143,6 +147,8 @@ impl Action {
                 | Self::Freeze
                 | Self::Request(_)
                 | Self::MarkReleased(_)
+                | Self::Vacate
+                | Self::ReleaseUnmarked(_)
                 | Self::ProposeBuildFailed(_)
                 | Self::Elect(_)
                 | Self::Migrate(
@@ -188,6 +194,8 @@ impl fmt::Display for Action {
             Self::ShimDies(a) => write!(f, "{}'s shim is killed", n(a)),
             Self::Stop(a) => write!(f, "{}'s agent stops the VM as not its own", n(a)),
             Self::MarkReleased(a) => write!(f, "{} marks the epoch released", n(a)),
+            Self::Vacate => write!(f, "the leader orders the VM to leave its node"),
+            Self::ReleaseUnmarked(a) => write!(f, "{} cannot write the mark, and proposes Released", n(a)),
             Self::ProposeRelease(a) => write!(f, "{} proposes Released", n(a)),
             Self::ProposeBuildFailed(a) => write!(f, "{} reports that the build failed", n(a)),
             Self::ForgetMark(a) => write!(f, "{} deletes the released mark, the directory still there", n(a)),

@@ -4,7 +4,8 @@
 use super::action::Action;
 use super::migration_interleaving;
 use super::piece::{
-    beat, catch_up, commit, fence, grant, lead, lease, place, run, start, ticks, to_failover, unfence,
+    beat, catch_up, commit, fence, grant, lead, lease, leave_unmarked, place, run, start, ticks, to_failover,
+    unfence,
 };
 use super::replicated::{Availability, NodeIndex};
 
@@ -19,6 +20,8 @@ pub fn every() -> Vec<Interleaving> {
     let failover = [
         ("1a", failed_build_is_told()),
         ("1b", placed_before_the_fence()),
+        ("2b", left_unmarked_without(Action::Vacate)),
+        ("2d", left_unmarked_without(Action::VmmExits(B))),
         ("3", [lead(A), run(B, A), set_back(B, 2), vec![Action::Stop(B)]].concat()),
         ("4a", restarted_leader()),
         ("4b", decision_of_an_earlier_leadership()),
@@ -47,6 +50,7 @@ pub fn every() -> Vec<Interleaving> {
     ];
     let pinned = [
         ("2", given_back_and_forgotten()),
+        ("2c", [left_unmarked(), set_back(B, 1), ticks(3), start(B)].concat()),
         ("12a", reported_unarmed()),
         ("12b", freed_too_early()),
         ("12c", report_for_an_older_request()),
@@ -143,6 +147,14 @@ fn given_back_under_a_shim() -> Vec<Action> {
 fn given_back_and_forgotten() -> Vec<Action> {
     let release = [vec![Action::VmmExits(B), Action::ProposeRelease(B)], commit(), catch_up(A)].concat();
     [lead(A), run(B, A), release, run(A, A), set_back(B, 0), ticks(3), start(B)].concat()
+}
+
+fn left_unmarked() -> Vec<Action> {
+    [lead(A), run(B, A), leave_unmarked(B), catch_up(A), run(A, A)].concat()
+}
+
+fn left_unmarked_without(omitted: Action) -> Vec<Action> {
+    left_unmarked().into_iter().filter(|step| *step != omitted).chain(start(B)).collect()
 }
 
 fn reported_unarmed() -> Vec<Action> {

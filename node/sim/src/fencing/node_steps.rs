@@ -65,6 +65,7 @@ impl World {
         let (node, record) = (&self.nodes[n], self.replica(n));
         let epoch = record.epoch_on(n).ok_or(Disabled)?;
         possible(node.daemon_runs() && node.seen_absent(rules) && !node.is_beyond(epoch, rules))?;
+        possible(!record.must_leave)?;
         let here = node.directory_of(epoch);
         let sealed = here.is_some_and(|directory| directory.sealed_for.is_some());
         possible(!sealed || !rules.on(Rule::SealedNeverStarts))?;
@@ -149,6 +150,17 @@ impl World {
         self.propose(None, Command::Released(Claim { node: n, epoch }))?;
         self.nodes[n].releasing = Some(epoch);
         Ok(())
+    }
+
+    /// Gives the claim back from a node that cannot write to its storage.
+    pub(super) fn release_unmarked(&mut self, n: NodeIndex, rules: Rules) -> Step {
+        let (node, record) = (&self.nodes[n], self.replica(n));
+        let epoch = record.epoch_on(n).ok_or(Disabled)?;
+        possible(node.daemon_runs() && node.starting.is_none())?;
+        possible(record.must_leave || !rules.on(Rule::UnmarkedNeedsOrder))?;
+        possible(record.effective == Availability::Failover || !rules.on(Rule::UnmarkedNeedsFailover))?;
+        possible(node.seen_absent(rules) || !rules.on(Rule::UnmarkedNeedsStop))?;
+        self.propose(None, Command::Released(Claim { node: n, epoch }))
     }
 
     /// Without rule 1a a report of failure frees the claim, and the agent tries again.
@@ -252,7 +264,7 @@ impl World {
 
     fn may_free(&self, n: NodeIndex, rules: Rules) -> Step {
         let (node, record) = (&self.nodes[n], self.replica(n));
-        possible(node.daemon_runs() && record.epoch_on(n).is_some())?;
+        possible(node.daemon_runs() && record.epoch_on(n).is_some() && !record.must_leave)?;
         possible(record.requested == Availability::Pinned)?;
         possible(record.effective == Availability::Pinned || !rules.on(Rule::DisarmAfterApplied))?;
         possible(node.fresh() || !rules.on(Rule::DisarmCaughtUp))

@@ -54,6 +54,12 @@ pub fn fence(node: NodeIndex, leader: NodeIndex) -> Vec<Action> {
     [vec![Action::DecideFence(leader, node)], commit(), catch_up(leader)].concat()
 }
 
+/// `node` is ordered to give up the VM, and does so although it cannot write.
+pub fn leave_unmarked(node: NodeIndex) -> Vec<Action> {
+    let release = vec![Action::VmmExits(node), Action::ReleaseUnmarked(node)];
+    [vec![Action::Vacate], catch_up(node), release, commit()].concat()
+}
+
 /// The VM is placed on `node`, which starts it.
 pub fn run(node: NodeIndex, leader: NodeIndex) -> Vec<Action> {
     [place(node, leader), lease(node, leader), catch_up(node), start(node)].concat()

@@ -31,6 +31,8 @@ pub struct ReplicatedState {
     pub claim: Option<Claim>,
     /// Whether the claim began with a hand-over, so that its disk must come from the previous node.
     pub was_handed_over: bool,
+    /// Whether the VM was ordered to leave its node. The order lasts as long as the claim.
+    pub must_leave: bool,
     /// The destination of a migration.
     pub reservation: Option<(Claim, Mode)>,
     /// The availability that the user asked for last, and the entry that did.
@@ -73,6 +75,7 @@ pub enum Command {
         node: NodeIndex,
     },
     Freeze,
+    Vacate,
     Reserve {
         node: NodeIndex,
         mode: Mode,
@@ -95,6 +98,7 @@ impl ReplicatedState {
             leadership: 0,
             claim: None,
             was_handed_over: false,
+            must_leave: false,
             reservation: None,
             requested: availability,
             request: 0,
@@ -112,6 +116,7 @@ impl ReplicatedState {
         match command {
             Command::BeginLeadership => next.leadership = next.revision,
             Command::Freeze => next.freeze = Some(next.revision),
+            Command::Vacate => (next.must_leave, next.reservation) = (true, None),
             Command::Place { node, leadership } => {
                 let free = self.claim.is_none() || !rules.on(Rule::PlaceAfterCommit);
                 if self.decided_now(leadership, rules) && free && self.fenced[node].is_none() {
@@ -189,7 +194,10 @@ impl ReplicatedState {
 
     /// Whether a migration to `node` can begin.
     pub fn can_reserve(&self, node: NodeIndex) -> bool {
-        self.epoch_on(1 - node).is_some() && self.reservation.is_none() && self.fenced == [None, None]
+        self.epoch_on(1 - node).is_some()
+            && self.reservation.is_none()
+            && self.fenced == [None, None]
+            && !self.must_leave
     }
 
     /// Whether the user may change the availability.
@@ -215,6 +223,7 @@ impl ReplicatedState {
     /// Ends the claim: the VM has no node, so the requested availability comes into force.
     fn end_claim(&mut self) {
         (self.claim, self.reservation, self.was_handed_over) = (None, None, false);
+        self.must_leave = false;
         self.effective = self.requested;
     }
 }

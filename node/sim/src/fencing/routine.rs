@@ -28,6 +28,7 @@ pub fn draw(kind: u64, world: &World, rng: &mut Rng) -> Vec<Action> {
         3 | 4 => start(node, rng),
         5 => piece::place(any, leader),
         6 => fence(node, leader, rng),
+        7 if rng.percent(40) => piece::leave_unmarked(node),
         7 => release(node),
         8 => availability(node, leader, rng),
         9 => unfence(node, rng),

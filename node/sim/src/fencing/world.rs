@@ -275,6 +275,8 @@ impl World {
             Action::ShimDies(n) => self.shim_dies(n, rules)?,
             Action::Stop(n) => self.stop(n, rules)?,
             Action::MarkReleased(n) => self.mark_released(n, rules)?,
+            Action::Vacate => self.user(Command::Vacate, rules)?,
+            Action::ReleaseUnmarked(n) => self.release_unmarked(n, rules)?,
             Action::ProposeRelease(n) => self.propose_release(n, rules)?,
             Action::ProposeBuildFailed(n) => self.propose_build_failed(n, rules)?,
             Action::ForgetMark(n) => self.forget_mark(n, rules)?,
@@ -311,6 +313,7 @@ impl World {
             Command::Request(availability) => state.requested != availability && state.allows_request(rules),
             Command::Reserve { node, .. } => state.can_reserve(node),
             Command::Cancel { node } => state.reserved_on(node).is_some(),
+            Command::Vacate => state.claim.is_some() && !state.must_leave,
             _ => state.freeze.is_none(),
         };
         if !begun || !changes || !self.nodes[leader].daemon_runs() {
