@@ -45,6 +45,17 @@ const HOST: &[Case] = &[
 const VMS: &[Case] = &[
     Case {
         cause: &[
+            Holm("vm create pos --image debian --memory 64M --disk 1G"),
+            Shell("mv n1/vms n1/away; mkdir n1/vms"),
+        ],
+        problems: &[
+            ("node-unusable", "node n1 has a fault", true),
+            ("vm-impaired", "VM pos has lost its storage or a network", true),
+        ],
+        cure: &[Shell("rm -r n1/vms; mv n1/away n1/vms"), Holm("vm delete pos")],
+    },
+    Case {
+        cause: &[
             Holm("alert target create broken --webhook REFUSING"),
             Try("vm create lost --image debian --memory 64M --selector rack=none --on-no-host fail"),
         ],

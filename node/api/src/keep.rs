@@ -78,9 +78,9 @@ pub struct Recovery {
     /// Why the VM lost its node: a fence, a drain, a move or an eviction. Cleared when the VM runs again.
     #[serde(default)]
     pub lost_host: Option<String>,
-    /// Number of restarts by the restart policy within ten minutes. Holm stops restarting the VM after five.
+    /// Number of restarts by the restart policy within ten minutes. After five, the VM is in a crash loop.
     pub restarts: u32,
-    /// While the VM is `restarting`, the time of its next start.
+    /// While the VM is `restarting` or awaits a retry, the time of its next start.
     pub next_restart_at: Option<Timestamp>,
     /// Why the VM has to leave its node. Null if it stays.
     pub leaving: Option<PendingMove>,

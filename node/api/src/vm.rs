@@ -70,7 +70,7 @@ pub struct Vm {
     /// Whether a user has paused the VM. The status becomes PAUSED when the node has done so.
     #[serde(default)]
     pub pause_requested: bool,
-    /// Whether an operation or a drain has stopped the VM, and will start it again. Omitted if not.
+    /// Whether an operation, a drain or a failure has stopped the VM, and Holm will start it again. Omitted if not.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub starts_again: bool,
     #[serde(default)]

@@ -2,9 +2,10 @@
 
 use holm_model::VmId;
 use holm_model::command::ReleaseCause;
+use holm_model::vm::ObservedState;
 
 use super::executor::{Executor, Failure, RetryState};
-use super::plan::Step;
+use super::plan::{Report, Step};
 
 impl Executor {
     /// Performs `step` for `vm`.
@@ -15,6 +16,12 @@ impl Executor {
         let hypervisor = &self.app.hypervisor;
         match step {
             Step::Nothing | Step::Wait(_) | Step::WaitForTurn => Ok(()),
+            // The first report was lost, for example because there was no quorum.
+            Step::Report(Report { epoch, run, state: ObservedState::Failed { reason }, .. })
+                if retry.failed_start == Some((*epoch, *run)) =>
+            {
+                self.report_failed_start(vm, *epoch, *run, reason.clone()).await
+            }
             Step::Report(report) => self.report(vm, report.clone()).await,
             Step::Start { epoch, run, confirm } => {
                 self.note_start_during_migration(vm)?;

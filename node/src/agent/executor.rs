@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use holm_model::command::{Command, ReleaseCause, Released, VmReport};
+use holm_model::version::Feature;
 use holm_model::vm::{ObservedState, Vm, VmStatus, WantPower};
 use holm_model::{Disposal, Epoch, Reply, State, VmId};
 use holm_vmm::hypervisor::Error;
@@ -15,6 +16,7 @@ use super::plan::Report;
 use super::report::Reporter;
 use crate::app::Shared;
 use crate::consensus::propose::{PROPOSE_TIMEOUT, propose};
+use crate::diagnostics::error_chain::chain;
 
 /// Access to everything that steps need.
 #[derive(Clone)]
@@ -48,6 +50,8 @@ const REPORT_PERIOD: Duration = Duration::from_secs(20);
 pub struct RetryState {
     /// Why the VM could not be built here.
     pub build_failure: Option<String>,
+    /// The latest run that could not be started.
+    pub failed_start: Option<(Epoch, u64)>,
     /// The run that waits for an image that no node could give, or for its storage, and since when.
     pub waits: Option<(u64, Instant)>,
     /// Time of the last report that the VM waits.
@@ -76,6 +80,21 @@ impl Executor {
         state: ObservedState,
     ) -> Result<(), Failure> {
         self.report(vm, Report { epoch, run, state, armed_for: None, note: None }).await
+    }
+
+    /// Reports that a run could not be started, so that the cluster retries it.
+    pub(super) async fn report_failed_start(
+        &self,
+        vm: VmId,
+        epoch: Epoch,
+        run: u64,
+        reason: String,
+    ) -> Result<(), Failure> {
+        let state = match self.app.raft.state().state.supports(Feature::Retries) {
+            true => ObservedState::StartFailed { reason },
+            false => ObservedState::Failed { reason },
+        };
+        self.report_state(vm, epoch, run, state).await
     }
 
     /// The permission for the disks in the directory of `vm`, whose claim has ended or is being deleted.
@@ -150,8 +169,17 @@ impl Executor {
         }
         retry.build_failure = Some(reason.to_owned());
         let cause = ReleaseCause::BuildFailed { reason: reason.to_owned() };
-        self.mark_released(vm, epoch).await?;
-        self.released(vm, epoch, cause).await
+        match self.mark_released(vm, epoch).await {
+            Ok(()) => self.released(vm, epoch, cause).await,
+            // The claim stays. The leader orders a failover VM to leave, which needs no mark.
+            Err(error @ Failure::Hypervisor(Error::Io { .. }))
+                if published.state.supports(Feature::Retries) =>
+            {
+                tracing::warn!(%vm, error = chain(&error), "cannot give back a VM whose start has failed");
+                self.report_failed_start(vm, epoch, run, reason.to_owned()).await
+            }
+            Err(error) => Err(error),
+        }
     }
 
     /// Reports that the VM's state here cannot be observed for a while: the cluster should know, even while the plan

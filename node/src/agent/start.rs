@@ -90,6 +90,7 @@ impl Executor {
             Err(no_boot) => Err(Error::BuildFailed(chain(&no_boot))),
         };
         retry.waits = None;
+        retry.failed_start = None;
         let reason = match booted {
             Ok(()) => return Ok(()),
             Err(Error::BuildFailed(reason) | Error::NotYet(reason)) => reason,
@@ -97,10 +98,11 @@ impl Executor {
             Err(error) => return Err(error.into()),
         };
         tracing::warn!(vm = %record.name, node = %self.app.raft.node_id(), %epoch, reason, "cannot start a VM");
+        retry.failed_start = Some((epoch, run));
         if record.status == VmStatus::Build {
             self.give_up(vm, epoch, run, &reason, retry).await
         } else {
-            self.report_state(vm, epoch, run, ObservedState::Failed { reason }).await
+            self.report_failed_start(vm, epoch, run, reason).await
         }
     }
 

@@ -1,4 +1,5 @@
-//! The order in which VMs start when a host comes back: lower start order first, and each VM waits its own delay after
+//! The order in which VMs start when a host comes back or takes over failover VMs: lower start order first,
+//! and each VM waits its own delay after
 //! the VMs of lower order have had their turn. No VM waits for ever: one that cannot start delays the others for a
 //! bounded time only.
 
@@ -6,7 +7,7 @@ use std::collections::BTreeMap;
 use std::time::Instant;
 
 use holm_model::vm::{Vm, VmStatus, WantPower};
-use holm_model::{NodeId, State, VmId};
+use holm_model::{Epoch, NodeId, State, VmId};
 use parking_lot::{Mutex, MutexGuard};
 
 /// How long a VM waits for those of lower order, beyond their own delays.
@@ -54,8 +55,8 @@ pub struct StartOrder {
 
 #[derive(Default)]
 struct Turns {
-    asked_ms: BTreeMap<VmId, u64>,
-    had_ms: BTreeMap<VmId, u64>,
+    asked_ms: BTreeMap<(VmId, Option<Epoch>), u64>,
+    had_ms: BTreeMap<(VmId, Option<Epoch>), u64>,
 }
 
 impl StartOrder {
@@ -64,23 +65,29 @@ impl StartOrder {
         Self { began: Instant::now(), turns: Mutex::default() }
     }
 
-    /// Whether `vm`, which is down because its host was, may start.
+    /// Whether `vm`, which is down because this host or its previous one was, may start.
     pub fn is_turn(&self, vm: &Vm, state: &State, me: NodeId) -> bool {
+        let is_earlier = |other: &Vm| comes_back(other) && Position::of(other).order < Position::of(vm).order;
+        if vm.recovery.failing_over && !state.vms_on(me).any(is_earlier) {
+            // A delay would only prolong the outage.
+            return true;
+        }
         let now_ms = self.now_ms();
         let mut turns = self.turns();
-        let asked_ms = *turns.asked_ms.entry(vm.id).or_insert(now_ms);
+        let asked_ms = *turns.asked_ms.entry((vm.id, epoch_of(vm))).or_insert(now_ms);
         let others = state.vms_on(me).filter(|other| other.id != vm.id && comes_back(other));
-        let others = others.map(|other| (Position::of(other), turns.had_ms.get(&other.id).copied()));
+        let others = others
+            .map(|other| (Position::of(other), turns.had_ms.get(&(other.id, epoch_of(other))).copied()));
         is_turn(Position::of(vm), asked_ms, others, now_ms)
     }
 
     /// Records that `vm` runs or failed to start, so that later VMs need not wait for it. True if that was not yet
     /// known.
-    pub fn had_turn(&self, vm: VmId) -> bool {
+    pub fn had_turn(&self, vm: VmId, epoch: Option<Epoch>) -> bool {
         let now_ms = self.now_ms();
         let mut turns = self.turns();
-        let is_new = !turns.had_ms.contains_key(&vm);
-        turns.had_ms.entry(vm).or_insert(now_ms);
+        let is_new = !turns.had_ms.contains_key(&(vm, epoch));
+        turns.had_ms.entry((vm, epoch)).or_insert(now_ms);
         is_new
     }
 
@@ -97,8 +104,8 @@ impl StartOrder {
     /// Forgets a `vm` that has left this host.
     pub fn forget(&self, vm: VmId) {
         let mut turns = self.turns();
-        turns.asked_ms.remove(&vm);
-        turns.had_ms.remove(&vm);
+        turns.asked_ms.retain(|(id, _), _| *id != vm);
+        turns.had_ms.retain(|(id, _), _| *id != vm);
     }
 
     fn now_ms(&self) -> u64 {
@@ -116,11 +123,17 @@ impl Default for StartOrder {
     }
 }
 
-/// Whether `vm` starts by itself when the host does.
+/// Each claim has its own turn, because a VM can return to a node.
+pub fn epoch_of(vm: &Vm) -> Option<Epoch> {
+    vm.claim.as_ref().map(|claim| claim.epoch)
+}
+
+/// Whether `vm` starts by itself, and is not new.
 fn comes_back(vm: &Vm) -> bool {
     vm.power.want == WantPower::On
         && vm.recovery.vacate.is_none()
-        && !matches!(vm.status, VmStatus::Build | VmStatus::Deleting)
+        && vm.status != VmStatus::Deleting
+        && (vm.status != VmStatus::Build || vm.recovery.failing_over)
 }
 
 #[cfg(test)]

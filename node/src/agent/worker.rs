@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use holm_model::names::qualified_name;
-use holm_model::{BootId, NodeId, State, VmId};
+use holm_model::{BootId, Epoch, NodeId, State, VmId};
 use holm_raft::Published;
 use holm_vmm::hypervisor::{Error, ExitCause, InstanceState, Observation};
 use tokio::sync::{Notify, watch};
@@ -13,7 +13,7 @@ use super::adopt::Adoption;
 use super::executor::{Executor, Failure, RetryState};
 use super::orphans::{Orphans, is_discarded, stray};
 use super::plan::{Migrating, PlanContext, Step, alive, plan, with_hardware};
-use super::start_order::StartOrder;
+use super::start_order::{StartOrder, epoch_of};
 use crate::diagnostics::error_chain::chain;
 use crate::host::clock;
 use crate::lease;
@@ -68,7 +68,7 @@ impl WorkerContext {
         let is_seal_uncertain = sealed_for.is_some_and(|to| state.is_lost(to))
             && record.is_some_and(|record| state.second_run_risk(record, None).is_some());
         let migration = record.and_then(|record| Migrating::of(state, record));
-        let record = record.filter(|_| other_boot || allowed_again);
+        let record = record.filter(|it| other_boot || allowed_again || it.recovery.failing_over);
         PlanContext {
             me,
             cluster: app.raft.identity().cluster,
@@ -127,12 +127,19 @@ impl WorkerContext {
     }
 
     /// Records that VMs of higher start order need not wait for `vm`, if it runs or is not to start.
-    fn note_turn(&self, vm: VmId, observed: &Observation, next: &Step) {
+    fn note_turn(&self, vm: VmId, epoch: Option<Epoch>, observed: &Observation, next: &Step) {
         let runs = matches!(observed, Observation::Known(here) if alive(&here.state));
-        let is_to_start =
-            matches!(next, Step::Start { .. } | Step::Wait(_) | Step::WaitForTurn | Step::Bind { .. });
+        let is_to_start = matches!(
+            next,
+            Step::Start { .. }
+                | Step::Wait(_)
+                | Step::WaitForTurn
+                | Step::Bind { .. }
+                | Step::Release(_)
+                | Step::Forget
+        );
         if runs || !is_to_start {
-            self.had_turn(vm);
+            self.had_turn(vm, epoch);
         }
     }
 
@@ -152,8 +159,8 @@ impl WorkerContext {
         step
     }
 
-    fn had_turn(&self, vm: VmId) {
-        if self.order.had_turn(vm) {
+    fn had_turn(&self, vm: VmId, epoch: Option<Epoch>) {
+        if self.order.had_turn(vm, epoch) {
             self.ask_again();
         }
     }
@@ -183,8 +190,9 @@ pub async fn work(context: Arc<WorkerContext>, vm: VmId, wake: Arc<Notify>) {
             with_hardware(plan(on, record, &observed), on, record, &observed, tried)
         };
         let step = context.unless_power_is_unsafe(decide(on, &published), &published.state);
+        let epoch = published.state.vms.get(&vm).and_then(epoch_of);
         drop(published);
-        context.note_turn(vm, &observed, &step);
+        context.note_turn(vm, epoch, &observed, &step);
         match step {
             Step::Nothing => {
                 let gone = matches!(observed, Observation::Absent);
@@ -237,7 +245,7 @@ pub async fn work(context: Arc<WorkerContext>, vm: VmId, wake: Arc<Notify>) {
         if let Step::Start { .. } = step
             && was_tried(&performed, &retry)
         {
-            context.had_turn(vm);
+            context.had_turn(vm, epoch);
         }
         let pause = match performed {
             Ok(()) if repeated => attempts.next_pause(),

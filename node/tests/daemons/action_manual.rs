@@ -16,6 +16,7 @@ fn condition(condition: Condition) -> &'static str {
         Condition::InError => "if it is in `ERROR`",
         Condition::StartsAfterJob => "if an operation would start it again",
         Condition::StartsAfterMigration => "if the migration would start it again",
+        Condition::AwaitsRetry => "if Holm would retry its start",
         Condition::StartsAfterDrain => "if the end of a drain or a shutdown would start it again",
     }
 }

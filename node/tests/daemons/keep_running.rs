@@ -153,3 +153,27 @@ async fn leases_have_bounds_and_network_work_is_announced() {
     })
     .await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn vms_that_lose_their_node_start_in_their_order() {
+    let mut nodes = Daemon::three().await;
+    nodes[0].put("/v1/cluster/policy", json!({"lease_ttl_ms": 8400, "margin_ms": 2000})).await.expect(200);
+    for node in ["n1", "n2"] {
+        nodes[0].patch(&format!("/v1/nodes/{node}"), json!({"enabled": false})).await.expect(200);
+    }
+    vm(&nodes[0], "web", json!({"availability": "failover", "start_order": 1, "start_delay_s": 3})).await;
+    vm(&nodes[0], "db", json!({"availability": "failover"})).await;
+    nodes[0].patch("/v1/nodes/n1", json!({"enabled": true})).await.expect(200);
+    nodes.pop();
+    let started = async |name: &str| {
+        let runs = async |node: &Daemon| {
+            let vm = node.try_get(&format!("/v1/vms/{name}")).await?.json;
+            let at =
+                vm["observed"]["at"].as_str().filter(|_| vm["node"] == "n1" && vm["status"] == "ACTIVE")?;
+            humantime::parse_rfc3339(at).ok()
+        };
+        nodes[0].until("the VM has failed over", runs).await
+    };
+    let (db, web) = (started("db").await, started("web").await);
+    assert!(web > db + std::time::Duration::from_millis(500), "{db:?} {web:?}");
+}

@@ -66,6 +66,7 @@ mod resize;
 mod restore;
 mod restore_completion;
 mod restored_volumes;
+mod retry;
 mod risk;
 mod rolling_reboot;
 mod scheduling;

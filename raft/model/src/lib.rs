@@ -24,10 +24,10 @@ pub use records::{
     group, guest, host_devices, image, migration_facts, network, node, openstack, operation, policy, port,
     project, scheduling, token_expiry, vm, volume,
 };
-pub use rules::hypervisors;
 pub use rules::lost_disks;
 pub use rules::wanted;
 pub use rules::{actions, extra_specs, feasible, migration, names, quota, required_node, resize};
+pub use rules::{fitness, hypervisors, retries};
 pub use rules::{power, power_setup};
 pub use state::event::Event;
 pub use state::{State, cells, event, generation, node_summary, nodes, port_index, snapshot, window};

@@ -55,6 +55,9 @@ fn describe(kind: AlertKind) -> (&'static str, &'static str, Action) {
             "was not prepared for a power failure",
             Run("cluster shutdown --dry-run"),
         ),
+        AlertKind::VmImpaired => {
+            ("has lost its storage or a network", "had lost its storage or a network", Show)
+        }
         AlertKind::VmStuck => ("is stuck", "was stuck", Show),
         AlertKind::FailoverImpaired => ("cannot fail over", "could not fail over", OnSubject("risk show")),
         AlertKind::CellUnhealthy => ("reports problems", "reported problems", Show),

@@ -1,9 +1,9 @@
-//! Begins the next run of VMs whose restart policy asked for one, once the pause the record names is over.
+//! Begins the next run of VMs that await a restart by their policy or a retry, once the pause the record names is over.
 //! How often, and after which pause, is decided where the end of the run is recorded (apply).
 
-use holm_model::State;
 use holm_model::command::{Command, RestartVm};
 use holm_model::vm::TaskState;
+use holm_model::{State, retries};
 
 use crate::controllers::controller::{Controller, Facts};
 
@@ -28,6 +28,7 @@ impl Controller for Restart {
         let due = state.vms.values().filter(|vm| {
             vm.task_state == Some(TaskState::Restarting)
                 && vm.recovery.next_restart_at.is_none_or(|at| facts.now >= at)
+                || retries::is_due(state, vm, facts.now)
         });
         due.take(RESTARTS_AT_ONCE)
             .map(|vm| {

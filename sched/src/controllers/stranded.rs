@@ -1,16 +1,19 @@
-//! Handles the VMs that cannot start because the hypervisor of their node does not work.
+//! Handles the VMs on a node that is up, but [not fit](holm_model::fitness) for them.
 //!
-//! A failover VM is ordered to leave as soon as another node can run it. Its claim ends only by its own node's release,
-//! which proves that the guest has ended (FENCING.md, rules 1 and 2). Any other VM goes to ERROR, but still should run,
-//! so its node starts it when the hypervisor returns. Running guests are left alone.
+//! A failover VM is ordered to leave if another node can run it. Its claim ends only by its own node's release, which proves that
+//! the guest has ended (FENCING.md, rules 1 and 2). A VM that stays on a node without a hypervisor goes to ERROR, but still should
+//! run, so its node starts it when the hypervisor returns.
+
+mod departure;
 
 use holm_model::command::{Command, TaskOverdue, VacateVms};
 use holm_model::guests::stop_timeout_s;
-use holm_model::hypervisors::{fault, simulates, stranded};
+use holm_model::hypervisors::stranded;
 use holm_model::required_node::required_node;
 use holm_model::vm::{StopMode, Vm};
 use holm_model::{State, VmId};
 
+use self::departure::departure;
 use crate::controllers::controller::{Controller, Facts};
 use crate::controllers::node_health::doubtful;
 use crate::decide::queue;
@@ -36,16 +39,13 @@ impl Controller for Stranded {
 
     fn decide(&self, state: &State, facts: &Facts) -> Vec<Command> {
         let Some(leadership) = state.leadership.map(|it| it.revision) else { return Vec::new() };
-        let faulty = state.nodes.values().filter(|node| node.up && fault(node).is_some());
-        let vms: Vec<_> = faulty
-            .flat_map(|node| state.vms_on(node.id))
-            .filter_map(|vm| Some((vm, stranded(state, vm)?)))
-            .collect();
-        let movable = vms.iter().map(|(vm, _)| *vm).filter(|vm| may_leave(state, vm));
-        let leaving = with_destination(state, facts, movable.collect());
-        let commands = vms.into_iter().filter_map(|(vm, reason)| {
+        let mut vms: Vec<&Vm> =
+            state.vms.values().filter(|vm| departure(state, vm, facts.now).is_some()).collect();
+        sort(&mut vms);
+        let leaving = with_destination(state, facts, &vms);
+        let commands = vms.into_iter().filter_map(|vm| {
             if leaving.contains(&vm.id) {
-                let reason = holm_wording::for_cluster(state, reason);
+                let reason = holm_wording::for_cluster(state, departure(state, vm, facts.now)?.reason.clip());
                 return Some(Command::VacateVms(VacateVms {
                     leadership,
                     vms: vec![vm.id],
@@ -53,6 +53,7 @@ impl Controller for Stranded {
                     stop: StopMode::Graceful { timeout_s: stop_timeout_s(state, vm) },
                 }));
             }
+            stranded(state, vm)?;
             let (task_state, run) = (vm.task_state?, vm.power.run);
             Some(Command::TaskOverdue(TaskOverdue { leadership, vm: vm.id, task_state, run }))
         });
@@ -61,15 +62,18 @@ impl Controller for Stranded {
 }
 
 fn may_leave(state: &State, vm: &Vm) -> bool {
-    vm.fails_over() && vm.spec.is_movable() && vm.operation.is_none() && required_node(state, vm).is_none()
+    vm.yields_to_fence()
+        && vm.spec.is_movable()
+        && vm.operation.is_none()
+        && required_node(state, vm).is_none()
 }
 
-/// The VMs that placement would give to a node with a real hypervisor, after the VMs that wait or leave already.
-fn with_destination(state: &State, facts: &Facts, mut vms: Vec<&Vm>) -> Vec<VmId> {
+/// The VMs that placement could give to a better node, after the VMs that wait or leave already.
+fn with_destination(state: &State, facts: &Facts, vms: &[&Vm]) -> Vec<VmId> {
+    let vms: Vec<&Vm> = vms.iter().copied().filter(|vm| may_leave(state, vm)).collect();
     if vms.is_empty() {
         return Vec::new();
     }
-    sort(&mut vms);
     let policy = Policy::of(&state.scheduler);
     let mut batch = queue::run(state, &policy, &doubtful(facts)).batch;
     batch.leave(vms.iter().map(|vm| vm.id));
@@ -78,8 +82,9 @@ fn with_destination(state: &State, facts: &Facts, mut vms: Vec<&Vm>) -> Vec<VmId
     }
     let mut leaving = Vec::new();
     for vm in vms {
-        let node = batch.place(vm).and_then(|chosen| state.nodes.get(&chosen.node));
-        if node.is_some_and(|node| !simulates(node)) {
+        let Some(departure) = departure(state, vm, facts.now) else { continue };
+        let accepts = |id| state.nodes.get(&id).is_some_and(|node| departure.accepts(state, vm, node));
+        if batch.best_among(vm, accepts).is_some_and(|node| batch.place_on(vm, node)) {
             leaving.push(vm.id);
         }
     }

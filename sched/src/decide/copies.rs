@@ -2,7 +2,7 @@
 //!
 //! Every node that passes [`standby::check`] and has the space is acceptable. Among those, the order of preference is:
 //!
-//! 1. The node has the capacity to run the VM, in addition to the other replicated VMs that would fail over to it from the
+//! 1. The node has the networks and the capacity to run the VM, in addition to the other replicated VMs that would fail over to it from the
 //!    same node.
 //! 2. The node holds a copy of a VM with which this VM must share a node.
 //! 3. The node is in another zone than the remaining copy.

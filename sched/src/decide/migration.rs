@@ -12,7 +12,7 @@ use holm_model::migration::{check_destination, check_source, is_live};
 use holm_model::operation::{MigrationCause, MigrationRequest};
 use holm_model::policy::NPlusOne;
 use holm_model::vm::{HostReason, Vm};
-use holm_model::{Message, NodeId, Reason, State, codes};
+use holm_model::{Message, NodeId, Reason, State, codes, fitness};
 
 pub use self::obstacles::{Obstacle, ObstacleKind};
 use crate::decide::hold_back::GuardedState;
@@ -129,9 +129,9 @@ pub(crate) fn choose(
             continue;
         }
         fitting.insert(node.id);
+        offline.extend(fitness::fault(state, vm, node).map(|_| node.id));
         for obstacle in obstacles::between(state, vm, source, node) {
             hindered.insert(node.id);
-            offline.extend(obstacle.node.filter(|_| obstacle.kind == ObstacleKind::Network));
             outlook.obstacles.extend(is_live.then_some(obstacle));
         }
     }
@@ -149,7 +149,9 @@ pub(crate) fn choose(
         outlook.refusals.push(HostReason { node, by: queue::HELD_BACK_BY.to_owned(), message });
         fitting.remove(&node);
     };
-    let live = (is_live && of_vm.is_none()).then(|| best_without(&hindered)).flatten();
+    let live = (is_live && of_vm.is_none())
+        .then(|| best_without(&(&hindered | &offline)).or_else(|| best_without(&hindered)))
+        .flatten();
     // A guest can boot without one of its networks, but that is the last choice.
     outlook.cold_destination = best_without(&offline).or_else(|| best_without(&BTreeSet::new()));
     outlook.destination = if is_live { live } else { outlook.cold_destination };

@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use holm_model::command::BatchFit;
 use holm_model::group::GroupPolicy;
-use holm_model::vm::{HostReason, Vm};
+use holm_model::vm::{HostReason, TaskState, Vm};
 use holm_model::{NodeId, Resources, State, Timestamp, VmId};
 
 use crate::decide::preempt::{self, Eviction};
@@ -93,16 +93,34 @@ impl<'a> Batch<'a> {
         if self.withheld.is_empty() {
             return false;
         }
-        let request = self.request(vm);
+        let request = self.request(vm).disconnected();
         self.withheld.iter().any(|host| self.policy.passes(&request, &self.hosts[*host]))
     }
 
     /// Chooses a host for `vm` and claims it, or finds that none fits.
     pub fn place(&mut self, vm: &'a Vm) -> Option<ChosenHost> {
         self.bring_to_front(vm);
-        let (host, chosen) = self.shapes[0].best(&self.columns, &self.hosts, vm)?;
+        let (host, chosen) = self.best(vm)?;
         self.claim(host, vm);
         Some(chosen)
+    }
+
+    /// The best host for `vm`, whose shape is the first. A VM that really waits takes a node without its networks as its last
+    /// choice. One that is displaced only in a forecast does not.
+    fn best(&mut self, vm: &'a Vm) -> Option<(usize, ChosenHost)> {
+        self.shapes[0].best(&self.columns, &self.hosts, vm).or_else(|| {
+            let request = &self.shapes[0].request;
+            let fits = |at: &usize| self.policy.passes(request, &self.hosts[*at]);
+            if request.networks.is_empty()
+                || vm.task_state != Some(TaskState::Scheduling)
+                || self.withheld.iter().any(fits)
+            {
+                return None;
+            }
+            let mut shape = Shape::new(self.policy, &self.columns, request.disconnected());
+            shape.ask_all(&self.columns, &self.hosts, &self.offered);
+            shape.best(&self.columns, &self.hosts, vm)
+        })
     }
 
     /// Places the VMs of one turn, all or none.
@@ -124,7 +142,7 @@ impl<'a> Batch<'a> {
         let (mut chosen, mut before) = (Vec::new(), Vec::new());
         for vm in all {
             self.bring_to_front(vm);
-            let Some((at, choice)) = self.shapes[0].best(&self.columns, &self.hosts, vm) else {
+            let Some((at, choice)) = self.best(vm) else {
                 let count = |vms: usize| u32::try_from(vms).unwrap_or(u32::MAX);
                 let batch = Some(BatchFit { fit: count(chosen.len()), of: count(all.len()) });
                 let reasons = Reasons { batch, ..self.reasons(vm) };
@@ -314,7 +332,7 @@ impl<'a> Batch<'a> {
             // VMs of one shape differ in their snapshots.
             self.shapes.clear();
         }
-        match self.shapes.iter().position(|shape| shape.request.same_shape(vm)) {
+        match self.shapes.iter().position(|shape| shape.request.same_shape(self.state, vm)) {
             Some(0) => {}
             Some(at) => {
                 if let Some(shape) = self.shapes.remove(at) {

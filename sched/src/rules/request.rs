@@ -7,11 +7,13 @@ use holm_model::Message;
 use holm_model::codes;
 use holm_model::device_request;
 use holm_model::feasible::{self, Members, Refusal};
+use holm_model::fitness;
 use holm_model::group::{GroupPolicy, ServerGroup};
 use holm_model::guests::is_set;
 use holm_model::hypervisors::is_real;
 use holm_model::image::{BOOT_HELPER, Image};
 use holm_model::migration::reservation_of;
+use holm_model::network::Network;
 use holm_model::required_node::{RequiredNode, required_node};
 use holm_model::vm::Vm;
 use holm_model::{NodeId, ProjectId, Resources, State, VmId};
@@ -44,6 +46,8 @@ pub struct Request<'a> {
     pub needs_boot_helper: bool,
     /// Whether the VM must avoid nodes that simulate. A migration has its own obstacle for them.
     pub needs_real_hypervisor: bool,
+    /// The VM's networks that only some nodes have.
+    pub networks: Vec<&'a Network>,
     /// The image and the kernel that the VM boots from.
     pub boots_from: Vec<StoredData>,
     pub group: Option<Group<'a>>,
@@ -202,6 +206,9 @@ impl<'a> Request<'a> {
             image: state.images.get(&spec.image),
             needs_boot_helper: spec.kernel.is_none() && is_set(&spec.image_properties, BOOT_HELPER),
             needs_real_hypervisor: is_real(state, vm),
+            networks: fitness::networks_of(state, vm)
+                .filter(|it| fitness::is_partial(state, it.id))
+                .collect(),
             boots_from: spec
                 .images()
                 .filter_map(|image| state.images.get(&image))
@@ -217,15 +224,21 @@ impl<'a> Request<'a> {
     /// The request for a migration, in which the VM's snapshots and local volumes move with it.
     pub fn migrating(self, state: &State) -> Self {
         let claim = reservation_of(state, self.vm);
-        // A VM that has booted brings its boot helper along.
+        // A VM that has booted brings its boot helper along. A missing network is one of the obstacles.
         Self {
             required_node: None,
             needs_boot_helper: false,
             needs_real_hypervisor: false,
+            networks: Vec::new(),
             wanted: ClaimSummary::of(&claim),
             claim,
             ..self
         }
+    }
+
+    /// The request that also accepts a node without the VM's networks.
+    pub(crate) fn disconnected(&self) -> Self {
+        Self { networks: Vec::new(), ..self.clone() }
     }
 
     /// Number of members of the VM's group on `node`, if the group has this policy.
@@ -235,8 +248,9 @@ impl<'a> Request<'a> {
     }
 
     /// Whether every filter and weigher answers the same for both.
-    pub fn same_shape(&self, other: &Vm) -> bool {
-        same_shape(self.vm, other)
+    pub fn same_shape(&self, state: &State, other: &Vm) -> bool {
+        let networks = |vm: &Vm| state.ports_of(vm.id).iter().map(|port| port.network);
+        same_shape(self.vm, other) && networks(self.vm).eq(networks(other))
     }
 
     /// Whether the request names `vm` as one to be with or apart from.

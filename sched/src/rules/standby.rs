@@ -34,7 +34,9 @@ pub fn filters<'p>(policy: &'p Policy, request: &Request<'_>) -> Vec<&'p dyn Fil
 /// The refusal of the first of `filters` that refuses the host.
 pub fn check(filters: &[&dyn Filter], request: &Request<'_>, host: &Host<'_>) -> Result<(), Message> {
     let emptied = host.emptied();
-    filters.iter().try_for_each(|filter| filter.check(request, &emptied))
+    // A copy on a node without the VM's networks still protects the data.
+    let request = request.disconnected();
+    filters.iter().try_for_each(|filter| filter.check(&request, &emptied))
 }
 
 /// The refusals of all nodes in one message.

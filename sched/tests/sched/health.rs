@@ -13,7 +13,7 @@ use uuid::Uuid;
 
 use crate::cluster::{Cluster, HostSize, MEDIUM, SMALL_VM};
 
-fn sick(cluster: &mut Cluster, n: u64, names: &[&str]) {
+pub fn sick(cluster: &mut Cluster, n: u64, names: &[&str]) {
     let condition = Condition { since: Timestamp(1), message: "as a test says".into() };
     let conditions = names.iter().map(|name| ((*name).to_owned(), condition.clone())).collect();
     cluster.report_with(n, |report| report.conditions = conditions);

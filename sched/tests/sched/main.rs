@@ -15,6 +15,7 @@ mod fencing;
 mod filters;
 mod filters_facts;
 mod filters_nova;
+mod fitness;
 mod fixtures;
 mod groups;
 mod health;

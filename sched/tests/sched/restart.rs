@@ -1,11 +1,14 @@
-//! Tests of restarts by policy: when they are due, and that the pauses grow until the policy gives up.
+//! Tests of restarts by policy: when they are due, and that the pauses grow up to a crash loop. Also tests the retries.
 
-use holm_model::vm::{ObservedState, RESTARTS_MAX, RestartPolicy, TaskState, VmStatus};
-use holm_model::{Command, State, Timestamp, VmId};
+use holm_model::command::FenceNode;
+use holm_model::node::DrainPinned;
+use holm_model::vm::{ObservedState, RESTARTS_MAX, RestartPolicy, TaskState, VmStatus, WantPower};
+use holm_model::{Command, NodeId, Reply, State, Timestamp, VmId};
 use holm_sched::controllers::Restart;
 use holm_sched::{Controller, Facts};
 
 use crate::cluster::{Cluster, MEDIUM, SMALL_VM};
+use crate::health::sick;
 
 fn decide(cluster: &Cluster) -> Vec<Command> {
     Restart.decide(&cluster.state, &Facts { now: cluster.now, ..Facts::default() })
@@ -40,7 +43,7 @@ fn a_restart_is_decided_when_its_pause_is_over_and_once() {
 }
 
 #[test]
-fn pauses_double_until_the_policy_gives_up() {
+fn pauses_double_and_a_crash_loop_is_retried() {
     let mut cluster = Cluster::of(&[MEDIUM]);
     let vm = running(&mut cluster, RestartPolicy::Always);
     let mut pauses = Vec::new();
@@ -58,6 +61,70 @@ fn pauses_double_until_the_policy_gives_up() {
     assert_eq!((cluster.record(vm).status, cluster.record(vm).task_state), (VmStatus::Error, None));
     cluster.now = Timestamp(cluster.now.0 + 60_000);
     assert_eq!(decide(&cluster), []);
+    assert!(starts_after(&mut cluster, vm, 120));
+}
+
+fn starts_after(cluster: &mut Cluster, vm: VmId, seconds: u64) -> bool {
+    cluster.now = cluster.now.after_ms(seconds * 1_000);
+    cluster.carry_out(decide(cluster));
+    assert_eq!(decide(cluster), []);
+    cluster.record(vm).power.want == WantPower::On
+}
+
+fn start_fails(cluster: &mut Cluster, vm: VmId) {
+    cluster.tell(vm, ObservedState::StartFailed { reason: "no space".into() });
+    assert_eq!((cluster.record(vm).status, cluster.record(vm).task_state), (VmStatus::Error, None));
+}
+
+#[test]
+fn failed_start_is_retried_without_a_policy_but_a_later_crash_is_not() {
+    let mut cluster = Cluster::of(&[MEDIUM]);
+    let vm = running(&mut cluster, RestartPolicy::Never);
+    for pause_s in [30, 60, 120, 180, 180] {
+        start_fails(&mut cluster, vm);
+        assert_eq!([pause_s - 1, 1].map(|seconds| starts_after(&mut cluster, vm, seconds)), [false, true]);
+    }
+    fails(&mut cluster, vm);
+    assert!(!starts_after(&mut cluster, vm, 900));
+}
+
+#[test]
+fn end_of_the_fault_ends_the_pause() {
+    let mut cluster = Cluster::of(&[MEDIUM]);
+    let vm = running(&mut cluster, RestartPolicy::Never);
+    sick(&mut cluster, 1, &["DiskFull"]);
+    start_fails(&mut cluster, vm);
+    sick(&mut cluster, 1, &[]);
+    assert!(starts_after(&mut cluster, vm, 0));
+}
+
+#[test]
+fn retry_never_overrides_a_stop_a_drain_or_a_missing_disk() {
+    let obstacles: [fn(&mut Cluster, VmId); 3] = [
+        |cluster, vm| assert!(matches!(cluster.power(vm, WantPower::Off, None), Reply::Done(_))),
+        |cluster, _| cluster.drain(1, DrainPinned::Stop),
+        |cluster, vm| cluster.state.vms.get_mut(&vm).unwrap().root.is_missing = true,
+    ];
+    for obstacle in obstacles {
+        let mut cluster = Cluster::of(&[MEDIUM]);
+        let vm = running(&mut cluster, RestartPolicy::Never);
+        start_fails(&mut cluster, vm);
+        cluster.now = cluster.now.after_ms(30_000);
+        let decided = decide(&cluster).remove(0);
+        obstacle(&mut cluster, vm);
+        assert!(matches!(cluster.apply(decided), Reply::Rejected(_)));
+        assert!(!starts_after(&mut cluster, vm, 900));
+    }
+}
+
+#[test]
+fn vm_that_awaits_a_retry_fails_over() {
+    let mut cluster = Cluster::of(&[MEDIUM; 3]);
+    let vm = cluster.failover_on(2, SMALL_VM);
+    start_fails(&mut cluster, vm);
+    cluster.done(Command::FenceNode(FenceNode { leadership: cluster.leadership(), node: NodeId(2) }));
+    assert!(starts_after(&mut cluster, vm, 0));
+    assert_eq!(cluster.placed_on(vm), Some(1));
 }
 
 #[test]

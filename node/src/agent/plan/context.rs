@@ -43,7 +43,7 @@ pub struct PlanContext {
     pub migration: Option<Migrating>,
     /// Whether this node has started the VM after its hand-over, because the received guest was lost.
     pub has_booted_again: bool,
-    /// Whether it is this VM's turn among the VMs that start because the host was down.
+    /// Whether it is this VM's turn among the VMs that start because the host was down, or that fail over to it.
     pub turn: bool,
 }
 

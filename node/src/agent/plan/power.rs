@@ -81,6 +81,9 @@ fn start(on: PlanContext, vm: &Vm, epoch: Epoch, here: Option<&Instance>) -> Ste
     if let Some(reason) = obstacle(on, vm) {
         return Step::Wait(reason);
     }
+    if vm.recovery.failing_over && !on.turn {
+        return Step::WaitForTurn;
+    }
     let Some(here) = here else { return Step::Start { epoch, run, confirm: true } };
     if !on.caught_up {
         if !on.waited {

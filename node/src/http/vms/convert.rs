@@ -32,7 +32,7 @@ pub fn vm(state: &State, project: &Project, vm: &model::vm::Vm) -> api::Vm {
         phase: Some(VmPhase::of(state, vm).as_str().to_owned()),
         allowed_actions: actions::allowed(state, vm).map(|action| action.as_str().to_owned()).collect(),
         pause_requested: vm.paused,
-        starts_again: state.starts_again(vm),
+        starts_again: state.starts_again(vm) || vm.recovery.retry_at.is_some(),
         description: vm.metadata.description.clone(),
         tags: vm.metadata.tags.iter().cloned().collect(),
         metadata: vm.metadata.pairs.clone(),
@@ -126,7 +126,9 @@ fn observed(observed: &model::vm::Observed) -> api::vm::Observed {
         ObservedState::Paused => (Shown::Paused, None, None),
         ObservedState::Stopped => (Shown::Stopped, None, None),
         ObservedState::GuestOff => (Shown::GuestOff, None, None),
-        ObservedState::Failed { reason } => (Shown::Failed, None, Some(reason.clone())),
+        ObservedState::Failed { reason } | ObservedState::StartFailed { reason } => {
+            (Shown::Failed, None, Some(reason.clone()))
+        }
         ObservedState::Unknown { reason } => (Shown::Unknown, None, Some(reason.clone())),
     };
     api::vm::Observed { state, step, reason, run: observed.run, at: timestamp(observed.at) }
@@ -150,7 +152,7 @@ pub fn recovery(state: &State, vm: &Vm) -> api::vm::Recovery {
         failing_over: of.failing_over,
         lost_host: of.lost_host.as_ref().map(Worded::worded),
         restarts: of.restarts,
-        next_restart_at: of.next_restart_at.map(timestamp),
+        next_restart_at: of.next_restart_at.or(of.retry_at).map(timestamp),
         leaving: of.vacate.as_ref().map(leaving),
         // A VM that is on is already moving there, or was placed elsewhere.
         moved_to: of

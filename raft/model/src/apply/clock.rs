@@ -49,6 +49,9 @@ impl Cx<'_> {
             node.up_changed_at = moved(node.up_changed_at, c.by_ms);
             node.cloned_at = node.cloned_at.map(|at| moved(at, c.by_ms));
             node.fenced_at = node.fenced_at.map(|at| moved(at, c.by_ms));
+            for at in node.network_changed_at.values_mut().chain(&mut node.storage_changed_at) {
+                *at = moved(*at, c.by_ms);
+            }
             if let Some(fence) = &mut node.fence {
                 fence.at = moved(fence.at, c.by_ms);
             }
@@ -138,6 +141,8 @@ fn move_vm(vm: &mut Vm, by_ms: i64) {
         &mut recovery.task_since,
         &mut recovery.next_restart_at,
         &mut recovery.restarts_since,
+        &mut recovery.retry_at,
+        &mut recovery.left_fault_at,
     ];
     for at in running_out.into_iter().flatten() {
         *at = moved(*at, by_ms);

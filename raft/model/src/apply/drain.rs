@@ -4,12 +4,14 @@ use crate::apply::context::{Cx, check_expected, invalid, not_found, wrong_state}
 use crate::command::{DrainRequest, SetNodeDrain, SetNodeMaintenance, StopForDrain, VacateVms};
 use crate::records::node::{Drain, DrainMigration, Maintenance, Node};
 use crate::records::operation::{MAX_PAUSE_MS_MAX, Migration, MigrationCause, OperationResult};
-use crate::records::vm::{StopMode, TaskState, Vacate, Vm, VmStatus, WantPower};
+use crate::records::vm::{HostReason, StopMode, TaskState, Vacate, Vm, VmStatus, WantPower};
+use crate::rules::fitness;
 use crate::rules::required_node::required_node;
 use crate::values::codes;
 use crate::values::id::{NodeId, VmId};
 use crate::values::limits;
 use crate::values::reply::{Kind, Outcome, Reason};
+use crate::values::version::Feature;
 
 impl Cx<'_> {
     pub(super) fn set_node_drain(&mut self, c: &SetNodeDrain) -> Result<Outcome, Reason> {
@@ -197,6 +199,12 @@ impl Cx<'_> {
         if !vm.spec.is_movable() {
             return Err(wrong_state(codes::vm_disk_prevents_leaving(&vm.name)));
         }
+        let node = vm.claim.as_ref().and_then(|claim| self.state.nodes.get(&claim.node));
+        let is_unfit =
+            node.is_some_and(|node| node.drain.is_none() && fitness::fault(self.state, &vm, node).is_some());
+        if self.supports(Feature::FitNodes) && (is_unfit || vm.recovery.failed_starts > 0) {
+            vm.recovery.left_fault_at = Some(self.at);
+        }
         vm.recovery.vacate =
             Some(Vacate { since: self.at, reason: c.reason.clone(), stop: c.stop, to: None });
         vm.recovery.next_restart_at = None;
@@ -206,14 +214,16 @@ impl Cx<'_> {
         Ok(())
     }
 
-    /// Handles a VM that has left its node: the VM goes back to the queue, or stays off without a node.
-    pub(super) fn vacated(&mut self, mut vm: Vm, vacate: Option<Vacate>) {
+    /// Handles a VM that has left its node: the VM goes back to the queue, or stays off without a node. After a
+    /// `failure` of its start, it tries the other nodes first.
+    pub(super) fn vacated(&mut self, mut vm: Vm, vacate: Option<Vacate>, failure: Option<HostReason>) {
         vm.recovery.move_to = vacate.as_ref().and_then(|vacate| vacate.to);
         let reason = vacate.map(|vacate| vacate.reason).unwrap_or_default();
         self.event(Kind::Vm, vm.id, &vm.name, "left", reason.clone());
         // A mirror needs an owner to be repaired.
         if vm.power.want == WantPower::On || vm.keeps_disks() {
             self.wait_for_another(&mut vm, &reason);
+            vm.excluded.extend(failure);
         } else {
             vm.status = VmStatus::Shutoff;
             vm.task_state = None;

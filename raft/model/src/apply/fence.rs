@@ -37,7 +37,7 @@ impl Cx<'_> {
     }
 
     /// Takes a VM from its fenced node: the VM waits for another node, or is removed if it was being deleted.
-    fn fail_over(&mut self, id: VmId) {
+    pub(super) fn fail_over(&mut self, id: VmId) {
         // An incomplete clone ends with the claim of its source, which the caller may have ended first.
         let Some(mut vm) = self.state.vms.get(&id).cloned() else { return };
         let node = self.lose_claim(&mut vm);
@@ -134,7 +134,7 @@ impl Cx<'_> {
         if let Some(required) = required_node(self.state, &vm).filter(|_| vm.status != VmStatus::Deleting) {
             return Err(wrong_state(codes::evacuate_needs_detach(&vm.name, &required.reason)));
         }
-        if vm.power.want == WantPower::On {
+        if vm.power.want == WantPower::On || vm.recovery.retry_at.is_some() {
             self.check_runs_nowhere(&vm, Some(claim.node))?;
             self.admit(c.admitted)?;
         }

@@ -88,6 +88,8 @@ impl Cx<'_> {
                 key: None,
                 witness: false,
                 storage_accepted: None,
+                storage_changed_at: None,
+                network_changed_at: BTreeMap::new(),
                 drained_vms: Default::default(),
                 created_at: self.at,
                 revision: self.revision,
@@ -133,6 +135,7 @@ impl Cx<'_> {
         node.report_sequence = c.sequence;
         node.report = Some(report);
         node.identity_clear(self.at);
+        self.follow_fitness(&mut node);
         node.revision = self.revision;
         self.event(Kind::Node, c.node, &node.name, "reported", "");
         self.state.nodes.insert(c.node, node);

@@ -11,6 +11,7 @@ use crate::records::vm::{
 };
 use crate::rules::actions::VmAction;
 use crate::rules::hypervisors::stranded;
+use crate::rules::retries;
 use crate::values::codes;
 use crate::values::limits;
 use crate::values::message::Message;
@@ -107,6 +108,10 @@ impl Cx<'_> {
         if let Some(metadata) = metadata {
             self.set_metadata(&mut vm, metadata);
         }
+        if c.restart_policy == Some(RestartPolicy::Never) && vm.recovery.failed_starts == 0 {
+            // Only the policy was the reason to retry a crash loop.
+            vm.recovery.retry_at = None;
+        }
         self.event(Kind::Vm, vm.id, &vm.name, "changed", "");
         self.put_vm(vm);
         Ok(Outcome::Vm(c.vm))
@@ -144,6 +149,10 @@ impl Cx<'_> {
     pub(super) fn restart_vm(&mut self, c: &RestartVm) -> Result<Outcome, Reason> {
         self.check_leadership(c.leadership)?;
         let mut vm = self.state.vms.get(&c.vm).cloned().ok_or_else(|| not_found(Kind::Vm, c.vm))?;
+        if vm.power.run == c.run && retries::is_allowed(self.state, &vm) {
+            self.retry(vm);
+            return Ok(Outcome::Vm(c.vm));
+        }
         let due = vm.task_state == Some(TaskState::Restarting)
             && vm.power.run == c.run
             && vm.power.want == WantPower::On;

@@ -40,8 +40,11 @@ impl Cx<'_> {
             }
             ReleaseCause::Vacated => {
                 let vacate = vm.recovery.vacate.take();
+                let failure = vm.fault.as_ref().filter(|_| vm.recovery.failed_starts > 0).map(|fault| {
+                    HostReason { node: c.node, by: "build".to_owned(), message: fault.message.clone() }
+                });
                 self.end_claim(&mut vm);
-                self.vacated(vm, vacate);
+                self.vacated(vm, vacate, failure);
                 Ok(Outcome::Vm(c.vm))
             }
             // The VM has run, so its disk may hold data, which a failed start must not destroy.
@@ -117,8 +120,10 @@ impl Cx<'_> {
         vm.pending = None;
         vm.recovery.vacate = None;
         vm.recovery.next_restart_at = None;
-        if vm.recovery.stopped_for.take().is_some() && vm.status != VmStatus::Deleting {
-            // The VM's owner wanted it on, and the drain that stopped it does not concern the next node.
+        vm.recovery.failed_starts = 0;
+        let awaited_retry = vm.recovery.retry_at.take().is_some();
+        if (vm.recovery.stopped_for.take().is_some() || awaited_retry) && vm.status != VmStatus::Deleting {
+            // The VM's owner wanted it on, and the drain or the failure that stopped it does not concern the next node.
             vm.power.want = WantPower::On;
             vm.power.run += 1;
         }
@@ -190,6 +195,7 @@ impl Cx<'_> {
         self.fail_interrupted_migration(&mut vm);
         vm.forget_spent_restore();
         vm.forget_spent_pause();
+        self.forget_overtaken_retry(&mut vm);
         self.place_operation(&vm);
         self.record_root_disk(&vm);
         self.settle_mirror(&mut vm);

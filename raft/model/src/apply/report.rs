@@ -60,6 +60,19 @@ impl Cx<'_> {
         vm.root.exists |= has_run && self.knows(8) && vm.spec.size.disk_gib > 0;
         // A report about an earlier run says nothing about the current run.
         if vm.status != VmStatus::Deleting && report.run == vm.power.run {
+            match report.state {
+                ObservedState::StartFailed { .. } => {
+                    vm.recovery.failed_starts = vm.recovery.failed_starts.saturating_add(1)
+                }
+                // A node that finds the ended run again repeats its failure.
+                ObservedState::Failed { .. }
+                    if vm.power.want == WantPower::Off || vm.task_state == Some(TaskState::Restarting) => {}
+                ObservedState::Progress { .. } | ObservedState::Unknown { .. } | ObservedState::Stopped => {}
+                ObservedState::Running
+                | ObservedState::Paused
+                | ObservedState::GuestOff
+                | ObservedState::Failed { .. } => vm.recovery.failed_starts = 0,
+            }
             self.follow(&mut vm, c, state);
             if let Some(note) = &report.note {
                 let message = limits::clip(note).into();
@@ -124,7 +137,10 @@ impl Cx<'_> {
             {
                 return;
             }
-            (ObservedState::GuestOff | ObservedState::Failed { .. }, WantPower::Off) => {
+            (
+                ObservedState::GuestOff | ObservedState::Failed { .. } | ObservedState::StartFailed { .. },
+                WantPower::Off,
+            ) => {
                 settle(vm, VmStatus::Shutoff);
                 ("shutoff", Message::default())
             }
@@ -133,7 +149,7 @@ impl Cx<'_> {
                 vm.fault = fault(message.clone());
                 self.run_ended(vm, VmStatus::Shutoff, message)
             }
-            (ObservedState::Failed { reason }, WantPower::On) => {
+            (ObservedState::Failed { reason } | ObservedState::StartFailed { reason }, WantPower::On) => {
                 vm.fault = fault(reason.as_str().into());
                 self.run_ended(vm, VmStatus::Error, reason.into())
             }
@@ -149,17 +165,21 @@ impl Cx<'_> {
 }
 
 impl Cx<'_> {
-    /// Handles a run that ended unexpectedly: the restart policy begins another, or the VM stays off.
+    /// Handles a run that ended unexpectedly: the restart policy begins another, or the VM is off until a retry or a start.
     fn run_ended(&mut self, vm: &mut Vm, status: VmStatus, message: Message) -> (&'static str, Message) {
         let what = if status == VmStatus::Error { "error" } else { "shutoff" };
         match self.restart_by_policy(vm, status, &message) {
             Restart::Yes(pause_ms) => (what, codes::restart_scheduled(&message, &(pause_ms / 1000))),
             Restart::No => {
+                if vm.recovery.failed_starts > 0 {
+                    self.plan_retry(vm);
+                }
                 vm.power.want = WantPower::Off;
                 settle(vm, status);
                 (what, message)
             }
             Restart::CrashLoop(message) => {
+                self.plan_retry(vm);
                 vm.power.want = WantPower::Off;
                 if let Some(fault) = &mut vm.fault {
                     fault.message = self.stored(message.clone());
@@ -191,7 +211,9 @@ fn settle(vm: &mut Vm, status: VmStatus) {
 fn clip(state: &ObservedState) -> ObservedState {
     match state {
         ObservedState::Progress { step } => ObservedState::Progress { step: limits::clip(step) },
-        ObservedState::Failed { reason } => ObservedState::Failed { reason: limits::clip(reason) },
+        ObservedState::Failed { reason } | ObservedState::StartFailed { reason } => {
+            ObservedState::Failed { reason: limits::clip(reason) }
+        }
         ObservedState::Unknown { reason } => ObservedState::Unknown { reason: limits::clip(reason) },
         plain => plain.clone(),
     }

@@ -268,7 +268,7 @@ impl Cx<'_> {
         Ok(Outcome::Vm(c.vm))
     }
 
-    /// Cancels the start that would follow the VM's operation, its node's drain or a shutdown. Returns whether there was one.
+    /// Cancels the start that would follow the VM's operation, its node's drain, a shutdown or a failure. Returns whether there was one.
     fn cancel_planned_start(&mut self, vm: &mut Vm, stop: StopMode) -> bool {
         let operation = self.state.operation_on(vm).filter(|operation| operation.starts_vm).map(|it| it.id);
         let by_drain = vm.recovery.stopped_for.take_if(|_| self.knows(8));
@@ -276,7 +276,11 @@ impl Cx<'_> {
             self.cancel_start_after(id);
         }
         let by_shutdown = self.cancel_start_after_shutdown(vm);
-        let was_planned = operation.is_some() || by_drain.is_some() || by_shutdown;
+        let by_retry = vm.recovery.retry_at.take().is_some();
+        if by_retry {
+            vm.status = VmStatus::Shutoff;
+        }
+        let was_planned = operation.is_some() || by_drain.is_some() || by_shutdown || by_retry;
         if was_planned {
             vm.power.stop = stop;
         }

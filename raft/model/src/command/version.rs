@@ -5,8 +5,10 @@ use crate::command::{CellVmReport, Command, CreateVm, FleetChange, MoveStep, New
 use crate::records::cell_vm::MovePhase;
 use crate::records::network::NetworkKind;
 use crate::records::operation::JobResult;
+use crate::records::vm::ObservedState;
 use crate::values::defaults::is_default;
 use crate::values::message::Message;
+use crate::values::version::Feature;
 
 impl Command {
     /// The lowest cluster version that knows everything in this command. Each later addition has its own line: a
@@ -16,6 +18,11 @@ impl Command {
         match self {
             Self::ChangeDownload(_) => 8,
             Self::RaiseVersion(raise) => raise.to,
+            Self::ReportVms(it)
+                if it.reports.iter().any(|it| matches!(it.state, ObservedState::StartFailed { .. })) =>
+            {
+                Feature::Retries.version()
+            }
             Self::ChangeWorkflow(_) => 8,
             Self::ChangeFleet(it) if matches!(&**it, FleetChange::Site { change, .. } if change.needs_ids()) => {
                 8

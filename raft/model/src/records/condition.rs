@@ -1,6 +1,6 @@
 //! Conditions of a node: what is wrong with it, since when, in words. Nodes report most conditions themselves; two are
 //! visible only to the cluster, and apply keeps those. Every condition makes the scheduler prefer other nodes;
-//! conditions in [`REFUSING`] keep new VMs away. No condition ever touches a running VM.
+//! conditions in [`REFUSING`] keep new VMs away.
 
 use crate::records::node::{Condition, Finding, Node};
 use crate::records::problem_kind::AlertKind;

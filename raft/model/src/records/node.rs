@@ -11,7 +11,7 @@ use crate::records::migration_facts::MigrationFacts;
 use crate::records::mirror::ReplicationFacts;
 use crate::records::node_profile::NodeProfile;
 use crate::records::scheduling::Taint;
-use crate::values::id::{BootId, Epoch, NodeId, Revision, Timestamp, VmId};
+use crate::values::id::{BootId, Epoch, NetworkId, NodeId, Revision, Timestamp, VmId};
 use crate::values::legacy;
 use crate::values::limits;
 use crate::values::message::Message;
@@ -96,6 +96,12 @@ pub struct Node {
     /// The latest request to use the file system that the node has now.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub storage_accepted: Option<Revision>,
+    /// When a fault of the storage last began or ended.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub storage_changed_at: Option<Timestamp>,
+    /// When each network was last lost or found.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub network_changed_at: BTreeMap<NetworkId, Timestamp>,
     pub created_at: Timestamp,
     pub revision: Revision,
 }

@@ -97,4 +97,5 @@ kinds! {
     CellAhead: "cell-ahead", Warning, "rollouts", 8;
     UpgradeFailed: "upgrade-failed", Critical, "versions", 8;
     CellWarning: "cell-warning", Warning, "cells", 9;
+    VmImpaired: "vm-impaired", Critical, "vms", 9;
 }

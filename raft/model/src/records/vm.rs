@@ -395,7 +395,7 @@ pub const GUEST_AGENT_TAG: &str = "guest-agent";
 pub const MAX_BUILD_HOSTS: usize = 3;
 /// A VM that its policy restarted [`RESTARTS_MAX`] times within this long is in a crash loop.
 pub const RESTART_WINDOW_MS: u64 = 600_000;
-/// Restarts within the window before the restart policy gives up.
+/// Restarts within the window before the VM is reported as a crash loop.
 pub const RESTARTS_MAX: u32 = 5;
 /// Pause before the first restart; it doubles with each restart, up to [`RESTART_PAUSE_MAX_MS`].
 pub const RESTART_PAUSE_MS: u64 = 1_000;

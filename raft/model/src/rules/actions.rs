@@ -39,6 +39,8 @@ pub enum Condition {
     StartsAfterMigration,
     /// A drain has stopped the VM, and its end will start it again.
     StartsAfterDrain,
+    /// Holm will start the VM again after a failure.
+    AwaitsRetry,
 }
 
 /// A fact that an action needs in every phase.
@@ -86,6 +88,7 @@ impl Condition {
             Self::OffOrLost => is_off || needs_node(state, vm),
             Self::Booted => matches!(vm.status, VmStatus::Active | VmStatus::Paused),
             Self::CanRetry => is_off || !vm.excluded.is_empty(),
+            Self::AwaitsRetry => vm.recovery.retry_at.is_some(),
             Self::InError => vm.status == VmStatus::Error,
             Self::StartsAfterJob => state.operation_on(vm).is_some_and(|operation| operation.starts_vm),
             Self::StartsAfterMigration => state.version() >= 7 && Self::StartsAfterJob.holds(state, vm),

@@ -54,6 +54,7 @@ fn rules(kind: AlertKind) -> &'static [Rule] {
         }
         Kind::VmFailed => &[Rule::Vm(vms::failed)],
         Kind::VmFailedOver => &[Rule::Vm(vms::failing_over)],
+        Kind::VmImpaired => &[Rule::Vm(vms::impaired)],
         Kind::VmStuck => &[Rule::Vm(vms::stuck)],
         Kind::VmUnprotected => &[Rule::Vm(vms::unprotected)],
         Kind::FailoverImpaired => &[Rule::Vm(vms::cannot_fail_over)],

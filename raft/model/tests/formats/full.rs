@@ -285,7 +285,7 @@ fn entries_with_every_field_are_read_and_written_unchanged() {
 }
 
 /// A state whose records have every field; no history gives them all at once.
-fn full() -> State {
+pub fn full() -> State {
     let mut state = State::default();
     for command in super::trouble::in_trouble() {
         let mut entry = Entry { rules: 2, ..entry(command) };
@@ -320,6 +320,9 @@ fn full() -> State {
     record.waiting_since = Some(Timestamp(9));
     record.recovery = Recovery {
         starts_for: None,
+        retry_at: None,
+        failed_starts: 0,
+        left_fault_at: None,
         was_real: false,
         failing_over: true,
         lost_host: Some("drain".into()),

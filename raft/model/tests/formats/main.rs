@@ -26,6 +26,7 @@ mod openstack;
 mod projects;
 mod resizes;
 mod restores;
+mod retries;
 mod risks;
 mod rolling_reboot;
 mod rotation;

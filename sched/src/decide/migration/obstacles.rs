@@ -1,6 +1,7 @@
 //! The differences between two nodes that a guest does not survive. A fact that a node has not reported is no obstacle,
 //! because the destination's VMM checks the guest again before the hand-over.
 
+use holm_model::fitness::lost_network;
 use holm_model::migration_facts::missing_cpu_features;
 use holm_model::node::{HypervisorKind, Node, version_number};
 use holm_model::vm::Vm;
@@ -72,7 +73,7 @@ pub fn between(state: &State, vm: &Vm, from: &Node, to: &Node) -> Vec<Obstacle> 
     let cpu =
         cpu(from, to).or_else(|| address_width(vm, from, to)).map(|message| (ObstacleKind::Cpu, message));
     let vmm = vmm_version(from, to).map(|message| (ObstacleKind::VmmVersion, message));
-    let networks = networks(state, vm, from, to).map(|message| (ObstacleKind::Network, message));
+    let networks = lost_network(state, vm, from, to).map(|message| (ObstacleKind::Network, message));
     let kvm = from
         .lacks_nested_state()
         .then(|| (ObstacleKind::Hypervisor, codes::obstacle_nested_state(&from.name)));
@@ -108,16 +109,6 @@ fn vmm_version(from: &Node, to: &Node) -> Option<Message> {
         0..=RELEASES_AHEAD_MAX => None,
         _ => Some(codes::obstacle_vmm_too_new(destination, source, &RELEASES_AHEAD_MAX)),
     }
-}
-
-/// A guest has no interface on a network that its present node lacks, so it does not need that network.
-fn networks(state: &State, vm: &Vm, from: &Node, to: &Node) -> Option<Message> {
-    let lacks =
-        |node: &Node, network| node.migration_facts().is_some_and(|of| of.missing_networks.contains(network));
-    let lost =
-        state.ports_of(vm.id).iter().map(|port| &port.network).filter(|id| lacks(to, id) && !lacks(from, id));
-    let network = lost.filter_map(|id| state.networks.get(id)).next()?;
-    Some(codes::obstacle_network(&network.name))
 }
 
 /// The values of a capability, if both nodes report it and they differ.

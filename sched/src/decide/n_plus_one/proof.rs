@@ -9,6 +9,7 @@
 use std::collections::BTreeMap;
 
 use holm_model::feasible::needs_of;
+use holm_model::fitness::is_partial;
 use holm_model::group::GroupPolicy;
 use holm_model::{NodeId, ResourceClass, Resources, State};
 
@@ -42,8 +43,13 @@ impl<'a> Proof<'a> {
     /// Prepares proofs about `state`, in which no more VMs that wait find a host.
     pub fn of(state: &'a State, policy: &Policy, demands: &'a Demands) -> Self {
         let hosts = Host::all(state);
+        // VMs of one shape differ in their networks, so the proof counts only the hosts that have them all.
+        let networks: Vec<_> = state.networks.values().filter(|it| is_partial(state, it.id)).collect();
         let shapes = demands.shapes().map(|(id, shape)| {
-            let request = Request::new(state, &BatchPlacements::new(), &shape.vm);
+            let request = Request {
+                networks: networks.clone(),
+                ..Request::new(state, &BatchPlacements::new(), &shape.vm)
+            };
             let filters = policy.applying(&request);
             let takes =
                 |host: &Host<'_>| filters.iter().all(|filter| filter.passes_under_any_load(&request, host));

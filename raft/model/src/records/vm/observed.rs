@@ -38,4 +38,8 @@ pub enum ObservedState {
     Unknown {
         reason: String,
     },
+    /// The node could not begin the run. The record stores this as `Failed`. It needs `Feature::Retries`.
+    StartFailed {
+        reason: String,
+    },
 }

@@ -54,6 +54,15 @@ pub struct Recovery {
     /// The restore that has brought the VM's disks, and waits until it runs. From cluster version 8.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub starts_for: Option<OperationId>,
+    /// While the VM is off after a failed start or a crash loop: when Holm starts it again.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub retry_at: Option<Timestamp>,
+    /// The number of the latest runs under this claim that could not be started.
+    #[serde(skip_serializing_if = "is_default")]
+    pub failed_starts: u32,
+    /// When the VM was last ordered to leave a node on which it could not work.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub left_fault_at: Option<Timestamp>,
 }
 
 impl Recovery {

@@ -1,8 +1,8 @@
 //! The table of the actions that a VM allows in each phase.
 
 use super::Condition::{
-    self, Booted, CanRetry, InError, Off, OffOrLost, OffOrStranded, On, StartsAfterDrain, StartsAfterJob,
-    StartsAfterMigration,
+    self, AwaitsRetry, Booted, CanRetry, InError, Off, OffOrLost, OffOrStranded, On, StartsAfterDrain,
+    StartsAfterJob, StartsAfterMigration,
 };
 use super::Requirement::{
     self, DiskUnprotected, DisksMatch, DisksPresent, InCell, InRescue, NoIso, NoUnfinishedClone, NodeDown,
@@ -82,6 +82,9 @@ pub const TABLE: &[Row] = &[
             (Stopped, StartsAfterJob),
             (Stopped, StartsAfterDrain),
             (Migrating, StartsAfterMigration),
+            (Failed, AwaitsRetry),
+            (Leaving, AwaitsRetry),
+            (Stopped, AwaitsRetry),
         ],
         requires: &[],
     },

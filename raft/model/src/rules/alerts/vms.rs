@@ -4,8 +4,10 @@ use super::verdict::{Verdict, has_planned_work};
 use crate::records::alert::{AlertKind, NO_BACKUP_TAG, Subject};
 use crate::records::backup::DAY_MS;
 use crate::records::cluster_policy::FAILOVER_NODES_MIN;
+use crate::records::node::Node;
 use crate::records::vm::{Availability, ObservedState, TaskState, Vm, VmStatus, WantPower};
 use crate::rules::disk_faults::obstacle_to_copy;
+use crate::rules::fitness;
 use crate::rules::names::qualified_name;
 use crate::rules::replication::{ProtectionState, protection};
 use crate::rules::risk::accepts_no_backup;
@@ -13,6 +15,9 @@ use crate::state::replicated::State;
 use crate::values::codes;
 use crate::values::id::Timestamp;
 use crate::values::message::Message;
+
+/// How long a VM that has run before may take to start, in addition to the start delays on its node.
+const START_MS: u64 = 300_000;
 
 pub fn failed(_: &State, _: Timestamp, vm: &Vm) -> Verdict {
     if vm.status == VmStatus::Error { Verdict::Problem(failure(vm)) } else { clear_if_settled(vm) }
@@ -54,11 +59,43 @@ pub fn stuck(state: &State, now: Timestamp, vm: &Vm) -> Verdict {
     match obstacle
         .map(|fault| fault.message.clone())
         .or_else(|| why_unknown(vm))
+        .or_else(|| slow_start(state, now, vm, node))
         .or_else(|| restore.map(|_| codes::problem_restore_unfinished()))
     {
         Some(cause) => Verdict::Problem(codes::problem_vm_waits(&name(vm), &cause)),
         None => clear_if_settled(vm),
     }
+}
+
+/// A start that waits for its image or its storage reports progress, and so is never overdue.
+fn slow_start(state: &State, now: Timestamp, vm: &Vm, node: &Node) -> Option<Message> {
+    let starts_again = vm.status != VmStatus::Error
+        && (vm.task_state == Some(TaskState::PoweringOn)
+            || vm.task_state == Some(TaskState::Spawning) && vm.recovery.failing_over);
+    let since = vm.recovery.task_since.filter(|_| starts_again && vm.is_on())?.max(node.up_changed_at);
+    let late_ms = now.since_ms(since).checked_sub(START_MS)?;
+    let delays_s: u64 = state.vms_on(node.id).map(|it| u64::from(it.spec.policies.start_delay_s)).sum();
+    let step = match vm.observed.as_ref().map(|it| &it.state) {
+        Some(ObservedState::Progress { step }) => step.as_str().into(),
+        _ => codes::problem_no_progress(),
+    };
+    (late_ms >= delays_s * 1_000).then(|| codes::problem_start_is_slow(&node.name, &step))
+}
+
+/// The VM should run, but its node cannot write its disks or connect it.
+pub fn impaired(state: &State, _: Timestamp, vm: &Vm) -> Verdict {
+    let node = vm.claim.as_ref().and_then(|claim| state.nodes.get(&claim.node));
+    let Some(node) = node.filter(|_| vm.is_on()) else { return clear_if_settled(vm) };
+    if !node.up || vm.status == VmStatus::Error {
+        return Verdict::Undecided;
+    }
+    let writes = |_: &Message| vm.task_state.is_some() || !state.local_disks_of(vm).is_empty();
+    if let Some(cause) = fitness::storage_fault(node).filter(writes) {
+        return Verdict::Problem(codes::problem_vm_cannot_write(&name(vm), &node.name, &cause));
+    }
+    let lost = fitness::networks_of(state, vm).find(|it| fitness::lacks(node, it.id));
+    let lost = lost.filter(|_| !fitness::has_networks_off(state, node));
+    lost.map(|it| codes::problem_vm_disconnected(&name(vm), &node.name, &it.name)).into()
 }
 
 /// The record keeps its last status while the node cannot determine the VM's state.

@@ -4,6 +4,7 @@ use crate::records::mirror::record::{CopyState, Member};
 use crate::records::mirror::{Mirror, NO_NODE};
 use crate::records::vm::{Vm, VmStatus, WantPower};
 use crate::rules::feasible::feasible;
+use crate::rules::fitness::lost_network;
 use crate::rules::names::qualified_name;
 use crate::state::replicated::State;
 use crate::values::codes;
@@ -86,7 +87,8 @@ fn weakness(state: &State, vm: &Vm, mirror: &Mirror) -> Option<(ProtectionState,
     if !vm.is_failover_in_force() {
         return Some((Degraded, codes::failover_not_in_force()));
     }
-    let (_, refusal) = feasible(state, other, vm).err()?;
+    let refusal = feasible(state, other, vm).err().map(|(_, refusal)| refusal);
+    let refusal = refusal.or_else(|| lost_network(state, vm, state.nodes.get(&claim.node)?, other))?;
     Some((Degraded, codes::other_node_cannot_run(&other.name, &refusal)))
 }
 

@@ -35,6 +35,11 @@ codes! {
     problem_vm_fits_nowhere(vm);
     problem_vm_node_off(vm, node);
     problem_vm_waits(vm, cause);
+    problem_vm_cannot_write(vm, node, cause);
+    problem_vm_disconnected(vm, node, network);
+    problem_start_is_slow(node, step);
+    problem_no_progress();
+    start_retried();
     problem_restore_unfinished();
     problem_no_failover(vm, cause);
     problem_too_few_nodes(min);
