@@ -33,6 +33,7 @@ pub const TEXTS: &[(&str, &str)] = &[
     ("migration_destination_down", "the destination node `{node}` is down"),
     ("migration_destination_draining", "the destination node `{node}` is being drained"),
     ("migration_stop_overdue", "the VM did not stop in time, so its disks could not be copied"),
+    ("move_obstructed", "the VM cannot move to node `{node}`: {obstacle}"),
     ("move_cannot_migrate", "the VM cannot migrate now. `holm vm migrate NAME --dry-run` shows why"),
     ("drain_node_down", "node `{node}` is down"),
     ("drain_stopped_vm", "the drain stopped the VM, which starts again when the node is uncordoned"),

@@ -10,6 +10,15 @@ pub const TEXTS: &[(&str, &str)] = &[
         "invalid_device",
         "{device|quoted} is not a valid device name. Use the name that `ip link` shows, with at most {max} characters",
     ),
+    (
+        "network_is_not_lan",
+        "network `{network}` is a `nat` network, which has no device and cannot change its IPv4 addresses. Create \
+         another network instead",
+    ),
+    (
+        "range_too_small",
+        "has too few addresses. The VMs on network `{network}` need {count}. Choose a larger range",
+    ),
     ("invalid_vlan", "must be between 1 and 4094"),
     ("device_of_other_network", "`{device}` already belongs to network `{network}`. Use that network"),
     ("subnet_has_host_bits", "{subnet} is an address within a subnet. Use {meant}"),

@@ -402,6 +402,8 @@ codes! {
     ip_is_gateway(ip, network);
     ip_in_use(ip, vm);
     no_free_ip(network);
+    network_is_not_lan(network);
+    range_too_small(network, count);
     publish_on_bridge(network);
     invalid_port(publish);
     port_twice(port);

@@ -21,6 +21,7 @@ codes! {
     migration_destination_draining(node);
     migration_stop_overdue();
     move_cannot_migrate();
+    move_obstructed(node, obstacle);
     drain_node_down(node);
     drain_stopped_vm();
     drain_migration_cancelled(by);
