@@ -109,7 +109,7 @@ pub struct App {
     quorum_at: Mutex<Instant>,
     /// Whether the cluster recognises this host as the only one with this node's identity.
     recognised: watch::Sender<bool>,
-    run_dir: PathBuf,
+    pub run_dir: PathBuf,
 }
 
 /// Requests from one address on the network: so many however fast they come, then so many a second.

@@ -2,6 +2,7 @@
 
 mod attempt;
 mod email;
+pub mod failure;
 pub mod notice;
 mod webhook;
 

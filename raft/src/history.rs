@@ -2,9 +2,10 @@
 //! to a revision. Only reads, so it may be used at any time; the current state is not touched.
 
 use std::io;
+use std::path::Path;
 
-use holm_model::State;
 use holm_model::id::Revision;
+use holm_model::{NodeId, State};
 use openraft::EntryPayload;
 use openraft::entry::RaftEntry;
 use openraft::storage::RaftLogReader;
@@ -12,8 +13,9 @@ use openraft::storage::RaftLogReader;
 use crate::core::Core;
 use crate::handle::Handle;
 use crate::host::blocking;
-use crate::snapshot;
+use crate::identity::Identity;
 use crate::types::{Entry, UnknownEntry};
+use crate::{codec, snapshot, store};
 
 /// Why a past state cannot be computed.
 #[derive(Debug, thiserror::Error)]
@@ -63,6 +65,25 @@ impl Handle {
         }
         if state.revision == revision { Ok(state) } else { Err(gone) }
     }
+}
+
+/// The node in `data_dir` and its latest readable state, also on a read-only disk. The state can be outdated or include
+/// uncommitted entries, so use it only to inform people.
+///
+/// # Errors
+/// If the identity, the snapshot or an entry cannot be read.
+pub fn stored_state(data_dir: &Path) -> io::Result<(NodeId, State)> {
+    let identity = Identity::load(data_dir).map_err(io::Error::other)?;
+    let found = snapshot::File::open(data_dir).and_then(|file| file.load(identity.cluster));
+    let (next, state) = match found.map_err(io::Error::other)? {
+        Some((header, state)) => (header.last_log_id.map_or(0, |last| last.index + 1), state),
+        None => (0, State::default()),
+    };
+    let stored = store::readable_entries(&store::segments_dir(data_dir));
+    let entries =
+        (next..).map_while(|index| stored.get(&index)).map(|bytes| codec::decode("a log entry", bytes));
+    let entries = entries.collect::<io::Result<Vec<Entry>>>()?;
+    Ok((identity.node, replay(state, &entries, Revision(u64::MAX)).map_err(io::Error::other)?))
 }
 
 /// The start of a replay up to `revision`: the next entry, and the state before it.

@@ -1,8 +1,10 @@
 //! The tasks behind alerts. They do nothing while the cluster has no alert target.
 //!
 //! The leader [watches](watch) for problems and [delivers](delivery) the changes of alerts. Both record their progress in the
-//! state, so that the next leader continues. Every node reports its own loss of the [quorum], which it cannot record.
+//! state, so that the next leader continues. Every node reports its own loss of the [quorum] and the failure of its
+//! [daemon], which it cannot record.
 
+mod daemon;
 mod delivery;
 mod quorum;
 mod timing;
@@ -17,6 +19,7 @@ pub async fn run(app: Shared, data_dir: PathBuf) {
     tokio::select! {
         () = app.stopping.cancelled() => {}
         () = quorum::run(&app, &data_dir) => {}
+        () = daemon::run(&app, &data_dir, &app.run_dir) => {}
         () = while_leading(&app) => {}
     }
 }

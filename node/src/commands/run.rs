@@ -11,6 +11,7 @@ use crate::cli::Run;
 use crate::config::Config;
 use crate::consensus::raft_thread::RaftThread;
 use crate::diagnostics::log;
+use crate::notify::failure;
 use crate::web::{EmbeddedFiles, Page};
 use crate::wiring::{End, LAST_ERROR, serve};
 
@@ -30,14 +31,15 @@ pub fn run(mut args: Run, embedded: EmbeddedFiles) -> Result<()> {
         ..Timing::default()
     };
     let config = configuration(args)?;
-    super::vm_storage::root(&data_dir)?;
     log::init(&config.log).context("cannot start the log")?;
+    let run_dir = config.run_dir.clone();
+    let alert = |error: &anyhow::Error| failure::report_start(&data_dir, &run_dir, &format!("{error:#}"));
+    super::vm_storage::root(&data_dir).inspect_err(alert)?;
     let runtime = tokio::runtime::Builder::new_multi_thread().thread_name(log::TASKS).enable_all().build()?;
     // Work on VMs and images writes to disks on threads of its own. If a disk hangs, only they do: leases, leadership
     // and answers go on.
     let vms = tokio::runtime::Builder::new_multi_thread().thread_name(log::VM_TASKS).enable_all().build()?;
     let raft = RaftThread::start()?;
-    let run_dir = config.run_dir.clone();
     let result = runtime.block_on(serve(config, page, &data_dir, moved, timing, &raft.runtime, vms.handle()));
     if let Err(error) = &result {
         // `holm` shows it to people who find no daemon here.
@@ -46,7 +48,7 @@ pub fn run(mut args: Run, embedded: EmbeddedFiles) -> Result<()> {
     runtime.shutdown_timeout(Duration::from_secs(2));
     vms.shutdown_timeout(Duration::from_secs(1));
     raft.end();
-    match result? {
+    match result.inspect_err(alert)? {
         End::Stopped => Ok(()),
         End::Restart => {
             Err(restart()).context("holmd cannot restart itself. Run `systemctl start holmd` or `holmd run`")

@@ -4,6 +4,7 @@ use std::fmt::Write;
 
 use holm_api::{Alert, AlertNotice, AlertState, Timestamp};
 use holm_model::alert::{self as model, AlertKind, AlertTarget, Channel, Subject, WebhookFormat};
+use holm_model::names::qualified_name;
 use holm_model::{NodeId, State, codes};
 use holm_wording::{Topic, Worded};
 
@@ -14,6 +15,8 @@ use crate::host::clock::timestamp;
 pub const ALERTS_MAX: usize = 50;
 /// Most alerts that a summary names.
 const NAMED_MAX: usize = 2;
+/// Most VMs that the alert about a failed daemon names.
+const VMS_MAX: usize = 30;
 
 /// An alert as REST and the messages show it.
 pub fn shown(alert: &model::Alert) -> Alert {
@@ -77,6 +80,37 @@ pub fn of_quorum_loss(state: &State, sender: NodeId, since: holm_model::Timestam
     let alert =
         about_sender(state, sender, kind.as_str(), (headline, codes::alert_no_quorum(&name).worded()), since);
     notice(state, sender, &format!("quorum-{sender}-{}", since.0), vec![alert], 0)
+}
+
+/// The message in which `sender` reports that its daemon cannot run, or that this has ended.
+pub fn of_failure(
+    state: &State,
+    sender: NodeId,
+    cause: &str,
+    since: holm_model::Timestamp,
+    ended_at: Option<holm_model::Timestamp>,
+) -> AlertNotice {
+    let name = node_name(state, sender);
+    let wanted = state.vms_on(sender).filter(|vm| vm.is_on());
+    let mut vms: Vec<String> = wanted.map(|vm| qualified_name(&vm.project, &vm.name)).collect();
+    vms.sort();
+    let affected = match vms.len() {
+        0 => String::new(),
+        1..=VMS_MAX => format!(" This affects the VMs {}.", vms.join(", ")),
+        all => format!(" This affects the VMs {} and {} more.", vms[..VMS_MAX].join(", "), all - VMS_MAX),
+    };
+    let headline = format!("holmd cannot run on node {name}");
+    let message =
+        format!("{headline}: {cause}.{affected} Run `journalctl -u holmd` and `journalctl -k` on that host");
+    let mut alert = about_sender(state, sender, "daemon-failed", (headline, message), since);
+    if let Some(at) = ended_at {
+        alert.state = AlertState::Resolved;
+        alert.headline = format!("holmd could not run on node {name} (resolved)");
+        alert.resolved_at = Some(timestamp(at));
+        alert.resolution = Some(format!("holmd runs again on node {name}"));
+    }
+    let key = format!("daemon-{sender}-{}-{}", since.0, alert.state);
+    notice(state, sender, &key, vec![alert], 0)
 }
 
 pub fn of_test(state: &State, sender: NodeId, now: holm_model::Timestamp) -> AlertNotice {

@@ -1,9 +1,9 @@
 //! Ends the process. A node whose core, storage or apply has failed must not answer as if it worked: the service
 //! manager starts it again, and running VMs are not touched.
 
-use std::io::Write;
+use std::io::{self, Write};
 use std::panic::AssertUnwindSafe;
-use std::sync::mpsc;
+use std::sync::{OnceLock, mpsc};
 use std::time::Duration;
 
 use futures::FutureExt;
@@ -15,6 +15,21 @@ pub const EXIT_CODE: i32 = 70;
 
 /// Longest wait for the final message to be written.
 const LAST_WORDS: Duration = Duration::from_millis(500);
+
+type Listener = Box<dyn Fn(&io::Error) + Send + Sync>;
+static STORE_FAILURE: OnceLock<Listener> = OnceLock::new();
+
+/// Calls `listener` before a failed disk ends the process, because the next process may be unable to read that disk. The store
+/// acknowledges nothing meanwhile. Only the first listener counts, and it must return within seconds.
+pub fn on_store_failure(listener: impl Fn(&io::Error) + Send + Sync + 'static) {
+    let _ = STORE_FAILURE.set(Box::new(listener));
+}
+
+pub(crate) fn announce_store_failure(error: &io::Error) {
+    if let Some(listener) = STORE_FAILURE.get() {
+        listener(error);
+    }
+}
 
 /// Logs the reason and exits with [`EXIT_CODE`], even if the message cannot be written.
 pub(crate) fn stop_process(reason: &str) -> ! {

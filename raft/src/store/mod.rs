@@ -21,4 +21,5 @@ pub use open::entries_on_disk;
 pub use open::{Error, open};
 pub(crate) use open::{clear_unused, create, create_in, erase, remove_own};
 pub(crate) use paths::{DIR as WAL_DIR, FIRST_DIR, segments_dir};
-pub(crate) use stall::PROBE_FILE;
+pub(crate) use segments::entries as readable_entries;
+pub use stall::PROBE_FILE;

@@ -13,7 +13,7 @@ use parking_lot::Mutex;
 /// How often an idle storage thread tests the disk.
 pub(super) const PROBE_PERIOD: Duration = Duration::from_secs(4);
 /// Name of the file for the test, in the data directory.
-pub(crate) const PROBE_FILE: &str = "probe";
+pub const PROBE_FILE: &str = "probe";
 /// One block, written in place: no journal, no new block.
 const PROBE_BYTES: [u8; 4096] = [0; 4096];
 

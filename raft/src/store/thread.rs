@@ -25,7 +25,7 @@ use super::shared::Shared;
 use super::stall::{PROBE_PERIOD, probe};
 use super::storage::Storage;
 use super::takeover;
-use crate::host::fatal::{panic_message, stop_process};
+use crate::host::fatal::{announce_store_failure, panic_message, stop_process};
 use crate::host::reserve;
 use crate::identity::Identity;
 use crate::types::{Entry, LogId, TypeConfig, Vote, entry_bytes};
@@ -268,6 +268,9 @@ impl Thread {
     /// Ends the process. If the disk is full, the space freed here lets the node start again.
     fn fail(&self, error: &io::Error) -> ! {
         reserve::adjust(&self.data_dir);
+        if error.kind() != io::ErrorKind::StorageFull {
+            announce_store_failure(error);
+        }
         stop_process(&format!("cannot write the store: {error}"))
     }
 

@@ -60,6 +60,7 @@ const EXEMPT: &[(&str, &str)] = &[
     ("node/src/commands/spare.rs", "its code"),
     ("node/src/commands/vm_storage.rs", "sizes a file that contains only zeros"),
     ("node/src/host/guest_hold.rs", "its marker"),
+    ("node/src/notify/failure.rs", "its record"),
     ("node/src/ops/images/inspect.rs", "images"),
     ("node/src/web/sessions.rs", "the sessions of browsers"),
     ("node/src/usage/store.rs", "the usage history"),

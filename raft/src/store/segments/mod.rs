@@ -6,12 +6,10 @@ mod locations;
 mod log;
 mod open;
 mod scan;
-#[cfg(feature = "simulation")]
 mod stored;
 #[cfg(test)]
 mod tests;
 
 pub(super) use log::Segments;
 pub(super) use open::is_segment;
-#[cfg(feature = "simulation")]
-pub(super) use stored::entries;
+pub(crate) use stored::entries;

@@ -1,4 +1,4 @@
-//! Reads the entries of a log from a simulated disk without opening the log.
+//! Reads the entries of a log without opening it for writing. Unreadable segments are left out.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -11,7 +11,7 @@ use crate::host::files;
 use crate::store::marks::next_index;
 
 /// The encoded entries in `dir`, by index.
-pub(in crate::store) fn entries(dir: &Path) -> BTreeMap<u64, Vec<u8>> {
+pub(crate) fn entries(dir: &Path) -> BTreeMap<u64, Vec<u8>> {
     let mut numbers: Vec<u64> =
         files::names(dir).into_iter().flatten().filter_map(|name| number(&name)).collect();
     numbers.sort_unstable();
