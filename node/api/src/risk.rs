@@ -17,6 +17,10 @@ pub struct VmRisk {
     pub status: RiskStatus,
     /// The loss of its node, of its disk and of the site, in this order.
     pub losses: Vec<LossRisk>,
+    /// Whether the VM should run, but its restart policy would leave it off after a crash of its hypervisor process. This
+    /// does not affect `status`. Absent if it is unknown.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stays_off_after_crash: Option<bool>,
 }
 
 /// The predicted result of one loss.

@@ -11,6 +11,7 @@ use holm_model::cell_vm::CellVm;
 use holm_model::command::RiskChange;
 use holm_model::names::qualified_name;
 use holm_model::risk::{acceptance, has_lapsed};
+use holm_model::vm::RestartPolicy;
 use holm_model::vm::Vm;
 use holm_model::{Command, State, Timestamp, limits};
 use holm_sched::questions::risk::{Assessor, Prospect, Return};
@@ -76,12 +77,14 @@ fn lacks(vm: &Vm, what: &str) -> Failure {
 
 pub fn shown(state: &State, assessor: &mut Assessor<'_>, vm: &Vm, now: Timestamp) -> VmRisk {
     let losses = LossKind::ALL.map(|loss| shown_loss(state, vm, loss, assessor.assess(vm, loss), now));
+    let should_run = vm.is_on() || vm.recovery.retry_at.is_some() || state.starts_again(vm);
     VmRisk {
         id: vm.id.0,
         name: vm.name.clone(),
         project: vm.project.clone(),
         status: losses.iter().map(|it| it.status).max().unwrap_or(RiskStatus::Unknown),
         losses: losses.into(),
+        stays_off_after_crash: Some(should_run && vm.spec.policies.restart_policy == RestartPolicy::Never),
     }
 }
 
@@ -150,5 +153,6 @@ pub fn of_cell_vm(vm: &CellVm) -> VmRisk {
         project: vm.project().to_owned(),
         status: RiskStatus::Unknown,
         losses: LossKind::ALL.map(unknown).into(),
+        stays_off_after_crash: None,
     }
 }

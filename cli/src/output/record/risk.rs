@@ -28,6 +28,7 @@ impl Record for VmRisk {
         let head = [field("VM", &self.name), project(&self.project), field("Status", self.status.as_str())];
         let mut parts = vec![table::fields(&head)];
         parts.extend(self.losses.iter().map(|risk| section(risk, now)));
+        parts.extend(stay_off(std::slice::from_ref(self)).map(|line| line + "\n"));
         parts.join("\n")
     }
 
@@ -40,9 +41,27 @@ impl Record for VmRisk {
             line(RiskStatus::Lapsed, "with a worse risk than was accepted"),
             line(RiskStatus::AtRisk, "at risk"),
             line(RiskStatus::Unknown, "in cells, which this list does not assess"),
+            stay_off(risks),
         ];
         lines.into_iter().flatten().collect()
     }
+}
+
+/// Names the VMs that a crash would leave off.
+fn stay_off(risks: &[VmRisk]) -> Option<String> {
+    let vms: Vec<_> = risks.iter().filter(|it| it.stays_off_after_crash == Some(true)).collect();
+    let target = match vms[..] {
+        [] => return None,
+        [vm] if vm.project == "default" => vm.name.clone(),
+        [vm] => format!("{} --project {}", vm.name, vm.project),
+        _ => "NAME".to_owned(),
+    };
+    let names: Vec<_> = vms.iter().map(|vm| vm.name.as_str()).collect();
+    Some(format!(
+        "{} would stay off after a crash: {}. Run `holm vm set {target} --restart on-failure`.",
+        count(vms.len(), "VM"),
+        names.join(", ")
+    ))
 }
 
 /// None if the result does not depend on a backup.

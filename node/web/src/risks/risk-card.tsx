@@ -54,6 +54,7 @@ function Risks({ risks }: { risks: VmRisk[] }): VNode {
   const sorted = Object.keys(STATUSES).flatMap((status) => risks.filter((vm) => vm.status === status));
   const rows = param('risks') === 'all' ? sorted : sorted.slice(0, FOLDED_ROWS);
   const nameOf = ({ project, name }: VmRisk): string => (project === 'default' ? name : `${project}/${name}`);
+  const stayOff = risks.filter((vm) => vm.stays_off_after_crash).map(nameOf);
   return (
     <>
       <Table
@@ -76,6 +77,12 @@ function Risks({ risks }: { risks: VmRisk[] }): VNode {
           { title: '', cell: (vm) => <RowAction verb="Review" name={nameOf(vm)} href={panelHref('risk', vm.id)} /> },
         ]}
       />
+      {stayOff.length > 0 && (
+        <p class="muted">
+          {count(stayOff.length, 'VM')} would stay off after a crash: {stayOff.join(', ')}. To change that, set the
+          restart policy to on-failure.
+        </p>
+      )}
       {rows.length < sorted.length && (
         <p>
           <a href={here({ risks: 'all' })}>Show {count(sorted.length - rows.length, 'more VM')}</a>

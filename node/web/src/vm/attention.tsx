@@ -84,7 +84,7 @@ export function Attention({ vm }: { vm: Vm }): VNode {
         <Callout
           tone="info"
           title="This VM will start again"
-          text="It is off only until an operation, a shutdown or the drain of its node ends. To keep it off, choose Stop."
+          text="It is off only until a retry, or the end of an operation, a shutdown or a drain. To keep it off, choose Stop."
         />
       )}
       {pending && (
