@@ -32,6 +32,10 @@ printed() {
     holm vm log db | sed -n "s/^$1 \(.*\)\r\$/\1/p" | tail -n 1 | grep .
 }
 
+has_synced_beyond() {
+    [ "$(printed synced)" -gt "$1" ]
+}
+
 is_active_on() {
     [ "$(field db '"\(.status) \(.node)"')" = "ACTIVE $1" ]
 }
@@ -61,7 +65,7 @@ is_mirrored_over() {
     connections=$(ss -Htn state established "( sport = :$2 or dport = :$2 )")
     case $connections in
     '') false ;;
-    *192.0.2.*) [ "$1" = trusted_link ] ;;
+    *192.0.2.* | *203.0.113.*) [ "$1" = trusted_link ] ;;
     *) [ "$1" = wireguard ] ;;
     esac
 }

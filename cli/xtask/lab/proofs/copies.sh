@@ -6,10 +6,6 @@
 # needs: two-hosts busybox
 source /lab/copies.sh
 
-has_synced_beyond() {
-    [ "$(printed synced)" -gt "$1" ]
-}
-
 keeps_syncing() {
     local synced
     until_so 120 "the guest counts" printed synced
