@@ -16,7 +16,9 @@ pub enum Verb {
     List(List),
     /// Show a network.
     Show(Target),
-    /// Change the IPv6, DNS or encryption settings of a network.
+    /// Change the LAN, IPv6, DNS or encryption settings of a network.
+    ///
+    /// Only administrators can change the device and the addresses of a `bridge` network.
     Set(Set),
     /// Say whether a connection would pass, and which rule, route or node condition decides it.
     ///
@@ -110,7 +112,8 @@ pub struct Settings {
 
 #[derive(Debug, Args)]
 #[command(group(ArgGroup::new("change").required(true).multiple(true).args([
-    "ipv6", "subnet6", "resolvers", "domain", "encrypted", "default_resolvers", "default_domain"])))]
+    "ipv6", "subnet6", "resolvers", "domain", "encrypted", "default_resolvers", "default_domain",
+    "device", "vlan", "subnet", "range", "gateway", "no_gateway", "site_dhcp"])))]
 pub struct Set {
     /// The name or id of the network.
     pub network: String,
@@ -122,7 +125,29 @@ pub struct Set {
     /// Use the default search domain again.
     #[arg(long, conflicts_with = "domain")]
     pub default_domain: bool,
-    /// Accept a --subnet6 that contains a node's address. Only administrators can use this option.
+    /// Connect the VMs to the LAN through this bridge or interface. Running guests follow at once.
+    #[arg(long)]
+    pub device: Option<String>,
+    /// The VLAN id to use on the device, or 0 for none.
+    #[arg(long, value_name = "NUMBER", value_parser = super::value::whole::<u16>)]
+    pub vlan: Option<u16>,
+    /// The subnet of the LAN, for example `192.168.1.0/24`. It must contain the range and the gateway.
+    #[arg(long)]
+    pub subnet: Option<String>,
+    /// The LAN addresses to give to VMs. A VM whose address is outside them gets a new one, and needs a restart.
+    #[arg(long)]
+    pub range: Option<String>,
+    /// The address of the LAN's router.
+    #[arg(long, value_name = "ADDRESS")]
+    pub gateway: Option<String>,
+    /// Announce no router to the VMs.
+    #[arg(long, conflicts_with = "gateway")]
+    pub no_gateway: bool,
+    /// Let the site's DHCP server assign the addresses of the VMs.
+    #[arg(long, conflicts_with_all = ["subnet", "range", "gateway"])]
+    pub site_dhcp: bool,
+    /// Accept a --subnet6 or --range that contains a node's address, or a --device that a network manager controls.
+    /// Only administrators can use this option.
     #[arg(long)]
     pub force: bool,
 }

@@ -135,3 +135,55 @@ fn an_interface_keeps_its_options_until_they_are_changed() {
     let last = dev.holm_with(&["vm", "interface", "detach", "db", "shop"], &[]);
     assert!(String::from_utf8_lossy(&last.stderr).contains("--security-group dbs"), "{last:?}");
 }
+
+#[test]
+fn changed_lan_renumbers_only_the_vms_that_no_longer_fit() {
+    let Some(dev) = cluster() else { return };
+    good(&dev, "network create other --device shop9");
+    good(&dev, "network create lan --device shop0 --subnet 203.0.113.0/24 --range 203.0.113.10-203.0.113.20");
+    good(&dev, "vm interface attach till lan");
+    good(&dev, "vm interface attach db lan");
+    let addresses = || {
+        ["till", "db"].map(|name| {
+            let vm: serde_json::Value =
+                serde_json::from_str(&good(&dev, &format!("vm show {name} -o json"))).expect("it is JSON");
+            vm["ports"][1]["ip"].as_str().unwrap_or("none").to_owned()
+        })
+    };
+    for (options, expected) in [
+        ("default --subnet 10.91.0.0/16", "is a `nat` network"),
+        ("lan --device shop9", "already belongs to network `other`"),
+        ("lan --subnet 198.51.100.0/24", "is not a range of host addresses"),
+        ("lan --range 203.0.113.11-203.0.113.11", "need 2"),
+        ("other --gateway 203.0.113.1", "requires a subnet"),
+    ] {
+        let errors = dev.bad(&format!("network set {options}").split(' ').collect::<Vec<_>>());
+        assert!(errors.contains(expected), "{options}: {errors}");
+    }
+    for (options, expected) in [
+        ("--device shop1 --vlan 5", ["203.0.113.10", "203.0.113.11"]),
+        ("--subnet 198.51.100.0/24 --range 198.51.100.5-198.51.100.20", ["198.51.100.10", "198.51.100.11"]),
+        ("--range 198.51.100.11-198.51.100.20", ["198.51.100.12", "198.51.100.11"]),
+        ("--gateway 198.51.100.11", ["198.51.100.12", "198.51.100.13"]),
+        ("--site-dhcp", ["none", "none"]),
+    ] {
+        says(&dev, &format!("network set lan {options}"), "device shop1, VLAN 5");
+        assert_eq!(addresses(), expected, "{options}");
+    }
+
+    let file = tempfile::NamedTempFile::new().expect("there is a temporary file");
+    let path = file.path().to_str().expect("it is text");
+    let declare = |network: &str| {
+        std::fs::write(path, format!("version: 1\nname: shop\nnetworks:\n  - {{{network}}}\n"))
+            .expect("written");
+    };
+    for (more, expected) in [
+        (", subnet: 203.0.113.0/24, range: 203.0.113.7-203.0.113.8", ["203.0.113.7", "203.0.113.8"]),
+        ("", ["none", "none"]),
+    ] {
+        declare(&format!("name: lan, kind: bridge, device: shop2{more}"));
+        dev.good(&["apply", "-f", path]);
+        assert_eq!(addresses(), expected, "{more}");
+    }
+    says(&dev, "network set lan --no-gateway", "device shop2, addresses from the site's DHCP");
+}

@@ -154,7 +154,23 @@ pub struct PatchNetwork {
     /// With `nat`, whether to encrypt the traffic between nodes. This changes the MTU of the guests.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub encrypted: Option<bool>,
-    /// Accepts a `subnet6` that contains addresses of the nodes. For administrators only.
+    /// With `bridge`, the bridge or interface of each node. For administrators only, like the next four fields.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub device: Option<String>,
+    /// With `bridge`, the VLAN on that device, or 0 for none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub vlan: Option<u16>,
+    /// With `bridge`, the subnet of the LAN.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub subnet: Option<String>,
+    /// With `bridge`, the address of the LAN's router. An empty string removes it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub gateway: Option<String>,
+    /// With `bridge`, the addresses for VMs. A VM whose address is outside them gets a new one. An empty string leaves
+    /// the addresses to the site's DHCP server, and removes the subnet and the gateway.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub range: Option<String>,
+    /// Accepts a `subnet6` or `range` that contains addresses of the nodes, or a managed `device`. For administrators only.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub force: bool,
 }

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use holm_api::NetworkKind;
 use holm_api::site::{Action, Effect, SiteChange};
 use holm_model::site::Owned;
 
@@ -203,6 +204,14 @@ pub fn classify(setting: &str, role: Role, wanted: &Record, live: &Live) -> (Act
         (Record::Image(_), _) if role == Role::Fixed => {
             refused("an image never changes its data. Give the new one another name")
         }
+        (_, Record::Network(old)) if matches!(setting, "subnet" | "range" | "gateway") => match old.kind {
+            NetworkKind::Nat => {
+                refused("a `nat` network keeps its subnet. Declare a new one with another name")
+            }
+            NetworkKind::Bridge => {
+                (Action::Update, Effect::Live, Some("restart its running VMs afterwards".to_owned()))
+            }
+        },
         _ if role == Role::Fixed => {
             refused("this cannot change in an existing record. Declare a new one with another name")
         }

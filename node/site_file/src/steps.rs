@@ -166,6 +166,11 @@ pub fn update(wanted: &Record, live: &Record, changed: &BTreeSet<String>, restar
             resolvers: has("resolvers").then_some(network.resolvers),
             domain: has("domain").then(|| network.domain.unwrap_or_default()),
             encrypted: network.encrypted.filter(|_| has("encrypted")),
+            device: network.device.filter(|_| has("device")),
+            vlan: has("vlan").then(|| network.vlan.unwrap_or_default()),
+            subnet: network.subnet.filter(|_| has("subnet")),
+            gateway: has("gateway").then(|| network.gateway.unwrap_or_default()),
+            range: has("range").then(|| network.range.unwrap_or_default()),
             force: network.force,
         })],
         (Record::SecurityGroup(new), Record::SecurityGroup(old)) => {

@@ -65,7 +65,7 @@ async fn show(request: ShowRequest<Network>) -> Result<Answer<Network>> {
     request.answer().await
 }
 
-/// Change the IPv6, DNS or encryption settings of a network.
+/// Change the LAN, IPv6, DNS or encryption settings of a network.
 #[documented(patch, path = "/v1/networks/{network}", tag = "networks",
     params(("network" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
     request_body = PatchNetwork,

@@ -3,6 +3,7 @@
 mod conflicts;
 pub mod empty;
 pub mod hosts;
+mod lan;
 pub mod request;
 pub(super) mod settings;
 
@@ -59,7 +60,7 @@ pub async fn create_from(
         resolvers: Some(body.resolvers.clone()),
         domain: body.domain.clone(),
         encrypted: body.encrypted,
-        force: body.force,
+        ..PatchNetwork::default()
     };
     let unencrypted = Mutex::new(None);
     let build = |state: &Model| {
@@ -142,16 +143,29 @@ pub async fn update_with_labels(
     if body.force {
         intent.caller.require(AccessRole::Administrator, "`--force`")?;
     }
-    let hosts = if body.subnet6.is_some() && !body.force { hosts::survey(app).await } else { Vec::new() };
+    let changes_lan = lan::is_requested(body);
+    if changes_lan {
+        intent.caller.require(AccessRole::Administrator, "a change of a network's LAN")?;
+    }
+    let hosts = if changes_lan || body.subnet6.is_some() && !body.force {
+        hosts::survey(app).await
+    } else {
+        Vec::new()
+    };
     let warnings = Mutex::new(Vec::new());
     let build = |state: &Model| {
         let id = find(state, &intent.project, name)?;
         let network = state.networks.get(&id).ok_or_else(|| Failure::not_found(Kind::Network, name))?;
+        let lan = lan::changed(network, body, &hosts)?;
         let mut settings = settings::changed(state, id, &network.settings, body)?;
         relabel(&mut settings.labels);
         conflicts::check_subnet6(settings.subnet6, &hosts)?;
         let is_used = state.users_of_network(id).any(|vm| vm.power.want != WantPower::Off);
         *warnings.lock() = if is_used { settings::effects_on_guests(network, &settings) } else { Vec::new() };
+        if let Some(lan) = &lan {
+            let has_vms = state.users_of_network(id).next().is_some();
+            warnings.lock().extend(lan::warnings(network, lan, &hosts, has_vms));
+        }
         let publishes =
             |vm: &Vm| state.ports_of(vm.id).iter().any(|it| it.network == id && !it.publish.is_empty());
         if network.settings.subnet6.is_none()
@@ -164,7 +178,7 @@ pub async fn update_with_labels(
         }
         // The command repeats the settings that the request omits, so it must not overwrite a later change of them.
         let expected = intent.expected.or(Some(network.revision));
-        Ok(Command::UpdateNetwork(command::UpdateNetwork { id, settings, expected }))
+        Ok(Command::UpdateNetwork(command::UpdateNetwork { id, settings, lan, expected }))
     };
     let accepted = perform_until_current(&app.raft, intent, &build).await?;
     Ok((accepted, [conflicts::unchecked(&hosts), warnings.into_inner()].concat()))

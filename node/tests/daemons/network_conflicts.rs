@@ -143,6 +143,12 @@ async fn network_that_conflicts_with_any_host_is_refused() {
     assert_eq!(first.post("/v1/networks", range).await.expect(422).json["field"], "range");
 
     let ops = operator(&first).await;
+    let managed = json!({"device": "lan0"});
+    ask(&first, &ops, Method::PATCH, "/v1/networks/absent", managed.clone()).await.expect(403);
+    let refused = first.patch("/v1/networks/absent", managed).await.expect(422).json;
+    assert!(refused["detail"].to_string().contains("lan0 is managed"), "{refused}");
+    let range = json!({"subnet": "10.87.3.0/24", "range": "10.87.3.2-10.87.3.9"});
+    assert_eq!(first.patch("/v1/networks/absent", range).await.expect(422).json["field"], "range");
     let own = json!({"name": "own", "subnet": "10.87.3.128/25"});
     let refused = ask(&first, &ops, Method::POST, "/v1/networks", own.clone()).await.expect(422).json;
     assert_eq!(

@@ -8,7 +8,7 @@ use crate::client::path;
 use crate::commands::Context;
 use crate::error::Error;
 use crate::output;
-use crate::output::record::network::settings_in_words;
+use crate::output::record::network::{lan_in_words, settings_in_words};
 
 pub async fn run(cx: &Context, typed: Set) -> Result<(), Error> {
     let settings = typed.settings;
@@ -18,11 +18,18 @@ pub async fn run(cx: &Context, typed: Set) -> Result<(), Error> {
         resolvers: (typed.default_resolvers || !settings.resolvers.is_empty()).then_some(settings.resolvers),
         domain: settings.domain.or(typed.default_domain.then(String::new)),
         encrypted: settings.encrypted.map(Switch::is_on),
+        device: typed.device,
+        vlan: typed.vlan,
+        subnet: typed.subnet,
+        gateway: typed.gateway.or(typed.no_gateway.then(String::new)),
+        range: typed.range.or(typed.site_dhcp.then(String::new)),
         force: typed.force,
     };
     let (target, look) =
         (path::of("networks", &typed.network, "")?, format!("holm network show {}", typed.network));
     let network: Network = cx.client.write(Method::PATCH, &target, &body, &look).await?;
     output::warn(&network.warnings);
-    cx.output.done(&network, &format!("network {} changed: {}", network.name, settings_in_words(&network)))
+    let parts: Vec<String> =
+        lan_in_words(&network).into_iter().chain([settings_in_words(&network)]).collect();
+    cx.output.done(&network, &format!("network {} changed: {}", network.name, parts.join(", ")))
 }

@@ -87,6 +87,13 @@ pub fn settings_in_words(network: &Network) -> String {
     parts.into_iter().flatten().collect::<Vec<_>>().join(", ")
 }
 
+/// The device and the addresses of a `bridge` network.
+pub fn lan_in_words(network: &Network) -> Option<String> {
+    let addresses = network.range.clone().unwrap_or_else(|| subnet(network));
+    let gateway = network.gateway.as_ref().map(|gateway| format!(", gateway {gateway}")).unwrap_or_default();
+    Some(format!("device {}, addresses {addresses}{gateway}", device(network)?))
+}
+
 fn subnet(network: &Network) -> String {
     network.subnet.clone().unwrap_or_else(|| "from the site's DHCP".to_owned())
 }

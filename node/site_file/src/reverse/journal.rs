@@ -10,13 +10,14 @@ use crate::write::settings;
 use crate::{ConfigStep, Live, Plan, Record, Site, Step, VmStep, Work};
 
 /// A change of the first field can also change the second one.
-const SIDE_EFFECTS: [(&str, &str); 6] = [
+const SIDE_EFFECTS: [(&str, &str); 7] = [
     ("networks", "publish"),
     ("vcpus", "flavor"),
     ("memory_mib", "flavor"),
     ("disk_gib", "flavor"),
     ("copies", "availability"),
     ("ipv6", "subnet6"),
+    ("range", "subnet"),
 ];
 /// A new record gets these settings in later steps.
 const LATER_SETTINGS: [&str; 2] = ["rules", "snapshot_schedule"];

@@ -9,7 +9,7 @@ use ipnet::{Ipv4Net, Ipv6Net};
 use super::hosts::Host;
 use crate::ops::{Failure, Result};
 
-const OVERRIDE: &str = "An administrator can create the network anyway with `--force`";
+const OVERRIDE: &str = "An administrator can override this check with `--force`";
 
 /// The IPv4 addresses of all nodes with their prefixes, by node name. Only the recorded addresses are known for a node
 /// that did not respond. The loopback interface is on no network.
@@ -63,7 +63,7 @@ pub fn check_subnet6(subnet: Option<Ipv6Net>, hosts: &[Host]) -> Result<()> {
     Ok(())
 }
 
-fn check_range(bridge: &Bridge, hosts: &[Host]) -> Result<()> {
+pub fn check_range(bridge: &Bridge, hosts: &[Host]) -> Result<()> {
     let Some(range) = bridge.addresses.as_ref().map(|addresses| addresses.first..=addresses.last) else {
         return Ok(());
     };
@@ -74,7 +74,7 @@ fn check_range(bridge: &Bridge, hosts: &[Host]) -> Result<()> {
         .hint(format!("choose a `--range` that no machine uses. {OVERRIDE}")))
 }
 
-fn check_device(Bridge { device, vlan, .. }: &Bridge, hosts: &[Host]) -> Result<()> {
+pub fn check_device(Bridge { device, vlan, .. }: &Bridge, hosts: &[Host]) -> Result<()> {
     // A VLAN gets an interface of its own, and a witness runs no VMs.
     let hosts = hosts.iter().filter(|host| vlan.is_none() && !host.node.witness);
     let managed = hosts.filter_map(|host| {

@@ -23,6 +23,12 @@ pub fn kind(body: &CreateNetwork) -> Result<Option<NetworkKind>> {
             None => Ok(subnet.map(|subnet| NetworkKind::Nat { subnet })),
         };
     }
+    Ok(Some(NetworkKind::Bridge(bridge(body)?)))
+}
+
+/// The LAN of a `bridge` network.
+pub fn bridge(body: &CreateNetwork) -> Result<Bridge> {
+    let subnet = body.subnet.as_deref().map(read_subnet).transpose()?;
     let Some(device) = body.device.clone() else {
         let message = "is required for a bridge network. Specify the bridge or interface that connects each node to the \
              LAN, such as eth0";
@@ -53,7 +59,7 @@ pub fn kind(body: &CreateNetwork) -> Result<Option<NetworkKind>> {
             Some(Addresses { subnet, gateway, first, last })
         }
     };
-    Ok(Some(NetworkKind::Bridge(Bridge { device, vlan: body.vlan, addresses, unmanaged_only: false })))
+    Ok(Bridge { device, vlan: body.vlan, addresses, unmanaged_only: false })
 }
 
 fn read_subnet(text: &str) -> Result<Ipv4Net> {

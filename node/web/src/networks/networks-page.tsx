@@ -1,7 +1,7 @@
 import type { VNode } from 'preact';
 import { list, write } from '../api/client';
 import { useQuery } from '../live/query';
-import { everyProject, may, ownsProject } from '../session/session';
+import { currentUser, everyProject, may, ownsProject } from '../session/session';
 import { panelHref, panelTarget, param } from '../shell/router';
 import { holm } from '../text/command';
 import { number } from '../text/units';
@@ -10,6 +10,7 @@ import { CreateLink, Empty, Loaded, Page } from '../widgets/page';
 import { projectColumn, RowAction, Table } from '../widgets/table';
 import { CreateNetworkPanel } from './create-panel';
 import { ExplainPanel } from './explain-panel';
+import { ChangeLanPanel } from './lan-panel';
 import { NetworkSettingsPanel } from './settings-panel';
 
 export function NetworksPage(): VNode {
@@ -17,6 +18,8 @@ export function NetworksPage(): VNode {
   const canChange = may('POST /v1/networks');
   const doomed = canChange && panelTarget('delete', query.data);
   const edited = canChange && panelTarget('edit', query.data);
+  const canChangeLan = canChange && currentUser().role === 'administrator';
+  const changedLan = canChangeLan && panelTarget('lan', query.data);
   return (
     <Page
       title="Networks"
@@ -59,10 +62,13 @@ export function NetworksPage(): VNode {
                 { title: 'VMs', cell: (network) => number(network.vm_count) },
                 canChange && {
                   title: '',
-                  cell: ({ id, name, project, subnet, vm_count }) =>
+                  cell: ({ id, name, project, kind, subnet, vm_count }) =>
                     ownsProject(project) && (
                       <>
                         {subnet && <RowAction verb="Edit" name={name} href={panelHref('edit', id)} />}{' '}
+                        {canChangeLan && kind === 'bridge' && (
+                          <RowAction verb="Change LAN" name={name} href={panelHref('lan', id)} />
+                        )}{' '}
                         {vm_count === 0 && <RowAction verb="Delete" name={name} href={panelHref('delete', id)} />}
                       </>
                     ),
@@ -75,6 +81,7 @@ export function NetworksPage(): VNode {
       {canChange && param('do') === 'create' && <CreateNetworkPanel />}
       {param('do') === 'explain' && <ExplainPanel />}
       {edited && <NetworkSettingsPanel network={edited} />}
+      {changedLan && <ChangeLanPanel key={changedLan.id} network={changedLan} />}
       {doomed && (
         <DeletePanel
           noun="network"

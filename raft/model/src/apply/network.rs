@@ -41,7 +41,7 @@ impl Cx<'_> {
         self.check_project(&self.actor.project)?;
         match &c.kind {
             NetworkKind::Nat { subnet } => self.check_nat_subnet(*subnet)?,
-            NetworkKind::Bridge(bridge) => self.check_bridge(bridge)?,
+            NetworkKind::Bridge(bridge) => self.check_bridge(bridge, None)?,
         }
         self.check_network_settings(c.id, &c.kind, &c.settings)?;
         self.check_new_network(c.id, &c.name)?;
@@ -112,7 +112,7 @@ impl Cx<'_> {
     }
 
     /// Refuses a second network on one LAN: the addresses of a LAN are given out in one place.
-    fn check_bridge(&self, bridge: &Bridge) -> Result<(), Reason> {
+    pub(super) fn check_bridge(&self, bridge: &Bridge, replaces: Option<NetworkId>) -> Result<(), Reason> {
         let Bridge { device, vlan, addresses, .. } = bridge;
         let allowed = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.' | '@');
         if device.is_empty() || device.len() > DEVICE_MAX || !device.chars().all(allowed) {
@@ -126,7 +126,7 @@ impl Cx<'_> {
             check_addresses(addresses)?;
         }
         let same = |kind: &NetworkKind| matches!(kind, NetworkKind::Bridge(other) if other.device == *device && other.vlan == *vlan);
-        match self.state.networks.values().find(|other| same(&other.kind)) {
+        match self.state.networks.values().find(|other| Some(other.id) != replaces && same(&other.kind)) {
             Some(other) => Err(invalid("device", codes::device_of_other_network(&device, &other.name))),
             None => Ok(()),
         }

@@ -1,4 +1,6 @@
-//! The settings of a network that can change: IPv6, resolvers, the search domain and encryption.
+//! The settings of a network that can change: IPv6, resolvers, the search domain, encryption, and its LAN.
+
+mod lan;
 
 use std::net::IpAddr;
 
@@ -20,10 +22,14 @@ impl Cx<'_> {
     pub(super) fn update_network(&mut self, c: &UpdateNetwork) -> Result<Outcome, Reason> {
         let network = self.state.networks.get(&c.id).ok_or_else(|| not_found(Kind::Network, c.id))?;
         check_expected(c.expected, network.revision)?;
-        self.check_network_settings(c.id, &network.kind, &c.settings)?;
-        let network = Network { settings: c.settings.clone(), revision: self.revision, ..network.clone() };
+        let kind = c.lan.clone().map_or_else(|| network.kind.clone(), NetworkKind::Bridge);
+        let addresses = c.lan.as_ref().map(|lan| self.addresses_on(network, lan)).transpose()?;
+        self.check_network_settings(c.id, &kind, &c.settings)?;
+        let network =
+            Network { kind, settings: c.settings.clone(), revision: self.revision, ..network.clone() };
         self.event(Kind::Network, c.id, &network.name, "updated", "");
         self.state.networks.insert(c.id, network);
+        self.renumber(c.id, addresses.unwrap_or_default())?;
         let users: Vec<VmId> = self.state.users_of_network(c.id).map(|vm| vm.id).collect();
         for id in users {
             let (mut vm, needs) = (self.vm(id)?, self.state.network_needs(self.state.ports_of(id)));

@@ -5,7 +5,7 @@ use std::net::Ipv4Addr;
 use serde::{Deserialize, Serialize};
 
 use crate::records::guest::GuestSeed;
-use crate::records::network::{NetworkKind, NetworkSettings};
+use crate::records::network::{Bridge, NetworkKind, NetworkSettings};
 use crate::records::port::{Mac, PortOptions, Publish};
 use crate::records::vm::{RestoreRequest, VmMetadata};
 use crate::values::defaults::is_default;
@@ -26,6 +26,9 @@ pub struct CreateNetwork {
 pub struct UpdateNetwork {
     pub id: NetworkId,
     pub settings: NetworkSettings,
+    /// The new device and addresses of a `bridge` network. Ports whose addresses no longer fit get new ones.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lan: Option<Bridge>,
     pub expected: Option<Revision>,
 }
 

@@ -70,6 +70,7 @@ impl Command {
             Self::ReportQuorumLoss(_) | Self::ReportDelivery(_) => 6,
             Self::RecordBackup(_) => 6,
             Self::CreateSecurityGroup(_) | Self::UpdateSecurityGroup(_) | Self::DeleteSecurityGroup(_) => 6,
+            Self::UpdateNetwork(change) if change.lan.is_some() => Feature::LanChanges.version(),
             Self::UpdateNetwork(_) => 6,
             Self::SetOpenStack(_)
             | Self::RevokeSession(_)

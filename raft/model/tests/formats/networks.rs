@@ -38,6 +38,12 @@ fn unmanaged_lan() -> Command {
     })
 }
 
+fn changed_lan() -> Command {
+    let lan = Some(Bridge { device: "br1".into(), vlan: Some(5), addresses: None, unmanaged_only: true });
+    let (id, settings) = (NetworkId(uuid(50)), Default::default());
+    Command::UpdateNetwork(UpdateNetwork { id, settings, lan, expected: None })
+}
+
 fn port(network: u128) -> NewPort {
     NewPort {
         network: NetworkId(uuid(network)),
@@ -121,6 +127,7 @@ fn entries_about_guests_are_read_and_written_unchanged() {
         ("CreateVm-guest", 3, guest()),
         ("CreateVm-off", 5, Command::CreateVm(off)),
         ("CreateNetwork-unmanaged", 7, unmanaged_lan()),
+        ("UpdateNetwork-lan", 10, changed_lan()),
     ] {
         let entry = Entry { rules, ..entry(command) };
         let bytes = entry.encode();

@@ -95,7 +95,12 @@ pub fn commands() -> Vec<Command> {
             expected,
         }),
         Command::DeleteSecurityGroup(DeleteSecurityGroup { id, expected }),
-        Command::UpdateNetwork(UpdateNetwork { id: NetworkId(uuid(50)), settings: settings(true), expected }),
+        Command::UpdateNetwork(UpdateNetwork {
+            id: NetworkId(uuid(50)),
+            settings: settings(true),
+            lan: None,
+            expected,
+        }),
     ]
 }
 

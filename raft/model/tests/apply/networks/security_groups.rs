@@ -67,7 +67,7 @@ fn a_node_that_cannot_filter_gets_no_groups_and_no_rules() {
 fn an_open_cluster_encrypts_no_network() {
     let mut state = cluster();
     let settings = NetworkSettings { is_encrypted: true, ..NetworkSettings::default() };
-    let change = UpdateNetwork { id: NetworkId::default(), settings, expected: None };
+    let change = UpdateNetwork { id: NetworkId::default(), settings, lan: None, expected: None };
     assert!(tell(&mut state, Command::UpdateNetwork(change)).unwrap_err().contains("holm access close"));
 }
 
@@ -90,7 +90,12 @@ fn an_encrypted_network_keeps_the_cluster_closed_and_its_vms_on_nodes_with_wireg
     state.access.mode = access::AccessMode::Closed;
     let encrypt = |is_encrypted| {
         let settings = NetworkSettings { is_encrypted, ..NetworkSettings::default() };
-        Command::UpdateNetwork(UpdateNetwork { id: NetworkId::default(), settings, expected: None })
+        Command::UpdateNetwork(UpdateNetwork {
+            id: NetworkId::default(),
+            settings,
+            lan: None,
+            expected: None,
+        })
     };
     tell(&mut state, encrypt(true)).unwrap();
     let open = Command::SetAccessMode(SetAccessMode { mode: access::AccessMode::Open });
@@ -109,7 +114,12 @@ fn no_other_vm_gets_an_extra_address_or_its_mac() {
     let mut state = cluster();
     let ipv6 = |subnet6| {
         let settings = NetworkSettings { subnet6, ..NetworkSettings::default() };
-        Command::UpdateNetwork(UpdateNetwork { id: NetworkId::default(), settings, expected: None })
+        Command::UpdateNetwork(UpdateNetwork {
+            id: NetworkId::default(),
+            settings,
+            lan: None,
+            expected: None,
+        })
     };
     tell(&mut state, ipv6("fd00::/64".parse().ok())).unwrap();
     let (shared, derived) = (Mac([0, 0, 0x5e, 0, 1, 7]), Mac([0x52, 0x54, 0, 1, 2, 3]));
