@@ -124,6 +124,6 @@ mod tests {
     fn missing_kernel_support_names_the_module_and_keeps_the_network() {
         let problem = problem(&io::Error::from_raw_os_error(libc::ENOENT), MODULES_FOR_INGRESS);
         assert!(problem.to_string().ends_with("Load sch_tbf, or use another kernel"), "{problem}");
-        assert!(!problem.is_lasting());
+        assert_eq!(problem.condition(), "NetworkFailing");
     }
 }

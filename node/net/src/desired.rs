@@ -21,6 +21,9 @@ pub type Mac = [u8; 6];
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DesiredState {
     pub networks: Vec<Network>,
+    /// The cluster's other networks. The host reports whether it could connect a guest to them.
+    #[serde(default)]
+    pub unused: Vec<Network>,
     /// Published ports of VMs that other nodes hold.
     pub published_elsewhere: Vec<PublishedElsewhere>,
     /// Ports on which the daemons of all nodes listen. Every caller who reaches them commands the cluster, so guests
@@ -242,6 +245,14 @@ impl Network {
             names,
             extra_addresses,
             mesh_address,
+        }
+    }
+
+    /// The LAN, unless this is a `nat` network.
+    pub fn lan(&self) -> Option<&Lan> {
+        match &self.kind {
+            Kind::Nat { .. } => None,
+            Kind::Lan(lan) => Some(lan),
         }
     }
 

@@ -157,3 +157,26 @@ pub fn devices(scope: Scope, wanted: &DesiredState, underlay: Underlay, owner: u
     }
     devices
 }
+
+/// The tap that each port has while its network is not available. The guest then has its interface, and can be connected
+/// later without a restart.
+pub fn unconnected_taps(scope: Scope, wanted: &DesiredState, owner: u32, found: &Devices) -> Devices {
+    let mut taps = Devices::new();
+    for network in &wanted.networks {
+        // A bridge that Holm has made for this LAN may still work. Any other one may lead to another LAN.
+        let own = network.lan().filter(|lan| lan.vlan.is_none()).map(|lan| scope.lan(&lan.device));
+        for port in &network.ports {
+            let name = tap_name(scope, port.vm, port.index);
+            let open = found.get(&name).filter(|tap| tap.is_in_use);
+            let tap = Device {
+                kind: Kind::Tap { owner, is_hairpin: false, is_multi_queue: port.is_multi_queue },
+                mtu: found.get(&name).map_or(ETHERNET, |tap| tap.mtu),
+                is_up: true,
+                bridge: open.filter(|tap| tap.bridge == own).and(own.clone()),
+                is_in_use: false,
+            };
+            taps.insert(name, tap);
+        }
+    }
+    taps
+}

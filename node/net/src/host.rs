@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use std::io;
 use std::net::IpAddr;
 
-use crate::desired::{DesiredState, Kind};
-use crate::devices::{Devices, Kind as DeviceKind, Underlay, devices};
+use crate::desired::{DesiredState, Network};
+use crate::devices::{Devices, Kind as DeviceKind, Underlay, devices, unconnected_taps};
 use crate::flows;
 use crate::ipv6::{self, Routing};
 use crate::lan::{self, Lans};
@@ -107,10 +107,13 @@ impl Host {
         routing_for_us: &BTreeSet<String>,
     ) -> Result<HostPlan, Error> {
         let mut observed = observe(netlink, self.scope).map_err(Error::Look)?;
-        if wanted.networks.iter().any(|network| matches!(network.kind, Kind::Lan(_))) {
+        if wanted.networks.iter().chain(&wanted.unused).any(|network| network.lan().is_some()) {
             self.managers.mark(&mut observed);
         }
-        let left_out = problems::overlaps(self.scope, wanted, &observed);
+        let overlap = |it: &Network| Some((it.number, problems::overlap(self.scope, it, &observed)?));
+        let left_out: Vec<(u16, Problem)> = wanted.networks.iter().filter_map(overlap).collect();
+        let taps = unconnected_taps(self.scope, wanted, self.owner, &observed.devices);
+        let has_taps = !taps.is_empty() || observed.devices.values().any(|device| device.is_in_use);
         let mut wanted = wanted.clone();
         wanted.networks.retain(|network| !left_out.iter().any(|(number, _)| *number == network.number));
         let mtu = observed.interface_with(self.address).map_or(u32::MAX, |interface| interface.mtu);
@@ -119,7 +122,9 @@ impl Host {
         let without_ipv6 = ipv6::remove_unavailable(self.scope, &mut wanted, underlay, &observed);
         let wanted = &wanted;
         let lan = lan::plan(self.scope, wanted, &observed);
-        let devices: Devices = devices(self.scope, wanted, underlay, self.owner, &lan.lans);
+        let connected = devices(self.scope, wanted, underlay, self.owner, &lan.lans);
+        let mut devices: Devices = taps;
+        devices.extend(connected);
         let forward = closed_ways_back(wanted, &observed);
         let needs_routing = !wanted.gateways().is_empty() || !wanted.published_elsewhere.is_empty();
         let (routing_for_us, stop_forwarding) = match (settings::forwards("all"), needs_routing) {
@@ -142,7 +147,7 @@ impl Host {
             listeners: listeners.clone(),
             routing_for_us: routing_for_us.clone(),
             tunnels: Tunnels::of(self.address, wanted, &devices, &observed),
-            has_taps: observed.devices.values().any(|device| device.is_in_use),
+            has_taps,
         };
         Ok(HostPlan {
             tables: tables(self.scope, wanted, &circumstances),

@@ -16,12 +16,13 @@ use netlink_packet_route::AddressFamily;
 use netlink_packet_route::address::{AddressAttribute, AddressFlags};
 use netlink_packet_route::route::{RouteAttribute, RouteProtocol};
 
-use crate::desired::{DesiredState, Kind as NetworkKind, Lan, Mac};
+use crate::desired::{DesiredState, Lan, Mac, Network};
 use crate::devices::{Bridge, Device, Devices, Kind};
 use crate::names::Scope;
 use crate::observe::{Address, Interface, ObservedHost, Route};
 use crate::plan::{Change, Step};
 use crate::problems::Problem;
+use crate::uplink;
 
 /// The place of each LAN on this host.
 pub type Lans = BTreeMap<Lan, LanBridge>;
@@ -50,14 +51,7 @@ pub struct Plan {
 /// Finds a bridge for each wanted LAN, and takes interfaces that are no longer needed out of their bridges.
 pub fn plan(scope: Scope, wanted: &DesiredState, observed: &ObservedHost) -> Plan {
     let mut plan = Plan::default();
-    let lans: BTreeSet<&Lan> = wanted
-        .networks
-        .iter()
-        .filter_map(|network| match &network.kind {
-            NetworkKind::Lan(lan) => Some(lan),
-            NetworkKind::Nat { .. } => None,
-        })
-        .collect();
+    let lans: BTreeSet<&Lan> = wanted.networks.iter().filter_map(Network::lan).collect();
     let mut joined = BTreeSet::new();
     for lan in lans {
         let here = on_this_host(scope, lan, observed);
@@ -66,12 +60,11 @@ pub fn plan(scope: Scope, wanted: &DesiredState, observed: &ObservedHost) -> Pla
                 let interface =
                     observed.named(&here.device).expect("places are made of interfaces that were observed");
                 if let Some(manager) = interface.1.manager.filter(|_| join) {
-                    // Guests may depend on a bridge that exists already.
-                    let is_taken = !lan.unmanaged_only || observed.named(&place.bridge).is_some();
-                    plan.problems.push(Problem::Managed { device: here.device.clone(), manager, is_taken });
-                    if !is_taken {
-                        continue;
-                    }
+                    plan.problems.push(Problem::Managed {
+                        device: here.device.clone(),
+                        manager,
+                        is_taken: true,
+                    });
                 }
                 if join && joined.insert(place.bridge.clone()) {
                     plan.moves.push(moves(interface, &place.bridge, observed, true));
@@ -85,6 +78,15 @@ pub fn plan(scope: Scope, wanted: &DesiredState, observed: &ObservedHost) -> Pla
             Err(problem) => plan.problems.push(problem),
         }
     }
+    for lan in wanted.unused.iter().filter_map(Network::lan) {
+        // The first guest would switch this interface on. While it is off, its carrier is unknown and no guest comes.
+        let here = on_this_host(scope, lan, observed);
+        if place(scope, &here, observed).is_ok_and(|(_, join)| join || here.vlan.is_some())
+            && observed.named(&here.device).is_some_and(|(_, interface)| !interface.is_up)
+        {
+            plan.moves.push(vec![Step { device: here.device, change: Change::SwitchOn }]);
+        }
+    }
     for (number, interface) in &observed.interfaces {
         let bridge = scope.lan(&interface.name);
         let Some((bridge_number, _)) = observed.named(&bridge) else { continue };
@@ -96,6 +98,18 @@ pub fn plan(scope: Scope, wanted: &DesiredState, observed: &ObservedHost) -> Pla
     }
     plan.moves.retain(|moves| !moves.is_empty());
     plan
+}
+
+/// Why a guest on this host would not reach the LAN.
+pub(crate) fn obstacle(scope: Scope, lan: &Lan, observed: &ObservedHost) -> Option<Problem> {
+    let here = on_this_host(scope, lan, observed);
+    let way_out = match place(scope, &here, observed) {
+        Ok((_, join)) if join || here.vlan.is_some() => here.device,
+        Ok((of_host, _)) => of_host.bridge,
+        Err(problem) => return Some(problem),
+    };
+    let fault = uplink::fault(observed.named(&way_out)?.0, observed)?;
+    Some(Problem::NoUplink { device: lan.device.clone(), fault })
 }
 
 /// An interface has each VLAN once. If the host uses this one itself, guests share its interface.
@@ -146,6 +160,11 @@ fn place(scope: Scope, lan: &Lan, observed: &ObservedHost) -> Result<(LanBridge,
     }
     if interface.addresses.iter().any(|has| has.ip.is_ipv4() && !is_permanent(has)) {
         return Err(Problem::AddressByDhcp { device: device.clone() });
+    }
+    // Guests may depend on a bridge that exists already.
+    if let Some(manager) = interface.manager.filter(|_| lan.unmanaged_only && observed.named(&ours).is_none())
+    {
+        return Err(Problem::Managed { device: device.clone(), manager, is_taken: false });
     }
     let known = observed.named(&ours).and_then(|(_, bridge)| address(bridge));
     let address = known.or(address(interface));
@@ -241,7 +260,7 @@ mod tests {
     use std::path::Path;
 
     use super::*;
-    use crate::desired::Network;
+    use crate::desired::Kind as NetworkKind;
 
     /// A host whose `eth0` is number 2, with more interfaces from number 3 on.
     fn host(eth0_is_up: bool, more: Vec<Interface>) -> ObservedHost {

@@ -6,7 +6,6 @@ use std::path::PathBuf;
 
 use holm_model::ClusterId;
 
-use crate::bandwidth;
 use crate::desired::DesiredState;
 use crate::devices::{Device, Kind};
 use crate::firewall::Firewall;
@@ -19,6 +18,7 @@ use crate::problems::{self, Problem};
 use crate::resolvers::Resolvers;
 use crate::saved_state::SavedState;
 use crate::servers::Servers;
+use crate::{bandwidth, lan, missing};
 
 /// Settings that differ between daemons and hosts.
 #[derive(Clone, Debug)]
@@ -52,6 +52,8 @@ pub struct Outcome {
     pub taps: BTreeMap<String, u16>,
     /// Problems that keep guests from their networks.
     pub problems: BTreeSet<Problem>,
+    /// The numbers of the networks to which this host cannot connect a guest. None if the host was not observed.
+    pub missing: Option<BTreeSet<u16>>,
     /// Whether everything is as it should be; otherwise another run may do more.
     pub is_settled: bool,
 }
@@ -142,6 +144,7 @@ impl Networks {
         });
         let mtu = |device: &Device| u16::try_from(device.mtu).unwrap_or(u16::MAX);
         let taps = taps.map(|(name, device)| (name.clone(), mtu(device))).collect();
+        let missing = Some(missing::networks(scope, wanted, &after, &errors));
         let mut problems = self.problems(&after, &errors, urgency);
         problems.extend(unlimited);
         // If the other rules were refused, this problem has the same cause.
@@ -153,13 +156,16 @@ impl Networks {
         let is_routing = is_unchanged || after.forward.is_empty();
         let is_settled = after.steps.is_empty() && after.moves.is_empty() && is_routing && refused.is_none();
         problems.extend(refused.map(|refused| Problem::GroupsRefused { cause: refused.source.to_string() }));
-        Ok(Outcome { taps, problems, is_settled })
+        Ok(Outcome { taps, problems, missing, is_settled })
     }
 
     fn problems(&mut self, now: &HostPlan, errors: &[Error], urgency: Urgency) -> BTreeSet<Problem> {
         let mut found = problems::of_errors(errors);
         let wanted = &self.memory.wanted;
         found.extend(now.problems.iter().cloned());
+        let used = wanted.networks.iter();
+        found
+            .extend(used.filter_map(|network| lan::obstacle(self.host.scope, network.lan()?, &now.observed)));
         found.extend(problems::taken_ports(wanted, now));
         found.extend(match urgency {
             Urgency::Normal => self.firewall.problems(&self.host, wanted, now),

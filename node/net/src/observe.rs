@@ -41,8 +41,10 @@ pub struct Interface {
     pub mac: Mac,
     pub mtu: u32,
     pub is_up: bool,
+    pub has_carrier: bool,
+    pub far_end: FarEnd,
     pub is_bridge: bool,
-    /// Number of the bridge that the interface belongs to.
+    /// Number of the bridge or bond that the interface belongs to.
     pub bridge: Option<u32>,
     /// The VLAN of this interface, and the number of the interface that carries it.
     pub vlan: Option<(u16, u32)>,
@@ -51,6 +53,17 @@ pub struct Interface {
     pub addresses: Vec<Address>,
     /// The program that configures the interface; see [`Managers::mark`](crate::managers::Managers::mark).
     pub manager: Option<Manager>,
+}
+
+/// The receiver of the frames that an interface sends.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum FarEnd {
+    /// A cable, possibly through other interfaces.
+    #[default]
+    Cable,
+    Veth,
+    /// The process that has the tap open.
+    Process,
 }
 
 /// An address of an interface.

@@ -148,6 +148,10 @@ fn changes(wanted: &Device, there: Option<&Device>) -> Vec<Change> {
     {
         changes.push(Change::PutInto { bridge: bridge.clone() });
     }
+    let is_unconnected_tap = matches!(wanted.kind, Kind::Tap { .. }) && wanted.bridge.is_none();
+    if is_unconnected_tap && there.is_some_and(|there| there.bridge.is_some()) {
+        changes.push(Change::TakeOut);
+    }
     let of_kind = match (&wanted.kind, there.map(|there| &there.kind)) {
         (Kind::Bridge(bridge), Some(Kind::Bridge(there))) => bridge_changes(bridge, there),
         (Kind::Bridge(bridge), _) => bridge_changes(bridge, &Bridge { mac: bridge.mac, ..Bridge::default() }),

@@ -13,6 +13,7 @@ use crate::managers::Manager;
 use crate::names::{BRIDGES, Scope};
 use crate::observe::ObservedHost;
 use crate::plan::Change;
+use crate::uplink::Fault;
 
 /// A problem with the host's networks.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -60,6 +61,11 @@ pub enum Problem {
     NoDevice {
         device: String,
     },
+    /// The device of a network exists, but does not lead to the LAN.
+    NoUplink {
+        device: String,
+        fault: Fault,
+    },
     /// The host has its address by DHCP, and would lose it in a bridge.
     AddressByDhcp {
         device: String,
@@ -76,25 +82,13 @@ pub enum Problem {
 }
 
 impl Problem {
-    /// Whether the problem lasts: VMs then start without the network instead of waiting for somebody to mend it.
-    pub fn is_lasting(&self) -> bool {
-        matches!(
-            self,
-            Self::NoPermission
-                | Self::KernelLacks { .. }
-                | Self::Overlap { .. }
-                | Self::NoDevice { .. }
-                | Self::Managed { is_taken: false, .. }
-                | Self::AddressByDhcp { .. }
-        )
-    }
-
     /// The condition of the node that reports the problem.
     pub fn condition(&self) -> &'static str {
         match self {
             Self::NoPermission
             | Self::KernelLacks { .. }
             | Self::NoDevice { .. }
+            | Self::NoUplink { .. }
             | Self::Managed { is_taken: false, .. }
             | Self::AddressByDhcp { .. } => "NetworkMissing",
             Self::Managed { is_taken: true, .. } => "InterfaceManaged",
@@ -116,7 +110,7 @@ impl fmt::Display for Problem {
             Self::KernelLacks { part } => {
                 write!(
                     f,
-                    "the kernel lacks support for {part}, so VMs on this node start without a network. \
+                    "the kernel lacks support for {part}, which the networks of VMs need. \
                      Load the kernel module, or use another kernel"
                 )
             }
@@ -126,7 +120,7 @@ impl fmt::Display for Problem {
             Self::Managed { device, manager, is_taken } => {
                 let effect = match is_taken {
                     true => "Holm's bridge on it can break this host's DNS and can be undone by that service",
-                    false => "VMs on this node start without the network that uses it",
+                    false => "VMs on this node are cut off from the network that uses it",
                 };
                 write!(
                     f,
@@ -161,13 +155,17 @@ impl fmt::Display for Problem {
             }
             Self::NoDevice { device } => write!(
                 f,
-                "this host has no interface {device}, so VMs on this node start without the network that \
-                 uses it. Choose an interface that every node has, or rename this host's interface"
+                "this host has no interface {device}, so VMs on this node are cut off from the network that \
+                 uses it. Restore it in the host's network configuration, or choose another one with \
+                 `holm network set NETWORK --device DEVICE`"
             ),
+            Self::NoUplink { device, fault } => {
+                write!(f, "VMs on this node are cut off from the LAN on {device}, because {fault}")
+            }
             Self::AddressByDhcp { device } => write!(
                 f,
                 "{device} gets its address from DHCP and would lose it in a bridge, so VMs on this node \
-                 start without the network that uses it. Create a bridge in the host's network \
+                 are cut off from the network that uses it. Create a bridge in the host's network \
                  configuration, or give {device} a static address"
             ),
             Self::GroupsRefused { cause } => write!(
@@ -186,27 +184,24 @@ impl fmt::Display for Problem {
     }
 }
 
-/// Networks that cannot be made, since the host itself is in their subnet: the host's own connections come first. A
-/// network that already exists stays.
-pub fn overlaps(scope: Scope, wanted: &DesiredState, observed: &ObservedHost) -> Vec<(u16, Problem)> {
-    let overlap = |network: &Network| {
-        let Kind::Nat { subnet } = network.kind else { return None };
-        if observed.devices.contains_key(&scope.bridge(network.number)) {
-            return None;
-        }
-        let foreign = observed.interfaces.values().filter(|interface| !interface.name.starts_with(BRIDGES));
-        let mut addresses =
-            foreign.flat_map(|interface| interface.addresses.iter().map(move |has| (interface, has)));
-        addresses.find_map(|(interface, has)| {
-            let (IpAddr::V4(address), prefix) = (has.ip, has.prefix) else { return None };
-            let theirs = Ipv4Net::new(address, prefix).ok()?;
-            let is_overlap = theirs.contains(&subnet.network()) || subnet.contains(&theirs.network());
-            let (name, interface) = (network.name.clone(), interface.name.clone());
-            let problem = Problem::Overlap { network: name, subnet, interface, address, prefix };
-            is_overlap.then_some((network.number, problem))
-        })
-    };
-    wanted.networks.iter().filter_map(overlap).collect()
+/// Refuses a network if the host itself is in its subnet: the host's own connections come first. A network that already
+/// exists stays.
+pub fn overlap(scope: Scope, network: &Network, observed: &ObservedHost) -> Option<Problem> {
+    let Kind::Nat { subnet } = network.kind else { return None };
+    if observed.devices.contains_key(&scope.bridge(network.number)) {
+        return None;
+    }
+    let foreign = observed.interfaces.values().filter(|interface| !interface.name.starts_with(BRIDGES));
+    let mut addresses =
+        foreign.flat_map(|interface| interface.addresses.iter().map(move |has| (interface, has)));
+    addresses.find_map(|(interface, has)| {
+        let (IpAddr::V4(address), prefix) = (has.ip, has.prefix) else { return None };
+        let theirs = Ipv4Net::new(address, prefix).ok()?;
+        let is_overlap = theirs.contains(&subnet.network()) || subnet.contains(&theirs.network());
+        let (name, interface) = (network.name.clone(), interface.name.clone());
+        let problem = Problem::Overlap { network: name, subnet, interface, address, prefix };
+        is_overlap.then_some(problem)
+    })
 }
 
 /// Published ports that are left to a program of the host.

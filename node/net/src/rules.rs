@@ -36,7 +36,7 @@ pub struct HostFacts {
     pub routing_bridges: BTreeSet<String>,
     /// This daemon's tunnels, which accept frames from members only.
     pub tunnels: Option<Tunnels>,
-    /// Whether a process has a tap open. A guest can keep the tap of a detached interface.
+    /// Whether a tap is wanted or open. A guest can keep the tap of a detached interface.
     pub has_taps: bool,
 }
 

@@ -8,7 +8,6 @@ use std::time::Duration;
 use holm_model::migration_facts::MigrationFacts;
 use holm_model::network::{Network, NetworkKind};
 use holm_model::{NetworkId, NodeId, State};
-use holm_net::Problem;
 
 use super::peer_addresses;
 use crate::app::Shared;
@@ -64,16 +63,14 @@ impl MigrationProbe {
         let state = &published.state;
         let ipv6_address = ipv6_address(state, app.raft.node_id()).await;
         let lacks_mesh = app.replication_links.mesh_health().problem.is_some();
-        let has_device = |name: &str| nix::net::if_::if_nametoindex(name).is_ok();
         (state.version() >= FIRST_VERSION).then(|| MigrationFacts {
             lacks_filtering,
             ipv6_address,
             cpu_features: self.cpu_features.clone(),
             can_reflink: self.can_reflink,
             missing_networks: match has_networks {
-                None => BTreeSet::new(),
                 Some(false) => state.networks.keys().copied().collect(),
-                Some(true) => missing_networks(state, &app.networks.problems(), &has_device, lacks_mesh),
+                _ => missing_networks(state, app.networks.missing(), lacks_mesh && has_networks.is_some()),
             },
         })
     }
@@ -99,33 +96,14 @@ pub fn has_same_inputs(before: &State, now: &State) -> bool {
     before.version() == now.version() && has_same_networks
 }
 
-/// The host reports problems only for networks that it uses, so the interfaces of the others are looked up.
-fn missing_networks(
-    state: &State,
-    problems: &BTreeSet<Problem>,
-    has_device: &dyn Fn(&str) -> bool,
-    lacks_mesh: bool,
-) -> BTreeSet<NetworkId> {
+/// `of_host` has the numbers of the networks that the host lacks. Until it has been observed, no LAN is known to work.
+fn missing_networks(state: &State, of_host: Option<BTreeSet<u16>>, lacks_mesh: bool) -> BTreeSet<NetworkId> {
     let is_missing = |network: &&Network| {
-        let lacks_device =
-            matches!(&network.kind, NetworkKind::Bridge(bridge) if !has_device(&bridge.device));
-        lacks_device
+        let is_lan = matches!(network.kind, NetworkKind::Bridge(_));
+        of_host.as_ref().map_or(is_lan, |numbers| numbers.contains(&network.number))
             || lacks_mesh && network.settings.is_encrypted
-            || problems.iter().any(|problem| problem.is_lasting() && concerns(problem, network))
     };
     state.networks.values().filter(is_missing).map(|network| network.id).collect()
-}
-
-fn concerns(problem: &Problem, network: &Network) -> bool {
-    match (problem, &network.kind) {
-        (Problem::NoPermission, _) => true,
-        (Problem::Overlap { subnet: overlapping, .. }, NetworkKind::Nat { subnet }) => overlapping == subnet,
-        (
-            Problem::Managed { device, .. } | Problem::AddressByDhcp { device },
-            NetworkKind::Bridge(bridge),
-        ) => *device == bridge.device,
-        _ => false,
-    }
 }
 
 #[cfg(test)]
@@ -137,7 +115,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn network_is_missing_without_its_interface_or_with_a_lasting_problem() {
+    fn network_is_missing_unless_the_host_and_the_mesh_provide_it() {
         let lan = |device: &str| {
             NetworkKind::Bridge(Bridge {
                 device: device.into(),
@@ -168,16 +146,14 @@ mod tests {
             );
         }
         assert!(has_same_inputs(&state, &state.clone()) && !has_same_inputs(&State::default(), &state));
-        let missing = |problem: Problem| -> Vec<u128> {
-            let missing = missing_networks(&state, &[problem].into(), &|device| device == "eth0", false);
-            missing.into_iter().map(|id| id.0.as_u128()).collect()
+        let missing = |of_host| -> Vec<u128> {
+            missing_networks(&state, of_host, false).into_iter().map(|id| id.0.as_u128()).collect()
         };
-        assert_eq!(missing(Problem::TunnelPortTaken), [3]);
-        assert_eq!(missing(Problem::AddressByDhcp { device: "eth0".into() }), [2, 3]);
-        assert_eq!(missing(Problem::NoPermission), [1, 2, 3]);
+        assert_eq!(missing(Some([3].into())), [3]);
+        assert_eq!(missing(None), [2, 3]);
 
         let nat = NetworkId(Uuid::from_u128(1));
         state.networks.get_mut(&nat).unwrap().settings.is_encrypted = true;
-        assert_eq!(missing_networks(&state, &BTreeSet::new(), &|_| true, true), [nat].into());
+        assert_eq!(missing_networks(&state, Some(BTreeSet::new()), true), [nat].into());
     }
 }

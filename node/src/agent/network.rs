@@ -1,6 +1,6 @@
 //! The networks of this host's guests: tells [`holm_net`] which networks the cluster's records want on this host, after
-//! every change of them, before a VM starts, and periodically. A host that may not make networks starts its VMs without
-//! one.
+//! every change of them or of the host's interfaces, before a VM starts, and periodically. A host that may not make
+//! networks starts its VMs without one.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -9,7 +9,7 @@ use holm_model::node::HypervisorKind;
 use holm_model::port::Port;
 use holm_model::{NodeId, OperationId, State};
 use holm_net::desired::DesiredState;
-use holm_net::{Networks, Settings};
+use holm_net::{LinkWatch, Networks, Settings};
 use imbl::ordmap::DiffItem;
 use tokio_util::sync::CancellationToken;
 
@@ -20,7 +20,7 @@ use crate::app::networks::{CheckResult, HostNetworks};
 
 /// The host's networks are checked at least this often, even without a change.
 const PERIOD: Duration = Duration::from_secs(10);
-/// Pause after a check that left something to do.
+/// Pause after a check that left something to do, or after which an interface has changed.
 const SOON: Duration = Duration::from_secs(1);
 /// Records change in bursts; one check serves all changes of a burst.
 const BURST: Duration = Duration::from_millis(200);
@@ -37,6 +37,7 @@ pub async fn run(app: Shared, settings: Option<Settings>, stop: CancellationToke
     };
     let mut reconciler = Reconciler::new(settings.clone());
     let mut state = app.raft.watch();
+    let links = LinkWatch::open();
     loop {
         state.mark_unchanged();
         // A last check removes the devices of VMs that ended right before the daemon was stopped.
@@ -67,12 +68,13 @@ pub async fn run(app: Shared, settings: Option<Settings>, stop: CancellationToke
         if is_last {
             return;
         }
-        let pause = if reconciler.checked.outcome.is_settled { PERIOD } else { SOON };
+        let pause = reconciler.period();
         tokio::select! {
             () = stop.cancelled() => {}
             () = app.networks.requested() => {}
             () = tokio::time::sleep(pause) => {}
             () = reconciler.networks.watch_groups().removed() => {}
+            () = links.changed(), if !reconciler.has_host_changed => reconciler.has_host_changed = true,
             Ok(()) = state.changed() => {
                 // A migrated guest is cut off until the networks have followed it, and a revoked rule must not linger.
                 let is_urgent = |now: &State| before_hand_over(now) != copying || changes_filtering(&checked, now);
@@ -116,6 +118,8 @@ struct Reconciler {
     checked: Arc<CheckResult>,
     /// Whether the latest check did only the work that a starting VM waited for.
     has_postponed_work: bool,
+    /// Whether an interface has changed since the latest check of the host.
+    has_host_changed: bool,
 }
 
 impl Reconciler {
@@ -127,17 +131,21 @@ impl Reconciler {
             latest: None,
             checked: Arc::default(),
             has_postponed_work: false,
+            has_host_changed: false,
         }
+    }
+
+    fn period(&self) -> Duration {
+        if self.checked.outcome.is_settled && !self.has_host_changed { PERIOD } else { SOON }
     }
 
     /// Compares the records, and checks the host if they changed, the last check is too old, or its rules are gone.
     fn check(&mut self, state: &State, me: NodeId, host: &HostNetworks, served_requests: u64) {
         let mut wanted = wanted(state, me, |peer| self.addresses.find(peer));
         host.add_queues(&mut wanted);
-        let age = if self.checked.outcome.is_settled { PERIOD } else { SOON };
         // A caller that requested a check needs a recent result.
         let is_requested = served_requests > self.checked.served_requests;
-        let age = if is_requested { FRESH } else { age };
+        let age = if is_requested { FRESH } else { self.period() };
         // Cleanup is never postponed twice, so a stream of starts cannot prevent it.
         let must_clean_up = std::mem::take(&mut self.has_postponed_work);
         let is_known = !must_clean_up
@@ -150,6 +158,7 @@ impl Reconciler {
             return;
         }
         let at = Instant::now();
+        self.has_host_changed = false;
         self.has_postponed_work = is_requested && !must_clean_up;
         let outcome = match self.has_postponed_work {
             true => self.networks.prepare_start(state.revision.0, wanted.clone()),

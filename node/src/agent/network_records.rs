@@ -64,7 +64,10 @@ pub fn wanted(state: &State, me: NodeId, mut addresses: impl FnMut(&str) -> Vec<
     }
     let mut services: Vec<Service> = known.iter().flat_map(|(id, node)| node.services(*id == me)).collect();
     services.extend(replication_link::services(state, me, &mut address));
+    let takes_vms = state.nodes.get(&me).is_some_and(|node| !node.witness);
+    let unused = state.networks.values().filter(|record| takes_vms && !networks.contains_key(&record.id));
     DesiredState {
+        unused: unused.map(|record| network(record, me)).collect(),
         networks: networks.into_values().collect(),
         published_elsewhere: published_elsewhere(state, me, &known),
         services,

@@ -88,6 +88,7 @@ pub async fn run(app: Shared, here: NodeSettings, drbd: Drbd, found: Arc<Orphans
     let mut hypervisor = HypervisorProbe::new(here.binary.clone());
     let mut survey = RecoverySurvey::new(&app, Arc::clone(&found));
     let migration = MigrationProbe::new(&app).await;
+    let mut networks = app.networks.watch_missing();
     let mut storage = app.storage.watch();
     let mut power = app.power.subscribe();
     let mut tasks = app.tasks.watch();
@@ -160,6 +161,7 @@ pub async fn run(app: Shared, here: NodeSettings, drbd: Drbd, found: Arc<Orphans
             () = stop.cancelled() => return,
             () = tokio::time::sleep(pause) => {}
             Ok(()) = inputs.changed() => {}
+            Ok(()) = networks.changed() => {}
             () = smart.changed() => {}
             Ok(()) = storage.changed() => {}
             Ok(()) = power.changed() => {}

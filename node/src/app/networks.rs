@@ -26,6 +26,7 @@ pub struct HostNetworks {
     /// because a tap must not be replaced in the moment in which a rebooting guest has closed it.
     multi_queue: Mutex<BTreeMap<VmId, bool>>,
     checked: watch::Sender<Arc<CheckResult>>,
+    missing_changed: watch::Sender<()>,
 }
 
 /// Result of the latest check.
@@ -53,10 +54,10 @@ pub struct Interfaces {
 }
 
 impl HostNetworks {
-    /// Returns the interfaces of a VM, ready to be opened, without the ones that this host cannot make.
+    /// Returns the interfaces of a VM, ready to be opened. Only a host that may not make networks leaves any out.
     ///
     /// # Errors
-    /// When the interfaces are not ready yet, but may be soon.
+    /// When a tap could not be made. A later call tries again.
     pub async fn ensure(&self, ports: &[Port], vm: VmId, is_multi_queue: bool) -> Result<Interfaces, String> {
         if ports.is_empty() {
             return Ok(Interfaces::default());
@@ -88,16 +89,11 @@ impl HostNetworks {
         if nics.len() == ports.len() {
             return Ok(Interfaces { nics, lacks: None });
         }
-        let describe = |is_lasting: bool| {
-            let problems =
-                checked.outcome.problems.iter().filter(|problem| problem.is_lasting() == is_lasting);
-            problems.map(ToString::to_string).collect::<Vec<_>>().join("; ")
-        };
-        let lasting = describe(true);
-        if lasting.is_empty() {
-            return Err(format!("the VM's network is not ready: {}", describe(false)));
+        if checked.outcome.problems.contains(&Problem::NoPermission) {
+            return Ok(Interfaces { nics, lacks: Some(Problem::NoPermission.to_string()) });
         }
-        Ok(Interfaces { nics, lacks: Some(lasting) })
+        let problems: Vec<String> = checked.outcome.problems.iter().map(ToString::to_string).collect();
+        Err(format!("the VM's network is not ready: {}", problems.join("; ")))
     }
 
     /// Adds the kind of tap that each start has requested to `wanted`.
@@ -146,7 +142,22 @@ impl HostNetworks {
 
     /// Publishes the result of a check.
     pub fn publish(&self, result: Arc<CheckResult>) {
-        self.checked.send_replace(result);
+        let before = self.checked.send_replace(Arc::clone(&result));
+        let (before, now) = (&before.outcome, &result.outcome);
+        let lacks_any = now.missing.as_ref().is_some_and(|missing| !missing.is_empty());
+        if before.missing != now.missing || lacks_any && before.problems != now.problems {
+            self.missing_changed.send_replace(());
+        }
+    }
+
+    /// The numbers of the networks to which this host cannot connect a guest. None while that is unknown.
+    pub fn missing(&self) -> Option<BTreeSet<u16>> {
+        self.checked.borrow().outcome.missing.clone()
+    }
+
+    /// Changes with the missing networks and with their causes.
+    pub fn watch_missing(&self) -> watch::Receiver<()> {
+        self.missing_changed.subscribe()
     }
 
     /// Whether this host makes networks for its guests. None if its guests are simulated. Waits for the first check, but at most
@@ -170,10 +181,10 @@ impl HostNetworks {
     /// Records that this host makes no networks: no start waits for any, and VMs with real guests report the lack.
     pub fn switch_off(&self, is_real: bool) {
         let lacks = is_real.then(|| "networks are disabled on this node by `networks.enabled`".to_owned());
-        self.checked.send_replace(Arc::new(CheckResult {
+        self.publish(Arc::new(CheckResult {
             served_requests: u64::MAX,
             scope: Err(lacks),
-            ..CheckResult::default()
+            outcome: Outcome { missing: (!is_real).then(BTreeSet::new), ..Outcome::default() },
         }));
     }
 }

@@ -62,3 +62,55 @@ async fn every_guest_has_its_network_however_often_the_daemon_is_killed() {
     let none = async |_: &Daemon| (interfaces("h").is_empty()).then_some(());
     daemon.until("no interface of Holm's is left", none).await;
 }
+
+/// Waits until the node names `cause` for a missing network, or until it misses none.
+async fn until_cause(daemon: &Daemon, cause: Option<&str>) {
+    let is_reported = async |daemon: &Daemon| {
+        let conditions = daemon.get("/v1/nodes/n1").await.json["conditions"].to_string();
+        cause.map_or(!conditions.contains("NetworkMissing"), |cause| conditions.contains(cause)).then_some(())
+    };
+    daemon.until(cause.unwrap_or("the LAN is back"), is_reported).await;
+}
+
+#[tokio::test]
+async fn node_reports_each_fault_of_its_lan_and_reconnects_the_guest() {
+    if let Some(why) = missing() {
+        return skip("node_reports_each_fault_of_its_lan_and_reconnects_the_guest", why);
+    }
+    disk::enter_namespace();
+    unshare(CloneFlags::CLONE_NEWNET).expect("root may have a network of its own");
+    ip("link set lo up");
+    ip("link add br0 up type bridge");
+    ip("link add lan0 up master br0 type veth peer name switch0");
+    ip("link set switch0 up");
+    let scratch = tempfile::tempdir().expect("temporary directory");
+    let daemon = Daemon::first_real(&scratch.path().join("holmd"), |_| {}).await;
+    daemon.make_guest().await;
+    daemon.post("/v1/networks", json!({"name": "lan", "kind": "bridge", "device": "br0"})).await.expect(201);
+    let vm = json!({"name": "till", "flavor": "tiny", "image": "guest", "networks": [{"network": "lan"}]});
+    daemon.post("/v1/vms", vm).await.expect(202);
+    daemon.until_status("till", "ACTIVE").await;
+
+    ip("link delete br0");
+    until_cause(&daemon, Some("no interface br0")).await;
+    daemon.post("/v1/vms/till/stop", json!({"force": true})).await.expect(202);
+    daemon.until_status("till", "SHUTOFF").await;
+    let tap = interfaces("ht").remove(0);
+    daemon.post("/v1/vms/till/start", json!({})).await.expect(202);
+    daemon.until_status("till", "ACTIVE").await;
+    for (event, cause) in [
+        ("link add br0 type bridge", Some("br0 is down")),
+        ("link set br0 up", Some("br0 has no uplink port")),
+        ("link set lan0 master br0", None),
+        ("link set switch0 down", Some("lan0 has no carrier")),
+        ("link set switch0 up", None),
+    ] {
+        ip(event);
+        until_cause(&daemon, cause).await;
+    }
+    let shown = Command::new("ip").args(["link", "show", &tap]).output().expect("ip runs").stdout;
+    let shown = String::from_utf8_lossy(&shown);
+    assert!(shown.contains("master br0") && shown.contains("LOWER_UP"), "{shown}");
+    daemon.delete("/v1/vms/till").await.expect(202);
+    daemon.until("the tap is gone", async |_: &Daemon| interfaces("ht").is_empty().then_some(())).await;
+}

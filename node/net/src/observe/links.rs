@@ -4,11 +4,11 @@ use std::net::{IpAddr, Ipv6Addr};
 
 use netlink_packet_core::Nla;
 use netlink_packet_route::link::{
-    InfoBridgePort, InfoData, InfoPortData, InfoTun, InfoVlan, InfoVxlan, LinkAttribute, LinkFlags, LinkInfo,
-    LinkMessage,
+    InfoBridgePort, InfoData, InfoKind, InfoPortData, InfoTun, InfoVlan, InfoVxlan, LinkAttribute, LinkFlags,
+    LinkInfo, LinkMessage,
 };
 
-use super::{Interface, attribute};
+use super::{FarEnd, Interface, attribute};
 use crate::desired::Mac;
 use crate::devices::{Bridge, Device, Kind, Tunnel, TunnelMode};
 use crate::perform::TUNNEL_PORT;
@@ -17,6 +17,7 @@ use crate::perform::TUNNEL_PORT;
 pub fn link_of(link: &LinkMessage) -> (Interface, Option<Device>) {
     let (mut interface, mut info, mut under) = (Interface::default(), &[][..], None);
     interface.is_up = link.header.flags.contains(LinkFlags::Up);
+    interface.has_carrier = link.header.flags.contains(LinkFlags::LowerUp);
     for one in &link.attributes {
         match one {
             LinkAttribute::IfName(name) => interface.name.clone_from(name),
@@ -28,6 +29,14 @@ pub fn link_of(link: &LinkMessage) -> (Interface, Option<Device>) {
             _ => {}
         }
     }
+    // The number of an interface in another namespace means nothing here.
+    under.take_if(|_| link.attributes.iter().any(|one| matches!(one, LinkAttribute::LinkNetNsId(_))));
+    let far_end = attribute(info, |one| match one {
+        LinkInfo::Kind(InfoKind::Tun) => Some(FarEnd::Process),
+        LinkInfo::Kind(InfoKind::Veth) => Some(FarEnd::Veth),
+        _ => None,
+    });
+    interface.far_end = far_end.unwrap_or_default();
     let data = attribute(info, |one| match one {
         LinkInfo::Data(data) => Some(data),
         _ => None,
@@ -59,7 +68,7 @@ pub fn link_of(link: &LinkMessage) -> (Interface, Option<Device>) {
         interface.vxlan_id = data.contains(&InfoVxlan::Port(TUNNEL_PORT)).then_some(tunnel.number);
     }
     let device = kind.map(|kind| Device {
-        is_in_use: matches!(kind, Kind::Tap { .. }) && link.header.flags.contains(LinkFlags::LowerUp),
+        is_in_use: matches!(kind, Kind::Tap { .. }) && interface.has_carrier,
         kind,
         mtu: interface.mtu,
         is_up: interface.is_up,

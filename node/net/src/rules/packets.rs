@@ -80,6 +80,8 @@ fn sets(wanted: &DesiredState, circumstances: &HostFacts) -> Vec<Set> {
 fn guard(scope: Scope, wanted: &DesiredState) -> Vec<Rule> {
     let from_guests = comes_through(&scope.bridges());
     let mut rules = vec![rule([&from_guests, &is_ipv4(), &in_subnet(DESTINATION, LOOPBACK, true), &DROP])];
+    // A tap outside a bridge leads straight into the host, past the rules for frames.
+    rules.push(rule([&comes_through(&scope.taps()), &DROP]));
     for version in Version::used_by(wanted) {
         rules.push(rule([&from_guests, &version.matches(), &is_local(), &is_own_service(), &DROP]));
         rules.push(rule([&from_guests, &version.matches(), &is_port_of(services(version), version), &DROP]));

@@ -22,6 +22,7 @@ mod lan;
 mod managed;
 mod mesh;
 mod migration;
+mod missing;
 mod names;
 mod namespace;
 mod node;
