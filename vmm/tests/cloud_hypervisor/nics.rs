@@ -45,11 +45,14 @@ async fn vm_runs_on_the_tap_that_belongs_to_the_user_of_its_vmm() {
         index: None,
         address: None,
     };
-    let spec = StartSpec { nics: vec![nic], ..rig.spec(Variant::Banner) };
+    let spec = StartSpec { nics: vec![nic], ..rig.spec(Variant::ResetOnInput) };
     let carrier = || std::fs::read_to_string("/sys/class/net/tap7/carrier").expect("tap7");
     assert_eq!(carrier(), "0\n");
     rig.driver.start(spec.clone()).await.expect("started");
     rig.until_printed(spec.vm, "Holm test guest").await;
+    // udev can change the address after the VMM has read it.
+    ip("link set tap7 address 02:00:00:00:00:77");
+    crate::hotplug::reset_guest(&rig, spec.vm).await;
     assert_eq!(carrier(), "1\n");
     rig.driver.stop(spec.vm, StopMode::Force).await.expect("stopped");
     rig.assert_no_leak(spec.vm);
