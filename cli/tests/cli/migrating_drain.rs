@@ -171,3 +171,18 @@ async fn rebalance_asks_an_older_cluster_for_the_move_that_needed_freed_capacity
     assert_eq!(status, 0, "{errors}");
     assert!(printed.starts_with("migrated 2 VMs"), "{printed}");
 }
+
+#[test]
+fn partly_started_rebalance_prints_the_command_that_completes_it() {
+    let Some(site) = Site::new() else { return };
+    good(&site, "group create apart --policy soft-anti-affinity");
+    good(&site, "node cordon n2");
+    for name in ["a", "b", "c", "d"] {
+        let options = "--memory 64M --disk 1G --disk-loss recreate --group apart";
+        good(&site, &format!("vm create {name} --image debian {options}"));
+        good(&site, &format!("vm stop {name} --force"));
+    }
+    good(&site, "node uncordon n2");
+    let advice = stderr(&holm(&site, "cluster rebalance --apply --max-moves 2 --min-gain 0.02"));
+    assert!(advice.contains("`holm cluster rebalance --apply --max-moves 1 --min-gain 0.01`"), "{advice}");
+}

@@ -5,9 +5,11 @@
 //! the policy packs, and wants unevenness. The imbalance is the square root of that, in millionths of the capacity.
 //! Shares are compared, not the free amounts that Nova weighs: free amounts cannot be even on hosts of different sizes.
 //!
-//! Greedy: the move that gains most, then the next on the picture it leaves; each VM once. Every move gains at least
-//! the amount that was asked for, so a plan ends, and no later plan undoes it. VMs that are on their way by an earlier
-//! plan count where they go.
+//! A running host that takes no VMs cannot be filled, so only its excess over the mean of the others counts.
+//!
+//! Greedy: the move that gains most, then the next on the picture it leaves; each VM once. Every move gains something,
+//! so a plan ends, and no later plan undoes it. The threshold applies to the whole plan, because each of many small VMs
+//! gains little. VMs that are on their way by an earlier plan count where they go.
 
 mod balance;
 mod due;

@@ -334,6 +334,8 @@ fn rebalance_by_migration_stops_no_guest() {
         plan.moves.iter().map(|of| of.vm).collect()
     };
     assert_eq!(moved(&cluster), []);
+    let plan = rebalance_by(&cluster.state, &Policy::default(), Bounds::default(), Method::Migrate);
+    assert!(plan.fixed[0].why.contains("v49.0"), "{plan:?}");
     cluster.switch_off(first);
     assert_eq!(moved(&cluster), [first]);
 }

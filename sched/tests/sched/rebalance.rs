@@ -156,7 +156,38 @@ fn groups_stay_apart_and_the_bounds_hold() {
     assert_eq!(moves.len(), 2, "6, 2, 2 become 4, 3, 3");
     assert!(moves.iter().all(|moved| cluster.record(moved.vm).spec.scheduling.group.is_none()));
     assert_eq!(of(1, 1).len(), 1);
-    assert_eq!(of(10, moves[0].gain + 1), []);
+    let together = moves[0].gain + moves[1].gain;
+    assert_eq!((of(10, together), of(10, together + 1)), (moves, Vec::new()));
+}
+
+#[test]
+fn node_that_takes_no_vms_loses_only_its_excess() {
+    let mut cluster = by_cpu(1000);
+    (0..6).for_each(|_| _ = on(&mut cluster, 1, ONE, failover));
+    cluster.cordon(1, "test");
+    let (planned, begun) = begin(&mut cluster);
+    assert_eq!((planned, begun.len()), (4, 4));
+    arrive(&mut cluster, &begun);
+    let next = plan(&cluster);
+    assert_eq!((next.before, next.moves), (0, Vec::new()));
+}
+
+#[test]
+fn vms_that_a_filter_keeps_in_place_are_listed() {
+    let mut cluster = by_cpu(1000);
+    let group = cluster.group(1, GroupPolicy::Affinity, None);
+    for _ in 0..2 {
+        on(&mut cluster, 1, ONE, |vm| {
+            failover(vm);
+            vm.scheduling.group = Some(group);
+        });
+    }
+    let plan = plan(&cluster);
+    assert_eq!((plan.moves.len(), plan.fixed.len()), (0, 2));
+    assert!(
+        plan.fixed[0].why.starts_with("the VM cannot move to node `n2`: ServerGroup: affinity"),
+        "{plan:?}"
+    );
 }
 
 /// Six VMs that are off on the first of three hosts, one of which was moved, and the node it was moved to.

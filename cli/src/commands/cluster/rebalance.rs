@@ -24,7 +24,20 @@ pub async fn run(cx: &Context, typed: &rebalance::Rebalance) -> Result<(), Error
     }
     let begun = start(cx, typed, typed.max_moves, whole_plan).await?;
     cx.output.one(&begun)?;
+    warn(continuation(typed, &begun).as_slice());
     check_none_refused(&begun)
+}
+
+/// The threshold applies to a whole plan, so its remaining moves may not reach it by themselves.
+fn continuation(typed: &rebalance::Rebalance, begun: &Rebalance) -> Option<String> {
+    let left = begun.planned.saturating_sub(begun.moves.len() as u64);
+    let migrate = if typed.migrate { " --migrate" } else { "" };
+    (left > 0 && !begun.moves.is_empty()).then(|| {
+        format!(
+            "the rest of this plan may gain less than --min-gain. To complete it, run `holm cluster rebalance \
+             --apply{migrate} --max-moves {left} --min-gain 0.01`"
+        )
+    })
 }
 
 async fn plan(cx: &Context, typed: &rebalance::Rebalance) -> Result<Rebalance, Error> {
@@ -64,7 +77,7 @@ async fn migrate(cx: &Context, typed: &rebalance::Rebalance, whole_plan: bool) -
         warn(&[format!("the rebalance is incomplete. It has migrated {count}{made}")]);
     }
     let last = outcome?;
-    let sentence = match moves.len() {
+    let mut sentence = match moves.len() {
         0 => "no move would improve the balance enough".to_owned(),
         count => format!(
             "migrated {}. The imbalance is now {:.2} points{made}",
@@ -72,6 +85,10 @@ async fn migrate(cx: &Context, typed: &rebalance::Rebalance, whole_plan: bool) -
             last.imbalance
         ),
     };
+    for of in &last.staying {
+        let count = text::count(of.count as usize, "VM");
+        sentence += &format!("\n{count} stayed ({}): {}", of.vms.join(", "), of.why);
+    }
     let (planned, imbalance_after) = (moves.len() as u64, last.imbalance);
     cx.output.done(&Rebalance { moves, planned, imbalance_after, applied: true, ..last }, &sentence)
 }

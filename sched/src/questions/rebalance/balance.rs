@@ -3,9 +3,9 @@
 use holm_model::migration::{is_live, reservation_of};
 use holm_model::node::Node;
 use holm_model::vm::{Claim, Vm};
-use holm_model::{NodeId, ResourceClass, Resources, State, feasible};
+use holm_model::{Message, NodeId, ResourceClass, Resources, State, codes, feasible};
 
-use crate::decide::migration::{ObstacleKind, obstacles};
+use crate::decide::migration::obstacles::{self, Obstacle, ObstacleKind};
 use crate::questions::rebalance::plan::Method;
 use crate::rules::host::Host;
 use crate::rules::policy::Policy;
@@ -34,6 +34,8 @@ struct Class {
     /// imbalance measured later.
     claimed: Vec<u64>,
     capacity: Vec<u64>,
+    /// The hosts that VMs can leave, but that take none.
+    closed: Vec<usize>,
     sum: i128,
     sum_of_squares: i128,
 }
@@ -41,10 +43,18 @@ struct Class {
 const ONE: i128 = 1_000_000;
 
 impl Class {
-    /// The variance over the hosts, times the multiplier.
-    fn weighted(&self, sum: i128, sum_of_squares: i128) -> i128 {
+    /// The variance over the hosts, times the multiplier. `leaving` is an amount that a host is about to lose.
+    fn weighted(&self, sum: i128, sum_of_squares: i128, leaving: Option<(usize, u64)>) -> i128 {
         let n = self.hosts.max(1);
-        self.multiplier * (n * sum_of_squares - sum * sum) / (n * n)
+        // A policy that packs wants full hosts.
+        let limit = if self.multiplier < 0 || self.hosts == 0 { ONE } else { sum / n };
+        let excess = self.closed.iter().map(|host| {
+            let less = leaving.filter(|(from, _)| from == host).map_or(0, |(_, amount)| amount);
+            (self.share(*host, self.claimed[*host].saturating_sub(less)) - limit).max(0).pow(2)
+        });
+        // The weight that one more host with this distance from the mean would have in the variance.
+        let of_closed = self.multiplier.abs() * excess.sum::<i128>() * n / (n + 1).pow(2);
+        self.multiplier * (n * sum_of_squares - sum * sum) / (n * n) + of_closed
     }
 
     fn share(&self, host: usize, amount: u64) -> i128 {
@@ -74,6 +84,8 @@ impl<'a> LoadModel<'a> {
     pub fn of(state: &'a State, policy: &'a Policy, method: Method) -> Self {
         let hosts = Host::all(state);
         let takes: Vec<bool> = hosts.iter().map(|host| feasible::compute_status(host.node).is_ok()).collect();
+        let is_closed = |at: &usize| !takes[*at] && hosts[*at].node.up && hosts[*at].node.fence.is_none();
+        let closed: Vec<usize> = (0..hosts.len()).filter(is_closed).collect();
         let weighers =
             [("Cpu", ResourceClass::Vcpu), ("Ram", ResourceClass::MemoryMb), ("Disk", ResourceClass::DiskGb)];
         let class = |(weigher, class): (&str, ResourceClass)| {
@@ -88,6 +100,7 @@ impl<'a> LoadModel<'a> {
                 hosts: 0,
                 claimed: Vec::new(),
                 capacity,
+                closed: closed.clone(),
                 sum: 0,
                 sum_of_squares: 0,
             };
@@ -105,7 +118,9 @@ impl<'a> LoadModel<'a> {
     }
 
     pub fn imbalance(&self) -> i64 {
-        self.root(self.classes.iter().map(|class| class.weighted(class.sum, class.sum_of_squares)).sum())
+        self.root(
+            self.classes.iter().map(|class| class.weighted(class.sum, class.sum_of_squares, None)).sum(),
+        )
     }
 
     /// Signed square root of the weighted mean of the variances.
@@ -117,7 +132,7 @@ impl<'a> LoadModel<'a> {
     }
 
     /// The move that gains most: which of `vms`, to which host, how much.
-    pub fn best(&self, vms: &[&Vm], min_gain: u64) -> Option<(usize, usize, u64)> {
+    pub fn best(&self, vms: &[&Vm]) -> Option<(usize, usize, u64)> {
         let now = self.imbalance();
         let mut best: Option<(usize, usize, u64)> = None;
         for (at, vm) in vms.iter().enumerate() {
@@ -126,18 +141,40 @@ impl<'a> LoadModel<'a> {
             let (mut asked, moved) = (None, self.moved_with(vm, claim));
             for to in (0..self.hosts.len()).filter(|to| *to != from && self.takes[*to]) {
                 let gain = u64::try_from(now - self.after(&moved, Some(from), to)).unwrap_or(0);
-                if gain < min_gain || best.is_some_and(|(.., most)| gain <= most) {
+                if gain == 0 || best.is_some_and(|(.., most)| gain <= most) {
                     continue;
                 }
                 let request = asked.get_or_insert_with(|| self.request(vm));
                 if self.policy.passes(request, &self.hosts[to])
-                    && !self.has_obstacle(vm, self.hosts[from].node, self.hosts[to].node)
+                    && self.obstacle(vm, self.hosts[from].node, self.hosts[to].node).is_none()
                 {
                     best = Some((at, to, gain));
                 }
             }
         }
         best
+    }
+
+    /// Why the VM cannot go to its best host, if none of the moves that would gain `min_gain` is possible.
+    pub fn refusal(&self, vm: &Vm, min_gain: u64) -> Option<Message> {
+        let claim = vm.claim.as_ref()?;
+        let (from, moved, now) = (self.place_of(claim.node)?, self.moved_with(vm, claim), self.imbalance());
+        let others = (0..self.hosts.len()).filter(|to| *to != from && self.takes[*to]);
+        let mut better: Vec<(i64, usize)> =
+            others.map(|to| (self.after(&moved, Some(from), to), to)).collect();
+        better.retain(|(after, _)| u64::try_from(now - after).is_ok_and(|gain| gain >= min_gain));
+        let best = &self.hosts[better.iter().min()?.1];
+        let request = self.request(vm);
+        let obstacle = |to: &Host<'_>| self.obstacle(vm, self.hosts[from].node, to.node);
+        let is_possible = |to: &Host<'_>| self.policy.passes(&request, to) && obstacle(to).is_none();
+        if better.iter().any(|(_, to)| is_possible(&self.hosts[*to])) {
+            return None;
+        }
+        let why = match self.policy.check(&request, best) {
+            Err((filter, refusal)) => codes::labelled(&filter, &refusal),
+            Ok(()) => obstacle(best)?.message,
+        };
+        Some(codes::move_obstructed(&best.node.name, &why))
     }
 
     fn request<'v>(&self, vm: &'v Vm) -> Request<'v>
@@ -154,17 +191,20 @@ impl<'a> LoadModel<'a> {
     }
 
     /// A better balance is worth neither a stopped guest nor a lost network.
-    fn has_obstacle(&self, vm: &Vm, from: &Node, to: &Node) -> bool {
-        let counts = |kind| is_live(vm, false) || kind == ObstacleKind::Network;
-        self.method == Method::Migrate
-            && (obstacles::of_platform(from, to).is_some()
-                || obstacles::between(self.state, vm, from, to).iter().any(|obstacle| counts(obstacle.kind)))
+    fn obstacle(&self, vm: &Vm, from: &Node, to: &Node) -> Option<Obstacle> {
+        if self.method != Method::Migrate {
+            return None;
+        }
+        let counts = |it: &Obstacle| is_live(vm, false) || it.kind == ObstacleKind::Network;
+        obstacles::of_platform(from, to)
+            .or_else(|| obstacles::between(self.state, vm, from, to).into_iter().find(counts))
     }
 
     fn after(&self, claim: &Resources, from: Option<usize>, to: usize) -> i64 {
         let moved = self.classes.iter().map(|class| {
-            let (sum, squares) = class.moved(from, to, &self.takes, claim.get(&class.class));
-            class.weighted(sum, squares)
+            let amount = claim.get(&class.class);
+            let (sum, squares) = class.moved(from, to, &self.takes, amount);
+            class.weighted(sum, squares, from.map(|from| (from, amount)))
         });
         self.root(moved.sum())
     }

@@ -17,7 +17,7 @@ use crate::rules::policy::Policy;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Bounds {
     pub max_moves: usize,
-    /// The least a move must gain, in millionths.
+    /// The least that all moves together must gain, in millionths.
     pub min_gain: u64,
 }
 
@@ -45,7 +45,7 @@ pub struct Plan {
     /// Imbalance once all moves are made, in millionths.
     pub after: i64,
     pub moves: Vec<Move>,
-    /// VMs that cannot be moved, whatever a move would gain, and why, by id.
+    /// VMs that cannot be moved at all, or not to a node where they would improve the balance, and why.
     pub fixed: Vec<UnmovableVm>,
     #[serde(skip)]
     pub method: Method,
@@ -79,32 +79,46 @@ pub fn rebalance(state: &State, policy: &Policy, bounds: Bounds) -> Plan {
 /// The plan for `state`. VMs that are migrating count on their destinations.
 pub fn rebalance_by(state: &State, policy: &Policy, bounds: Bounds, method: Method) -> Plan {
     let state = &complete_migrations(state);
-    let mut picture = LoadModel::of(state, policy, method);
-    under_way(state).for_each(|(vm, to)| _ = picture.make(vm, to));
+    let unchanged = || {
+        let mut picture = LoadModel::of(state, policy, method);
+        under_way(state).for_each(|(vm, to)| _ = picture.make(vm, to));
+        picture
+    };
+    let mut picture = unchanged();
     let before = picture.imbalance();
     let mut plan = Plan { before, after: before, method, ..Plan::default() };
     let mut movable: Vec<&Vm> = Vec::new();
     for vm in state.vms.values().filter(|vm| vm.status != VmStatus::Deleting) {
-        let Some(claim) = &vm.claim else { continue };
-        match check_movable(state, vm, method) {
-            Ok(()) => movable.push(vm),
-            Err(why) => plan.fixed.push(UnmovableVm {
-                vm: vm.id,
-                name: vm.name.clone(),
-                node: claim.node,
-                why: why.worded(),
-            }),
+        if vm.claim.is_some() {
+            match check_movable(state, vm, method) {
+                Ok(()) => movable.push(vm),
+                Err(why) => plan.fixed.extend(unmovable(vm, &why)),
+            }
         }
     }
+    let (min_gain, mut gained) = (bounds.min_gain.max(1), 0);
+    // Once the plan has reached its threshold, a move must be worth the disturbance of its guest.
+    let worthwhile = min_gain.div_ceil(10);
+    let mut staying = movable.clone();
     while plan.moves.len() < bounds.max_moves {
-        let Some((at, to, gain)) = picture.best(&movable, bounds.min_gain.max(1)) else { break };
-        let (vm, to) = (movable.remove(at), picture.hosts[to].id());
+        let best = picture.best(&staying).filter(|(.., gain)| gained < min_gain || *gain >= worthwhile);
+        let Some((at, to, gain)) = best else { break };
+        let (vm, to) = (staying.remove(at), picture.hosts[to].id());
         let Some(from) = vm.claim.as_ref().map(|claim| claim.node) else { break };
         picture.make(vm, to);
+        gained += gain;
         plan.moves.push(Move { vm: vm.id, name: vm.name.clone(), from, to, gain });
     }
+    if gained < min_gain {
+        (plan.moves, picture, staying) = (Vec::new(), unchanged(), movable);
+    }
+    plan.fixed.extend(staying.into_iter().filter_map(|vm| unmovable(vm, &picture.refusal(vm, worthwhile)?)));
     plan.after = picture.imbalance();
     plan
+}
+
+fn unmovable(vm: &Vm, why: &Message) -> Option<UnmovableVm> {
+    Some(UnmovableVm { vm: vm.id, name: vm.name.clone(), node: vm.claim.as_ref()?.node, why: why.worded() })
 }
 
 /// The plan groups VMs by their reason, so a reason does not name the VM.
