@@ -224,6 +224,10 @@ async fn next_report(
         Facts { hypervisor_problem: None, ..host }
     } else {
         let mut networks = app.networks.problems();
+        // A new condition fails the trial of a release, and 0.5.0 did not notice an unplugged cable.
+        if known.state.running_upgrade().is_some_and(|it| it.stage(app.raft.node_id()).is_on_trial()) {
+            networks.retain(|problem| !matches!(problem, holm_net::Problem::NoUplink { .. }));
+        }
         let mesh = app.replication_links.mesh_health().problem;
         networks.extend(mesh.map(|message| holm_net::Problem::Other { message }));
         Facts { missing_parts: missing, networks, orphan_volumes, ..host }
