@@ -221,6 +221,19 @@ impl Disk {
         Ok(())
     }
 
+    /// Makes ext4 meet an error under `errors=remount-ro`, which lasts until the next mount. Verified by a write that fails.
+    ///
+    /// # Errors
+    /// If the file system still accepts writes.
+    pub fn raise_error(&self) -> Result<()> {
+        mount(None::<&str>, &self.mount_point, None::<&str>, MsFlags::MS_REMOUNT, Some("errors=remount-ro"))?;
+        let device = self.device.as_ref().and_then(|device| device.file_name()).context("no device")?;
+        std::fs::write(Path::new("/sys/fs/ext4").join(device).join("trigger_fs_error"), "holm-jepsen")?;
+        let written = File::create(self.mount_point.join("probe"));
+        ensure!(written.is_err(), "{} takes writes after an error", self.file.display());
+        Ok(())
+    }
+
     /// Takes all free space. Verified by a write that fails.
     ///
     /// # Errors

@@ -12,7 +12,7 @@ use uuid::Uuid;
 const ENTER: &str = r#"
 own=$1; boot=$2; shift 2
 for at in $(sed -n 's|^/dev/loop[0-9]* \([^ ]*\) .*|\1|p' /proc/self/mounts); do
-    [ "$at" = "$own" ] || umount "$at" 2>/dev/null || umount --lazy "$at" 2>/dev/null
+    [ "${at%/vms}" = "$own" ] || umount "$at" 2>/dev/null || umount --lazy "$at" 2>/dev/null
 done
 mount --bind "$boot" /proc/sys/kernel/random/boot_id && exec "$@"
 "#;
@@ -24,6 +24,8 @@ pub struct NodeEnvironment {
     /// Mount point of its disk.
     disk: PathBuf,
     boot_id: PathBuf,
+    /// Replaces `/sys/class` as the source of the hardware's identity.
+    hardware: PathBuf,
 }
 
 impl NodeEnvironment {
@@ -32,7 +34,9 @@ impl NodeEnvironment {
     /// # Errors
     /// When the boot id cannot be written.
     pub fn new(namespace: String, disk: PathBuf, dir: &Path) -> Result<Self> {
-        let place = Self { namespace, disk, boot_id: dir.join("boot-id") };
+        let place = Self { namespace, disk, boot_id: dir.join("boot-id"), hardware: dir.join("hardware") };
+        std::fs::create_dir_all(place.hardware.join("dmi/id"))?;
+        std::fs::write(place.hardware.join("dmi/id/product_uuid"), format!("{}\n", Uuid::new_v4()))?;
         place.boot()?;
         Ok(place)
     }
@@ -49,6 +53,10 @@ impl NodeEnvironment {
     pub fn command(&self, program: &Path) -> Command {
         let mut command = Command::new("nsenter");
         command
+            .env("HOLMD_HARDWARE_DIR", &self.hardware)
+            .env("HOLMD_ADDRESS_WAIT", "3s")
+            // No proxy can be reached from the namespace.
+            .envs([("no_proxy", "*"), ("NO_PROXY", "*")])
             .arg(format!("--net=/run/netns/{}", self.namespace))
             .args(["--", "unshare", "--mount", "--propagation", "private", "--", "sh", "-c", ENTER, "sh"])
             .arg(&self.disk)

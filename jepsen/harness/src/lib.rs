@@ -12,6 +12,7 @@ pub mod disk;
 pub mod environment;
 pub mod events;
 pub mod http;
+pub mod lan;
 pub mod leftovers;
 pub mod machine;
 pub mod members;

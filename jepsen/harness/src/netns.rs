@@ -5,7 +5,7 @@
 use std::fmt::Write as _;
 use std::fs::File;
 use std::io::Write as _;
-use std::net::{Ipv4Addr, SocketAddr, UdpSocket};
+use std::net::{Ipv4Addr, SocketAddr, TcpListener, UdpSocket};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::Duration;
@@ -20,6 +20,8 @@ use crate::wire::{self, Recording};
 pub const PREFIX: &str = "holmj-";
 /// The network of nodes whose test does not care about their addresses.
 const SUBNET: [u8; 3] = [10, 177, 0];
+/// An address of the clients' namespace that nodes reach through their default route.
+const BEYOND_ROUTER: Ipv4Addr = Ipv4Addr::new(198, 51, 100, 1);
 /// Time limit for a datagram on an idle bridge.
 const ARRIVES: Duration = Duration::from_millis(300);
 const TABLE: &str = "holmfault";
@@ -99,7 +101,35 @@ impl Network {
              echo 0 >neigh/eth0/proxy_delay; echo 0 >neigh/{TAP}/proxy_delay",
             number = node + 1
         );
-        call(self.command(node, "sh").args(["-ec", &script])).map(drop)
+        self.shell(node, &script)
+    }
+
+    /// Replaces all addresses by those of `subnet`, and makes the clients' namespace the nodes' default gateway.
+    ///
+    /// # Errors
+    /// If the kernel refuses an address or a route.
+    pub fn install_router(&mut self, subnet: [u8; 3]) -> Result<()> {
+        self.subnet = subnet;
+        (0..=self.clients()).try_for_each(|node| {
+            let route = match node == self.clients() {
+                true => format!("ip address replace {BEYOND_ROUTER}/32 dev lo"),
+                false => format!("ip route replace default via {}", self.address(self.clients())),
+            };
+            let address = format!("ip address add {}/24 broadcast + dev eth0", self.address(node));
+            self.shell(node, &format!("ip -4 address flush dev eth0; {address}; {route}"))
+        })
+    }
+
+    /// Listens at an address that stays the same with every [router](Self::install_router).
+    ///
+    /// # Errors
+    /// If there is no router.
+    pub fn listen_beyond_router(&self) -> Result<TcpListener> {
+        in_namespace(self.path(self.clients()), || Ok(TcpListener::bind((BEYOND_ROUTER, 0))?))
+    }
+
+    pub(crate) fn shell(&self, node: usize, script: &str) -> Result<()> {
+        call(self.command(node, "sh").args(["-ec", script])).map(drop)
     }
 
     /// Prepares `program` for a start in a node's namespace.
@@ -264,7 +294,7 @@ impl Network {
 }
 
 /// Makes something in the network namespace `path`, by a thread that ends there.
-fn in_namespace<T: Send + 'static>(
+pub(crate) fn in_namespace<T: Send + 'static>(
     path: PathBuf,
     make: impl FnOnce() -> Result<T> + Send + 'static,
 ) -> Result<T> {

@@ -14,6 +14,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use crate::blocks::Layout;
+use crate::nic::Nic;
 use crate::options::Options;
 
 pub const PAGE_BYTES: usize = 4096;
@@ -32,6 +33,8 @@ pub struct Guest {
     /// The other disks, with the option `hold`.
     #[serde(skip)]
     held: Vec<File>,
+    #[serde(skip)]
+    nics: Vec<Nic>,
 }
 
 struct Files {
@@ -48,6 +51,10 @@ impl Guest {
             (0..used_pages).map(|page| page as u8 | 1).chain(std::iter::repeat_n(0, used_pages)).collect();
         let mut guest = Self { options, pages, ..Self::default() };
         guest.open(config)?;
+        if guest.options.text("broadcast") == Some("1") {
+            guest.nics =
+                config["net"].as_array().into_iter().flatten().map(Nic::open).collect::<Result<_>>()?;
+        }
         let time_ns = now_ns()?;
         let disk = guest.inspect_disk()?;
         guest.counter = disk["found"].as_u64().unwrap_or(0);
@@ -78,16 +85,21 @@ impl Guest {
         self.options.text("keep") == Some("1")
     }
 
-    /// The time between two writes, if the guest writes.
+    /// The time between two writes, if the guest writes or sends.
     pub fn period(&self) -> Option<Duration> {
-        self.files.as_ref().map(|_| Duration::from_micros(1_000_000 / self.options.number("rate", 100)))
+        (self.files.is_some() || !self.nics.is_empty())
+            .then(|| Duration::from_micros(1_000_000 / self.options.number("rate", 100)))
     }
 
-    /// Writes and syncs the next block, and changes a page. Every third page becomes zeros.
+    /// Sends its frames, writes and syncs the next block, and changes a page. Every third page becomes zeros.
     pub fn write(&mut self) -> Result<()> {
+        self.nics.iter().for_each(Nic::broadcast);
         let Some(files) = &self.files else { return Ok(()) };
+        match Layout::of(&self.options).write(&files.disk, self.counter + 1) {
+            Err(_) if self.options.text("ignore_errors") == Some("1") => return Ok(()),
+            written => written?,
+        }
         self.counter += 1;
-        Layout::of(&self.options).write(&files.disk, self.counter)?;
         let page = self.counter as usize % (self.pages.len() / 2);
         self.pages[page] = (self.counter % 3) as u8;
         self.dirty_pages.insert(page);

@@ -14,6 +14,8 @@
 //! | --- | --- | --- |
 //! | `witness` | Keep writing to the root disk, and report to this file. The VMM's user must be able to append to it. | |
 //! | `hold` | With `1`, all disks of the boot stay open, even after their removal. | |
+//! | `broadcast` | With `1`, each interface of the boot sends ARP requests that end with `stand-in PID`, at the `rate`. | |
+//! | `ignore_errors` | With `1`, the guest survives a failed write. | |
 //! | `rate` | Writes per second | 100 |
 //! | `blocks` | The number of 4 KiB blocks that are overwritten in turn, in scattered order | 256 |
 //! | `span_mib` | The part of the disk over which these blocks are spread | 1 |
@@ -44,6 +46,7 @@ mod api;
 mod blocks;
 mod guest;
 mod migration;
+mod nic;
 mod options;
 mod vmm;
 

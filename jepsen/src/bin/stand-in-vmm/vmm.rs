@@ -147,6 +147,8 @@ impl Machine {
             File::open(kernel).with_context(|| format!("cannot open {kernel}"))?;
         }
         self.kept_devices.clear();
+        // A tap can be open only once.
+        self.guest = Guest::default();
         (self.guest, self.state) = (Guest::boot(&self.config)?, "Running");
         Ok(())
     }
