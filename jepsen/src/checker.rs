@@ -36,6 +36,7 @@ pub mod states;
 mod testing;
 pub mod unique;
 pub mod vacuity;
+pub mod works_or_alerts;
 
 use serde::Serialize;
 

@@ -5,6 +5,7 @@ pub mod backup_faults;
 pub mod disks;
 pub mod journal;
 pub mod operation;
+pub mod partial;
 pub mod recorder;
 pub mod stored;
 pub mod witness;

@@ -195,6 +195,7 @@ fn nightly() -> Vec<Entry> {
         own(Test::Migration, 100),
         own(Test::Copies, 70),
         own(Test::Disks, 3_000),
+        own(Test::Partial, Test::Partial.specified_rounds()),
     ]);
     list
 }

@@ -11,6 +11,7 @@ pub mod leader_restart;
 mod link_faults;
 pub mod migration;
 mod observed;
+pub mod partial;
 mod progress;
 
 pub use choice::{Nemesis, RunLength};

@@ -16,6 +16,7 @@ mod limits;
 mod measure;
 mod migration;
 mod parameters;
+mod partial;
 mod register;
 mod stale_read;
 mod stored;
@@ -121,14 +122,22 @@ pub async fn run_under(test: Test, options: &Options, plan: Option<FaultPlan>) -
         let evidence = Box::pin(copies::run(&mut site, witness, options, &journal)).await;
         site.save_logs(&store)?;
         let gathered = evidence.and_then(|evidence| Ok(serde_json::to_value(evidence)?));
-        return conclude(parameters, began, store, gathered, &mut site.scratch);
+        return conclude(parameters, began, store, gathered, Some(&mut site.scratch));
     }
     if test == Test::BackupFaults {
         anyhow::ensure!(plan.is_none(), "this test uses its own faults. Omit --nemesis");
         let mut scratch = Scratch::new()?;
         let episodes =
             workload::disks::backup_faults::run(options.seed, options.rounds, scratch.path()).await;
-        return conclude(parameters, began, store, Ok(serde_json::to_value(episodes)?), &mut scratch);
+        return conclude(parameters, began, store, Ok(serde_json::to_value(episodes)?), Some(&mut scratch));
+    }
+    if test == Test::Partial {
+        anyhow::ensure!(
+            plan.is_none() && options.nodes == 3,
+            "this test has its own faults and three nodes. Omit --nemesis and --nodes"
+        );
+        let episodes = serde_json::to_value(partial::run(options, &store).await?)?;
+        return conclude(parameters, began, store, Ok(episodes), None);
     }
     let stand_in = test.uses_stand_in().then(StandIn::install).transpose()?;
     let setup = Setup {
@@ -148,7 +157,7 @@ pub async fn run_under(test: Test, options: &Options, plan: Option<FaultPlan>) -
     let mut context = TestContext { options: options.clone(), plan, cluster, journal };
     let gathered = Box::pin(gather(test, &mut context)).await;
     context.cluster.save_logs(&store)?;
-    conclude(parameters, began, store, gathered, &mut context.cluster.scratch)
+    conclude(parameters, began, store, gathered, Some(&mut context.cluster.scratch))
 }
 
 /// Stores and checks the evidence, and writes the report. The nodes' directory is kept unless the run is valid.
@@ -157,7 +166,7 @@ fn conclude(
     began: Instant,
     store: PathBuf,
     gathered: Result<serde_json::Value>,
-    scratch: &mut Scratch,
+    scratch: Option<&mut Scratch>,
 ) -> Result<Report> {
     let judged = match gathered {
         Ok(evidence) => {
@@ -177,7 +186,7 @@ fn conclude(
         store,
         kept: None,
     };
-    if !report.is_valid() {
+    if let Some(scratch) = scratch.filter(|_| !report.is_valid()) {
         scratch.keep();
         report.kept = Some(scratch.path().to_owned());
         report.figures.push(format!("the nodes' folders: {}", scratch.path().display()));
@@ -217,7 +226,7 @@ async fn gather(test: Test, context: &mut TestContext) -> Result<serde_json::Val
         Test::Migration => serde_json::to_value(migration::run(context).await?),
         Test::Copies => anyhow::bail!("this test runs on emulated hosts"),
         Test::Disks => serde_json::to_value(Box::pin(disks::run(context)).await?),
-        Test::BackupFaults => anyhow::bail!("this test starts its own clusters"),
+        Test::BackupFaults | Test::Partial => anyhow::bail!("this test starts its own clusters"),
         Test::Wiped => serde_json::to_value(wiped::run(context).await?),
     };
     Ok(evidence?)

@@ -8,6 +8,7 @@ pub mod disks;
 pub mod flavor_set;
 pub mod lists;
 pub mod migration;
+pub mod partial;
 pub mod power;
 pub mod prober;
 pub mod registers;

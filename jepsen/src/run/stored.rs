@@ -10,7 +10,7 @@ use serde_json::Value;
 
 use super::{
     Parameters, Test, TestResult, append, backup_faults, catch_up, copies, did_not_heal, disks, failover,
-    given_back, lagging_host, limits, migration, register, stale_read, vm_lifecycle, wiped,
+    given_back, lagging_host, limits, migration, partial, register, stale_read, vm_lifecycle, wiped,
 };
 use crate::history::backup_faults::Episode;
 use crate::history::stored::{self, Line};
@@ -112,6 +112,7 @@ pub(super) fn judge(folder: &Path) -> Result<(Parameters, TestResult)> {
         Test::BackupFaults => {
             Ok(backup_faults::judge(&stored.typed::<Vec<Episode>>()?.evidence, TestResult::default()))
         }
+        Test::Partial => Ok(partial::judge(&stored.typed::<Vec<_>>()?.evidence)),
         Test::Wiped => wiped::judge(&stored.typed()?),
     };
     Ok((parameters, judged?))

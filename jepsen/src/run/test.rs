@@ -1,5 +1,7 @@
 //! All tests, by the names that the command line takes.
 
+use std::path::Path;
+
 use clap::ValueEnum;
 
 use crate::harness::disk::FileSystem;
@@ -36,6 +38,8 @@ pub enum Test {
     Disks,
     /// Run only the last part of `disks`, in which faults hit scheduled backups. Six rounds have each fault once.
     BackupFaults,
+    /// Take an address, a LAN, a VMM or the ability to write from hosts, alone and in pairs. Six rounds have each fault.
+    Partial,
 }
 
 impl Test {
@@ -55,12 +59,13 @@ impl Test {
                 | Self::Migration
                 | Self::Copies
                 | Self::Disks
+                | Self::Partial
         )
     }
 
     /// Whether the test always runs real shims with `stand-in-vmm`, whichever hypervisor is requested.
     pub fn uses_stand_in(self) -> bool {
-        matches!(self, Self::Migration | Self::Copies)
+        matches!(self, Self::Migration | Self::Copies | Self::Partial)
     }
 
     /// Why the test's nodes cannot get networks and disks of their own here, if they cannot.
@@ -68,6 +73,9 @@ impl Test {
         match self {
             Self::Copies => uml::missing(),
             Self::Disks => FileSystem::Ext4.missing(),
+            Self::Partial if !Path::new("/dev/net/tun").exists() => {
+                Some("there are no tap devices".to_owned())
+            }
             _ => cluster::isolation_missing(),
         }
     }
@@ -77,6 +85,7 @@ impl Test {
         match self {
             Self::Disks => 10_000,
             Self::Copies => 200,
+            Self::Partial => 78,
             Self::VmLifecycle | Self::Migration => 30,
             Self::StaleRead => 20,
             Self::Register | Self::Append | Self::Limits | Self::Failover => 10,

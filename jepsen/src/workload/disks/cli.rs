@@ -23,7 +23,7 @@ impl Cli {
     }
 
     /// As [`Cli::run`], and returns the standard output.
-    pub(super) async fn output(&self, words: &[impl AsRef<str>]) -> Result<String, String> {
+    pub(crate) async fn output(&self, words: &[impl AsRef<str>]) -> Result<String, String> {
         self.output_with(words, &[]).await
     }
 
