@@ -11,7 +11,7 @@ step_install() { install_for_tests; }
 step_format() { cargo fmt --all --check; }
 step_ci_tests() { .ci/tests/run; }
 step_web() { .ci/web; }
-step_clippy() { cargo clippy --workspace --all-targets -- -D warnings; }
+step_clippy() { nice -n 19 cargo clippy --workspace --all-targets -- -D warnings; }
 
 step_shell() {
     require 'shell lints' shellcheck
@@ -47,7 +47,12 @@ step_unit() {
     cargo test --workspace --tests --no-fail-fast --config "target.'cfg(unix)'.runner = [\"$PWD/.ci/unit-filter\"]"
 }
 
-step_test() { cargo test --workspace --no-fail-fast; }
+step_test() {
+    local left_out=()
+    [ "${HOLM_TEST_FULL:-}" = 1 ] || mapfile -t left_out < <(sed -n 's/^[a-z]/--skip=&/p' .ci/long-tests)
+    cargo test --workspace --no-fail-fast -- "${left_out[@]}"
+}
+
 step_known_bug() { nice -n 19 "$programs/xtask" mutants --quick --only read-without-quorum; }
 step_api() { .ci/api/run; }
 step_monitoring() { .ci/monitoring "$programs"; }
@@ -59,6 +64,13 @@ step_matrix() {
     local profile=sample
     [ "${HOLM_TEST_FULL:-}" != 1 ] || profile=ci
     "$programs/holm-jepsen" matrix --profile "$profile" --seed 1 --store "$target/jepsen"
+}
+
+# Six rounds have every partial fault. Sixteen also have each one alone, and those that last for minutes.
+step_partial() {
+    local rounds=6
+    [ "${HOLM_TEST_FULL:-}" != 1 ] || rounds=16
+    "$programs/holm-jepsen" run --test partial --rounds "$rounds" --seed 1 --allow-skip --store "$target/jepsen"
 }
 
 step_browser() {
