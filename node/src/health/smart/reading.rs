@@ -6,23 +6,23 @@ use serde_json::Value;
 
 /// The bit of NVMe's critical warning that many disks also set when only their rated wear is used up.
 const RELIABILITY: u64 = 0x04;
+const TEMPERATURE: &str = "its temperature is out of range (check the cooling first)";
 const NVME_WARNINGS: [(u64, &str); 6] = [
     (0x01, "few spare blocks are left"),
-    (0x02, "its temperature is out of range (check the cooling first)"),
+    (0x02, TEMPERATURE),
     (RELIABILITY, "its reliability is degraded"),
     (0x08, "it has become read-only"),
     (0x10, "its power loss protection has failed"),
     (!0x1f, "it reports a critical warning"),
 ];
-const ATA_COUNTERS: [(u64, &str); 4] = [
-    (5, "reallocated sectors"),
-    (187, "uncorrectable errors"),
-    (197, "pending sectors"),
-    (198, "unreadable sectors"),
-];
+const PENDING: &str = "pending sectors";
+const ATA_COUNTERS: [(u64, &str); 4] =
+    [(5, "reallocated sectors"), (187, "uncorrectable errors"), (197, PENDING), (198, "unreadable sectors")];
 /// Some SSDs use the same ids for harmless numbers, such as the amount read. smartctl then gives them names without these words.
 const ATA_ERROR_WORDS: [&str; 8] =
     ["realloc", "retired", "retried", "bad", "unc", "_ue_", "failure", "pending_sector"];
+/// Vendors give the wear of an SSD different ids. smartctl's names for them have one of these words.
+const ATA_WEAR_WORDS: [&str; 4] = ["wear", "life", "endurance", "erase_count"];
 
 /// The state of a disk at one moment.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -60,6 +60,13 @@ impl Reading {
             reading.faults.extend((!passed).then_some("its SMART status is FAILED"));
             let attributes = output["ata_smart_attributes"]["table"].as_array();
             reading.counters.extend(attributes.into_iter().flatten().filter_map(ata_counter));
+            // Unlike the other counters, this one describes the present: these sectors cannot be read now.
+            if reading.counters.get(PENDING).is_some_and(|count| *count > 0) {
+                reading.faults.push("it has pending sectors, which it cannot read");
+            }
+            for attribute in attributes.into_iter().flatten() {
+                reading.add_threshold(attribute);
+            }
         } else {
             return Err(match text(&output["smartctl"]["messages"][0]["string"]) {
                 Some(message) => format!("smartctl reports \"{message}\""),
@@ -67,6 +74,24 @@ impl Reading {
             });
         }
         Ok(reading)
+    }
+
+    /// The overall status ignores the thresholds of attributes about age. A past failure is usually one hot day.
+    fn add_threshold(&mut self, attribute: &Value) {
+        if attribute["when_failed"] != "now" {
+            return;
+        }
+        let name = attribute["name"].as_str().unwrap_or_default().to_ascii_lowercase();
+        let fault = if name.contains("temp") {
+            TEMPERATURE
+        } else {
+            "an attribute has reached its limit (see `smartctl -A`)"
+        };
+        if ATA_WEAR_WORDS.into_iter().any(|word| name.contains(word)) {
+            self.is_worn = true;
+        } else if !self.faults.contains(&fault) {
+            self.faults.push(fault);
+        }
     }
 }
 
@@ -126,9 +151,30 @@ mod tests {
         ]);
         let output = json!({"smart_status": {"passed": false}, "ata_smart_attributes": {"table": table}});
         let reading = parse(&output).unwrap();
-        assert_eq!(reading.faults, ["its SMART status is FAILED"]);
+        assert_eq!(
+            reading.faults,
+            ["its SMART status is FAILED", "it has pending sectors, which it cannot read"]
+        );
         let counters = [("pending sectors", 3), ("reallocated sectors", 8), ("uncorrectable errors", 0)];
         assert_eq!(reading.counters, BTreeMap::from(counters));
+    }
+
+    #[test]
+    fn sata_attributes_count_although_the_status_has_passed() {
+        for (id, name, raw, when_failed, expected) in [
+            (197, "Current_Pending_Sector", "200", "", (1, false)),
+            (197, "Current_Pending_Sector", "0", "", (0, false)),
+            (197, "Current_Pending_ECC_Cnt", "1", "", (0, false)),
+            (202, "Percent_Lifetime_Remain", "100", "now", (0, true)),
+            (177, "Wear_Leveling_Count", "3000", "now", (0, true)),
+            (184, "End-to-End_Error", "4", "now", (1, false)),
+            (190, "Airflow_Temperature_Cel", "35", "past", (0, false)),
+        ] {
+            let table = json!([{"id": id, "name": name, "when_failed": when_failed, "raw": {"string": raw}}]);
+            let output = json!({"smart_status": {"passed": true}, "ata_smart_attributes": {"table": table}});
+            let reading = parse(&output).unwrap();
+            assert_eq!((reading.faults.len(), reading.is_worn), expected, "{table}");
+        }
     }
 
     #[test]
