@@ -9,7 +9,7 @@
 mod access;
 mod ioctl_filter;
 mod jail;
-pub(crate) mod shared_devices;
+pub mod shared_devices;
 pub(crate) mod sockets;
 mod taps;
 mod users;

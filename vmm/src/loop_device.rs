@@ -21,6 +21,7 @@ const LOOP_GET_STATUS64: libc::Ioctl = 0x4C05;
 const LOOP_SET_CAPACITY: libc::Ioctl = 0x4C07;
 const LOOP_CONFIGURE: libc::Ioctl = 0x4C0A;
 const LOOP_CTL_GET_FREE: libc::Ioctl = 0x4C82;
+const LO_FLAGS_READ_ONLY: u32 = 1;
 const LO_FLAGS_AUTOCLEAR: u32 = 4;
 const LO_FLAGS_DIRECT_IO: u32 = 16;
 /// Another process can take a free device first.
@@ -47,7 +48,9 @@ struct Config {
 /// `struct loop_info64`.
 #[repr(C, align(8))]
 struct Info {
-    before_flags: [u8; 52],
+    before_offset: [u8; 24],
+    offset: u64,
+    before_flags: [u8; 20],
     flags: u32,
     name: [u8; 64],
     after_name: [u8; 112],
@@ -57,7 +60,14 @@ const _: () = assert!(size_of::<Config>() == 304);
 
 impl Info {
     fn new(flags: u32, name: &str) -> Self {
-        let mut info = Self { before_flags: [0; 52], flags, name: [0; 64], after_name: [0; 112] };
+        let mut info = Self {
+            before_offset: [0; 24],
+            offset: 0,
+            before_flags: [0; 20],
+            flags,
+            name: [0; 64],
+            after_name: [0; 112],
+        };
         info.name.iter_mut().zip(name.bytes().take(63)).for_each(|(to, byte)| *to = byte);
         info
     }
@@ -103,9 +113,19 @@ impl Loop {
 
 /// Creates a device that reads and writes `file` through the page cache. `record` first gets the number of each device that is tried.
 pub fn attach_named(file: &File, name: &str, record: impl Fn(u64) -> io::Result<()>) -> io::Result<()> {
+    attach_recorded(file, Info::new(0, name), &record)
+}
+
+/// Creates an empty named device, which only keeps `file` open. The file's locks then outlast this process.
+pub fn hold_open(file: &File, name: &str, record: impl Fn(u64) -> io::Result<()>) -> io::Result<()> {
+    let beyond_the_end = 1 << 62;
+    attach_recorded(file, Info { offset: beyond_the_end, ..Info::new(LO_FLAGS_READ_ONLY, name) }, &record)
+}
+
+fn attach_recorded(file: &File, info: Info, record: &dyn Fn(u64) -> io::Result<()>) -> io::Result<()> {
     hide_from_udev()?;
     std::fs::create_dir_all(NAMED)?;
-    let attached = Loop::attach(file, Info::new(0, name), |number, device| {
+    let attached = Loop::attach(file, info, |number, device| {
         File::create(Path::new(NAMED).join(format!("loop{number}")))?;
         record(device.metadata()?.rdev())
     });

@@ -1,5 +1,6 @@
 //! The private device nodes through which a confined VMM opens shared volumes. The storage belongs to the operator, so its owner and
-//! mode never change. A file gets a loop device, which works on every file system, including NFS.
+//! mode never change. A file gets a loop device, which works on every file system, including NFS. A block device is used directly, and
+//! an empty loop device with the node `ID.lock` keeps its lock.
 
 use std::fs::File;
 use std::io;
@@ -21,6 +22,7 @@ use crate::volume::SharedVolume;
 /// udev can keep the loop device of the previous run open for a moment.
 const LOCK_PATIENCE: Duration = Duration::from_secs(2);
 const LOCK_POLL: Duration = Duration::from_millis(20);
+const HAND_OVER_POLL: Duration = Duration::from_millis(100);
 
 /// `run_dir` is that of the VM.
 pub fn directory(run_dir: &Path) -> PathBuf {
@@ -33,35 +35,54 @@ pub fn path(run_dir: &Path, volume: VolumeId) -> PathBuf {
 
 /// Creates the node of a volume that the VMM does not have open. Blocks while the storage is opened.
 ///
-/// Cloud Hypervisor can lock only the private node, so this refuses storage that another VM or program uses. The source of a guest
-/// that `is_arriving` still has its lock.
+/// Cloud Hypervisor can lock only the private node, so this locks the storage itself, and refuses it if another VM or program uses it.
+/// The source of a guest that `is_arriving` can keep its lock until after the hand-over.
 pub fn create(run_dir: &Path, volume: &SharedVolume, user: VmmUser, is_arriving: bool) -> io::Result<()> {
     let node = path(run_dir, volume.id);
+    let holder = node.with_extension("lock");
     remove(&node)?;
-    let make_node = |device: u64| {
-        crate::disposal::remove_scratch(&node)?;
+    remove(&holder)?;
+    let make_node = |node: &Path, device: u64| {
+        crate::disposal::remove_scratch(node)?;
         let mode = if volume.read_only { Mode::S_IRUSR } else { Mode::S_IRUSR | Mode::S_IWUSR };
-        Ok(mknod(&node, SFlag::S_IFBLK, mode, device)?)
+        io::Result::Ok(mknod(node, SFlag::S_IFBLK, mode, device)?)
     };
     let in_use = || io::Error::other(format!("another VM or program uses {}", volume.path.display()));
-    let storage = volume.path.metadata()?;
+    let file = File::options().read(true).write(!volume.read_only).open(&volume.path)?;
+    let is_locked = lock(&file, volume.read_only, if is_arriving { Duration::ZERO } else { LOCK_PATIENCE })?;
+    if !is_locked && !is_arriving {
+        return Err(in_use());
+    }
+    let storage = file.metadata()?;
     if storage.file_type().is_block_device() {
         // The node comes first, so that one of two VMs that start together sees the other.
-        make_node(storage.rdev())?;
+        make_node(&node, storage.rdev())?;
         if has_rival(run_dir, storage.rdev(), volume.read_only)? {
             return remove(&node).and(Err(in_use()));
         }
-    } else {
-        let file = File::options().read(true).write(!volume.read_only).open(&volume.path)?;
-        if !lock(&file, volume.read_only, if is_arriving { Duration::ZERO } else { LOCK_PATIENCE })?
-            && !is_arriving
-        {
-            return Err(in_use());
+        // A disk stays usable on a kernel without loop devices.
+        if Path::new(loop_device::CONTROL).exists() {
+            loop_device::hold_open(&file, &loop_name(&holder), |device| make_node(&holder, device))?;
         }
+    } else {
         // The node comes first, so that it leads to the loop device even if this process is killed.
-        loop_device::attach_named(&file, &loop_name(&node), make_node)?;
+        loop_device::attach_named(&file, &loop_name(&node), |device| make_node(&node, device))?;
     }
-    grant(&node, Some(user), !volume.read_only)
+    grant(&node, Some(user), !volume.read_only)?;
+    if is_locked { Ok(()) } else { lock_later(file, volume.read_only, node) }
+}
+
+/// Takes the lock as soon as it is free, unless `node` is removed first. The loop device shares `file`, and so keeps the lock.
+fn lock_later(file: File, is_shared: bool, node: PathBuf) -> io::Result<()> {
+    let inode = node.metadata()?.ino();
+    let wait = move || {
+        while node.metadata().is_ok_and(|it| it.ino() == inode)
+            && !lock(&file, is_shared, Duration::ZERO).unwrap_or(false)
+        {
+            std::thread::sleep(HAND_OVER_POLL);
+        }
+    };
+    std::thread::Builder::new().name("volume lock".to_owned()).spawn(wait).map(drop)
 }
 
 /// Whether another VM of this daemon has the device, and at least one of the two writes to it.
@@ -100,7 +121,9 @@ fn lock(file: &File, is_shared: bool, patience: Duration) -> io::Result<bool> {
 pub fn keep_only(run_dir: &Path, kept: &[VolumeId]) -> io::Result<()> {
     let dir = directory(run_dir);
     let nodes = names(&dir)?.into_iter().map(|name| dir.join(name));
-    nodes.filter(|node| !kept.iter().any(|id| path(run_dir, *id) == *node)).try_for_each(|node| remove(&node))
+    nodes
+        .filter(|node| !kept.iter().any(|id| path(run_dir, *id) == node.with_extension("")))
+        .try_for_each(|node| remove(&node))
 }
 
 fn remove(node: &Path) -> io::Result<()> {

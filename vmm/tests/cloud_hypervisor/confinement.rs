@@ -9,7 +9,8 @@ use holm_model::VmId;
 use holm_model::vm::{GuestProfile, StopMode};
 use holm_testing::skip;
 use holm_vmm::Hypervisor;
-use holm_vmm::confinement::{self, UserRange};
+use holm_vmm::confinement::{self, UserRange, shared_devices};
+use holm_vmm::host::VmmUser;
 use holm_vmm::hypervisor::{Error, InstanceState, SharedVolume, StartSpec, WantedHardware};
 use holm_vmm::test_guest::{BANNER, Variant};
 
@@ -189,4 +190,63 @@ async fn storage_under_two_names_has_only_one_writer() {
     crate::replicated::losetup(&["--detach", &device]).unwrap();
     assert_eq!(results, [Ok(()), Err(true), Ok(()), Err(true)]);
     assert_eq!(loops(&rig.path().join("file")), 0);
+}
+
+fn qemu_can_write(storage: &Path) -> bool {
+    let output =
+        Command::new("qemu-io").args(["-f", "raw", "-c", "write 0 512"]).arg(storage).output().unwrap();
+    let error = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.success() || error.contains("lock"), "{error}");
+    output.status.success()
+}
+
+#[tokio::test]
+async fn shared_block_device_is_locked_against_qemu() {
+    let test = "lock of a block device";
+    let Some(rig) = confined(test, UserRange::DEFAULT).await else { return };
+    if holm_testing::skips_without(test, &["qemu-io"]) {
+        return;
+    }
+    let disk = shared(&rig, "disk");
+    let device = match crate::replicated::losetup(&["--find", "--show", &disk.path.to_string_lossy()]) {
+        Ok(device) => device,
+        Err(why) => return skip(test, why),
+    };
+    // The kernel removes the device when this is closed, even after a panic.
+    let _open = std::fs::File::open(&device).unwrap();
+    crate::replicated::losetup(&["--detach", &device]).unwrap();
+    let volumes = vec![SharedVolume { path: device.clone().into(), ..disk }];
+    let spec = StartSpec { volumes, ..with_disks(&rig, Variant::ResetOnInput) };
+    rig.driver.start(spec.clone()).await.unwrap();
+    rig.driver.reconfigure(spec.vm, spec.hardware()).await.unwrap();
+    reset_guest(&rig, spec.vm).await;
+    let was_writable = qemu_can_write(device.as_ref());
+    rig.driver.stop(spec.vm, StopMode::Force).await.unwrap();
+    assert!(!was_writable);
+    rig.assert_no_leak(spec.vm);
+    holm_testing::until("the lock is free", PATIENCE, || qemu_can_write(device.as_ref()));
+}
+
+/// Makes the calls of both ends of a live migration, because not every KVM can migrate a guest.
+#[tokio::test]
+async fn arriving_guest_locks_its_file_when_the_source_ends() {
+    let test = "lock after a migration";
+    let Some(rig) = confined(test, UserRange::DEFAULT).await else { return };
+    if !Path::new("/dev/loop-control").exists() {
+        return skip(test, "this kernel has no loop devices");
+    }
+    if holm_testing::skips_without(test, &["qemu-io"]) {
+        return;
+    }
+    let (data, user) = (shared(&rig, "data"), VmmUser { uid: 1234, gid: 1234 });
+    let [source, destination] = ["source/vm", "destination/vm"].map(|name| rig.path().join(name));
+    for (run_dir, is_arriving) in [(&source, false), (&destination, true)] {
+        std::fs::create_dir_all(shared_devices::directory(run_dir)).unwrap();
+        shared_devices::create(run_dir, &data, user, is_arriving).unwrap();
+    }
+    shared_devices::keep_only(&source, &[]).unwrap();
+    holm_testing::until("the source has ended", PATIENCE, || loops(&data.path) == 1);
+    holm_testing::until("the destination has the lock", PATIENCE, || !qemu_can_write(&data.path));
+    shared_devices::keep_only(&destination, &[]).unwrap();
+    holm_testing::until("the lock is free", PATIENCE, || qemu_can_write(&data.path));
 }
