@@ -23,26 +23,41 @@ impl Ups {
             crate::address::pick(1).expect("a port is free")[0].api,
         );
         let driver = format!(
-            "[ups]\ndriver = dummy-ups\nport = {}/ups.dev\nmode = dummy-loop\npollinterval = 1\n",
+            "[ups]\ndriver = dummy-ups\nport = {}/ups.dev\nmode = dummy-loop\npollinterval = 1\n\
+             [outlet]\ndriver = clone\nport = dummy-ups-ups\nload.off = load.off\nload.on = load.on\nload.status = outlet.1.status\npollinterval = 1\n",
             dir.path().display()
         );
         for (file, text) in [
             ("ups.conf", driver),
             ("upsd.conf", format!("LISTEN {} {}\n", address.ip(), address.port())),
-            ("upsd.users", "[holm]\npassword = \"open sesame\"\nupsmon secondary\n".to_owned()),
+            (
+                "upsd.users",
+                "[holm]\npassword = \"open sesame\"\nupsmon secondary\ninstcmds = all\n".to_owned(),
+            ),
         ] {
             fs::write(dir.path().join(file), text).expect("the temporary directory is writable");
         }
         let mut ups = Self { name: format!("ups@{address}"), dir, processes: Vec::new() };
         ups.set("OL");
-        for (program, arguments) in [("/lib/nut/dummy-ups", &["-a", "ups"][..]), ("/lib/nut/upsd", &[])] {
-            let mut command = Command::new(program);
-            command.args(arguments).args(["-u", "root", "-D"]).stdout(Stdio::null()).stderr(Stdio::null());
-            command
-                .envs(["NUT_CONFPATH", "NUT_STATEPATH", "NUT_ALTPIDPATH"].map(|name| (name, ups.dir.path())));
-            ups.processes.push(command.spawn().expect("NUT starts"));
-        }
+        ups.run("/lib/nut/dummy-ups", &["-a", "ups"]);
+        ups.run("/lib/nut/upsd", &[]);
         Some(ups)
+    }
+
+    /// Adds a device that accepts `shutdown.return`, and returns its name. `dummy-ups` lists only `load.off`, and rejects it.
+    pub fn start_outlet(&mut self) -> String {
+        holm_testing::until_some("the first driver", || {
+            self.dir.path().join("dummy-ups-ups").metadata().ok()
+        });
+        self.run("/lib/nut/clone", &["-a", "outlet"]);
+        self.name.replacen("ups", "outlet", 1)
+    }
+
+    fn run(&mut self, program: &str, arguments: &[&str]) {
+        let mut command = Command::new(program);
+        command.args(arguments).args(["-u", "root", "-D"]).stdout(Stdio::null()).stderr(Stdio::null());
+        command.envs(["NUT_CONFPATH", "NUT_STATEPATH", "NUT_ALTPIDPATH"].map(|name| (name, self.dir.path())));
+        self.processes.push(command.spawn().expect("NUT starts"));
     }
 
     pub fn logins(&self) -> usize {

@@ -24,6 +24,7 @@ use crate::config::{Config, UpsConfig};
 use crate::consensus::propose::propose;
 use crate::host::guest_stop::{self, Patience};
 use crate::host::ups::Address;
+use crate::host::ups::command::UPS_CYCLE_UNAVAILABLE;
 use crate::host::{clock, guest_hold};
 
 const QUORUM_TIMEOUT: Duration = Duration::from_secs(1);
@@ -46,6 +47,8 @@ pub struct Watch {
     stored: Host,
     /// The conditions about commands that have failed.
     failures: BTreeMap<&'static str, String>,
+    /// Why the cycle command would fail.
+    cycle_problem: watch::Sender<Option<String>>,
 }
 
 impl Watch {
@@ -80,6 +83,7 @@ impl Watch {
             stored: host.clone(),
             host,
             failures: BTreeMap::new(),
+            cycle_problem: watch::Sender::new(None),
         }
     }
 
@@ -87,13 +91,15 @@ impl Watch {
         let (sender, mut latest) = watch::channel(None);
         let needs_power = watch::Sender::new(true);
         let poll = readings::poll(self.app.clone(), self.ups.clone(), needs_power.subscribe(), sender);
+        let command = self.ups.as_ref().map(|ups| ups.cycle_command.clone()).unwrap_or_default();
+        let check = cycle::check(command, self.cycle_problem.clone());
         let work = async {
             while latest.changed().await.is_ok() {
                 self.step(&latest).await;
                 needs_power.send_replace(!self.host.is_ready_for_cut());
             }
         };
-        stop.run_until_cancelled(Box::pin(futures::future::join(poll, work))).await;
+        stop.run_until_cancelled(Box::pin(futures::future::join3(poll, check, work))).await;
     }
 
     async fn step(&mut self, latest: &watch::Receiver<Latest>) {
@@ -137,6 +143,9 @@ impl Watch {
         if let Some(ups) = &self.ups {
             conditions.extend(readings::conditions(&ups.name, latest, status.supply));
         }
+        // A UPS that cannot be read has its own condition.
+        let problem = self.cycle_problem.borrow().clone().filter(|_| matches!(latest, Some(Ok(_))));
+        conditions.extend(problem.map(|problem| (UPS_CYCLE_UNAVAILABLE, problem)));
         let is_new = self.app.power_status.send_replace(status.clone()) != status;
         self.app.power.send_if_modified(|known| std::mem::replace(known, conditions) != *known || is_new);
     }

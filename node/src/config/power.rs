@@ -7,6 +7,7 @@ use holm_model::shutdown::{LIMIT_S_MAX, LIMIT_S_MIN};
 use serde::{Deserialize, Serialize};
 
 use super::error::Error;
+use crate::host::ups::command::InstantCommand;
 use crate::host::ups::{Address, Login};
 
 /// Whether and how a shutdown of the cluster may power this host off.
@@ -84,6 +85,9 @@ impl UpsConfig {
     }
 
     pub fn examine_cycle_command(&self) -> Option<CycleCommand> {
+        if InstantCommand::parse(&self.cycle_command).is_some() {
+            return Some(CycleCommand::Ready);
+        }
         let (program, path) = (self.cycle_command.first()?, std::env::var_os("PATH").unwrap_or_default());
         let exists = match program.contains('/') {
             true => Path::new(program).is_file(),

@@ -1,5 +1,7 @@
 //! A client of the server of Network UPS Tools (RFC 9271).
 
+pub mod command;
+
 use std::io;
 use std::net::IpAddr;
 use std::time::{Duration, Instant};
@@ -151,6 +153,10 @@ impl Connection {
 
     async fn request(&mut self, request: &str) -> io::Result<String> {
         self.stream.write_all(format!("{request}\n").as_bytes()).await?;
+        self.line().await
+    }
+
+    async fn line(&mut self) -> io::Result<String> {
         let mut line = String::new();
         (&mut self.stream).take(REPLY_BYTES_MAX).read_line(&mut line).await?;
         if line.ends_with('\n') {

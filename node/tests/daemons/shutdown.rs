@@ -11,9 +11,10 @@ use crate::rolling_reboot::skipped;
 
 const SHUTDOWN: &str = "/v1/cluster/shutdown";
 
-/// Only `n1` names the UPS, with `more` settings. It has the VM `web`, and the VM `idle`, which is off.
+/// Only `n1` names the UPS, with `more` settings, in which `{ups}` is its name. It has the VM `web`, and the VM `idle`, which is off.
 async fn site(test: &str, more: &str) -> Option<(Ups, Vec<Daemon>)> {
     let ups = (!skipped(test)).then(|| Ups::start(test))??;
+    let more = more.replace("{ups}", &ups.name);
     let settings = |name: &str| {
         if name == "n1" { format!("[ups]\nname = '{}'\n{more}\n", ups.name) } else { String::new() }
     };
@@ -138,4 +139,23 @@ async fn hosts_that_boot_on_a_low_battery_start_no_vm_until_the_ups_has_cycled()
     nodes.iter_mut().for_each(Daemon::boot);
     until_phase(&nodes[0], "ended").await;
     nodes[0].until_status("web", "ACTIVE").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn cycle_that_the_driver_rejects_leaves_the_hosts_on() {
+    let settings = "cycle_command = ['upscmd', '-u', 'holm', '-p', 'open sesame', '{ups}', 'load.off']";
+    let Some((ups, mut nodes)) = site("a rejected cycle", settings).await else { return };
+    ups.set("OB LB");
+    until_shown(&nodes[1], SHUTDOWN, "the command was rejected").await;
+    ups.set("OL");
+    until_phase(&nodes[0], "ended").await;
+    assert_eq!(nodes.iter().map(Daemon::reboots).collect::<Vec<_>>(), [0, 0, 0]);
+    nodes[0].until_condition("UpsCycleUnavailable", false).await;
+
+    // A command that the UPS does not list is reported on mains.
+    let file = nodes[0].data_dir().join("holmd.toml");
+    fs::write(&file, fs::read_to_string(&file).unwrap().replace("load.off", "shutdown.return")).unwrap();
+    nodes[0].stop();
+    nodes[0].restart().await;
+    until_shown(&nodes[1], "/v1/nodes/n1", "the UPS does not offer this command").await;
 }

@@ -2,6 +2,7 @@
 //! boot id.
 
 use std::fs::{self, OpenOptions};
+use std::path::Path;
 use std::process::{Command, Stdio};
 
 use super::Daemon;
@@ -36,6 +37,25 @@ impl Daemon {
             fs::write(file, settings + &section + &more(&daemon.name)).expect("the settings can be written");
         };
         Self::three_configured(|_| {}, configure).await
+    }
+
+    /// Restarts the daemon with one more environment variable.
+    pub async fn restart_with(&mut self, name: &str, value: &Path) {
+        self.stop();
+        let log =
+            OpenOptions::new().append(true).open(self.process.log_file()).expect("the daemon has a log");
+        let mut command = self.process.run_command();
+        self.process.start_as(command.env(name, value).stderr(log)).expect("holmd can be run");
+        self.is_up().await;
+    }
+
+    /// Waits until the node has a condition, or no longer has it.
+    pub async fn until_condition(&self, name: &str, is_present: bool) {
+        let is_reached = async |daemon: &Self| {
+            let node = daemon.try_get(&format!("/v1/nodes/{}", daemon.name)).await?.json;
+            (node["conditions"].as_object()?.contains_key(name) == is_present).then_some(())
+        };
+        self.until(&format!("{name} is reported: {is_present}"), is_reached).await;
     }
 
     /// How often the daemon has run its reboot command.
