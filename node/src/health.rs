@@ -11,9 +11,12 @@ mod links;
 mod memory;
 mod probe;
 mod smart;
+mod trial;
+mod watchdog;
 
-pub use evaluate::{conditions, evaluate};
+pub use evaluate::{NIC_DOWN, conditions, evaluate};
 pub use facts::{Facts, Watchdog};
 pub use links::{HostAddress, host_addresses};
 pub use probe::{HostProbe, ProbePaths};
 pub use smart::{SmartSource, SmartWatch};
+pub use trial::defer_during_trial;

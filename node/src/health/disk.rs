@@ -1,23 +1,22 @@
-//! Checks a file system: its free space by `statvfs`, and whether it responds, by a thread that writes a little from
+//! Checks a file system: its free space by `statvfs`, and whether it accepts writes, by a thread that writes a little from
 //! time to time and may hang there.
 
 use std::fs::OpenOptions;
 use std::io;
-use std::os::unix::fs::{FileExt, MetadataExt};
+use std::os::unix::fs::{FileExt, MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use nix::sys::statvfs::{FsFlags, statvfs};
-use parking_lot::Mutex;
+use tokio::sync::{Notify, watch};
 
-use super::facts::Space;
+use super::facts::{Space, WriteError};
 
 /// A write that takes longer counts as hung. Flash storage that cleans up takes a second or two.
 pub const HUNG: Duration = Duration::from_secs(3);
 /// Time between two writes.
 const PERIOD: Duration = Duration::from_secs(5);
-const FILE: &str = ".probe";
 
 /// Free and total space of the file system of `dir`.
 ///
@@ -35,58 +34,66 @@ pub fn space(dir: &Path) -> io::Result<Space> {
     })
 }
 
-/// Whether both paths are on one file system; assumed if that cannot be found out.
-pub fn is_same(a: &Path, b: &Path) -> bool {
-    let device = |path: &Path| path.metadata().map(|file| file.dev()).ok();
-    match (device(a), device(b)) {
-        (Some(a), Some(b)) => a == b,
-        _ => true,
+/// Whether `dir` exists and needs other checks than `parent`. A file system that was shut down refuses even to describe itself.
+pub fn is_apart(parent: &Path, dir: &Path) -> bool {
+    let mount = |path: &Path| io::Result::Ok((path.metadata()?.dev(), space(path)?.is_read_only));
+    match mount(dir) {
+        Ok(own) => mount(parent).ok() != Some(own),
+        Err(error) => error.kind() != io::ErrorKind::NotFound,
     }
 }
 
-/// Writes to a directory periodically, on a thread of its own, which ends after this is dropped, once its disk
-/// responds.
+/// Writes to a file periodically, on a thread of its own, which ends after this is dropped, once its disk responds.
 #[derive(Debug)]
-pub struct Prober(Arc<Mutex<Option<Instant>>>);
+pub struct Prober(watch::Receiver<Progress>);
+
+#[derive(Debug, Default)]
+struct Progress {
+    writing_since: Option<Instant>,
+    last: Option<Result<(), WriteError>>,
+}
 
 impl Prober {
-    pub fn start(dir: PathBuf) -> io::Result<Self> {
-        let since = Arc::new(Mutex::new(None));
-        let shared = Arc::downgrade(&since);
-        std::thread::Builder::new().name("disk probe".to_owned()).spawn(move || run(&dir, &shared))?;
-        Ok(Self(since))
+    /// Waits for the first write, so that a restart of the daemon clears no fault. `changed` is notified of each new result.
+    pub async fn start(file: PathBuf, changed: Arc<Notify>) -> io::Result<Self> {
+        let (sender, mut progress) = watch::channel(Progress::default());
+        std::thread::Builder::new()
+            .name("disk probe".to_owned())
+            .spawn(move || run(&file, &sender, &changed))?;
+        let _ = tokio::time::timeout(HUNG, progress.wait_for(|it| it.last.is_some())).await;
+        Ok(Self(progress))
     }
 
     pub fn is_hung(&self) -> bool {
-        let since = self.0.lock();
-        since.is_some_and(|since| since.elapsed() >= HUNG)
+        let progress = self.0.borrow();
+        progress.last.is_none() || progress.writing_since.is_some_and(|since| since.elapsed() >= HUNG)
+    }
+
+    pub fn error(&self) -> Option<WriteError> {
+        self.0.borrow().last.clone()?.err()
     }
 }
 
-fn run(dir: &Path, since: &Weak<Mutex<Option<Instant>>>) {
-    let mark = |at| match since.upgrade() {
-        Some(since) => {
-            *since.lock() = at;
-            true
-        }
-        None => false,
-    };
-    while mark(Some(Instant::now())) {
-        // `statvfs` reports failures; only a write that does not end counts here.
-        let written = write(dir);
-        tracing::trace!(?written, dir = %dir.display(), "disk probe");
-        if !mark(None) {
-            return;
+fn run(file: &Path, progress: &watch::Sender<Progress>, changed: &Notify) {
+    while !progress.is_closed() {
+        progress.send_modify(|it| it.writing_since = Some(Instant::now()));
+        let result = write(file).map_err(|error| match error.kind() {
+            io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => WriteError::Full,
+            _ => WriteError::Other(error.to_string()),
+        });
+        let before = progress.send_replace(Progress { writing_since: None, last: Some(result.clone()) });
+        if before.last.is_some_and(|last| last != result) {
+            changed.notify_one();
         }
         std::thread::sleep(PERIOD);
     }
 }
 
-/// Overwrites one block in place.
-fn write(dir: &Path) -> io::Result<()> {
-    let file = OpenOptions::new().create(true).truncate(false).write(true).open(dir.join(FILE))?;
-    file.write_all_at(&[0; 4096], 0)?;
-    file.sync_data()
+/// Overwrites one block in place, through to the disk.
+fn write(file: &Path) -> io::Result<()> {
+    let mut options = OpenOptions::new();
+    options.create(true).truncate(false).write(true).custom_flags(nix::libc::O_DSYNC);
+    options.open(file)?.write_all_at(&[0; 4096], 0)
 }
 
 #[cfg(test)]
@@ -98,22 +105,10 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let space = space(dir.path()).unwrap();
         assert!(space.total_bytes > 0 && !space.is_read_only);
-        write(dir.path()).unwrap();
-        assert!(is_same(dir.path(), &dir.path().join(FILE)));
-        assert!(!is_same(dir.path(), Path::new("/proc")));
+        write(&dir.path().join("probe")).unwrap();
+        assert!(!is_apart(dir.path(), &dir.path().join("probe")));
+        assert!(is_apart(dir.path(), Path::new("/proc")));
         assert!(super::space(Path::new("/nonexistent")).is_err());
-    }
-
-    #[test]
-    fn finished_disk_probe_is_not_hung() {
-        let dir = tempfile::tempdir().unwrap();
-        let prober = Prober::start(dir.path().to_owned()).unwrap();
-        let begun = Instant::now();
-        while !dir.path().join(FILE).exists() || prober.0.lock().is_some() {
-            assert!(begun.elapsed() < Duration::from_secs(30), "no probe was finished");
-            std::thread::yield_now();
-        }
-        assert!(!prober.is_hung());
     }
 
     #[test]

@@ -8,7 +8,7 @@ use holm_model::Timestamp;
 use holm_model::condition::{DISK_FULL, DISK_HUNG, DISK_READ_ONLY, KVM_MISSING};
 use holm_model::node::Condition;
 
-use super::facts::{Disk, Facts, Link, LinkState, Memory, Space, Watchdog};
+use super::facts::{Disk, Facts, Link, LinkState, Memory, Space, Watchdog, WriteError};
 
 pub const DISK_LOW: &str = "DiskLow";
 pub const DISK_UNREADABLE: &str = "DiskUnreadable";
@@ -24,6 +24,7 @@ pub const VMM_SLOW: &str = "VmmSlow";
 pub const GUESTS_HELD: &str = "GuestsHeld";
 pub const BINARY_REPLACED: &str = "BinaryReplaced";
 pub const WATCHDOG_UNFIT: &str = "WatchdogUnfit";
+pub const WATCHDOG_LOST: &str = "WatchdogLost";
 pub const PARTS_MISSING: &str = "PartsMissing";
 pub const ORPHAN_VOLUMES: &str = "OrphanVolumes";
 
@@ -77,6 +78,10 @@ pub fn evaluate(facts: &Facts, before: &BTreeSet<&str>) -> BTreeMap<&'static str
     }
     if let Some(watchdog) = facts.watchdog {
         found.watchdog(watchdog);
+    } else if facts.is_watchdog_lost {
+        let message = "the unit holm-watchdog is enabled, but does not run. If /dev/watchdog is missing, load its driver with \
+             `modprobe` (iTCO_wdt for Intel, sp5100_tco for AMD). Then run `holmd watchdog --enable`";
+        found.add(WATCHDOG_LOST, message.to_owned());
     }
     for problem in &facts.networks {
         found.add(problem.condition(), problem.to_string());
@@ -156,18 +161,24 @@ impl ConditionSet<'_> {
             );
             self.add(DISK_HUNG, message);
         }
-        let space = match &disk.space {
-            Ok(space) => *space,
-            Err(why) => return self.add(DISK_UNREADABLE, format!("{dir}: {why}")),
+        let refusal = match &disk.write_error {
+            _ if disk.space.as_ref().is_ok_and(|space| space.is_read_only) => Some("is read-only".to_owned()),
+            Some(WriteError::Other(error)) => Some(format!("accepts no writes: {error}")),
+            Some(WriteError::Full) | None => None,
         };
-        if space.is_read_only {
+        if let Some(refusal) = refusal {
             let message = format!(
-                "the file system under {dir} is read-only. Check the kernel log for the reason. Then repair the file system, \
+                "the file system under {dir} {refusal}. Check the kernel log for the reason. Then repair the file system, \
                  mount it again and start the daemon"
             );
             self.add(DISK_READ_ONLY, message);
         }
-        if let Some(what) = full(space, self.was(DISK_FULL)) {
+        let space = match &disk.space {
+            Ok(space) => *space,
+            Err(why) => return self.add(DISK_UNREADABLE, format!("{dir}: {why}")),
+        };
+        let exhausted = (disk.write_error == Some(WriteError::Full)).then_some("bytes");
+        if let Some(what) = full(space, self.was(DISK_FULL)).or(exhausted) {
             self.add(DISK_FULL, format!("there are no {what} left under {dir}. {}", advice_to_free(what)));
         } else if let Some(what) = low(space, self.was(DISK_LOW)) {
             let message = format!(

@@ -25,7 +25,7 @@ fn memory() -> Memory {
 
 fn healthy() -> Facts {
     Facts {
-        disks: vec![Disk { dir: "/d".into(), space: Ok(space()), is_hung: false }],
+        disks: vec![Disk { dir: "/d".into(), space: Ok(space()), is_hung: false, write_error: None }],
         memory: Some(memory()),
         links: vec![Link { address: "10.0.0.1".parse().unwrap(), state: LinkState::Running }],
         vmms: Vmms { vms: 4, silent: 0 },
@@ -84,6 +84,8 @@ fn disk_conditions_follow_space_and_errors() {
     }
     let broken: &[(&str, Change, &str)] = &[
         ("hung", |disk| disk.is_hung = true, "DiskHung"),
+        ("failed write", |disk| disk.write_error = Some(WriteError::Other("EIO".into())), "DiskReadOnly"),
+        ("quota", |disk| disk.write_error = Some(WriteError::Full), "DiskFull"),
         ("unreadable", |disk| disk.space = Err("no such directory".into()), "DiskUnreadable"),
     ];
     for (what, change, expected) in broken {
@@ -97,8 +99,9 @@ fn disk_conditions_follow_space_and_errors() {
 fn two_full_disks_are_one_condition_that_names_both() {
     let mut facts = healthy();
     let full = Space { free_bytes: 0, ..space() };
-    facts.disks =
-        ["/data", "/vms"].map(|dir| Disk { dir: dir.into(), space: Ok(full), is_hung: false }).to_vec();
+    facts.disks = ["/data", "/vms"]
+        .map(|dir| Disk { dir: dir.into(), space: Ok(full), is_hung: false, write_error: None })
+        .to_vec();
     let found = evaluate(&facts, &BTreeSet::new());
     assert!(found[DISK_FULL].contains("/data") && found[DISK_FULL].contains("/vms"), "{found:?}");
 }

@@ -26,6 +26,8 @@ pub struct Facts {
     pub binaries: Binaries,
     /// The watchdog that is fed on this host, if there is one.
     pub watchdog: Option<Watchdog>,
+    /// Whether the watchdog is enabled, but is not fed.
+    pub is_watchdog_lost: bool,
     /// Problems that keep guests from their networks.
     pub networks: BTreeSet<Problem>,
     /// Parts that the configuration offers to VMs but the host lacks.
@@ -42,6 +44,14 @@ pub struct Disk {
     pub space: Result<Space, String>,
     /// Whether a write has not ended for a long time.
     pub is_hung: bool,
+    /// Why the latest test write failed. After an error, ext4 and XFS refuse writes but still appear writable.
+    pub write_error: Option<WriteError>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum WriteError {
+    Full,
+    Other(String),
 }
 
 /// Disk space for VMs, as an inventory counts it.

@@ -1,6 +1,7 @@
 //! Gathers facts about the host. Reads that may hang on a disk run on a thread of their own, so that every check ends.
 
-use std::collections::BTreeSet;
+use std::collections::btree_map::Entry;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
@@ -14,6 +15,7 @@ use holm_raft::RaftStatus;
 use holm_vmm::ImageStore;
 use holm_vmm::host::{self, DiskSpace};
 use holm_vmm::task::Task;
+use tokio::sync::Notify;
 
 use super::binary;
 use super::clock::ClockWatch;
@@ -22,6 +24,7 @@ use super::facts::{Binaries, Disk, DiskAmount, Facts, Vmms, Watchdog};
 use super::links::{self, HostAddress, LinkWatch};
 use super::memory::MemoryWatch;
 use super::smart::SmartSource;
+use super::watchdog::WatchdogWatch;
 use crate::host::{clock, guest_hold};
 
 /// A check of disks and processes that takes longer than this hangs on a disk.
@@ -51,8 +54,10 @@ pub struct ProbePaths {
 /// Checks the host, and remembers earlier checks to compare with.
 pub struct HostProbe {
     places: Arc<ProbePaths>,
-    /// Writes to the VM directory if that is on a disk of its own; the log's disk is watched by its store.
-    prober: Option<Prober>,
+    /// One for each file system, by its directory.
+    probers: BTreeMap<PathBuf, Prober>,
+    changed: Arc<Notify>,
+    watchdog: WatchdogWatch,
     clock: ClockWatch,
     links: LinkWatch,
     memory: MemoryWatch,
@@ -69,15 +74,16 @@ struct OnDisk {
 
 impl HostProbe {
     pub fn new(places: ProbePaths) -> Self {
-        let apart = !disk::is_same(&places.data_dir, &places.vm_dir);
-        let prober = apart.then(|| Prober::start(places.vm_dir.clone())).and_then(|prober| {
-            prober
-                .inspect_err(|error| tracing::warn!(%error, "cannot monitor the disk that stores the VMs"))
-                .ok()
-        });
+        let changed = Arc::new(Notify::new());
+        let root = match places.smart {
+            SmartSource::Below(_) => PathBuf::from("/"),
+            SmartSource::Simulated => places.data_dir.join("host"),
+        };
         Self {
+            watchdog: WatchdogWatch::start(root, &places.data_dir, &places.run_dir, Arc::clone(&changed)),
             places: Arc::new(places),
-            prober,
+            probers: BTreeMap::new(),
+            changed,
             clock: ClockWatch::default(),
             links: LinkWatch::default(),
             memory: MemoryWatch::default(),
@@ -94,10 +100,9 @@ impl HostProbe {
         me: NodeId,
     ) -> Facts {
         let OnDisk { mut disks, binaries, amount } = self.on_disk().await;
+        self.probers.retain(|dir, _| disks.iter().any(|disk| disk.dir == *dir));
         for disk in &mut disks {
-            let of_log = disk.dir == self.places.data_dir;
-            disk.is_hung |= of_log && raft.disk_stalled_ms > 0;
-            disk.is_hung |= !of_log && self.prober.as_ref().is_some_and(Prober::is_hung);
+            self.add_writes(disk, raft).await;
         }
         let carriers = links::host_addresses().unwrap_or_else(|error| {
             tracing::debug!(%error, "cannot list the network interfaces");
@@ -116,6 +121,7 @@ impl HostProbe {
                 && state.vms_on(me).any(Vm::is_on),
             binaries,
             watchdog: watchdog(&self.places.run_dir, state.policy.margin_ms),
+            is_watchdog_lost: self.watchdog.is_lost(),
             networks: BTreeSet::new(),
             missing_parts: Vec::new(),
             orphan_volumes: Vec::new(),
@@ -124,12 +130,29 @@ impl HostProbe {
 }
 
 impl HostProbe {
+    /// Returns when a fact has changed that must not wait for the next check.
+    pub async fn changed(&mut self) {
+        self.changed.notified().await;
+    }
+
+    async fn add_writes(&mut self, disk: &mut Disk, raft: &RaftStatus) {
+        let of_log = disk.dir == self.places.data_dir;
+        if let Entry::Vacant(place) = self.probers.entry(disk.dir.clone()) {
+            let file = disk.dir.join(if of_log { holm_raft::store::PROBE_FILE } else { ".probe" });
+            match Prober::start(file, Arc::clone(&self.changed)).await {
+                Ok(prober) => _ = place.insert(prober),
+                Err(error) => disk.space = Err(format!("cannot start the test of writes: {error}")),
+            }
+        }
+        let prober = self.probers.get(&disk.dir);
+        disk.is_hung |= if of_log { raft.disk_stalled_ms > 0 } else { prober.is_some_and(Prober::is_hung) };
+        disk.write_error = prober.and_then(Prober::error);
+    }
+
     async fn on_disk(&mut self) -> OnDisk {
-        let vm_dir = self.prober.is_some().then(|| self.places.vm_dir.clone());
-        let dirs: Vec<PathBuf> = [self.places.data_dir.clone()].into_iter().chain(vm_dir).collect();
         let begin = || {
-            let (places, dirs) = (Arc::clone(&self.places), dirs.clone());
-            holm_vmm::task::spawn_blocking(move || read(&places, dirs))
+            let places = Arc::clone(&self.places);
+            holm_vmm::task::spawn_blocking(move || read(&places))
         };
         let mut look = self.looking.take().unwrap_or_else(begin);
         match tokio::time::timeout(PROBE_TIMEOUT, &mut look).await {
@@ -140,15 +163,23 @@ impl HostProbe {
                 self.looking = Some(look);
             }
         }
-        let hung = |dir| Disk { dir, space: Err("the disk does not respond".to_owned()), is_hung: true };
+        let dirs: BTreeSet<PathBuf> = self.probers.keys().chain([&self.places.data_dir]).cloned().collect();
+        let hung = |dir| Disk {
+            dir,
+            space: Err("the disk does not respond".to_owned()),
+            is_hung: true,
+            write_error: None,
+        };
         OnDisk { disks: dirs.into_iter().map(hung).collect(), binaries: Binaries::default(), amount: None }
     }
 }
 
-fn read(places: &ProbePaths, dirs: Vec<PathBuf>) -> OnDisk {
+fn read(places: &ProbePaths) -> OnDisk {
+    let mut dirs = vec![places.data_dir.clone()];
+    dirs.extend(disk::is_apart(&places.data_dir, &places.vm_dir).then(|| places.vm_dir.clone()));
     let disk = |dir: PathBuf| {
         let space = disk::space(&dir).map_err(|error| error.to_string());
-        Disk { dir, space, is_hung: false }
+        Disk { dir, space, is_hung: false, write_error: None }
     };
     let binaries = binary::probe(&places.proc, &places.vmm);
     let amount = host::disk_space(&places.vm_dir).ok().map(|DiskSpace { total_bytes, .. }| DiskAmount {

@@ -1,7 +1,7 @@
 //! `holmd watchdog` with a file in place of the device: it feeds the file while all is well, stops when a VMM outlives
 //! its lease, and switches the watchdog off only if no VM depends on a lease.
 
-use std::os::unix::fs::PermissionsExt;
+use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
@@ -156,4 +156,44 @@ async fn enabling_raises_the_margin_and_never_lowers_it() {
     daemon.kill();
     let (succeeded, output) = enable(&daemon, 8);
     assert!(!succeeded && output.starts_with("holmd: the watchdog was not enabled."), "{output}");
+}
+
+#[tokio::test]
+async fn daemon_loads_the_driver_of_a_lost_watchdog_and_reports_the_loss() {
+    let mut daemon = Daemon::first().await;
+    let (programs, host, run_dir) =
+        (daemon.path().to_owned(), daemon.data_dir().join("host"), daemon.run_dir());
+    for program in ["modprobe", "systemctl"].map(|name| programs.join(name)) {
+        std::fs::write(&program, "#!/bin/sh\necho \"${0##*/} $*\" >> \"${0%/*}/calls\"\n").expect("a script");
+        std::fs::set_permissions(&program, std::fs::Permissions::from_mode(0o755)).expect("executable");
+    }
+    // The machine's own programs are not on this search path.
+    daemon.restart_with("PATH", &programs).await;
+    let link = |dir: &str, name: &str, target: &str| {
+        std::fs::create_dir_all(host.join(dir))
+            .and_then(|()| symlink(target, host.join(dir).join(name)))
+            .expect("a link");
+    };
+    link("sys/class/watchdog/device/device/driver", "module", "../../module/iTCO_wdt");
+    std::fs::write(run_dir.join("device"), "").expect("device");
+    let watchdog = Process::watchdog(&run_dir);
+    holm_testing::until_some("the driver is recorded", || {
+        daemon.data_dir().join("watchdog-driver").metadata().ok()
+    });
+    link("etc/systemd/system/multi-user.target.wants", "holm-watchdog.service", "../holm-watchdog.service");
+
+    drop(watchdog);
+    daemon.restart_with("PATH", &programs).await;
+    daemon.until_condition("WatchdogLost", true).await;
+    assert!(!programs.join("calls").exists(), "a watchdog that was stopped stays so");
+
+    // A boot empties the run directory.
+    std::fs::remove_file(run_dir.join("watchdog.json")).expect("a record");
+    daemon.restart_with("PATH", &programs).await;
+    let calls = holm_testing::until_some("both calls", || {
+        std::fs::read_to_string(programs.join("calls")).ok().filter(|calls| calls.lines().count() >= 2)
+    });
+    assert!(calls.starts_with("modprobe -- iTCO_wdt\nsystemctl start --no-block holm-watchdog\n"), "{calls}");
+    let _watchdog = Process::watchdog(&run_dir);
+    daemon.until_condition("WatchdogLost", false).await;
 }
