@@ -10,16 +10,20 @@ use holm_model::alert::{Email, SmtpTls};
 use lettre::address::Envelope;
 use lettre::message::Mailbox;
 use lettre::message::header::{ContentType, HeaderName, HeaderValue, MimeVersion};
-use lettre::transport::smtp::authentication::Credentials;
-use lettre::transport::smtp::client::{Tls, TlsParameters};
+use lettre::transport::smtp;
+use lettre::transport::smtp::authentication::{Credentials, DEFAULT_MECHANISMS};
+use lettre::transport::smtp::client::{SmtpConnection, TlsParameters};
 use lettre::transport::smtp::extension::ClientId;
 use lettre::transport::smtp::response::Category;
-use lettre::transport::smtp::{self, SmtpTransport};
-use lettre::{Address, Message, Transport};
+use lettre::{Address, Message};
 use parking_lot::Mutex;
 
 use super::attempt::{STEP_TIMEOUT, Sent};
+use super::certificates::ClocklessVerifier;
 use super::notice;
+
+const TLS_ADVICE: &str =
+    "Check the option `--tls`, the node's clock, and that its host trusts the server's certificate";
 
 /// The SMTP server as `HOST:PORT`.
 pub fn server(Email { host, port, .. }: &Email) -> String {
@@ -29,8 +33,8 @@ pub fn server(Email { host, port, .. }: &Email) -> String {
 /// Sends `notice` to the recipients that are not in `reached`, and adds them to it.
 pub(super) fn send(email: &Email, notice: &AlertNotice, reached: &Mutex<BTreeSet<String>>) -> Sent {
     let server = server(email);
-    let prepared = transport(email).and_then(|transport| Ok((transport, message(email, notice)?)));
-    let (transport, message) = match prepared {
+    let prepared = Client::new(email, notice).and_then(|client| Ok((client, message(email, notice)?)));
+    let (client, message) = match prepared {
         Ok(prepared) => prepared,
         Err(error) => return Sent::Failed(format!("cannot prepare the email for {server}: {error}")),
     };
@@ -38,13 +42,18 @@ pub(super) fn send(email: &Email, notice: &AlertNotice, reached: &Mutex<BTreeSet
     let (mut refusals, mut is_final) = (Vec::new(), true);
     for to in envelope.to().iter().filter(|to| !reached.lock().contains(&to.to_string())) {
         let one = Envelope::new(envelope.from().cloned(), vec![to.clone()]).expect("it has a recipient");
-        match transport.send_raw(&one, &bytes) {
-            Ok(_) => drop(reached.lock().insert(to.to_string())),
-            Err(error) if error.status().is_some_and(|code| code.category != Category::Unspecified3) => {
+        match client.submit(&one, &bytes) {
+            Ok(()) => drop(reached.lock().insert(to.to_string())),
+            Err(Failure::Smtp(error))
+                if error.status().is_some_and(|code| code.category != Category::Unspecified3) =>
+            {
                 is_final &= error.is_permanent();
                 refusals.push(format!("{server} refused the email to {to}: {error}"));
             }
-            Err(error) => {
+            Err(Failure::Certificate(error)) => {
+                return Sent::Failed(format!("cannot send through {server}: {error}. {TLS_ADVICE}"));
+            }
+            Err(Failure::Smtp(error)) => {
                 return Sent::Failed(format!("cannot send through {server}: {}", explain(&error, email.tls)));
             }
         }
@@ -58,22 +67,54 @@ pub(super) fn send(email: &Email, notice: &AlertNotice, reached: &Mutex<BTreeSet
     }
 }
 
-fn transport(email: &Email) -> anyhow::Result<SmtpTransport> {
-    let tls = match email.tls {
-        SmtpTls::Starttls => Tls::Required(TlsParameters::new(email.host.clone())?),
-        SmtpTls::Implicit => Tls::Wrapper(TlsParameters::new(email.host.clone())?),
-        SmtpTls::None => Tls::None,
-    };
-    let mut builder = SmtpTransport::builder_dangerous(&email.host)
-        .hello_name(greeting(email)?)
-        .port(email.port)
-        .tls(tls)
-        .timeout(Some(STEP_TIMEOUT));
-    if let Some((user, password)) = &email.login {
-        let password = String::from_utf8_lossy(password.reveal()).into_owned();
-        builder = builder.credentials(Credentials::new(user.clone(), password));
+struct Client<'a> {
+    email: &'a Email,
+    greeting: ClientId,
+    tls: Option<TlsParameters>,
+    verifier: Option<ClocklessVerifier>,
+}
+
+#[derive(Debug, thiserror::Error)]
+enum Failure {
+    #[error(transparent)]
+    Smtp(#[from] smtp::Error),
+    #[error(transparent)]
+    Certificate(#[from] rustls::Error),
+}
+
+impl<'a> Client<'a> {
+    fn new(email: &'a Email, notice: &AlertNotice) -> anyhow::Result<Self> {
+        let mut client = Self { email, greeting: greeting(email)?, tls: None, verifier: None };
+        if email.tls != SmtpTls::None {
+            client.verifier = ClocklessVerifier::if_needed(notice)?;
+            // lettre accepts no other verifier. It still checks that the server has the key of its certificate, and `submit`
+            // verifies that certificate before it sends a password or a message.
+            let builder = TlsParameters::builder(email.host.clone());
+            client.tls = Some(builder.dangerous_accept_invalid_certs(client.verifier.is_some()).build()?);
+        }
+        Ok(client)
     }
-    Ok(builder.build())
+
+    fn submit(&self, envelope: &Envelope, message: &[u8]) -> Result<(), Failure> {
+        let Self { email, greeting, .. } = self;
+        let tls_for = |mode| self.tls.as_ref().filter(|_| email.tls == mode);
+        let server = (email.host.as_str(), email.port);
+        let mut connection =
+            SmtpConnection::connect(server, Some(STEP_TIMEOUT), greeting, tls_for(SmtpTls::Implicit), None)?;
+        if let Some(tls) = tls_for(SmtpTls::Starttls) {
+            connection.starttls(tls, greeting)?;
+        }
+        if let Some(verifier) = &self.verifier {
+            verifier.verify_chain(connection.certificate_chain()?, &email.host)?;
+        }
+        if let Some((user, password)) = &email.login {
+            let password = String::from_utf8_lossy(password.reveal()).into_owned();
+            connection.auth(DEFAULT_MECHANISMS, &Credentials::new(user.clone(), password))?;
+        }
+        connection.send(envelope, message)?;
+        connection.abort();
+        Ok(())
+    }
 }
 
 fn greeting(email: &Email) -> anyhow::Result<ClientId> {
@@ -147,9 +188,7 @@ fn explain(error: &smtp::Error, tls: SmtpTls) -> String {
                 "the server did not respond within {seconds} seconds.{advice} Check the port and the link"
             );
         }
-        Some(cause) if cause.get_ref().is_some_and(|cause| cause.is::<rustls::Error>()) => {
-            "Check the option `--tls`, the node's clock, and that its host trusts the server's certificate"
-        }
+        Some(cause) if cause.get_ref().is_some_and(|cause| cause.is::<rustls::Error>()) => TLS_ADVICE,
         _ if error.status().is_some() => "Check the user and the password",
         _ if error.is_client() && tls == SmtpTls::None => "The server may need `--tls starttls` for a login",
         _ => "Check the server's address, its port and encryption, and the node's connection to it",

@@ -12,7 +12,7 @@ use ureq::tls::{RootCerts, TlsConfig};
 use url::Url;
 
 use super::attempt::{STEP_TIMEOUT, Sent};
-use super::notice;
+use super::{https, notice};
 
 /// Most bytes in a chat message. Slack splits or cuts longer texts, which would break the code block.
 const CHAT_MAX: usize = 3_500;
@@ -40,7 +40,16 @@ pub(super) fn send(webhook: &Webhook, notice: &AlertNotice, limit: Duration) -> 
         .max_redirects(0)
         .http_status_as_error(false)
         .user_agent(concat!("holmd/", env!("CARGO_PKG_VERSION")));
-    let mut request = config.build().new_agent().post(url.as_str()).content_type("application/json");
+    let agent = if url.scheme() == "https" {
+        https::agent(config.build(), notice)
+    } else {
+        Ok(config.build().new_agent())
+    };
+    let agent = match agent {
+        Ok(agent) => agent,
+        Err(error) => return Sent::Failed(format!("cannot load the host's trusted certificates: {error}")),
+    };
+    let mut request = agent.post(url.as_str()).content_type("application/json");
     if let Some(authorization) = authorization {
         request = request.header(header::AUTHORIZATION, authorization);
     }
