@@ -163,6 +163,7 @@ pub async fn run(app: Shared, here: NodeSettings, drbd: Drbd, found: Arc<Orphans
             Ok(()) = inputs.changed() => {}
             Ok(()) = networks.changed() => {}
             () = smart.changed() => {}
+            () = probe.changed() => {}
             Ok(()) = storage.changed() => {}
             Ok(()) = power.changed() => {}
             Ok(()) = tasks.changed() => {}
@@ -174,6 +175,7 @@ fn add_disk_health(app: &Shared, smart: &mut SmartWatch, report: &mut NodeReport
     let known = app.raft.state();
     let recorded = known.state.nodes.get(&app.raft.node_id()).and_then(|node| node.report.as_ref());
     smart.add_to(report, last.or(recorded));
+    health::defer_during_trial(report, &known.state, app.raft.node_id());
 }
 
 /// Returns the revision from which this host may report. A host that the record does not name first asks the cluster
