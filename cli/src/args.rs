@@ -497,3 +497,4 @@ mod manual_tests;
 #[cfg(test)]
 #[path = "args/number_tests.rs"]
 mod number_tests;
+mod readiness;

@@ -5,6 +5,7 @@ pub mod backups;
 pub mod downloads;
 pub mod event_log;
 pub mod leader;
+pub mod readiness;
 pub mod rollouts;
 pub mod sites;
 pub mod upgrade;

@@ -292,6 +292,14 @@ impl Hypervisor for CloudHypervisor {
         Box::pin(self.freeze_guest(vm, limit))
     }
 
+    fn ping_guest(&self, vm: VmId) -> BoxFuture<'_, Result<Option<()>, Error>> {
+        Box::pin(self.ping_agent(vm))
+    }
+
+    fn guest_boot(&self, vm: VmId) -> BoxFuture<'_, Option<String>> {
+        Box::pin(self.boot_of_guest(vm))
+    }
+
     fn guest_interfaces(&self, vm: VmId) -> BoxFuture<'_, Result<Option<Vec<GuestInterface>>, Error>> {
         Box::pin(self.interfaces_of_guest(vm))
     }

@@ -109,6 +109,17 @@ pub trait Hypervisor: Send + Sync + 'static {
         Box::pin(async { Ok(None) })
     }
 
+    /// Succeeds if the guest's agent replies. `None` if the run has no device for an agent.
+    fn ping_guest(&self, _vm: VmId) -> BoxFuture<'_, Result<Option<()>, Error>> {
+        Box::pin(async { Ok(None) })
+    }
+
+    /// A text that changes whenever the guest boots, also within a run. `None` unless the guest is known to run, with its
+    /// file systems thawed. The default is for guests that never reset.
+    fn guest_boot(&self, _vm: VmId) -> BoxFuture<'_, Option<String>> {
+        Box::pin(async { Some(String::new()) })
+    }
+
     /// The network interfaces that the guest's agent reports. `None` if the run has no device for an agent.
     fn guest_interfaces(&self, _vm: VmId) -> BoxFuture<'_, Result<Option<Vec<GuestInterface>>, Error>> {
         Box::pin(async { Ok(None) })

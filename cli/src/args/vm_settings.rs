@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use clap::{Args, ValueEnum};
+use holm_api::vm::Readiness;
 
 use super::value::duration;
 use super::vm_interface::SecurityGroups;
@@ -36,7 +37,7 @@ pub struct Networks {
 }
 
 /// How a VM is kept running.
-#[derive(Clone, Copy, Debug, Args)]
+#[derive(Clone, Debug, Args)]
 #[command(next_help_heading = "Availability and restarts")]
 #[group(id = "keep")]
 pub struct Recovery {
@@ -59,11 +60,18 @@ pub struct Recovery {
     /// How long to wait before starting this VM, after the VMs with a lower start order have started [default: 0s].
     #[arg(long, value_name = "DURATION", value_parser = duration)]
     pub start_delay: Option<Duration>,
+    /// Check the guest after each boot, and alert if it fails. For example `port=80,path=/health,permanent,max-reboots=3`.
+    ///
+    /// Give `port=N`, optionally with an HTTP `path=` and the guest's own `address=` on a LAN, or give `agent` for the guest
+    /// agent. The guest has `timeout=5m` to pass. With `permanent`, the check continues, and alerts when it has failed for
+    /// `fail-after=1m`. `max-reboots=N` then reboots the guest, at most N times in 24 hours. `none` removes the check.
+    #[arg(long, value_name = "CHECK", value_parser = super::readiness::parse)]
+    pub readiness: Option<Readiness>,
 }
 
 #[derive(Debug, Args)]
 #[command(group(clap::ArgGroup::new("change").required(true).multiple(true)
-    .args(["availability", "copies", "disk_loss", "restart_policy", "start_order", "start_delay", "any_node", "names", "no_network", "ip", "mac", "publish", "publish_add", "unpublish",
+    .args(["availability", "copies", "disk_loss", "restart_policy", "start_order", "start_delay", "readiness", "any_node", "names", "no_network", "ip", "mac", "publish", "publish_add", "unpublish",
         "security_groups", "no_security_groups", "tags", "untag", "pairs", "description", "protected", "unprotect"])))]
 pub struct Set {
     /// The name or id of the VM.

@@ -61,7 +61,7 @@ async fn restore_vm(cx: &Context, typed: &Restore, begun: Operation) -> Result<(
         super::operation::wait::until_succeeded(cx, begun, limit).await?;
         format!("VM {name} has the disks from the trash")
     } else {
-        until_filled(cx, begun, limit).await?;
+        Box::pin(until_filled(cx, begun, limit)).await?;
         format!("VM {name} was restored from the trash")
     };
     let vm = started(cx, &vm, limit.saturating_sub(start.elapsed()), &done).await?;

@@ -15,7 +15,7 @@ use crate::image::ImageKind;
 use crate::restore::Predecessor;
 use crate::snapshot::SetSnapshotSchedule;
 use crate::time::Timestamp;
-use crate::vm::CreateVm;
+use crate::vm::{CreateVm, Readiness};
 
 /// The format of a [`VmBackup`] without local volumes, which all releases read.
 pub const FORMAT: u32 = 1;
@@ -94,6 +94,8 @@ pub struct VmBackup {
     pub has_shifted_interfaces: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub snapshot_schedule: Option<SetSnapshotSchedule>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub readiness: Option<Readiness>,
     /// The extra specs that the VM took from its flavor. Earlier releases did not record them.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub extra_specs: BTreeMap<String, String>,

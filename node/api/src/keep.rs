@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+pub use holm_model::readiness::{Readiness, ReadinessState};
 pub use holm_model::vm::{Availability, DiskLoss, RestartPolicy};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -29,6 +30,9 @@ pub struct PatchVm {
     /// Delay in seconds after the VMs of lower order have started. The maximum is 3600.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub start_delay_s: Option<u32>,
+    /// Replaces the readiness check. An empty object removes it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub readiness: Option<Readiness>,
     /// Allows a VM that was created for one specific node to run on any node.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub any_node: bool,
@@ -50,6 +54,14 @@ pub struct PatchVm {
     /// Whether requests that delete the VM or overwrite its disks are refused.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub protected: Option<bool>,
+}
+
+/// The result of a VM's readiness check.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct ReadinessStatus {
+    pub state: ReadinessState,
+    /// Why the guest fails the check.
+    pub cause: Option<String>,
 }
 
 /// Body of `POST /v1/vms/{vm}/evacuate`.

@@ -43,6 +43,7 @@ impl VmBackup {
             metadata: self.metadata.clone(),
             protected: self.protected,
             copies: self.copies,
+            readiness: self.readiness.clone(),
             ..self.vm.clone()
         }
     }
@@ -64,6 +65,7 @@ impl Settings {
             metadata: _,
             protected: _,
             copies: _,
+            readiness: _,
             // These describe the backup and its disks.
             format: _,
             id: _,
@@ -112,6 +114,7 @@ impl Settings {
             restart_policy,
             start_order,
             start_delay_s,
+            readiness,
             availability_zone,
             node_selector,
             tolerations,
@@ -162,6 +165,7 @@ impl Settings {
             .with(Setting::RestartPolicy, [restart_policy.as_str()])
             .with(Setting::StartOrder, [start_order])
             .with(Setting::StartDelay, [format!("{start_delay_s}s")])
+            .with(Setting::Readiness, readiness)
             .with(Setting::Zone, availability_zone)
             .with(Setting::NodeSelector, node_selector)
             .with(Setting::Toleration, tolerations)
@@ -241,6 +245,11 @@ impl Settings {
         }
         self.0.insert(setting, values);
         self
+    }
+
+    /// The known settings that have no value.
+    pub fn unset(&self) -> Vec<Setting> {
+        self.0.iter().filter(|(_, values)| values.is_empty()).map(|(setting, _)| *setting).collect()
     }
 
     /// The settings that both sides know and that differ, in the order of [`Setting`].

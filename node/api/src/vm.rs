@@ -12,7 +12,10 @@ use uuid::Uuid;
 pub use self::create::{CreateVm, CreatedVms, RefusedVm};
 use crate::cell::CellMove;
 use crate::explain::{Advice, Decision};
-pub use crate::keep::{Availability, DiskLoss, EvacuateVm, PatchVm, PendingMove, Recovery, RestartPolicy};
+pub use crate::keep::{
+    Availability, DiskLoss, EvacuateVm, PatchVm, PendingMove, Readiness, ReadinessStatus, Recovery,
+    RestartPolicy,
+};
 use crate::network::Port;
 use crate::node::Hypervisor;
 use crate::resize::PendingHardware;
@@ -162,6 +165,11 @@ pub struct Vm {
     pub start_order: i32,
     #[serde(default)]
     pub start_delay_s: u32,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub readiness: Option<Readiness>,
+    /// Absent while the check does not run, for example while the VM is off or its node is down.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub readiness_status: Option<ReadinessStatus>,
     /// Progress of the VM's recovery from a failure, or of its move to another node.
     #[serde(default)]
     pub recovery: Recovery,

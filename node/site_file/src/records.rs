@@ -68,6 +68,7 @@ impl SiteImage {
 pub struct SiteVm {
     pub request: CreateVm,
     pub snapshot_schedule: Option<SetSnapshotSchedule>,
+    /// It is not in `request`, where earlier releases would refuse it in a journal.
     pub readiness: Option<Readiness>,
     /// Whether the file has `ssh_keys: []`, which the request cannot distinguish from an omitted key.
     pub has_no_keys: bool,

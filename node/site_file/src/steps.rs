@@ -91,6 +91,8 @@ impl Step {
             Work::Vm(VmStep::SetSnapshotSchedule(_)) | Work::PutSchedule(_) => 6,
             Work::Vm(VmStep::UpdateImage(_)) => 7,
             Work::Vm(VmStep::Protect(true)) | Work::ClearRules => 8,
+            // A VM that returns to its old image must keep its old check.
+            Work::Vm(VmStep::Patch(patch)) if patch.readiness.is_some() => 8,
             Work::Vm(_) => 4,
             Work::DeleteGroup
             | Work::DeleteNetwork
@@ -120,7 +122,8 @@ pub fn create(wanted: &Record) -> Vec<Step> {
         Record::BackupSchedule(schedule) => vec![Work::PutSchedule(schedule)],
         Record::Vm(vm) => {
             let schedule = vm.snapshot_schedule.map(|schedule| VmStep::SetSnapshotSchedule(Some(schedule)));
-            [VmStep::Create(Box::new(vm.request))].into_iter().chain(schedule).map(Work::Vm).collect()
+            let request = CreateVm { readiness: vm.readiness, ..vm.request };
+            [VmStep::Create(Box::new(request))].into_iter().chain(schedule).map(Work::Vm).collect()
         }
     };
     on(wanted, works)
@@ -238,6 +241,10 @@ fn update_vm(wanted: &SiteVm, old: &CreateVm, changed: &BTreeSet<String>, restar
     );
     steps.extend(has("snapshot_schedule").then_some(VmStep::SetSnapshotSchedule(wanted.snapshot_schedule)));
     steps.extend(has("image").then(|| VmStep::UpdateImage(new.image.clone())));
+    if has("readiness") {
+        let readiness = Some(wanted.readiness.clone().unwrap_or_default());
+        steps.push(VmStep::Patch(Box::new(PatchVm { readiness, ..PatchVm::default() })));
+    }
     steps
 }
 

@@ -109,6 +109,7 @@ pub fn record(node: NodeId) -> Vm {
         unconfirmed: None,
         has_failed_rebuild: false,
         kept_width: None,
+        readiness: None,
     }
 }
 

@@ -22,6 +22,7 @@ mod node_fit;
 pub(super) mod port_options;
 pub mod power;
 pub(super) mod publish;
+pub mod readiness;
 pub mod recipe;
 pub mod reimage;
 pub mod resize;

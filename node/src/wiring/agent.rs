@@ -148,6 +148,7 @@ pub fn start(
         crate::agent::mirror::run(app.clone(), images.clone(), stop.clone()),
     );
     essential(tasks, stop, "incoming VMs", migration::incoming::run(app.clone(), stop.clone()));
+    essential(tasks, stop, "readiness checks", crate::background::readiness::run(app.clone(), stop.clone()));
     essential(tasks, stop, "snapshot schedules", snapshot_schedule::run(app.clone(), stop.clone()));
     essential(
         tasks,

@@ -56,6 +56,7 @@ mod port;
 mod port_options;
 mod preemption;
 mod project;
+mod readiness;
 mod reboot_turn;
 mod rebuild;
 mod recovery;
@@ -352,6 +353,7 @@ impl Cx<'_> {
             Command::ChangeDownload(c) => self.change_download(c),
             Command::ChangeTopLink(c) => self.change_top_link(c),
             Command::ChangeUpgrade(c) => self.change_upgrade(c),
+            Command::ReportReadiness(c) => self.report_readiness(c),
             Command::ChangeRisks(c) => self.change_risks(c),
             Command::ChangeWorkflow(c) => self.change_workflow(*c),
         }

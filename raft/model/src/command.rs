@@ -24,6 +24,7 @@ mod node;
 mod openstack;
 mod operation;
 mod project;
+mod readiness;
 mod resize;
 mod restore;
 mod risk;
@@ -88,6 +89,7 @@ pub use self::node::{
 pub use self::openstack::{CreateCredential, RevokeSession, SetOpenStack};
 pub use self::operation::{AdvanceOperation, CancelOperation, FinishJob, Milestone};
 pub use self::project::{CreateProject, DeleteProject, UpdateProject};
+pub use self::readiness::{ReadinessResult, ReportReadiness};
 pub use self::resize::{ConfirmVm, ReportHardware, ResizeCellVm, ResizeVm};
 pub use self::restore::{BeginRestore, CloseRestore};
 pub use self::risk::RiskChange;
@@ -359,6 +361,7 @@ pub enum Command {
     ChangeWorkflow(WorkflowChange),
     ChangeTopLink(TopLinkChange),
     ChangeUpgrade(ChangeUpgrade),
+    ReportReadiness(ReportReadiness),
 }
 
 /// Names the cluster and its first node. Refused when the cluster already has a name.

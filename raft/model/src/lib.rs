@@ -25,6 +25,7 @@ pub use records::{
     project, scheduling, token_expiry, vm, volume,
 };
 pub use rules::lost_disks;
+pub use rules::readiness;
 pub use rules::wanted;
 pub use rules::{actions, extra_specs, feasible, migration, names, quota, required_node, resize};
 pub use rules::{fitness, hypervisors, retries};

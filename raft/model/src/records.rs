@@ -34,6 +34,7 @@ pub mod policy;
 pub mod port;
 pub mod problem_kind;
 pub mod project;
+pub mod readiness;
 pub mod rolling_reboot;
 pub mod rollout;
 pub mod scheduling;

@@ -23,6 +23,7 @@ pub mod power_setup;
 pub mod problems;
 pub mod quota;
 pub mod reachability;
+pub mod readiness;
 pub mod rebootable;
 pub mod replication;
 pub mod required_node;

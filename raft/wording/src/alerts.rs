@@ -81,6 +81,24 @@ pub const TEXTS: &[(&str, &str)] = &[
     ("start_retried", "starting again after a failure"),
     ("problem_vm_waits", "VM {vm} is stuck: {cause}. Run `holm vm show {vm}`"),
     ("problem_restore_unfinished", "its restore is unfinished after a day"),
+    ("problem_vm_not_ready", "VM {vm} fails its readiness check: {cause}. Run `holm vm log {vm}`"),
+    (
+        "readiness_reboot",
+        "{problem}. Holm is rebooting the guest (reboot {number} of at most {max} in 24 hours)",
+    ),
+    (
+        "readiness_needs_target",
+        "needs either `port` or `agent`. Only a port can have a `path` and an `address`",
+    ),
+    ("readiness_bad_port", "needs a port between 1 and 65535"),
+    (
+        "readiness_bad_path",
+        "needs a path that begins with `/`, and has at most {max} visible ASCII characters",
+    ),
+    ("readiness_bad_address", "needs the guest's own address on a LAN, such as 192.168.1.20"),
+    ("readiness_bad_time", "needs times between 1 second and 1 hour"),
+    ("readiness_not_permanent", "needs `permanent` to notice a later failure or to reboot the guest"),
+    ("readiness_many_reboots", "must allow at most {max} reboots"),
     ("problem_no_failover", "VM {vm} cannot fail over: {cause}"),
     ("problem_too_few_nodes", "failover needs at least {min} nodes. Add a node or a witness"),
     (

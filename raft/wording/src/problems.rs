@@ -30,6 +30,7 @@ fn describe(kind: AlertKind) -> (&'static str, &'static str, Action) {
         }
         AlertKind::BackupTooOld => ("needs a backup", "needed a backup", OnSubject("risk show")),
         AlertKind::DiskMissing => ("is missing a disk", "was missing a disk", Show),
+        AlertKind::VmNotReady => ("is not ready", "was not ready", OnSubject("vm log")),
         AlertKind::SnapshotsFailing => ("gets no snapshots", "got no snapshots", Show),
         AlertKind::BackupFailed => {
             ("has a failed backup", "had a failed backup", Run("backup status --all-projects"))

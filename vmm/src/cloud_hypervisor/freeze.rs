@@ -27,6 +27,11 @@ impl CloudHypervisor {
         guest_agent::interfaces(&reply).map(Some).map_err(Error::Refused)
     }
 
+    /// The shims of earlier releases cannot send `guest-ping`. Any reply to another command proves as much, even a refusal.
+    pub(super) async fn ping_agent(&self, vm: VmId) -> Result<Option<()>, Error> {
+        Ok(self.call_agent(vm, Op::GuestInterfaces).await?.map(drop))
+    }
+
     /// Returns the open connection and the agent's reply.
     async fn call_agent(&self, vm: VmId, op: Op) -> Result<Option<(Connection, String)>, Error> {
         // Cloud Hypervisor has this socket exactly while the guest has the device.

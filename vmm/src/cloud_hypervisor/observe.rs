@@ -69,6 +69,14 @@ impl CloudHypervisor {
         })))
     }
 
+    pub(super) async fn boot_of_guest(&self, vm: VmId) -> Option<String> {
+        let record = self.dir(vm).shim().ok()??;
+        let status = client::call(&record.control_socket, Op::Status, TIMEOUT).await.ok()?;
+        let runs = status.phase == Phase::Running && running_state(&status) == Ok(InstanceState::Running);
+        (runs && !status.awaits_thaw)
+            .then(|| format!("{}/{}/{}", record.boot_id, status.vmm_pid, status.resets))
+    }
+
     /// Continues the recovery from a failed pause for a shim that does not do so itself, and adds it to the status.
     fn with_pause_recovery(&self, vm: VmId, record: &ShimRecord, mut status: Status) -> Status {
         if !status.recovers_pause

@@ -32,7 +32,7 @@ pub async fn clone(cx: &Context, typed: &typed::CloneVm) -> Result<(), Error> {
     warn(&begun.warnings);
     let Some(limit) = typed.wait.limit() else { return cx.output.done(&begun, &accepted(&begun)) };
     let clone = path::of("vms", &begun.target.id.to_string(), "")?;
-    until_filled(cx, begun, limit).await?;
+    Box::pin(until_filled(cx, begun, limit)).await?;
     let done = format!("VM {} was cloned from {}", typed.name, typed.vm);
     let vm = started(cx, &clone, limit.saturating_sub(start.elapsed()), &done).await?;
     let volumes = match vm.volumes.as_slice() {

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use holm_api::vm::OnNoHost;
+use holm_api::vm::{OnNoHost, Readiness};
 use holm_api::{Code, CreateVm, CreateVmQuery, CreatedVms, Explanation, Vm};
 use hyper::Method;
 use serde::de::DeserializeOwned;
@@ -26,12 +26,14 @@ pub async fn run(cx: &Context, typed: Create) -> Result<(), Error> {
     let (limit, dry_run) = (typed.wait.limit(), typed.dry_run);
     let goal = if typed.off { Goal::Off } else { Goal::Running };
     path::of("vms", &typed.name, "")?;
-    let mirror = typed.mirror.clone();
+    let (mirror, keep) = (typed.mirror.clone(), typed.keep.clone());
+    let advise = |vms: &[Vm]| vms.iter().take(1).for_each(|vm| set::advise_restart(&keep, vm));
     let mut body = request(typed)?;
     if !dry_run
         && image::catalog::is_for_cluster(cx, &body.image, &mirror).await?
         && let Some((mut vms, failed)) = Box::pin(download::create(cx, &body)).await?
     {
+        advise(&vms);
         return match body.count {
             Some(_) => Box::pin(many(cx, vms, failed, goal, Instant::now(), limit)).await,
             None => Box::pin(one(cx, vms.remove(0), goal, Instant::now(), limit)).await,
@@ -52,11 +54,13 @@ pub async fn run(cx: &Context, typed: Create) -> Result<(), Error> {
     if body.count.is_some() {
         let created: CreatedVms = send(cx, TARGET, &body, "holm vm list").await?;
         user_data::warn_of_others(body.user_data.as_deref(), &created.warnings);
+        advise(&created.items);
         let failed = refusals(&created);
         return Box::pin(many(cx, created.items, failed, goal, start, limit)).await;
     }
     let vm: Vm = send(cx, TARGET, &body, &look).await?;
     user_data::warn_of_others(body.user_data.as_deref(), &vm.warnings);
+    set::advise_restart(&keep, &vm);
     Box::pin(one(cx, vm, goal, start, limit)).await
 }
 
@@ -134,6 +138,7 @@ fn request(typed: Create) -> Result<CreateVm, Error> {
         restart_policy: keep.restart_policy.unwrap_or_default(),
         start_order: keep.start_order.unwrap_or_default(),
         start_delay_s: keep.start_delay_s.unwrap_or_default(),
+        readiness: keep.readiness.filter(|check| *check != Readiness::default()),
         availability_zone: scheduling.availability_zone,
         node_selector: scheduling.selectors,
         tolerations: scheduling.tolerations,

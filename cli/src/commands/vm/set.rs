@@ -49,6 +49,7 @@ pub async fn run(cx: &Context, typed: &Set) -> Result<(), Error> {
     let vm: Vm = cx.client.write(Method::PATCH, &target, &body, &look).await?;
     let vm = Vm { closed_ports, ..vm };
     output::warn(&vm.warnings);
+    advise_restart(&typed.keep, &vm);
     match (before.filter(|before| before.copies > Some(1)), body.copies) {
         (Some(before), _) => {
             cx.output.done_with_losses(&vm, &with_one_copy(&vm), &deleted_copies(&before, &vm))
@@ -77,8 +78,21 @@ pub fn request(keep: &Recovery) -> Result<PatchVm, Error> {
         }),
         start_order: keep.start_order,
         start_delay_s: keep.start_delay.map(|time| seconds("--start-delay", time)).transpose()?,
+        readiness: keep.readiness.clone(),
         ..PatchVm::default()
     })
+}
+
+/// Failover covers only the loss of a node. A user who has typed a policy needs no advice.
+pub fn advise_restart(keep: &Recovery, vm: &Vm) {
+    let asks_for_failover =
+        keep.availability == Some(typed::Availability::Failover) || keep.copies == Some(COPIES);
+    if asks_for_failover && keep.restart_policy.is_none() && vm.restart_policy == RestartPolicy::Never {
+        output::warn(&[format!(
+            "VM {0} fails over, but stays off after a crash of Cloud Hypervisor. To change that, run `holm vm set {0} --restart on-failure`",
+            vm.name
+        )]);
+    }
 }
 
 fn sentence(vm: &Vm) -> String {

@@ -1,6 +1,7 @@
 //! The output for a VM. A VM on a silent node is marked UNREACHABLE: its status is the last one known. A VM on a
 //! simulated hypervisor is marked too.
 
+use holm_api::keep::ReadinessState;
 use holm_api::sentences::unprotected_notice;
 use holm_api::vm::{HostReason, ObservedState, Power};
 use holm_api::{Advice, Decision, Vm, VmStatus};
@@ -92,6 +93,7 @@ impl Record for Vm {
             ),
             field("Restarts", restarts(self, now)),
             optional("Start order", start_order(self)),
+            optional("Readiness", readiness(self)),
             optional("Leaving", leaving(self, now)),
             optional(
                 "Stopped for",
@@ -349,6 +351,16 @@ pub fn start_order(vm: &Vm) -> Option<String> {
         (order, 0) => Some(order.to_string()),
         (order, delay_s) => Some(format!("{order}, with a delay of {delay_s} s")),
     }
+}
+
+fn readiness(vm: &Vm) -> Option<String> {
+    let result = match vm.readiness_status.as_ref().map(|it| (it.state, it.cause.as_deref())) {
+        None => "not checked at present".to_owned(),
+        Some((ReadinessState::Waiting, _)) => "waiting".to_owned(),
+        Some((ReadinessState::Ready, _)) => "ready".to_owned(),
+        Some((ReadinessState::Failed, cause)) => format!("failed: {}", cause.unwrap_or_default()),
+    };
+    vm.readiness.as_ref().map(|check| format!("{result} ({check})"))
 }
 
 fn leaving(vm: &Vm, now: Now) -> Option<String> {

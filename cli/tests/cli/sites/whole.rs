@@ -35,7 +35,7 @@ fn export_names_everything_that_it_leaves_out() {
     for omission in [
         "the sources of these images are left out: v1, v2",
         "the user data of these VMs is left out, because it can contain secrets: db",
-        "readiness checks of these site files are left out: shop",
+        "variables of these site files are left out: shop",
         "the MAC and private addresses of these VMs are left out: db",
         "these VMs need a node with the same name in another cluster: db",
         "the data on disks, snapshots, quotas, other projects",

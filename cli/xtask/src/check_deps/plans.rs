@@ -144,6 +144,7 @@ pub const PLANS: &[Plan] = &[
                 "background/backups",
                 "http",
                 "background/downloads",
+                "background/readiness",
                 "background/rollouts",
                 "background/workflows",
                 "background/sites",

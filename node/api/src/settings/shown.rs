@@ -40,6 +40,7 @@ impl Settings {
             restart_policy: vm.restart_policy,
             start_order: vm.start_order,
             start_delay_s: vm.start_delay_s,
+            readiness: vm.readiness.clone(),
             availability_zone,
             node_selector,
             tolerations,

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::{Availability, DiskLoss, OnNoHost, RestartPolicy, Vm};
+use super::{Availability, DiskLoss, OnNoHost, Readiness, RestartPolicy, Vm};
 use crate::network::PortRequest;
 use crate::restore::BeginRestore;
 use crate::scheduling::{Requirement, Term, Toleration};
@@ -78,6 +78,8 @@ pub struct CreateVm {
     /// After the host boots, the delay in seconds after the VMs with a lower order have started. The maximum is 3600.
     #[serde(default, skip_serializing_if = "is_default")]
     pub start_delay_s: u32,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub readiness: Option<Readiness>,
     /// Availability zone of the nodes on which the VM may run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub availability_zone: Option<String>,

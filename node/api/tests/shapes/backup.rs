@@ -45,6 +45,7 @@ pub fn record() -> VmBackup {
         protected: false,
         copies: None,
         has_shifted_interfaces: false,
+        readiness: None,
         metadata: Default::default(),
         snapshot_schedule: None,
         extra_specs: Default::default(),

@@ -125,6 +125,8 @@ pub fn building() -> Vm {
         disk_loss: DiskLoss::Refuse,
         restart_policy: RestartPolicy::Never,
         start_order: 0,
+        readiness: None,
+        readiness_status: None,
         start_delay_s: 0,
         recovery: Recovery { task_since: Some(at("11:59:30")), ..Recovery::default() },
         scheduling: Scheduling {

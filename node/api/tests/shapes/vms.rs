@@ -18,6 +18,7 @@ fn vm() -> Vm {
     Vm {
         iso: None,
         starts_again: false,
+        readiness_status: None,
         cell: None,
         cell_move: None,
         cell_up: None,
@@ -67,6 +68,7 @@ fn vm() -> Vm {
         disk_loss: DiskLoss::Recreate,
         restart_policy: RestartPolicy::OnFailure,
         start_order: -3,
+        readiness: None,
         start_delay_s: 30,
         recovery: vm::Recovery {
             task_since: Some(at(4)),

@@ -28,9 +28,15 @@ const SNAPSHOT_SCHEDULE: &[Field] = &[
 ];
 
 const READINESS: &[Field] = &[
-    field("port", Whole, "A TCP port of the guest that must accept a connection.").required(),
+    field("port", Whole, "A TCP port of the guest that must accept a connection."),
     field("path", Text, "An HTTP path on that port that must respond with a status from 200 to 399."),
     field("timeout", Duration, "The time that the guest may take. The default is 5m.").api("timeout_s"),
+    field("address", Text, "The guest's own address on a LAN, if Holm has not assigned it."),
+    field("agent", Flag, "Checks the guest agent instead of a port."),
+    field("permanent", Flag, "Continues after the guest has passed."),
+    field("fail_after", Duration, "How long a guest that was ready may fail. The default is 1m.")
+        .api("fail_after_s"),
+    field("max_reboots", Whole, "How often within 24 hours a failure may reboot the guest."),
 ];
 
 pub const VM: &[Field] = &[
@@ -87,5 +93,5 @@ pub const VM: &[Field] = &[
     field("protected", Flag, "Refuses its deletion and its rebuild."),
     field("off", Flag, "Creates the VM without starting it.").initial(),
     field("snapshot_schedule", Map(SNAPSHOT_SCHEDULE), "Takes snapshots regularly."),
-    field("readiness", Map(READINESS), "The test that the guest must pass after a change.").initial(),
+    field("readiness", Map(READINESS), "The check that the guest must pass after a boot or a change."),
 ];

@@ -19,8 +19,8 @@ const SIDE_EFFECTS: [(&str, &str); 7] = [
     ("ipv6", "subnet6"),
     ("range", "subnet"),
 ];
-/// A new record gets these settings in later steps.
-const LATER_SETTINGS: [&str; 2] = ["rules", "snapshot_schedule"];
+/// A new record gets these settings in later steps, or its readiness check only from cluster version 9.
+const LATER_SETTINGS: [&str; 3] = ["rules", "snapshot_schedule", "readiness"];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum StepResult {

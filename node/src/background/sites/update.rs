@@ -12,6 +12,7 @@ use std::time::Instant;
 use holm_api::{Code, CreateSnapshot, ImageChoice, StopVm, text};
 use holm_model::command::{FleetChange, SiteChange};
 use holm_model::disk_snapshot::{MAX_PAUSE_S, Snapshot, SnapshotState};
+use holm_model::readiness::Attempt;
 use holm_model::site::{Update, UpdatePhase};
 use holm_model::vm::{Vm, VmStatus, WantPower};
 use holm_model::{Revision, State};
@@ -20,6 +21,7 @@ use holm_wording::Worded;
 use super::handle::{Handle, PAUSE, is_transient, overtaken};
 use crate::ops::sites::evidence::{held_off_by, is_meant_to_run};
 use crate::ops::sites::{command, readiness, step};
+use crate::ops::vms::readiness::attempt;
 use crate::ops::vms::{power, reimage};
 use crate::ops::{Accepted, Basis, Failure, Intent, READ_TIMEOUT, Result, perform, snapshots, vm_name};
 
@@ -149,9 +151,9 @@ impl Work<'_> {
                 }
                 (VmStatus::Active, None) if !step::is_busy(&vm) => break,
                 (VmStatus::Active, Some(test)) if !step::is_busy(&vm) => {
-                    match readiness::probe(&self.site.app, vm.id, test).await {
-                        Ok(()) => break,
-                        Err(why) => why,
+                    match attempt(&self.site.app, vm.id, test).await {
+                        Attempt::Passed => break,
+                        Attempt::Failed(why) | Attempt::Obstructed(why) => why,
                     }
                 }
                 (status, _) => format!("it is {status}"),

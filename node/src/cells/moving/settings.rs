@@ -41,6 +41,9 @@ fn handling(Difference { setting, before, after }: &Difference) -> Handling {
         Setting::SnapshotSchedule if after.is_empty() => Handling::Reported(
             "the snapshot schedule was removed. Set it again with `holm snapshot schedule`".to_owned(),
         ),
+        Setting::Readiness if after.is_empty() => Handling::Reported(format!(
+            "the readiness check was removed. Set it again with `--readiness {was}` once the new cell is upgraded"
+        )),
         Setting::Node => Handling::Reported(format!(
             "the VM is no longer limited to node {was}, which belongs to its former cell"
         )),
@@ -74,6 +77,7 @@ fn handling(Difference { setting, before, after }: &Difference) -> Handling {
         | Setting::RestartPolicy
         | Setting::StartOrder
         | Setting::StartDelay
+        | Setting::Readiness
         | Setting::SshKey
         | Setting::UserData
         | Setting::Password

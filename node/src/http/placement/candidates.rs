@@ -220,5 +220,6 @@ fn hypothetical_vm(project: &str, spec: VmSpec) -> Vm {
         unconfirmed: None,
         has_failed_rebuild: false,
         kept_width: None,
+        readiness: None,
     }
 }

@@ -3,6 +3,7 @@
 use holm_api as api;
 use holm_model::actions::{self, VmPhase};
 use holm_model::cell_vm::{CellPort, CellVm, MovePhase};
+use holm_model::readiness;
 use holm_model::vm::{ObservedState, TaskState, Vm, VmStatus, WantPower};
 use holm_model::{self as model, State, codes};
 use holm_sched::controllers::overdue;
@@ -76,6 +77,13 @@ pub fn vm(state: &State, project: &Project, vm: &model::vm::Vm) -> api::Vm {
         restart_policy: vm.spec.policies.restart_policy,
         start_order: vm.spec.policies.start_order,
         start_delay_s: vm.spec.policies.start_delay_s,
+        readiness: vm.spec.readiness.as_deref().cloned(),
+        readiness_status: readiness::active_check(state, vm)
+            .filter(|_| node.is_some_and(|node| node.up))
+            .map(|_| holm_api::vm::ReadinessStatus {
+                state: readiness::state_of(vm),
+                cause: readiness::failure(vm).map(str::to_owned),
+            }),
         recovery: recovery(state, vm),
         snapshots: snapshots::names(state, vm),
         snapshot_schedule: snapshots::shown_schedule(state, vm),
@@ -291,6 +299,8 @@ pub fn cell_vm(state: &State, vm: &CellVm) -> api::Vm {
         restart_policy: api::RestartPolicy::default(),
         start_order: 0,
         start_delay_s: 0,
+        readiness: None,
+        readiness_status: None,
         recovery: api::vm::Recovery::default(),
         snapshots: Vec::new(),
         snapshot_schedule: None,

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use holm_api::Code;
 use holm_api::site::{Action, Effect, SiteChange, SitePlan};
 use holm_model::policy::NPlusOne;
+use holm_model::version::Feature;
 use holm_model::{State, VmId};
 use holm_site_file::{Plan, Record, Site, VmStep, Work};
 use holm_wording::Worded;
@@ -14,6 +15,7 @@ use super::order::Order;
 use super::rehearsal::rehearse;
 use super::{cautions, config, live, newer_disks, succession};
 use crate::app::Shared;
+use crate::ops::vms::readiness;
 use crate::ops::{Failure, Project, Result, run_blocking};
 
 /// The plan, and the file in its canonical form.
@@ -30,11 +32,22 @@ pub fn planned(state: &State, order: &Order, project: &Project, file: Site) -> R
         });
     }
     // An undo needs the earlier images, and the cell evicts unused ones by itself.
-    let mut plan = holm_site_file::plan(&site, &live, &owned, options, order.is_from_top);
+    let mut plan = holm_site_file::plan(&storable(&state, &site), &live, &owned, options, order.is_from_top);
     config::keep_ownership(&order.caller(), &mut plan, owned);
     plan.approve(&order.approvals, &file);
     plan.warnings.extend(succession::warnings(&state, project.name(), &site, options.prune));
     Ok((plan, site))
+}
+
+/// A file of an earlier release must not finish an upgrade. Until then, its readiness checks run only when it is applied.
+fn storable(state: &State, site: &Site) -> Site {
+    let mut site = site.clone();
+    for declared in site.records.iter_mut().filter(|_| !state.supports(Feature::Readiness)) {
+        if let Record::Vm(vm) = &mut declared.record {
+            vm.readiness = None;
+        }
+    }
+    site
 }
 
 /// Runs [`planned`] on a thread that may block.
@@ -140,16 +153,14 @@ fn unreachable_guests(
     site: &Site,
     changes: &[SiteChange],
 ) -> Vec<(String, (Effect, String))> {
-    let why = "its readiness check needs an interface whose address Holm assigns";
-    let lacks_address = |name: &str| {
-        state
-            .find_vm(project, name)
-            .is_some_and(|vm| state.ports_of(vm.id).iter().all(|port| port.ip.is_none()))
-    };
-    let checked = site.records.iter().filter(|it| matches!(&it.record, Record::Vm(vm) if vm.readiness.is_some() && lacks_address(&vm.request.name)));
     let changed: BTreeSet<&str> = changes.iter().map(|change| change.record.as_str()).collect();
-    let keys = checked.map(|it| it.record.key()).filter(|key| changed.contains(key.as_str()));
-    keys.map(|key| (key, (Effect::Refused, why.to_owned()))).collect()
+    let refusal = |record: &Record| {
+        let Record::Vm(vm) = record else { return None };
+        let why =
+            readiness::obstacle(state, state.find_vm(project, record.name())?.id, vm.readiness.as_ref()?)?;
+        changed.contains(record.key().as_str()).then(|| (record.key(), (Effect::Refused, why.to_owned())))
+    };
+    site.records.iter().filter_map(|it| refusal(&it.record)).collect()
 }
 
 struct Outlook {

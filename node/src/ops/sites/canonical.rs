@@ -11,6 +11,7 @@ use holm_model::network::{DEFAULT_NETWORK, Network, NetworkKind};
 use holm_model::port::Mac;
 use holm_model::reply::Kind;
 use holm_model::security_group::Direction;
+use holm_model::version::Feature;
 use holm_model::{SecurityGroupId, State};
 use holm_site_file::{Record, Site, SiteVm};
 
@@ -20,8 +21,6 @@ use crate::ops::backups::{CHECK_BYTES, calendar, schedules};
 use crate::ops::networks::{request, settings};
 use crate::ops::vms::{guest, port_options, publish};
 use crate::ops::{Failure, Result, checked_name, replication, security_groups};
-
-const READINESS_TIMEOUT_S_MAX: u32 = 3_600;
 
 /// `provided` are the images of the top, whose digests count where the file gives none.
 pub fn canonical(state: &State, project: &str, site: &mut Site, provided: &[WantedImage]) -> Result<()> {
@@ -171,7 +170,7 @@ fn vm(
     if let Some(schedule) = &mut it.snapshot_schedule {
         schedule.max_pause_s.get_or_insert(DEFAULT_MAX_PAUSE_S);
     }
-    it.readiness.as_ref().map_or(Ok(()), readiness)
+    it.readiness.as_ref().map_or(Ok(()), |check| readiness(state, check))
 }
 
 fn interface(port: &mut PortRequest) -> Result<()> {
@@ -185,27 +184,16 @@ fn interface(port: &mut PortRequest) -> Result<()> {
     Ok(())
 }
 
-fn readiness(it: &Readiness) -> Result<()> {
-    let is_path = |path: &String| {
-        path.starts_with('/') && path.len() <= 1024 && path.bytes().all(|byte| byte.is_ascii_graphic())
-    };
-    if it.port == 0 {
-        return Err(Failure::invalid("readiness", "the port must be between 1 and 65535").own_sentence());
-    }
-    if !it.path.iter().all(is_path) {
+fn readiness(state: &State, check: &Readiness) -> Result<()> {
+    check.validate()?;
+    if check.is_extended() && !state.supports(Feature::Readiness) {
         return Err(Failure::invalid(
             "readiness",
-            "the path must begin with `/`, and have at most 1024 visible ASCII characters",
+            "can have only `port`, `path` and `timeout` until the cluster is upgraded",
         )
-        .own_sentence());
+        .hint("run `holm cluster upgrade`"));
     }
-    match it.timeout_s.is_none_or(|time| (1..=READINESS_TIMEOUT_S_MAX).contains(&time)) {
-        true => Ok(()),
-        false => {
-            Err(Failure::invalid("readiness", "the timeout must be between 1 second and 1 hour")
-                .own_sentence())
-        }
-    }
+    Ok(())
 }
 
 fn schedule(it: &mut CreateBackupSchedule) -> Result<()> {

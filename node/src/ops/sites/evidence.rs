@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use holm_model::shutdown::ShutdownPhase;
 use holm_model::site::{Assignment, Baseline, Readiness, Site, Undo, Watched};
 use holm_model::vm::{TaskState, Vm, VmStatus, WantPower};
-use holm_model::{State, VmId};
+use holm_model::{State, VmId, readiness};
 use holm_site_file::reverse::is_overridden;
 use holm_site_file::{Record, Step, VmStep, Work, has_local_image};
 use holm_wording::Worded;
@@ -20,7 +20,9 @@ use crate::ops::Project;
 pub fn affects_guest(step: &Step) -> bool {
     match &step.work {
         Work::Vm(VmStep::Protect(_) | VmStep::Delete | VmStep::SetSnapshotSchedule(_)) => false,
-        Work::Vm(VmStep::Patch(patch)) => patch.copies.is_some(),
+        Work::Vm(VmStep::Patch(patch)) => {
+            patch.copies.is_some() || patch.readiness.as_ref().is_some_and(|it| *it != Readiness::default())
+        }
         work => matches!(work, Work::Vm(_)),
     }
 }
@@ -95,9 +97,20 @@ pub fn has_run(site: &Site, vm: &Vm) -> bool {
 
 /// Checks that no VM of the file, changed or not, has failed since the application ended.
 pub fn check_faults(state: &State, site: &Site) -> Result<(), String> {
-    for vm in owned_vms(state, site).into_iter().flatten().filter(|vm| vm.status == VmStatus::Error) {
-        if let Some(why) = new_fault(site, vm) {
+    for vm in owned_vms(state, site).into_iter().flatten() {
+        if let Some(why) = new_fault(site, vm).filter(|_| vm.status == VmStatus::Error) {
             return Err(format!("VM {} failed after the change: {why}", vm.name));
+        }
+        // This counts even if a reboot has cured the guest.
+        if let Some((at, why)) = vm.readiness.as_ref().and_then(|it| it.last_failure.as_ref())
+            && site.application.ended_at.is_some_and(|since| *at >= since)
+        {
+            let tense = if readiness::failure(vm).is_some() {
+                "is no longer ready"
+            } else {
+                "was not ready for a while"
+            };
+            return Err(format!("VM {} {tense}: {why}", vm.name));
         }
     }
     Ok(())
@@ -112,11 +125,20 @@ pub fn of(state: &State, site: &Site, own: &Assignment) -> Result<Option<Evidenc
         (Some(Evidence::Proved | Evidence::Unneeded), Some(vm)) => {
             Some(Evidence::Nothing(format!("VM {} has stopped by itself, and is still off", vm.name)))
         }
-        (Some(given @ (Evidence::Proved | Evidence::Unneeded)), None) => {
-            Some(overridden(state, site, own).map_or(given, Evidence::Nothing))
-        }
+        (Some(given @ (Evidence::Proved | Evidence::Unneeded)), None) => Some(
+            overridden(state, site, own)
+                .or_else(|| not_ready(state, site, own))
+                .map_or(given, Evidence::Nothing),
+        ),
         (evidence, _) => evidence,
     })
+}
+
+/// Names an unchanged VM that was already failing its check. The changed ones have passed theirs since.
+fn not_ready(state: &State, site: &Site, own: &Assignment) -> Option<String> {
+    let mut vms =
+        owned_vms(state, site).into_iter().flatten().filter(|vm| !own.watched.contains_key(&vm.name));
+    vms.find_map(|vm| Some(format!("VM {} is not ready: {}", vm.name, readiness::failure(vm)?)))
 }
 
 /// Explains that a VM works with a local change in place of the rollout's.

@@ -143,9 +143,15 @@ fn vm(state: &State, project: &Project, it: &Vm, is_on: bool) -> SiteVm {
         user_data: state.seeds.get(&it.id).and_then(|seed| seed.user_data.clone()),
         password_hash: state.seeds.get(&it.id).and_then(|seed| seed.password_hash.clone()),
         off: !is_on,
+        readiness: None,
         ..request
     };
-    SiteVm { request, snapshot_schedule: described.snapshot_schedule, ..SiteVm::default() }
+    SiteVm {
+        request,
+        snapshot_schedule: described.snapshot_schedule,
+        readiness: described.readiness,
+        ..SiteVm::default()
+    }
 }
 
 fn schedule(it: holm_api::backups::BackupSchedule) -> CreateBackupSchedule {

@@ -1,25 +1,22 @@
-//! Tests whether a guest accepts a connection, or responds to an HTTP request. Only the VM's node can reach the guest.
+//! Repeats the readiness checks at the end of a soak. Only the VM's node can reach the guest.
 
 use std::time::Duration;
 
 use futures::future::join_all;
 use holm_api::header as holm;
+use holm_model::readiness::Attempt;
 use holm_model::site::{Readiness, Site};
 use holm_model::vm::Vm;
 use holm_model::{State, VmId};
 use serde::{Deserialize, Serialize};
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::TcpStream;
 
 use super::evidence;
 use crate::app::App;
 use crate::cells::exchange::Evidence;
 use crate::ops::Caller;
-use crate::ops::vms::tunnel;
+use crate::ops::vms::readiness::{RESPONSE_TIMEOUT, attempt};
 use crate::peer;
 
-const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
-const DEFAULT_TIMEOUT_S: u32 = 300;
 /// The checks at the end of a soak must end before the top's call times out.
 const NODE_TIMEOUT: Duration = Duration::from_secs(12);
 /// One lost connection must not stop a rollout.
@@ -37,7 +34,7 @@ pub enum Verdict {
 
 /// The time that a guest has to become ready after its start.
 pub fn time_limit(test: Option<&Readiness>) -> Duration {
-    Duration::from_secs(test.and_then(|it| it.timeout_s).unwrap_or(DEFAULT_TIMEOUT_S).into())
+    Duration::from_secs(test.unwrap_or(&Readiness::default()).limit_s(false).into())
 }
 
 /// Repeats the checks of the VMs that a rollout has changed. The error is the message with which the cell fails.
@@ -91,14 +88,14 @@ pub async fn check_here(app: &App, vm: VmId) -> Verdict {
         return Verdict::Untested("the VM has just moved or changed".to_owned());
     };
     let deadline = tokio::time::Instant::now() + RESPONSE_TIMEOUT;
-    let mut why = format!("port {} did not respond in time", test.port);
-    for attempt in 1..=ATTEMPTS {
-        match tokio::time::timeout_at(deadline, probe(app, vm, &test)).await {
-            Ok(Ok(())) => return Verdict::Ready,
-            Ok(Err(cause)) => why = cause,
+    let mut why = "the guest did not respond in time".to_owned();
+    for number in 1..=ATTEMPTS {
+        match tokio::time::timeout_at(deadline, attempt(app, vm, &test)).await {
+            Ok(Attempt::Passed) => return Verdict::Ready,
+            Ok(Attempt::Failed(cause) | Attempt::Obstructed(cause)) => why = cause,
             Err(_) => break,
         }
-        if attempt < ATTEMPTS {
+        if number < ATTEMPTS {
             tokio::time::sleep(ATTEMPT_PAUSE).await;
         }
     }
@@ -111,56 +108,4 @@ fn recorded_test(app: &App, id: VmId) -> Option<Readiness> {
     state.vms.get(&id)?.claim.as_ref().filter(|claim| claim.node == app.raft.node_id())?;
     let mut probes = state.fleet.sites.values().flat_map(|site| evidence::probes(state, site));
     probes.find(|(vm, ..)| vm.id == id).map(|(_, test, _)| test.clone())
-}
-
-/// One attempt on this node. The error is the reason why the guest is not ready.
-pub async fn probe(app: &App, vm: VmId, test: &Readiness) -> Result<(), String> {
-    let stream =
-        tunnel::connect(app, &Caller::root(), vm, test.port).await.map_err(|failure| failure.detail)?;
-    let Some(path) = &test.path else { return Ok(()) };
-    let request = format!("GET {path} on port {}", test.port);
-    match tokio::time::timeout(RESPONSE_TIMEOUT, status(stream, path)).await {
-        Ok(Ok(Some(200..400))) => Ok(()),
-        Ok(Ok(Some(status))) => Err(format!("{request} has the status {status}")),
-        Ok(Ok(None)) => Err(format!("the response to {request} is not HTTP")),
-        Ok(Err(error)) => Err(format!("{request} failed: {error}")),
-        Err(_) => Err(format!("{request} got no response")),
-    }
-}
-
-/// Reads only the status, because the guest's response is not trusted.
-async fn status(mut stream: TcpStream, path: &str) -> std::io::Result<Option<u16>> {
-    let host = stream.peer_addr()?;
-    stream
-        .write_all(
-            format!("GET {path} HTTP/1.1\r\nHost: {host}\r\nUser-Agent: holm\r\nConnection: close\r\n\r\n")
-                .as_bytes(),
-        )
-        .await?;
-    let mut head = [0; b"HTTP/1.1 200".len()];
-    stream.read_exact(&mut head).await?;
-    Ok(str::from_utf8(&head[9..])
-        .ok()
-        .filter(|_| head.starts_with(b"HTTP/1."))
-        .and_then(|status| status.parse().ok()))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[tokio::test]
-    async fn only_an_http_response_has_a_status() {
-        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
-        for (response, expected) in [
-            ("HTTP/1.0 204 No Content\r\n", Some(204)),
-            ("HTTP/1.1 503 Busy\r\n", Some(503)),
-            ("SSH-2.0-OpenSSH_9.2\r\n", None),
-        ] {
-            let client = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
-            let mut server = listener.accept().await.unwrap().0;
-            server.write_all(response.as_bytes()).await.unwrap();
-            assert_eq!(status(client, "/health").await.unwrap(), expected);
-        }
-    }
 }

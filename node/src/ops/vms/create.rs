@@ -154,6 +154,7 @@ pub async fn admit(
             warnings.extend(seed_warnings::of(state, vm, body));
         }
         warnings.extend(metadata::protection_warning(vm));
+        warnings.extend(super::readiness::warning(state, vm));
         warnings.extend(replication::disk_loss_warning(vm));
         warnings.extend(replication::plain_text_warning(state, vm));
     }
@@ -205,6 +206,7 @@ fn names(body: &CreateVm) -> Result<Vec<String>> {
 pub fn check(body: &CreateVm) -> Result<()> {
     metadata::of_new_vm(body).check()?;
     replication::check_creation(body)?;
+    body.readiness.iter().try_for_each(holm_api::vm::Readiness::validate)?;
     if guest::password_hash(body)?.is_some() && body.iso.is_some() {
         return Err(Failure::invalid(
             "password_hash",

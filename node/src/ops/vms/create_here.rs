@@ -93,6 +93,7 @@ pub fn template(
         node: body.node.as_ref().map(node).transpose()?,
         availability: replication::availability_of(body),
         policies: to_policies(body),
+        readiness: body.readiness.clone().map(Box::new),
         on_no_host: body.on_no_host,
         scheduling: scheduling(state, project, body)?,
         admitted: None,

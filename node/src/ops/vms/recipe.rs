@@ -87,6 +87,7 @@ pub fn recipe(state: &State, project: &Project, vm: &Vm, now: holm_model::Timest
             SetSnapshotSchedule { every_s, keep, max_pause_s: Some(max_pause_s) }
         }),
         extra_specs: spec.extra_specs,
+        readiness: spec.readiness.map(|check| *check),
     }
 }
 
@@ -131,9 +132,10 @@ fn request(
         on_no_host,
         scheduling: demands,
         volumes,
-        // `is_replicated` and the next two fields are at the top level of the backup.
+        // `is_replicated` and the next three fields are at the top level of the backup.
         policies: VmPolicies { disk_loss, restart_policy, start_order, start_delay_s, is_replicated: _ },
         profile: _,
+        readiness: _,
         extra_specs: _,
         // A new VM takes these from its flavor and its image.
         flavor: _,
@@ -199,6 +201,7 @@ fn request(
         metadata: Default::default(),
         protected: false,
         copies: None,
+        readiness: None,
         off: false,
         restore: None,
         count: None,

@@ -1,10 +1,11 @@
 //! The settings that keep a VM running, and the remedies for a VM that is stuck or whose node is off.
 
 use holm_api::replication::COPIES;
+use holm_api::vm::Readiness;
 use holm_api::{Code, EvacuateVm, PatchVm};
 use holm_model::{Command, command};
 
-use super::{change, metadata};
+use super::{change, metadata, readiness};
 use crate::app::Shared;
 use crate::ops::admission::Admitted;
 use crate::ops::{Failure, Intent, Result, replication};
@@ -16,10 +17,12 @@ pub async fn update(app: &Shared, intent: &Intent, name: &str, body: &PatchVm) -
             .field("availability")
             .hint(
                 "specify `availability`, `copies`, `disk_loss`, `restart_policy`, `start_order`, `start_delay_s`, \
-                 `any_node`, `description`, `tags`, `add_tags`, `remove_tags`, `metadata` or `protected`",
+                 `readiness`, `any_node`, `description`, `tags`, `add_tags`, `remove_tags`, `metadata` or `protected`",
             ));
     }
     replication::check_copies(body.copies, body.availability)?;
+    // A request that is refused only by apply would already have finished an upgrade.
+    body.readiness.iter().filter(|it| **it != Readiness::default()).try_for_each(Readiness::validate)?;
     let expected = intent.expected;
     let mut admitted = change(app, intent, name, &|vm| {
         Command::SetVmPolicies(command::SetVmPolicies {
@@ -29,6 +32,7 @@ pub async fn update(app: &Shared, intent: &Intent, name: &str, body: &PatchVm) -
             restart_policy: body.restart_policy,
             start_order: body.start_order,
             start_delay_s: body.start_delay_s,
+            readiness: body.readiness.clone().map(Box::new),
             is_replicated: body.copies.map(|copies| copies == COPIES),
             admitted: None,
             any_node: body.any_node,
@@ -43,6 +47,11 @@ pub async fn update(app: &Shared, intent: &Intent, name: &str, body: &PatchVm) -
     }
     if body.disk_loss.is_some() {
         let warning = metadata::changed_vm(&admitted).and_then(replication::disk_loss_warning);
+        admitted.warnings.extend(warning);
+    }
+    if body.readiness.is_some() {
+        let state = &admitted.accepted.published.state;
+        let warning = metadata::changed_vm(&admitted).and_then(|vm| readiness::warning(state, vm));
         admitted.warnings.extend(warning);
     }
     if body.copies.is_some() {

@@ -32,10 +32,20 @@ pub async fn connect(app: &App, caller: &Caller, vm: VmId, port: u16) -> Result<
     check_security_groups(&published.state, vm, address, port)?;
     let device =
         network.map(|number| app.networks.bridge(number).ok_or_else(|| no_network(vm))).transpose()?;
+    connect_to(&vm.name, address, port, device.as_deref()).await
+}
+
+/// The caller has verified that the address belongs to the VM `name`.
+pub(super) async fn connect_to(
+    name: &str,
+    address: Ipv4Addr,
+    port: u16,
+    device: Option<&str>,
+) -> Result<TcpStream> {
     let target = SocketAddrV4::new(address, port);
-    let connecting = tokio::time::timeout(CONNECT_TIMEOUT, dial(target, device.as_deref()));
+    let connecting = tokio::time::timeout(CONNECT_TIMEOUT, dial(target, device));
     let connected = connecting.await.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()));
-    connected.map_err(|error| unreachable(&vm.name, target, &error))
+    connected.map_err(|error| unreachable(name, target, &error))
 }
 
 fn check_status(state: &Model, vm: &Vm) -> Result<()> {

@@ -63,7 +63,7 @@ impl Cx<'_> {
         self.raise_alert((AlertKind::VmFailedOver, Subject::Vm(vm.id)), &message);
     }
 
-    fn raise_alert(&mut self, key: AlertKey, message: &Message) {
+    pub(super) fn raise_alert(&mut self, key: AlertKey, message: &Message) {
         if self.state.alerts.firing.contains_key(&key) {
             return;
         }

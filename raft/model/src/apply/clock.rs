@@ -135,6 +135,11 @@ impl Cx<'_> {
 }
 
 fn move_vm(vm: &mut Vm, by_ms: i64) {
+    if let Some(record) = vm.readiness.as_deref_mut() {
+        for at in record.reboots.iter_mut().chain(record.last_failure.as_mut().map(|(at, _)| at)) {
+            *at = moved(*at, by_ms);
+        }
+    }
     let recovery = &mut vm.recovery;
     let running_out = [
         &mut vm.waiting_since,

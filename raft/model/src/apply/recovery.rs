@@ -66,6 +66,9 @@ impl Cx<'_> {
         }
         let change = c.metadata.as_deref().filter(|_| self.knows(7));
         let metadata = change.map(|change| changed_metadata(&vm.metadata, change)).transpose()?;
+        if let Some(check) = &c.readiness {
+            self.set_readiness(&mut vm, check)?;
+        }
         let former_spec = vm.spec.clone();
         let is_freed = c.any_node && vm.spec.node.take().is_some();
         let before = vm.spec.availability;

@@ -99,6 +99,7 @@ impl Cx<'_> {
             unconfirmed: None,
             has_failed_rebuild: false,
             kept_width: None,
+            readiness: None,
             root: Default::default(),
             created_at: self.at,
             updated_at: self.at,
@@ -178,6 +179,7 @@ impl Cx<'_> {
             node: c.node,
             availability: c.availability,
             policies: c.policies,
+            readiness: self.checked_readiness(c.readiness.as_deref())?,
             on_no_host: c.on_no_host,
             scheduling: c.scheduling.clone(),
             extra_specs: flavor.map(|flavor| flavor.extra_specs.clone()).unwrap_or_default(),
@@ -383,7 +385,7 @@ impl Cx<'_> {
     }
 }
 
-fn power_cycle(vm: &mut Vm, stop: StopMode) -> Result<&'static str, Reason> {
+pub(super) fn power_cycle(vm: &mut Vm, stop: StopMode) -> Result<&'static str, Reason> {
     if vm.power.want != WantPower::On || !matches!(vm.status, VmStatus::Active | VmStatus::Paused) {
         return Err(wrong_state(codes::reboot_of_stopped_vm(&vm.name)));
     }

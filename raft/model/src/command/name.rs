@@ -175,6 +175,7 @@ impl Command {
             Self::ChangeDownload(_) => "ChangeDownload",
             Self::ChangeTopLink(_) => "ChangeTopLink",
             Self::ChangeUpgrade(_) => "ChangeUpgrade",
+            Self::ReportReadiness(_) => "ReportReadiness",
             Self::ChangeRisks(_) => "ChangeRisks",
             Self::ChangeWorkflow(_) => "ChangeWorkflow",
         }

@@ -16,6 +16,8 @@ impl Command {
     /// `tests/formats/version.rs` fails for a forgotten addition.
     pub fn needs_version(&self) -> u32 {
         match self {
+            Self::ReportReadiness(_) => Feature::Readiness.version(),
+            _ if self.needs_readiness() => Feature::Readiness.version(),
             Self::ChangeDownload(_) => 8,
             Self::RaiseVersion(raise) => raise.to,
             Self::ReportVms(it)

@@ -8,6 +8,7 @@ use crate::command::network::NewGuest;
 use crate::command::vm_actions::MetadataChange;
 use crate::records::flavor::Size;
 use crate::records::operation::MigrationRequest;
+use crate::records::readiness::Readiness;
 use crate::records::scheduling::Scheduling;
 use crate::records::vm::{
     Availability, DiskLoss, HostReason, ObservedState, OnNoHost, RestartPolicy, Score, StopMode, TaskState,
@@ -39,6 +40,8 @@ pub struct CreateVm {
     pub availability: Availability,
     #[serde(default, skip_serializing_if = "is_default")]
     pub policies: VmPolicies,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub readiness: Option<Box<Readiness>>,
     #[serde(default)]
     pub on_no_host: OnNoHost,
     #[serde(default, skip_serializing_if = "Scheduling::is_empty")]
@@ -242,6 +245,9 @@ pub struct SetVmPolicies {
     pub any_node: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub metadata: Option<Box<MetadataChange>>,
+    /// Replaces the readiness check. An empty one removes it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub readiness: Option<Box<Readiness>>,
     /// As in [`CreateVm`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub admitted: Option<Revision>,

@@ -98,4 +98,5 @@ kinds! {
     UpgradeFailed: "upgrade-failed", Critical, "versions", 8;
     CellWarning: "cell-warning", Warning, "cells", 9;
     VmImpaired: "vm-impaired", Critical, "vms", 9;
+    VmNotReady: "vm-not-ready", Critical, "vms", 9;
 }

@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use crate::records::cell::AsOf;
+pub use crate::records::readiness::Readiness;
 use crate::records::site_journal::Journal;
 use crate::values::id::{ClusterId, ImageId, Revision, Timestamp, VmId};
 use crate::values::secret::Secret;
@@ -118,19 +119,6 @@ pub enum UpdatePhase {
     Reverting(String),
     /// The snapshot is deleted. With a text, the update has failed.
     Ending(Option<String>),
-}
-
-/// The test that a guest must pass.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct Readiness {
-    /// A TCP port that must accept a connection.
-    pub port: u16,
-    /// An HTTP path on that port that must respond with a status from 200 to 399.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub path: Option<String>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub timeout_s: Option<u32>,
 }
 
 /// Identifies one order of a top to one cell. A cell carries out each ticket once.

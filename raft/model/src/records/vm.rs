@@ -36,6 +36,7 @@ use crate::records::disk_snapshot::VmSnapshots;
 use crate::records::host_devices::HeldDevices;
 use crate::records::migration_facts::KeptWidth;
 use crate::records::mirror::Mirror;
+use crate::records::readiness::ReadinessRecord;
 use crate::values::codes;
 use crate::values::defaults::is_default;
 use crate::values::id::{
@@ -146,6 +147,8 @@ pub struct Vm {
     /// Set by a live migration since cluster version 7.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub kept_width: Option<KeptWidth>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub readiness: Option<Box<ReadinessRecord>>,
     pub created_at: Timestamp,
     pub updated_at: Timestamp,
     pub revision: Revision,

@@ -2,6 +2,7 @@
 
 mod cells;
 mod nodes;
+mod readiness;
 mod recovery;
 mod rollouts;
 mod verdict;
@@ -58,6 +59,7 @@ fn rules(kind: AlertKind) -> &'static [Rule] {
         Kind::VmStuck => &[Rule::Vm(vms::stuck)],
         Kind::VmUnprotected => &[Rule::Vm(vms::unprotected)],
         Kind::FailoverImpaired => &[Rule::Vm(vms::cannot_fail_over)],
+        Kind::VmNotReady => &[Rule::Vm(readiness::not_ready)],
         Kind::SnapshotsFailing => &[Rule::Vm(vms::snapshots_failing)],
         Kind::BackupTooOld => &[Rule::Vm(vms::backup_too_old)],
         Kind::BackupFailed => &[

@@ -48,7 +48,9 @@ pub fn needs_boot_helper(state: &State, vm: &Vm) -> bool {
 /// A node of an earlier release could not receive a guest with the agent's device.
 pub fn has_guest_agent(state: &State, vm: &Vm) -> bool {
     state.version() >= 7
-        && (vm.metadata.tags.contains(GUEST_AGENT_TAG) || is_set(&vm.spec.image_properties, GUEST_AGENT))
+        && (vm.metadata.tags.contains(GUEST_AGENT_TAG)
+            || is_set(&vm.spec.image_properties, GUEST_AGENT)
+            || vm.spec.readiness.as_ref().is_some_and(|check| check.agent))
 }
 
 pub fn is_set(properties: &BTreeMap<String, String>, key: &str) -> bool {

@@ -27,6 +27,7 @@ impl State {
             iso: _,
             has_failed_rebuild: _,
             kept_width: _,
+            readiness: _,
             // The placement and the disks.
             root: _,
             claim: _,

@@ -6,5 +6,6 @@ mod disks;
 mod failover;
 mod healthy;
 mod members;
+mod readiness;
 mod site;
 mod switch_off;

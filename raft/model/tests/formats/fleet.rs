@@ -43,7 +43,12 @@ pub fn commands() -> Vec<Command> {
 /// The steps of an application up to the update of a VM.
 fn reports(number: Revision) -> Vec<FleetChange> {
     let owned = Owned { id: Some(vm().to_string()), settings: [("memory".into(), 7)].into() };
-    let readiness = Some(Readiness { port: 80, path: Some("/health".into()), timeout_s: Some(60) });
+    let readiness = Some(Readiness {
+        port: Some(80),
+        path: Some("/health".into()),
+        timeout_s: Some(60),
+        ..Readiness::default()
+    });
     let reports = [
         SiteReport::Progress(progress()),
         SiteReport::Begin { before: Some(order()) },

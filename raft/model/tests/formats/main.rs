@@ -24,6 +24,7 @@ mod mirrors;
 mod networks;
 mod openstack;
 mod projects;
+mod readiness;
 mod resizes;
 mod restores;
 mod retries;
@@ -55,7 +56,7 @@ use holm_model::node::{Condition, HypervisorFacts, HypervisorKind, NodeReport};
 use holm_model::policy::SchedulerPolicy;
 use holm_model::resources::InventoryOverride;
 use holm_model::scheduling::{Effect, Operator, Requirement, Scheduling, Taint, Toleration};
-use holm_model::vm::{Availability, HostReason, ObservedState, OnNoHost, StopMode, WantPower};
+use holm_model::vm::{HostReason, ObservedState, OnNoHost, StopMode, WantPower};
 use holm_model::*;
 use uuid::Uuid;
 

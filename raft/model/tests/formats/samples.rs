@@ -145,6 +145,7 @@ pub fn samples() -> Vec<Command> {
     samples.extend(super::top_link::commands());
     samples.extend(super::upgrade::commands());
     samples.extend(super::risks::commands());
+    samples.extend(super::readiness::commands());
     samples.extend(super::workflows::commands());
     samples.extend(copies::commands());
     samples.extend(super::migrations::commands());
@@ -165,6 +166,7 @@ pub fn samples() -> Vec<Command> {
             | Command::ChangeTopLink(_)
             | Command::ChangeUpgrade(_)
             | Command::ChangeRisks(_)
+            | Command::ReportReadiness(_)
             | Command::ChangeWorkflow(_)
             | Command::PurgeVm(_)
             | Command::PurgeVolume(_)

@@ -28,7 +28,7 @@ fn take(expected: Option<Ticket>) -> Command {
 }
 
 fn reports(number: Revision) -> Vec<Command> {
-    let readiness = Some(Readiness { port: 80, path: None, timeout_s: None });
+    let readiness = Some(Readiness { port: Some(80), ..Readiness::default() });
     let baseline = Some(Baseline { vm: vm(), run: 2, restarts: 1 });
     let mut reports =
         vec![SiteReport::Watch(vec![("db".into(), Watched { is_on: true, readiness, baseline })])];

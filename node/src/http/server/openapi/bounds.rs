@@ -13,8 +13,9 @@ const NAME: &str = "^[A-Za-z0-9][A-Za-z0-9_.-]*$";
 
 /// Adds bounds and spellings to the bodies and headers of requests.
 pub fn describe(document: &mut OpenApi) {
-    let schemas = document.components.iter_mut().flat_map(|components| components.schemas.values_mut());
-    for schema in schemas {
+    let schemas = document.components.iter_mut().flat_map(|components| &mut components.schemas);
+    // The path of a readiness check is not that of a file.
+    for (_, schema) in schemas.filter(|(name, _)| *name != "Readiness") {
         let RefOr::T(Schema::Object(object)) = schema else { continue };
         // Only bodies of requests refuse fields that they do not know.
         if matches!(object.additional_properties.as_deref(), Some(AdditionalProperties::FreeForm(false))) {

@@ -20,7 +20,7 @@ pub enum Omission {
     ImageSources,
     Passwords,
     UserData,
-    Readiness,
+    Variables,
     Addresses,
     HostRules,
     ReservedPorts,
@@ -42,7 +42,10 @@ impl Omissions {
     /// Only an administrator learns which cluster-wide records exist.
     pub fn add_records_without_keys(&mut self, state: &State, project: &str, is_administrator: bool) {
         for site in state.fleet.sites.values().filter(|site| site.project == project) {
-            self.add(Omission::Readiness, &site.name);
+            self.add(Omission::Variables, &site.name);
+            if !state.supports(holm_model::version::Feature::Readiness) {
+                self.add(Omission::Version, &format!("any readiness checks of site file {}", site.name));
+            }
         }
         let has_disks = state.vms.values().any(|it| it.project == project)
             || state.volumes.values().any(|it| it.project == project);
@@ -107,8 +110,8 @@ impl Omission {
                 "the user data of these VMs is left out, because it can contain secrets: {names}. \
                  Add `user_data_file` to them"
             ),
-            Self::Readiness => {
-                format!("any variables and readiness checks of these site files are left out: {names}")
+            Self::Variables => {
+                format!("any variables of these site files are left out: {names}")
             }
             Self::Addresses => format!(
                 "the MAC and private addresses of these VMs are left out: {names}. Use --with-addresses for them"

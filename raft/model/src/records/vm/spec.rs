@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::hardware::GuestProfile;
+use crate::records::readiness::Readiness;
 use crate::records::scheduling::Scheduling;
 use crate::values::defaults::is_default;
 use crate::values::id::{FlavorId, ImageId, NodeId, VolumeId};
@@ -37,6 +38,8 @@ pub struct VmSpec {
     pub availability: Availability,
     #[serde(default, skip_serializing_if = "VmPolicies::is_default")]
     pub policies: VmPolicies,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub readiness: Option<Box<Readiness>>,
     #[serde(default)]
     pub on_no_host: OnNoHost,
     #[serde(default, skip_serializing_if = "Scheduling::is_empty")]

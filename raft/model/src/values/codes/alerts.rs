@@ -32,6 +32,15 @@ codes! {
     problem_still_fenced();
     problem_planned_absence(node);
     problem_outage(node);
+    problem_vm_not_ready(vm, cause);
+    readiness_reboot(problem, number, max);
+    readiness_needs_target();
+    readiness_bad_port();
+    readiness_bad_path(max);
+    readiness_bad_address();
+    readiness_bad_time();
+    readiness_not_permanent();
+    readiness_many_reboots(max);
     problem_vm_fits_nowhere(vm);
     problem_vm_node_off(vm, node);
     problem_vm_waits(vm, cause);

@@ -17,7 +17,7 @@ fn target(name: &str, replace: bool) -> Command {
     Command::CreateAlertTarget(CreateAlertTarget { name: name.into(), channel, replace })
 }
 
-fn watched() -> Site {
+pub fn watched() -> Site {
     let mut site = Site::protected();
     site.done(target("ops", false));
     site

@@ -33,7 +33,7 @@ fn recovered(is_complete: bool) -> Site {
     site
 }
 
-fn migrate(node: NodeId) -> Command {
+pub fn migrate(node: NodeId) -> Command {
     let request = MigrationRequest { node: Some(node), ..MigrationRequest::default() };
     Command::BeginMigration(BeginMigration { vm: DB, request, leadership: None, expected: None })
 }
