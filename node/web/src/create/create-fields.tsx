@@ -10,6 +10,7 @@ import { PORTS_HELP, portsError } from '../networks/published-ports';
 import { GroupFields } from '../security/group-fields';
 import { currentUser } from '../session/session';
 import { count, gibibytes, mebibytes } from '../text/units';
+import { RESTART_POLICIES } from '../vm/recovery-panel';
 import { SizeFields } from '../vms/size-fields';
 import { Callout } from '../widgets/callout';
 import type { Draft } from '../widgets/draft';
@@ -190,6 +191,7 @@ export function PlacementFields({ draft: { values, edit, bind }, offers, resolve
         help={PROTECTION_HELP[values.protection]}
         onChange={(protection) => edit({ protection, node: '' })}
       />
+      <SelectField label="If the guest stops by itself" {...bind('restart')} choices={RESTART_POLICIES} />
       {offers.cells.length > 0 && (
         <SelectField
           label="Cell"

@@ -41,6 +41,7 @@ function defaults(name: string, project: string, { images, catalog, keypairs }: 
     password: '',
     keypair: keypairs.length === 1 ? (keypairs[0] ?? '') : '',
     protection: 'pinned',
+    restart: 'on-failure',
     network: '',
     lan: NEW_LAN,
     ip: '',

@@ -34,6 +34,7 @@ export interface VmDraft {
   password: string;
   keypair: string;
   protection: Protection;
+  restart: NonNullable<CreateVm['restart_policy']>;
   /** The name of a network, or `NEW_LAN_NETWORK`. */
   network: string;
   lan: LanDraft;
@@ -123,6 +124,7 @@ export function createRequest(draft: VmDraft, resolved: Resolved): CreateVm {
     cell: draft.cell || undefined,
     node: draft.node || undefined,
     description: draft.description || undefined,
+    restart_policy: draft.restart,
     ...PROTECTIONS[draft.protection],
   };
 }
@@ -157,6 +159,7 @@ export function createCommands(draft: VmDraft, resolved: Resolved): string {
     cell: draft.cell,
     node: draft.node,
     description: draft.description,
+    restart: draft.restart,
     project,
   });
   return [

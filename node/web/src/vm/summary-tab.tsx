@@ -7,6 +7,7 @@ import { Facts, Section } from '../widgets/page';
 import { Time } from '../widgets/prose';
 import { Table } from '../widgets/table';
 import { Attention } from './attention';
+import { readinessResult } from './readiness-panel';
 import { RESTART_POLICIES } from './recovery-panel';
 import { UsageStats } from './usage-stats';
 
@@ -67,6 +68,7 @@ export function SummaryTab({ vm }: { vm: Vm }): VNode {
               Node: vm.node ? <NodeLink name={vm.node} cell={vm.cell} /> : 'Not placed',
               'Tied to': vm.requested_node,
               'If its node fails': onNodeFailure(vm),
+              'Readiness check': readinessResult(vm),
               'If the guest stops': RESTART_POLICIES.find(([policy]) => policy === vm.restart_policy)?.[1],
               Protection: vm.protected && 'Cannot be deleted or overwritten',
               // The top has no record of the backups in its cells.

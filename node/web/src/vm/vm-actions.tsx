@@ -18,6 +18,7 @@ import { EjectPanel, RebuildPanel, RescuePanel, UnrescuePanel } from './boot-pan
 import { ClonePanel, ImagePanel } from './copy-panels';
 import { EditPanel } from './edit-panel';
 import { MigratePanel } from './migrate-panel';
+import { ReadinessPanel } from './readiness-panel';
 import { RecoveryPanel } from './recovery-panel';
 import { ResizePanel } from './resize-panel';
 import { SnapshotPanel } from './snapshot-panels';
@@ -38,6 +39,7 @@ const MORE: Action[] = [
   { name: 'rename', label: 'Rename', Panel: RenamePanel },
   { name: 'set', label: 'Edit details', Panel: EditPanel },
   { name: 'recovery', label: 'Failures and restarts', Panel: RecoveryPanel, isOffered: (vm) => allows(vm, 'set') },
+  { name: 'readiness', label: 'Readiness check', Panel: ReadinessPanel, isOffered: (vm) => allows(vm, 'set') },
   { name: 'back-up', label: 'Back up now', Panel: BackUpPanel, isOffered: (vm) => !vm.cell && allows(vm, 'backup') },
   { name: 'snapshot', label: 'Take snapshot', Panel: SnapshotPanel },
   { name: 'clone', label: 'Clone', Panel: ClonePanel },
