@@ -8,7 +8,7 @@ use crate::cluster::Cluster;
 
 const OPTIONS: &str = "--image disk --kernel linux --initramfs initrd --no-seed --memory 64M";
 
-fn site() -> Option<Cluster> {
+pub fn site() -> Option<Cluster> {
     let site = Cluster::down()?;
     site.good("dev up --nodes 2 --hypervisor simulated");
     site.good("dev guest @/linux");
@@ -117,23 +117,6 @@ fn drain_gives_windows_its_longer_time_to_stop() {
         site.good(&format!("node drain {node} --pinned keep --no-wait{option}"));
         assert_eq!(site.json(&format!("node show {node}"))["drain"]["stop_timeout_s"], seconds);
     }
-}
-
-#[test]
-fn vm_with_an_initramfs_and_no_seed_is_created_in_a_cell_and_moves_to_another() {
-    let (Some(top), Some(first), Some(second)) = (site(), Cluster::down(), Cluster::down()) else { return };
-    for (cell, name) in [(&first, "berlin"), (&second, "paris")] {
-        cell.good("dev up --nodes 1 --hypervisor simulated");
-        cell.good(&format!("cell join {} --name {name}", top.good("cell token create").trim()));
-        holm_testing::until_some("the cell is up", || {
-            (top.json(&format!("cell show {name}"))["up"] == true).then_some(())
-        });
-    }
-    fs::write(top.path("password"), "correct horse").unwrap();
-    let warnings = top.warnings(&format!("vm create web {OPTIONS} --cell berlin --password-file @/password"));
-    assert!(warnings.contains("only a rescue system"), "{warnings}");
-    top.good("vm move web --cell paris");
-    assert_has_options(&second, "web");
 }
 
 #[test]

@@ -105,6 +105,11 @@ const VMS: &[Case] = &[
         ],
     },
     Case {
+        cause: &[Holm("vm set db --readiness agent,timeout=1s")],
+        problems: &[("vm-not-ready", "VM db is not ready", true)],
+        cure: &[Holm("vm set db --readiness none")],
+    },
+    Case {
         cause: &[Holm("snapshot schedule db --every 1d --keep 3"), Shell("rm n1/vms/*/root.img")],
         problems: &[
             ("disk-missing", "VM db is missing a disk", true),
