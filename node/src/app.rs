@@ -2,6 +2,7 @@
 
 pub mod backup_fetches;
 pub mod checks;
+pub mod disk_levels;
 pub mod fetches;
 pub mod image_downloads;
 pub mod imports;
@@ -96,6 +97,7 @@ pub struct App {
     pub checkpoint: tokio::sync::Mutex<Option<holm_api::Checkpoint>>,
     /// Held while the cluster is checked.
     pub checks: tokio::sync::Mutex<checks::Checks>,
+    pub disk_levels: tokio::sync::Mutex<disk_levels::DiskLevels>,
     /// The node's conditions that concern its power.
     pub power: watch::Sender<std::collections::BTreeMap<&'static str, String>>,
     /// The host's power supply. A change also wakes the receivers of `power`.
@@ -160,6 +162,7 @@ impl App {
             replaying: tokio::sync::Mutex::new(()),
             checkpoint: tokio::sync::Mutex::new(None),
             checks: tokio::sync::Mutex::default(),
+            disk_levels: tokio::sync::Mutex::default(),
             power: watch::Sender::default(),
             power_status: watch::Sender::default(),
             settings: std::sync::OnceLock::new(),

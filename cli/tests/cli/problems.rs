@@ -4,7 +4,7 @@ mod site;
 
 use std::collections::BTreeSet;
 
-use self::site::Step::{Holm, InCell, Kill, Settings, Shell, Start, Try, Ups};
+use self::site::Step::{Holm, InCell, Kill, KillInCell, Settings, Shell, Start, Try, Ups};
 use self::site::{Case, Site};
 
 const HOST: &[Case] = &[
@@ -222,6 +222,46 @@ fn problems_of_vms_and_backups() {
 #[test]
 fn problems_of_cells() {
     Site::new("problems of cells", 1).and_then(Site::with_cell).inspect(|site| site.follow(CELLS));
+}
+
+#[test]
+fn firing_alert_hides_no_new_problem_of_a_cell() {
+    let Some(site) = Site::new("new problems of a cell", 1).and_then(Site::with_cell) else { return };
+    for (line, kind, words) in [
+        ("alert policy set --disk-percent 1 --backup-max-age 1s", "cell-warning", "n1 is low on disk space"),
+        ("vm create db --image debian --memory 64M", "cell-warning", "VM db needs a backup"),
+        (
+            "vm create a --image debian --memory 64M --selector x=y --no-wait",
+            "cell-unhealthy",
+            "VM a is stuck",
+        ),
+        (
+            "vm create b --image debian --memory 64M --selector x=y --no-wait",
+            "cell-unhealthy",
+            "VM b is stuck",
+        ),
+    ] {
+        site.perform(&[InCell(line)]);
+        crate::lost_disks::until(words, || {
+            site.hook.alerts(kind).iter().any(|it| it.message.contains(words))
+        });
+    }
+    assert!(site.hook.alerts("cell-warning").iter().all(|it| it.resolution.is_none()));
+    assert_eq!(site.cluster.good("alert list").matches("cell-warning").count(), 1);
+}
+
+#[test]
+fn top_learns_that_a_failover_in_its_cell_recreated_a_disk() {
+    let Some(site) = Site::new("a failover in a cell", 1).and_then(|it| it.with_cell_of(3)) else { return };
+    site.perform(&[
+        InCell("cluster policy set --lease-ttl 9s --margin 2s"),
+        InCell("node label n3 rack=a"),
+        InCell("vm create till --image debian --memory 64M --disk 1G --availability failover --disk-loss recreate --selector rack=a"),
+        KillInCell(3),
+    ]);
+    holm_testing::until("the alert", std::time::Duration::from_secs(120), || {
+        site.hook.alerts("cell-warning").iter().any(|it| it.message.contains("disk is recreated"))
+    });
 }
 
 #[test]

@@ -6,9 +6,14 @@ use holm_api::check::{HealthProblem, NextAction, PROBLEMS_PER_KIND_MAX, ProblemL
 use holm_model::alert::{AlertKind, Subject};
 use holm_model::alerts::Readings;
 use holm_model::cell::CellProblems;
+use holm_model::event::Since;
+use holm_model::names::qualified_name;
 use holm_model::problems::{self, Problem};
 use holm_model::{State, Timestamp};
 use holm_wording::{Topic, Worded};
+
+/// How long a cell reports a failover. This exceeds the pause between two alerts about its warnings.
+const FAILOVER_MS: u64 = 2 * 3_600_000;
 
 pub fn list(state: &State, readings: &Readings) -> ProblemList {
     let (mut list, mut counts) = (ProblemList::default(), BTreeMap::new());
@@ -25,17 +30,42 @@ pub fn list(state: &State, readings: &Readings) -> ProblemList {
 }
 
 /// The report of a cell to its top.
-pub fn for_top(state: &State, now: Timestamp) -> CellProblems {
-    let mut all = problems::all(state, &Readings { now, ..Readings::default() });
-    all.retain(|it| it.severity != Severity::Note);
+pub fn for_top(state: &State, readings: &Readings) -> CellProblems {
+    let mut all = problems::all(state, readings);
+    all.retain(|it| it.severity != Severity::Note && it.kind != AlertKind::VmFailedOver);
+    // The kinds take turns, so that many problems of one kind do not take all headlines.
+    let turns = all.chunk_by(|a, b| a.kind == b.kind).flat_map(|it| it.iter().enumerate());
+    let mut lines: Vec<_> =
+        turns.map(|(turn, it)| (!it.severity.fails_check(), turn, topic(it).headline())).collect();
+    lines.extend(
+        recent_failovers(state, readings.now).into_iter().enumerate().map(|(turn, it)| (true, turn, it)),
+    );
+    lines.sort_by_key(|(is_warning, turn, _)| (*is_warning, *turn));
     let failing = all.iter().filter(|it| it.severity.fails_check()).count();
     let down = state.nodes.values().filter(|node| !node.up);
     CellProblems {
         failing: failing as u32,
-        warnings: (all.len() - failing) as u32,
-        headlines: all.iter().take(CellProblems::HEADLINES_MAX).map(|it| topic(it).headline()).collect(),
+        warnings: (lines.len() - failing) as u32,
+        headlines: lines
+            .into_iter()
+            .take(CellProblems::HEADLINES_MAX)
+            .map(|(.., headline)| headline)
+            .collect(),
         nodes_down: down.take(CellProblems::NODES_DOWN_MAX).map(|node| node.name.clone()).collect(),
     }
+}
+
+/// A failover ends before a top would raise its alert, so the cell reports it from its events.
+fn recent_failovers(state: &State, now: Timestamp) -> Vec<String> {
+    let Since::Events(events) = state.events.since(state.events.oldest()) else { return Vec::new() };
+    let recent =
+        events.iter().rev().filter(|it| it.what == "failing-over" && now.0.abs_diff(it.at.0) < FAILOVER_MS);
+    recent
+        .map(|it| {
+            let name = it.project.as_ref().map_or_else(|| it.name.clone(), |of| qualified_name(of, &it.name));
+            format!("VM {name} had a failover: {}", it.message.worded())
+        })
+        .collect()
 }
 
 /// The kind and the id of a subject in REST.

@@ -3,15 +3,18 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use holm_model::alert::{AlertKey, AlertKind};
+use holm_model::alert::{AlertKey, AlertKind, AlertPolicy};
 use holm_model::alerts::{self, Readings, Verdict};
 use holm_model::command::ChangeAlerts;
-use holm_model::{Command, State};
+use holm_model::{Command, Message, State, Timestamp};
 
 /// Most changes in one command.
 const CHANGES_MAX: usize = 500;
 /// Longest wait for a backup that is overdue.
 const CATCH_UP_MS_MAX: u64 = 120_000;
+/// The shortest time between two alerts about the problems of one cell, and between two about its warnings.
+const RENEW_MS: u64 = 300_000;
+const RENEW_WARNING_MS: u64 = 3_600_000;
 
 /// The timers of one term of leadership.
 #[derive(Debug, Default)]
@@ -32,6 +35,9 @@ impl AlertWatch {
         for (key, verdict) in verdicts {
             let problem = match verdict {
                 Verdict::Problem(message) if !firing.contains(&key) && can_raise(state, key.0) => {
+                    Some(message)
+                }
+                Verdict::Problem(message) if needs_renewal(state, readings.now, key, &message) => {
                     Some(message)
                 }
                 Verdict::Clear => None,
@@ -58,15 +64,31 @@ fn can_raise(state: &State, kind: AlertKind) -> bool {
     kind.version() <= state.version() && (kind != AlertKind::AlertsFailing || state.alerts.targets.len() > 1)
 }
 
+fn needs_renewal(state: &State, now: Timestamp, key: AlertKey, message: &Message) -> bool {
+    let pause_ms = if key.0.severity().fails_check() { RENEW_MS } else { RENEW_WARNING_MS };
+    let alert = state.alerts.firing.get(&key).filter(|_| alerts::is_renewable(state, key.0));
+    // A clock that was set back must not extend the pause.
+    alert.is_some_and(|it| {
+        it.message != message.clip() && now.0.abs_diff(it.since.0) >= scaled(state, pause_ms)
+    })
+}
+
+/// A delay below the default shortens other waits in proportion.
+fn scaled(state: &State, wait_ms: u64) -> u64 {
+    wait_ms.min(wait_ms * u64::from(state.alerts.policy.delay_s) / u64::from(AlertPolicy::default().delay_s))
+}
+
 fn delay_ms(state: &State, kind: AlertKind, begins: bool) -> u64 {
+    let policy_ms = u64::from(state.alerts.policy.delay_s) * 1_000;
     match kind {
         _ if alerts::is_urgent(state, kind) => 0,
         // A site that was switched off makes its missed backups when it starts. They get 1% of the maximum age.
         AlertKind::BackupTooOld if begins => {
             CATCH_UP_MS_MAX.min(u64::from(state.alerts.policy.backup_max_age_s) * 10)
         }
+        AlertKind::CellWarning => policy_ms.max(scaled(state, CATCH_UP_MS_MAX)),
         // These cannot come and go quickly.
         AlertKind::VmFailedOver | AlertKind::BackupTooOld => 0,
-        _ => u64::from(state.alerts.policy.delay_s) * 1_000,
+        _ => policy_ms,
     }
 }

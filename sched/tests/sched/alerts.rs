@@ -3,14 +3,19 @@
 use holm_model::Command;
 use holm_model::alert::{Channel, Webhook};
 use holm_model::alerts::Readings;
+use holm_model::cell::CellProblems;
 use holm_model::command::CreateAlertTarget;
 use holm_model::secret::Secret;
 use holm_sched::controllers::AlertWatch;
 
+use crate::cells;
 use crate::cluster::{Cluster, MEDIUM, SMALL_VM};
 
 fn watched() -> Cluster {
-    let mut cluster = Cluster::of(&[MEDIUM; 2]);
+    with_target(Cluster::of(&[MEDIUM; 2]))
+}
+
+fn with_target(mut cluster: Cluster) -> Cluster {
     let url = Secret::new(b"http://127.0.0.1:9/".to_vec());
     let channel = Box::new(Channel::Webhook(Webhook { url, format: Default::default(), token: None }));
     cluster.done(Command::CreateAlertTarget(CreateAlertTarget {
@@ -65,4 +70,32 @@ fn site_that_was_off_gets_time_for_its_missed_backups() {
     cluster.state.backups.insert(vm, cluster.now);
     cluster.now = cluster.now.after_ms(3 * 86_400_000);
     assert_eq!([0, 119_999, 120_000].map(|ms| firing_at(&mut cluster, &mut watch, ms)), [0, 0, 1]);
+}
+
+/// The minutes in which a top raises an alert while a cell reports these numbers of problems and warnings.
+fn minutes_with_alerts(version: u32, minutes: u32, counts: fn(u32) -> (u32, u32)) -> Vec<u32> {
+    let (mut top, mut watch) = (with_target(cells::top()), AlertWatch::default());
+    top.state.cluster.as_mut().unwrap().version = version;
+    let (began, mut raised) = (top.now, Vec::new());
+    for minute in 0..minutes {
+        let ((failing, warnings), ms) = (counts(minute), u64::from(minute) * 60_000);
+        let (mut report, before) = (cells::report(&top, cells::BERLIN, 0, 0), top.state.alerts.last_id);
+        let headlines = (0..failing + warnings).take(10).map(|n| format!("problem {n}")).collect();
+        report.summary.as_mut().unwrap().problems =
+            Some(CellProblems { failing, warnings, headlines, nodes_down: Vec::new() });
+        top.now = began.after_ms(ms);
+        top.done(Command::ReportCell(report));
+        firing_at(&mut top, &mut watch, ms);
+        raised.extend((top.state.alerts.last_id > before).then_some(minute));
+    }
+    assert!(top.state.alerts.resolved.is_empty());
+    raised
+}
+
+#[test]
+fn changing_problems_of_a_cell_do_not_flood_its_top() {
+    assert_eq!(minutes_with_alerts(9, 150, |_| (0, 500)), [2]);
+    assert_eq!(minutes_with_alerts(9, 150, |minute| (0, minute + 1)), [2, 64, 126]);
+    assert_eq!(minutes_with_alerts(9, 15, |minute| (minute + 1, 0)), [1, 7, 13]);
+    assert_eq!(minutes_with_alerts(8, 15, |minute| (minute + 1, 1)), [1]);
 }

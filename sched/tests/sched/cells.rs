@@ -17,7 +17,7 @@ use uuid::Uuid;
 
 use crate::cluster::{Cluster, MEDIUM};
 
-const BERLIN: ClusterId = ClusterId(Uuid::from_u128(10));
+pub const BERLIN: ClusterId = ClusterId(Uuid::from_u128(10));
 const HAMBURG: ClusterId = ClusterId(Uuid::from_u128(11));
 const TOKEN: JoinTokenId = JoinTokenId(Uuid::from_u128(9));
 const VM: VmId = VmId(Uuid::from_u128(100));
@@ -26,7 +26,7 @@ fn room(memory_mib: u64) -> Amounts {
     Amounts { vcpus: 4, memory_mib, disk_gib: 10 }
 }
 
-fn report(cluster: &Cluster, cell: ClusterId, free: u64, largest: u64) -> ReportCell {
+pub fn report(cluster: &Cluster, cell: ClusterId, free: u64, largest: u64) -> ReportCell {
     let zone = ZoneRoom { free: room(free), largest: room(largest) };
     ReportCell {
         common: None,
@@ -50,7 +50,7 @@ fn report(cluster: &Cluster, cell: ClusterId, free: u64, largest: u64) -> Report
 }
 
 /// A top with two cells: berlin has 1,000 MiB free, 600 of them on one node; hamburg 800, all on one.
-fn top() -> Cluster {
+pub fn top() -> Cluster {
     let mut cluster = Cluster::of(&[MEDIUM]);
     cluster.done(Command::CreateJoinToken(CreateJoinToken {
         id: TOKEN,

@@ -62,6 +62,12 @@ impl Hook {
         self.accepted.lock().unwrap().iter().map(|(head, _)| head.clone()).collect()
     }
 
+    /// The received alerts of this kind, oldest first.
+    pub fn alerts(&self, kind: &str) -> Vec<Alert> {
+        let accepted = self.accepted.lock().unwrap();
+        accepted.iter().flat_map(|(_, notice)| &notice.alerts).filter(|it| it.kind == kind).cloned().collect()
+    }
+
     /// Waits for the first message that has this alert.
     #[track_caller]
     pub fn wait(&self, kind: &str, name: &str, state: AlertState) -> (AlertNotice, Alert) {

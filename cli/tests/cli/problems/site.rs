@@ -33,6 +33,7 @@ pub enum Step {
     Settings(&'static str),
     Ups(&'static str),
     Kill(usize),
+    KillInCell(usize),
     Start,
 }
 
@@ -40,7 +41,7 @@ pub struct Site {
     pub cluster: Cluster,
     cell: Option<Cluster>,
     ups: Option<Ups>,
-    hook: Hook,
+    pub hook: Hook,
     refusing: Hook,
     mail: MailServer,
 }
@@ -68,7 +69,11 @@ impl Site {
     }
 
     pub fn with_cell(self) -> Option<Self> {
-        let cell = cluster(1)?;
+        self.with_cell_of(1)
+    }
+
+    pub fn with_cell_of(self, nodes: u8) -> Option<Self> {
+        let cell = cluster(nodes)?;
         cell.good(&format!("cell join {} --name berlin", self.cluster.good("cell token create").trim()));
         Some(Self { cell: Some(cell), ..self })
     }
@@ -145,6 +150,9 @@ impl Site {
                 }
                 Step::Ups(status) => self.ups.as_ref().unwrap().set(status),
                 Step::Kill(node) => send_signal(cluster.dev.pid(node - 1), Signal::SIGKILL),
+                Step::KillInCell(node) => {
+                    send_signal(self.cell.as_ref().unwrap().dev.pid(node - 1), Signal::SIGKILL)
+                }
                 Step::Start => drop(cluster.good("dev up")),
             }
         }

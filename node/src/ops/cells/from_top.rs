@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use holm_api::{Code, CreateVm, VmBackup};
 use holm_model::actions::{self, VmAction};
+use holm_model::alerts::Readings;
 use holm_model::cell::Top;
 use holm_model::command::{CopyCommon, DeleteVm, SetTop, TopLinkChange};
 use holm_model::reply::Kind;
@@ -14,6 +15,7 @@ use holm_model::{Actor, Command, IdempotencyKey, Proposal, Reason, Reply, State 
 use crate::app::{App, Shared};
 use crate::cells::exchange::{CellUpdate, Release, Released, TakeBack, TakenBack, UpdateQuery};
 use crate::cells::{take_back, updates};
+use crate::ops::usage::current::disk_percent;
 use crate::ops::vms::create::{Created, create_for_top};
 use crate::ops::vms::lost;
 use crate::ops::vms::recipe::recipe;
@@ -41,15 +43,23 @@ pub async fn report_changes(app: &Shared, query: UpdateQuery) -> Result<CellUpda
         let changed = states.wait_for(|published| !is_old(&published.state));
         let _ = tokio::time::timeout(wait, changed).await;
     }
+    let readings = readings(app).await;
     let published = app.raft.state();
-    let now = app.raft.now();
     run_blocking(move || {
         let mut update = updates::make(&published.state, &query);
-        update.summary.problems = Some(crate::diagnostics::problems::for_top(&published.state, now));
+        update.summary.problems = Some(crate::diagnostics::problems::for_top(&published.state, &readings));
         update.summary.hosts = Some(published.state.host_summary());
         update
     })
     .await
+}
+
+async fn readings(app: &App) -> Readings {
+    let mut levels = app.disk_levels.lock().await;
+    if levels.is_due() {
+        levels.record(disk_percent(app, &app.raft.state().state).await);
+    }
+    Readings { now: app.raft.now(), disk_percent: levels.percent.clone(), ..Readings::default() }
 }
 
 /// Records the top's current addresses and certificate authority.

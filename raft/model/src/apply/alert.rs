@@ -11,6 +11,7 @@ use crate::values::codes;
 use crate::values::id::VmId;
 use crate::values::message::Message;
 use crate::values::reply::{Kind, Outcome, Reason};
+use crate::values::version::Feature;
 
 impl Cx<'_> {
     pub(super) fn change_alerts(&mut self, c: &ChangeAlerts) -> Result<Outcome, Reason> {
@@ -64,7 +65,9 @@ impl Cx<'_> {
     }
 
     pub(super) fn raise_alert(&mut self, key: AlertKey, message: &Message) {
-        if self.state.alerts.firing.contains_key(&key) {
+        let is_renewable = self.supports(Feature::CellWarnings) && alerts::is_renewable(self.state, key.0);
+        if self.state.alerts.firing.get(&key).is_some_and(|it| !is_renewable || it.message == message.clip())
+        {
             return;
         }
         if let Some(alert) = self.new_alert(key, message) {

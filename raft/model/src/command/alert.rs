@@ -32,6 +32,7 @@ pub struct SetAlertPolicy {
 }
 
 /// The leader begins and resolves alerts. A change that has already happened is ignored.
+/// A [renewable](crate::alerts::is_renewable) alert is replaced if it is raised with another message.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ChangeAlerts {
     pub leadership: Revision,

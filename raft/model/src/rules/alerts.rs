@@ -9,6 +9,7 @@ mod verdict;
 mod vms;
 
 pub use self::cells::is_renewable;
+pub use self::nodes::DISK_MARGIN_PERCENT;
 pub use self::recovery::recovery;
 pub use self::verdict::{PLANNED_WORK_MS, Readings, Verdict};
 pub use self::vms::failure;

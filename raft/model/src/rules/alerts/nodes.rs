@@ -11,7 +11,7 @@ use crate::values::codes;
 use crate::values::message::Message;
 
 /// How far below the threshold the use of a disk must fall to resolve its alert.
-const DISK_MARGIN_PERCENT: u8 = 2;
+pub const DISK_MARGIN_PERCENT: u8 = 2;
 /// A node that responds ends its fence within this time.
 const UNFENCE_MS: u64 = 60_000;
 
