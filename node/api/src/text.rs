@@ -20,7 +20,8 @@ impl Now {
 
     /// How long ago `at` was: `0s` if it is in the future (clocks differ), `?` if it is no time.
     pub fn age(self, at: &Timestamp) -> String {
-        match unix_ms(at) {
+        // A time more than a day ahead comes from a wrong clock.
+        match unix_ms(at).filter(|at| at - self.0 <= 86_400_000) {
             Some(at) => span(Duration::from_millis(u64::try_from(self.0 - at).unwrap_or(0))),
             None => "?".into(),
         }

@@ -127,7 +127,8 @@ fn lost_data(prospect: &Prospect, now: Timestamp) -> String {
         (DataAtRisk::SinceBackup, Some(age)) => format!("loses {age}"),
         (DataAtRisk::Unknown, Some(age)) => format!("loses {age} or all"),
         (DataAtRisk::SomeDisks, _) => "loses a disk or more".to_owned(),
-        (DataAtRisk::All, _) | (_, None) => "loses all".to_owned(),
+        (DataAtRisk::SinceBackup | DataAtRisk::Unknown, None) => "loses an unknown amount".to_owned(),
+        (DataAtRisk::All, _) => "loses all".to_owned(),
     }
 }
 

@@ -126,6 +126,22 @@ fn recreated_disk_loses_its_data_and_needs_its_image() {
 }
 
 #[test]
+fn backup_from_the_future_has_no_age_and_hides_no_other() {
+    let (mut cluster, vm) = backed_up(3);
+    let today = cluster.now;
+    save(&mut cluster, vm, FIRST).content.taken_at = today.after_ms(4_000 * DAY_MS);
+    let age = |cluster: &Cluster| {
+        let [node, ..] = assess(cluster, vm);
+        (node.backup_at, node.exposure.weaknesses.contains(&Weakness::OldBackup))
+    };
+    assert_eq!(age(&cluster), (None, true));
+    save(&mut cluster, vm, Digest([2; 32]));
+    assert_eq!(age(&cluster), (Some(today), false));
+    cluster.now = today.after_ms(3 * DAY_MS);
+    assert_eq!(age(&cluster), (Some(today), true));
+}
+
+#[test]
 fn only_an_intact_complete_and_remote_backup_counts_fully() {
     let (healthy, vm) = backed_up(3);
     assert_eq!((data(&healthy, vm), returns(&healthy, vm)), ([SinceBackup; 3], [StaysDown; 3]));

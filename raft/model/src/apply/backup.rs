@@ -15,12 +15,13 @@ mod turn;
 pub(super) use self::repository::check_limits;
 use crate::apply::context::{Cx, check_expected, not_found};
 use crate::command::{BackupChange, DeleteVolume};
-use crate::records::backup::{Drill, Protection, Repository, SiteEnd, VmResults};
+use crate::records::backup::{Backup, Drill, Protection, Repository, SiteEnd, VmResults};
 use crate::records::operation::OperationResult;
 use crate::records::vm::Vm;
-use crate::rules::backups::{is_backup_of, runs};
+use crate::rules::backups::{is_backup_of, is_misdated, runs};
 use crate::values::id::{RepositoryId, Timestamp, VmId};
 use crate::values::reply::{Kind, Outcome, Reason};
+use crate::values::version::Feature;
 
 /// A smaller step of the clock cannot skip a day.
 const DOUBTFUL_STEP_BACK_MS: i64 = 3_600_000;
@@ -104,11 +105,28 @@ impl Cx<'_> {
     /// Lets the backups from which a VM was restored count as its latest one.
     pub(super) fn inherit_backups(&mut self, vm: &Vm) {
         let own = self.state.vault.catalog.values().filter(|it| is_backup_of(self.state, it, vm));
-        let own = own.filter(|it| it.damage.is_none() || !self.knows(9));
+        let own = own.filter(|it| it.damage.is_none() || !self.knows(9)).filter(|it| self.has_known_age(it));
         if let Some(at) = own.map(|it| it.content.taken_at.min(self.at)).max()
             && self.state.vms.contains_key(&vm.id)
         {
             self.state.backups.entry(vm.id).or_insert(at);
+        }
+    }
+
+    fn has_known_age(&self, backup: &Backup) -> bool {
+        !self.supports(Feature::BackupDates) || !is_misdated(backup.content.taken_at, self.at)
+    }
+
+    /// A VM whose drill is dated in the future would never get its turn again.
+    fn forget_misdated_drills(&mut self) {
+        if !self.supports(Feature::BackupDates) {
+            return;
+        }
+        let now = self.at;
+        let results = self.state.vault.results.iter();
+        let misdated = results.filter(|(_, it)| it.drill_attempted_at.is_some_and(|at| is_misdated(at, now)));
+        for vm in misdated.map(|(vm, _)| *vm).collect::<Vec<_>>() {
+            self.change_results(vm, |it| it.drill_attempted_at = None);
         }
     }
 

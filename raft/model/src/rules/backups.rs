@@ -13,6 +13,14 @@ use crate::values::id::{NodeId, RepositoryId, Timestamp, VmId};
 /// A run that has lasted this long gives way to the next planned one.
 const RUN_MS_MAX: u64 = 23 * 3_600_000;
 
+/// The clocks of two nodes or clusters may differ by this much.
+const CLOCK_TOLERANCE_MS: u64 = 3_600_000;
+
+/// Whether a backup or a drill is dated in the future. One of the two clocks was wrong, so its age is unknown.
+pub fn is_misdated(at: Timestamp, now: Timestamp) -> bool {
+    at.since_ms(now) > CLOCK_TOLERANCE_MS
+}
+
 /// The running operations on a repository.
 pub fn runs(state: &State, repository: RepositoryId) -> impl Iterator<Item = (&Operation, &Run)> {
     let running = state.operations.values().filter(|operation| operation.is_running());

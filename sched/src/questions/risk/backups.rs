@@ -6,7 +6,7 @@ use std::net::{Ipv4Addr, Ipv6Addr};
 
 use holm_model::accepted_risk::{DataAtRisk, LossKind, Weakness};
 use holm_model::backup::{Backup, DAY_MS, GRACE_VERSION, Location, Repository};
-use holm_model::backups::{is_backup_of, lineage};
+use holm_model::backups::{is_backup_of, is_misdated, lineage};
 use holm_model::disk_series::{in_backup, of_disk, of_image};
 use holm_model::names::qualified_name;
 use holm_model::vm::Vm;
@@ -67,7 +67,11 @@ impl<'a> Catalog<'a> {
             0 => OLD_MS,
             seconds => u64::from(seconds) * 1_000,
         };
-        if self.now.since_ms(at) > limit_ms {
+        if is_misdated(at, self.now) {
+            prospect.backup_at = None;
+            let reason = "the backup is dated in the future, so its age is unknown. Check the clock";
+            prospect.weaken(Weakness::OldBackup, format!("{reason}. {}", self.advice(vm)));
+        } else if self.now.since_ms(at) > limit_ms {
             prospect.weaken(Weakness::OldBackup, format!("the backup is old. {}", self.advice(vm)));
         }
         if is_partial {
@@ -140,7 +144,7 @@ impl<'a> Catalog<'a> {
         }
         let proved = results.proved_backup.and_then(|id| vault.catalog.get(&(backup.repository, id)));
         if proved.is_some_and(|it| it.damage.is_none() && self.coverage(vm, it).1 == 0) {
-            prospect.drilled_at = results.drill_passed_at;
+            prospect.drilled_at = results.drill_passed_at.filter(|at| !is_misdated(*at, self.now));
         }
     }
 

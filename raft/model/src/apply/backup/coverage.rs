@@ -76,10 +76,14 @@ impl Cx<'_> {
                     .flatten()
                     .filter(|it| is_backup_of(state, it, vm))
             };
-            let newest = |of: &_| own().filter(|it| it.repository == *of).max_by_key(|it| it.sequence);
+            let newest = |of: &_| {
+                own().filter(|it| it.repository == *of && self.has_known_age(it)).max_by_key(|it| it.sequence)
+            };
             let saved = state.vault.repositories.keys().filter_map(newest).map(|it| it.content.taken_at);
             match saved.chain(state.vault.exported_at.get(&vm.id).copied()).max() {
                 Some(at) => times.insert(vm.id, at.min(self.at)),
+                // Only backups of unknown age remain, so the recorded time keeps ageing.
+                None if own().any(|it| !self.has_known_age(it)) => continue,
                 None => times.remove(&vm.id),
             };
         }

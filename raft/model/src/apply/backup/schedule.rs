@@ -198,6 +198,7 @@ impl Cx<'_> {
     pub(super) fn after_scheduled_check(&mut self, run: &Run) {
         let Some(mut schedule) = self.schedule_of(run) else { return };
         self.expire_backups(&schedule);
+        self.forget_misdated_drills();
         let it = self.repository_mut(run.repository);
         let has_problem = it.problems.check.is_some() || it.problems.prune.is_some();
         let has_work =

@@ -52,6 +52,28 @@ fn jump_of_the_clock_ends_no_grace_period() {
 }
 
 #[test]
+fn dates_in_the_future_refresh_no_age_and_block_no_drill() {
+    let mut site = Site::new().without_drills();
+    site.run_on(1);
+    let (vm, future) = (vm_id(0), site.now.after_ms(4_000 * DAY_MS));
+    let vault = &mut site.state.vault;
+    let mut backup = vault.catalog.values().find(|it| it.vm() == Some(vm)).unwrap().clone();
+    // The next check finds it intact, and so counts the VM's backups again.
+    let repository = vault.repositories.get_mut(&REPOSITORY).unwrap();
+    repository.last_sequence += 1;
+    (backup.sequence, backup.content.taken_at, backup.damage) =
+        (repository.last_sequence, future, Some("away".into()));
+    vault.catalog.insert((REPOSITORY, backup.id), backup);
+    vault.results.insert(vm, VmResults { drill_attempted_at: Some(future), ..VmResults::default() });
+    assert!(site.change(run_schedule(ScheduleCause::Request, 2)));
+    (0..3).for_each(|_| site.do_turn());
+    let saved_at = site.state.backups[&vm];
+    site.now = site.now.after_ms(3 * DAY_MS);
+    site.end_turn("backup-check", |run| success(run, 0));
+    assert_eq!((site.state.backups[&vm], site.state.vault.results.get(&vm)), (saved_at, None));
+}
+
+#[test]
 fn failed_check_expires_and_releases_nothing() {
     let mut site = Site::with_expired();
     let damaged: Vec<_> = site.state.vault.catalog.keys().map(|key| (key.1, "lost".to_owned())).collect();
