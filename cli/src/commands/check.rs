@@ -1,5 +1,5 @@
 //! `holm check`: queries all nodes, evaluates their responses, and prints a line for each check. Exit code 1 if any fails.
-//! It uses `GET /v1/check` only for cells, because it must also work with older daemons, and from outside the cluster.
+//! It uses `GET /v1/check` only for cells and for daemons of another release, because it must probe the nodes from outside.
 
 pub mod collect;
 mod install;

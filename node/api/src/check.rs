@@ -52,9 +52,6 @@ pub struct Finding {
     /// The places in the web page for the commands in `message`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub next_actions: Vec<NextAction>,
-    /// The problems that this finding describes, by kind and name. Without a name, it sums up several subjects.
-    #[serde(skip)]
-    pub about: Vec<(AlertKind, Option<String>)>,
 }
 
 impl Finding {
@@ -67,7 +64,6 @@ impl Finding {
             tip: false,
             problem: None,
             next_actions: Vec::new(),
-            about: Vec::new(),
         }
     }
 
@@ -75,17 +71,8 @@ impl Finding {
         Self { unknown: true, ..Self::new(check, level, message) }
     }
 
-    pub fn about(mut self, kind: AlertKind, name: &str) -> Self {
-        self.about.push((kind, Some(name.to_owned())));
-        self
-    }
-
     pub fn into_tip(self) -> Self {
         Self { tip: true, ..self }
-    }
-
-    pub fn summing_up(self, kind: AlertKind) -> Self {
-        Self { about: vec![(kind, None)], ..self }
     }
 
     /// The message, beginning with the headline of its problem.

@@ -9,6 +9,7 @@ use holm_api::{AccessMode, Health, Node, Role};
 use holm_model::alert::AlertKind;
 
 use crate::observations::Observations;
+use crate::problems::{confirming, of_kind};
 
 /// Clocks further apart than this make ages and time-outs wrong. `Date` has whole seconds.
 const CLOCK_LIMIT_MS: i64 = 2_000;
@@ -72,7 +73,7 @@ pub fn quorum(observed: &Observations) -> Finding {
         let message =
             format!("{up} of {} voters respond, but a quorum needs {majority}. {next}", voters.len());
         let lost = Finding::new("quorum", Level::Wrong, message);
-        return cluster.members.iter().fold(lost, |lost, it| lost.about(AlertKind::NoQuorum, &it.name));
+        return confirming(lost, of_kind(observed, AlertKind::NoQuorum).next());
     }
     let loss = match up.saturating_sub(majority) {
         0 => "The cluster stops accepting changes if one more fails".to_owned(),

@@ -11,6 +11,7 @@ use holm_model::condition::{NO_SMART_DATA, problem_kind};
 
 use crate::lists::{each_or_ok, listed};
 use crate::observations::Observations;
+use crate::problems::{confirming, of_kind};
 
 pub fn endpoints(observed: &Observations) -> Vec<Finding> {
     if observed.endpoints.is_empty() {
@@ -32,11 +33,12 @@ pub fn endpoints(observed: &Observations) -> Vec<Finding> {
 pub fn nodes(observed: &Observations) -> Vec<Finding> {
     let mut wrong = Vec::new();
     for (node, (name, answer)) in observed.nodes.iter().zip(&observed.responses) {
+        let down = of_kind(observed, AlertKind::NodeDown).find(|it| it.subject_id == node.id.to_string());
         let message = match answer {
             Err(why) if node.maintenance.is_some() => {
                 let message =
                     format!("{name} is in maintenance, and does not respond at {}: {why}", node.api_addr);
-                wrong.push(Finding::new("nodes", Level::Note, message).about(AlertKind::NodeDown, name));
+                wrong.push(confirming(Finding::new("nodes", Level::Note, message), down));
                 continue;
             }
             Err(why) => format!("{name} does not respond at {}: {why}", node.api_addr),
@@ -59,7 +61,7 @@ pub fn nodes(observed: &Observations) -> Vec<Finding> {
                 continue;
             }
         };
-        wrong.push(Finding::new("nodes", Level::Wrong, message).about(AlertKind::NodeDown, name));
+        wrong.push(confirming(Finding::new("nodes", Level::Wrong, message), down));
     }
     if observed.nodes.is_empty() {
         wrong.push(Finding::unknown("nodes", Level::Wrong, "cannot read the list of nodes"));
@@ -97,11 +99,8 @@ pub fn hypervisors(observed: &Observations) -> Vec<Finding> {
             }
             Some(found) if !found.reason.is_empty() => {
                 let message = format!("Cloud Hypervisor cannot run on {}: {}", node.name, found.reason);
-                // The repair in the firmware needs the node to be off.
-                let level = if node.up { Level::Wrong } else { Level::Note };
-                findings.push(
-                    Finding::new("hypervisors", level, message).about(AlertKind::NodeUnusable, &node.name),
-                );
+                // The node's condition `KvmMissing` is the problem.
+                findings.push(Finding::new("hypervisors", Level::Note, message));
             }
             Some(found) => {
                 working.entry(&found.version).or_default().push(node);
@@ -110,16 +109,7 @@ pub fn hypervisors(observed: &Observations) -> Vec<Finding> {
     }
     for (reason, nodes) in simulated {
         let message = format!("VMs on {} are simulated and run no guests: {reason}", nodes.join(", "));
-        // An older daemon simulates the real VMs of a host that has lost its hypervisor, and reports no problem.
-        let is_fallback =
-            observed.problems.is_none() && !working.is_empty() && reason != "selected in the configuration";
-        let has_vms =
-            observed.vms.iter().filter_map(|vm| vm.node.as_deref()).any(|node| nodes.contains(&node));
-        findings.push(Finding::new(
-            "hypervisors",
-            if is_fallback && has_vms { Level::Wrong } else { Level::Note },
-            message,
-        ));
+        findings.push(Finding::new("hypervisors", Level::Note, message));
     }
     let differences = crate::hypervisor_builds::differences(&working);
     findings.extend(differences.into_iter().map(|message| Finding::new("hypervisors", Level::Note, message)));
@@ -127,21 +117,15 @@ pub fn hypervisors(observed: &Observations) -> Vec<Finding> {
     each_or_ok("hypervisors", findings, format!("cloud-hypervisor {versions}"))
 }
 
+/// The conditions that are not problems: harmless ones, and the outdated ones of nodes that are down.
 pub fn conditions(observed: &Observations) -> Vec<Finding> {
-    let wrong = observed.nodes.iter().flat_map(|node| {
-        // A hypervisor that cannot work is reported above.
-        let conditions = node.conditions.iter().filter(|(name, _)| *name != "KvmMissing");
+    let notes = observed.nodes.iter().flat_map(|node| {
+        let conditions = node.conditions.iter().filter(|(name, _)| !node.up || problem_kind(name).is_none());
         conditions.map(|(name, condition)| {
-            let message = format!("{}: {name}: {}", node.name, condition.message);
-            let Some(kind) = problem_kind(name) else {
-                return Finding::new("conditions", Level::Note, message);
-            };
-            // The report of a node that is down is outdated, and its absence is reported above.
-            let level = if kind.severity().fails_check() && node.up { Level::Wrong } else { Level::Note };
-            Finding::new("conditions", level, message).about(kind, &node.name)
+            Finding::new("conditions", Level::Note, format!("{}: {name}: {}", node.name, condition.message))
         })
     });
-    each_or_ok("conditions", wrong.collect(), "none".into())
+    each_or_ok("conditions", notes.collect(), "none".into())
 }
 
 pub fn without_smart_data(observed: &Observations) -> Vec<Finding> {

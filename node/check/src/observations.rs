@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use holm_api::check::ProblemList;
+use holm_api::check::{Finding, ProblemList};
 use holm_api::text::{self, Now};
 use holm_api::{
     AccessStatus, Cell, Checkpoint, Cluster, ClusterPolicy, ClusterRecovery, Health, Node, Timestamp, Vm,
@@ -36,13 +36,14 @@ pub struct Observations {
     pub access: Option<AccessStatus>,
     /// Clusters that have joined this one.
     pub cells: Vec<Cell>,
-    pub alert_targets: Vec<holm_api::AlertTarget>,
-    /// The problems of backup repositories, and of the backups and drills of VMs.
-    pub backup_problems: Vec<String>,
+    /// The time zones of backups that the responding node lacks. The list of problems knows only the cluster state.
+    pub time_zone_problems: Vec<String>,
     /// The warnings of backup repositories, which do not fail the check.
     pub backup_warnings: Vec<String>,
     /// None if the daemon is too old to have the list.
     pub problems: Option<ProblemList>,
+    /// The findings of a daemon of another release, whose list can be missing or incomplete. They replace all but the probes.
+    pub served: Option<Vec<Finding>>,
     /// The checks whose records could not be read, with the causes.
     pub unread: Vec<(&'static str, String)>,
 }

@@ -6,18 +6,22 @@ use holm_api::check::{Finding, Level};
 use holm_api::replication::{COPIES, state, transport};
 use holm_api::sentences::unprotected_notice;
 use holm_api::text::{self, count};
-use holm_api::{ClusterPolicy, Node, Replication, Vm};
+use holm_api::{Node, Replication, Vm};
 use holm_model::alert::AlertKind;
 
 use crate::lists::listed;
+use crate::observations::Observations;
+use crate::problems::of_kind;
 
-pub fn all(vms: &[Vm], nodes: &[Node], policy: Option<&ClusterPolicy>) -> Vec<Finding> {
+pub fn all(observed: &Observations) -> Vec<Finding> {
+    let (vms, nodes, policy) = (&observed.vms, &observed.nodes, observed.policy.as_ref());
     let replicated: Vec<(&Vm, &Replication)> = vms
         .iter()
         .filter_map(|vm| Some((vm, vm.replication.as_deref().filter(|of| of.state != state::REMOVING)?)))
         .collect();
-    let mut findings: Vec<Finding> = replicated.iter().filter_map(|(vm, of)| unprotected(vm, of)).collect();
-    if findings.is_empty() && !replicated.is_empty() {
+    let mut findings: Vec<Finding> =
+        replicated.iter().filter_map(|(vm, _)| in_transition(observed, vm)).collect();
+    if !replicated.is_empty() && replicated.iter().all(|(_, of)| of.survives_failure) {
         let vms = count(replicated.len(), "replicated VM");
         findings.push(finding(Level::Ok, format!("{vms} would survive the failure of a node")));
     }
@@ -39,31 +43,13 @@ fn has_two_live_nodes(replication: &Replication) -> bool {
     replication.copies.iter().filter(|copy| copy.node_up).count() >= COPIES as usize
 }
 
-/// A resynchronisation ends without an operator, so it is only a note.
-fn unprotected(vm: &Vm, replication: &Replication) -> Option<Finding> {
-    let level = if replication.state == state::RESYNCHRONISING { Level::Note } else { Level::Wrong };
-    let (cause, next) = (unprotected_notice(vm)?, next_step(replication));
-    Some(
-        finding(level, format!("{cause}. {next}`holm vm copies show {}` has the details", vm.name))
-            .about(AlertKind::VmUnprotected, &vm.name)
-            .about(AlertKind::FailoverImpaired, &vm.name),
-    )
-}
-
-/// The next step as a sentence, with a space after it. In the other states, the reason contains the next step.
-fn next_step(replication: &Replication) -> &'static str {
-    let copies = &replication.copies;
-    match () {
-        () if replication.state != state::DEGRADED => "",
-        () if copies.iter().any(|copy| !copy.node_up) => {
-            "Start that node or repair its network link. Replace it if it is permanently lost. "
-        }
-        () if copies.iter().any(|copy| copy.problem.is_some()) => {
-            "Fix that, and Holm then repairs the copy. "
-        }
-        () if replication.refusal.is_some() => "Fix that on one node, or add a node. ",
-        () => "",
-    }
+/// A VM that is not protected and has no listed problem, for example because a copy is catching up.
+fn in_transition(observed: &Observations, vm: &Vm) -> Option<Finding> {
+    let (cause, id) = (unprotected_notice(vm)?, vm.id.to_string());
+    let mut problems =
+        of_kind(observed, AlertKind::VmUnprotected).chain(of_kind(observed, AlertKind::FailoverImpaired));
+    let message = format!("{cause}. `holm vm copies show {}` has the details", vm.name);
+    problems.all(|it| it.subject_id != id).then(|| finding(Level::Note, message))
 }
 
 fn differences(vm: &Vm, replication: &Replication) -> Option<Finding> {

@@ -109,5 +109,6 @@ fn shown(it: &Problem) -> HealthProblem {
         project: it.project.clone(),
         headline: topic(it).headline(),
         message: it.message.worded(),
+        details: it.details.iter().map(Worded::worded).collect(),
     }
 }

@@ -3,10 +3,11 @@
 use std::time::{Duration, Instant};
 
 use futures::future::join_all;
-use holm_api::backups::{BackupRepository, BackupStatus};
+use holm_api::backups::BackupRepository;
+use holm_api::check::Finding;
 use holm_api::{
-    AccessMode, AccessStatus, Checkpoint, Cluster, Code, ListQuery, Node, ProjectListQuery, ReadQuery,
-    SchedulerPolicy, Vm, VmListQuery,
+    AccessMode, AccessStatus, Checkpoint, Cluster, Code, ListQuery, Node, ReadQuery, SchedulerPolicy, Vm,
+    VmListQuery,
 };
 use holm_check::{NodeResponse, Observations};
 use tokio::time::sleep;
@@ -59,12 +60,10 @@ pub async fn all(client: &Client) -> Result<Observations, Error> {
         warnings: Vec::new(),
         access: unread.take("access", client.get("/v1/access?consistency=stale").await),
         cells: unread.take("cells", client.list("/v1/cells", &stale).await).unwrap_or_default(),
-        alert_targets: unread
-            .take("alerts", client.list("/v1/alert-targets", &stale).await)
-            .unwrap_or_default(),
+        time_zone_problems: repositories.iter().flat_map(|it| it.time_zone_problems.clone()).collect(),
         backup_warnings: repositories.iter().flat_map(|it| it.warnings.clone()).collect(),
-        backup_problems: backup_problems(client, repositories, &mut unread).await,
         problems: None,
+        served: None,
         unread: Vec::new(),
     };
     // A node takes that long to report that it has no leader; repeating the question would not help.
@@ -90,6 +89,10 @@ pub async fn all(client: &Client) -> Result<Observations, Error> {
     let every = VmListQuery { consistency: query.consistency, all_projects: true, ..VmListQuery::default() };
     observed.vms = unread.take("vms", client.list("/v1/vms", &every).await).unwrap_or_default();
     observed.problems = unread.take("problems", client.get("/v1/problems").await);
+    if observed.contacted.iter().any(|health| health.version != env!("CARGO_PKG_VERSION")) {
+        observed.served =
+            unread.take("problems", client.get::<Served>("/v1/check").await).map(|it| it.findings);
+    }
     observed.vms.iter_mut().for_each(|vm: &mut Vm| vm.name = name_among_all(&vm.project, &vm.name));
     let read = ReadQuery { consistency: query.consistency };
     observed.policy = unread.take("failover", client.get(&path::with_query("/v1/policy", &read, &[])).await);
@@ -111,6 +114,12 @@ pub async fn all(client: &Client) -> Result<Observations, Error> {
     Ok(Observations { unread: unread.0, ..observed })
 }
 
+/// The part of `GET /v1/check` that is the same in all releases.
+#[derive(serde::Deserialize)]
+struct Served {
+    findings: Vec<Finding>,
+}
+
 /// The checks whose requests have failed, with the causes.
 #[derive(Default)]
 struct Unread(Vec<(&'static str, String)>);
@@ -125,25 +134,6 @@ impl Unread {
         }
         response.ok()
     }
-}
-
-async fn backup_problems(
-    client: &Client,
-    repositories: Vec<BackupRepository>,
-    unread: &mut Unread,
-) -> Vec<String> {
-    let consistency = holm_api::Consistency::Stale;
-    if repositories.is_empty() {
-        return Vec::new();
-    }
-    let query = ProjectListQuery { consistency, all_projects: true, ..ProjectListQuery::default() };
-    let vms: Vec<BackupStatus> =
-        unread.take("backups", client.list("/v1/backup-status", &query).await).unwrap_or_default();
-    repositories
-        .into_iter()
-        .flat_map(|it| it.problems)
-        .chain(vms.into_iter().flat_map(|vm| vm.problems))
-        .collect()
 }
 
 /// Every node's own answer, by name.

@@ -46,6 +46,9 @@ pub struct BackupRepository {
     pub pruned_at: Option<Timestamp>,
     /// The failed and overdue work on the repository, each with the next step.
     pub problems: Vec<String>,
+    /// Those of `problems` that name a time zone which the responding node lacks. They raise no alert.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub time_zone_problems: Vec<String>,
     /// Risks that do not block any work, such as an unconfirmed recovery sheet.
     #[serde(default)]
     pub warnings: Vec<String>,

@@ -33,6 +33,9 @@ pub struct HealthProblem {
     pub headline: String,
     /// The cause and the next step, as plain text.
     pub message: String,
+    /// Each cause, if the problem can have several, such as the conditions of a node. The check has a finding for each instead.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub details: Vec<String>,
     /// Its command changes nothing.
     pub action: NextAction,
 }

@@ -5,6 +5,7 @@ mod cells;
 #[allow(dead_code)] // Other crates use the others.
 mod fixtures;
 mod observations;
+mod problems;
 mod replication;
 
 use holm_api::check::*;
@@ -12,8 +13,8 @@ use holm_api::{AccessMode, AccessStatus, Availability, Checkpoint, Cluster, Heal
 use holm_check::*;
 
 use crate::fixtures::{
-    NOW, active, at, cluster_policy, drained_node, failed, failing_over, fence, freeze, id, laggard, leaving,
-    node, node_ref, simulated, troubled_node, unreachable_and_simulated,
+    NOW, active, at, cluster_policy, drained_node, fence, freeze, id, laggard, node, node_ref, simulated,
+    troubled_node, unreachable_and_simulated,
 };
 
 fn member(id: u64, name: &str) -> Member {
@@ -88,11 +89,11 @@ fn healthy() -> Observations {
         checkpoints: names.iter().map(|name| checkpoint(name, 20, "ab")).collect(),
         warnings: vec![],
         access: Some(access(AccessMode::Closed)),
-        problems: None,
+        problems: Some(ProblemList::default()),
+        served: None,
         unread: Vec::new(),
         cells: Vec::new(),
-        alert_targets: Vec::new(),
-        backup_problems: Vec::new(),
+        time_zone_problems: Vec::new(),
         backup_warnings: Vec::new(),
         vms: vec![active()],
         policy: Some(cluster_policy()),
@@ -167,22 +168,6 @@ fn warnings_of_the_scheduler_are_printed() {
 }
 
 #[test]
-fn vms_in_error_are_named() {
-    let mut observed = healthy();
-    observed.vms = vec![failed(), holm_api::Vm { name: "db".into(), ..failed() }];
-    let message = "2 in ERROR: bad, db. Run `holm vm explain NAME` to see why";
-    assert_eq!(of(&observed, "vms"), [(Level::Wrong, message.into())]);
-}
-
-#[test]
-fn vms_that_fit_on_no_node_are_named() {
-    let mut observed = healthy();
-    observed.vms = vec![crate::fixtures::building()];
-    let message = "1 waiting, because no node fits: web. Run `holm vm explain NAME` to see why";
-    assert_eq!(of(&observed, "vms"), [(Level::Wrong, message.into())]);
-}
-
-#[test]
 fn without_a_quorum_it_says_which_nodes_are_needed() {
     let mut observed = healthy();
     observed.quorum = Err("no leader".into());
@@ -253,10 +238,8 @@ fn simulated_hypervisors_conditions_and_cordons_are_notes() {
         of(&observed, "hypervisors"),
         [(Level::Note, "VMs on n3 are simulated and run no guests: /dev/kvm is missing".into())]
     );
-    for (up, level) in [(true, Level::Wrong), (false, Level::Note)] {
-        observed.nodes[2].up = up;
-        assert_eq!(of(&observed, "conditions"), [(level, "n3: DiskLow: 2 GiB left for the log".into())]);
-    }
+    assert_eq!(of(&observed, "conditions"), [(Level::Note, "n3: DiskLow: 2 GiB left for the log".into())]);
+    observed.nodes[2].up = true;
     let mut harmless = observed.nodes[2].conditions["DiskLow"].clone();
     harmless.message = "restart the daemon to use it".into();
     let harmless = [("BinaryReplaced", harmless.clone()), ("KvmMissing", harmless)];
@@ -266,6 +249,7 @@ fn simulated_hypervisors_conditions_and_cordons_are_notes() {
         [(Level::Note, "n3: BinaryReplaced: restart the daemon to use it".into())],
         "a hypervisor that cannot work is a fault"
     );
+    observed.nodes[2].up = false;
     assert_eq!(
         of(&observed, "nodes"),
         [(Level::Wrong, "n3 responds to this command, but not to the leader".into())]
@@ -309,7 +293,7 @@ fn node_whose_vmms_run_as_root_is_named_with_the_cause() {
 }
 
 #[test]
-fn a_fence_that_lasts_although_its_node_answers_is_a_fault() {
+fn fence_is_a_note() {
     let mut observed = healthy();
     observed.nodes[2].fence = Some(fence());
     (observed.nodes[2].up, observed.nodes[2].up_changed_at) = (false, at("11:58:00"));
@@ -317,12 +301,6 @@ fn a_fence_that_lasts_although_its_node_answers_is_a_fault() {
         of(&observed, "failover"),
         [(Level::Note, "n3 has been fenced for 90s. It lost 2 VMs to failover".into())]
     );
-    (observed.nodes[2].up, observed.nodes[2].up_changed_at) = (true, at("11:59:30"));
-    assert_eq!(of(&observed, "failover")[0].0, Level::Note, "it has just come back");
-    observed.nodes[2].up_changed_at = at("11:58:50");
-    let message =
-        "n3 responds, but has been fenced for 90s. It has not confirmed that its former failover VMs are off";
-    assert_eq!(of(&observed, "failover"), [(Level::Wrong, message.into())]);
 }
 
 #[test]
@@ -372,36 +350,6 @@ fn check_names_nodes_without_a_watchdog_where_others_have_one() {
     assert_eq!(of(&observed, "failover"), [(Level::Note, message.into())]);
     observed.nodes[1].capabilities.insert("watchdog".into(), "4 s".into());
     assert_eq!(of(&observed, "failover")[0].0, Level::Ok);
-}
-
-#[test]
-fn failover_takes_three_nodes() {
-    let mut observed = healthy();
-    observed.vms = vec![holm_api::Vm { availability: Availability::Failover, ..active() }];
-    assert_eq!(of(&observed, "failover")[0].0, Level::Ok);
-    observed.nodes.pop();
-    observed.responses.pop();
-    let message = "the cluster has 1 failover VM but only 2 nodes. Failover needs at least 3 nodes";
-    assert_eq!(of(&observed, "failover"), [(Level::Wrong, message.into())]);
-}
-
-#[test]
-fn vms_that_wait_after_a_fence_and_those_that_take_too_long_are_named() {
-    let mut observed = healthy();
-    observed.vms = vec![failing_over()];
-    let message =
-        "1 VM could not fail over, because no other node fits: web. Run `holm vm explain NAME` to see why";
-    assert_eq!(of(&observed, "failover"), [(Level::Wrong, message.into())]);
-    observed.vms[0].refusals.clear();
-    assert_eq!(
-        of(&observed, "failover"),
-        [(Level::Note, "these VMs are failing over to another node: web".into())]
-    );
-
-    observed.vms = vec![leaving()];
-    observed.vms[0].recovery.overdue = true;
-    let message = "1 overdue: web. Run `holm vm show NAME` to see the step that is taking too long";
-    assert_eq!(of(&observed, "vms"), [(Level::Wrong, message.into())]);
 }
 
 #[test]
@@ -519,28 +467,4 @@ fn list_that_cannot_be_read_is_not_ok() {
         of(&observed, "vms"),
         [(Level::Wrong, "could not find out: timed out. Repeat the check".into())]
     );
-}
-
-#[test]
-fn maintenance_excuses_a_node_but_not_a_vm_that_should_run_there() {
-    let mut observed = healthy();
-    let (node, vm) = (&mut observed.nodes[2], unreachable_and_simulated());
-    node.up = false;
-    node.maintenance = Some(holm_api::Maintenance { since: vm.created_at.clone(), reason: None });
-    node.hypervisor.as_mut().unwrap().reason = "no /dev/kvm".into();
-    observed.vms = vec![holm_api::Vm { node_id: Some(node.id), ..vm }];
-    assert_eq!(
-        of(&observed, "hypervisors"),
-        [(Level::Note, "Cloud Hypervisor cannot run on n3: no /dev/kvm".into())]
-    );
-    let message = "1 should run on nodes that are off for maintenance: db. Switch the nodes on";
-    assert_eq!(of(&observed, "vms")[1], (Level::Wrong, message.into()));
-}
-
-#[test]
-fn vm_that_an_older_daemon_simulates_among_real_nodes_is_wrong() {
-    let mut observed = healthy();
-    observed.nodes[2].hypervisor = Some(simulated());
-    observed.vms = vec![holm_api::Vm { node: Some("n3".into()), ..crate::fixtures::active() }];
-    assert_eq!(of(&observed, "hypervisors")[0].0, Level::Wrong);
 }

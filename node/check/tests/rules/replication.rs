@@ -28,7 +28,7 @@ fn without_drbd(vms: &[&str]) -> Node {
 }
 
 #[test]
-fn unprotected_vm_is_wrong_unless_it_is_catching_up() {
+fn vm_that_is_catching_up_is_a_note() {
     assert_eq!(lines(&[active()], &[node(1, "n1")]), []);
     assert_eq!(
         lines(&[replicated("protected", None, "current")], &[]),
@@ -36,16 +36,10 @@ fn unprotected_vm_is_wrong_unless_it_is_catching_up() {
     );
     let message =
         "VM web would not survive the failure of a node: why. `holm vm copies show web` has the details";
-    for (state, level) in [
-        ("resynchronising", Level::Note),
-        ("degraded", Level::Wrong),
-        ("restart_needed", Level::Wrong),
-        ("in_doubt", Level::Wrong),
-    ] {
-        assert_eq!(lines(&[replicated(state, Some("why"), "outdated")], &[]), [(level, message.into())]);
-    }
-    let down = changed(replicated("degraded", Some("why"), "outdated"), |of| of.copies[1].node_up = false);
-    assert!(lines(&[down], &[])[0].1.contains("why. Start that node"));
+    assert_eq!(
+        lines(&[replicated("resynchronising", Some("why"), "outdated")], &[]),
+        [(Level::Note, message.into())]
+    );
     assert_eq!(lines(&[replicated("removing", Some("why"), "outdated")], &[]), []);
 }
 

@@ -11,6 +11,7 @@ use crate::app::App;
 use crate::http::access::status;
 use crate::http::cluster::policy;
 use crate::http::server::{Listed, View};
+use crate::ops::backups::render::{all_warnings, unknown_zones};
 use crate::ops::{Project, Result, node_name};
 
 /// Converts every VM, so it must run on a thread that may block. The caller adds the observations that need I/O.
@@ -24,9 +25,13 @@ pub fn observe(app: &App, state: &State) -> Result<Observations> {
         observer: node_name(state, app.raft.node_id()),
         nodes: all(&view, &ListQuery::default())?,
         cells: all(&view, &ListQuery::default())?,
-        alert_targets: all(&view, &ListQuery::default())?,
-        backup_problems: crate::ops::backups::render::all_problems(state, view.raft.now()),
-        backup_warnings: crate::ops::backups::render::all_warnings(state),
+        time_zone_problems: state
+            .vault
+            .repositories
+            .values()
+            .flat_map(|it| unknown_zones(state, it))
+            .collect(),
+        backup_warnings: all_warnings(state),
         vms,
         policy: Some(policy::shown(state)),
         access: Some(status::shown(state)),
@@ -34,6 +39,7 @@ pub fn observe(app: &App, state: &State) -> Result<Observations> {
         endpoints: Vec::new(),
         contacted: Vec::new(),
         problems: None,
+        served: None,
         unread: Vec::new(),
         quorum: Ok(()),
         cluster: None,

@@ -41,6 +41,7 @@ pub fn repository(state: &State, it: &Repository, now: Timestamp) -> api::Backup
         sheet_confirmed: it.is_sheet_confirmed,
         deleted_backups: state.vault.removed_from(it.id).count() as u64,
         unlisted_backups: it.unlisted.len() as u64,
+        time_zone_problems: unknown_zones(state, it),
         warnings: warnings(state, it),
         node_problems: Vec::new(),
         created_at: timestamp(it.created_at),
@@ -112,22 +113,12 @@ pub fn status(state: &State, vm: &Vm) -> api::BackupStatus {
         schedules: state.vault.schedules.values().filter(is_covered).map(|it| it.name.clone()).collect(),
         last_backup_at: state.backups.get(&vm.id).copied().map(timestamp),
         last_drill_at: state.vault.results.get(&vm.id).and_then(|it| it.drill_passed_at).map(timestamp),
-        problems: vm_problems(state, vm).into_iter().chain(unrestored(state, vm)).collect(),
+        problems: vm_problems(state, vm)
+            .into_iter()
+            .chain(lost_disks::unrestored(state, vm).map(|it| it.worded()))
+            .collect(),
         lost_disk_backup: disk_series::lost_root(state, vm).map(|backup| backup.id.to_string()),
     }
-}
-
-/// The problems that raise alerts, for the health check of a cluster without an alert target too.
-pub fn all_problems(state: &State, now: Timestamp) -> Vec<String> {
-    let of_vms = state.vault.results.keys().flat_map(|vm| vm_problems(state, &state.vms[vm]));
-    state
-        .vault
-        .repositories
-        .values()
-        .flat_map(|it| repository_problems(state, it, now))
-        .chain(of_vms)
-        .chain(state.vault.lost.keys().filter_map(|vm| unrestored(state, &state.vms[vm])))
-        .collect()
 }
 
 pub fn all_warnings(state: &State) -> Vec<String> {
@@ -154,7 +145,7 @@ fn warnings(state: &State, it: &Repository) -> Vec<String> {
     warnings
 }
 
-fn unknown_zones(state: &State, it: &Repository) -> Vec<String> {
+pub fn unknown_zones(state: &State, it: &Repository) -> Vec<String> {
     let window =
         it.limits.window.iter().map(|window| ("the window of repository", &it.name, &window.time_zone));
     let schedules =
@@ -179,12 +170,4 @@ fn repository_problems(state: &State, it: &Repository, now: Timestamp) -> Vec<St
 fn vm_problems(state: &State, vm: &Vm) -> Vec<String> {
     let kinds = [AlertKind::BackupFailed, AlertKind::DrillFailed];
     kinds.into_iter().filter_map(|kind| Some(backup_alerts::of_vm(state, kind, vm)?.worded())).collect()
-}
-
-/// The problem of a lost VM that a backup can solve.
-fn unrestored(state: &State, vm: &Vm) -> Option<String> {
-    let message = lost_disks::describe(state, vm)?;
-    let has_backup =
-        state.vault.exported_at.contains_key(&vm.id) || lost_disks::backup_of(state, vm, None).is_some();
-    has_backup.then(|| message.worded())
 }

@@ -9,7 +9,7 @@ mod verdict;
 mod vms;
 
 pub use self::cells::is_renewable;
-pub use self::nodes::DISK_MARGIN_PERCENT;
+pub use self::nodes::{DISK_MARGIN_PERCENT, details};
 pub use self::recovery::recovery;
 pub use self::verdict::{PLANNED_WORK_MS, Readings, Verdict};
 pub use self::vms::failure;
@@ -18,6 +18,7 @@ use crate::records::cell::Cell;
 use crate::records::node::Node;
 use crate::records::vm::{Vm, VmStatus};
 use crate::rules::disk_faults::missing_disk;
+use crate::rules::lost_disks::unrestored;
 use crate::rules::{backup_alerts, power_setup};
 use crate::state::replicated::State;
 use crate::values::codes;
@@ -51,9 +52,10 @@ fn rules(kind: AlertKind) -> &'static [Rule] {
         | Kind::UpsBatteryWorn => &[Rule::Node(nodes::conditions)],
         Kind::DiskFilling => &[Rule::Node(nodes::disk_filling)],
         Kind::DiskUnrecorded => &[Rule::Node(nodes::disk_unrecorded)],
-        Kind::DiskMissing => {
-            &[Rule::Node(nodes::disk_missing), Rule::Vm(|state, _, vm| missing_disk(state, vm).into())]
-        }
+        Kind::DiskMissing => &[
+            Rule::Node(nodes::disk_missing),
+            Rule::Vm(|state, _, vm| missing_disk(state, vm).or_else(|| unrestored(state, vm)).into()),
+        ],
         Kind::VmFailed => &[Rule::Vm(vms::failed)],
         Kind::VmFailedOver => &[Rule::Vm(vms::failing_over)],
         Kind::VmImpaired => &[Rule::Vm(vms::impaired)],

@@ -96,6 +96,12 @@ pub fn describe(state: &State, vm: &Vm) -> Option<Message> {
     })
 }
 
+/// The problem of a lost VM that a backup can solve.
+pub fn unrestored(state: &State, vm: &Vm) -> Option<Message> {
+    describe(state, vm)
+        .filter(|_| state.vault.exported_at.contains_key(&vm.id) || backup_of(state, vm, None).is_some())
+}
+
 /// A site restore succeeds only if no VM awaits its data.
 pub fn site_state(end: &SiteEnd) -> OperationState {
     match end {

@@ -2,7 +2,7 @@
 
 use crate::records::alert::{AlertKind, Subject};
 use crate::records::problem_kind::Severity;
-use crate::rules::alerts::{Readings, Verdict, name_of, verdicts};
+use crate::rules::alerts::{Readings, Verdict, details, name_of, verdicts};
 use crate::state::replicated::State;
 use crate::values::message::Message;
 
@@ -16,6 +16,8 @@ pub struct Problem {
     pub project: Option<String>,
     /// The cause and the next step.
     pub message: Message,
+    /// Each cause, if the problem can have several.
+    pub details: Vec<Message>,
 }
 
 /// All problems, the worst first.
@@ -31,7 +33,11 @@ pub fn all(state: &State, readings: &Readings) -> Vec<Problem> {
             Verdict::Clear => return None,
         };
         let (name, project) = name_of(state, subject)?;
-        Some(Problem { kind, severity, subject, name, project, message })
+        let details = match subject {
+            Subject::Node(node) => details(state, readings, kind, state.nodes.get(&node)?),
+            _ => Vec::new(),
+        };
+        Some(Problem { kind, severity, subject, name, project, message, details })
     });
     let mut problems: Vec<_> = listed.collect();
     problems.sort_by_key(|problem| problem.severity);

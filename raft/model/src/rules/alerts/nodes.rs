@@ -51,10 +51,7 @@ pub fn on_battery(state: &State, _: &Readings, kind: AlertKind, node: &Node) -> 
 
 /// The node's conditions of this kind.
 pub fn conditions(_: &State, readings: &Readings, kind: AlertKind, node: &Node) -> Verdict {
-    let stays_fenced = kind == AlertKind::NodeDegraded
-        && node.fence.is_some()
-        && readings.now.since_ms(node.up_changed_at) > UNFENCE_MS;
-    let all: Vec<_> = causes(kind, node).chain(stays_fenced.then(codes::problem_still_fenced)).collect();
+    let all: Vec<_> = causes(kind, node).chain(lasting_fence(readings, kind, node)).collect();
     if_up(node, (!all.is_empty()).then(|| codes::problem_of_node(&node.name, &all)).into())
 }
 
@@ -73,6 +70,27 @@ pub fn disk_missing(state: &State, _: &Readings, _: AlertKind, node: &Node) -> V
 
 pub fn disk_unrecorded(state: &State, _: &Readings, _: AlertKind, node: &Node) -> Verdict {
     if_up(node, unexplained(state, node.id).into_iter().next().into())
+}
+
+/// Each cause of a node's problem as a message of its own. An alert has only the first, or joins them.
+pub fn details(state: &State, readings: &Readings, kind: AlertKind, node: &Node) -> Vec<Message> {
+    match kind {
+        AlertKind::DiskMissing => missing_besides_vms(state, node.id).collect(),
+        AlertKind::DiskUnrecorded => unexplained(state, node.id),
+        _ => {
+            let fence =
+                lasting_fence(readings, kind, node).map(|it| codes::problem_of_node(&node.name, &vec![it]));
+            let own = node.conditions().filter(|(name, _)| node.up && problem_kind(name) == Some(kind));
+            own.map(|(name, it)| codes::problem_condition(&node.name, &name, &it.message))
+                .chain(fence)
+                .collect()
+        }
+    }
+}
+
+fn lasting_fence(readings: &Readings, kind: AlertKind, node: &Node) -> Option<Message> {
+    let has_lasted = node.fence.is_some() && readings.now.since_ms(node.up_changed_at) > UNFENCE_MS;
+    (kind == AlertKind::NodeDegraded && node.up && has_lasted).then(codes::problem_still_fenced)
 }
 
 fn causes(kind: AlertKind, node: &Node) -> impl Iterator<Item = Message> {
