@@ -98,6 +98,8 @@ pub struct App {
     /// Held while the cluster is checked.
     pub checks: tokio::sync::Mutex<checks::Checks>,
     pub disk_levels: tokio::sync::Mutex<disk_levels::DiskLevels>,
+    /// The node's conditions that concern its addresses.
+    pub address_conditions: watch::Sender<std::collections::BTreeMap<&'static str, String>>,
     /// The node's conditions that concern its power.
     pub power: watch::Sender<std::collections::BTreeMap<&'static str, String>>,
     /// The host's power supply. A change also wakes the receivers of `power`.
@@ -163,6 +165,7 @@ impl App {
             checkpoint: tokio::sync::Mutex::new(None),
             checks: tokio::sync::Mutex::default(),
             disk_levels: tokio::sync::Mutex::default(),
+            address_conditions: watch::Sender::default(),
             power: watch::Sender::default(),
             power_status: watch::Sender::default(),
             settings: std::sync::OnceLock::new(),

@@ -1,6 +1,7 @@
 //! The Holm daemon: REST, the leader's driver, the agent, and everything wired together.
 
 pub mod access;
+pub mod address;
 pub mod agent;
 pub mod app;
 pub mod audit;

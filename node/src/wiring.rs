@@ -23,6 +23,7 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use self::tasks::{essential, essential_until_done};
+use crate::address::start::Start;
 use crate::app::{App, Shared};
 use crate::audit::Audit;
 use crate::background::{alerts, event_log, leader};
@@ -30,7 +31,7 @@ use crate::config::{Config, FILE};
 use crate::diagnostics::log;
 use crate::host::{hypervisor, systemd};
 use crate::web::Page;
-use crate::{cells, http, listen};
+use crate::{address, cells, http, listen};
 
 /// How often the daemon checks whether `holmd recover` has written a plan.
 const PLAN_POLL: Duration = Duration::from_millis(500);
@@ -44,7 +45,7 @@ pub enum End {
     Restart,
 }
 
-/// Runs the daemon until it receives SIGTERM or SIGINT, or must restart for a recovery or another hypervisor driver.
+/// Runs the daemon until it receives SIGTERM or SIGINT, or must restart for a recovery, a new address or another hypervisor driver.
 ///
 /// # Errors
 /// When a part cannot be started.
@@ -52,7 +53,7 @@ pub async fn serve(
     config: Config,
     page: Page,
     data_dir: &Path,
-    moved: bool,
+    host: &address::Options,
     timing: Timing,
     raft_runtime: &Handle,
     vms: &Handle,
@@ -61,17 +62,28 @@ pub async fn serve(
     let mut interrupt = signal(SignalKind::interrupt())?;
     std::fs::create_dir_all(&config.run_dir)
         .with_context(|| format!("cannot create the directory {}", config.run_dir.display()))?;
+    let start = tokio::select! {
+        _ = terminate.recv() => return Ok(End::Stopped),
+        _ = interrupt.recv() => return Ok(End::Stopped),
+        start = address::start::decide(&config, data_dir, host) => start?,
+    };
+    if start == Start::Again {
+        return Ok(End::Restart);
+    }
+    let lacks_address = start == Start::WithoutAddress;
     let hypervisor = hypervisor::open(&config, data_dir).await?;
     let images = Arc::new(ImageStore::open(data_dir.join("images"))?);
     let settings = data_dir.join(FILE);
-    let api = listen::bind(config.api.listen);
+    let api = listen::bind(config.api.listen, lacks_address);
     let api = api.map_err(|error| listen::bind_error("api", config.api.listen, &settings, error))?;
     crate::host::release::limit_cluster_version()?;
     let raft = holm_raft::start(holm_raft::Config {
         data_dir: data_dir.to_owned(),
         listen: config.peer.listen,
         advertise: config.peer.advertised(),
-        moved,
+        moved: host.moved,
+        discovered: address::members::search_before_start(&config, data_dir).await,
+        lacks_address,
         boot: Some(holm_vmm::host::boot_id().context("cannot read the host's boot id")?),
         timing,
     });
@@ -84,7 +96,7 @@ pub async fn serve(
     let _ = std::fs::remove_file(config.run_dir.join(LAST_ERROR));
     let clock = raft.clone();
     let audit = Audit::start(data_dir, move || clock.now()).context("cannot start the audit log")?;
-    let (web, browsers) = web::open(&config, data_dir, page);
+    let (web, browsers) = web::open(&config, data_dir, page, lacks_address);
     let app: Shared =
         Arc::new(App::new(raft, hypervisor, images, audit, &config.run_dir, config.own_origins(), web));
     tracing::info!(
@@ -121,6 +133,7 @@ pub async fn serve(
     let end = tokio::select! {
         _ = terminate.recv() => End::Stopped,
         _ = interrupt.recv() => End::Stopped,
+        () = address::watch::until_changed(&app, &config, data_dir, host) => End::Restart,
         () = until_recovery_is_planned(data_dir) => End::Restart,
         () = hypervisor::until_outdated(app.hypervisor.as_ref(), &config, data_dir, &app.raft) => End::Restart,
     };

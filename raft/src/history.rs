@@ -68,7 +68,7 @@ impl Handle {
 }
 
 /// The node in `data_dir` and its latest readable state, also on a read-only disk. The state can be outdated or include
-/// uncommitted entries, so use it only to inform people.
+/// uncommitted entries, so it must not decide which VMs run.
 ///
 /// # Errors
 /// If the identity, the snapshot or an entry cannot be read.

@@ -1,5 +1,6 @@
 //! Starts a member: opens its data on disk, joins Raft, serves its peers and runs its tasks.
 
+use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -8,7 +9,7 @@ use std::time::Duration;
 
 use futures::FutureExt;
 use futures::future::BoxFuture;
-use holm_model::{BootId, Incarnation, State};
+use holm_model::{BootId, Incarnation, NodeId, State};
 use openraft::SnapshotPolicy;
 use parking_lot::Mutex;
 use tokio::sync::{RwLock, mpsc, watch};
@@ -20,7 +21,7 @@ use crate::forward;
 use crate::generation::{Superseded, plan, superseded};
 use crate::handle::Handle;
 use crate::host::fatal::essential;
-use crate::host::wire::Listener;
+use crate::host::wire::{self, Listener};
 use crate::host::{blocking, reserve};
 use crate::identity::{self, Identity};
 use crate::leadership::leases;
@@ -52,6 +53,10 @@ pub struct Config {
     pub moved: bool,
     /// This host's boot, which tells it from a copy; `None` skips the search for copies.
     pub boot: Option<BootId>,
+    /// Further addresses at which members, or copies of this node, may be.
+    pub discovered: Vec<(NodeId, String)>,
+    /// Whether the host may lack the address `listen`. The node then leads only after [`Handle::set_reachable`].
+    pub lacks_address: bool,
     pub timing: Timing,
 }
 
@@ -139,15 +144,17 @@ async fn start_member(config: Config) -> Result<Handle, StartError> {
     let incarnation = Incarnation(Uuid::new_v4());
     let search = config.boot.map(|boot| Search::new(&identity, incarnation, boot, false, Arc::clone(&trust)));
     let state = Arc::clone(&published.borrow());
-    let addrs = addresses(&raft, &state.state).await;
-    let later = superseded::search_before_start(&trust, &identity, &config.data_dir, addrs.into_iter()).await;
+    let mut addrs = addresses(&raft, &state.state).await;
+    addrs.extend(config.discovered.clone());
+    let later =
+        superseded::search_before_start(&trust, &identity, &config.data_dir, addrs.clone().into_iter()).await;
     let later = later.map_err(StartError::Marks).and_then(|later| later.map_or(Ok(()), |it| Err(it.into())));
     if let Err(error) = later {
         let _ = raft.shutdown().await;
         store.close().await;
         return Err(error);
     }
-    let listener = match begin(&config, search, &raft, &state.state, &identity.name).await {
+    let listener = match begin(&config, search, addrs, &raft, &state.state, &identity.name).await {
         Ok(listener) => listener,
         Err(error) => {
             let _ = raft.shutdown().await;
@@ -201,19 +208,24 @@ async fn start_member(config: Config) -> Result<Handle, StartError> {
 async fn begin(
     config: &Config,
     search: Option<Search>,
+    addrs: BTreeSet<(NodeId, String)>,
     raft: &Raft,
     state: &State,
     name: &str,
 ) -> Result<Listener, StartError> {
     if let Some(search) = search
-        && let SearchResult::Another(addr) = search_before_start(search, raft, state, &config.advertise).await
+        && let SearchResult::Another(addr) =
+            search_before_start(search, addrs, state, &config.advertise).await
     {
         let copy = DuplicateDataDir::new(&config.data_dir, name, addr);
         copy.remember()?;
         return Err(copy.into());
     }
-    let listener =
-        Listener::bind(config.listen).await.map_err(|source| StartError::Listen(config.listen, source))?;
+    let failed = |source| StartError::Listen(config.listen, source);
+    if config.lacks_address {
+        return wire::bind_absent(config.listen).map_err(failed);
+    }
+    let listener = Listener::bind(config.listen).await.map_err(failed)?;
     raft.runtime_config().elect(true);
     Ok(listener)
 }

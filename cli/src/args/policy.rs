@@ -17,7 +17,7 @@ pub enum Verb {
 #[derive(Debug, Args)]
 #[command(group(clap::ArgGroup::new("change").required(true).multiple(true)
     .args(["lease_ttl", "margin", "autostart_wait", "migrations_per_node", "migration_bandwidth", "replace_copy_after",
-        "verify_copies_every", "resync_bandwidth", "trusted_link", "trash"])))]
+        "verify_copies_every", "resync_bandwidth", "trusted_link", "trash", "fixed_addresses"])))]
 pub struct Set {
     /// How long a node can run failover VMs without contact with the cluster. A shorter lease gives faster failover,
     /// but shorter network outages then also stop failover VMs.
@@ -54,6 +54,9 @@ pub struct Set {
     /// `none`.
     #[arg(long, value_name = "CIDR")]
     pub trusted_link: Option<String>,
+    /// With `true`, a node whose host has lost its address does not start, and does not take a new address.
+    #[arg(long, value_name = "BOOL")]
+    pub fixed_addresses: Option<bool>,
 }
 
 /// A duration, or 0 for never.

@@ -1,6 +1,7 @@
 //! The real `holm` binary: its output, and its exit codes.
 
 mod access;
+mod addresses;
 mod alerts;
 mod audit;
 mod backup_mounts;

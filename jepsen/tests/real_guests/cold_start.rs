@@ -30,6 +30,7 @@ const POLICY: PatchClusterPolicy = PatchClusterPolicy {
     // Longer than these daemons need to find each other.
     autostart_wait_ms: Some(20_000),
     trash_ms: None,
+    fixed_addresses: None,
     migrations_per_node: None,
     migration_bandwidth_bytes_per_s: None,
     replace_copy_after_ms: None,

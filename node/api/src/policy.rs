@@ -35,6 +35,9 @@ pub struct ClusterPolicy {
     /// How long the trash keeps disks. 0 turns it off. Omitted until the cluster has version 7.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub trash_ms: Option<BoundedValue>,
+    /// If true, a node neither starts without its address nor takes a new one. Omitted until the cluster has version 9.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub fixed_addresses: Option<bool>,
     /// Revision of the policy's last change. It is 0 for the default.
     pub revision: u64,
 }
@@ -63,6 +66,9 @@ pub struct PatchClusterPolicy {
     /// How long the trash keeps disks, including those that it has now. 0 turns it off.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub trash_ms: Option<u64>,
+    /// If true, a node neither starts without its address nor takes a new one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub fixed_addresses: Option<bool>,
     /// 0 removes the limit.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub migration_bandwidth_bytes_per_s: Option<u64>,

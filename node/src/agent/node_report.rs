@@ -91,6 +91,7 @@ pub async fn run(app: Shared, here: NodeSettings, drbd: Drbd, found: Arc<Orphans
     let mut networks = app.networks.watch_missing();
     let mut storage = app.storage.watch();
     let mut power = app.power.subscribe();
+    let mut address = app.address_conditions.subscribe();
     let mut tasks = app.tasks.watch();
     let mut inputs = app.raft.watch_part(|before, now| {
         before.version() == now.version()
@@ -166,6 +167,7 @@ pub async fn run(app: Shared, here: NodeSettings, drbd: Drbd, found: Arc<Orphans
             () = probe.changed() => {}
             Ok(()) = storage.changed() => {}
             Ok(()) = power.changed() => {}
+            Ok(()) = address.changed() => {}
             Ok(()) = tasks.changed() => {}
         }
     }
@@ -243,6 +245,7 @@ async fn next_report(
         found.insert(if known.state.has_trash() { STORAGE_UNRECOGNISED } else { DISK_READ_ONLY }, problem);
     }
     found.extend(app.power.borrow().clone());
+    found.extend(app.address_conditions.borrow().clone());
     found.extend(app.storage.unreadable_files.lock().clone().map(|problem| (FILES_UNREADABLE, problem)));
     if !STORAGE_FAULTS.iter().any(|name| found.contains_key(name)) {
         found.extend(app.tasks.problem().map(|problem| (TASK_FAILING, problem)));

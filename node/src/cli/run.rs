@@ -38,6 +38,13 @@ pub struct Run {
     /// Never reboot this host, whatever holmd.toml allows. `holm dev` sets the variable.
     #[arg(long, hide = true, env = "HOLMD_DEVELOPMENT")]
     pub development: bool,
+    /// Time for which an address must be missing before the node acts. For tests only.
+    #[arg(long, hide = true, env = "HOLMD_ADDRESS_WAIT", value_name = "DURATION", default_value = "30s")]
+    #[arg(value_parser = seconds)]
+    pub address_wait: u32,
+    /// Directory in which the kernel identifies the hardware. For tests only.
+    #[arg(long, hide = true, env = "HOLMD_HARDWARE_DIR", value_name = "DIR", default_value = "/sys/class")]
+    pub hardware_dir: PathBuf,
     /// Time after which an unreachable voter is replaced by another node. For tests only.
     #[arg(
         long,

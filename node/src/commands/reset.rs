@@ -84,9 +84,10 @@ pub fn run(args: &Reset) -> Result<()> {
                 None => std::fs::rename(&disks, &kept)?,
             }
         }
-        let marker = data_dir.join(hypervisor::MARKER);
-        if marker.exists() {
-            std::fs::remove_file(marker)?;
+        for file in [hypervisor::MARKER, crate::address::FILE].map(|name| data_dir.join(name)) {
+            if file.exists() {
+                std::fs::remove_file(file)?;
+            }
         }
         remove(&data_dir.join(crate::usage::DIR))?;
         remove(&data_dir.join(crate::web::certificate::DIR))?;

@@ -1,5 +1,7 @@
 //! `holmd run`: reads the settings, starts the log and the runtimes, and runs the daemon.
 
+use std::io::ErrorKind;
+use std::net::ToSocketAddrs;
 use std::os::unix::process::CommandExt;
 use std::process::Command;
 use std::time::Duration;
@@ -7,6 +9,7 @@ use std::time::Duration;
 use anyhow::{Context, Result};
 use holm_raft::Timing;
 
+use crate::address;
 use crate::cli::Run;
 use crate::config::Config;
 use crate::consensus::raft_thread::RaftThread;
@@ -25,7 +28,8 @@ pub fn run(mut args: Run, embedded: EmbeddedFiles) -> Result<()> {
     args.run_dir = args.run_dir.map(std::path::absolute).transpose()?;
     let data_dir = args.data_dir.clone();
     let page = args.web_dir.take().map_or(Page::Embedded(embedded), Page::Folder);
-    let moved = args.moved;
+    let wait = Duration::from_secs(args.address_wait.into());
+    let host = address::Options { moved: args.moved, wait, hardware_dir: args.hardware_dir.clone() };
     let timing = Timing {
         replace_voter_after: Duration::from_secs(args.replace_voter_after.into()),
         ..Timing::default()
@@ -40,7 +44,7 @@ pub fn run(mut args: Run, embedded: EmbeddedFiles) -> Result<()> {
     // and answers go on.
     let vms = tokio::runtime::Builder::new_multi_thread().thread_name(log::VM_TASKS).enable_all().build()?;
     let raft = RaftThread::start()?;
-    let result = runtime.block_on(serve(config, page, &data_dir, moved, timing, &raft.runtime, vms.handle()));
+    let result = runtime.block_on(serve(config, page, &data_dir, &host, timing, &raft.runtime, vms.handle()));
     if let Err(error) = &result {
         // `holm` shows it to people who find no daemon here.
         let _ = std::fs::write(run_dir.join(LAST_ERROR), format!("{error:#}\n"));
@@ -81,7 +85,15 @@ fn configuration(args: Run) -> Result<Config> {
     if let Some(level) = args.log {
         config.log.level = level;
     }
+    // A new router may not know an advertised name. That must not keep the VMs off, so the check gets a valid address.
+    let mut checked = config.clone();
+    for name in [&mut checked.peer.advertise, &mut checked.api.advertise].into_iter().flatten() {
+        if config.is_exposed() && name.to_socket_addrs().is_err_and(|it| it.kind() != ErrorKind::InvalidInput)
+        {
+            "127.0.0.1:1".clone_into(name);
+        }
+    }
     // Also while the cluster is being closed, and after it was opened again: no node may fail to start for that.
-    config.check(holm_raft::encrypts(&args.data_dir)?).map_err(|error| error.naming(options))?;
+    checked.check(holm_raft::encrypts(&args.data_dir)?).map_err(|error| error.naming(options))?;
     Ok(config)
 }

@@ -5,6 +5,7 @@ use std::net::SocketAddr;
 use std::path::Path;
 
 use anyhow::anyhow;
+use nix::sys::socket::{setsockopt, sockopt};
 use tokio::net::{TcpListener, TcpSocket};
 
 use crate::health::{HostAddress, host_addresses};
@@ -13,9 +14,13 @@ use crate::health::{HostAddress, host_addresses};
 const BACKLOG: u32 = 2048;
 
 /// Listens on `address`. Tokio's own backlog is 128: of more clients that come at once, Linux lets the rest try again after a second.
-pub fn bind(address: SocketAddr) -> io::Result<TcpListener> {
+/// If the host `lacks_address`, connections arrive as soon as it returns.
+pub fn bind(address: SocketAddr, lacks_address: bool) -> io::Result<TcpListener> {
     let socket = if address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
     socket.set_reuseaddr(true)?;
+    if lacks_address {
+        setsockopt(&socket, sockopt::IpFreebind, &true)?;
+    }
     socket.bind(address)?;
     socket.listen(BACKLOG)
 }
@@ -86,7 +91,7 @@ mod tests {
 
     #[tokio::test]
     async fn three_hundred_clients_connect_before_the_first_is_accepted() {
-        let listener = bind(([127, 0, 0, 1], 0).into()).unwrap();
+        let listener = bind(([127, 0, 0, 1], 0).into(), false).unwrap();
         let clients = (0..300).map(|_| TcpStream::connect(listener.local_addr().unwrap()));
         let connected =
             tokio::time::timeout(Duration::from_secs(30), futures::future::try_join_all(clients)).await;

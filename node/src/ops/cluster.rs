@@ -3,7 +3,7 @@
 use holm_api::{BeginFreeze, Code, PatchClusterPolicy, SetAccess};
 use holm_model::access::AccessRole;
 use holm_model::command::{self, RaiseVersion};
-use holm_model::version::CLUSTER_VERSION;
+use holm_model::version::{CLUSTER_VERSION, Feature};
 use holm_model::{Command, limits};
 
 use super::replication::policy;
@@ -29,7 +29,7 @@ pub async fn set_policy(app: &App, intent: &Intent, body: &PatchClusterPolicy) -
             .hint(
                 "specify `lease_ttl_ms`, `margin_ms`, `autostart_wait_ms`, `migrations_per_node`, \
                  `migration_bandwidth_bytes_per_s`, `replace_copy_after_ms`, `verify_copies_every_ms`, \
-                 `resync_bandwidth_bytes_per_s`, `trash_ms` or `trusted_link`",
+                 `resync_bandwidth_bytes_per_s`, `trash_ms`, `fixed_addresses` or `trusted_link`",
             ));
     }
     // The command replaces all settings for replicated disks, so it must not apply to another policy than the merged one.
@@ -41,6 +41,10 @@ pub async fn set_policy(app: &App, intent: &Intent, body: &PatchClusterPolicy) -
             autostart_wait_ms: body.autostart_wait_ms,
             migrations_per_node: body.migrations_per_node,
             trash_ms: body.trash_ms,
+            // A site file repeats the default, also in a cluster of an earlier version.
+            fixed_addresses: body
+                .fixed_addresses
+                .filter(|fixed| *fixed || state.supports(Feature::NewAddresses)),
             migration_rate_bytes_per_s: body.migration_bandwidth_bytes_per_s,
             replication: is_merged.then(|| policy::merged(state.policy.replication, body)).transpose()?,
             expected: intent.expected.or(is_merged.then_some(state.policy.revision)),

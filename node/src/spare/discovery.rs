@@ -1,4 +1,4 @@
-//! Finds spares on request. Any host of the LAN can send or forge an announcement, so it contains no secret and decides nothing.
+//! Finds spares and members on request. Any host of the LAN can send or forge an announcement, so it contains no secret and decides nothing.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -6,6 +6,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::time::Duration;
 
 use holm_api::spare::SpareState;
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use tokio::net::UdpSocket;
 use tokio::time::{Instant, timeout_at};
@@ -15,7 +16,7 @@ const PROBE: &[u8] = b"holm spare?";
 const PACKET_BYTES: usize = 1_200;
 const PROBES: u32 = 3;
 const PROBE_PERIOD: Duration = Duration::from_millis(300);
-const SPARES_MAX: usize = 256;
+const RESPONSES_MAX: usize = 256;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Announcement {
@@ -48,12 +49,17 @@ impl Announcement {
 
 /// Responds to each probe.
 pub async fn announce(socket: &UdpSocket, current: impl Fn() -> Announcement) {
+    respond(socket, PROBE, |_| current().packet()).await;
+}
+
+/// Responds to each probe that begins with `question`. `response` gets the rest.
+pub async fn respond(socket: &UdpSocket, question: &[u8], response: impl Fn(&[u8]) -> Vec<u8>) {
     let mut packet = [0; PACKET_BYTES];
     loop {
         match socket.recv_from(&mut packet).await {
             // A lost response is like a lost probe, which the node repeats.
-            Ok((PACKET_BYTES, node)) if packet.starts_with(PROBE) => {
-                _ = socket.send_to(&current().packet(), node).await
+            Ok((PACKET_BYTES, node)) if packet.starts_with(question) => {
+                _ = socket.send_to(&response(&packet[question.len()..]), node).await
             }
             Ok(_) => {}
             Err(_) => tokio::time::sleep(PROBE_PERIOD).await,
@@ -63,21 +69,29 @@ pub async fn announce(socket: &UdpSocket, current: impl Fn() -> Announcement) {
 
 /// The spares that respond at `target`. With `is_single`, the first one ends the search.
 pub async fn search(target: SocketAddr, is_single: bool) -> io::Result<BTreeMap<SocketAddr, Announcement>> {
+    let found = probe::<Announcement>(target, PROBE, is_single).await?;
+    Ok(found.into_iter().map(|(spare, it)| (spare, it.printable())).collect())
+}
+
+/// The responses to `question`, by their senders.
+pub async fn probe<T: DeserializeOwned>(
+    target: SocketAddr,
+    question: &[u8],
+    is_single: bool,
+) -> io::Result<BTreeMap<SocketAddr, T>> {
     let any: IpAddr =
         if target.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() };
     let socket = UdpSocket::bind((any, 0)).await?;
     socket.set_broadcast(true)?;
-    let (mut probe, mut packet, mut found) = (PROBE.to_vec(), [0; PACKET_BYTES], BTreeMap::new());
+    let (mut probe, mut packet, mut found) = (question.to_vec(), [0; PACKET_BYTES], BTreeMap::new());
     probe.resize(PACKET_BYTES, 0);
     for _ in 0..PROBES {
         socket.send_to(&probe, target).await?;
         let until = Instant::now() + PROBE_PERIOD;
         while let Ok(received) = timeout_at(until, socket.recv_from(&mut packet)).await {
-            let (size, spare) = received?;
-            found.extend(
-                serde_json::from_slice(&packet[..size]).ok().map(|it: Announcement| (spare, it.printable())),
-            );
-            if is_single && !found.is_empty() || found.len() >= SPARES_MAX {
+            let (size, sender) = received?;
+            found.extend(serde_json::from_slice(&packet[..size]).ok().map(|it: T| (sender, it)));
+            if is_single && !found.is_empty() || found.len() >= RESPONSES_MAX {
                 return Ok(found);
             }
             if Instant::now() >= until {

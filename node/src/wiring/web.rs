@@ -17,8 +17,8 @@ use crate::listen::{self, Browsers, Limits};
 use crate::web::{Certificate, Page, PemFiles, Sessions, Web};
 
 /// The state of the web page, and the socket of `web.listen`.
-pub fn open(config: &Config, data_dir: &Path, page: Page) -> (Web, Option<TcpListener>) {
-    let opened = bind(config, data_dir).unwrap_or_else(|error| {
+pub fn open(config: &Config, data_dir: &Path, page: Page, lacks_address: bool) -> (Web, Option<TcpListener>) {
+    let opened = bind(config, data_dir, lacks_address).unwrap_or_else(|error| {
         let error = format!("{error:#}");
         tracing::error!(error, "`web.listen` is not served. Correct the cause, and restart holmd");
         None
@@ -28,7 +28,11 @@ pub fn open(config: &Config, data_dir: &Path, page: Page) -> (Web, Option<TcpLis
     (Web { page, sessions, certificate }, listener)
 }
 
-fn bind(config: &Config, data_dir: &Path) -> Result<Option<(Arc<Certificate>, TcpListener)>> {
+fn bind(
+    config: &Config,
+    data_dir: &Path,
+    lacks_address: bool,
+) -> Result<Option<(Arc<Certificate>, TcpListener)>> {
     let Some(service) = config.own_origins().web else { return Ok(None) };
     let address = service.listen;
     let files = config.web.certificate.as_ref().zip(config.web.key.as_ref());
@@ -37,7 +41,8 @@ fn bind(config: &Config, data_dir: &Path) -> Result<Option<(Arc<Certificate>, Tc
         key: data_dir.join(key),
     });
     let certificate = Certificate::open(data_dir, service.host().trim_matches(['[', ']']), files)?;
-    let listener = listen::bind(address).with_context(|| format!("cannot listen on {address}"))?;
+    let listener =
+        listen::bind(address, lacks_address).with_context(|| format!("cannot listen on {address}"))?;
     let self_signed_sha256 = certificate.self_signed_fingerprint().map(tracing::field::display);
     tracing::info!(%address, self_signed_sha256, "serving the web page");
     Ok(Some((certificate, listener)))

@@ -153,6 +153,8 @@ impl Cluster {
             listen: addr(host),
             advertise: String::new(),
             moved: false,
+            discovered: Vec::new(),
+            lacks_address: false,
             boot: None,
             timing: self.timing.clone(),
         };

@@ -159,7 +159,7 @@ pub fn generation_at<'a>(
 }
 
 /// What the node at `addr` has, if it is of the same cluster.
-pub(super) async fn ask(
+pub(crate) async fn ask(
     trust: &Trust,
     identity: &Identity,
     node: NodeId,

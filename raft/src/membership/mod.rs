@@ -10,6 +10,7 @@ pub mod join;
 mod join_request;
 pub(crate) mod keys;
 pub(crate) mod members;
+mod new_addresses;
 pub(crate) mod next_step;
 pub(crate) mod other_host;
 mod voters;

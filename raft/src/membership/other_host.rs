@@ -186,11 +186,10 @@ pub(crate) async fn addresses(raft: &Raft, state: &State) -> BTreeSet<(NodeId, S
 /// reached; it does not listen there yet.
 pub(crate) async fn search_before_start(
     mut search: Search,
-    raft: &Raft,
+    mut addrs: BTreeSet<(NodeId, String)>,
     state: &State,
     advertise: &str,
 ) -> SearchResult {
-    let mut addrs = addresses(raft, state).await;
     addrs.insert((search.node, advertise.to_owned()));
     let recorded = state.nodes.get(&search.node).and_then(|node| node.report.as_ref());
     if recorded.is_some_and(|report| report.boot_id == search.boot) {

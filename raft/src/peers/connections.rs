@@ -218,7 +218,12 @@ impl Peers {
 
     /// Learns the new address of `node` from itself, or from a member that hears it lead.
     pub(crate) fn learn_from_member(&self, node: NodeId, addr: &str) {
-        self.peer(node).addrs.lock().moved_to = Some(addr.to_owned());
+        let peer = self.peer(node);
+        let mut addrs = peer.addrs.lock();
+        // A member that repeats the recorded address must not displace a new one.
+        if addrs.recorded().is_none_or(|recorded| recorded != addr) {
+            addrs.moved_to = Some(addr.to_owned());
+        }
     }
 
     pub(crate) fn addr(&self, node: NodeId) -> Option<String> {

@@ -92,6 +92,8 @@ impl Place {
             listen: self.addr,
             advertise: self.addr.to_string(),
             moved: false,
+            discovered: Vec::new(),
+            lacks_address: false,
             boot: None,
             timing: self.timing.clone(),
         }

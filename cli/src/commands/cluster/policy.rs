@@ -27,6 +27,7 @@ async fn set(cx: &Context, typed: &Set) -> Result<(), Error> {
         autostart_wait_ms: typed.autostart_wait.map(|time| ms("--autostart-wait", time)).transpose()?,
         migrations_per_node: typed.migrations_per_node,
         trash_ms: typed.trash,
+        fixed_addresses: typed.fixed_addresses,
         migration_bandwidth_bytes_per_s: typed.migration_bandwidth,
         replace_copy_after_ms: typed.replace_copy_after,
         verify_copies_every_ms: typed.verify_copies_every,
@@ -54,6 +55,10 @@ async fn set(cx: &Context, typed: &Set) -> Result<(), Error> {
             "the trash keeps disks for {}",
             holm_api::text::span(std::time::Duration::from_millis(ms))
         ),
+    }));
+    sentences.extend(typed.fixed_addresses.map(|is_fixed| match is_fixed {
+        true => "a node starts only with its configured address".to_owned(),
+        false => "a node can start without its address, and take a new one".to_owned(),
     }));
     let has_number =
         typed.replace_copy_after.or(typed.verify_copies_every).or(typed.resync_bandwidth).is_some();

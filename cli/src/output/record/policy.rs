@@ -66,6 +66,15 @@ impl Record for ClusterPolicy {
             let means = "deleted and replaced disks stay in the trash for at most this long";
             numbers.row(vec!["trash".into(), shown, format!("off, or up to {}", span(most)), means.into()]);
         }
+        if let Some(is_fixed) = self.fixed_addresses {
+            let means = "if true, a node starts only with its configured address";
+            numbers.row(vec![
+                "fixed-addresses".into(),
+                is_fixed.to_string(),
+                "true or false".into(),
+                means.into(),
+            ]);
+        }
         for row in self.replication.iter().flat_map(replication_rows) {
             numbers.row(row.into());
         }

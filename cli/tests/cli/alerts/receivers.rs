@@ -24,7 +24,10 @@ pub struct Hook {
 
 impl Hook {
     pub fn start() -> Self {
-        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        Self::on(TcpListener::bind("127.0.0.1:0").unwrap())
+    }
+
+    pub fn on(listener: TcpListener) -> Self {
         let status = Arc::new(AtomicU16::new(200));
         let hook = Self { address: listener.local_addr().unwrap(), status, accepted: Arc::default() };
         let server = hook.clone();
@@ -66,6 +69,19 @@ impl Hook {
     pub fn alerts(&self, kind: &str) -> Vec<Alert> {
         let accepted = self.accepted.lock().unwrap();
         accepted.iter().flat_map(|(_, notice)| &notice.alerts).filter(|it| it.kind == kind).cloned().collect()
+    }
+
+    /// Waits for an alert whose message contains `text`.
+    #[track_caller]
+    pub fn wait_for_text(&self, text: &str) {
+        until_some(text, || {
+            let accepted = self.accepted.lock().unwrap();
+            accepted
+                .iter()
+                .flat_map(|(_, notice)| &notice.alerts)
+                .any(|it| it.message.contains(text))
+                .then_some(())
+        });
     }
 
     /// Waits for the first message that has this alert.

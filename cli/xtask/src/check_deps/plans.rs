@@ -138,7 +138,7 @@ pub const PLANS: &[Plan] = &[
             &["audit", "consensus/raft_thread"],
             &["app", "listen"],
             &["agent", "cells"],
-            &["ops"],
+            &["address", "ops"],
             &[
                 "background/alerts",
                 "background/backups",

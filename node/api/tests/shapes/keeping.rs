@@ -39,6 +39,7 @@ fn shapes_of_drain_and_policy_are_stable() {
     let bounded = |value, least, most| BoundedValue { value, least, most };
     let policy = ClusterPolicy {
         trash_ms: None,
+        fixed_addresses: None,
         lease_ttl_ms: bounded(15_000, 8_400, 600_000),
         margin_ms: bounded(5_000, 2_000, 120_000),
         autostart_wait_ms: bounded(60_000, 0, 3_600_000),

@@ -60,6 +60,7 @@ pub const POLICY: &[Field] = &[
         .api("verify_copies_every_ms"),
     setting("resync_bandwidth", ByteRate, "The limit of each resynchronisation.")
         .api("resync_bandwidth_bytes_per_s"),
+    setting("fixed_addresses", Flag, "Whether a node refuses to start without its address.").open(),
     setting("trusted_link", Text, "The subnet for unencrypted replication, or `none`.").open(),
 ];
 

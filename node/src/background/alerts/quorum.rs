@@ -59,7 +59,13 @@ pub async fn run(app: &App, data_dir: &Path) {
             // Without this record, a restart would leave the alert firing at its targets permanently.
             store(file.clone(), Some(since)).await;
             tracing::warn!("this node has no quorum, and reports that to the alert targets");
-            let notice = notice::of_quorum_loss(&published.state, app.raft.node_id(), since);
+            let mut notice = notice::of_quorum_loss(&published.state, app.raft.node_id(), since);
+            for cause in app.address_conditions.borrow().values() {
+                notice
+                    .alerts
+                    .iter_mut()
+                    .for_each(|alert| alert.message += &format!(". Possible cause: {cause}"));
+            }
             let start =
                 |target: &AlertTarget| tokio::spawn(send(target.clone(), Outgoing::new(notice.clone())));
             senders = alerts.targets.values().map(start).map(AbortOnDropHandle::new).collect();

@@ -8,6 +8,7 @@ use holm_model::cluster_policy::{
     self, AUTOSTART_WAIT_MS_MAX, FAILOVER_NODES_MIN, LEASE_TTL_MS_MAX, LEASE_TTL_MS_MIN, MARGIN_MS_MAX,
     MARGIN_MS_MIN, MIGRATIONS_PER_NODE_MAX,
 };
+use holm_model::version::Feature;
 use holm_model::{State as Model, Timestamp};
 use holm_sched::controllers::fencing;
 
@@ -109,6 +110,7 @@ pub fn shown(state: &Model) -> ClusterPolicy {
         migration_rate_bytes_per_s,
         replication: _,
         trash_ms,
+        fixed_addresses,
     } = state.policy;
     let bounded = |value, least, most| BoundedValue { value, least, most };
     ClusterPolicy {
@@ -122,6 +124,7 @@ pub fn shown(state: &Model) -> ClusterPolicy {
         migration_bandwidth_bytes_per_s: migration_rate_bytes_per_s,
         replication: Some(ops::replication::policy::shown(state)),
         trash_ms: state.has_trash().then(|| bounded(trash_ms, 0, holm_model::trash::TRASH_MS_MAX)),
+        fixed_addresses: state.supports(Feature::NewAddresses).then_some(fixed_addresses),
         revision: revision.0,
     }
 }

@@ -52,6 +52,7 @@ impl Cx<'_> {
             replication.check()?;
             policy.replication = replication;
         }
+        policy.fixed_addresses = c.fixed_addresses.unwrap_or(policy.fixed_addresses);
         // Leases of the longer ttl may still be held, also leases that no later leader knows of.
         policy.longest_ttl_ms = policy.longest_ttl_ms.max(policy.lease_ttl_ms);
         policy.revision = self.revision;

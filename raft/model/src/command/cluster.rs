@@ -31,6 +31,8 @@ pub struct SetClusterPolicy {
     /// Zero turns the trash off.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub trash_ms: Option<u64>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub fixed_addresses: Option<bool>,
     #[serde(default)]
     pub expected: Option<Revision>,
 }

@@ -55,6 +55,9 @@ impl Command {
             Self::BeginRestore(restore) if restore.request.unattended.is_some() => 7,
             Self::ReportCell(report) if report.summary.as_ref().is_some_and(|it| it.backups.is_some()) => 7,
             Self::AdoptOrphan(_) | Self::DeleteOrphan(_) | Self::AcceptStorage(_) => 7,
+            Self::SetClusterPolicy(policy) if policy.fixed_addresses.is_some() => {
+                crate::values::version::Feature::NewAddresses.version()
+            }
             Self::SetClusterPolicy(policy) if policy.trash_ms.is_some() => 7,
             Self::FinishJob(job) if matches!(job.result, JobResult::NoSpace { .. }) => 7,
             Self::ChangeAlerts(changes) => changes.version(),

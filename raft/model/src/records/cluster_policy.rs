@@ -50,6 +50,9 @@ pub struct ClusterPolicy {
     /// How long the trash keeps an item. Zero turns it off.
     #[serde(default = "default_trash_ms", skip_serializing_if = "is_default_trash_ms")]
     pub trash_ms: u64,
+    /// A node neither starts without its address nor takes a new one (rule 24e).
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub fixed_addresses: bool,
 }
 
 fn default_trash_ms() -> u64 {
@@ -87,6 +90,7 @@ impl Default for ClusterPolicy {
             migration_rate_bytes_per_s: None,
             replication: ReplicationPolicy::default(),
             trash_ms: DEFAULT_TRASH_MS,
+            fixed_addresses: false,
         }
     }
 }

@@ -41,7 +41,7 @@ pub const RULES: u32 = 10;
 /// A change to the log or to apply since cluster version 9. Test for it with `State::supports`, or `Cx::supports` in apply.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Feature {
-    /// A node takes a new address by itself.
+    /// The policy can forbid that a node takes a new address by itself.
     NewAddresses,
     /// The device, the subnet and the gateway of a LAN network can be changed.
     LanChanges,

@@ -2,6 +2,7 @@
 //! written the same way. A golden file is added once and never changed.
 
 mod access;
+mod addresses;
 mod alerts;
 mod backups;
 mod cell_moves;

@@ -29,6 +29,7 @@ fn in_full(state: &State) -> [Config; 3] {
         autostart_wait_ms: Some(it.autostart_wait_ms),
         migrations_per_node: Some(it.migrations_per_node),
         trash_ms: Some(it.trash_ms),
+        fixed_addresses: Some(it.fixed_addresses),
         migration_bandwidth_bytes_per_s: Some(it.migration_rate_bytes_per_s.unwrap_or(0)),
         replace_copy_after_ms: Some(copies.replace_after_ms.unwrap_or(0)),
         verify_copies_every_ms: Some(copies.verify_every_ms.unwrap_or(0)),
