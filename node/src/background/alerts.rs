@@ -19,7 +19,7 @@ pub async fn run(app: Shared, data_dir: PathBuf) {
     tokio::select! {
         () = app.stopping.cancelled() => {}
         () = quorum::run(&app, &data_dir) => {}
-        () = daemon::run(&app, &data_dir, &app.run_dir) => {}
+        () = daemon::run(&app) => {}
         () = while_leading(&app) => {}
     }
 }

@@ -34,9 +34,17 @@ pub fn run(mut args: Run, embedded: EmbeddedFiles) -> Result<()> {
         replace_voter_after: Duration::from_secs(args.replace_voter_after.into()),
         ..Timing::default()
     };
-    let config = configuration(args)?;
+    // systemd names the run directory even if the settings cannot be read.
+    let given_dir = args.run_dir.clone().or_else(|| std::env::var_os("RUNTIME_DIRECTORY").map(Into::into));
+    let config = configuration(args).inspect_err(|_| {
+        if let Some(run_dir) = &given_dir {
+            // The error can quote a password.
+            failure::report_start(&data_dir, run_dir, "its settings in holmd.toml cannot be used");
+        }
+    })?;
     log::init(&config.log).context("cannot start the log")?;
     let run_dir = config.run_dir.clone();
+    failure::watch_store(data_dir.clone(), run_dir.clone());
     let alert = |error: &anyhow::Error| failure::report_start(&data_dir, &run_dir, &format!("{error:#}"));
     super::vm_storage::root(&data_dir).inspect_err(alert)?;
     let runtime = tokio::runtime::Builder::new_multi_thread().thread_name(log::TASKS).enable_all().build()?;

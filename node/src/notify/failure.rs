@@ -6,21 +6,28 @@
 use std::collections::BTreeSet;
 use std::io;
 use std::os::unix::net::UnixStream;
-use std::path::Path;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use futures::future::join_all;
 use holm_model::{NodeId, State, Timestamp};
+use holm_raft::Published;
 use holm_vmm::durable::{self, Sync};
 use serde::{Deserialize, Serialize};
+use tokio::sync::watch;
 
 use super::{Outgoing, Sent, notice};
+use crate::diagnostics::error_chain::chain;
 use crate::host::clock;
 
 const FILE: &str = "failure-alert.json";
 /// An attempt delays the next start.
 const SEND_TIMEOUT: Duration = Duration::from_secs(15);
 const RETRY_NS: u64 = 60_000_000_000;
+
+/// This node and its state in memory, once Raft runs. A failed disk may refuse reads too.
+pub static RUNNING: OnceLock<(NodeId, watch::Receiver<Arc<Published>>)> = OnceLock::new();
 
 #[derive(Serialize, Deserialize)]
 struct Failure {
@@ -40,8 +47,23 @@ pub fn report_start(data_dir: &Path, run_dir: &Path, cause: &str) {
     }
 }
 
+/// Makes a failed write of the log send the alert before it ends the process.
+pub fn watch_store(data_dir: PathBuf, run_dir: PathBuf) {
+    holm_raft::on_store_failure(move |error| {
+        let cause =
+            format!("the file system under {} accepts no writes: {}", data_dir.display(), chain(error));
+        let in_memory = || RUNNING.get().map(|(node, states)| (*node, states.borrow().state.clone()));
+        // Just after a start, the state in memory lacks the end of the log.
+        report(&run_dir, &cause, &|| {
+            in_memory()
+                .filter(|(_, state)| state.alerts.is_enabled())
+                .map_or_else(|| holm_raft::stored_state(&data_dir), Ok)
+        });
+    });
+}
+
 /// Makes one attempt, if one is due. `load` returns this node and its state. Blocks, so call it outside a runtime.
-pub fn report(run_dir: &Path, cause: &str, load: &dyn Fn() -> io::Result<(NodeId, State)>) {
+fn report(run_dir: &Path, cause: &str, load: &dyn Fn() -> io::Result<(NodeId, State)>) {
     let file = run_dir.join(FILE);
     let attempt = || -> io::Result<()> {
         let earlier = durable::read_unsynced_json::<Failure>(&file)?;

@@ -101,3 +101,35 @@ async fn single_node_alerts_when_its_only_disk_fails() {
 async fn single_node_alerts_when_it_starts_on_a_read_only_disk() {
     assert_alerts_once(FileSystem::Ext4, false).await;
 }
+
+#[tokio::test]
+async fn single_node_alerts_when_its_disk_is_full_without_a_reserve() {
+    let Some((mut daemon, disk)) = node_on(FileSystem::Ext4, None).await else { return };
+    let hook = Webhook::start(None);
+    daemon.post("/v1/alert-targets", json!({"name": "ops", "url": hook.url})).await.expect(201);
+    daemon.stop();
+    std::fs::remove_file(daemon.data_dir().join("reserve")).unwrap();
+    disk.fill().unwrap();
+    daemon.begin();
+    let mut wait = holm_testing::Wait::up_to(PATIENCE);
+    while daemon.ended().is_none() {
+        let flavor = json!({"name": format!("f{}", uuid::Uuid::new_v4()), "vcpus": 1, "memory_mib": 16});
+        let headers = [("content-type", "application/json")];
+        let _ =
+            daemon.try_send(hyper::Method::POST, "/v1/flavors", &headers, flavor.to_string().into()).await;
+        assert!(wait.pause_async().await, "the log still has space");
+    }
+    assert!(hook.received("daemon-failed")[0].message.contains("No space left"));
+}
+
+#[tokio::test]
+async fn damaged_settings_alert_without_their_text() {
+    let (mut daemon, hook) = (Daemon::first().await, Webhook::start(None));
+    daemon.post("/v1/alert-targets", json!({"name": "ops", "url": hook.url})).await.expect(201);
+    daemon.stop();
+    std::fs::write(daemon.data_dir().join("holmd.toml"), "password = sesame").unwrap();
+    daemon.begin();
+    daemon.until_ended().await;
+    let message = &hook.received("daemon-failed")[0].message;
+    assert!(message.contains("holmd.toml") && !message.contains("sesame"), "{message}");
+}

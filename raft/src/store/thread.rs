@@ -267,8 +267,10 @@ impl Thread {
 
     /// Ends the process. If the disk is full, the space freed here lets the node start again.
     fn fail(&self, error: &io::Error) -> ! {
+        let has_reserve = || self.data_dir.join(reserve::FILE).exists();
+        let had_reserve = has_reserve();
         reserve::adjust(&self.data_dir);
-        if error.kind() != io::ErrorKind::StorageFull {
+        if !had_reserve || has_reserve() {
             announce_store_failure(error);
         }
         stop_process(&format!("cannot write the store: {error}"))

@@ -1,6 +1,5 @@
-//! On every node: sends an alert before a failed disk ends the daemon, and resolves the alert of an earlier process.
+//! On every node: provides the state for the alert about a failed daemon, and resolves that of an earlier process.
 
-use std::path::Path;
 use std::time::Duration;
 
 use super::timing::{BACKOFF, PERIOD};
@@ -8,13 +7,9 @@ use crate::app::App;
 use crate::notify::failure;
 
 /// Never returns.
-pub async fn run(app: &App, data_dir: &Path, run_dir: &Path) {
-    let (node, states) = (app.raft.node_id(), app.raft.watch());
-    let (disk, dir) = (data_dir.display().to_string(), run_dir.to_owned());
-    holm_raft::on_store_failure(move |error| {
-        let cause = format!("the file system under {disk} accepts no writes: {error}");
-        failure::report(&dir, &cause, &|| Ok((node, states.borrow().state.clone())));
-    });
+pub async fn run(app: &App) {
+    let node = app.raft.node_id();
+    let _ = failure::RUNNING.set((node, app.raft.watch()));
     while !app.caught_up() {
         tokio::time::sleep(PERIOD).await;
     }
@@ -24,7 +19,7 @@ pub async fn run(app: &App, data_dir: &Path, run_dir: &Path) {
     let (now, mut backoff) = (app.raft.now(), BACKOFF);
     loop {
         let published = app.raft.state();
-        match failure::resolve(run_dir, &published.state, node, now).await {
+        match failure::resolve(&app.run_dir, &published.state, node, now).await {
             Ok(true) => break,
             Ok(false) => {}
             Err(error) => {
