@@ -67,16 +67,21 @@ impl StartOrder {
 
     /// Whether `vm`, which is down because this host or its previous one was, may start.
     pub fn is_turn(&self, vm: &Vm, state: &State, me: NodeId) -> bool {
-        let is_earlier = |other: &Vm| comes_back(other) && Position::of(other).order < Position::of(vm).order;
-        if vm.recovery.failing_over && !state.vms_on(me).any(is_earlier) {
+        let arriving = || {
+            state.vms.values().take_while(|_| vm.recovery.failing_over).filter(|other| is_arriving(other, me))
+        };
+        let others =
+            || state.vms_on(me).filter(|other| other.id != vm.id && comes_back(other)).chain(arriving());
+        if vm.recovery.failing_over
+            && others().all(|other| Position::of(other).order >= Position::of(vm).order)
+        {
             // A delay would only prolong the outage.
             return true;
         }
         let now_ms = self.now_ms();
         let mut turns = self.turns();
         let asked_ms = *turns.asked_ms.entry((vm.id, epoch_of(vm))).or_insert(now_ms);
-        let others = state.vms_on(me).filter(|other| other.id != vm.id && comes_back(other));
-        let others = others
+        let others = others()
             .map(|other| (Position::of(other), turns.had_ms.get(&(other.id, epoch_of(other))).copied()));
         is_turn(Position::of(vm), asked_ms, others, now_ms)
     }
@@ -126,6 +131,12 @@ impl Default for StartOrder {
 /// Each claim has its own turn, because a VM can return to a node.
 pub fn epoch_of(vm: &Vm) -> Option<Epoch> {
     vm.claim.as_ref().map(|claim| claim.epoch)
+}
+
+/// Whether `vm` is on its way to this node. The VMs that leave an unfit node take different times to stop.
+fn is_arriving(vm: &Vm, me: NodeId) -> bool {
+    let waiting = vm.recovery.move_to.filter(|_| vm.waits() && vm.refusals.is_empty());
+    vm.should_run() && vm.recovery.vacate.as_ref().and_then(|it| it.to).or(waiting) == Some(me)
 }
 
 /// Whether `vm` starts by itself, and is not new.

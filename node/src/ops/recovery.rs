@@ -37,7 +37,7 @@ pub fn refuse_second_run(state: &State, command: &Command) -> Result<()> {
             vm.and_then(|vm| state.second_run_risk(vm, None))
         }
         Command::EvacuateVm(evacuate) if evacuate.confirm_node_off => {
-            let vm = state.vms.get(&evacuate.vm).filter(|vm| vm.power.want == WantPower::On);
+            let vm = state.vms.get(&evacuate.vm).filter(|vm| vm.should_run());
             vm.and_then(|vm| {
                 let node = state.nodes.get(&vm.claim.as_ref()?.node).filter(|node| !node.up)?;
                 state.second_run_risk(vm, Some(node.id))

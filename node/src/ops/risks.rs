@@ -77,7 +77,7 @@ fn lacks(vm: &Vm, what: &str) -> Failure {
 
 pub fn shown(state: &State, assessor: &mut Assessor<'_>, vm: &Vm, now: Timestamp) -> VmRisk {
     let losses = LossKind::ALL.map(|loss| shown_loss(state, vm, loss, assessor.assess(vm, loss), now));
-    let should_run = vm.is_on() || vm.recovery.retry_at.is_some() || state.starts_again(vm);
+    let should_run = vm.is_on() || state.starts_again(vm);
     VmRisk {
         id: vm.id.0,
         name: vm.name.clone(),

@@ -157,7 +157,7 @@ async fn leases_have_bounds_and_network_work_is_announced() {
 #[tokio::test(flavor = "multi_thread")]
 async fn vms_that_lose_their_node_start_in_their_order() {
     let mut nodes = Daemon::three().await;
-    nodes[0].put("/v1/cluster/policy", json!({"lease_ttl_ms": 8400, "margin_ms": 2000})).await.expect(200);
+    nodes[0].patch("/v1/policy", json!({"lease_ttl_ms": 8400, "margin_ms": 2000})).await.expect(200);
     for node in ["n1", "n2"] {
         nodes[0].patch(&format!("/v1/nodes/{node}"), json!({"enabled": false})).await.expect(200);
     }

@@ -50,6 +50,7 @@ impl Controller for Drain {
             let vms = due_to_move(state, &of_node);
             if !vms.is_empty() {
                 commands.push(Command::VacateVms(VacateVms {
+                    to: None,
                     leadership: leadership.revision,
                     vms,
                     reason: holm_wording::for_cluster(state, codes::drain_of(&node.name)),

@@ -6,12 +6,15 @@
 
 mod departure;
 
+use std::collections::BTreeMap;
+
 use holm_model::command::{Command, TaskOverdue, VacateVms};
 use holm_model::guests::stop_timeout_s;
 use holm_model::hypervisors::stranded;
 use holm_model::required_node::required_node;
+use holm_model::version::Feature;
 use holm_model::vm::{StopMode, Vm};
-use holm_model::{State, VmId};
+use holm_model::{NodeId, State, VmId};
 
 use self::departure::departure;
 use crate::controllers::controller::{Controller, Facts};
@@ -44,9 +47,10 @@ impl Controller for Stranded {
         sort(&mut vms);
         let leaving = with_destination(state, facts, &vms);
         let commands = vms.into_iter().filter_map(|vm| {
-            if leaving.contains(&vm.id) {
+            if let Some(to) = leaving.get(&vm.id) {
                 let reason = holm_wording::for_cluster(state, departure(state, vm, facts.now)?.reason.clip());
                 return Some(Command::VacateVms(VacateVms {
+                    to: state.supports(Feature::FitNodes).then_some(*to),
                     leadership,
                     vms: vec![vm.id],
                     reason,
@@ -69,10 +73,10 @@ fn may_leave(state: &State, vm: &Vm) -> bool {
 }
 
 /// The VMs that placement could give to a better node, after the VMs that wait or leave already.
-fn with_destination(state: &State, facts: &Facts, vms: &[&Vm]) -> Vec<VmId> {
+fn with_destination(state: &State, facts: &Facts, vms: &[&Vm]) -> BTreeMap<VmId, NodeId> {
     let vms: Vec<&Vm> = vms.iter().copied().filter(|vm| may_leave(state, vm)).collect();
     if vms.is_empty() {
-        return Vec::new();
+        return BTreeMap::new();
     }
     let policy = Policy::of(&state.scheduler);
     let mut batch = queue::run(state, &policy, &doubtful(facts)).batch;
@@ -80,12 +84,12 @@ fn with_destination(state: &State, facts: &Facts, vms: &[&Vm]) -> Vec<VmId> {
     for vm in state.vms.values().filter(|vm| vm.claim.is_some() && vm.recovery.vacate.is_some()) {
         batch.place(vm);
     }
-    let mut leaving = Vec::new();
+    let mut leaving = BTreeMap::new();
     for vm in vms {
         let Some(departure) = departure(state, vm, facts.now) else { continue };
         let accepts = |id| state.nodes.get(&id).is_some_and(|node| departure.accepts(state, vm, node));
-        if batch.best_among(vm, accepts).is_some_and(|node| batch.place_on(vm, node)) {
-            leaving.push(vm.id);
+        if let Some(node) = batch.best_among(vm, accepts).filter(|node| batch.place_on(vm, *node)) {
+            leaving.insert(vm.id, node);
         }
     }
     leaving

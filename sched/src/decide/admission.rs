@@ -113,7 +113,7 @@ fn takes_room(state: &State, command: &Command) -> bool {
         }
         Command::AttachVolume(_) | Command::ResizeVolume(_) => true,
         Command::ResizeVm(resize) => grows(state, resize),
-        Command::EvacuateVm(evacuated) => vm(&evacuated.vm).is_some_and(|vm| vm.power.want == WantPower::On),
+        Command::EvacuateVm(evacuated) => vm(&evacuated.vm).is_some_and(Vm::should_run),
         _ => false,
     }
 }

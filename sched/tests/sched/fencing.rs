@@ -268,7 +268,7 @@ fn a_vm_that_was_to_leave_a_node_that_is_lost_can_be_started_again() {
         let mut cluster = Cluster::of(&[MEDIUM; 3]);
         let vm = on(&mut cluster, 2, Availability::Failover);
         let (leadership, stop) = (cluster.leadership(), StopMode::Force);
-        let vacate = VacateVms { leadership, vms: vec![vm], reason: "drain".into(), stop };
+        let vacate = VacateVms { to: None, leadership, vms: vec![vm], reason: "drain".into(), stop };
         cluster.done(Command::VacateVms(vacate));
         if off {
             cluster.power(vm, WantPower::Off, None);
@@ -342,7 +342,13 @@ fn a_vm_that_is_leaving_its_node_cannot_take_back_its_consent_to_disk_loss() {
     let mut cluster = Cluster::of(&[MEDIUM; 3]);
     let vm = on(&mut cluster, 2, Availability::Pinned);
     let (leadership, stop) = (cluster.leadership(), StopMode::Force);
-    cluster.done(Command::VacateVms(VacateVms { leadership, vms: vec![vm], reason: "drain".into(), stop }));
+    cluster.done(Command::VacateVms(VacateVms {
+        to: None,
+        leadership,
+        vms: vec![vm],
+        reason: "drain".into(),
+        stop,
+    }));
     let refuse = SetVmPolicies { vm, disk_loss: Some(DiskLoss::Refuse), ..SetVmPolicies::default() };
     match cluster.apply(Command::SetVmPolicies(refuse)) {
         Reply::Rejected(reason) => assert!(reason.worded().contains("disk_loss"), "{reason:?}"),

@@ -168,3 +168,13 @@ fn failover_that_only_reports_progress_becomes_a_problem() {
             .contains("n2 has not started it yet (waiting for its image)")
     );
 }
+
+#[test]
+fn vm_takes_the_node_that_has_stayed_fit_also_after_a_failed_start() {
+    let (mut cluster, vm) = site(0);
+    set_lan(&mut cluster, &[1, 2], false);
+    cluster.tell(vm, ObservedState::StartFailed { reason: "no tap".into() });
+    assert_eq!(move_after(&mut cluster, vm, 290), None);
+    set_lan(&mut cluster, &[2], true);
+    assert_eq!(move_after(&mut cluster, vm, 10), Some(3));
+}

@@ -43,7 +43,7 @@ fn power(cluster: &mut Cluster, vm: VmId, want: WantPower, reboot: bool, stop: S
 
 fn vacate(cluster: &mut Cluster, vm: VmId, stop: StopMode) {
     let (leadership, reason) = (cluster.leadership(), "test".into());
-    cluster.done(Command::VacateVms(VacateVms { leadership, vms: vec![vm], reason, stop }));
+    cluster.done(Command::VacateVms(VacateVms { to: None, leadership, vms: vec![vm], reason, stop }));
 }
 
 const GRACE: StopMode = StopMode::Graceful { timeout_s: 90 };

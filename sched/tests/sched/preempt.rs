@@ -185,7 +185,7 @@ fn no_vm_is_evicted_for_a_vm_that_fits_a_silent_host() {
     };
     assert!(evicts(&cluster), "no host has room");
     let (leadership, stop) = (cluster.leadership(), StopMode::Force);
-    let vacate = VacateVms { leadership, vms: vec![leaving], reason: "drain of n3".into(), stop };
+    let vacate = VacateVms { to: None, leadership, vms: vec![leaving], reason: "drain of n3".into(), stop };
     let full = cluster.clone();
     cluster.done(Command::VacateVms(vacate));
     assert!(!evicts(&cluster), "n3 will have room");

@@ -192,7 +192,7 @@ fn lose(cluster: &mut Cluster, dice: &mut Dice, vm: VmId, node: NodeId) {
         0 => Some(Command::FenceNode(FenceNode { leadership, node })),
         1 => {
             let (reason, stop) = ("test".into(), StopMode::Force);
-            Some(Command::VacateVms(VacateVms { leadership, vms: vec![vm], reason, stop }))
+            Some(Command::VacateVms(VacateVms { to: None, leadership, vms: vec![vm], reason, stop }))
         }
         2 => released(ReleaseCause::Vacated),
         _ => released(ReleaseCause::BuildFailed { reason: "test".into() }),

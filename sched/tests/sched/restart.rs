@@ -1,5 +1,7 @@
 //! Tests of restarts by policy: when they are due, and that the pauses grow up to a crash loop. Also tests the retries.
 
+use holm_model::alert::{AlertKind, Subject};
+use holm_model::alerts::{self, Readings, Verdict};
 use holm_model::command::FenceNode;
 use holm_model::node::DrainPinned;
 use holm_model::vm::{ObservedState, RESTARTS_MAX, RestartPolicy, TaskState, VmStatus, WantPower};
@@ -62,6 +64,17 @@ fn pauses_double_and_a_crash_loop_is_retried() {
     cluster.now = Timestamp(cluster.now.0 + 60_000);
     assert_eq!(decide(&cluster), []);
     assert!(starts_after(&mut cluster, vm, 120));
+    for _ in 0..5 {
+        cluster.run(vm);
+        let verdicts =
+            alerts::verdicts(&cluster.state, &Readings { now: cluster.now, ..Readings::default() });
+        assert!(
+            verdicts.contains(&((AlertKind::VmFailed, Subject::Vm(vm)), Verdict::Undecided)),
+            "the alert continues"
+        );
+        fails(&mut cluster, vm);
+        assert_eq!([179, 1].map(|seconds| starts_after(&mut cluster, vm, seconds)), [false, true]);
+    }
 }
 
 fn starts_after(cluster: &mut Cluster, vm: VmId, seconds: u64) -> bool {
@@ -141,4 +154,29 @@ fn a_vm_whose_policy_asks_for_no_restart_stays_off() {
 #[test]
 fn without_a_leadership_nothing_is_decided() {
     assert_eq!(Restart.decide(&State::default(), &Facts::default()), []);
+}
+
+#[test]
+fn new_vm_that_met_a_full_disk_is_built_when_there_is_space() {
+    let mut cluster = Cluster::of(&[MEDIUM]);
+    let vm = cluster.vm(SMALL_VM);
+    cluster.placed_on(vm);
+    cluster.fail_build(vm, "no space");
+    sick(&mut cluster, 1, &["DiskFull"]);
+    assert_eq!(cluster.record(vm).status, VmStatus::Error);
+    sick(&mut cluster, 1, &[]);
+    assert_eq!(cluster.placed_on(vm), Some(1));
+}
+
+#[test]
+fn operation_takes_over_the_start_of_a_retry() {
+    let mut cluster = Cluster::of(&[MEDIUM; 2]);
+    let vm = cluster.small_on(1);
+    start_fails(&mut cluster, vm);
+    assert!(cluster.state.starts_again(cluster.record(vm)));
+    cluster.begin(vm, crate::migrating::cold());
+    cluster.control();
+    assert!(!starts_after(&mut cluster, vm, 30));
+    cluster.complete(vm);
+    assert_eq!((cluster.node_of(vm), cluster.record(vm).power.want), (2, WantPower::On));
 }

@@ -33,7 +33,7 @@ pub fn vm(state: &State, project: &Project, vm: &model::vm::Vm) -> api::Vm {
         phase: Some(VmPhase::of(state, vm).as_str().to_owned()),
         allowed_actions: actions::allowed(state, vm).map(|action| action.as_str().to_owned()).collect(),
         pause_requested: vm.paused,
-        starts_again: state.starts_again(vm) || vm.recovery.retry_at.is_some(),
+        starts_again: state.starts_again(vm),
         description: vm.metadata.description.clone(),
         tags: vm.metadata.tags.iter().cloned().collect(),
         metadata: vm.metadata.pairs.clone(),

@@ -206,7 +206,7 @@ impl Cx<'_> {
             vm.recovery.left_fault_at = Some(self.at);
         }
         vm.recovery.vacate =
-            Some(Vacate { since: self.at, reason: c.reason.clone(), stop: c.stop, to: None });
+            Some(Vacate { since: self.at, reason: c.reason.clone(), stop: c.stop, to: c.to });
         vm.recovery.next_restart_at = None;
         vm.task_state = Some(TaskState::Moving);
         self.event(Kind::Vm, id, &vm.name, "leaving", c.reason.clone());

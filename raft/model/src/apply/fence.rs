@@ -134,7 +134,7 @@ impl Cx<'_> {
         if let Some(required) = required_node(self.state, &vm).filter(|_| vm.status != VmStatus::Deleting) {
             return Err(wrong_state(codes::evacuate_needs_detach(&vm.name, &required.reason)));
         }
-        if vm.power.want == WantPower::On || vm.recovery.retry_at.is_some() {
+        if vm.should_run() {
             self.check_runs_nowhere(&vm, Some(claim.node))?;
             self.admit(c.admitted)?;
         }

@@ -24,6 +24,9 @@ impl Cx<'_> {
 
     /// Stops a running VM until the operation ends. The caller stores the VM.
     pub(super) fn stop_for_operation(&mut self, vm: &mut Vm, id: OperationId) {
+        if vm.recovery.retry_at.take().is_some() {
+            self.change_operation(id).starts_vm = true;
+        }
         if vm.power.want == WantPower::Off {
             return;
         }

@@ -2,8 +2,8 @@
 
 use crate::apply::context::Cx;
 use crate::records::node::Node;
-use crate::records::vm::{TaskState, Vm, VmStatus, WantPower};
-use crate::rules::actions::VmPhase;
+use crate::records::vm::{RESTARTS_MAX, TaskState, Vm, VmStatus, WantPower};
+use crate::rules::actions::{VmAction, VmPhase};
 use crate::rules::fitness::{lacks, storage_fault};
 use crate::rules::{hypervisors, retries};
 use crate::values::codes;
@@ -21,6 +21,10 @@ impl Cx<'_> {
     pub(super) fn retry(&mut self, mut vm: Vm) {
         (vm.power.want, vm.power.run) = (WantPower::On, vm.power.run + 1);
         vm.task_state = Some(TaskState::PoweringOn);
+        if vm.recovery.restarts >= RESTARTS_MAX {
+            // The crash loop lasts until the guest survives a whole window.
+            vm.recovery.restarts_since = Some(self.at);
+        }
         self.event(Kind::Vm, vm.id, &vm.name, "restarting", codes::start_retried());
         let (id, is_lost) = (vm.id, self.is_lost(&vm));
         self.put_vm(vm);
@@ -64,12 +68,26 @@ impl Cx<'_> {
     /// Ends the pauses of the VMs that have failed on `node`, because the cause may be gone.
     fn end_pauses_for(&mut self, node: &Node) {
         let here = self.state.vms_on(node.id).filter(|vm| vm.recovery.retry_at.is_some());
-        let waiting = self.state.waiting.iter().filter_map(|id| self.state.vms.get(id));
-        let waiting = waiting.filter(|vm| vm.excluded.iter().any(|it| it.node == node.id));
-        for id in here.chain(waiting).map(|vm| vm.id).collect::<Vec<VmId>>() {
+        let has_failed_here =
+            |vm: &&Vm| vm.claim.is_none() && vm.excluded.iter().any(|it| it.node == node.id);
+        let may_start = |vm: &Vm| {
+            vm.should_run()
+                && vm.operation.is_none()
+                && self.check_action(VmAction::Start, vm).is_ok()
+                && self.check_has_restored_data(vm).is_ok()
+                && self.check_not_shut_down().is_ok()
+                && self.state.second_run_risk(vm, None).is_none()
+        };
+        let unplaced =
+            self.state.vms.values().filter(has_failed_here).filter(|vm| vm.waits() || may_start(vm));
+        for id in here.chain(unplaced).map(|vm| vm.id).collect::<Vec<VmId>>() {
             let mut vm = self.state.vms[&id].clone();
             vm.recovery.retry_at = vm.recovery.retry_at.map(|_| self.at);
             vm.forget_failed_builds();
+            if vm.claim.is_none() && !vm.waits() {
+                self.reschedule(&mut vm);
+                self.event(Kind::Vm, id, &vm.name, "rescheduling", codes::start_retried());
+            }
             self.put_vm(vm);
         }
     }

@@ -365,7 +365,7 @@ impl Cx<'_> {
         }
         self.end_operation(&mut vm, OperationResult::VmDeleted);
         self.trash_deleted_vm(&vm);
-        vm.root.was_on = self.knows(8) && vm.power.want == WantPower::On;
+        vm.root.was_on = self.knows(8) && vm.should_run();
         vm.restored = None;
         vm.status = VmStatus::Deleting;
         vm.task_state = Some(TaskState::Deleting);

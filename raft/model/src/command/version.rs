@@ -25,6 +25,7 @@ impl Command {
             {
                 Feature::Retries.version()
             }
+            Self::VacateVms(it) if it.to.is_some() => Feature::FitNodes.version(),
             Self::ChangeWorkflow(_) => 8,
             Self::ChangeFleet(it) if matches!(&**it, FleetChange::Site { change, .. } if change.needs_ids()) => {
                 8

@@ -264,6 +264,9 @@ pub struct VacateVms {
     pub vms: Vec<VmId>,
     pub reason: Message,
     pub stop: StopMode,
+    /// The node that the VMs prefer. It needs `Feature::FitNodes`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub to: Option<NodeId>,
 }
 
 /// Makes VMs leave a node for a VM of greater priority that fits nowhere (preemption): all of them or none.

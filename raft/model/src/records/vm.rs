@@ -218,6 +218,11 @@ impl Vm {
 }
 
 impl Vm {
+    /// Whether the VM is on, or is off only until a retry.
+    pub fn should_run(&self) -> bool {
+        self.power.want == WantPower::On || self.recovery.retry_at.is_some()
+    }
+
     /// Whether the VM's claim is a failover claim, which a fence ends.
     pub fn is_failover_in_force(&self) -> bool {
         self.claim.as_ref().is_some_and(|claim| claim.availability == Availability::Failover)

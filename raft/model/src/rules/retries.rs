@@ -1,7 +1,7 @@
 //! Retries of a VM whose start has failed or that is in a crash loop.
 //!
 //! Between the attempts, the VM is in ERROR and off, so an operator can repair it with the usual commands. `retry_at` records
-//! that it should run. A stop, a start, a deletion and any operation that replaces its disks end the retries.
+//! that it should run. A stop, a start and a deletion end the retries. An operation that needs the VM off takes over the start.
 
 use crate::records::vm::Vm;
 use crate::rules::actions::{self, VmAction};

@@ -63,7 +63,7 @@ impl State {
             seed: self.seeds.get(id).cloned(),
             snapshot_schedule: schedule.as_ref().map(|schedule| schedule.settings()),
             origin: origin.as_deref().cloned().unwrap_or_default(),
-            is_on: *want == WantPower::On,
+            is_on: *want == WantPower::On || vm.recovery.retry_at.is_some(),
             has_booted: *run > 0 || origin.is_some(),
         }
     }

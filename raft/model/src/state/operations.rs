@@ -6,9 +6,10 @@ use crate::state::replicated::State;
 use crate::values::id::{NodeId, OperationId};
 
 impl State {
-    /// Whether an operation, a drain or a shutdown has stopped `vm`, and will start it again.
+    /// Whether an operation, a drain, a shutdown or a failure has stopped `vm`, and Holm will start it again.
     pub fn starts_again(&self, vm: &Vm) -> bool {
         vm.recovery.stopped_for.is_some()
+            || vm.recovery.retry_at.is_some()
             || self.is_off_for_shutdown(vm)
             || self.operation_on(vm).is_some_and(|operation| operation.starts_vm)
     }

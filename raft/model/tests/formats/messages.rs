@@ -36,6 +36,7 @@ fn an_unknown_code_survives_decoding() {
 fn a_code_in_a_command_needs_version_6() {
     let vacate = |reason| {
         Command::VacateVms(VacateVms {
+            to: None,
             leadership: Revision(1),
             vms: Vec::new(),
             reason,

@@ -13,6 +13,13 @@ fn failed_start_and_its_alert_are_read_and_written_unchanged() {
     let reports = vec![VmReport { vm: vm(), epoch: epoch(), run: 2, state, armed_for: None, note: None }];
     let raise = vec![((AlertKind::VmImpaired, Subject::Vm(vm())), "cause".into())];
     for command in [
+        Command::VacateVms(command::VacateVms {
+            leadership: Revision(40),
+            vms: vec![vm()],
+            reason: "no cable".into(),
+            stop: vm::StopMode::Force,
+            to: Some(NodeId(2)),
+        }),
         Command::ReportVms(ReportVms { node: NodeId(1), boot_id: BootId(uuid(9)), sequence: 3, reports }),
         Command::ChangeAlerts(ChangeAlerts { leadership: Revision(40), raise, resolve: Vec::new() }),
     ] {

@@ -43,6 +43,7 @@ pub fn commands() -> Vec<Command> {
             ..SetVmPolicies::default()
         }),
         Command::VacateVms(VacateVms {
+            to: None,
             leadership,
             vms: vec![vm()],
             reason: "drain".into(),
@@ -211,7 +212,13 @@ pub fn in_trouble() -> Vec<Command> {
             drain,
             expected: None,
         }),
-        Command::VacateVms(VacateVms { leadership, vms: vec![VmId(uuid(2))], reason: "drain".into(), stop }),
+        Command::VacateVms(VacateVms {
+            to: None,
+            leadership,
+            vms: vec![VmId(uuid(2))],
+            reason: "drain".into(),
+            stop,
+        }),
         Command::SetClusterPolicy(SetClusterPolicy {
             lease_ttl_ms: Some(20_000),
             ..SetClusterPolicy::default()

@@ -32,6 +32,7 @@ pub fn command_of(step: &Step, state: &State, n: u64) -> Command {
         }
         Step::Voters(voters) => Command::RecordVoters(RecordVoters { leadership, voters: voters.clone() }),
         Step::Vacate(vms) => Command::VacateVms(VacateVms {
+            to: None,
             leadership,
             vms: vms.clone(),
             reason: "test".into(),

@@ -147,7 +147,7 @@ fn of_cluster(state: &State, vm: &Vm, action: u8, variant: u8) -> Command {
         5 | 6 => keep(if variant.is_multiple_of(3) { any } else { node }),
         _ if variant.is_multiple_of(2) => {
             let (vms, stop) = (vec![vm.id], StopMode::Force);
-            Command::VacateVms(VacateVms { leadership, vms, reason: "drain".into(), stop })
+            Command::VacateVms(VacateVms { to: None, leadership, vms, reason: "drain".into(), stop })
         }
         _ => {
             let replace_after_ms = Some(u64::from(variant) * 1_000);

@@ -47,7 +47,13 @@ pub fn next_move(
         if failures.count() >= FAILURES_MAX && required_node(state, vm).is_none() {
             let reason = codes::own_copy_not_current();
             let stop = StopMode::Graceful { timeout_s: holm_model::guests::stop_timeout_s(state, vm) };
-            return Some(Command::VacateVms(VacateVms { leadership, vms: vec![vm.id], reason, stop }));
+            return Some(Command::VacateVms(VacateVms {
+                to: None,
+                leadership,
+                vms: vec![vm.id],
+                reason,
+                stop,
+            }));
         }
         let is_due = ends.iter().all(|end| facts.now.since_ms(end.at) >= MIGRATION_PAUSE_MS);
         let (vm, leadership) = (vm.id, Some(leadership));

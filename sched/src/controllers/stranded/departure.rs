@@ -47,9 +47,10 @@ pub fn departure<'a>(state: &'a State, vm: &Vm, now: Timestamp) -> Option<Depart
     if !is_candidate {
         return None;
     }
-    let (cause, fit_since) = match vm.status == VmStatus::Build || vm.recovery.failed_starts > 0 {
-        true => (failed_start(vm, from, now)?, None),
-        false => lasting_fault(state, vm, from, now).map(|(cause, since)| (cause, Some(since)))?,
+    let is_starting = vm.status == VmStatus::Build || vm.recovery.failed_starts > 0;
+    let (cause, fit_since) = match failed_start(vm, from, now).filter(|_| is_starting) {
+        Some(cause) => (cause, None),
+        None => lasting_fault(state, vm, from, now).map(|(cause, since)| (cause, Some(since)))?,
     };
     (keeps_data(state, vm) && state.second_run_risk(vm, Some(from.id)).is_none()).then(|| Departure {
         reason: codes::labelled(&from.name, &cause),

@@ -5,7 +5,9 @@ use crate::records::alert::{AlertKind, NO_BACKUP_TAG, Subject};
 use crate::records::backup::DAY_MS;
 use crate::records::cluster_policy::FAILOVER_NODES_MIN;
 use crate::records::node::Node;
-use crate::records::vm::{Availability, ObservedState, TaskState, Vm, VmStatus, WantPower};
+use crate::records::vm::{
+    Availability, ObservedState, RESTART_WINDOW_MS, RESTARTS_MAX, TaskState, Vm, VmStatus, WantPower,
+};
 use crate::rules::disk_faults::obstacle_to_copy;
 use crate::rules::fitness;
 use crate::rules::names::qualified_name;
@@ -19,7 +21,13 @@ use crate::values::message::Message;
 /// How long a VM that has run before may take to start, in addition to the start delays on its node.
 const START_MS: u64 = 300_000;
 
-pub fn failed(_: &State, _: Timestamp, vm: &Vm) -> Verdict {
+pub fn failed(_: &State, now: Timestamp, vm: &Vm) -> Verdict {
+    // The retries of a crash loop share one alert.
+    let is_looping = vm.recovery.restarts >= RESTARTS_MAX
+        && vm.recovery.restarts_since.is_some_and(|at| now.since_ms(at) < RESTART_WINDOW_MS);
+    if is_looping && vm.is_on() && vm.status != VmStatus::Error {
+        return Verdict::Undecided;
+    }
     if vm.status == VmStatus::Error { Verdict::Problem(failure(vm)) } else { clear_if_settled(vm) }
 }
 

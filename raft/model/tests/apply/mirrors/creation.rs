@@ -135,8 +135,13 @@ fn running_vm_is_protected_after_its_next_stop() {
 fn vm_stays_with_its_plain_files_until_it_has_restarted() {
     let mut site = converted();
     let (leadership, stop) = (leadership(&site.state), StopMode::Force);
-    let _ =
-        site.send(Command::VacateVms(VacateVms { leadership, vms: vec![DB], reason: "drain".into(), stop }));
+    let _ = site.send(Command::VacateVms(VacateVms {
+        to: None,
+        leadership,
+        vms: vec![DB],
+        reason: "drain".into(),
+        stop,
+    }));
     assert_eq!(site.vm().recovery.vacate, None);
     site.fence(A);
     assert_eq!(site.node(), Some(A));
