@@ -44,6 +44,7 @@ pub mod start_order;
 mod start_spec;
 pub mod storage_identity;
 pub mod trash;
+mod unplugged_guests;
 pub mod usage;
 mod vm_directory;
 pub mod vms;

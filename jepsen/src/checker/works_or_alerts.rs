@@ -55,7 +55,7 @@ fn violation(guest: Guest, steps: &[Step], seen: &Observation) -> Option<String>
         "node-down" => {
             guest == Guest::Pinned
                 && steps.contains(&Step::Break(HOME, Defect::Dead))
-                && alert.name == format!("n{}", HOME + 1)
+                && alert.message.contains(&name)
         }
         _ => false,
     };

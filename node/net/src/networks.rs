@@ -50,6 +50,8 @@ pub struct Networks {
 pub struct Outcome {
     /// Taps with which a VM can start, and the greatest MTU of its guest there.
     pub taps: BTreeMap<String, u16>,
+    /// The taps that no process has open.
+    pub closed_taps: BTreeSet<String>,
     /// Problems that keep guests from their networks.
     pub problems: BTreeSet<Problem>,
     /// The numbers of the networks to which this host cannot connect a guest. None if the host was not observed.
@@ -142,6 +144,8 @@ impl Networks {
             let is_blocked = refused.as_ref().is_some_and(|refused| refused.taps.contains(*name));
             matches!(device.kind, Kind::Tap { .. }) && device.is_up && is_complete && !is_blocked
         });
+        let closed_taps =
+            taps.clone().filter(|(_, tap)| !tap.is_in_use).map(|(name, _)| name.clone()).collect();
         let mtu = |device: &Device| u16::try_from(device.mtu).unwrap_or(u16::MAX);
         let taps = taps.map(|(name, device)| (name.clone(), mtu(device))).collect();
         let missing = Some(missing::networks(scope, wanted, &after, &errors));
@@ -156,7 +160,7 @@ impl Networks {
         let is_routing = is_unchanged || after.forward.is_empty();
         let is_settled = after.steps.is_empty() && after.moves.is_empty() && is_routing && refused.is_none();
         problems.extend(refused.map(|refused| Problem::GroupsRefused { cause: refused.source.to_string() }));
-        Ok(Outcome { taps, problems, missing, is_settled })
+        Ok(Outcome { taps, closed_taps, problems, missing, is_settled })
     }
 
     fn problems(&mut self, now: &HostPlan, errors: &[Error], urgency: Urgency) -> BTreeSet<Problem> {

@@ -15,6 +15,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::network_records::wanted;
 use super::peer_addresses::PeerAddresses;
+use super::unplugged_guests::UnpluggedGuests;
 use crate::app::Shared;
 use crate::app::networks::{CheckResult, HostNetworks};
 
@@ -113,6 +114,7 @@ fn changes_filtering(before: &State, now: &State) -> bool {
 struct Reconciler {
     networks: Networks,
     addresses: PeerAddresses,
+    unplugged: UnpluggedGuests,
     /// The networks that were wanted at the latest check of the host, and its time.
     latest: Option<(DesiredState, Instant)>,
     checked: Arc<CheckResult>,
@@ -128,6 +130,7 @@ impl Reconciler {
         Self {
             networks,
             addresses: PeerAddresses::default(),
+            unplugged: UnpluggedGuests::default(),
             latest: None,
             checked: Arc::default(),
             has_postponed_work: false,
@@ -160,10 +163,16 @@ impl Reconciler {
         let at = Instant::now();
         self.has_host_changed = false;
         self.has_postponed_work = is_requested && !must_clean_up;
-        let outcome = match self.has_postponed_work {
+        let mut outcome = match self.has_postponed_work {
             true => self.networks.prepare_start(state.revision.0, wanted.clone()),
             false => self.networks.follow(state.revision.0, wanted.clone()),
         };
+        outcome.problems.extend(self.unplugged.problems(
+            state,
+            me,
+            self.networks.scope(),
+            &outcome.closed_taps,
+        ));
         let new = outcome.problems.difference(&self.checked.outcome.problems);
         new.for_each(|problem| tracing::warn!("{problem}"));
         self.latest = Some((wanted, at));

@@ -111,6 +111,9 @@ async fn node_reports_each_fault_of_its_lan_and_reconnects_the_guest() {
     let shown = Command::new("ip").args(["link", "show", &tap]).output().expect("ip runs").stdout;
     let shown = String::from_utf8_lossy(&shown);
     assert!(shown.contains("master br0") && shown.contains("LOWER_UP"), "{shown}");
+
+    ip(&format!("link delete {tap}"));
+    until_cause(&daemon, Some("VM till has lost a network interface")).await;
     daemon.delete("/v1/vms/till").await.expect(202);
     daemon.until("the tap is gone", async |_: &Daemon| interfaces("ht").is_empty().then_some(())).await;
 }

@@ -14,6 +14,10 @@ pub const TEXTS: &[(&str, &str)] = &[
     ),
     ("alert_quorum_back", "node {node} has contact with the majority of the cluster again"),
     ("alert_node_down", "node {node} is down. Check its power and its network, and run `holm check`"),
+    (
+        "alert_node_down_with_vms",
+        "node {node} is down. Check its power and its network, and run `holm check`. These VMs wait for it: {vms}",
+    ),
     ("alert_node_back", "node {node} is up again"),
     ("alert_node_removed", "node {node} was removed from the cluster"),
     ("alert_node_unusable", "node {node} accepts no new VMs: {cause}. Run `holm node show {node}`"),

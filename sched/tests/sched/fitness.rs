@@ -178,3 +178,11 @@ fn vm_takes_the_node_that_has_stayed_fit_also_after_a_failed_start() {
     set_lan(&mut cluster, &[2], true);
     assert_eq!(move_after(&mut cluster, vm, 10), Some(3));
 }
+
+#[test]
+fn alert_about_a_dead_node_names_the_vms_that_wait_for_it() {
+    let (mut cluster, _) = site(0);
+    cluster.small_on(1);
+    cluster.set_up(1, false);
+    assert!(problem(&cluster, AlertKind::NodeDown).unwrap().ends_with("These VMs wait for it: vm2"));
+}

@@ -9,11 +9,13 @@ use crate::rules::disk_faults::{missing_besides_vms, unexplained};
 use crate::state::replicated::State;
 use crate::values::codes;
 use crate::values::message::Message;
+use crate::values::version::Feature;
 
 /// How far below the threshold the use of a disk must fall to resolve its alert.
 pub const DISK_MARGIN_PERCENT: u8 = 2;
 /// A node that responds ends its fence within this time.
 const UNFENCE_MS: u64 = 60_000;
+const VMS_NAMED_MAX: usize = 10;
 
 pub fn without_quorum(_: &State, readings: &Readings, _: AlertKind, node: &Node) -> Verdict {
     (readings.without_quorum == Some(node.id)).then(|| codes::alert_no_quorum(&node.name)).into()
@@ -26,8 +28,20 @@ pub fn down(state: &State, readings: &Readings, _: AlertKind, node: &Node) -> Ve
             Verdict::Expected(codes::problem_planned_absence(&node.name))
         }
         false if is_powering_off(state) => Verdict::Undecided,
-        false => Verdict::Problem(codes::alert_node_down(&node.name)),
+        false => Verdict::Problem(absence(state, node)),
     }
+}
+
+/// Names the VMs that wait for the node, because they get no alert of their own.
+fn absence(state: &State, node: &Node) -> Message {
+    let waiting = state.vms_on(node.id).filter(|vm| vm.should_run() && !vm.yields_to_fence());
+    let mut vms: Vec<Message> = waiting.map(|vm| super::vms::name(vm).into()).collect();
+    if vms.is_empty() || !state.supports(Feature::FitNodes) {
+        return codes::alert_node_down(&node.name);
+    }
+    let more = vms.split_off(vms.len().min(VMS_NAMED_MAX)).len();
+    vms.extend((more > 0).then(|| codes::more(&more)));
+    codes::alert_node_down_with_vms(&node.name, &vms)
 }
 
 pub fn unusable(_: &State, _: &Readings, kind: AlertKind, node: &Node) -> Verdict {

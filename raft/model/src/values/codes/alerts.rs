@@ -7,6 +7,7 @@ codes! {
     alert_no_quorum(node);
     alert_quorum_back(node);
     alert_node_down(node);
+    alert_node_down_with_vms(node, vms);
     alert_node_back(node);
     alert_node_removed(node);
     alert_node_unusable(node, cause);
