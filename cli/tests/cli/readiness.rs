@@ -65,8 +65,12 @@ fn guest_on_a_lan() {
     // The failure is much shorter than the delay of alerts.
     site.good("alert policy set --delay 10m --group 0");
     site.good("network create lan --device br0");
+    fs::write(site.path("nas"), vec![0; 1 << 20]).unwrap();
+    site.good("volume create nas --path @/nas");
     let options = "--image disk --memory 64M --network lan --readiness port=80,address=192.0.2.9";
-    site.good(&format!("vm create web {options},permanent,fail-after=1s,max-reboots=1 --mac {MAC}"));
+    site.good(&format!(
+        "vm create web {options},permanent,fail-after=1s,max-reboots=1 --mac {MAC} --volume nas"
+    ));
     site.good(&format!("vm create other {options},timeout=1s"));
     until_status(&site, "other", "another machine has the address");
     site.good("vm delete other");
@@ -81,6 +85,16 @@ fn guest_on_a_lan() {
 
     drop(service);
     until_status(&site, "web", "no process listens on port 80");
+    assert_eq!(site.json("vm show web")["run"], 2);
+
+    // Opening a FIFO hangs, like a NAS that is away.
+    let service = listen_in(&guest);
+    site.good("vm set web --readiness port=80,address=192.0.2.9,permanent,fail-after=1s,max-reboots=5");
+    until_status(&site, "web", "ready");
+    fs::remove_file(site.path("nas")).unwrap();
+    succeeded("mkfifo", Command::new("mkfifo").arg(site.path("nas")).output().unwrap());
+    drop(service);
+    until_status(&site, "web", "a shared volume does not respond");
     assert_eq!(site.json("vm show web")["run"], 2);
 }
 

@@ -1,5 +1,7 @@
 //! Runs the readiness checks of this node's VMs. `holm_model::readiness` decides what their results mean.
 
+mod shared_volumes;
+
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
@@ -10,6 +12,7 @@ use holm_model::vm::Vm;
 use holm_model::{Command, State, VmId};
 use tokio_util::sync::CancellationToken;
 
+use self::shared_volumes::VolumeProbe;
 use crate::app::{App, Shared};
 use crate::consensus::propose::propose;
 use crate::ops::vms::readiness::attempt;
@@ -44,12 +47,12 @@ fn is_checked_here(app: &App, vm: &Vm) -> bool {
 }
 
 async fn watch(app: &App, id: VmId) -> VmId {
-    let (mut tracker, began) = (Tracker::default(), Instant::now());
+    let (mut tracker, mut volumes, began) = (Tracker::default(), VolumeProbe::default(), Instant::now());
     loop {
         let published = app.raft.state();
         let state = &published.state;
         let Some(vm) = state.vms.get(&id).filter(|vm| is_checked_here(app, vm)) else { return id };
-        if let Some((boot, result)) = examine(app, state, vm).await {
+        if let Some((boot, result)) = examine(app, state, vm, &mut volumes).await {
             let steady_ms = began.elapsed().as_millis() as u64;
             if let Some(report) = tracker.decide(state, vm, &boot, result, app.raft.now(), steady_ms) {
                 propose(&app.raft, Command::ReportReadiness(report)).await;
@@ -64,12 +67,12 @@ async fn watch(app: &App, id: VmId) -> VmId {
 }
 
 /// The guest's boot and the result. None if no attempt is due, or the guest was paused or has reset meanwhile.
-async fn examine(app: &App, state: &State, vm: &Vm) -> Option<(String, Attempt)> {
+async fn examine(app: &App, state: &State, vm: &Vm, volumes: &mut VolumeProbe) -> Option<(String, Attempt)> {
     let check = active_check(state, vm)?;
     let boot =
         app.hypervisor.guest_boot(vm.id).await.filter(|boot| check.permanent || !has_passed(vm, boot))?;
     let result = match attempt(app, vm.id, check).await {
-        Attempt::Failed(cause) => match storage_fault(app, vm).await {
+        Attempt::Failed(cause) => match storage_fault(app, vm).await.or(volumes.fault(state, vm).await) {
             Some(fault) => Attempt::Obstructed(format!("{cause}, and {fault}")),
             None => Attempt::Failed(cause),
         },
