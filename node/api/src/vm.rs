@@ -240,7 +240,7 @@ pub struct Vm {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub closed_ports: Vec<String>,
     /// Warnings about the effect of this VM on the cluster. They are returned only when you create, start or change the
-    /// VM.
+    /// VM. A read warns only if the VM's node cannot write its disks or connect it.
     #[serde(default)]
     pub warnings: Vec<String>,
 }

@@ -39,9 +39,12 @@ pub(crate) fn fault(number: u32, observed: &ObservedHost) -> Option<Fault> {
         all.filter(|(_, it)| it.bridge == Some(number) && it.far_end == far_end).map(|(at, _)| *at).collect()
     };
     let mut below = ports(FarEnd::Cable);
-    // A veth usually leads to a container. It is the uplink only where there is no other one.
+    // A veth usually leads to a container. It is the uplink only where there is no other one, and any of them can be it.
     if below.is_empty() {
         below = ports(FarEnd::Veth);
+        if let Some(fault) = below.iter().find_map(|veth| fault(*veth, observed)) {
+            return Some(fault);
+        }
     }
     if interface.is_bridge && below.is_empty() {
         return Some(Fault::NoPort(name()));

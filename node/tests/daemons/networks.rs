@@ -97,11 +97,16 @@ async fn node_reports_each_fault_of_its_lan_and_reconnects_the_guest() {
     daemon.until_status("till", "SHUTOFF").await;
     let tap = interfaces("ht").remove(0);
     daemon.post("/v1/vms/till/start", json!({})).await.expect(202);
-    daemon.until_status("till", "ACTIVE").await;
+    let shown = daemon.until_status("till", "ACTIVE").await;
+    for text in [&shown["warnings"][0], &shown["fault"]["message"]] {
+        assert!(text.to_string().contains("VM till is not connected to network `lan`"), "{shown}");
+    }
     for (event, cause) in [
         ("link add br0 type bridge", Some("br0 is down")),
         ("link set br0 up", Some("br0 has no uplink port")),
         ("link set lan0 master br0", None),
+        ("link add container0 up master br0 type veth peer name inside0", Some("container0 has no carrier")),
+        ("link set inside0 up", None),
         ("link set switch0 down", Some("lan0 has no carrier")),
         ("link set switch0 up", None),
     ] {

@@ -12,7 +12,7 @@ use holm_model::{Command, Message, State, Timestamp};
 const CHANGES_MAX: usize = 500;
 /// Longest wait for a backup that is overdue.
 const CATCH_UP_MS_MAX: u64 = 120_000;
-/// The shortest time between two alerts about the problems of one cell, and between two about its warnings.
+/// The shortest time between two alerts about the problems of one cell or node, and between two about a cell's warnings.
 const RENEW_MS: u64 = 300_000;
 const RENEW_WARNING_MS: u64 = 3_600_000;
 

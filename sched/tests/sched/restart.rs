@@ -180,3 +180,16 @@ fn operation_takes_over_the_start_of_a_retry() {
     cluster.complete(vm);
     assert_eq!((cluster.node_of(vm), cluster.record(vm).power.want), (2, WantPower::On));
 }
+
+#[test]
+fn alert_of_failed_starts_ends_when_the_vm_runs() {
+    let mut cluster = Cluster::of(&[MEDIUM]);
+    let vm = running(&mut cluster, RestartPolicy::OnFailure);
+    for pause_s in [1, 2, 4, 8, 16, 180] {
+        cluster.tell(vm, ObservedState::StartFailed { reason: "read-only".into() });
+        assert!(starts_after(&mut cluster, vm, pause_s));
+    }
+    cluster.run(vm);
+    let verdicts = alerts::verdicts(&cluster.state, &Readings { now: cluster.now, ..Readings::default() });
+    assert!(verdicts.iter().all(|((kind, _), _)| *kind != AlertKind::VmFailed), "{verdicts:?}");
+}

@@ -64,9 +64,15 @@ enum Verdict {
 /// [`Error::Failed`] with the reasons when the VM ends elsewhere, [`Error::OutcomeUnknown`] when the time is over,
 /// contact is lost, or the operator pressed Ctrl-C.
 pub async fn until(cx: &Context, vm: Vm, goal: Goal, limit: Duration) -> Result<Vm, Error> {
-    let name = vm.name.clone();
+    let (name, printed) = (vm.name.clone(), vm.warnings.clone());
     match bounded(cx, vm, goal, limit).await? {
-        Some(vm) => Ok(vm),
+        Some(vm) => {
+            // The VM may have reached a node that lacks its network.
+            crate::output::warn(&Vec::from_iter(
+                vm.warnings.iter().filter(|it| !printed.contains(it)).cloned(),
+            ));
+            Ok(vm)
+        }
         None => Err(Error::failed(format!("VM `{name}` was deleted while this command waited for it"))),
     }
 }

@@ -45,6 +45,9 @@ impl Record for Vm {
         let power = match self.power {
             Power::On if self.pause_requested => "paused",
             Power::On => "on",
+            Power::Off if self.starts_again && self.recovery.next_restart_at.is_some() => {
+                "off until its retry"
+            }
             Power::Off => "off",
         };
         table::fields(&[

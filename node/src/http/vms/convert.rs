@@ -116,7 +116,7 @@ pub fn vm(state: &State, project: &Project, vm: &model::vm::Vm) -> api::Vm {
         updated_at: timestamp(vm.updated_at),
         revision: vm.revision.0,
         closed_ports: Vec::new(),
-        warnings: Vec::new(),
+        warnings: model::fitness::impairment(state, vm).iter().map(Worded::worded).collect(),
     }
 }
 

@@ -66,8 +66,8 @@ impl Cx<'_> {
             let at = vm.fault.as_ref().filter(|fault| is_about_disk(fault)).map_or(self.at, |fault| fault.at);
             let node = vm.claim.as_ref().map(|claim| claim.node);
             vm.fault = Some(Fault { message: root_missing(self.state, vm), node, at });
-        } else {
-            vm.fault.take_if(|fault| is_about_disk(fault));
+        } else if vm.fault.take_if(|fault| is_about_disk(fault)).is_some() {
+            vm.recovery.retry_at = vm.recovery.retry_at.map(|_| self.at);
         }
     }
 

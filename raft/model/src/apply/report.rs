@@ -4,7 +4,9 @@
 use crate::apply::context::{Cx, not_found};
 use crate::apply::recovery::Restart;
 use crate::command::{ReportVms, VmReport};
-use crate::records::vm::{Availability, Fault, Observed, ObservedState, TaskState, Vm, VmStatus, WantPower};
+use crate::records::vm::{
+    Availability, Fault, Observed, ObservedState, RESTARTS_MAX, TaskState, Vm, VmStatus, WantPower,
+};
 use crate::values::codes;
 use crate::values::limits;
 use crate::values::message::Message;
@@ -60,6 +62,10 @@ impl Cx<'_> {
         vm.root.exists |= has_run && self.knows(8) && vm.spec.size.disk_gib > 0;
         // A report about an earlier run says nothing about the current run.
         if vm.status != VmStatus::Deleting && report.run == vm.power.run {
+            if is_up(&state) && vm.recovery.failed_starts > 0 && vm.recovery.restarts >= RESTARTS_MAX {
+                // The host has used up these restarts, and it works again.
+                vm.recovery.restarts = 1;
+            }
             match report.state {
                 ObservedState::StartFailed { .. } => {
                     vm.recovery.failed_starts = vm.recovery.failed_starts.saturating_add(1)

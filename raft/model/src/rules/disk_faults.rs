@@ -7,6 +7,7 @@ use crate::records::node_files::{Orphan, OrphanKind};
 use crate::records::trash::{Cause, Stage, TrashItem};
 use crate::records::vm::{DiskLoss, Fault, Vm, VmStatus, WantPower};
 use crate::records::volume::{FileProblem, Volume};
+use crate::rules::fitness::impairment;
 use crate::rules::lost_disks::advice;
 use crate::rules::names::qualified_name;
 use crate::state::replicated::State;
@@ -67,10 +68,16 @@ pub fn missing_disk(state: &State, vm: &Vm) -> Option<Message> {
     vm.root.is_missing.then(|| root_missing(state, vm)).or_else(|| missing_volume(state, vm))
 }
 
-/// The fault to show for `vm`. A missing volume is recorded with the volume, so its VM has no record of the fault.
+/// The fault to show for `vm`. A missing volume and a fault of the node are not in the VM's own record.
 pub fn shown_fault(state: &State, vm: &Vm) -> Option<Fault> {
     let node = vm.claim.as_ref().map(|claim| claim.node);
-    vm.fault.clone().or_else(|| Some(Fault { message: missing_volume(state, vm)?, node, at: vm.updated_at }))
+    vm.fault.clone().or_else(|| {
+        Some(Fault {
+            message: missing_volume(state, vm).or_else(|| impairment(state, vm))?,
+            node,
+            at: vm.updated_at,
+        })
+    })
 }
 
 fn missing_volume(state: &State, vm: &Vm) -> Option<Message> {

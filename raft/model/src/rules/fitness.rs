@@ -8,6 +8,7 @@ use crate::records::network::Network;
 use crate::records::node::Node;
 use crate::records::vm::Vm;
 use crate::rules::hypervisors;
+use crate::rules::names::qualified_name;
 use crate::state::replicated::State;
 use crate::values::codes;
 use crate::values::id::{NetworkId, Timestamp};
@@ -17,6 +18,19 @@ use crate::values::message::Message;
 pub fn fault(state: &State, vm: &Vm, node: &Node) -> Option<Message> {
     let hypervisor = hypervisors::fault(node).map(|reason| codes::hypervisor_unusable(&reason));
     hypervisor.or_else(|| storage_fault(node)).or_else(|| network_fault(networks_of(state, vm), node))
+}
+
+/// Describes how a fault of its node affects `vm`, if it should run there.
+pub fn impairment(state: &State, vm: &Vm) -> Option<Message> {
+    let node = state.nodes.get(&vm.claim.as_ref()?.node).filter(|node| node.up && vm.is_on())?;
+    let name = || qualified_name(&vm.project, &vm.name);
+    let writes = |_: &Message| vm.task_state.is_some() || !state.local_disks_of(vm).is_empty();
+    if let Some(cause) = storage_fault(node).filter(writes) {
+        return Some(codes::problem_vm_cannot_write(&name(), &node.name, &cause));
+    }
+    let lost =
+        networks_of(state, vm).find(|it| lacks(node, it.id)).filter(|_| !has_networks_off(state, node))?;
+    Some(codes::problem_vm_disconnected(&name(), &node.name, &lost.name))
 }
 
 /// Why guests on `node` cannot rely on their writes.
@@ -59,8 +73,8 @@ pub fn is_partial(state: &State, network: NetworkId) -> bool {
 }
 
 /// Whether the networks of `node` are switched off in its configuration. It then lacks all of them, but reports no cause.
-pub fn has_networks_off(state: &State, node: &Node) -> bool {
-    state.networks.keys().all(|id| lacks(node, *id))
+fn has_networks_off(state: &State, node: &Node) -> bool {
+    state.networks.values().all(|it| lacks(node, it.id) || it.revision > node.revision)
         && !node.conditions().any(|(name, _)| name.starts_with("Network"))
 }
 

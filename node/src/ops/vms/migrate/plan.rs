@@ -5,7 +5,7 @@ use holm_model::actions::{self, VmAction};
 use holm_model::node::{HypervisorKind, Node};
 use holm_model::operation::MigrationRequest;
 use holm_model::vm::{Vm, WantPower};
-use holm_model::{Message, NodeId, Reason, State, migration};
+use holm_model::{Message, NodeId, Reason, State, fitness, migration};
 use holm_sched::migration::{Outlook, outlook};
 use holm_sched::queue::HELD_BACK_BY;
 use holm_vmm::storage::Cost;
@@ -29,6 +29,10 @@ pub fn assess(state: &State, project: &Project, vm: &Vm, request: &MigrationRequ
     let name = |node: NodeId| node_name(state, node);
     let cold_alternative =
         outlook.cold_destination.filter(|_| outlook.is_live && outlook.destination.is_none());
+    // A cold migration is no way around a missing network.
+    let cold_alternative = cold_alternative.filter(|to| {
+        state.nodes.get(to).is_some_and(|to| fitness::lost_network(state, vm, source, to).is_none())
+    });
     let destination =
         outlook.destination.filter(|node| *node != source.id).and_then(|node| state.nodes.get(&node));
     let mut plan = MigrationPlan {
@@ -140,11 +144,9 @@ fn warnings(state: &State, vm: &Vm, to: &Node, is_live: bool) -> Vec<String> {
     if vm.paused && !is_live {
         warnings.push(format!("VM {name} is paused, and a cold migration discards the memory of its guest"));
     }
-    let lacks =
-        |network: &_| to.migration_facts().is_some_and(|facts| facts.missing_networks.contains(network));
-    let missing = state.ports_of(vm.id).iter().filter(|port| lacks(&port.network));
+    let missing = fitness::networks_of(state, vm).filter(|network| fitness::lacks(to, network.id));
     warnings.extend(
-        missing.filter_map(|port| state.networks.get(&port.network)).map(|network| {
+        missing.map(|network| {
             format!("node {} cannot connect VM {name} to the network {}", to.name, network.name)
         }),
     );

@@ -10,7 +10,8 @@ use crate::values::version::Feature;
 
 /// Whether a firing alert is replaced when its message changes. It sums up several problems, and must not hide a new one.
 pub fn is_renewable(state: &State, kind: AlertKind) -> bool {
-    matches!(kind, AlertKind::CellUnhealthy | AlertKind::CellWarning) && state.supports(Feature::CellWarnings)
+    matches!(kind, AlertKind::CellUnhealthy | AlertKind::CellWarning | AlertKind::NodeDegraded)
+        && state.supports(Feature::CellWarnings)
 }
 
 pub fn down(_: &State, cell: &Cell) -> Verdict {

@@ -97,13 +97,7 @@ pub fn impaired(state: &State, _: Timestamp, vm: &Vm) -> Verdict {
     if !node.up || vm.status == VmStatus::Error {
         return Verdict::Undecided;
     }
-    let writes = |_: &Message| vm.task_state.is_some() || !state.local_disks_of(vm).is_empty();
-    if let Some(cause) = fitness::storage_fault(node).filter(writes) {
-        return Verdict::Problem(codes::problem_vm_cannot_write(&name(vm), &node.name, &cause));
-    }
-    let lost = fitness::networks_of(state, vm).find(|it| fitness::lacks(node, it.id));
-    let lost = lost.filter(|_| !fitness::has_networks_off(state, node));
-    lost.map(|it| codes::problem_vm_disconnected(&name(vm), &node.name, &it.name)).into()
+    fitness::impairment(state, vm).into()
 }
 
 /// The record keeps its last status while the node cannot determine the VM's state.
