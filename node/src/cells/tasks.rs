@@ -4,6 +4,7 @@
 use holm_api::vm::OnNoHost;
 use holm_api::{Code, CreateVm, header as holm};
 use holm_model::cell_vm::{CellRequest, CellVm};
+use holm_model::version::Feature;
 use holm_model::{ImageId, State};
 use holm_sched::cells::CellTask;
 use holm_wording::Worded;
@@ -64,6 +65,15 @@ impl CellClient {
                 "the request was written by a later release of the top".to_owned(),
             ));
         };
+        // A waiting VM must not finish the upgrade of its cell, which would end the option to roll back.
+        let needed = Feature::Readiness.version();
+        if body.readiness.is_some()
+            && self.find::<holm_api::Cluster>("/v1/cluster").await?.is_none_or(|it| it.version < needed)
+        {
+            return Ok(TaskOutcome::Refused(format!(
+                "a readiness check needs cluster version {needed}. Upgrade the cell's nodes, and run `holm cluster upgrade` there"
+            )));
+        }
         for image in std::iter::once(&mut body.image).chain(&mut body.kernel).chain(&mut body.initramfs) {
             let record = image.parse::<ImageId>().ok().and_then(|id| state.images.get(&id));
             let Some(record) = record else { continue };
