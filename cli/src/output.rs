@@ -5,7 +5,9 @@ mod fit;
 pub mod record;
 pub mod table;
 
+use std::collections::BTreeSet;
 use std::io::{self, IsTerminal, Write};
+use std::sync::{Mutex, PoisonError};
 
 pub use holm_api::text;
 use serde::Serialize;
@@ -201,9 +203,13 @@ pub fn note_verbatim(text: &str) {
     let _ = writeln!(io::stderr(), "{}", crate::secrets::hide_passwords(text));
 }
 
-/// Prints the cluster's warnings on stderr, so that stdout has the record alone.
+/// Prints the cluster's warnings on stderr, so that stdout has the record alone. A command prints each text once.
 pub fn warn(warnings: &[String]) {
-    warnings.iter().for_each(|warning| note(&format!("warning: {warning}")));
+    static PRINTED: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
+    let mut printed = PRINTED.lock().unwrap_or_else(PoisonError::into_inner);
+    for warning in warnings.iter().filter(|it| printed.insert((*it).clone())) {
+        note(&format!("warning: {warning}"));
+    }
 }
 
 /// Whether stdout is a terminal.

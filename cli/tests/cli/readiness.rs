@@ -155,3 +155,20 @@ fn failover_vm_without_a_restart_policy_gets_advice() {
     site.good("vm set web --restart on-failure");
     assert!(!is_advised("vm set web --availability failover"));
 }
+
+#[test]
+fn start_of_several_vms_warns_of_each_impaired_one_once() {
+    let Some(site) = Cluster::down() else { return };
+    let site = up(site, 1);
+    site.good("vm create till --count 2 --image disk --memory 64M --disk 1G");
+    fs::rename(site.disk("till-1").ancestors().nth(2).unwrap(), site.path("away")).unwrap();
+    until("the fault is shown", || site.json("vm show till-1")["warnings"] != json!([]));
+    let stderr = String::from_utf8(site.run("vm start till-1 till-2").stderr).unwrap();
+    for vm in ["till-1", "till-2"] {
+        assert_eq!(
+            stderr.matches(&format!("warning: VM {vm} cannot rely on its disks")).count(),
+            1,
+            "{stderr}"
+        );
+    }
+}

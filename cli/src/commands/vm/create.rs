@@ -53,13 +53,13 @@ pub async fn run(cx: &Context, typed: Create) -> Result<(), Error> {
     }
     if body.count.is_some() {
         let created: CreatedVms = send(cx, TARGET, &body, "holm vm list").await?;
-        user_data::warn_of_others(body.user_data.as_deref(), &created.warnings);
+        crate::output::warn(&created.warnings);
         advise(&created.items);
         let failed = refusals(&created);
         return Box::pin(many(cx, created.items, failed, goal, start, limit)).await;
     }
     let vm: Vm = send(cx, TARGET, &body, &look).await?;
-    user_data::warn_of_others(body.user_data.as_deref(), &vm.warnings);
+    crate::output::warn(&vm.warnings);
     set::advise_restart(&keep, &vm);
     Box::pin(one(cx, vm, goal, start, limit)).await
 }

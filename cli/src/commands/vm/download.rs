@@ -4,7 +4,6 @@ use holm_api::image_download::{ImageDownload, ImageDownloadState, SOURCE_UNAVAIL
 use holm_api::{Code, CreateVm, Vm};
 use hyper::Method;
 
-use super::user_data;
 use crate::commands::Context;
 use crate::commands::site::follow::follow;
 use crate::error::Error;
@@ -36,7 +35,7 @@ pub async fn create(cx: &Context, vm: &CreateVm) -> Result<Option<(Vec<Vm>, Opti
         output::note(&format!("the node cannot download {}, so this machine does", vm.image));
         return Ok(None);
     }
-    user_data::warn_of_others(vm.user_data.as_deref(), &ended.warnings);
+    output::warn(&ended.warnings);
     if ended.created_vms.is_empty() {
         return Err(Error::failed(ended.failure.unwrap_or_default()));
     }

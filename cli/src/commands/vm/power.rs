@@ -136,6 +136,7 @@ impl Action {
         }
         // The VM may have reached its goal while the command waited for the others.
         let mut vm: Vm = cx.client.get(&path::of("vms", &before.id.to_string(), "")?).await?;
+        output::warn(&vm.warnings);
         if wait::is_at(&vm, self.goal) != Some(true) {
             vm = wait::until(cx, vm, self.goal, left).await?;
         }
@@ -159,6 +160,7 @@ impl Action {
             Err(refusal) if refusal.is_wrong_state() && self.verb != "reboot" => {
                 let vm: Vm = cx.client.get(&path::of("vms", name, "")?).await?;
                 if self.is_requested_already(&vm) {
+                    output::warn(&vm.warnings);
                     Ok(Requested { vm, accepted: None })
                 } else {
                     Err(refusal)

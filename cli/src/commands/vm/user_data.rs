@@ -33,16 +33,6 @@ pub fn read(file: &Path) -> Result<String, Error> {
     Ok(read.text)
 }
 
-/// Prints the cluster's warnings, except those that [`read`] has already printed for the user data `text`.
-pub fn warn_of_others(text: Option<&str>, warnings: &[String]) {
-    let printed = text
-        .and_then(|text| user_data::read(text.as_bytes()).ok())
-        .map(|read| read.warnings)
-        .unwrap_or_default();
-    let others = warnings.iter().filter(|warning| !printed.contains(warning));
-    output::warn(&others.cloned().collect::<Vec<_>>());
-}
-
 fn open(file: &Path) -> std::io::Result<Vec<u8>> {
     bytes(std::fs::File::open(file)?)
 }

@@ -13,7 +13,7 @@ use crate::client::path;
 use crate::commands::Context;
 use crate::error::Error;
 use crate::output::record::vm::{hosts, place, status, what_helps};
-use crate::output::{note, text};
+use crate::output::{note, text, warn};
 use crate::progress::Progress;
 
 /// Without an event, the record is read again after this long: in case an event was missed, and to show steps within a
@@ -64,13 +64,11 @@ enum Verdict {
 /// [`Error::Failed`] with the reasons when the VM ends elsewhere, [`Error::OutcomeUnknown`] when the time is over,
 /// contact is lost, or the operator pressed Ctrl-C.
 pub async fn until(cx: &Context, vm: Vm, goal: Goal, limit: Duration) -> Result<Vm, Error> {
-    let (name, printed) = (vm.name.clone(), vm.warnings.clone());
+    let name = vm.name.clone();
     match bounded(cx, vm, goal, limit).await? {
         Some(vm) => {
             // The VM may have reached a node that lacks its network.
-            crate::output::warn(&Vec::from_iter(
-                vm.warnings.iter().filter(|it| !printed.contains(it)).cloned(),
-            ));
+            warn(&vm.warnings);
             Ok(vm)
         }
         None => Err(Error::failed(format!("VM `{name}` was deleted while this command waited for it"))),
