@@ -42,9 +42,13 @@ fn cell(row: &Row, phases: &[VmPhase]) -> String {
     if phases.iter().all(|phase| row.phases.contains(phase)) {
         return "All".to_owned();
     }
-    let entry = |phase: &VmPhase| match row.conditional.iter().find(|(of, _)| of == phase) {
-        Some((_, only)) => Some(format!("`{}` ({})", phase.as_str(), condition(*only))),
-        None => row.phases.contains(phase).then(|| format!("`{}`", phase.as_str())),
+    let entry = |phase: &VmPhase| {
+        let conditions: Vec<_> =
+            row.conditional.iter().filter(|(of, _)| of == phase).map(|(_, only)| condition(*only)).collect();
+        match conditions.is_empty() {
+            false => Some(format!("`{}` ({})", phase.as_str(), conditions.join(", or "))),
+            true => row.phases.contains(phase).then(|| format!("`{}`", phase.as_str())),
+        }
     };
     let entries: Vec<_> = phases.iter().filter_map(entry).collect();
     if entries.is_empty() { "None".to_owned() } else { entries.join(", ") }
