@@ -141,6 +141,11 @@ const CELLS: &[Case] = &[
         cure: &[Holm("rollout resume --skip-failed")],
     },
     Case {
+        cause: &[Try("vm create huge --image debian --memory 900G --cell berlin --on-no-host fail")],
+        problems: &[("vm-failed", "VM huge has failed", true)],
+        cure: &[Holm("vm delete huge")],
+    },
+    Case {
         cause: &[InCell("dev down --keep")],
         problems: &[("cell-down", "cell berlin is unreachable", true)],
         cure: &[InCell("dev up")],

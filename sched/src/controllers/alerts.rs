@@ -3,9 +3,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use holm_model::alert::{AlertKey, AlertKind, AlertPolicy};
+use holm_model::alert::{AlertKey, AlertKind, AlertPolicy, Subject};
 use holm_model::alerts::{self, Readings, Verdict};
 use holm_model::command::ChangeAlerts;
+use holm_model::version::Feature;
 use holm_model::{Command, Message, State, Timestamp};
 
 /// Most changes in one command.
@@ -34,9 +35,7 @@ impl AlertWatch {
         verdicts.extend(alerts::verdicts(state, readings));
         for (key, verdict) in verdicts {
             let problem = match verdict {
-                Verdict::Problem(message) if !firing.contains(&key) && can_raise(state, key.0) => {
-                    Some(message)
-                }
+                Verdict::Problem(message) if !firing.contains(&key) && can_raise(state, key) => Some(message),
                 Verdict::Problem(message) if needs_renewal(state, readings.now, key, &message) => {
                     Some(message)
                 }
@@ -60,8 +59,11 @@ impl AlertWatch {
 }
 
 /// An alert must not finish an upgrade. A failing target can be reported only to another one.
-fn can_raise(state: &State, kind: AlertKind) -> bool {
-    kind.version() <= state.version() && (kind != AlertKind::AlertsFailing || state.alerts.targets.len() > 1)
+fn can_raise(state: &State, (kind, subject): AlertKey) -> bool {
+    let is_of_cell = matches!(subject, Subject::Vm(vm) if state.vms.get(&vm).is_none());
+    kind.version() <= state.version()
+        && (!is_of_cell || state.supports(Feature::CellWarnings))
+        && (kind != AlertKind::AlertsFailing || state.alerts.targets.len() > 1)
 }
 
 fn needs_renewal(state: &State, now: Timestamp, key: AlertKey, message: &Message) -> bool {

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use holm_model::alert::AlertKind;
 use holm_model::cell::{Amounts, CellSummary, ZoneRoom};
 use holm_model::cell_vm::{Demands, MovePhase};
 use holm_model::command::*;
@@ -16,6 +17,7 @@ use holm_wording::Worded;
 use uuid::Uuid;
 
 use crate::cluster::{Cluster, MEDIUM};
+use crate::fitness::problem;
 
 pub const BERLIN: ClusterId = ClusterId(Uuid::from_u128(10));
 const HAMBURG: ClusterId = ClusterId(Uuid::from_u128(11));
@@ -194,10 +196,12 @@ fn vm_that_no_cell_takes_becomes_an_error_at_once_or_after_the_build_time_out() 
         if !fail {
             decide(&mut cluster);
             assert_eq!(cluster.state.cells.vms()[&VM].status, VmStatus::Build);
+            assert!(problem(&cluster, AlertKind::VmStuck).unwrap().contains("no cell accepts the VM"));
         }
         cluster.now = cluster.now.after_ms(waits_ms);
         decide(&mut cluster);
         assert_eq!(cluster.state.cells.vms()[&VM].status, VmStatus::Error);
+        assert!(problem(&cluster, AlertKind::VmFailed).unwrap().contains("no cell accepts the VM"));
         assert_eq!(
             fault(&cluster, VM),
             "no cell accepts the VM: berlin: the cell is disabled; hamburg: the cell is disabled"

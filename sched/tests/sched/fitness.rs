@@ -56,7 +56,7 @@ fn move_after(cluster: &mut Cluster, vm: VmId, seconds: u64) -> Option<u64> {
     to
 }
 
-fn problem(cluster: &Cluster, kind: AlertKind) -> Option<String> {
+pub fn problem(cluster: &Cluster, kind: AlertKind) -> Option<String> {
     let all = problems::all(&cluster.state, &Readings { now: cluster.now, ..Readings::default() });
     all.iter().find(|it| it.kind == kind).map(|it| it.message.worded())
 }

@@ -83,7 +83,13 @@ impl Cx<'_> {
         }
         let (name, project) = alerts::name_of(self.state, subject)?;
         let description = match subject {
-            Subject::Vm(vm) => self.state.vms[&vm].metadata.description.clone(),
+            Subject::Vm(vm) => match self.state.vms.get(&vm) {
+                Some(vm) => vm.metadata.description.clone(),
+                None if self.supports(Feature::CellWarnings) => {
+                    self.state.cells.vms().get(&vm)?.metadata.description.clone()
+                }
+                None => return None,
+            },
             Subject::Node(_) | Subject::Cell(_) | Subject::Repository(_) | Subject::Cluster => String::new(),
         };
         let alerts = &mut self.state.alerts;

@@ -56,10 +56,10 @@ fn rules(kind: AlertKind) -> &'static [Rule] {
             Rule::Node(nodes::disk_missing),
             Rule::Vm(|state, _, vm| missing_disk(state, vm).or_else(|| unrestored(state, vm)).into()),
         ],
-        Kind::VmFailed => &[Rule::Vm(vms::failed)],
+        Kind::VmFailed => &[Rule::Vm(vms::failed), Rule::Listed(cells::failed_vms)],
         Kind::VmFailedOver => &[Rule::Vm(vms::failing_over)],
         Kind::VmImpaired => &[Rule::Vm(vms::impaired)],
-        Kind::VmStuck => &[Rule::Vm(vms::stuck)],
+        Kind::VmStuck => &[Rule::Vm(vms::stuck), Rule::Listed(cells::waiting_vms)],
         Kind::VmUnprotected => &[Rule::Vm(vms::unprotected)],
         Kind::FailoverImpaired => &[Rule::Vm(vms::cannot_fail_over)],
         Kind::VmNotReady => &[Rule::Vm(readiness::not_ready)],
@@ -155,7 +155,12 @@ pub fn name_of(state: &State, subject: Subject) -> Option<(String, Option<String
         Subject::Cell(cell) => (state.cells.cells.get(&cell)?.name.clone(), None),
         Subject::Repository(id) => (state.vault.repositories.get(&id)?.name.clone(), None),
         Subject::Cluster => (state.cluster.as_ref()?.name.clone(), None),
-        Subject::Vm(vm) => state.vms.get(&vm).map(|vm| (vm.name.clone(), Some(vm.project.clone())))?,
+        Subject::Vm(vm) => match state.vms.get(&vm) {
+            Some(vm) => (vm.name.clone(), Some(vm.project.clone())),
+            None => {
+                state.cells.vms().get(&vm).map(|vm| (vm.name().to_owned(), Some(vm.project().to_owned())))?
+            }
+        },
     })
 }
 

@@ -1,8 +1,12 @@
 //! The problems of cells. A top has one alert for the warnings of each cell, and one for its other problems.
 
+use super::rollouts::Causes;
 use super::verdict::Verdict;
-use crate::records::alert::AlertKind;
+use crate::records::alert::{AlertKind, Subject};
 use crate::records::cell::Cell;
+use crate::records::cell_vm::CellVm;
+use crate::records::vm::VmStatus;
+use crate::rules::names::qualified_name;
 use crate::state::replicated::State;
 use crate::values::codes;
 use crate::values::message::Message;
@@ -44,6 +48,32 @@ pub fn warnings(state: &State, cell: &Cell) -> Verdict {
         0 => Verdict::Undecided,
         count => Verdict::Problem(codes::problem_cell_warnings(&cell.name, &named(state, headlines, count))),
     }
+}
+
+/// The failed VMs that no cell lists as a problem, because they have no cell or it runs an early release.
+pub fn failed_vms(state: &State) -> Causes {
+    let is_listed = |vm: &CellVm| {
+        vm.cell.and_then(|id| state.cells.cells.get(&id)?.summary.as_ref()?.problems.as_ref()).is_some()
+    };
+    let failed = state.cells.vms().values().filter(|vm| vm.status == VmStatus::Error && !is_listed(vm));
+    causes(failed, |name, cause| codes::alert_vm_failed(name, cause))
+}
+
+/// The VMs that no cell accepts so far.
+pub fn waiting_vms(state: &State) -> Causes {
+    let waits = |vm: &&CellVm| vm.status == VmStatus::Build && vm.cell.is_none() && vm.fault.is_some();
+    causes(state.cells.vms().values().filter(waits), |name, cause| codes::problem_vm_waits(name, cause))
+}
+
+fn causes<'a>(
+    vms: impl Iterator<Item = &'a CellVm>,
+    problem: impl Fn(&Message, &Message) -> Message,
+) -> Causes {
+    let entry = |vm: &CellVm| {
+        let cause = vm.fault.as_deref().cloned().unwrap_or_else(codes::cause_unknown);
+        (Subject::Vm(vm.id), vec![problem(&qualified_name(vm.project(), vm.name()).into(), &cause)])
+    };
+    vms.map(entry).collect()
 }
 
 /// The headlines of `count` problems, and the number of those that the report has no headline for.

@@ -34,6 +34,7 @@ pub fn recovery(state: &State, (kind, subject): AlertKey) -> Message {
             Some(cell) => codes::problem_ended(&cell.name),
         },
         Subject::Vm(vm) => match state.vms.get(&vm) {
+            None if state.cells.vms().get(&vm).is_some() => codes::problem_ended(&former_name),
             None => codes::alert_vm_deleted(&former_name),
             Some(vm) => recovery_of_vm(state, kind, vm),
         },

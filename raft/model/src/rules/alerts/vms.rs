@@ -93,7 +93,9 @@ fn slow_start(state: &State, now: Timestamp, vm: &Vm, node: &Node) -> Option<Mes
 /// The VM should run, but its node cannot write its disks or connect it.
 pub fn impaired(state: &State, _: Timestamp, vm: &Vm) -> Verdict {
     let node = vm.claim.as_ref().and_then(|claim| state.nodes.get(&claim.node));
-    let Some(node) = node.filter(|_| vm.is_on()) else { return clear_if_settled(vm) };
+    let Some(node) = node.filter(|_| vm.is_on() || vm.status == VmStatus::Error) else {
+        return clear_if_settled(vm);
+    };
     if !node.up || vm.status == VmStatus::Error {
         return Verdict::Undecided;
     }
