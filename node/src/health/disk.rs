@@ -92,7 +92,7 @@ fn run(file: &Path, progress: &watch::Sender<Progress>, changed: &Notify) {
 /// Overwrites one block in place, through to the disk.
 fn write(file: &Path) -> io::Result<()> {
     let mut options = OpenOptions::new();
-    options.create(true).truncate(false).write(true).custom_flags(nix::libc::O_DSYNC);
+    options.create(true).truncate(false).write(true).mode(0o600).custom_flags(nix::libc::O_DSYNC);
     options.open(file)?.write_all_at(&[0; 4096], 0)
 }
 
