@@ -47,6 +47,25 @@ pub fn missing() -> Option<String> {
     Network::missing()
         .or_else(|| absent.map(|(_, package)| format!("{package} is not installed")))
         .or_else(|| (!Path::new("/dev/net/tun").exists()).then(|| "needs /dev/net/tun".to_owned()))
+        .or_else(unsupported_processor)
+}
+
+/// AMX enlarges the registers beyond the buffer of Debian 12's kernel, which then cannot run any process. This boots the kernel
+/// to find out. Any other failure is left to the test.
+fn unsupported_processor() -> Option<String> {
+    fs::read_to_string("/proc/cpuinfo").ok().filter(|flags| flags.contains("amx_tile"))?;
+    let dir = tempfile::tempdir().ok()?;
+    // The kernel does not exit after its panic.
+    let boot = Command::new("timeout")
+        .args(["-s", "KILL", "15", "unshare", "--pid", "--fork", "--kill-child", KERNEL, "mem=64M"])
+        .arg(format!("uml_dir={}", dir.path().display()))
+        .args(["init=/bin/true", "root=/dev/root", "rootfstype=hostfs", "ro"])
+        .args(["con=null", "ssl=null", "con0=null,fd:1"])
+        .output()
+        .ok()?;
+    String::from_utf8_lossy(&[boot.stdout, boot.stderr].concat())
+        .contains("ptrace set fp regs failed")
+        .then(|| "this User-Mode Linux cannot run on a processor with AMX".to_owned())
 }
 
 /// Installs the programs that all hosts in the directory `site` share. Their VMM is `stand-in-vmm`.
