@@ -3,7 +3,8 @@
 import { signal } from '@preact/signals';
 import type { paths } from '../../generated/api';
 import { asProblem, Problem } from './problem';
-import { type Outgoing, pause, randomUuid, sendForJson } from './transport';
+import { jsonOf, type Outgoing, pause, randomUuid, send, sendForJson } from './transport';
+import { addWait, type Status } from './waits';
 
 type Method = 'get' | 'post' | 'put' | 'patch' | 'delete';
 type Route<M extends Method> = {
@@ -121,18 +122,23 @@ export function postOnce<P extends Route<'post'>>(
   return sendForJson(urlOf(route, options), outgoing('post', options));
 }
 
-/** Performs a write at most once. It is repeated with the same idempotency key while the cluster has no leader. */
+/**
+ * Performs a write at most once. It is repeated with the same idempotency key while the cluster has no leader.
+ * If its work continues, a notice reports the result. With `onProgress`, the caller waits for the end and reports it.
+ */
 export async function write<M extends Exclude<Method, 'get'>, P extends Route<M>>(
   method: M,
   route: P,
-  options: Options<paths[P][M]> & { retryLimitMs?: number },
+  options: Options<paths[P][M]> & { retryLimitMs?: number; onProgress?: (status: Status) => void },
 ): Promise<WriteReply<paths[P][M]>> {
   const request = outgoing(method, { ...options, headers: { ...options.headers, 'Idempotency-Key': randomUuid() } });
   const deadline = performance.now() + (options.retryLimitMs ?? RETRY_LIMIT_MS);
   let isOutcomeUnknown = false;
   for (;;) {
     try {
-      return await sendForJson(urlOf(route, options), request);
+      const response = await send(urlOf(route, options), request);
+      const reply = await jsonOf<WriteReply<paths[P][M]>>(response, request);
+      return addWait(response, reply, options).then(() => reply);
     } catch (error) {
       const problem = asProblem(error);
       if (!problem.isTemporary) throw error;

@@ -56,9 +56,13 @@ export async function send(url: string, outgoing: Outgoing = {}): Promise<Respon
   throw problem;
 }
 
-/** Like `send`, for a response in JSON. A body that is cut off counts as no response. */
+/** Like `send`, for a response in JSON. */
 export async function sendForJson<T>(url: string, init: Outgoing = {}): Promise<T> {
-  const response = await send(url, init);
+  return jsonOf(await send(url, init), init);
+}
+
+/** A body that is cut off counts as no response. */
+export async function jsonOf<T>(response: Response, init: Outgoing): Promise<T> {
   try {
     return response.status === 204 ? (undefined as T) : await response.json();
   } catch {

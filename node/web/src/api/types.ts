@@ -45,6 +45,7 @@ export type Network = Schemas['Network'];
 export type NextAction = Schemas['NextAction'];
 export type NodeSetup = Schemas['NodeSetup'];
 export type Operation = Schemas['Operation'];
+export type WaitStatus = Schemas['WaitStatus'];
 export type OrphanFiles = Schemas['OrphanFiles'];
 export type Port = Schemas['Port'];
 export type ProblemDocument = Schemas['Problem'];

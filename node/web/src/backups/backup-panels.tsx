@@ -2,7 +2,6 @@ import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import { write } from '../api/client';
 import type { Backup, Vm } from '../api/types';
-import { follow } from '../operations/follow';
 import { currentUser, may } from '../session/session';
 import { href } from '../shell/router';
 import { holm } from '../text/command';
@@ -36,7 +35,7 @@ export function BackUpPanel({ vm }: { vm?: Vm }): VNode {
 
   async function request(): Promise<undefined> {
     const body = { ...(vm ? { vms: [vm.id] } : { all: true }), repository: repository || undefined };
-    follow(await write('post', '/v1/backups', { project: vm?.project, body }));
+    await write('post', '/v1/backups', { project: vm?.project, body });
   }
 
   return (
@@ -64,7 +63,7 @@ export function BackUpPanel({ vm }: { vm?: Vm }): VNode {
 
 export function DrillPanel({ backup }: { backup: Backup }): VNode {
   async function request(): Promise<undefined> {
-    follow(await write('post', '/v1/backups/{backup}/drill', ofBackup(backup)));
+    await write('post', '/v1/backups/{backup}/drill', ofBackup(backup));
   }
   return (
     <ConfirmPanel

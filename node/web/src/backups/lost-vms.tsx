@@ -4,7 +4,6 @@ import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import { write } from '../api/client';
 import type { Vm } from '../api/types';
-import { follow } from '../operations/follow';
 import { may } from '../session/session';
 import { href, panelHref } from '../shell/router';
 import { holm } from '../text/command';
@@ -51,7 +50,7 @@ export function RestoreSitePanel({ repositories }: { repositories: string[] }): 
   const [off, setOff] = useState(false);
 
   async function request(): Promise<undefined> {
-    follow(await write('post', '/v1/site-restores', { body: { repository: repository || undefined, off } }));
+    await write('post', '/v1/site-restores', { body: { repository: repository || undefined, off } });
   }
 
   return (

@@ -2,7 +2,6 @@ import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import { write } from '../api/client';
 import type { BackupRepository, Operation } from '../api/types';
-import { follow } from '../operations/follow';
 import { may } from '../session/session';
 import { notify, notifyFailure } from '../shell/notices';
 import { panelHref, param } from '../shell/router';
@@ -106,7 +105,7 @@ export function Repositories({
   const chosen = canChange ? known.find(({ id, name }) => [id, name].includes(param('on'))) : undefined;
   const job = Object.entries(JOBS).find(([form]) => form === param('do'))?.[1];
   const begin = async ({ begin }: Job, repository: string): Promise<undefined> => {
-    follow(await begin({ repository }));
+    await begin({ repository });
   };
   return (
     <>

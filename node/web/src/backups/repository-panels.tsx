@@ -3,7 +3,6 @@ import { useState } from 'preact/hooks';
 import { write } from '../api/client';
 import { asProblem, Problem } from '../api/problem';
 import type { BackupRepository } from '../api/types';
-import { follow } from '../operations/follow';
 import { notify, notifyProblem } from '../shell/notices';
 import { holm } from '../text/command';
 import { exactDuration, parseSeconds } from '../text/durations';
@@ -69,8 +68,7 @@ export function AddRepositoryPanel({ isFirst, onCreated }: AddRepositoryPanelPro
     });
     if (existing) {
       notify(`Added repository ${name}, read-only.`, repository.node_problems);
-      await write('post', '/v1/backup-repositories/{repository}/scan', { path: { repository: repository.id } }).then(
-        follow,
+      await write('post', '/v1/backup-repositories/{repository}/scan', { path: { repository: repository.id } }).catch(
         (error) => notifyProblem(`Cannot list the backups in ${name}.`, asProblem(error)),
       );
       return;

@@ -3,7 +3,6 @@ import { useState } from 'preact/hooks';
 import { list, write } from '../api/client';
 import type { Backup, Vm } from '../api/types';
 import { useQuery } from '../live/query';
-import { follow } from '../operations/follow';
 import { homeProject, may } from '../session/session';
 import { notify } from '../shell/notices';
 import { href, navigate } from '../shell/router';
@@ -63,7 +62,6 @@ export function RestoreBackupPanel({ backup, name: ownName, vm }: { backup: Back
     }).finally(() => setSending(false));
     // The differences are reported now, because the restore continues after the page is closed.
     notify(`Restoring ${name}.`, operation.warnings);
-    follow(operation, operation.warnings);
     if (location.href === url) navigate(href(['vms', operation.target.id]));
   }
 

@@ -4,7 +4,6 @@ import { list, write } from '../api/client';
 import { asProblem } from '../api/problem';
 import type { BackupSchedule } from '../api/types';
 import { useQuery } from '../live/query';
-import { follow } from '../operations/follow';
 import { notify, notifyProblem } from '../shell/notices';
 import { holm } from '../text/command';
 import { exactDuration, parseSeconds } from '../text/durations';
@@ -81,9 +80,8 @@ export function SchedulePanel({ repositories, present, taken = [] }: SchedulePan
     notify(`Saved schedule ${name}.`);
     // The schedule exists, so a failure must not keep its form open.
     if (values.runsNow)
-      await write('post', '/v1/backup-schedules/{schedule}/run', { path: { schedule: saved.id } }).then(
-        follow,
-        (error) => notifyProblem(`Cannot run ${name} now.`, asProblem(error)),
+      await write('post', '/v1/backup-schedules/{schedule}/run', { path: { schedule: saved.id } }).catch((error) =>
+        notifyProblem(`Cannot run ${name} now.`, asProblem(error)),
       );
   }
 

@@ -1,7 +1,6 @@
 import type { VNode } from 'preact';
 import { write } from '../api/client';
 import type { BackupRepository, BackupSchedule } from '../api/types';
-import { follow } from '../operations/follow';
 import { may } from '../session/session';
 import { panelHref, panelTarget, param } from '../shell/router';
 import { holm } from '../text/command';
@@ -44,7 +43,7 @@ export function Schedules({
     (form) => canChange && panelTarget(form, schedules),
   );
   const runNow = async (schedule: string): Promise<undefined> => {
-    follow(await write('post', '/v1/backup-schedules/{schedule}/run', { path: { schedule } }));
+    await write('post', '/v1/backup-schedules/{schedule}/run', { path: { schedule } });
   };
   return (
     <Section

@@ -3,7 +3,6 @@
 import { read, write } from '../api/client';
 import { Problem } from '../api/problem';
 import type { CreateVm } from '../api/types';
-import { downloadImage } from '../images/download';
 import type { Transfer } from '../images/transfer-progress';
 import { uploadImage } from '../images/upload';
 import { lanRequest } from '../networks/lan';
@@ -30,12 +29,21 @@ async function downloadAndCreate(
   const { source, project } = draft;
   const from =
     source === FROM_URL ? { source: draft.address, name, checksum: draft.checksum || undefined } : { source };
-  const ended = await downloadImage(project, { ...from, vm }, ({ done_bytes, total_bytes }) =>
-    listener.onTransfer({ verb: 'Downloaded', doneBytes: done_bytes, totalBytes: total_bytes }),
-  );
+  const { id } = await write('post', '/v1/image-downloads', {
+    project,
+    body: { ...from, vm },
+    onProgress: ({ progress }) =>
+      listener.onTransfer({
+        verb: 'Downloaded',
+        doneBytes: progress?.done_bytes ?? 0,
+        totalBytes: progress?.total_bytes,
+      }),
+  });
+  const ended = await read('/v1/image-downloads/{download}', { path: { download: id }, project });
   if (ended.result === 'vm_refused') listener.onDone({ source: name });
   if (ended.failure) throw new Problem('in_page', ended.failure);
-  notify(`Imported image ${name}, and creating ${draft.name}.`, ended.warnings);
+  const image = ended.created_vms?.length ? `Imported image ${name}, and` : `Downloading image ${name}, and then`;
+  notify(`${image} creating ${draft.name}.`, ended.warnings);
   return ended.created_vms?.[0];
 }
 

@@ -1,7 +1,6 @@
 import type { VNode } from 'preact';
 import { write } from '../api/client';
 import type { ClusterNode } from '../api/types';
-import { follow } from '../operations/follow';
 import { holm } from '../text/command';
 import { listed } from '../text/units';
 import { Callout } from '../widgets/callout';
@@ -11,7 +10,7 @@ export function ReturnVmsPanel({ node }: { node: ClusterNode }): VNode {
   const vms = node.displaced_vms ?? [];
   const waiting = vms.filter((vm) => vm.awaits_copy).map((vm) => vm.name);
   async function request(): Promise<undefined> {
-    follow(await write('post', '/v1/nodes/{node}/return-vms', { path: { node: node.name } }));
+    await write('post', '/v1/nodes/{node}/return-vms', { path: { node: node.name } });
   }
   return (
     <ConfirmPanel

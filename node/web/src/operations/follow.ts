@@ -1,40 +1,80 @@
-// Reports the result of an operation that was started from this tab.
+// Follows the header `Holm-Wait` of every write. The daemon decides whether the work has succeeded.
 
-import { read } from '../api/client';
+import { computed } from '@preact/signals';
 import { asProblem } from '../api/problem';
-import type { Operation } from '../api/types';
+import { sendForJson } from '../api/transport';
+import { type Status, type Wait, waits } from '../api/waits';
 import { onEvents } from '../live/connection';
 import { Refresher } from '../live/refresher';
 import { notify, notifyFailure, notifyProblem } from '../shell/notices';
+import { listed } from '../text/units';
 
-const POLL_MS = 3000;
+const POLL_MS = 1000;
 
-function report({ state, description, result, next_step }: Operation, warnings: string[]): void {
-  if (state === 'succeeded') notify(result?.message ?? `${description}: done.`, warnings);
-  else notifyFailure(`${description}: ${state}.`, result?.message, next_step, ...warnings);
+/** The state stays `running` at this step, until the user acts. */
+const LAST_STEP = 'needs_restart';
+
+/** Reads the status once, and returns whether the wait is over. It has no status if its result is unknown. */
+async function advance(wait: Wait, signal: AbortSignal): Promise<boolean> {
+  try {
+    const headers = wait.project ? { 'Holm-Project': wait.project } : undefined;
+    // The path of a cell's wait already leads through the top.
+    const status = await sendForJson<Status>(wait.path, { headers, signal, isDirect: true });
+    wait.status = { ...status, warnings: [...new Set([...wait.warnings, ...(status.warnings ?? [])])] };
+  } catch (error) {
+    const problem = asProblem(error);
+    if (signal.aborted || problem.isTemporary || problem.code === 'cell_unreachable') return false;
+    if (wait.form) wait.form.onLost(problem);
+    else if (problem.code !== 'unauthenticated') notifyProblem(`${wait.subject}: the result is unknown.`, problem);
+    wait.status = undefined;
+    return true;
+  }
+  const isOver = wait.status.state !== 'running' || wait.status.progress?.step === LAST_STEP;
+  if (isOver) wait.form?.onEnd();
+  else wait.form?.onProgress(wait.status);
+  return isOver;
 }
 
-/** The warnings in `shown` are not repeated. */
-export function follow({ id, cell, description, warnings = [] }: Operation, shown: string[] = []): void {
+function report(subject: string, { state, description, progress, result, next_step, warnings = [] }: Status): void {
+  const title = description ?? subject;
+  if (state === 'running')
+    notify(
+      `${title}: not in effect yet.`,
+      [progress?.message, next_step].flatMap((line) => line ?? []),
+    );
+  else if (result?.code === 'unknown') notify(`${title}: the result is unknown.`, [result.message]);
+  else if (state !== 'succeeded') notifyFailure(`${title}: ${state}.`, result?.message, next_step, ...warnings);
+  else notify(description && result ? result.message : `${title}: ${result?.message ?? 'done.'}`, warnings);
+}
+
+/** Equal results share a notice, because one action can change hundreds of VMs. */
+function reportAll(ended: Wait[]): void {
+  const groups = new Map<string, { subjects: string[]; status: Status }>();
+  for (const { subject, status, form } of ended) {
+    if (!status || form) continue;
+    const key = JSON.stringify(status);
+    groups.set(key, { subjects: [...(groups.get(key)?.subjects ?? []), subject], status });
+  }
+  for (const { subjects, status } of groups.values()) report(listed(subjects), status);
+}
+
+/** Sends one request at a time, however many waits there are. */
+export function followWaits(): { close: () => void } {
   const refresher = new Refresher(async (signal) => {
-    try {
-      const operation = await read('/v1/operations/{operation}', {
-        path: { operation: id },
-        query: { cell: cell ?? undefined },
-        signal,
-      });
-      if (operation.state === 'running') return POLL_MS;
-      const unseen = [...warnings, ...(operation.warnings ?? [])].filter((warning) => !shown.includes(warning));
-      report(operation, [...new Set(unseen)]);
-    } catch (error) {
-      const problem = asProblem(error);
-      if (problem.isTemporary || problem.code === 'cell_unreachable') return POLL_MS;
-      if (problem.code !== 'unauthenticated') notifyProblem(`${description}: the result is unknown.`, problem);
-    }
-    unsubscribe();
-    refresher.stop();
-    return undefined;
+    const ended: Wait[] = [];
+    for (const wait of waits.value) if (await advance(wait, signal)) ended.push(wait);
+    if (signal.aborted || waits.value.length === 0) return undefined;
+    waits.value = waits.value.filter((wait) => !ended.includes(wait));
+    reportAll(ended);
+    return POLL_MS;
   });
-  const unsubscribe = onEvents(() => refresher.request());
-  refresher.request();
+  const count = computed(() => waits.value.length);
+  const subscriptions = [onEvents(() => refresher.request()), count.subscribe(() => refresher.request())];
+  return {
+    close(): void {
+      refresher.stop();
+      for (const unsubscribe of subscriptions) unsubscribe();
+      waits.value = [];
+    },
+  };
 }

@@ -8,7 +8,7 @@ export function progressRefreshMs(operations: Operation[]): number | undefined {
   return operations.some((operation) => operation.state === 'running') ? 1000 : undefined;
 }
 
-export function Progress({ operation: { progress } }: { operation: Operation }): VNode {
+export function Progress({ operation: { progress } }: { operation: Pick<Operation, 'progress'> }): VNode {
   const total = progress?.total_bytes;
   return (
     <span class="progress">

@@ -1,5 +1,6 @@
 import type { VNode } from 'preact';
 import { list } from '../api/client';
+import { waits } from '../api/waits';
 import { useQuery } from '../live/query';
 import { everyProject } from '../session/session';
 import { href } from '../shell/router';
@@ -8,7 +9,7 @@ import { Progress, progressRefreshMs } from './progress';
 
 const SHOWN = 3;
 
-/** Keeps the running operations in view on every page. */
+/** Keeps the running operations, and the other unfinished requests of this tab, in view on every page. */
 export function OperationsTray(): VNode | null {
   const { project, query } = everyProject();
   const { data: running = [] } = useQuery(
@@ -16,7 +17,8 @@ export function OperationsTray(): VNode | null {
     (signal) => list('/v1/operations', { project, query: { ...query, state: 'running' }, signal }),
     { refreshMs: progressRefreshMs },
   );
-  if (running.length === 0) return null;
+  const requests = waits.value.filter(({ path, status }) => status && !running.some(({ id }) => path.includes(id)));
+  if (running.length + requests.length === 0) return null;
   return (
     <section class="tray" aria-label="Running operations">
       {running.slice(0, SHOWN).map((operation) => (
@@ -29,6 +31,14 @@ export function OperationsTray(): VNode | null {
         </div>
       ))}
       {running.length > SHOWN && <a href={href(['operations'])}>{count(running.length - SHOWN, 'more operation')}</a>}
+      {requests.slice(0, SHOWN).map(({ path, subject, status }) => (
+        <div key={path} class="row">
+          <span class="spinner" />
+          <span class="name grow">{status?.description ?? `Waiting for ${subject}`}</span>
+          <Progress operation={{ progress: status?.progress }} />
+        </div>
+      ))}
+      {requests.length > SHOWN && <span class="muted">{count(requests.length - SHOWN, 'more request')}</span>}
     </section>
   );
 }

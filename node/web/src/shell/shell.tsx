@@ -4,6 +4,7 @@ import { asProblem } from '../api/problem';
 import { remoteCell } from '../api/remote';
 import { Connection, staleness } from '../live/connection';
 import { VmFollower } from '../live/vm-store';
+import { followWaits } from '../operations/follow';
 import { OperationsTray } from '../operations/tray';
 import { may } from '../session/session';
 import { ProblemCallout } from '../widgets/callout';
@@ -20,7 +21,7 @@ export function Shell({ revision }: { revision: number }): VNode {
   const record = segments().slice(0, 2).join('/');
 
   useLayoutEffect(() => {
-    const followers = [new Connection(revision), new VmFollower()];
+    const followers = [new Connection(revision), new VmFollower(), followWaits()];
     return () => {
       for (const follower of followers) follower.close();
       clearNotices();

@@ -2,7 +2,6 @@ import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import { write } from '../api/client';
 import type { TrashItem } from '../api/types';
-import { follow } from '../operations/follow';
 import { homeProject } from '../session/session';
 import { notify } from '../shell/notices';
 import { panelHref } from '../shell/router';
@@ -33,13 +32,12 @@ export function RestoreItemPanel({ item, newer }: { item: TrashItem; newer?: Tra
   const body = replaces ? { replace_disk: true } : { name: name || undefined, off: isOff, image: image || undefined };
 
   async function submit(): Promise<undefined> {
-    const { operation, warnings } = await write('post', '/v1/trash/{item}/restore', {
+    const { warnings } = await write('post', '/v1/trash/{item}/restore', {
       path: { item: item.id },
       project,
       body,
     });
     notify(`Restoring ${body.name ?? item.name}.`, warnings);
-    if (operation) follow(operation);
   }
 
   return (

@@ -4,7 +4,6 @@ import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import { write } from '../api/client';
 import type { Vm } from '../api/types';
-import { follow } from '../operations/follow';
 import { trashText, useTrashMs } from '../trash/retention';
 import { vmCommand } from '../vms/vm-state';
 import { Callout } from '../widgets/callout';
@@ -16,13 +15,11 @@ export function RebuildPanel({ vm }: { vm: Vm }): VNode {
   const [image, setImage] = useState('');
   const trashMs = useTrashMs();
   async function request(): Promise<undefined> {
-    follow(
-      await write('post', '/v1/vms/{vm}/rebuild', {
-        path: { vm: vm.id },
-        project: vm.project,
-        body: { image: image || undefined },
-      }),
-    );
+    await write('post', '/v1/vms/{vm}/rebuild', {
+      path: { vm: vm.id },
+      project: vm.project,
+      body: { image: image || undefined },
+    });
   }
   return (
     <ConfirmPanel

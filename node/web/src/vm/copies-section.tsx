@@ -1,7 +1,6 @@
 import type { VNode } from 'preact';
 import type { Vm } from '../api/types';
 import { NodeLink } from '../nodes/node-link';
-import { follow } from '../operations/follow';
 import { may } from '../session/session';
 import { notify } from '../shell/notices';
 import { panelHref, param } from '../shell/router';
@@ -116,7 +115,7 @@ function CopyPanel({ action, vm, node }: { action: CopyAction; vm: Vm; node: str
 
   async function submit(): Promise<undefined> {
     if (action === 'verify-copies') {
-      follow(await verifyCopies(vm));
+      await verifyCopies(vm);
     } else if (action === 'keep-copy') {
       notify(`Continuing ${vm.name} with its copy on ${node}.`, (await keepCopy(vm, node)).warnings);
     } else if (action === 'remove-copy') {

@@ -3,7 +3,6 @@
 import type { VNode } from 'preact';
 import { write } from '../api/client';
 import type { Vm } from '../api/types';
-import { follow } from '../operations/follow';
 import { holm } from '../text/command';
 import { operandOf, vmCommand } from '../vms/vm-state';
 import { Callout } from '../widgets/callout';
@@ -30,12 +29,10 @@ export function ClonePanel({ vm }: { vm: Vm }): VNode {
     bind,
   } = useDraft({ name: `${vm.name.slice(0, 58)}-copy`, snapshot: '', stopped: false });
   async function submit(): Promise<undefined> {
-    follow(
-      await write('post', '/v1/vms/{vm}/clone', {
-        path: { vm: vm.id },
-        body: { name, snapshot: snapshot || undefined, stopped },
-      }),
-    );
+    await write('post', '/v1/vms/{vm}/clone', {
+      path: { vm: vm.id },
+      body: { name, snapshot: snapshot || undefined, stopped },
+    });
   }
   return (
     <FormPanel
@@ -58,12 +55,10 @@ export function ImagePanel({ vm }: { vm: Vm }): VNode {
     bind,
   } = useDraft({ name: `${vm.name.slice(0, 57)}-image`, snapshot: '' });
   async function submit(): Promise<undefined> {
-    follow(
-      await write('post', '/v1/vms/{vm}/image', {
-        path: { vm: vm.id },
-        body: { name, snapshot: snapshot || undefined },
-      }),
-    );
+    await write('post', '/v1/vms/{vm}/image', {
+      path: { vm: vm.id },
+      body: { name, snapshot: snapshot || undefined },
+    });
   }
   return (
     <FormPanel

@@ -4,7 +4,6 @@ import { dryRun, write } from '../api/client';
 import type { Vm } from '../api/types';
 import { useQuery } from '../live/query';
 import { useNodes } from '../nodes/node-state';
-import { follow } from '../operations/follow';
 import { bytes, duration } from '../text/units';
 import { vmCommand } from '../vms/vm-state';
 import { Callout } from '../widgets/callout';
@@ -25,7 +24,7 @@ export function MigratePanel({ vm }: { vm: Vm }): VNode {
   });
 
   async function submit(): Promise<undefined> {
-    follow(await write('post', '/v1/vms/{vm}/migrate', request));
+    await write('post', '/v1/vms/{vm}/migrate', request);
   }
 
   return (

@@ -33,9 +33,8 @@ export function ResizePanel({ vm }: { vm: Vm }): VNode {
 
   async function submit(): Promise<undefined> {
     const body = { vcpus, memory_mib: memoryMib, disk_gib: diskGib, restart };
-    const { warnings = [], pending } = await write('post', '/v1/vms/{vm}/resize', { path: { vm: vm.id }, body });
-    const delay = pending?.needs_restart && !restart ? ['The change takes effect at the next reboot.'] : [];
-    notify(`Resizing ${vm.name}.`, [...delay, ...warnings]);
+    const { warnings } = await write('post', '/v1/vms/{vm}/resize', { path: { vm: vm.id }, body });
+    notify(`Resizing ${vm.name}.`, warnings);
   }
 
   return (

@@ -3,7 +3,6 @@ import { useState } from 'preact/hooks';
 import { dryRun, write } from '../api/client';
 import type { Snapshot, Vm } from '../api/types';
 import { useQuery } from '../live/query';
-import { follow } from '../operations/follow';
 import { notify } from '../shell/notices';
 import { bytes, duration, gibibytes, moment } from '../text/units';
 import { trashText, useTrashMs } from '../trash/retention';
@@ -21,7 +20,7 @@ export function SnapshotPanel({ vm }: { vm: Vm }): VNode {
   });
 
   async function submit(): Promise<undefined> {
-    follow(await write('post', '/v1/vms/{vm}/snapshots', { path, body: { name: name || undefined } }));
+    await write('post', '/v1/vms/{vm}/snapshots', { path, body: { name: name || undefined } });
   }
 
   return (
@@ -52,12 +51,10 @@ export function SnapshotPanel({ vm }: { vm: Vm }): VNode {
 
 export function RestorePanel({ vm, snapshot }: { vm: Vm; snapshot: Snapshot }): VNode {
   async function submit(): Promise<undefined> {
-    follow(
-      await write('post', '/v1/vms/{vm}/snapshots/{snapshot}/restore', {
-        path: { vm: vm.id, snapshot: snapshot.id },
-        body: {},
-      }),
-    );
+    await write('post', '/v1/vms/{vm}/snapshots/{snapshot}/restore', {
+      path: { vm: vm.id, snapshot: snapshot.id },
+      body: {},
+    });
   }
   const trashMs = useTrashMs();
   const disks = snapshot.disks.map((disk) => (disk.volume ? `volume ${disk.volume}` : 'the root disk')).join(', ');
