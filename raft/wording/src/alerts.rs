@@ -55,6 +55,11 @@ pub const TEXTS: &[(&str, &str)] = &[
         "alert_no_backup",
         "VM {vm} has no recorded backup. Run `holm vm backup`, or give the VM the tag `{tag}` if it needs none",
     ),
+    (
+        "alert_scheduled_backup_late",
+        "VM {vm} has no backup from the last {max_age_s|duration}. Run `holm backup create {vm} --repository {repository}`, \
+         and check its schedule with `holm backup schedule show {schedule}`",
+    ),
     ("alert_backup_current", "VM {vm} has a current backup"),
     ("alert_backup_not_due", "VM {vm} needs no backup at present"),
     ("problem_of_node", "on node {node}, {causes|semicolons}"),

@@ -47,6 +47,12 @@ pub enum Feature {
     LanChanges,
     /// VMs avoid and leave a node with a fault of its storage or its networks.
     FitNodes,
+    /// The freeze of an upgrade extends each lease by a limited time, and allows fences.
+    LimitedFreeze,
+    /// A repository records whether it is off site.
+    OffSite,
+    /// The alert about the backup of a scheduled VM names its schedule.
+    ScheduleInAlert,
     /// Failed starts and crash loops are retried.
     Retries,
     /// A VM has a readiness check.
@@ -64,6 +70,9 @@ impl Feature {
             Self::NewAddresses
             | Self::LanChanges
             | Self::FitNodes
+            | Self::LimitedFreeze
+            | Self::OffSite
+            | Self::ScheduleInAlert
             | Self::Retries
             | Self::Readiness
             | Self::CellWarnings

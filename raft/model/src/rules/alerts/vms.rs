@@ -8,6 +8,7 @@ use crate::records::node::Node;
 use crate::records::vm::{
     Availability, ObservedState, RESTART_WINDOW_MS, RESTARTS_MAX, TaskState, Vm, VmStatus, WantPower,
 };
+use crate::rules::backups::covers;
 use crate::rules::disk_faults::obstacle_to_copy;
 use crate::rules::fitness;
 use crate::rules::names::qualified_name;
@@ -17,6 +18,7 @@ use crate::state::replicated::State;
 use crate::values::codes;
 use crate::values::id::Timestamp;
 use crate::values::message::Message;
+use crate::values::version::Feature;
 
 /// How long a VM that has run before may take to start, in addition to the start delays on its node.
 const START_MS: u64 = 300_000;
@@ -177,16 +179,26 @@ pub fn backup_too_old(state: &State, now: Timestamp, vm: &Vm) -> Verdict {
     }
     let max_age_s = state.alerts.policy.backup_max_age_s;
     let is_too_old = |at: Timestamp| now.since_ms(at) > u64::from(max_age_s) * 1_000;
+    let late = |unscheduled| Verdict::Problem(late_in_schedule(state, vm).unwrap_or(unscheduled));
     match state.backups.get(&vm.id) {
-        Some(at) if is_too_old(*at) => Verdict::Problem(codes::alert_backup_too_old(&name(vm), &max_age_s)),
+        Some(at) if is_too_old(*at) => late(codes::alert_backup_too_old(&name(vm), &max_age_s)),
         Some(_) => Verdict::Clear,
         // `holm vm backup` cannot save a VM without a node.
         None if vm.claim.is_none() => Verdict::Undecided,
         None if is_too_old(vm.created_at.max(state.alerts.enabled_at)) => {
-            Verdict::Problem(codes::alert_no_backup(&name(vm), &NO_BACKUP_TAG))
+            late(codes::alert_no_backup(&name(vm), &NO_BACKUP_TAG))
         }
         None => Verdict::Clear,
     }
+}
+
+fn late_in_schedule(state: &State, vm: &Vm) -> Option<Message> {
+    let schedule = state.vault.schedules.values().find(|it| covers(state, Some(&it.settings), vm))?;
+    let repository = &state.vault.repositories.get(&schedule.repository)?.name;
+    let max_age_s = state.alerts.policy.backup_max_age_s;
+    state
+        .supports(Feature::ScheduleInAlert)
+        .then(|| codes::alert_scheduled_backup_late(&name(vm), &max_age_s, &schedule.name, repository))
 }
 
 pub fn needs_backup(state: &State, vm: &Vm) -> bool {

@@ -27,6 +27,7 @@ codes! {
     alert_vm_not_replicated(vm);
     alert_backup_too_old(vm, max_age_s);
     alert_no_backup(vm, tag);
+    alert_scheduled_backup_late(vm, max_age_s, schedule, repository);
     alert_backup_current(vm);
     alert_backup_not_due(vm);
     problem_of_node(node, causes);
