@@ -16,6 +16,7 @@ pub mod relay;
 pub mod test_authority;
 #[cfg(test)]
 pub mod test_server;
+mod ticket;
 mod transport;
 pub mod upload;
 
@@ -32,6 +33,7 @@ use uuid::Uuid;
 
 use self::attempts::{ApiResponse, Call};
 pub use self::endpoint::Endpoint;
+pub use self::ticket::Ticket;
 use crate::error::Error;
 
 /// How long one request is tried before the command reports an error.
@@ -265,6 +267,24 @@ impl Client {
         self.write_matching(None, method, target, body, look).await
     }
 
+    /// As [`Client::write`], for work that continues after the response.
+    ///
+    /// # Errors
+    /// As [`Client::write`].
+    pub async fn begin<T: DeserializeOwned>(
+        &self,
+        method: Method,
+        target: &str,
+        body: &impl Serialize,
+        look: &str,
+    ) -> Result<(T, Ticket), Error> {
+        let answer = self.exchange(write_call(method, target, body, look)).await?;
+        let ApiResponse::Whole { ticket, .. } = &answer else {
+            unreachable!("only opened calls leave the body unread");
+        };
+        Ok((self.parse(&answer)?, ticket.clone()))
+    }
+
     /// Reads the record at `target`, makes a change from it and writes that. Starts again when somebody else changed
     /// the record in between.
     ///
@@ -334,7 +354,7 @@ impl Client {
     }
 
     fn parse<T: DeserializeOwned>(&self, answer: &ApiResponse) -> Result<T, Error> {
-        let ApiResponse::Whole { endpoint, bytes } = answer else {
+        let ApiResponse::Whole { endpoint, bytes, .. } = answer else {
             unreachable!("only opened calls leave the body unread");
         };
         serde_json::from_slice(bytes).map_err(|error| Error::Unreachable {

@@ -43,6 +43,7 @@ mod ui;
 mod usage;
 mod vm;
 mod volume;
+mod wait;
 
 use clap::CommandFactory;
 use futures::FutureExt;

@@ -20,7 +20,7 @@ use tokio::time::{sleep, timeout};
 
 use super::failures::FailureLog;
 use super::transport::{Body, Connection, Failure, broken, whole};
-use super::{Client, Endpoint, path};
+use super::{Client, Endpoint, Ticket, path};
 use crate::error::Error;
 
 /// Pause after a round in which no endpoint could answer, doubled each time.
@@ -49,7 +49,7 @@ pub(super) struct Call {
 
 /// A daemon's answer.
 pub(super) enum ApiResponse {
-    Whole { endpoint: String, bytes: Bytes },
+    Whole { endpoint: String, bytes: Bytes, ticket: Ticket },
     Open(Response<Incoming>),
 }
 
@@ -217,8 +217,13 @@ impl Client {
         }
         let headers = response.headers().clone();
         let bytes = read(response, left).await?;
-        classify(status, &headers, &bytes)
-            .map(|verdict| verdict.map(|()| ApiResponse::Whole { endpoint: endpoint.to_string(), bytes }))
+        classify(status, &headers, &bytes).map(|verdict| {
+            verdict.map(|()| ApiResponse::Whole {
+                endpoint: endpoint.to_string(),
+                bytes,
+                ticket: Ticket::of_response(&headers),
+            })
+        })
     }
 }
 

@@ -153,8 +153,13 @@ impl Client {
         self.learn_from(response.headers());
         let (status, headers) = (response.status(), response.headers().clone());
         let bytes = read(response, self.retry_limit).await?;
-        classify(status, &headers, &bytes)
-            .map(|verdict| verdict.map(|()| ApiResponse::Whole { endpoint: endpoint.to_string(), bytes }))
+        classify(status, &headers, &bytes).map(|verdict| {
+            verdict.map(|()| ApiResponse::Whole {
+                endpoint: endpoint.to_string(),
+                bytes,
+                ticket: super::Ticket::default(),
+            })
+        })
     }
 
     /// Has the node `at` use an upload, which `target` names. `look` is the command that shows whether that happened.

@@ -76,6 +76,7 @@ pub mod usage;
 pub mod user_data;
 pub mod vm;
 pub mod volume;
+pub mod wait;
 pub mod what_if;
 
 pub use access::{

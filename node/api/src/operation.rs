@@ -138,7 +138,7 @@ pub struct OperationResult {
     pub message: String,
 }
 
-/// The fields that every path in `Holm-Wait` returns. An operation has them too.
+/// The fields that every path in `Holm-Wait` returns. An operation has them too, except for `confirms`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct WaitStatus {
     pub state: OperationState,
@@ -148,6 +148,9 @@ pub struct WaitStatus {
     pub next_step: Option<String>,
     /// Null while the work is running.
     pub result: Option<OperationResult>,
+    /// `effect` if a success means that the work is done. `record` if it means only that the cluster has stored the request.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub confirms: Option<String>,
 }
 
 impl WaitStatus {
@@ -158,13 +161,19 @@ impl WaitStatus {
             done_bytes: 0,
             total_bytes: None,
         };
-        Self { state: OperationState::Running, progress: Some(progress), next_step: None, result: None }
+        Self {
+            state: OperationState::Running,
+            progress: Some(progress),
+            next_step: None,
+            result: None,
+            confirms: None,
+        }
     }
 
     pub fn ended(state: OperationState, code: &str, message: impl Into<String>) -> Self {
         let result =
             OperationResult { code: code.to_owned(), args: BTreeMap::new(), message: message.into() };
-        Self { state, progress: None, next_step: None, result: Some(result) }
+        Self { state, progress: None, next_step: None, result: Some(result), confirms: None }
     }
 
     pub fn succeeded(message: impl Into<String>) -> Self {
@@ -173,6 +182,28 @@ impl WaitStatus {
 
     pub fn failed(code: &str, message: impl Into<String>) -> Self {
         Self::ended(OperationState::Failed, code, message)
+    }
+
+    /// A success that no node has confirmed.
+    pub fn recorded() -> Self {
+        let message = "The request is recorded. This does not confirm that the nodes have acted on it";
+        Self { confirms: Some("record".to_owned()), ..Self::succeeded(message) }
+    }
+
+    /// Empty when the work has finished.
+    pub fn step(&self) -> &str {
+        self.progress.as_ref().map_or("", |progress| &progress.step)
+    }
+
+    /// Empty while the work is running.
+    pub fn code(&self) -> &str {
+        self.result.as_ref().map_or("", |result| &result.code)
+    }
+
+    /// The description of the result, or else of the progress.
+    pub fn message(&self) -> &str {
+        let progress = self.progress.as_ref().map_or("", |progress| &progress.message);
+        self.result.as_ref().map_or(progress, |result| &result.message)
     }
 
     pub fn advise(self, next_step: Option<String>) -> Self {

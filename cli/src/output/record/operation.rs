@@ -72,7 +72,10 @@ pub(super) fn shortened(id: impl ToString) -> String {
 
 /// The step and the bytes, such as `receiving the disk, 0.5/2.0 GiB (25%)`. Empty for a finished operation.
 pub fn progress(operation: &Operation) -> String {
-    let Some(progress) = &operation.progress else { return String::new() };
+    operation.progress.as_ref().map(progress_in_words).unwrap_or_default()
+}
+
+pub fn progress_in_words(progress: &holm_api::OperationProgress) -> String {
     let (step, done) = (&progress.message, progress.done_bytes);
     match progress.total_bytes.filter(|total| *total > 0) {
         Some(total) => {

@@ -15,7 +15,7 @@ use crate::ops::{Failure, Intent, Result, node_name, timestamp};
 
 pub fn render(state: &State, workflow: &Workflow) -> Rendered {
     let (target, end) = (&workflow.target, workflow.end.as_ref());
-    let WaitStatus { state: current, progress, next_step, result } =
+    let WaitStatus { state: current, progress, next_step, result, .. } =
         status(state, workflow.task, workflow.began, &workflow.vms, end.map(|(_, ending)| ending));
     let (kind, description) = described(state, workflow);
     let notes: Vec<String> = workflow.notes.iter().map(Worded::worded).collect();

@@ -1,0 +1,209 @@
+//! The goals and steps behind `Holm-Wait`.
+//!
+//! The functions describe unfinished work, and never its result. The daemon puts their descriptions into its responses, and the
+//! CLI uses them with earlier daemons, which lack these steps.
+
+use serde::{Deserialize, Serialize};
+
+use crate::operation::WaitStatus;
+use crate::replication::state;
+use crate::sentences::unprotected_reason;
+use crate::volume::status;
+use crate::{Availability, DrainAction, DrainProgress, Vm, VmStatus, Volume};
+
+/// The values of `progress.step` that clients act on. The state is `running` in all of them.
+pub mod step {
+    pub const WAITING_FOR_NODE: &str = "waiting_for_node";
+    /// No node or cell accepts the VM. The message has the reason.
+    pub const QUEUED: &str = "queued";
+    /// The change takes effect when the VM is restarted or resumed. Clients stop here without an error.
+    pub const NEEDS_RESTART: &str = "needs_restart";
+    /// The work continues when a node or a cell returns.
+    pub const NODE_DOWN: &str = "node_down";
+    /// A drain cannot move its remaining VMs.
+    pub const BLOCKED: &str = "blocked";
+    pub const FILLING_COPY: &str = "filling_copy";
+    /// The second copy needs more than time.
+    pub const COPY_BLOCKED: &str = "copy_blocked";
+}
+
+/// The state in which a request about a VM is complete. Tokens contain these names, and outlive an upgrade.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum VmGoal {
+    Running,
+    Off,
+    Paused,
+    Gone,
+    /// The VM is on or off, without a task or an error.
+    Settled,
+    /// As `Settled`, and the node has confirmed the VM's hardware.
+    Reconfigured,
+    /// As `Settled`, after a new report of the node.
+    Reported,
+    /// The VM is on, and has booted this system.
+    Booted(System),
+    /// As `Settled`, and a VM with two copies would survive the failure of a node. Releases up to 0.5.0 lack this goal.
+    Protected,
+}
+
+/// The system that a VM boots.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum System {
+    #[default]
+    Own,
+    Rescue,
+}
+
+/// The work that remains before `vm` can be compared with `goal`.
+pub fn of_vm(vm: &Vm, goal: VmGoal) -> Option<WaitStatus> {
+    let is_down = vm.node_up == Some(false);
+    let work = match (goal, vm.status, vm.task_state) {
+        (VmGoal::Gone, ..) => "deleting".to_owned(),
+        (_, VmStatus::Deleting, _) => return None,
+        // No node has to confirm the change.
+        (VmGoal::Reconfigured, VmStatus::Build, _) if vm.node.is_none() => return None,
+        (_, _, Some(task)) => task.to_string(),
+        (_, VmStatus::Build | VmStatus::Migrating, _) => vm.status.to_string(),
+        // The status is the last one that the node reported.
+        (VmGoal::Running | VmGoal::Booted(_), VmStatus::Active, _) if is_down => vm.status.to_string(),
+        (VmGoal::Reported, ..) if vm.node.is_some() && vm.observed.is_none() => {
+            "waiting for the node's report".to_owned()
+        }
+        (VmGoal::Paused, VmStatus::Active, _) if vm.pause_requested => "pausing".to_owned(),
+        (VmGoal::Running, VmStatus::Paused, _) if !vm.pause_requested && vm.fault.is_none() => {
+            "resuming".to_owned()
+        }
+        (VmGoal::Reconfigured, ..) => {
+            let change = vm.pending.as_ref().filter(|change| !change.has_failed())?;
+            if let Some(reason) = &change.reason {
+                let verb = if change.needs_restart { "reboot" } else { "resume" };
+                let waiting = WaitStatus::running(
+                    step::NEEDS_RESTART,
+                    format!("the change is pending, because {reason}"),
+                );
+                return Some(
+                    waiting.advise(Some(format!("To apply it, run `holm vm {verb} {}`", typed_name(vm)))),
+                );
+            }
+            format!("changing the hardware ({})", change.changes.join(", "))
+        }
+        (VmGoal::Protected, status, _) if status != VmStatus::Error => return of_copies(vm),
+        _ => return None,
+    };
+    // A failover VM restarts on another node by itself.
+    Some(if is_down && vm.availability_in_force != Some(Availability::Failover) {
+        vm_down(vm)
+    } else {
+        working(vm, work)
+    })
+}
+
+/// The name of `vm` in a command.
+fn typed_name(vm: &Vm) -> String {
+    match vm.project.as_str() {
+        "default" => vm.name.clone(),
+        project => format!("{} --project {project}", vm.name),
+    }
+}
+
+fn working(vm: &Vm, mut text: String) -> WaitStatus {
+    if let Some(node) = &vm.node {
+        let cell = vm.cell.as_ref().map(|cell| format!("{cell}/")).unwrap_or_default();
+        text += &format!(" on {cell}{node}");
+    }
+    if vm.node_up == Some(false) {
+        text += ", which does not respond";
+    }
+    // The step of an earlier run does not describe this one.
+    if let Some(step) = vm.observed.as_ref().filter(|it| it.run == vm.run).and_then(|it| it.step.as_ref()) {
+        text += &format!(": {step}");
+    }
+    let fault = vm.fault.as_ref().filter(|_| vm.status == VmStatus::Build);
+    if vm.fits_nowhere() {
+        let reasons: Vec<_> =
+            vm.refusals.iter().map(|it| format!("{}: {}: {}", it.node, it.by, it.message)).collect();
+        text += &format!(", no node fits yet ({})", reasons.join("; "));
+    } else if let Some(fault) = fault {
+        text += &format!(": {}", fault.message);
+    }
+    let name = typed_name(vm);
+    if vm.fits_nowhere() || (fault.is_some() && vm.node.is_none()) {
+        return WaitStatus::running(step::QUEUED, text)
+            .advise(Some(format!("Run `holm vm explain {name}` for advice")));
+    }
+    WaitStatus::running(step::WAITING_FOR_NODE, text)
+        .advise(Some(format!("For details, run `holm vm show {name}`")))
+}
+
+/// The wait for `subject`, whose node is down.
+pub fn node_down(subject: &str, node: &str) -> WaitStatus {
+    let message =
+        format!("{subject} is on node {node}, which is down. The request is queued until {node} returns");
+    WaitStatus::running(step::NODE_DOWN, message)
+}
+
+fn vm_down(vm: &Vm) -> WaitStatus {
+    let subject = format!("VM `{}`", vm.name);
+    if let Some(cell) = vm.cell.as_ref().filter(|_| vm.cell_up != Some(true)) {
+        let message = format!(
+            "{subject} is in cell {cell}, which is disconnected. The request is queued until the cell reconnects"
+        );
+        let next_step = "Run `holm cell list` to see the last contact with the cell";
+        return WaitStatus::running(step::NODE_DOWN, message).advise(Some(next_step.to_owned()));
+    }
+    node_down(&subject, vm.node.as_deref().unwrap_or("?")).advise(Some(format!(
+        "If the machine is off, run `holm vm evacuate {} --confirm-node-off` to start the VM on another node. The VM then \
+         loses its root disk",
+        typed_name(vm)
+    )))
+}
+
+fn of_copies(vm: &Vm) -> Option<WaitStatus> {
+    // The summary of a disconnected cell does not describe the copies.
+    if vm.copies.is_none() && vm.cell_up == Some(false) {
+        return Some(vm_down(vm));
+    }
+    let copies = vm.replication.as_deref().filter(|it| !it.survives_failure)?;
+    let is_blocked = copies.refusal.is_some()
+        || copies.copies.iter().any(|copy| copy.problem.is_some() || !copy.node_up)
+        || [state::RESTART_NEEDED, state::IN_DOUBT, state::REMOVING].contains(&copies.state.as_str());
+    let message = format!(
+        "{}, but would not survive the failure of a node yet: {}",
+        vm.status,
+        unprotected_reason(copies)
+    );
+    let next_step =
+        format!("The cluster keeps trying. Run `holm vm copies show {}` to check", typed_name(vm));
+    Some(
+        WaitStatus::running(if is_blocked { step::COPY_BLOCKED } else { step::FILLING_COPY }, message)
+            .advise(Some(next_step)),
+    )
+}
+
+/// The work that remains on the file of `volume`, unless that has a problem.
+pub fn of_volume(volume: &Volume) -> Option<WaitStatus> {
+    let busy = [status::ATTACHING, status::DETACHING, status::GROWING, status::DELETING, status::RESTORING];
+    if volume.problem.is_some() || !busy.contains(&volume.status.as_str()) {
+        return None;
+    }
+    Some(match volume.node.as_ref().filter(|_| volume.node_up == Some(false)) {
+        Some(node) => node_down(&format!("volume `{}`", volume.name), node).advise(Some(format!(
+            "If the machine is permanently off, run `holm node remove {node} --confirm-node-off`. All data on the node is then lost"
+        ))),
+        None => WaitStatus::running(step::WAITING_FOR_NODE, volume.status.as_str())
+            .advise(Some(format!("Check it with `holm volume show {}`", volume.id))),
+    })
+}
+
+/// The step of a drain that has not finished.
+pub fn drain_step(drain: &DrainProgress) -> Option<&'static str> {
+    let is_blocked = match &drain.migration {
+        Some(options) => options.blocked,
+        None => drain.left.iter().all(|vm| matches!(vm.next, DrainAction::Stuck | DrainAction::Kept)),
+    };
+    (!drain.done).then_some(match (drain.node_up, is_blocked) {
+        (false, _) => step::NODE_DOWN,
+        (true, true) => step::BLOCKED,
+        (true, false) => "draining",
+    })
+}
