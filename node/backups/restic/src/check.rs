@@ -51,7 +51,7 @@ pub fn check(
     log: &dyn Log,
 ) -> Result<Checked> {
     let mut checked = Checked { cursor: sample.cursor, ..Checked::default() };
-    checked.has_lost_key = download(repository, Folder::Keys, sample.key_file)?
+    checked.has_lost_key = unless_lost(repository.download(Folder::Keys, sample.key_file))?
         .is_none_or(|file| Id::of(&file) != sample.key_file);
     let survey = Survey::take(repository, records, &|| log.progress(Step::ReadingIndex, 0, 0))?;
     let (snapshots, indexes) = (&survey.present, repository.list_confirmed(Folder::Index, &records.indexes)?);
@@ -98,12 +98,14 @@ pub fn check(
     let mut bad_blobs = HashSet::new();
     for id in wanted {
         log.progress(Step::Checking, checked.read_bytes, total_bytes)?;
-        let (folder, bytes) = (files[&id].0, download(repository, files[&id].0, id)?.unwrap_or_default());
-        checked.read_bytes += files[&id].1;
+        let (folder, listed_bytes) = files[&id];
+        let bytes = unless_lost(repository.download_sized(folder, id, listed_bytes))?.unwrap_or_default();
+        checked.read_bytes += listed_bytes;
         if Id::of(&bytes) != id {
             checked.damaged_files.insert(id);
             checked.findings.push(repository.damaged(folder, id));
-            let in_pack = index.locations.iter().filter(|at| index.pack(at).id == id);
+            let in_pack = index.packs.iter().find(|pack| pack.id == id).map(|pack| index.blobs_of(pack));
+            let in_pack = in_pack.transpose()?.into_iter().flatten();
             bad_blobs
                 .extend(in_pack.filter(|at| !is_readable(repository, at, &bytes)).map(|at| (id, at.blob.id)));
         }
@@ -125,7 +127,7 @@ pub fn check(
                 (true, false) => repository.snapshot(*id).and_then(|snapshot| {
                     let images = match reader.node(*id, IMAGES) {
                         Err(Error::NoFile(_)) => None,
-                        node => node?.subtree,
+                        node => node?.0.subtree,
                     };
                     seen.extend(images);
                     reader.walk(snapshot.tree, &mut seen, &mut visit)?;
@@ -176,10 +178,6 @@ fn choose(
     chosen
 }
 
-fn download(repository: &Repository, folder: Folder, id: Id) -> Result<Option<Vec<u8>>> {
-    unless_lost(repository.download(folder, id))
-}
-
 fn is_readable(repository: &Repository, at: &Location, pack: &[u8]) -> bool {
     let sealed = pack.get(at.blob.offset as usize..at.blob.end() as usize);
     sealed.is_some_and(|sealed| at.blob.open(&repository.key, sealed).is_some())
@@ -194,7 +192,7 @@ fn find_copy(
     id: Id,
 ) -> Result<()> {
     let mut error = Error::NoChunk(id);
-    for pack in index.find(kind, id).iter().map(|at| index.pack(at)) {
+    for pack in index.find(kind, id)?.iter().map(|at| index.pack(at)) {
         error = match (index.is_stored(pack), bad.contains(&(pack.id, id))) {
             (true, false) => return Ok(()),
             (true, true) => repository.damaged(Folder::Data, pack.id),

@@ -43,14 +43,26 @@ impl MasterKey {
 
     /// None if the key is wrong or a byte has changed.
     pub(crate) fn open(&self, sealed: &[u8]) -> Option<Vec<u8>> {
+        let (nonce, encrypted) = self.authenticate(sealed)?;
+        let mut plain = encrypted.to_vec();
+        self.crypt(&nonce, &mut plain);
+        Some(plain)
+    }
+
+    /// As [`MasterKey::open`], without a copy.
+    pub(crate) fn open_owned(&self, mut bytes: Vec<u8>) -> Option<Vec<u8>> {
+        let (nonce, _) = self.authenticate(&bytes)?;
+        bytes.truncate(bytes.len() - 16);
+        bytes.drain(..16);
+        self.crypt(&nonce, &mut bytes);
+        Some(bytes)
+    }
+
+    /// The nonce and the ciphertext.
+    fn authenticate<'a>(&self, sealed: &'a [u8]) -> Option<([u8; 16], &'a [u8])> {
         let (nonce, rest) = sealed.split_first_chunk::<16>()?;
         let (encrypted, tag) = rest.split_last_chunk::<16>()?;
-        if !bool::from(self.tag(nonce, encrypted).ct_eq(tag)) {
-            return None;
-        }
-        let mut plain = encrypted.to_vec();
-        self.crypt(nonce, &mut plain);
-        Some(plain)
+        bool::from(self.tag(nonce, encrypted).ct_eq(tag)).then_some((*nonce, encrypted))
     }
 
     fn crypt(&self, nonce: &[u8; 16], bytes: &mut [u8]) {

@@ -11,6 +11,7 @@ use crate::error::{Error, Result};
 use crate::id::Id;
 use crate::pack::Kind;
 use crate::reader::Reader;
+use crate::tree::Chunks;
 
 /// How many further chunks one request may fetch, when reading in order and when not.
 const AHEAD: usize = 512;
@@ -25,7 +26,10 @@ pub enum Piece {
 
 pub struct FileReader {
     reader: Reader,
-    chunks: Vec<Id>,
+    chunks: Chunks,
+    /// The part of `chunks` that belongs to this file.
+    content: Range<usize>,
+    data_bytes: u64,
     /// The offset of each chunk, and the end.
     offsets: Vec<u64>,
     next: usize,
@@ -45,7 +49,9 @@ impl Reader {
     pub fn into_files(self) -> FileReader {
         FileReader {
             reader: self,
-            chunks: Vec::new(),
+            chunks: Chunks::default(),
+            content: 0..0,
+            data_bytes: 0,
             offsets: vec![0],
             next: 0,
             in_order: 0,
@@ -73,14 +79,18 @@ impl FileReader {
 
     /// Continues with another file, without reading the index again.
     pub fn switch_to(&mut self, snapshot: Id, path: &str) -> Result<()> {
-        let node = self.reader.node(snapshot, path)?;
-        let chunks = node.content.ok_or_else(|| Error::NoFile(path.to_owned()))?;
-        let (mut offsets, mut end) = (vec![0], 0);
-        for id in &chunks {
-            end += match (zeros_length(*id), &mut self.salvage) {
+        let (node, chunks) = self.reader.node(snapshot, path)?;
+        let content = node.content.ok_or_else(|| Error::NoFile(path.to_owned()))?;
+        let (mut offsets, mut end, mut zero_bytes) = (Vec::with_capacity(content.len() + 1), 0, 0);
+        offsets.push(0);
+        for at in content.clone() {
+            let id = Id(chunks.get(at)?);
+            let zeros = zeros_length(id);
+            zero_bytes += zeros.unwrap_or(0);
+            end += match (zeros, &mut self.salvage) {
                 (Some(length), _) => length,
-                (None, Some(salvage)) => salvage.attempt(&mut self.reader, |it| it.length(*id))?.unwrap_or(0),
-                (None, None) => self.reader.length(*id)?,
+                (None, Some(salvage)) => salvage.attempt(&mut self.reader, |it| it.length(id))?.unwrap_or(0),
+                (None, None) => self.reader.length(id)?,
             };
             offsets.push(end);
         }
@@ -99,12 +109,18 @@ impl FileReader {
             });
         }
         (self.chunks, self.offsets, self.next) = (chunks, offsets, 0);
+        (self.content, self.data_bytes) = (content, end - zero_bytes);
         self.recent.clear();
         Ok(())
     }
 
     pub fn file_bytes(&self) -> u64 {
         self.offsets.last().copied().unwrap_or(0)
+    }
+
+    /// The size without the holes.
+    pub fn data_bytes(&self) -> u64 {
+        self.data_bytes
     }
 
     /// Continues at `offset`, where a piece of an earlier reading of this file has ended.
@@ -114,7 +130,7 @@ impl FileReader {
 
     /// The next part of the file. None at its end.
     pub fn next_piece(&mut self) -> Result<Option<Piece>> {
-        let piece = (self.next < self.chunks.len()).then(|| self.piece(self.next, AHEAD)).transpose()?;
+        let piece = (self.next < self.content.len()).then(|| self.piece(self.next, AHEAD)).transpose()?;
         self.next += usize::from(piece.is_some());
         Ok(piece)
     }
@@ -166,11 +182,13 @@ impl FileReader {
     }
 
     fn piece(&mut self, at: usize, ahead: usize) -> Result<Piece> {
-        let (id, next) = (self.chunks[at], &self.chunks[at + 1..self.chunks.len().min(at + 1 + ahead)]);
+        let (chunks, later) = (&self.chunks, self.content.start + at + 1..self.content.end);
+        let id = Id(chunks.get(later.start - 1)?);
+        let next = || later.clone().take(ahead).map(|at| chunks.get(at).map(Id)).collect::<Result<Vec<_>>>();
         if let Some(length) = zeros_length(id) {
             return Ok(Piece::Zeros(length));
         }
-        let read = |reader: &mut Reader| reader.blob(Kind::Data, id, next).map(Piece::Data);
+        let read = |reader: &mut Reader| reader.blob(Kind::Data, id, &next).map(Piece::Data);
         let Some(salvage) = &mut self.salvage else { return read(&mut self.reader) };
         let (start, end) = (self.offsets[at], self.offsets[at + 1]);
         Ok(salvage.attempt(&mut self.reader, read)?.unwrap_or_else(|| {

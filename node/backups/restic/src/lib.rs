@@ -16,6 +16,7 @@ mod prune;
 mod reader;
 mod repository;
 mod reserve;
+mod scratch;
 mod snapshot;
 mod survey;
 mod tree;

@@ -98,7 +98,9 @@ fn attempt(repository: &Repository, records: &Records, repack_bytes: u64, log: &
     }
     repository.cache.retain(Folder::Index.name(), |id| kept_files.contains(&id) || added.contains(&id));
     repository.cache.retain(Folder::Snapshots.name(), |id| roots.iter().any(|root| root.snapshot == id));
-    repository.cache.retain(TREES, |id| index.positions_of(Kind::Tree, id).any(|at| needs.is_needed[at]));
+    repository.cache.retain(TREES, |id| {
+        index.find(Kind::Tree, id).is_ok_and(|copies| copies.iter().any(|at| needs.is_needed[at.position]))
+    });
     let (before_bytes, removed_bytes) =
         (index.stored.values().sum::<u64>(), packs.iter().map(|id| index.stored[id]).sum::<u64>());
     let stored_bytes = before_bytes - removed_bytes + repacked_bytes;
@@ -152,10 +154,7 @@ fn find_needs(
         for root in roots {
             tick()?;
 
-            let mut mark = |index: &Index, kind, id| {
-                needs.mark(index, kind, id, root);
-                Ok(())
-            };
+            let mut mark = |index: &Index, kind, id| needs.mark(index, kind, id, root);
             reader
                 .walk(root.tree, &mut seen, &mut mark)
                 .map_err(|cause| unknown_needs(root.snapshot, cause))?;
@@ -180,42 +179,36 @@ fn repack(
     uploader: &mut Uploader<'_>,
     tick: &mut dyn FnMut(u64, u64) -> Result<()>,
 ) -> Result<()> {
-    let needed = reader
-        .index
-        .locations
-        .iter()
-        .zip(&needs.is_needed)
-        .filter(|(_, is_needed)| **is_needed)
-        .map(|(at, _)| *at);
-    let mut moving: Vec<_> = needed.filter(|at| fates[at.pack as usize] == Fate::Repack).collect();
-    moving.sort_unstable_by_key(|at| (at.pack, at.blob.offset));
-    let (mut done_bytes, total_bytes) = (0, moving.iter().map(|at| u64::from(at.blob.length)).sum());
-    for group in moving.chunk_by(|a, b| a.pack == b.pack) {
+    let moving: Vec<usize> = (0..fates.len()).filter(|pack| fates[*pack] == Fate::Repack).collect();
+    let (mut done_bytes, total_bytes) = (0, moving.iter().map(|pack| needs.used_bytes[*pack]).sum());
+    for pack in moving {
         tick(done_bytes, total_bytes)?;
+        let mut group = reader.index.blobs_of(&reader.index.packs[pack])?;
+        group.retain(|at| needs.is_needed[at.position]);
         let ids: Vec<Id> = group.iter().map(|at| at.blob.id).collect();
         let mut is_readable = Vec::new();
         for (n, at) in group.iter().enumerate() {
-            match reader.blob(at.blob.kind, at.blob.id, &ids[n + 1..]) {
+            match reader.blob(at.blob.kind, at.blob.id, &|| Ok(ids[n + 1..].to_vec())) {
                 Err(error) if error.is_damage() => is_readable.push(false),
                 read => is_readable.push(read.map(|_| true)?),
             }
         }
         let stays = is_readable.contains(&false);
         if stays {
-            fates[group[0].pack as usize] = Fate::Keep;
+            fates[pack] = Fate::Keep;
         }
         // This pass finds the download in memory.
         for (n, at) in group.iter().enumerate().filter(|(n, _)| is_readable[*n]) {
             // Another copy may be the only good one, and its pack is about to be deleted.
-            if !stays || reader.index.find(at.blob.kind, at.blob.id).len() > 1 {
+            if !stays || reader.index.find(at.blob.kind, at.blob.id)?.len() > 1 {
                 uploader.put(
                     at.blob.kind,
                     at.blob.id,
-                    &reader.blob(at.blob.kind, at.blob.id, &ids[n + 1..])?,
+                    &reader.blob(at.blob.kind, at.blob.id, &|| Ok(ids[n + 1..].to_vec()))?,
                 )?;
             }
         }
-        done_bytes += group.iter().map(|at| u64::from(at.blob.length)).sum::<u64>();
+        done_bytes += needs.used_bytes[pack];
     }
     uploader.flush()?;
     uploader.verify()
@@ -232,7 +225,7 @@ fn rewrite_index(
         (BTreeSet::new(), fates.iter().map(|fate| *fate == Fate::Keep).collect::<Vec<_>>());
     for (id, packs) in index.files.iter().filter(|(id, _)| records.indexes.contains(id)) {
         let is_large =
-            packs.iter().map(|at| index.packs[*at as usize].blobs).sum::<usize>() >= SMALL_INDEX_BLOBS;
+            packs.iter().map(|at| index.packs[*at as usize].blobs.len()).sum::<usize>() >= SMALL_INDEX_BLOBS;
         if (is_large || records.unfinished.contains(id) || records.unchecked.contains(id))
             && packs.iter().all(|at| fates[*at as usize] == Fate::Keep)
         {
@@ -240,11 +233,9 @@ fn rewrite_index(
             packs.iter().for_each(|at| is_unlisted[*at as usize] = false);
         }
     }
-    let mut unlisted: Vec<_> = index.locations.iter().filter(|at| is_unlisted[at.pack as usize]).collect();
-    unlisted.sort_unstable_by_key(|at| (at.pack, at.blob.offset));
     let mut added = Vec::new();
-    for group in unlisted.chunk_by(|a, b| a.pack == b.pack) {
-        uploader.list(Pack { id: index.pack(group[0]).id, blobs: group.iter().map(|at| at.blob).collect() });
+    for (pack, _) in index.packs.iter().zip(is_unlisted).filter(|(_, is_unlisted)| *is_unlisted) {
+        uploader.list(Pack { id: pack.id, blobs: index.blobs_of(pack)?.iter().map(|at| at.blob).collect() });
         if uploader.is_index_full() {
             added.extend(uploader.write_index()?);
         }

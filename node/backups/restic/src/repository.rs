@@ -192,8 +192,17 @@ impl Repository {
 
     /// The bytes that the store has, which the caller must verify.
     pub(crate) fn download(&self, folder: Folder, id: Id) -> Result<Vec<u8>> {
-        let read = self.store.open(&folder.path(id)).and_then(|file| read_all(file, FILE_BYTES_MAX));
-        read.map_err(|cause| self.read_failure(folder, id, cause))
+        self.download_sized(folder, id, 0)
+    }
+
+    /// Allocates `expected_bytes` at once, because growing would copy a large file.
+    pub(crate) fn download_sized(&self, folder: Folder, id: Id, expected_bytes: u64) -> Result<Vec<u8>> {
+        let mut bytes = Vec::with_capacity(expected_bytes.min(FILE_BYTES_MAX) as usize);
+        let read = self
+            .store
+            .open(&folder.path(id))
+            .and_then(|file| file.take(FILE_BYTES_MAX).read_to_end(&mut bytes));
+        read.map(|_| bytes).map_err(|cause| self.read_failure(folder, id, cause))
     }
 
     pub(crate) fn read_range(&self, folder: Folder, id: Id, offset: u64, length: usize) -> Result<Vec<u8>> {

@@ -1,39 +1,39 @@
 //! Tree blobs, which list the files of one directory.
 
+mod parse;
+
 use std::collections::BTreeMap;
 use std::io::{self, BufWriter, Write};
+use std::ops::Range;
 
-use serde::{Deserialize, Serialize, Serializer};
+use serde::{Serialize, Serializer};
 
+pub use self::parse::PackedTree;
 use crate::chunks::ChunkList;
 use crate::id::Id;
+use crate::scratch::ScratchList;
 
 /// With a fixed time, the tree of an unchanged disk is the same blob in each backup.
 const TIME: &str = "2000-01-01T00:00:00Z";
 /// The bit for a directory in Go's file modes.
 const DIRECTORY: u32 = 1 << 31;
 
-#[derive(Deserialize)]
+/// The ids of the chunks of all files in a directory.
+pub type Chunks = ScratchList<32>;
+
+#[derive(Default)]
 pub struct Tree {
-    pub nodes: Option<Vec<Node>>,
+    pub nodes: Vec<Node>,
+    pub chunks: Chunks,
 }
 
-#[derive(Deserialize)]
+#[derive(Default)]
 pub struct Node {
     pub name: String,
-    #[serde(default)]
     pub size: u64,
-    /// The chunks of a file.
-    #[serde(default)]
-    pub content: Option<Vec<Id>>,
-    #[serde(default)]
+    /// The part of [`Tree::chunks`] that belongs to a file.
+    pub content: Option<Range<usize>>,
     pub subtree: Option<Id>,
-}
-
-impl Node {
-    pub fn directory(name: &str, subtree: Id) -> Self {
-        Self { name: name.to_owned(), size: 0, content: None, subtree: Some(subtree) }
-    }
 }
 
 pub enum Entry {

@@ -1,7 +1,7 @@
-//! The peak memory of backups of full disks, as lines of JSON. Usage: `memory_bench DISK_GIB CHUNK_KIB VMS`.
+//! The peak memory of the work on backups of full disks, as lines of JSON. Usage: `memory_bench DISK_GIB CHUNK_KIB VMS`.
 //!
 //! The chunks are synthetic. There are as many as in the real disks and all differ, but each has only 8 bytes.
-//! Each step runs in its own process.
+//! Each step runs in its own process. To measure 0.5.0, copy this folder into its source.
 
 #[path = "../../../../src/allocator.rs"]
 mod allocator;
@@ -14,7 +14,8 @@ use std::process::Command;
 use std::sync::Arc;
 
 use holm_restic::{
-    ChunkList, Earlier, Folder, Id, Log, MasterKey, Reader, Records, Repository, Snapshot, Step, Writer,
+    ChunkList, Earlier, Folder, Id, Log, MasterKey, Reader, Records, Repository, Sample, Snapshot, Step,
+    Writer,
 };
 use holm_store::Directory;
 use nix::sys::resource::{UsageWho, getrusage};
@@ -22,7 +23,9 @@ use nix::sys::resource::{UsageWho, getrusage};
 #[global_allocator]
 static ALLOCATOR: allocator::Allocator = allocator::Allocator;
 
-const TARGET_MIB: f64 = 512.0;
+/// The limits in the manual, for up to four full disks of 128 GiB.
+const BACKUP_LIMIT_MIB: f64 = 512.0;
+const READER_LIMIT_MIB: f64 = 256.0;
 const CHUNK_BYTES: u32 = 8;
 const PACKS_PER_GIB: u64 = 256;
 const DISK: &str = "disks/root.raw";
@@ -30,6 +33,8 @@ const WRITER: &str = "bench";
 const FIRST: &str = "first backup";
 const INCREMENTAL: &str = "incremental backup";
 const RESTORE: &str = "start of a restore";
+const CHECK: &str = "check";
+const PRUNE: &str = "prune";
 
 type Result<T> = std::result::Result<T, Box<dyn std::error::Error>>;
 
@@ -61,7 +66,7 @@ fn run_steps(sizes: &[String]) -> Result<()> {
     let (repository, _) = Repository::create(Arc::new(Directory::open(dir.path())?), "a benchmark")?;
     repository.take_over(WRITER, WRITER)?;
     fs::write(dir.path().join("key"), repository.master_key().0)?;
-    for step in [FIRST, INCREMENTAL, RESTORE] {
+    for step in [FIRST, INCREMENTAL, RESTORE, CHECK, PRUNE] {
         // The argument `run` selects the daemon's allocator.
         let status = Command::new(std::env::current_exe()?)
             .args(["run", step])
@@ -83,6 +88,18 @@ fn measure(step: &str, dir: &Path, disk_gib: u64, chunk_kib: u64, vms: u64) -> R
     match step {
         FIRST => (0..vms).rev().try_for_each(|vm| back_up(&repository, dir, &disk(vm, chunks, 0)?, None))?,
         INCREMENTAL => back_up(&repository, dir, &disk(0, chunks, chunks / 100)?, Some(chunks / 100))?,
+        CHECK => {
+            let key_file = repository.list(Folder::Keys)?.into_keys().next().ok_or("no key")?;
+            let sample = Sample { cursor: None, bytes: u64::MAX, suspect: None, key_file };
+            holm_restic::check(&repository, &records(&repository)?, sample, false, &Accepting)?;
+        }
+        PRUNE => {
+            let mut records = records(&repository)?;
+            records.forgotten.extend(records.backups.pop_first());
+            if holm_restic::prune(&repository, &records, 0, &Accepting)?.lacks_data {
+                return Err("the prune did not find all chunks".into());
+            }
+        }
         _ => {
             let snapshot = repository.list(Folder::Snapshots)?.into_keys().next().ok_or("no backup")?;
             Reader::new(&repository)?.open(snapshot, DISK)?.next_piece()?;
@@ -90,9 +107,16 @@ fn measure(step: &str, dir: &Path, disk_gib: u64, chunk_kib: u64, vms: u64) -> R
     }
     let mib = getrusage(UsageWho::RUSAGE_SELF)?.max_rss() as f64 / 1024.0;
     let name = format!("{step}, {vms} x {disk_gib} GiB, synthetic chunks");
-    let note = format!("{:.2} of the target for a backup, {TARGET_MIB} MiB", mib / TARGET_MIB);
+    let limit_mib = if [FIRST, INCREMENTAL].contains(&step) { BACKUP_LIMIT_MIB } else { READER_LIMIT_MIB };
+    let note = format!("{:.2} of the limit, {limit_mib} MiB", mib / limit_mib);
     println!("{}", serde_json::json!({ "name": name, "unit": "MiB RSS", "value": mib, "note": note }));
     Ok(())
+}
+
+fn records(repository: &Repository) -> Result<Records> {
+    let indexes = repository.list(Folder::Index)?.into_keys().collect();
+    let backups = repository.list(Folder::Snapshots)?.into_keys().collect();
+    Ok(Records { writer: WRITER.into(), indexes, backups, ..Records::default() })
 }
 
 /// A disk whose first `changed` chunks have new content.
@@ -107,8 +131,7 @@ fn disk(vm: u64, chunks: u64, changed: u64) -> Result<File> {
 
 /// Holds the lists of chunks for as long as the daemon does.
 fn back_up(repository: &Repository, dir: &Path, disk: &File, changed: Option<u64>) -> Result<()> {
-    let indexes = repository.list(Folder::Index)?.into_keys().collect();
-    let records = Records { writer: WRITER.into(), indexes, ..Records::default() };
+    let records = records(repository)?;
     let (mut writer, note) = (Writer::begin(repository, &records, &Accepting, None)?, dir.join("chunks"));
     let list = match changed {
         Some(count) => {

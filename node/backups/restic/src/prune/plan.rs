@@ -2,6 +2,7 @@
 
 use std::cmp::Reverse;
 
+use crate::error::Result;
 use crate::id::Id;
 use crate::index::Index;
 use crate::log::Records;
@@ -30,8 +31,10 @@ pub struct Root {
 pub struct Needs {
     /// For each pack, whether a late snapshot needs it although no accepted index file lists it.
     must_move: Vec<bool>,
-    /// For each of [`Index::locations`].
+    /// For each position of a blob.
     pub is_needed: Vec<bool>,
+    /// For each pack, the size of its needed blobs.
+    pub used_bytes: Vec<u64>,
     /// Whether the store has every needed blob.
     pub is_complete: bool,
     /// Whether one of them is in a damaged pack.
@@ -50,7 +53,8 @@ impl Needs {
                 .then(|| (!is_stored, !is_accepted, !index.is_intact(pack, &records.damaged)))
         };
         Self {
-            is_needed: vec![false; index.locations.len()],
+            is_needed: vec![false; index.blob_count()],
+            used_bytes: vec![0; index.packs.len()],
             must_move: vec![false; index.packs.len()],
             is_complete: true,
             has_damage: false,
@@ -59,31 +63,31 @@ impl Needs {
     }
 
     /// For a recorded backup, a missing pack stays in the index, so that it counts again when it returns.
-    pub fn mark(&mut self, index: &Index, kind: Kind, id: Id, root: &Root) {
-        let ranked = index
-            .positions_of(kind, id)
-            .filter_map(|at| Some((self.ranks[index.locations[at].pack as usize]?, at)));
-        match ranked.min() {
-            Some(((true, ..), at)) => {
-                self.is_needed[at] |= root.is_recorded;
-                self.is_complete = false;
-            }
+    pub fn mark(&mut self, index: &Index, kind: Kind, id: Id, root: &Root) -> Result<()> {
+        let ranked =
+            index.find(kind, id)?.into_iter().filter_map(|at| Some((self.ranks[at.pack as usize]?, at)));
+        let needed = match ranked.min_by_key(|(rank, at)| (*rank, at.position)) {
             Some(((false, is_unaccepted, is_damaged), at)) => {
-                self.must_move[index.locations[at].pack as usize] |= is_unaccepted && root.is_late;
-                self.is_needed[at] = true;
+                self.must_move[at.pack as usize] |= is_unaccepted && root.is_late;
                 self.has_damage |= is_damaged;
+                Some(at)
             }
-            None => self.is_complete = false,
+            missing => {
+                self.is_complete = false;
+                missing.filter(|_| root.is_recorded).map(|(_, at)| at)
+            }
+        };
+        if let Some(at) = needed.filter(|at| !self.is_needed[at.position]) {
+            self.is_needed[at.position] = true;
+            self.used_bytes[at.pack as usize] += u64::from(at.blob.length);
         }
+        Ok(())
     }
 }
 
 /// The fate of each of [`Index::packs`].
 pub fn fates(index: &Index, records: &Records, needs: &Needs, mut repack_bytes: u64) -> Vec<Fate> {
-    let (mut used, mut unused) = (vec![0; index.packs.len()], vec![0; index.packs.len()]);
-    for (at, is_needed) in index.locations.iter().zip(&needs.is_needed) {
-        (if *is_needed { &mut used } else { &mut unused })[at.pack as usize] += u64::from(at.blob.length);
-    }
+    let used = &needs.used_bytes;
     let is_unfinished = listed_by(index, |file| records.unfinished.contains(&file));
     let fate = |(at, pack)| match (index.is_intact(pack, &records.damaged), used[at] > 0) {
         _ if needs.must_move[at] => Fate::Repack,
@@ -93,7 +97,8 @@ pub fn fates(index: &Index, records: &Records, needs: &Needs, mut repack_bytes: 
         _ => Fate::Drop,
     };
     let mut fates: Vec<Fate> = index.packs.iter().enumerate().map(fate).collect();
-    let unused_percent = |at: usize| unused[at] * 100 / (used[at] + unused[at]).max(1);
+    let unused_percent =
+        |at: usize| (index.packs[at].blob_bytes - used[at]) * 100 / index.packs[at].blob_bytes.max(1);
     let is_wasteful = |at: &usize| {
         fates[*at] == Fate::Keep
             && index.is_stored(&index.packs[*at])

@@ -2,6 +2,7 @@
 
 mod damage;
 mod interruptions;
+mod memory;
 mod model;
 mod records;
 mod site;
