@@ -110,4 +110,7 @@ pub struct Freeze {
     /// `until` plus the margin.
     pub over: bool,
     pub revision: u64,
+    /// Set during an upgrade. Leases are longer by at most this time, and a node whose lease has ended is still fenced.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub extension_ms: Option<u64>,
 }

@@ -26,6 +26,11 @@ pub fn upgrade_state(next: &Upgrade) -> String {
 
 /// Duration of a freeze, with its effects and costs.
 pub fn freeze_state(freeze: &Freeze, now: Now) -> String {
+    if let Some(extension_ms) = freeze.extension_ms {
+        let state = if freeze.over { "ending" } else { "active" };
+        let delay = text::span(Duration::from_millis(extension_ms));
+        return format!("{state}. If a node fails, its VMs fail over {delay} later than usual");
+    }
     // An older node does not report the time left; the clock here may differ from the cluster's.
     let until = || text::unix_ms(&freeze.until).map_or(0, |until| until - now.0);
     let left_ms = freeze.left_ms.or_else(|| u64::try_from(until()).ok()).filter(|left_ms| *left_ms > 0);

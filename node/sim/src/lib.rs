@@ -14,3 +14,5 @@ pub mod copies;
 pub mod fencing;
 pub mod rng;
 pub mod rollouts;
+#[cfg(test)]
+mod upgrade_failover;

@@ -2,20 +2,19 @@
 
 use holm_model::command::{ChangeUpgrade, Command, UpgradeDecision as Decision, UpgradeStep};
 use holm_model::node::Node;
-use holm_model::upgrade::{NodeStage, Upgrade, UpgradePhase as Phase, is_unreachable};
+use holm_model::upgrade::{NodeStage, RENEWAL_S, Upgrade, UpgradePhase as Phase, is_unreachable};
 use holm_model::version::CLUSTER_VERSION;
 use holm_model::vm::{Vm, VmStatus};
 use holm_model::{Message, State, codes};
 
 use crate::controllers::controller::{Controller, Facts};
+use crate::controllers::fencing::to_fence;
 use crate::controllers::node_return::{Trouble, absence, trouble};
 
 /// The time limit for the nodes to fetch, unpack and check the release. It also lets a site that was off finish booting.
 pub const STAGING_S: u32 = 600;
 /// How long a node's turn waits for its migrations.
 const MIGRATION_S: u32 = 1_800;
-/// Time for a decision or a restart to take effect.
-const RENEWAL_S: u32 = 20;
 
 /// Upgrades nodes in turn.
 #[derive(Clone, Copy, Debug)]
@@ -152,7 +151,7 @@ impl<'a> Step<'a> {
     fn renew_freeze(&self) -> Option<Decision> {
         let freeze = self.state.freeze.as_ref().filter(|freeze| !freeze.over);
         let left_ms = freeze.map_or(0, |it| it.for_ms.saturating_sub(self.facts.now.since_ms(it.since)));
-        let is_short = left_ms < u64::from(self.run.order.options.lease_s() + RENEWAL_S) * 1_000;
+        let is_short = left_ms < self.run.order.options.extension_ms();
         (is_short && self.run.nodes.values().any(|node| node.stage.is_on_trial())).then_some(Decision::Freeze)
     }
 
@@ -240,6 +239,11 @@ impl<'a> Step<'a> {
         }
         open.sort_by_key(|node| (self.run.stage(node.id) == NodeStage::Passed, node.up));
         let Some(next) = open.first() else { return Some(Decision::End) };
+        // A restart can end the leadership, and the next leader would wait for the dead node's lease from the beginning.
+        let awaits_fence = to_fence(self.state).any(|node| !node.up);
+        if next.up && awaits_fence && !self.has_lasted(self.run.order.options.freeze_s()) {
+            return None;
+        }
         let may_wait =
             self.run.stage(next.id) == NodeStage::Passed && next.up && !self.has_lasted(MIGRATION_S);
         (!may_wait || self.migration(next).is_none()).then_some(Decision::Switch(next.id))

@@ -2,7 +2,7 @@
 
 mod site;
 
-use holm_model::command::{BeginReboot, UpgradeReport, UpgradeStep};
+use holm_model::command::{BeginReboot, SetFreeze, UpgradeReport, UpgradeStep};
 use holm_model::rolling_reboot::RebootOptions;
 use holm_model::upgrade::NodeStage::{Committed, Passed, Pending, Staged, Trying, Unconfirmed, Undone};
 use holm_model::upgrade::UpgradePhase as Phase;
@@ -35,6 +35,15 @@ fn freeze_covers_a_hang_at_any_moment_of_the_soak() {
         site.wait(1);
         assert!(site.freeze_left_s() > Some(lease_s), "after {second} s");
     }
+}
+
+#[test]
+fn upgrade_never_limits_the_freeze_of_an_operator() {
+    let mut site = Site::soaking();
+    assert_eq!(site.cluster.state.lease_extension_ms(), Some(125_000));
+    site.cluster.done(Command::SetFreeze(SetFreeze { for_ms: Some(200_000), reason: None }));
+    site.wait(100);
+    assert_eq!((site.freeze_left_s(), site.cluster.state.lease_extension_ms()), (Some(205), None));
 }
 
 #[test]

@@ -84,7 +84,15 @@ fn node() -> Node {
 }
 
 fn freeze() -> Freeze {
-    Freeze { since: at(1), until: at(31), reason: None, over: false, left_ms: None, revision: 8 }
+    Freeze {
+        since: at(1),
+        until: at(31),
+        reason: None,
+        over: false,
+        left_ms: None,
+        revision: 8,
+        extension_ms: None,
+    }
 }
 
 #[test]

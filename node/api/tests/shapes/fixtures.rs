@@ -510,6 +510,7 @@ pub fn cluster_policy() -> ClusterPolicy {
 
 pub fn freeze() -> Freeze {
     Freeze {
+        extension_ms: None,
         since: at("11:48:00"),
         until: at("12:18:00"),
         left_ms: None,

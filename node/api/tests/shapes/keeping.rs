@@ -51,7 +51,15 @@ fn shapes_of_drain_and_policy_are_stable() {
         replication: None,
         revision: 0,
     };
-    let freeze = Freeze { since: at(1), until: at(31), reason: None, left_ms: None, over: true, revision: 8 };
+    let freeze = Freeze {
+        since: at(1),
+        until: at(31),
+        reason: None,
+        left_ms: None,
+        over: true,
+        revision: 8,
+        extension_ms: None,
+    };
     assert_json_snapshot!((drain, policy, freeze));
 }
 

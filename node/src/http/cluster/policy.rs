@@ -133,6 +133,7 @@ pub fn shown(state: &Model) -> ClusterPolicy {
 pub fn shown_freeze(freeze: &cluster_policy::Freeze, now: Timestamp) -> Freeze {
     let until = Timestamp(freeze.since.0.saturating_add(freeze.for_ms));
     Freeze {
+        extension_ms: freeze.extension_ms,
         since: timestamp(freeze.since),
         until: timestamp(until),
         left_ms: Some(until.since_ms(now)),

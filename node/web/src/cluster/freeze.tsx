@@ -41,13 +41,18 @@ export function FreezePanel(): VNode {
   );
 }
 
-export function FreezeStatus({ freeze: { until, reason, over } }: { freeze: NonNullable<Cluster['freeze']> }): VNode {
+export function FreezeStatus({ freeze }: { freeze: NonNullable<Cluster['freeze']> }): VNode {
+  const { until, reason, over, extension_ms } = freeze;
   const canEnd = may('POST /v1/cluster/reboot') && !over;
   return (
     <>
       <Callout
         tone="warn"
-        title={`Failovers are suspended until ${moment(until)}`}
+        title={
+          extension_ms
+            ? `Failovers take ${extension_ms / 1000} seconds longer`
+            : `Failovers are suspended until ${moment(until)}`
+        }
         text={over ? 'The suspension was ended, but some nodes may still rely on it.' : undefined}
       >
         {reason && <p>{reason}</p>}

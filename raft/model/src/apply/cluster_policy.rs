@@ -99,6 +99,7 @@ impl Cx<'_> {
             revision: self.revision,
             over: false,
             short: BTreeSet::new(),
+            extension_ms: None,
         });
         self.event(Kind::Cluster, "freeze", "freeze", "began", message);
         Ok(Outcome::Nothing)

@@ -15,6 +15,7 @@ use crate::records::vm::VmStatus;
 use crate::values::id::NodeId;
 use crate::values::message::Message;
 use crate::values::reply::{Kind, Outcome, Reason};
+use crate::values::version::Feature;
 use crate::values::{codes, limits};
 
 impl Cx<'_> {
@@ -158,8 +159,13 @@ impl Cx<'_> {
         let active = self.state.freeze.as_ref().filter(|it| !it.over && left_ms(it.since, it.for_ms) > 0);
         if active.is_none_or(|freeze| left_ms(freeze.since, freeze.for_ms) < for_ms) {
             let reason = active.map_or(Some(FREEZE_REASON.to_owned()), |freeze| freeze.reason.clone());
+            let earlier_ms =
+                self.state.lease_extension_ms().filter(|_| self.supports(Feature::LimitedFreeze));
             self.set_freeze(&SetFreeze { for_ms: Some(for_ms), reason })
                 .expect("the options limit the length");
+            if let Some(freeze) = &mut self.state.freeze {
+                freeze.extension_ms = earlier_ms.map(|it| it.max(run.order.options.extension_ms()));
+            }
         }
     }
 

@@ -115,4 +115,8 @@ pub struct Freeze {
     /// `EndFreeze` need not wait.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub short: BTreeSet<NodeId>,
+    /// The most by which this freeze, and those that it replaced, extend a lease. Nodes can then be fenced during the freeze
+    /// (rule 10b). Only upgrades set it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub extension_ms: Option<u64>,
 }

@@ -34,6 +34,8 @@ pub const FREEZE_REASON: &str = "nodes are trying a new release";
 pub const TIMEOUT_S: std::ops::RangeInclusive<u32> = 5..=3_600;
 pub const SETTLE_S_MAX: u32 = 3_600;
 pub const SOAK_S_MAX: u32 = 86_400;
+/// Time for a decision or a restart to take effect.
+pub const RENEWAL_S: u32 = 20;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Upgrade {
@@ -182,6 +184,11 @@ impl UpgradeOptions {
     /// The lease that a node needs to restart: for a daemon that hangs, and for the start of the old one.
     pub fn lease_s(self) -> u32 {
         self.timeout_s + 45
+    }
+
+    /// The extension that every lease needs while a node is on trial.
+    pub fn extension_ms(self) -> u64 {
+        u64::from(self.lease_s() + RENEWAL_S) * 1_000
     }
 
     /// The new daemon can hang at the very end of its turn.

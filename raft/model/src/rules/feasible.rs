@@ -91,7 +91,7 @@ pub fn may_be_fenced(state: &State, node: &Node) -> Result<(), Refusal> {
     if node.maintenance.is_some() {
         return Err(codes::node_in_maintenance(&node.name));
     }
-    if state.freeze.is_some() {
+    if state.lease_extension_ms().is_none() {
         return Err(codes::cluster_frozen());
     }
     // While VMs are being stopped, a fence moves those that are already off to their other copy, which can then start alone.

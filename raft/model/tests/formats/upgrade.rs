@@ -185,3 +185,15 @@ fn records_are_read_and_written_unchanged() {
         cells::check(&format!("snapshot-upgrade-{name}.mp"), &state);
     }
 }
+
+#[test]
+fn limited_freeze_is_read_and_written_unchanged() {
+    let mut state = holm_model::State::default();
+    for command in super::trouble::in_trouble() {
+        let mut entry = super::entry(command);
+        entry.proposal.key = None;
+        holm_model::apply(&mut state, &entry);
+    }
+    state.freeze.as_mut().unwrap().extension_ms = Some(185_000);
+    super::cells::check("snapshot-upgrade-freeze.mp", &state);
+}

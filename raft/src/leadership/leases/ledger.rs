@@ -31,6 +31,8 @@ pub struct Ledger {
 struct LeaseAccount {
     /// End of the last lease that this leadership granted.
     lease_ends: u64,
+    /// When this leadership last granted a lease.
+    granted_at: u64,
     /// How long the node has sent no heartbeat while the leader could hear, in milliseconds.
     silent: u64,
     /// Number of proposed `FenceNode` commands whose outcome is unknown.
@@ -87,8 +89,9 @@ impl Ledger {
             let account = self.nodes.entry(node.id).or_default();
             let fence = node.fence.as_ref().map(|fence| fence.revision);
             if account.fence != fence {
-                let LeaseAccount { lease_ends, fencing, short, .. } = *account;
-                *account = LeaseAccount { fence, lease_ends, fencing, short, ..LeaseAccount::default() };
+                let LeaseAccount { lease_ends, granted_at, fencing, short, .. } = *account;
+                *account =
+                    LeaseAccount { fence, lease_ends, granted_at, fencing, short, ..LeaseAccount::default() };
             }
             let short = state.freeze.as_ref().filter(|freeze| freeze.short.contains(&node.id));
             if let Some(freeze) = short.filter(|freeze| account.short != Some(freeze.revision)) {
@@ -159,29 +162,32 @@ impl Ledger {
         let ttl_ms = state.policy.lease_ttl_ms + self.frozen_for(state, now);
         let account = self.nodes.entry(node).or_default();
         account.lease_ends = account.lease_ends.max(now + ttl_ms);
+        account.granted_at = now;
         account.silent = 0;
         GrantedLease { ttl_ms }
     }
 
-    /// Milliseconds until the freeze ends, as this leadership counts; 0 without a freeze.
+    /// Milliseconds until the freeze ends, as this leadership counts, up to its limit for one lease; 0 without a freeze.
     fn frozen_for(&self, state: &State, now: u64) -> u64 {
         let Some(freeze) = state.freeze.as_ref().filter(|freeze| !freeze.over) else { return 0 };
         let Some((_, since)) = self.freeze else { return 0 };
-        (since + freeze.for_ms).saturating_sub(now)
+        (since + freeze.for_ms).saturating_sub(now).min(freeze.extension_ms.unwrap_or(u64::MAX))
     }
 
     /// Nodes whose leases have all ended by at least the margin, whichever leader granted them, and that have been
-    /// silent for as long (rule 8).
+    /// silent for as long (rules 8 and 10b).
     pub fn fenceable(&self, state: &State, now: u64) -> BTreeSet<NodeId> {
         let Some((_, began)) = self.leadership else { return BTreeSet::new() };
         let wait = state.policy.longest_ttl_ms.max(state.policy.lease_ttl_ms) + state.policy.margin_ms;
-        if now < began + wait || state.freeze.is_some() {
+        let Some(extension) = state.lease_extension_ms() else { return BTreeSet::new() };
+        if now < began + wait + extension {
             return BTreeSet::new();
         }
         let over = |account: &LeaseAccount| {
             account.fence.is_none()
                 && now >= account.lease_ends + state.policy.margin_ms
                 && account.silent.max(useless_for(account, now)) >= wait
+                && (extension == 0 || now >= account.granted_at + wait + extension)
         };
         self.nodes.iter().filter(|(_, account)| over(account)).map(|(node, _)| *node).collect()
     }

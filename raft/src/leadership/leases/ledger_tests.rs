@@ -159,7 +159,16 @@ fn a_leader_that_had_no_quorum_does_not_blame_its_own_node() {
 
 fn freeze(for_ms: u64) -> Freeze {
     let (since, revision) = (Timestamp(1), Revision(12));
-    Freeze { since, for_ms, longest_ms: for_ms, reason: None, revision, over: false, short: BTreeSet::new() }
+    Freeze {
+        since,
+        for_ms,
+        longest_ms: for_ms,
+        reason: None,
+        revision,
+        over: false,
+        short: BTreeSet::new(),
+        extension_ms: None,
+    }
 }
 
 #[test]
