@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use futures::FutureExt;
 use holm_model::backup::DAY_MS;
 use holm_model::cell::Top;
-use holm_model::command::{CreateImage, FleetChange, UpdateImage};
+use holm_model::command::{CreateImage, FleetChange, ReportImage, UpdateImage};
 use holm_model::image::Image;
 use holm_model::{Actor, Command, ImageId, Proposal, Reply, link, site};
 use holm_vmm::image_store::Error;
@@ -35,6 +35,7 @@ const REFUSALS_MAX: u32 = 6;
 pub async fn ensure_named(app: &Shared, wanted: &WantedImage) -> Result<ImageState, String> {
     let state = &app.raft.state().state;
     match state.find_usable_image(&wanted.project, &wanted.name) {
+        Some(image) if image.sha256 == wanted.sha256 && is_lost(image) => return transfer(app, wanted),
         Some(image) if image.sha256 == wanted.sha256 => {
             return keep(app, wanted, image.id).await.map(|()| ImageState::Held(image.id));
         }
@@ -59,7 +60,7 @@ pub async fn ensure(app: &Shared, wanted: &WantedImage) -> Result<ImageState, St
             && image.is_usable_by(&wanted.project)
             && (image.id == wanted.id || image.properties == wanted.properties)
     };
-    if let Some(image) = state.images.values().find(is_it) {
+    if let Some(image) = state.images.values().find(is_it).filter(|image| !is_lost(image)) {
         if image.properties != wanted.properties {
             let removed = image.properties.keys().map(|key| (key.clone(), None));
             let set = wanted.properties.iter().map(|(key, value)| (key.clone(), Some(value.clone())));
@@ -76,6 +77,11 @@ pub async fn ensure(app: &Shared, wanted: &WantedImage) -> Result<ImageState, St
     transfer(app, wanted)
 }
 
+/// Whether the record is complete but no node has the file, as after the restore of a cell.
+pub fn is_lost(image: &Image) -> bool {
+    image.holders.is_empty() && !image.is_placeholder()
+}
+
 /// Postpones the eviction of an image that came from the top.
 async fn keep(app: &Shared, wanted: &WantedImage, id: ImageId) -> Result<(), String> {
     let needed_at = app.raft.state().state.fleet.fetched.get(&id).copied();
@@ -88,7 +94,7 @@ async fn keep(app: &Shared, wanted: &WantedImage, id: ImageId) -> Result<(), Str
 }
 
 /// Begins the transfer unless it is running, and reports its state.
-fn transfer(app: &Shared, wanted: &WantedImage) -> Result<ImageState, String> {
+pub(super) fn transfer(app: &Shared, wanted: &WantedImage) -> Result<ImageState, String> {
     let (mut fetches, now) = (app.fetches.lock(), Instant::now());
     let needed_at = (!wanted.is_prefetch).then_some(now);
     if let Some(fetch) = fetches.by_digest.get_mut(&wanted.sha256) {
@@ -145,7 +151,7 @@ async fn fetch(app: &Shared, wanted: &WantedImage) -> Result<(), String> {
             .filter(|top| !top.addresses.is_empty() && is_wanted(app, &wanted.sha256));
         let Some(top) = top else { break };
         match fetch_from(app, &top, &top.addresses[turn % top.addresses.len()], wanted, &refusals).await {
-            Ok(()) => return record(app, wanted, app.raft.node_id()).await,
+            Ok(()) => return record_arrival(app, wanted).await,
             Err(Error::Transfer { at_bytes, why }) if refusals.load(Relaxed) < REFUSALS_MAX => {
                 tracing::info!(
                     image = wanted.name,
@@ -219,6 +225,20 @@ async fn pace(app: Shared, sha256: String, bytes: usize) -> io::Result<()> {
     } else {
         Err(io::Error::other("the window has closed, or the image is no longer wanted"))
     }
+}
+
+/// Completes the records that lack the file, or else creates one.
+async fn record_arrival(app: &Shared, wanted: &WantedImage) -> Result<(), String> {
+    let (published, node) = (app.raft.state(), app.raft.node_id());
+    let awaits_file = |it: &&Image| it.sha256 == wanted.sha256 && (it.id == wanted.id || is_lost(it));
+    let known: Vec<ImageId> = published.state.images.values().filter(awaits_file).map(|it| it.id).collect();
+    if known.is_empty() {
+        return record(app, wanted, node).await;
+    }
+    for image in known {
+        propose(app, wanted, Command::ReportImage(ReportImage { node, image, held: true })).await?;
+    }
+    Ok(())
 }
 
 async fn record(app: &Shared, wanted: &WantedImage, holder: holm_model::NodeId) -> Result<(), String> {

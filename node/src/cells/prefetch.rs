@@ -1,10 +1,10 @@
 //! On the leader of a top, has cells fetch the images that were pushed to them. On the leader of a cell, evicts the images from
-//! the top that are no longer used.
+//! the top that are no longer used, and fetches those again that no node has.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
-use futures::future::{join, join_all};
+use futures::future::{join_all, join3};
 use holm_model::backup::DAY_MS;
 use holm_model::command::{DeleteImage, FleetChange};
 use holm_model::{ClusterId, Command, ImageId, State, Timestamp, image_holders};
@@ -12,6 +12,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::client::{CellClient, RequestError};
 use super::exchange::{ImageState, WantedImage};
+use super::fetch;
 use crate::app::Shared;
 use crate::consensus::propose::propose;
 
@@ -20,12 +21,14 @@ const PERIOD: Duration = Duration::from_secs(1);
 /// The pause before a cell is asked again that waits for its window or has refused, and one that has the image.
 const REST: Duration = Duration::from_secs(30);
 const REST_WHEN_HELD: Duration = Duration::from_secs(3_600);
+/// The pause after the top has refused a lost image, which it may have deleted.
+const REST_WHEN_REFUSED: Duration = Duration::from_secs(600);
 const EVICTION_PERIOD: Duration = Duration::from_secs(600);
 const UNUSED_MS_MAX: u64 = 30 * DAY_MS;
 
 /// Runs until cancelled.
 pub async fn run(app: Shared, stop: CancellationToken) {
-    stop.run_until_cancelled(Box::pin(join(push(&app), evict(&app)))).await;
+    stop.run_until_cancelled(Box::pin(join3(push(&app), refill(&app), evict(&app)))).await;
 }
 
 async fn push(app: &Shared) {
@@ -34,9 +37,12 @@ async fn push(app: &Shared) {
         tokio::time::sleep(PERIOD).await;
         let (published, leads) = (app.raft.state(), app.raft.status().borrow().leading);
         let state = &published.state;
-        resting.retain(|push, until| *until > Instant::now() && state.fleet.pushes.contains(push));
         let (mut cells, is_up) = (BTreeSet::new(), |cell: &ClusterId| {
             leads && state.cells.cells.get(cell).is_some_and(|it| it.up)
+        });
+        // A cell that was away can return from a backup that lacks the image.
+        resting.retain(|push, until| {
+            *until > Instant::now() && state.fleet.pushes.contains(push) && is_up(&push.1)
         });
         let due = state.fleet.pushes.iter().filter(|push| {
             state.images.contains_key(&push.0) && is_up(&push.1) && !resting.contains_key(push)
@@ -57,6 +63,33 @@ async fn ask(app: &Shared, state: &State, (image, cell): (ImageId, ClusterId)) -
         Err(RequestError::Refused(problem)) => {
             tracing::warn!(image = wanted.name, %cell, why = problem.detail, "a cell cannot take a pushed image");
             REST
+        }
+    }
+}
+
+/// Fetches one lost image at a time, within the limits of the link.
+async fn refill(app: &Shared) {
+    let mut refused: BTreeMap<ImageId, Instant> = BTreeMap::new();
+    loop {
+        tokio::time::sleep(PERIOD).await;
+        let (published, leads) = (app.raft.state(), app.raft.status().borrow().leading);
+        let state = &published.state;
+        if !leads || state.top.is_none() {
+            continue;
+        }
+        refused.retain(|_, at| at.elapsed() < REST_WHEN_REFUSED);
+        // The restore of a VM brings its images from the backup, which spares the link.
+        let awaits_restore = |image: ImageId| {
+            let mut waiting = state.vault.lost.keys().filter_map(|vm| state.vms.get(vm));
+            waiting.any(|vm| vm.claim.is_none() && vm.spec.images().any(|id| id == image))
+        };
+        let mut fetched = state.fleet.fetched.keys().filter_map(|id| state.images.get(id));
+        let next =
+            fetched.find(|it| fetch::is_lost(it) && !refused.contains_key(&it.id) && !awaits_restore(it.id));
+        if let Some(image) = next
+            && fetch::transfer(app, &WantedImage { is_prefetch: true, ..WantedImage::of(image) }).is_err()
+        {
+            refused.insert(image.id, Instant::now());
         }
     }
 }

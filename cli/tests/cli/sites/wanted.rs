@@ -57,6 +57,23 @@ pub(super) fn restore(cluster: &Cluster) {
 }
 
 #[test]
+fn restored_cell_fetches_its_unused_image_again() {
+    let Some(top) = Cluster::up(1) else { return };
+    let cell = join(&top, "north", None);
+    top.good("image import @/v2.raw");
+    top.good("cell label north region=north");
+    top.good("image push v2 --selector region=north");
+    top.good("image push v2 --selector region=north --cancel");
+    back_up(&cell);
+
+    restore(&cell);
+    cell.good("node remove n1 --confirm-node-off");
+    until_some("the new node has the image", || {
+        cell.json("image show v2")["holders"].to_string().contains("restored").then_some(())
+    });
+}
+
+#[test]
 fn restored_top_leaves_a_cell_that_is_ahead_and_undoes_only_its_own_rollout() {
     let Some(top) = Cluster::up(1) else { return };
     let cell = join(&top, "north", None);
