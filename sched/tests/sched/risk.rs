@@ -72,6 +72,7 @@ fn backed_up(nodes: usize) -> (Cluster, VmId) {
         writer: Some(WriterId(Uuid::from_u128(8))),
         limits: Default::default(),
         protection: None,
+        off_site: None,
     }))));
     store(&mut cluster).is_sheet_confirmed = true;
     save(&mut cluster, vm, FIRST);
@@ -155,6 +156,7 @@ fn only_an_intact_complete_and_remote_backup_counts_fully() {
         assert_eq!(after(&|it| store(it).location = bucket(url)), [Unknown; 3], "{url}");
     }
     assert_eq!(after(&|it| store(it).problems.is_unreadable = true), [Unknown; 3]);
+    assert_eq!(after(&|it| store(it).off_site = Some(false)), [Unknown; 3]);
     assert_eq!(after(&|it| store(it).writer = None), [Unknown; 3]);
     assert_eq!(after(&|it| store(it).is_sheet_confirmed = false), [SinceBackup, SinceBackup, Unknown]);
     let lacks_image = after(&|it| save(it, vm, FIRST).content.left_out.push("its image".into()));

@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 
+use clap::builder::BoolishValueParser;
 use clap::{ArgGroup, Args, Subcommand};
 
 use crate::args::value::{Wait, bytes_per_s, seconds};
@@ -58,6 +59,9 @@ pub struct Create {
     /// With --existing, also read the objects that were deleted or overwritten in a versioned bucket.
     #[arg(long, requires = "existing")]
     pub earlier_versions: bool,
+    /// Whether the store would outlive the loss of this site. `holm risk` relies on it.
+    #[arg(long, value_name = "yes|no", value_parser = BoolishValueParser::new(), hide_possible_values = true)]
+    pub off_site: Option<bool>,
     /// Read the passphrase from this file. By default, a new repository gets a random one, and --existing uses the variable
     /// HOLM_BACKUP_PASSPHRASE or a prompt.
     #[arg(long, value_name = "FILE")]
@@ -93,7 +97,7 @@ pub struct Limits {
 
 #[derive(Debug, Args)]
 #[command(group(ArgGroup::new("change").required(true).multiple(true)
-    .args(["bandwidth", "window", "no_bandwidth", "no_window", "grace", "credentials", "location", "test_passphrase"])))]
+    .args(["bandwidth", "window", "no_bandwidth", "no_window", "grace", "off_site", "credentials", "location", "test_passphrase"])))]
 pub struct Set {
     /// The name of the repository.
     pub repository: String,
@@ -108,6 +112,9 @@ pub struct Set {
     /// How long an expired or deleted backup can be brought back, such as 7d. 0 turns this off.
     #[arg(long, value_name = "DURATION", value_parser = seconds)]
     pub grace: Option<u32>,
+    /// Whether the store would outlive the loss of this site. `holm risk` relies on it.
+    #[arg(long, value_name = "yes|no", value_parser = BoolishValueParser::new(), hide_possible_values = true)]
+    pub off_site: Option<bool>,
     /// Take the store's address and credentials from the AWS_ variables again, and test their protection.
     #[arg(long)]
     pub credentials: bool,

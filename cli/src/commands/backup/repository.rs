@@ -1,5 +1,7 @@
 //! `holm backup repository …`
 
+use std::io::{self, IsTerminal, Write};
+
 use holm_api::backups::{
     BackupRepository, BackupWindow, CreateBackupRepository, IssueRecoverySheet, PatchBackupRepository,
     S3Settings,
@@ -17,13 +19,15 @@ use crate::commands::Context;
 use crate::commands::cluster::backup::ask;
 use crate::commands::operation::wait::until_succeeded;
 use crate::error::Error;
-use crate::output::record::backups::{RecoverySheet, bandwidth, grace, hours, protection_warning};
+use crate::output::record::backups::{RecoverySheet, bandwidth, grace, hours, off_site, protection_warning};
 use crate::output::record::operation::summary;
 use crate::output::{self, Record};
 use crate::store;
 
 const COLLECTION: &str = "backup-repositories";
 const LOOK: &str = "holm backup repository list";
+/// The first cluster version that records whether a repository is off site.
+const OFF_SITE_VERSION: u32 = 9;
 const REVOKED: &str = "Earlier sheets are revoked, but the master key is unchanged. An earlier sheet still works with a copy or \
                        an earlier version of its key file. If a sheet was stolen, create a new repository.";
 
@@ -59,7 +63,8 @@ pub async fn run(cx: &Context, verb: Verb) -> Result<(), Error> {
 async fn create(cx: &Context, typed: &Create) -> Result<(), Error> {
     let s3 = typed.location.starts_with(S3).then(s3_settings).transpose()?;
     let is_generated = !typed.existing && typed.passphrase_file.is_none();
-    let body = CreateBackupRepository {
+    let mut body = CreateBackupRepository {
+        off_site: typed.off_site,
         name: typed.name.clone(),
         location: typed.location.clone(),
         passphrase: if is_generated {
@@ -74,6 +79,14 @@ async fn create(cx: &Context, typed: &Create) -> Result<(), Error> {
         window: window(&typed.limits),
     };
     let cluster: Cluster = cx.client.get("/v1/cluster").await?;
+    // A script brings its own passphrase or captures the sheet. The answer must not finish a pending upgrade.
+    if body.off_site.is_none()
+        && is_generated
+        && cx.output.format == Format::Table
+        && cluster.version >= OFF_SITE_VERSION
+    {
+        body.off_site = prompt_for_off_site(&typed.location)?;
+    }
     let created = cx
         .client
         .for_store()
@@ -93,6 +106,24 @@ async fn create(cx: &Context, typed: &Create) -> Result<(), Error> {
     output::warn(protection_warning(&sheet.repository).as_slice());
     warn_of_nodes(&sheet.repository);
     Ok(())
+}
+
+fn prompt_for_off_site(location: &str) -> Result<Option<bool>, Error> {
+    let mut stderr = io::stderr();
+    if !io::stdin().is_terminal() || !output::stdout_is_terminal() || !stderr.is_terminal() {
+        return Ok(None);
+    }
+    write!(
+        stderr,
+        "Is {location} off site, so that it would survive a fire at the cluster? [y/n, Enter to skip] "
+    )?;
+    let mut line = String::new();
+    io::stdin().read_line(&mut line)?;
+    Ok(match line.trim().to_lowercase().as_str() {
+        "y" | "yes" => Some(true),
+        "n" | "no" => Some(false),
+        _ => None,
+    })
 }
 
 fn print_sheet(cx: &Context, sheet: &RecoverySheet) -> Result<(), Error> {
@@ -191,6 +222,7 @@ async fn set(cx: &Context, typed: &Set) -> Result<(), Error> {
         window: window(&typed.limits),
         remove_window: typed.no_window,
         grace_s: typed.grace,
+        off_site: typed.off_site,
     };
     let target = path::of(COLLECTION, &typed.repository, "")?;
     let changed: BackupRepository = cx.client.for_store().write(Method::PATCH, &target, &body, LOOK).await?;
@@ -202,7 +234,9 @@ async fn set(cx: &Context, typed: &Set) -> Result<(), Error> {
         false => format!("changed. Bandwidth: {}. Window: {}", bandwidth(&changed), hours(&changed)),
     };
     let period = typed.grace.map(|_| format!(". Grace period: {}", grace(&changed))).unwrap_or_default();
-    cx.output.done(&changed, &format!("repository {} {result}{period}", changed.name))
+    let shows_place = typed.off_site.is_some() || typed.location.is_some();
+    let place = if shows_place { format!(". Off site: {}", off_site(&changed)) } else { String::new() };
+    cx.output.done(&changed, &format!("repository {} {result}{period}{place}", changed.name))
 }
 
 fn window(typed: &Limits) -> Option<BackupWindow> {

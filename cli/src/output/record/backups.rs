@@ -9,7 +9,7 @@ mod status;
 use holm_api::Timestamp;
 use holm_api::text::Now;
 
-pub use self::repository::{bandwidth, grace, hours, protection_warning};
+pub use self::repository::{bandwidth, grace, hours, off_site, protection_warning};
 pub use self::schedule::{kept, scope, times};
 pub use self::sheet::RecoverySheet;
 

@@ -40,6 +40,9 @@ pub struct BackupRepository {
     /// Whether a passphrase was tested after the latest recovery sheet was issued.
     #[serde(default)]
     pub sheet_confirmed: bool,
+    /// Whether the store would outlive the loss of this site. Null until an administrator has stated it for this location.
+    #[serde(default)]
+    pub off_site: Option<bool>,
     /// As of the latest check or prune.
     pub stored_bytes: Option<u64>,
     pub checked_at: Option<Timestamp>,
@@ -109,6 +112,9 @@ pub struct CreateBackupRepository {
     pub bandwidth_bytes_per_s: Option<u64>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub window: Option<BackupWindow>,
+    /// Whether the store would outlive the loss of this site. This needs cluster version 9.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub off_site: Option<bool>,
 }
 
 /// Body of `PATCH /v1/backup-repositories/{repository}`. Absent fields stay as they are.
@@ -132,6 +138,9 @@ pub struct PatchBackupRepository {
     /// How long an expired or deleted backup can be brought back, from 0 to 365 days.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub grace_s: Option<u32>,
+    /// Whether the store would outlive the loss of this site. A new location or endpoint clears the earlier answer.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub off_site: Option<bool>,
 }
 
 /// Body of `POST /v1/backup-repositories/{repository}/recovery-sheet`.

@@ -123,6 +123,7 @@ pub const REPOSITORY: &[Field] = &[
     field("bandwidth", ByteRate, "Such as 500K or 4Mbit.").api("bandwidth_bytes_per_s"),
     field("window", Text, "The time of day for scheduled work, such as 22:00-06:00."),
     field("time_zone", Text, "The time zone of the window.").or("UTC"),
+    field("off_site", Flag, "Whether the store would outlive the loss of this site.").open().even_empty(),
     field("grace", Duration, "How long a removed backup can be brought back.")
         .api("grace_s")
         .even_empty()

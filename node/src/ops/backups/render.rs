@@ -39,6 +39,7 @@ pub fn repository(state: &State, it: &Repository, now: Timestamp) -> api::Backup
         problems: repository_problems(state, it, now),
         grace_s: if state.version() < GRACE_VERSION { 0 } else { it.grace_s() },
         sheet_confirmed: it.is_sheet_confirmed,
+        off_site: it.off_site,
         deleted_backups: state.vault.removed_from(it.id).count() as u64,
         unlisted_backups: it.unlisted.len() as u64,
         time_zone_problems: unknown_zones(state, it),

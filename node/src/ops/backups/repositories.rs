@@ -45,6 +45,7 @@ pub async fn create(app: &App, intent: &Intent, body: &CreateBackupRepository) -
             window: body.window.as_ref().map(window).transpose()?,
         },
         protection: None,
+        off_site: body.off_site,
     };
     let published = intent.read(&app.raft).await?;
     if let Some(done) = intent.answered(&published.state)? {
@@ -155,7 +156,8 @@ pub async fn update(
         (key_file, protection) = tested.await?.map_err(|error| store::failure(&error))?;
     }
     let limits = Some(limits).filter(|limits| *limits != old.limits);
-    let has_other_changes = location.is_some() || key_file.is_some() || limits.is_some();
+    let has_other_changes =
+        location.is_some() || key_file.is_some() || limits.is_some() || body.off_site.is_some();
     let change = BackupChange::UpdateRepository {
         id: old.id,
         location,
@@ -163,6 +165,7 @@ pub async fn update(
         limits,
         protection,
         expected: intent.expected,
+        off_site: body.off_site,
     };
     let Some(grace_s) = body.grace_s else {
         return perform(&app.raft, intent, Basis::Local, |_| Ok(command(change.clone()))).await;

@@ -4,7 +4,7 @@ import { quote } from '../text/command';
 import { rateError, rateWarning } from '../text/rates';
 import { Callout } from '../widgets/callout';
 import type { Draft } from '../widgets/draft';
-import { TextField } from '../widgets/fields';
+import { SelectField, TextField } from '../widgets/fields';
 import { TextFileField } from '../widgets/file-fields';
 
 export const NO_S3 = { endpoint: '', region: '', accessKey: '', secretKey: '', authorities: '' };
@@ -43,6 +43,30 @@ export function S3Fields({ bind }: Pick<Draft<S3Draft>, 'bind'>): VNode {
         />
       </details>
     </>
+  );
+}
+
+interface OffSiteFieldProps {
+  /** `yes`, `no`, or empty without an answer. */
+  value: string;
+  onChange: (value: string) => void;
+  isAnswered?: boolean;
+}
+
+export function OffSiteField({ value, onChange, isAnswered }: OffSiteFieldProps): VNode {
+  const choices: [string, string][] = [
+    ['', 'Not stated'],
+    ['yes', 'Yes, it is at another site'],
+    ['no', 'No, it is at this site'],
+  ];
+  return (
+    <SelectField
+      label="Off site"
+      value={value}
+      onChange={onChange}
+      choices={isAnswered ? choices.slice(1) : choices}
+      help="Would it survive a fire at the cluster? Holm uses the answer to assess the risks of all VMs."
+    />
   );
 }
 

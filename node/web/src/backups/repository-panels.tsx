@@ -12,7 +12,7 @@ import { useDraft } from '../widgets/draft';
 import { CheckField, NameField, SelectField, TextField } from '../widgets/fields';
 import { FormPanel } from '../widgets/panel';
 import { newPassphrase } from './recovery-sheet';
-import { LimitFields, NO_S3, rateText, S3Fields, s3Settings, s3Variables } from './repository-fields';
+import { LimitFields, NO_S3, OffSiteField, rateText, S3Fields, s3Settings, s3Variables } from './repository-fields';
 import { localTimeZone, protectionWarning, WRITE_LIMITS } from './repository-state';
 import { type IssuedSheet, showSheet } from './sheet-forms';
 
@@ -30,6 +30,7 @@ export function AddRepositoryPanel({ isFirst, onCreated }: AddRepositoryPanelPro
     kind: 'directory',
     directory: '',
     bucket: '',
+    offSite: '',
     existing: false,
     earlierVersions: false,
     passphrase: '',
@@ -52,6 +53,7 @@ export function AddRepositoryPanel({ isFirst, onCreated }: AddRepositoryPanelPro
       passphrase: existing ? values.passphrase.trim() : generated,
       existing,
       earlier_versions: earlierVersions,
+      off_site: values.offSite ? values.offSite === 'yes' : undefined,
       s3: isS3 ? s3Settings(s3.values) : undefined,
       bandwidth_bytes_per_s: parseRate(bandwidth),
       window,
@@ -81,6 +83,7 @@ export function AddRepositoryPanel({ isFirst, onCreated }: AddRepositoryPanelPro
   const command = holm('backup repository create', [name || 'NAME', place || 'LOCATION'], {
     existing,
     'earlier-versions': earlierVersions,
+    'off-site': values.offSite,
     bandwidth: rateText(parseRate(bandwidth)),
     window: window && `${from}-${to}`,
     'time-zone': window?.time_zone,
@@ -117,9 +120,10 @@ export function AddRepositoryPanel({ isFirst, onCreated }: AddRepositoryPanelPro
               ? undefined
               : 'Enter the whole path on the nodes, such as `/mnt/backup`.'
           }
-          help="An empty directory on a share that every node has mounted at this same path. Holm does not mount it. For NFS, each node needs a line such as `nas:/backup /mnt/backup nfs defaults,nofail 0 0` in `/etc/fstab`. Many NAS devices also offer S3, which needs no change on the nodes."
+          help="An empty directory on a share that every node has mounted at this same path. Holm does not mount it. For NFS, each node needs a line such as `nas:/backup /mnt/backup nfs _netdev,nofail,x-systemd.automount,x-systemd.mount-timeout=30 0 0` in `/etc/fstab`. Many NAS devices also offer S3, which needs no change on the nodes."
         />
       )}
+      <OffSiteField {...bind('offSite')} />
       <CheckField
         label="It already holds backups"
         {...bind('existing')}
@@ -159,9 +163,11 @@ export function AddRepositoryPanel({ isFirst, onCreated }: AddRepositoryPanelPro
 export function EditRepositoryPanel({ repository }: { repository: BackupRepository }): VNode {
   const [before] = useState(repository);
   const { id, name, grace_s: presentGraceS = 0 } = before;
+  const presentOffSite: string = typeof before.off_site === 'boolean' ? (before.off_site ? 'yes' : 'no') : '';
   const { values, bind } = useDraft({
     place: before.location,
     hasNewKeys: false,
+    offSite: presentOffSite,
     passphrase: '',
     grace: exactDuration(presentGraceS),
   });
@@ -186,11 +192,13 @@ export function EditRepositoryPanel({ repository }: { repository: BackupReposito
         ? { from, to, time_zone: timeZone }
         : undefined,
     grace_s: graceS === presentGraceS ? undefined : graceS,
+    off_site: values.offSite === presentOffSite ? undefined : values.offSite === 'yes',
     remove_window: Boolean(before.window && !from && !to),
   };
   const command = holm('backup repository set', [name], {
     location: body.location,
     credentials: values.hasNewKeys,
+    'off-site': body.off_site !== undefined && values.offSite,
     'test-passphrase': Boolean(body.passphrase),
     bandwidth: rateText(body.bandwidth_bytes_per_s),
     'no-bandwidth': body.bandwidth_bytes_per_s === 0,
@@ -242,8 +250,9 @@ export function EditRepositoryPanel({ repository }: { repository: BackupReposito
         label="Location"
         required
         {...bind('place')}
-        help="Change this only after you have moved the files yourself."
+        help="Change this only after you have moved the files yourself. Afterwards, state again whether they are off site."
       />
+      <OffSiteField {...bind('offSite')} isAnswered={presentOffSite !== ''} />
       {before.endpoint && <CheckField label="Replace the credentials" {...bind('hasNewKeys')} />}
       {values.hasNewKeys && <S3Fields bind={s3.bind} />}
       <TextField

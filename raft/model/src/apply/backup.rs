@@ -32,9 +32,22 @@ impl Cx<'_> {
     pub(super) fn change_backups(&mut self, change: &BackupChange) -> Result<Outcome, Reason> {
         match change {
             BackupChange::CreateRepository(new) => self.create_repository(new),
-            BackupChange::UpdateRepository { id, location, key_file, limits, protection, expected } => {
+            BackupChange::UpdateRepository {
+                id,
+                location,
+                key_file,
+                limits,
+                protection,
+                expected,
+                off_site,
+            } => {
                 let mut repository = self.repository(*id)?.clone();
                 check_expected(*expected, repository.revision)?;
+                let old = &repository.location;
+                let stays = location
+                    .as_ref()
+                    .is_none_or(|new| new.place() == old.place() && new.endpoint() == old.endpoint());
+                repository.off_site = off_site.or(repository.off_site.filter(|_| stays));
                 repository.location = location.clone().unwrap_or(repository.location);
                 repository.key_file = key_file.unwrap_or(repository.key_file);
                 repository.is_sheet_confirmed |= key_file.is_some() && self.knows(9);

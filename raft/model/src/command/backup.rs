@@ -19,6 +19,8 @@ pub enum BackupChange {
         limits: Option<Limits>,
         protection: Option<Protection>,
         expected: Option<Revision>,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        off_site: Option<bool>,
     },
     /// Removes the records. The files stay in the store.
     DeleteRepository {
@@ -116,6 +118,14 @@ pub enum SiteRestoreStep {
 }
 
 impl BackupChange {
+    pub(super) fn sets_off_site(&self) -> bool {
+        matches!(
+            self,
+            Self::CreateRepository(NewRepository { off_site: Some(_), .. })
+                | Self::UpdateRepository { off_site: Some(_), .. }
+        )
+    }
+
     pub(super) fn needs_version_8(&self) -> bool {
         let Self::ReportTurn { report, .. } = self else {
             return matches!(
@@ -147,6 +157,8 @@ pub struct NewRepository {
     pub writer: Option<WriterId>,
     pub limits: Limits,
     pub protection: Option<Protection>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub off_site: Option<bool>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

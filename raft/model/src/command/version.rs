@@ -18,6 +18,7 @@ impl Command {
         match self {
             Self::ReportReadiness(_) => Feature::Readiness.version(),
             _ if self.needs_readiness() => Feature::Readiness.version(),
+            Self::ChangeBackups(change) if change.sets_off_site() => Feature::OffSite.version(),
             Self::ChangeDownload(_) => 8,
             Self::RaiseVersion(raise) => raise.to,
             Self::ReportVms(it)

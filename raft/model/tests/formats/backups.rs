@@ -1,5 +1,6 @@
 //! The commands and records of the backups that the cluster makes itself.
 
+mod off_site;
 mod version_8;
 
 use holm_model::alert::{AlertKind, Subject};
@@ -40,6 +41,7 @@ fn new_repository() -> NewRepository {
         writer: WRITER,
         limits: Limits { bytes_per_s: Some(1 << 20), window },
         protection: Some(Protection::Protected),
+        off_site: None,
     }
 }
 
@@ -132,6 +134,7 @@ fn changes() -> Vec<BackupChange> {
             limits: Some(new_repository().limits),
             protection: Some(Protection::CanDeleteVersions),
             expected,
+            off_site: None,
         },
         BackupChange::DeleteRepository { id: REPOSITORY, expected },
         put_schedule(),

@@ -41,6 +41,7 @@ fn new_repository() -> BackupChange {
         writer: Some(WriterId(Uuid::from_u128(1))),
         limits: Limits::default(),
         protection: None,
+        off_site: None,
     })
 }
 

@@ -177,14 +177,20 @@ fn doubt_repository(prospect: &mut Prospect, repository: &Repository, loss: Loss
         Location::Directory(_) => Some("is a directory"),
         Location::Bucket(bucket) => is_local(&bucket.endpoint).then_some("has a local address"),
     };
-    match doubt {
-        Some(doubt) => prospect.weaken(
+    match (repository.off_site, doubt) {
+        (Some(true), _) => prospect.note(format!("an administrator has stated that `{name}` is off site")),
+        (Some(false), _) => prospect.weaken(
+            Weakness::UnknownPlace,
+            format!("the repository `{name}` is at this site, so it may be lost with the {lost}. Add one that is off site"),
+        ),
+        (None, Some(doubt)) => prospect.weaken(
             Weakness::UnknownPlace,
             format!(
-                "the repository `{name}` {doubt}, so it may be lost with the {lost}. If it is stored elsewhere, accept this risk"
+                "the repository `{name}` {doubt}, so it may be lost with the {lost}. If it is at another site, run \
+                 `holm backup repository set {name} --off-site yes`"
             ),
         ),
-        None => prospect.note(format!("this assumes that the S3 store of `{name}` is not lost with the {lost}")),
+        (None, None) => prospect.note(format!("this assumes that the S3 store of `{name}` is not lost with the {lost}")),
     }
     if problems.is_unreadable || problems.is_ahead || problems.check.is_some() || problems.backup.is_some() {
         let reason = format!("the repository has a problem. Run `holm backup repository show {name}`");

@@ -30,6 +30,14 @@ pub fn grace(repository: &BackupRepository) -> String {
     }
 }
 
+pub fn off_site(repository: &BackupRepository) -> &'static str {
+    match repository.off_site {
+        Some(true) => "yes",
+        Some(false) => "no",
+        None => "not stated",
+    }
+}
+
 /// The repository's window.
 pub fn hours(repository: &BackupRepository) -> String {
     let window = repository.window.as_ref();
@@ -83,6 +91,7 @@ impl Record for BackupRepository {
         };
         fields.extend([
             field("Access", access(self)),
+            field("Off site", off_site(self)),
             field("Protection", protection),
             field("Bandwidth", bandwidth(self)),
             field("Window", hours(self)),

@@ -38,6 +38,7 @@ struct Settings {
     window: Option<String>,
     time_zone: Option<String>,
     grace_s: Option<u32>,
+    off_site: Option<bool>,
 }
 
 impl Settings {
@@ -81,6 +82,7 @@ pub fn shown(it: &Repository) -> Config {
         window,
         time_zone,
         grace_s: Some(it.grace_s()),
+        off_site: it.off_site,
     };
     Config::new(ConfigKind::Repository, json!(settings))
 }
@@ -131,6 +133,7 @@ pub async fn put(app: &App, intent: &Intent, state: &State, it: &Config) -> Resu
         window: new.backup_window(),
         remove_window: new.window.is_none(),
         grace_s: new.grace_s.filter(|grace_s| *grace_s != present.grace_s()),
+        off_site: new.off_site,
     };
     Box::pin(repositories::update(app, intent, &new.name, &patch)).await.map(|_| Vec::new())
 }
@@ -143,6 +146,7 @@ async fn create(app: &App, intent: &Intent, new: &Settings) -> Result<Vec<String
         passphrase: new.passphrase.clone().ok_or_else(missing)?,
         s3: new.s3()?,
         existing: new.existing,
+        off_site: new.off_site,
         earlier_versions: new.earlier_versions,
         bandwidth_bytes_per_s: new.bandwidth_bytes_per_s,
         window: new.backup_window(),

@@ -15,7 +15,8 @@ pub const MINUTES_OF_DAY: u16 = 24 * 60;
 
 impl Cx<'_> {
     pub(super) fn create_repository(&mut self, new: &NewRepository) -> Result<Outcome, Reason> {
-        let NewRepository { id, name, location, key, key_file, writer, limits, protection } = new.clone();
+        let NewRepository { id, name, location, key, key_file, writer, limits, protection, off_site } =
+            new.clone();
         limits::name("name", &name)?;
         let repositories = &self.state.vault.repositories;
         if repositories.values().any(|other| other.name == name || other.id == id) {
@@ -53,6 +54,7 @@ impl Cx<'_> {
             created_at: self.at,
             revision: self.revision,
             chosen_grace_s: None,
+            off_site,
             // An existing repository was opened with its passphrase.
             is_sheet_confirmed: self.knows(9) && writer.is_none(),
             open_turns: Default::default(),

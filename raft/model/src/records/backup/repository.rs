@@ -48,6 +48,9 @@ pub struct Repository {
     /// Whether somebody has entered the passphrase of `key_file` again.
     #[serde(default, skip_serializing_if = "is_default")]
     pub is_sheet_confirmed: bool,
+    /// Whether the store outlives the loss of the site, according to an administrator. A move to another store clears it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub off_site: Option<bool>,
     /// The numbers and times of the recent turns that may have written a snapshot without reporting it.
     #[serde(default, skip_serializing_if = "is_default")]
     pub open_turns: OrdMap<u64, Timestamp>,
@@ -144,6 +147,10 @@ impl Location {
             Self::Directory(path) => path.clone(),
             Self::Bucket(bucket) => format!("s3://{}", bucket.path),
         }
+    }
+
+    pub fn endpoint(&self) -> Option<&str> {
+        if let Self::Bucket(bucket) = self { Some(&bucket.endpoint) } else { None }
     }
 
     pub fn reads_earlier_versions(&self) -> bool {
