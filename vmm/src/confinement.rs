@@ -9,6 +9,7 @@
 mod access;
 mod ioctl_filter;
 mod jail;
+pub mod script;
 pub mod shared_devices;
 pub(crate) mod sockets;
 mod taps;

@@ -12,10 +12,10 @@ use nix::sys::resource::{RLIM_INFINITY, Resource, setrlimit};
 use nix::sys::stat::{Mode, SFlag, mknod, umask};
 use nix::unistd::{Gid, Uid, chdir, chroot, pivot_root, setgid, setgroups, setuid};
 
-use super::{grant, ioctl_filter};
+use super::{grant, ioctl_filter, script};
 use crate::host::VmmUser;
 
-/// The places of shared libraries and interpreters, and of the program if `hypervisor.binary` is a script that starts it.
+/// The places of shared libraries and interpreters.
 const PROGRAM_DIRS: [&str; 11] = [
     "/bin",
     "/lib",
@@ -48,9 +48,22 @@ pub struct Jail {
     pub firmware: Option<PathBuf>,
     /// The device files of the IOMMU groups.
     pub vfio_groups: Vec<PathBuf>,
+    /// Read-only files and directories that a script may need.
+    pub optional: Vec<PathBuf>,
 }
 
 impl Jail {
+    /// Adds the VMM's program. If that is a script, it also adds the programs that it may start.
+    pub fn add_program(&mut self, program: &Path) {
+        self.files.push(program.to_owned());
+        let Some(named) = script::named_files(program) else { return };
+        let is_missing =
+            |path: &PathBuf| path != program && !PROGRAM_DIRS.iter().any(|dir| path.starts_with(dir));
+        self.files.extend(named.into_iter().filter(is_missing));
+        let own = self.files.iter().chain(&self.dirs).chain(&self.device_dirs).chain(&self.firmware);
+        self.optional = script::public_parts(Path::new("/opt"), &Vec::from_iter(own));
+    }
+
     /// Moves this process into the jail, and gives up its privileges. The process must have one thread.
     pub fn enter(&self) -> Result<(), String> {
         let failed = |what: &'static str| move |error: Errno| format!("cannot {what}: {error}");
@@ -93,6 +106,13 @@ impl Jail {
         let plain = MsFlags::MS_NOSUID | MsFlags::MS_NODEV;
         for path in present(&PROGRAM_DIRS) {
             add(path, &|from, to| bind(from, to, MsFlags::MS_REC, plain | MsFlags::MS_RDONLY))?;
+        }
+        for path in &self.optional {
+            let added = add(path, &|from, to| bind(from, to, MsFlags::MS_REC, plain | MsFlags::MS_RDONLY));
+            // Its owner may have removed it meanwhile.
+            if path.exists() {
+                added?;
+            }
         }
         for path in present(&["/proc", "/etc/ld.so.cache"]) {
             add(path, &|from, to| bind(from, to, MsFlags::empty(), plain | MsFlags::MS_RDONLY))?;

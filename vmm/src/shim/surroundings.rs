@@ -39,6 +39,7 @@ pub fn prepare(dir: &VmDir, spec: &RunSpec, run_dir: &Path) -> Result<Option<Jai
         files: Vec::from_iter(spec.start.extras.iso.clone()),
         firmware: spec.vm_config.firmware().map(Path::to_owned),
         vfio_groups: spec.vfio_groups.clone(),
+        optional: Vec::new(),
     }))
 }
 

@@ -50,7 +50,7 @@ impl Vmm {
         let program =
             if launch.jail.is_some() { launch.binary.canonicalize()? } else { launch.binary.to_owned() };
         let mut jail = launch.jail;
-        jail.iter_mut().for_each(|jail| jail.files.push(program.clone()));
+        jail.iter_mut().for_each(|jail| jail.add_program(&program));
         let mut command = Command::new(program);
         command
             .arg0(launch.binary)
