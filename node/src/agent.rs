@@ -7,6 +7,7 @@ pub mod executor;
 pub mod fence;
 pub mod file_report;
 mod guest_hardware;
+pub mod guest_test;
 mod hardware;
 mod hardware_attempt;
 mod hardware_interfaces;

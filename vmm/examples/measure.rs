@@ -2,12 +2,14 @@
 //! starts at once, adoption, memory of a shim. Run it as `cargo run -p holm-vmm --example measure`, after
 //! `cargo build -p holm-vmm` made the shim; or name another shim, `measure path/to/holmd shim`.
 
+use std::io::{self, Read};
 use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
 use holm_model::vm::{GuestProfile, StopMode};
 use holm_model::{Epoch, Revision, VmId};
-use holm_vmm::cloud_hypervisor::{Settings, ShimCommand, bare, detect};
+use holm_vmm::cloud_hypervisor::{Settings, ShimCommand, detect};
 use holm_vmm::hypervisor::{Boot, HostSize, Instance, InstanceState, Observation, StartSpec};
 use holm_vmm::test_guest::{Variant, elf};
 use holm_vmm::{CloudHypervisor, Hypervisor, host};
@@ -28,9 +30,8 @@ async fn main() {
     let kernel = root.path().join("guest");
     std::fs::write(&kernel, elf(Variant::Banner)).expect("guest");
 
-    let bare: Vec<_> = (0..ROUNDS)
-        .map(|_| bare::first_byte(&binary.path, &kernel, 64).expect("bare Cloud Hypervisor"))
-        .collect();
+    let bare: Vec<_> =
+        (0..ROUNDS).map(|_| bare_start(&binary.path, &kernel).expect("bare Cloud Hypervisor")).collect();
     show("bare: process start to first byte", bare);
 
     let _guard = KillLeftovers(root.path().join("vms"));
@@ -94,6 +95,26 @@ impl Drop for KillLeftovers {
             }
         }
     }
+}
+
+/// Time from the start of a VMM without a shim to the first byte that its guest prints.
+fn bare_start(binary: &Path, kernel: &Path) -> io::Result<Duration> {
+    let begun = Instant::now();
+    let mut child = Command::new(binary)
+        .arg("--kernel")
+        .arg(kernel)
+        .args(["--cpus", "boot=1", "--memory", "size=64M,thp=off"])
+        .args(["--serial", "tty", "--console", "off"])
+        .stdin(Stdio::null())
+        .stdout(Stdio::piped())
+        .stderr(Stdio::null())
+        .spawn()?;
+    let mut stdout = child.stdout.take().ok_or(io::ErrorKind::BrokenPipe)?;
+    let read = stdout.read_exact(&mut [0]);
+    let elapsed = begun.elapsed();
+    child.kill()?;
+    child.wait()?;
+    read.map(|()| elapsed)
 }
 
 /// Time from the call of `start` to the first byte in the console log.

@@ -3,8 +3,8 @@
 //! its shim. The driver keeps nothing in memory that a restart would lose.
 
 mod arm;
-pub mod bare;
 mod boot_files;
+pub mod boot_test;
 mod departure;
 pub mod firmware;
 mod freeze;

@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 use holm_model::command::{Command, ReportNode};
 use holm_model::condition::{
     CLONE_QUIET_MS, DISK_FULL, DISK_HUNG, DISK_READ_ONLY, STORAGE_UNRECOGNISED, TASK_FAILING,
+    TEST_GUEST_FAILED,
 };
 use holm_model::host_devices::Offer;
 use holm_model::node::{HypervisorFacts, NodeReport};
@@ -69,6 +70,8 @@ pub struct NodeSettings {
     pub firmware: Option<PathBuf>,
     /// Cloud Hypervisor, if it is not on `PATH`.
     pub binary: Option<PathBuf>,
+    /// Why the latest test guest has failed.
+    pub guest_failure: tokio::sync::watch::Receiver<Option<String>>,
     /// Whether `hypervisor.kind` is `auto`.
     pub is_auto: bool,
     pub cpu: Cpu,
@@ -92,6 +95,7 @@ pub async fn run(app: Shared, here: NodeSettings, drbd: Drbd, found: Arc<Orphans
     let mut storage = app.storage.watch();
     let mut power = app.power.subscribe();
     let mut address = app.address_conditions.subscribe();
+    let mut guest_failure = here.guest_failure.clone();
     let mut tasks = app.tasks.watch();
     let mut inputs = app.raft.watch_part(|before, now| {
         before.version() == now.version()
@@ -168,6 +172,7 @@ pub async fn run(app: Shared, here: NodeSettings, drbd: Drbd, found: Arc<Orphans
             Ok(()) = storage.changed() => {}
             Ok(()) = power.changed() => {}
             Ok(()) = address.changed() => {}
+            Ok(()) = guest_failure.changed() => {}
             Ok(()) = tasks.changed() => {}
         }
     }
@@ -244,6 +249,7 @@ async fn next_report(
         // Members of an earlier release must also keep new VMs away, and do so only for the conditions that they know.
         found.insert(if known.state.has_trash() { STORAGE_UNRECOGNISED } else { DISK_READ_ONLY }, problem);
     }
+    found.extend(here.guest_failure.borrow().clone().map(|failure| (TEST_GUEST_FAILED, failure)));
     found.extend(app.power.borrow().clone());
     found.extend(app.address_conditions.borrow().clone());
     found.extend(app.storage.unreadable_files.lock().clone().map(|problem| (FILES_UNREADABLE, problem)));

@@ -5,13 +5,13 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, Result, anyhow, ensure};
 use holm_model::version::CLUSTER_VERSION;
 use holm_release::{Installation, archive, launch};
-use holm_vmm::cloud_hypervisor::{bare, detect};
-use holm_vmm::test_guest;
+use holm_vmm::cloud_hypervisor::boot_test::{BootTest, Payload};
+use holm_vmm::cloud_hypervisor::{detect, firmware};
 
+use crate::agent::guest_test;
 use crate::cli::CheckRelease;
-use crate::config::Config;
-
-const GUEST_MIB: u64 = 64;
+use crate::config::{Config, HypervisorConfig};
+use crate::host::hypervisor::{shim_command, vmm_users};
 
 pub fn run(args: &CheckRelease) -> Result<()> {
     check_cluster_version(args.cluster_version)?;
@@ -20,9 +20,7 @@ pub fn run(args: &CheckRelease) -> Result<()> {
     // The running daemon has passed the check of an open cluster, perhaps with an option.
     config.check(true)?;
     match args.boot_guest {
-        true => {
-            boot_guest(config.hypervisor.binary.as_deref(), &args.data_dir, args.allow_downgrade).map(drop)
-        }
+        true => boot_guest(Some(&config.hypervisor), &args.data_dir, args.allow_downgrade).map(drop),
         false => Ok(()),
     }
 }
@@ -44,38 +42,74 @@ pub fn check_cluster_version(version: u32) -> Result<()> {
     Ok(())
 }
 
-/// Boots the test guest with the hypervisor that the host will use under this release. Returns its version. `dir` gets a temporary file.
-pub fn boot_guest(configured: Option<&Path>, dir: &Path, allows_older: bool) -> Result<String> {
+/// Boots the test guest and the firmware as the host will start VMs under this release. Returns the version of the hypervisor. A spare
+/// has no settings of a `node`.
+pub fn boot_guest(node: Option<&HypervisorConfig>, data_dir: &Path, allows_older: bool) -> Result<String> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    let present = runtime.block_on(detect(configured));
-    let program = match own_file(archive::HYPERVISOR).filter(|_| configured.is_none()) {
-        None => present.map_err(|why| anyhow!(why))?,
-        Some(path) => {
-            let own = runtime.block_on(detect(Some(&path))).map_err(|why| anyhow!(why))?;
-            if let Some(present) = present.ok().filter(|present| own.is_older_than(present) && !allows_older)
-            {
-                anyhow::bail!(
-                    "its Cloud Hypervisor {} is older than the host's {}, so running guests could not migrate. To install it anyway, \
-                     add --allow-downgrade",
-                    own.version,
-                    present.version
-                );
-            }
-            own
-        }
+    let config = node.cloned().unwrap_or_default();
+    let present = runtime.block_on(detect(config.binary.as_deref()));
+    let program = match own_file(archive::HYPERVISOR).filter(|_| config.binary.is_none()) {
+        Some(path) => runtime.block_on(detect(Some(&path))),
+        None => present.clone(),
     };
+    let (program, present) = (program.map_err(|why| anyhow!(why))?, present.ok());
+    if let Some(present) = &present {
+        ensure!(
+            allows_older || !program.is_older_than(present),
+            "its Cloud Hypervisor {} is older than the host's {}, so running guests could not migrate. To install it anyway, \
+             add --allow-downgrade",
+            program.version,
+            present.version
+        );
+    }
     if !program.needs_kvm() {
         return Ok(program.version);
     }
-    let kernel = dir.join("test-guest.tmp");
-    std::fs::write(&kernel, test_guest::elf(test_guest::Variant::Banner))
-        .with_context(|| format!("cannot write {}", kernel.display()))?;
-    let booted = bare::first_byte(&program.path, &kernel, GUEST_MIB);
-    // The next check overwrites a file that stays.
-    _ = std::fs::remove_file(&kernel);
-    booted
-        .map(|_| program.version.clone())
-        .with_context(|| format!("{} cannot boot the test guest", program.path.display()))
+    let (shim, vmm_users) = (shim_command()?, vmm_users(&config)?);
+    let boot = |binary: &Path, payload: Payload| {
+        let test = BootTest { shim: shim.clone(), vmm_binary: binary.to_owned(), vmm_users };
+        // The daemon reports only the last line.
+        runtime.block_on(test.run(payload)).map_err(|why| anyhow!(why.replace('\n', " ")))
+    };
+    boot(&program.path, Payload::Kernel)?;
+
+    let before = firmware::find(config.firmware.as_deref()).ok();
+    let Some(after) = future_firmware(&config) else {
+        ensure!(
+            allows_older || before.is_none(),
+            "it has a hypervisor but no CLOUDHV.fd, so the host would lose its firmware. To install it anyway, add --allow-downgrade"
+        );
+        return Ok(program.version);
+    };
+    if let Err(failure) = boot(&program.path, Payload::Firmware(after.clone())) {
+        // The release is not the cause if the node already has this firmware, and cannot boot it now. The daemon reports that.
+        let was_broken = before.zip(present).is_some_and(|(before, present)| {
+            node.is_some()
+                && has_same_bytes(&before, &after)
+                && !guest_test::has_passed(data_dir, &before)
+                && (has_same_bytes(&present.path, &program.path)
+                    || boot(&present.path, Payload::Firmware(before)).is_err())
+        });
+        if !was_broken {
+            return Err(failure);
+        }
+        boot(&program.path, Payload::BuiltInFirmware)?;
+    }
+    Ok(program.version)
+}
+
+/// The hypervisor of a release replaces that of an earlier one together with its firmware.
+fn future_firmware(config: &HypervisorConfig) -> Option<PathBuf> {
+    config.firmware.clone().or_else(|| own_file(archive::FIRMWARE)).or_else(|| {
+        match own_file(archive::HYPERVISOR) {
+            Some(_) => firmware::outside_releases(),
+            None => firmware::find(None).ok(),
+        }
+    })
+}
+
+fn has_same_bytes(one: &Path, other: &Path) -> bool {
+    matches!((std::fs::read(one), std::fs::read(other)), (Ok(one), Ok(other)) if one == other)
 }
 
 /// A file of this release.

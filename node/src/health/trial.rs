@@ -1,7 +1,7 @@
 //! A new condition fails the trial of a release, also under a leader of the previous one. Release 0.6.0 detects old faults
 //! of the hardware and must still pass, so it reports them when its trial has ended.
 
-use holm_model::condition::{DISK_FAILING, DISK_WORN};
+use holm_model::condition::{DISK_FAILING, DISK_WORN, TEST_GUEST_FAILED};
 use holm_model::node::NodeReport;
 use holm_model::{NodeId, State};
 
@@ -10,7 +10,8 @@ use crate::host::ups::command::UPS_CYCLE_UNAVAILABLE;
 
 /// A cluster of this version has already run a release that detects these faults.
 const DETECTED_SINCE: u32 = 9;
-const DEFERRED: [&str; 4] = [DISK_FAILING, DISK_WORN, WATCHDOG_LOST, UPS_CYCLE_UNAVAILABLE];
+const DEFERRED: [&str; 5] =
+    [TEST_GUEST_FAILED, DISK_FAILING, DISK_WORN, WATCHDOG_LOST, UPS_CYCLE_UNAVAILABLE];
 
 pub fn defer_during_trial(report: &mut NodeReport, state: &State, me: NodeId) {
     let trial = state

@@ -17,7 +17,7 @@ use holm_vmm::hypervisor::Hypervisor;
 use holm_vmm::simulated::Simulated;
 use holm_vmm::{confinement, durable};
 
-use crate::config::{Config, HypervisorChoice};
+use crate::config::{Config, HypervisorChoice, HypervisorConfig};
 
 /// The file in the data directory that records that the node has used the real driver.
 pub const MARKER: &str = "real-hypervisor";
@@ -102,9 +102,14 @@ fn mark(data_dir: &Path) -> std::io::Result<()> {
     if path.exists() { Ok(()) } else { durable::replace(&path, b"", 0o600, durable::Sync::Yes) }
 }
 
+/// The ids with which this host confines its VMMs, if it can.
+pub fn vmm_users(config: &HypervisorConfig) -> Result<Option<confinement::UserRange>> {
+    let users = config.users().map_err(anyhow::Error::msg)?;
+    Ok(confinement::check().ok().map(|()| users))
+}
+
 fn real(config: &Config, data_dir: &Path) -> Result<Arc<dyn Hypervisor>> {
-    let users = config.hypervisor.users().map_err(anyhow::Error::msg)?;
-    let vmm_users = confinement::check().ok().map(|()| users);
+    let vmm_users = vmm_users(&config.hypervisor)?;
     // A daemon must start even on a failed disk.
     if vmm_users.is_some()
         && let Err(error) = confinement::reclaim_unclaimed(&vm_dir(data_dir))
@@ -138,7 +143,7 @@ pub async fn close_files(driver: &dyn Hypervisor, data_dir: &Path) {
 }
 
 /// The command that starts a shim: this very binary, since daemon and shim are one program.
-fn shim_command() -> Result<ShimCommand> {
+pub fn shim_command() -> Result<ShimCommand> {
     let exe = std::env::current_exe().context("cannot find the path of this program")?;
     Ok(ShimCommand { exe, args: vec!["shim".into()] })
 }

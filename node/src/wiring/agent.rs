@@ -11,6 +11,7 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use super::tasks::{essential, essential_until_done};
+use crate::agent::guest_test::GuestTest;
 use crate::agent::host_facts::Cpu;
 use crate::agent::host_parts::DedicatedParts;
 use crate::agent::images::{self, Images};
@@ -66,6 +67,7 @@ pub fn start(
     vms_runtime: &Handle,
 ) -> Result<()> {
     let boot_id = holm_vmm::host::boot_id().context("cannot read the host's boot id")?;
+    let guest_test = GuestTest::new(app.clone(), &config.hypervisor, data_dir)?;
     let here = NodeSettings {
         boot_id,
         peer_addr: config.peer.advertised(),
@@ -77,6 +79,7 @@ pub fn start(
         },
         firmware: config.hypervisor.firmware.clone(),
         binary: config.hypervisor.binary.clone(),
+        guest_failure: guest_test.failure.subscribe(),
         is_auto: config.hypervisor.kind == crate::config::HypervisorChoice::Auto,
         cpu: Cpu::read(),
         reboot: config.reboot.clone(),
@@ -136,6 +139,7 @@ pub fn start(
     tasks.spawn(usage::run(app.clone(), reader, stop.clone()));
     let _on = vms_runtime.enter();
     essential(tasks, stop, "storage", storage_identity::run(app.clone(), data_dir.to_owned(), stop.clone()));
+    essential(tasks, stop, "test guest", guest_test.run(stop.clone()));
     essential(tasks, stop, "trash", trash::run(app.clone(), stop.clone()));
     essential(tasks, stop, "file report", file_report::run(app.clone(), boot_id, stop.clone()));
     essential(tasks, stop, "images", images::run(images.clone(), stop.clone()));

@@ -26,6 +26,7 @@ mod disk_hung;
 mod disk_smart;
 mod disk_unwritable;
 mod drain;
+mod guest_test;
 mod host_health;
 mod http_bad_input;
 mod http_placement;

@@ -16,6 +16,11 @@ pub fn find(configured: Option<&Path>) -> Result<PathBuf, String> {
     find_in(configured, &PLACES.map(Path::new))
 }
 
+/// The firmware that the host has apart from any release of Holm.
+pub fn outside_releases() -> Option<PathBuf> {
+    find_in(None, &PLACES.map(Path::new)[1..]).ok()
+}
+
 fn find_in(configured: Option<&Path>, places: &[&Path]) -> Result<PathBuf, String> {
     if let Some(path) = configured {
         return match path.is_file() {

@@ -25,6 +25,7 @@ const EXEMPT: &[(&str, &str)] = &[
     ("vmm/src/bounded_log.rs", "logs"),
     ("vmm/src/cloud_hypervisor.rs", "the run directory"),
     ("vmm/src/cloud_hypervisor/boot_files.rs", "the link to the kernel"),
+    ("vmm/src/cloud_hypervisor/boot_test.rs", "the test guest"),
     ("vmm/src/cloud_hypervisor/pause_recovery.rs", "its marker"),
     ("vmm/src/cloud_hypervisor/relay_socket.rs", "sockets"),
     ("vmm/src/confinement/users.rs", "the claims of ids"),
@@ -50,7 +51,6 @@ const EXEMPT: &[(&str, &str)] = &[
     ("node/src/agent/power.rs", "its marker"),
     ("node/src/background/alerts/quorum.rs", "its record"),
     ("node/src/background/backups/cache.rs", "copies of a repository's metadata"),
-    ("node/src/commands/check_release.rs", "the test guest"),
     ("node/src/commands/install_hypervisor.rs", "programs"),
     (
         "node/src/commands/reset.rs",

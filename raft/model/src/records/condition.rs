@@ -20,6 +20,8 @@ pub const DISK_HUNG: &str = "DiskHung";
 pub const STORAGE_UNRECOGNISED: &str = "StorageUnrecognised";
 /// The node is to run real VMs, and its hypervisor cannot.
 pub const KVM_MISSING: &str = "KvmMissing";
+/// The test guest or the firmware does not boot with the present programs.
+pub const TEST_GUEST_FAILED: &str = "TestGuestFailed";
 /// An image needs the boot helper, and the node cannot make it. Only the VMs that need it avoid the node.
 pub const BOOT_HELPER_MISSING: &str = "BootHelperMissing";
 /// The node's UPS has no mains power.

@@ -1,0 +1,178 @@
+//! The test guest of `holmd check-release` and of the daemon, with the real hypervisor. A tiny guest takes the place of the firmware.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+
+use holm_harness::process;
+use holm_testing::{PATIENCE, find_program, skip, until, until_some};
+use holm_vmm::test_guest::{BANNER, Variant, elf};
+use nix::mount::{MsFlags, mount};
+use nix::sched::{CloneFlags, unshare};
+use serde_json::json;
+
+use crate::conditions::{ip, missing};
+use crate::daemon::Daemon;
+use crate::disk;
+
+const RELEASE_FIRMWARE: &str = "/opt/holm/9.0.0/hypervisor/CLOUDHV.fd";
+const HOST_FIRMWARE: &str = "/opt/holm/hypervisor/CLOUDHV.fd";
+
+/// Gives this thread a host without firmware, on which release 9.0.0 is unpacked. False if the test must be skipped.
+fn enter_host(test: &str) -> bool {
+    let programs = [find_program("cloud-hypervisor").unwrap_or_default(), env!("CARGO_BIN_EXE_holmd").into()];
+    let is_hidden = programs.iter().any(|it| it.canonicalize().is_ok_and(|it| it.starts_with("/opt")));
+    if let Some(why) = missing().or_else(|| is_hidden.then(|| "its programs are in /opt".to_owned())) {
+        skip(test, why);
+        return false;
+    }
+    disk::enter_namespace();
+    unshare(CloneFlags::CLONE_NEWNET).unwrap();
+    ip("link set lo up");
+    let firmware =
+        ["/usr/local/share/cloud-hypervisor", "/usr/share/cloud-hypervisor", "/usr/share/cloudhv-efi-x86-64"];
+    for dir in
+        ["/opt", "/dev/shm"].into_iter().chain(firmware.into_iter().filter(|it| Path::new(it).exists()))
+    {
+        mount(Some("test"), dir, Some("tmpfs"), MsFlags::empty(), None::<&str>).unwrap();
+    }
+    shell("mkdir -p /opt/holm/hypervisor /opt/holm/9.0.0/hypervisor; ln -s /bin/true /opt/holm/9.0.0/holm");
+    shell("ln -s $(command -v cloud-hypervisor) /opt/holm/9.0.0/hypervisor/");
+    true
+}
+
+fn shell(line: &str) {
+    assert!(
+        Command::new("sh").args(["-ec", &format!("umask 022; {line}")]).status().unwrap().success(),
+        "{line}"
+    );
+}
+
+/// Makes the script with this line the hypervisor of a node.
+fn use_script(data_dir: &Path, line: &str) {
+    fs::write("/opt/draft", format!("#!/bin/sh\n{line}\n")).unwrap();
+    shell("install -m 755 /opt/draft /opt/vmm");
+    let file = data_dir.join("holmd.toml");
+    let settings = fs::read_to_string(&file).unwrap();
+    fs::write(file, settings.replace("[hypervisor]", "[hypervisor]\nbinary = '/opt/vmm'")).unwrap();
+}
+
+/// The call of release 0.5.0.
+fn check_command(node: &Daemon) -> Command {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_holmd"));
+    command
+        .args(["check-release", "--cluster-version", "8", "--data-dir"])
+        .arg(node.data_dir())
+        .arg("--boot-guest");
+    command.env("HOLM_RELEASE", "9.0.0").stdin(Stdio::null());
+    command
+}
+
+/// The error is the line that the daemon reports.
+fn check(node: &Daemon) -> Result<(), String> {
+    let output = check_command(node).output().unwrap();
+    assert_eq!(leftovers(), Vec::<PathBuf>::new());
+    let errors = String::from_utf8_lossy(&output.stderr);
+    if output.status.success() { Ok(()) } else { Err(errors.lines().last().unwrap().to_owned()) }
+}
+
+fn leftovers() -> Vec<PathBuf> {
+    let entries = fs::read_dir("/dev/shm").unwrap().map(|entry| entry.unwrap().path());
+    entries.filter(|path| path.to_string_lossy().contains("holm-test-")).collect()
+}
+
+#[tokio::test]
+async fn release_with_broken_firmware_is_refused() {
+    if !enter_host("release_with_broken_firmware_is_refused") {
+        return;
+    }
+    let node = Daemon::first().await;
+    assert_eq!(check(&node), Ok(()), "a host needs no firmware");
+    for broken in [Vec::new(), elf(Variant::Crash), elf(Variant::Poweroff)] {
+        fs::write(RELEASE_FIRMWARE, broken).unwrap();
+        let refusal = check(&node).unwrap_err();
+        assert!(refusal.contains(&format!("cannot boot the firmware {RELEASE_FIRMWARE}")), "{refusal}");
+    }
+    fs::copy(RELEASE_FIRMWARE, HOST_FIRMWARE).unwrap();
+    assert_eq!(check(&node), Ok(()), "the host already has this fault");
+    fs::write(RELEASE_FIRMWARE, elf(Variant::Banner)).unwrap();
+    assert_eq!(check(&node), Ok(()));
+    fs::rename(RELEASE_FIRMWARE, HOST_FIRMWARE).unwrap();
+    assert!(check(&node).unwrap_err().contains("would lose its firmware"));
+}
+
+#[tokio::test]
+async fn release_whose_guests_fail_only_when_confined_is_refused() {
+    if !enter_host("release_whose_guests_fail_only_when_confined_is_refused") {
+        return;
+    }
+    let node = Daemon::first().await;
+    use_script(&node.data_dir(), r#"[ "$(id -u)" = 0 ] && exec cloud-hypervisor "$@""#);
+    let refusal = check(&node).unwrap_err();
+    assert!(refusal.contains("cannot boot the test guest"), "{refusal}");
+}
+
+#[tokio::test]
+async fn killed_check_leaves_no_guest() {
+    if !enter_host("killed_check_leaves_no_guest") {
+        return;
+    }
+    let node = Daemon::first().await;
+    let mut silent = elf(Variant::Banner);
+    let text = silent.len() - BANNER.len() - 1;
+    silent[text] = 0;
+    fs::write(RELEASE_FIRMWARE, silent).unwrap();
+    let mut checking = check_command(&node).spawn().unwrap();
+    let runs_firmware = |dir: &PathBuf| {
+        fs::read_dir(dir.join("vms")).into_iter().flatten().flatten().any(|vm| {
+            vm.path().join("shim.json").exists()
+                && fs::read_to_string(vm.path().join("spec.json"))
+                    .is_ok_and(|it| it.contains(RELEASE_FIRMWARE))
+        })
+    };
+    let dir = until_some("the firmware runs", || leftovers().into_iter().find(runs_firmware));
+    checking.kill().unwrap();
+    checking.wait().unwrap();
+    assert!(!process::of_folder(&dir).is_empty());
+    until("the guest has ended", PATIENCE, || process::of_folder(&dir).is_empty());
+    until("its files are removed", PATIENCE, || {
+        holm_vmm::cloud_hypervisor::boot_test::sweep();
+        leftovers().is_empty()
+    });
+}
+
+#[tokio::test]
+async fn broken_firmware_is_a_condition_until_it_is_repaired() {
+    if !enter_host("broken_firmware_is_a_condition_until_it_is_repaired") {
+        return;
+    }
+    let scratch = tempfile::tempdir().unwrap();
+    let node = Daemon::first_real(&scratch.path().join("holmd"), |_| {}).await;
+    let condition = async |node: &Daemon| {
+        node.get("/v1/nodes/n1").await.json["conditions"]["TestGuestFailed"]["message"]
+            .as_str()
+            .map(str::to_owned)
+    };
+    fs::write(HOST_FIRMWARE, "").unwrap();
+    let message = node.until("the fault is reported", async |node| condition(node).await).await;
+    assert!(message.contains(HOST_FIRMWARE), "{message}");
+    fs::write(HOST_FIRMWARE, elf(Variant::Banner)).unwrap();
+    node.until("the fault is gone", async |node| condition(node).await.is_none().then_some(())).await;
+}
+
+#[tokio::test]
+async fn script_starts_a_hypervisor_in_opt() {
+    if !enter_host("script_starts_a_hypervisor_in_opt") {
+        return;
+    }
+    shell("install -D $(command -v cloud-hypervisor) /opt/ch/53/cloud-hypervisor; ln -s 53 /opt/ch/current");
+    let line = r#"[ "$1" = --version ] || [ "$(id -u)" != 0 ] && exec "$(dirname "$0")"/ch/current/cloud-hypervisor "$@""#;
+    let scratch = tempfile::tempdir().unwrap();
+    let node = Daemon::first_real(&scratch.path().join("holmd"), |dir| use_script(dir, line)).await;
+    node.make_guest().await;
+    node.post("/v1/vms", json!({"name": "web", "flavor": "tiny", "image": "guest"})).await.expect(202);
+    node.until_status("web", "ACTIVE").await;
+    for guest in process::of_folder(&node.data_dir().join("vms")) {
+        let _ = guest.kill();
+    }
+}
