@@ -4,7 +4,7 @@ use holm_model::command::{ChangeUpgrade, Command, UpgradeDecision as Decision, U
 use holm_model::node::Node;
 use holm_model::upgrade::{NodeStage, RENEWAL_S, Upgrade, UpgradePhase as Phase, is_unreachable};
 use holm_model::version::CLUSTER_VERSION;
-use holm_model::vm::{Vm, VmStatus};
+use holm_model::vm::{RestartPolicy, Vm, VmStatus};
 use holm_model::{Message, State, codes};
 
 use crate::controllers::controller::{Controller, Facts};
@@ -143,7 +143,11 @@ impl<'a> Step<'a> {
             Some(_) => Some(codes::reboot_node_fenced(&node.name)),
             None => self.is_lost(node).then(|| codes::reboot_node_down(&node.name)),
         });
-        let has_failed = |vm: &Vm, restarts| vm.status == VmStatus::Error || vm.recovery.restarts > restarts;
+        let has_failed = |vm: &Vm, restarts: u32| {
+            // This policy also restarts a guest that powers itself off. A crash is still noticed, because the VM awaits its restart in ERROR.
+            let tolerated = u32::from(vm.spec.policies.restart_policy == RestartPolicy::Always);
+            vm.status == VmStatus::Error || vm.recovery.restarts > restarts + tolerated
+        };
         of_node.or_else(|| self.state.nodes.values().find_map(|node| self.guest(node, has_failed)))
     }
 

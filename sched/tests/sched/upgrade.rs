@@ -1,5 +1,6 @@
 //! Upgrades from a release: the order of the turns, the return after a failure, and the reasons to wait.
 
+mod guests;
 mod site;
 
 use holm_model::command::{BeginReboot, SetFreeze, UpgradeReport, UpgradeStep};
