@@ -35,21 +35,21 @@ fn empty_disk_does_not_displace_the_backup_of_the_lost_one() {
 }
 
 #[test]
-fn last_backups_of_a_detached_volume_and_a_rebuilt_disk_stay() {
+fn last_backup_of_a_detached_volume_outlasts_a_rebuild() {
     let Some(site) = Site::new(1) else { return };
     site.good("volume create data --size 1G");
     site.good("vm attach db data");
     site.use_schedule("--keep-last 1");
-    let mut kept = vec![site.run_nightly()];
+    let with_volume = site.run_nightly();
     for line in ["vm detach db data", "vm rebuild db --image debian"] {
         site.good(line);
         site.run_nightly();
-        kept.insert(0, site.run_nightly());
+        let kept = [site.run_nightly(), with_volume.clone()];
         assert_eq!(site.backups("db"), kept, "{line}");
     }
     assert_eq!(
         Vec::from_iter(site.list("backup list").iter().map(|it| it["last_of_disk"] == true)),
-        [false, true, true]
+        [false, true]
     );
 }
 

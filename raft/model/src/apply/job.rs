@@ -135,6 +135,8 @@ impl Cx<'_> {
     /// Updates the records that depend on a job. Every end of a job calls this, including the deletion of its VM and the loss of its
     /// node. The caller stores the VM.
     pub(super) fn record_job_result(&mut self, vm: &mut Vm, job: &Job, result: &OperationResult) {
+        let is_rebuilt = matches!(job, Job::Rebuild(_)) && *result == OperationResult::Succeeded;
+        let has_lost_nothing = is_rebuilt && self.retire_root(vm);
         match job {
             Job::Snapshot(job) => self.end_snapshot_job(vm, job.snapshot, result),
             Job::Revert(job) => self.end_revert_job(vm, job.snapshot, result),
@@ -151,7 +153,9 @@ impl Cx<'_> {
         }
         if *result == OperationResult::Succeeded || result.may_have_succeeded() {
             match job {
-                Job::Rebuild(_) if vm.spec.size.disk_gib > 0 => self.begin_series(vm.id.into(), false),
+                Job::Rebuild(_) if vm.spec.size.disk_gib > 0 => {
+                    self.begin_series(vm.id.into(), has_lost_nothing)
+                }
                 Job::RestoreTrash(job) if !job.creates_vm => {
                     job.disks.iter().for_each(|disk| self.begin_series(disk.to, true))
                 }

@@ -94,8 +94,17 @@ pub struct Content {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Series {
     pub id: DiskId,
-    /// False if the disk is known to have been made from the VM's image.
+    /// False if the disk is known to have been made from the VM's image, unless a [`Retirement::Rebuilt`] explains that.
     pub is_restored: bool,
+}
+
+/// Why a user has given up a root disk. Without this record, a disk that is gone may have been lost.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Retirement {
+    /// `image` is the series of the image that the VM had until then.
+    Rebuilt { image: Option<DiskId> },
+    /// The VM got the disks of an earlier VM with its name.
+    Displaced,
 }
 
 /// A VM as it was named in a backup.

@@ -1,6 +1,6 @@
 //! Decides which VMs a schedule covers, and which node works on a repository next.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::records::alert::NO_BACKUP_TAG;
 use crate::records::backup::{Backup, NO_DRILL_TAG, Run, Schedule, ScheduleSettings, Task};
@@ -19,6 +19,32 @@ const CLOCK_TOLERANCE_MS: u64 = 3_600_000;
 /// Whether a backup or a drill is dated in the future. One of the two clocks was wrong, so its age is unknown.
 pub fn is_misdated(at: Timestamp, now: Timestamp) -> bool {
     at.since_ms(now) > CLOCK_TOLERANCE_MS
+}
+
+/// The latest credible date among `backup` and those before it in its repository. A wrong date therefore neither puts a backup
+/// ahead of other repositories, nor behind its own predecessors.
+pub fn known_time(state: &State, backup: &Backup) -> Option<Timestamp> {
+    let now = state.events.last().map(|event| event.at);
+    let until = state.vault.in_repository(backup.repository).filter(|it| it.sequence <= backup.sequence);
+    until.map(|it| it.content.taken_at).filter(|at| now.is_none_or(|now| !is_misdated(*at, now))).max()
+}
+
+/// Sequence numbers order the backups within a repository, and [`known_time`] does that between repositories.
+pub fn newest<'a>(state: &State, backups: impl Iterator<Item = &'a Backup>) -> Option<&'a Backup> {
+    let time = |it: &Backup| (known_time(state, it), it.content.taken_at);
+    newest_of_each(backups).into_values().max_by(|one, other| time(one).cmp(&time(other)))
+}
+
+pub(crate) fn newest_of_each<'a>(
+    backups: impl Iterator<Item = &'a Backup>,
+) -> BTreeMap<RepositoryId, &'a Backup> {
+    let mut of_each: BTreeMap<RepositoryId, &Backup> = BTreeMap::new();
+    for backup in backups {
+        if of_each.get(&backup.repository).is_none_or(|other| other.sequence < backup.sequence) {
+            of_each.insert(backup.repository, backup);
+        }
+    }
+    of_each
 }
 
 /// The running operations on a repository.

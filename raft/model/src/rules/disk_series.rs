@@ -5,12 +5,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::records::backup::Backup;
+use crate::records::backup::{Backup, Retirement};
 use crate::records::vm::Vm;
-use crate::rules::backups::is_backup_of;
+use crate::rules::backups::{is_backup_of, known_time, newest};
 use crate::state::replicated::State;
 use crate::values::id::DiskId;
 use crate::values::secret::Digest;
+use crate::values::version::Feature;
 
 pub fn of_disk(state: &State, disk: DiskId) -> DiskId {
     state.vault.series.get(&disk).map_or(disk, |series| series.id)
@@ -34,8 +35,10 @@ pub fn in_backup(backup: &Backup) -> Vec<DiskId> {
 
 /// The series of a backup that is restored to `vm`, with none in place of each that has a later backup.
 pub(crate) fn continued_by(state: &State, backup: &Backup, vm: &Vm) -> Vec<Option<DiskId>> {
+    let time_of = |it: &Backup| known_time(state, it);
     let is_later = |other: &&Backup| match other.repository == backup.repository {
         true => other.sequence > backup.sequence,
+        false if state.supports(Feature::BackupDates) => time_of(other) > time_of(backup),
         false => other.content.taken_at > backup.content.taken_at,
     };
     let own = state.vault.catalog.values().filter(|it| is_backup_of(state, it, vm));
@@ -43,17 +46,36 @@ pub(crate) fn continued_by(state: &State, backup: &Backup, vm: &Vm) -> Vec<Optio
     in_backup(backup).into_iter().map(|series| Some(series).filter(|it| !later.contains(it))).collect()
 }
 
-/// The newest of `backups` for each series.
-pub fn last_backups(backups: &[&Backup]) -> BTreeSet<Digest> {
+/// Why a user has given up the root disk in `backup`.
+pub fn retirement(state: &State, backup: &Backup) -> Option<Retirement> {
+    state.vault.retired.get(in_backup(backup).first()?).copied()
+}
+
+/// Whether the VM has taken older data in place of that in `backup`, which must then not count as its newest.
+pub fn is_displaced(state: &State, backup: &Backup) -> bool {
+    retirement(state, backup) == Some(Retirement::Displaced)
+}
+
+pub(crate) fn of_root_image(state: &State, vm: &Vm) -> Option<DiskId> {
+    of_image(&state.images.get(&vm.spec.image)?.sha256)
+}
+
+/// Whether `series` in `backup` is the root disk or the image that a rebuild of `vm` has replaced.
+fn is_released(state: &State, vm: &Vm, backup: &Backup, series: DiskId) -> bool {
+    let Some(Retirement::Rebuilt { image }) = retirement(state, backup) else { return false };
+    in_backup(backup).first() == Some(&series) || image == Some(series) && image != of_root_image(state, vm)
+}
+
+/// The newest of the `backups` of `vm` for each series that must outlast the retention.
+pub fn last_backups(state: &State, vm: &Vm, backups: &[&Backup]) -> BTreeSet<Digest> {
     let mut oldest_first = backups.to_vec();
     oldest_first.sort_by_key(|backup| backup.sequence);
-    let of_each = |backup: &Backup| {
-        let id = backup.id;
-        in_backup(backup).into_iter().map(move |series| (series, id))
-    };
-    let mut last = BTreeMap::new();
-    last.extend(oldest_first.into_iter().flat_map(of_each));
-    last.into_values().collect()
+    let mut last: BTreeMap<DiskId, &Backup> = BTreeMap::new();
+    for backup in oldest_first {
+        last.extend(in_backup(backup).into_iter().map(|series| (series, backup)));
+    }
+    last.retain(|series, backup| !is_released(state, vm, backup, *series));
+    last.into_values().map(|backup| backup.id).collect()
 }
 
 /// Whether the backup is its schedule's last one of a disk that its VM no longer has.
@@ -71,10 +93,12 @@ pub fn is_last_of_disk(state: &State, backup: &Backup) -> bool {
     let continues = |series: &DiskId| {
         state.vault.in_repository(backup.repository).filter(is_later).any(|it| in_backup(it).contains(series))
     };
-    in_backup(backup).iter().any(|series| !present.contains(series) && !continues(series))
+    in_backup(backup).iter().any(|series| {
+        !present.contains(series) && !is_released(state, vm, backup, *series) && !continues(series)
+    })
 }
 
-/// The newest backup of an earlier root disk, if the VM's present one was made from its image.
+/// The newest backup of a root disk that no user has given up, if the VM's present one was made from its image.
 pub fn lost_root<'a>(state: &'a State, vm: &Vm) -> Option<&'a Backup> {
     let present = state
         .vault
@@ -82,8 +106,9 @@ pub fn lost_root<'a>(state: &'a State, vm: &Vm) -> Option<&'a Backup> {
         .get(&DiskId::from(vm.id))
         .filter(|it| !it.is_restored && vm.spec.size.disk_gib > 0)?;
     let is_earlier = |it: &&Backup| {
-        is_backup_of(state, it, vm) && in_backup(it).first().is_some_and(|root| *root != present.id)
+        is_backup_of(state, it, vm)
+            && retirement(state, it).is_none()
+            && in_backup(it).first().is_some_and(|root| *root != present.id)
     };
-    let newest = |id: &_| state.vault.in_repository(*id).filter(is_earlier).max_by_key(|it| it.sequence);
-    state.vault.repositories.keys().filter_map(newest).max_by_key(|it| it.content.taken_at)
+    newest(state, state.vault.catalog.values().filter(is_earlier))
 }

@@ -1,17 +1,16 @@
 //! Decides whether a VM awaits its restore, and which backup has its data.
 
-use std::collections::BTreeMap;
-
 use crate::records::backup::{Backup, GRACE_VERSION, SiteEnd};
 use crate::records::operation::OperationState;
 use crate::records::vm::{Vm, VmStatus, WantPower};
-use crate::rules::backups::is_backup_of;
-use crate::rules::disk_series::in_backup;
+use crate::rules::backups::{is_backup_of, newest, newest_of_each};
+use crate::rules::disk_series::{in_backup, is_displaced};
 use crate::rules::names::qualified_name;
 use crate::state::replicated::State;
 use crate::values::codes;
 use crate::values::id::{DiskId, RepositoryId};
 use crate::values::message::Message;
+use crate::values::version::Feature;
 
 /// Whether the VM has lost its disks, and no user has given them up.
 pub fn awaits_restore(state: &State, vm: &Vm) -> bool {
@@ -46,26 +45,22 @@ pub fn is_of_new_disk(state: &State, vm: &Vm, backup: &Backup) -> bool {
     loss.is_some_and(|loss| in_backup(backup).first().is_some_and(|root| loss.new_series.contains(root)))
 }
 
-/// Sequence numbers order the backups within a repository, and only dates can do that between repositories.
-pub fn newest<'a>(backups: impl Iterator<Item = &'a Backup>) -> Option<&'a Backup> {
-    let mut of_each: BTreeMap<RepositoryId, &Backup> = BTreeMap::new();
-    for backup in backups {
-        if of_each.get(&backup.repository).is_none_or(|other| other.sequence < backup.sequence) {
-            of_each.insert(backup.repository, backup);
-        }
-    }
-    of_each.into_values().max_by_key(|it| it.content.taken_at)
-}
-
 /// The newest intact backup with the data of `vm`, or else the newest damaged one.
 pub fn backup_of<'a>(state: &'a State, vm: &Vm, repository: Option<RepositoryId>) -> Option<&'a Backup> {
     let is_own = |it: &&Backup| {
         repository.is_none_or(|id| id == it.repository)
             && is_backup_of(state, it, vm)
             && !is_of_new_disk(state, vm, it)
+            && !is_displaced(state, it)
     };
     let own: Vec<&Backup> = state.vault.catalog.values().filter(is_own).collect();
-    newest(own.iter().copied().filter(|it| it.damage.is_none())).or_else(|| newest(own.iter().copied()))
+    let has_intact = own.iter().any(|it| it.damage.is_none());
+    let best = own.into_iter().filter(|it| it.damage.is_none() || !has_intact);
+    if state.supports(Feature::BackupDates) {
+        return newest(state, best);
+    }
+    // Apply has stored this choice in faults.
+    newest_of_each(best).into_values().max_by_key(|it| it.content.taken_at)
 }
 
 /// The sentence that leads to the backup that `vm` has.

@@ -3,7 +3,9 @@
 use imbl::OrdMap;
 use serde::{Deserialize, Serialize};
 
-use crate::records::backup::{Backup, Loss, Removed, Repository, Schedule, Series, SiteRestore, VmResults};
+use crate::records::backup::{
+    Backup, Loss, Removed, Repository, Retirement, Schedule, Series, SiteRestore, VmResults,
+};
 use crate::state::table::Table;
 use crate::values::defaults::is_default;
 use crate::values::id::{DiskId, OperationId, RepositoryId, Timestamp, VmId};
@@ -32,6 +34,9 @@ pub struct Backups {
     pub lost: Table<VmId, Loss>,
     #[serde(default, skip_serializing_if = "is_default")]
     pub site_restores: Table<OperationId, SiteRestore>,
+    /// By the series of the root disk. It needs `Feature::RetiredDisks`.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub retired: OrdMap<DiskId, Retirement>,
 }
 
 impl Backups {

@@ -53,6 +53,12 @@ pub enum Feature {
     OffSite,
     /// The alert about the backup of a scheduled VM names its schedule.
     ScheduleInAlert,
+    /// The state records which root disks were replaced on purpose.
+    RetiredDisks,
+    /// A restore avoids the nodes that cannot read its repository.
+    RestoreReaders,
+    /// An operator can restore all lost VMs.
+    OperatorRestores,
     /// Failed starts and crash loops are retried.
     Retries,
     /// A VM has a readiness check.
@@ -73,6 +79,9 @@ impl Feature {
             | Self::LimitedFreeze
             | Self::OffSite
             | Self::ScheduleInAlert
+            | Self::RetiredDisks
+            | Self::RestoreReaders
+            | Self::OperatorRestores
             | Self::Retries
             | Self::Readiness
             | Self::CellWarnings

@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use holm_model::backup::{Backup, SiteRestore, SiteVm, SiteVmState};
-use holm_model::backups::{covers, is_backup_of, lineage};
-use holm_model::disk_series::{in_backup, is_last_of_disk, lost_root, of_disk};
-use holm_model::lost_disks::{self, is_of_new_disk, newest};
+use holm_model::backups::{covers, is_backup_of, known_time, lineage, newest};
+use holm_model::disk_series::{in_backup, is_displaced, is_last_of_disk, lost_root, of_disk, retirement};
+use holm_model::lost_disks::{self, is_of_new_disk};
 use holm_model::names::qualified_name;
 use holm_model::operation::Operation;
 use holm_model::vm::Vm;
@@ -23,7 +23,8 @@ pub fn all(state: &State, site: &SiteRestore) -> Vec<SiteVm> {
     let mut found = Vec::new();
     for vm in state.vms.values().filter(|vm| covers(state, None, vm)) {
         let own = lineage(state, vm.id).filter_map(|id| by_vm.get(&id)).flatten().copied();
-        let own: Vec<&Backup> = own.filter(|it| is_backup_of(state, it, vm)).collect();
+        let own: Vec<&Backup> =
+            own.filter(|it| is_backup_of(state, it, vm) && !is_displaced(state, it)).collect();
         let namesake = missing.remove(&(vm.project.clone(), vm.name.clone())).filter(|it| !it.was_deleted);
         found.extend(of_vm(state, vm, &own, namesake.as_ref()));
     }
@@ -65,13 +66,13 @@ fn without_record<'a>(
         previous.filter(|vm| vm.state.lacks_data()).filter_map(|vm| Some((vm.backup?, vm.vm))).collect();
     let mut missing = Vec::new();
     for (id, backups) in by_vm {
-        let Some(latest) = newest(backups.iter().copied()) else { continue };
+        let Some(latest) = newest(state, backups.iter().copied()) else { continue };
         let is_owed =
             |it: &&Backup| owed.iter().any(|(key, vm)| *key == (it.repository, it.id) && *vm != Some(id));
         let was_deleted = state.vault.was_deleted(latest) && !backups.iter().any(is_owed);
         missing.push(Missing { backups, latest, was_deleted });
     }
-    missing.sort_by_key(|it| (!it.was_deleted, it.latest.content.taken_at));
+    missing.sort_by_cached_key(|it| (!it.was_deleted, known_time(state, it.latest), it.latest.sequence));
     let mut by_name = BTreeMap::new();
     for it in missing {
         if let Some(saved) = it.latest.content.vm.clone() {
@@ -107,9 +108,10 @@ fn of_vm(state: &State, vm: &Vm, own: &[&Backup], namesake: Option<&Missing<'_>>
         };
     }
     // The cluster state can be older than a successor of the VM. The restore refuses the backup of any other VM.
-    let known_until = own.iter().map(|it| it.content.taken_at).fold(vm.created_at, Ord::max);
+    let known_until =
+        newest(state, own.iter().copied()).and_then(|it| known_time(state, it)).max(Some(vm.created_at));
     let source = awaited.map(|(_, restore)| restore.request.source);
-    let later = namesake.filter(|it| it.latest.content.taken_at > known_until || it.latest.vm() == source);
+    let later = namesake.filter(|it| known_time(state, it.latest) > known_until || it.latest.vm() == source);
     let backups = later.map_or(own, |it| it.backups.as_slice());
     if !backups.is_empty() {
         return Some(with_backup(state, entry, backups));
@@ -132,10 +134,16 @@ fn remark(state: &State, vm: &Vm, own: &[&Backup], namesake: Option<&Missing<'_>
         .iter()
         .any(|it| vm.created_at <= it.at && vm.disk_epoch().is_some_and(|epoch| epoch.0 > it.kept));
     let is_saved = own.iter().any(|it| in_backup(it).contains(&of_disk(state, vm.id.into())));
-    let doubted = newest(own.iter().copied()).filter(|_| is_rebuilt && !is_saved);
+    let doubted = newest(state, own.iter().copied())
+        .filter(|it| is_rebuilt && !is_saved && retirement(state, it).is_none());
     if let Some(backup) = lost_root(state, vm).or(doubted) {
         let advice = codes::advice_replace_from_backup(&backup.short_id(), &vm.name, &vm.project).worded();
-        return Some(format!("skipped VM {name}, which may lack the data of its earlier disk. {advice}"));
+        let has_volumes = state.local_volumes_of(vm).next().is_some();
+        let volumes =
+            if has_volumes { ". That also returns its volumes to the time of the backup" } else { "" };
+        return Some(format!(
+            "skipped VM {name}, which may lack the data of its earlier disk. {advice}{volumes}"
+        ));
     }
     let id = namesake?.latest.short_id();
     Some(format!(
@@ -146,8 +154,8 @@ fn remark(state: &State, vm: &Vm, own: &[&Backup], namesake: Option<&Missing<'_>
 /// Chooses among the backups of one VM, and names those with data that the chosen one lacks.
 fn with_backup(state: &State, mut entry: SiteVm, backups: &[&Backup]) -> SiteVm {
     let name = qualified_name(&entry.project, &entry.name);
-    let Some(chosen) = newest(backups.iter().copied().filter(|it| it.damage.is_none())) else {
-        let latest = newest(backups.iter().copied());
+    let Some(chosen) = newest(state, backups.iter().copied().filter(|it| it.damage.is_none())) else {
+        let latest = newest(state, backups.iter().copied());
         entry.backup = latest.map(|it| (it.repository, it.id));
         let advice =
             codes::advice_salvage_backup(&latest.map(Backup::short_id).unwrap_or_default(), &entry.project);
@@ -155,7 +163,7 @@ fn with_backup(state: &State, mut entry: SiteVm, backups: &[&Backup]) -> SiteVm 
     };
     for other in backups.iter().filter(|it| it.id != chosen.id) {
         let id = other.short_id();
-        let is_newer = newest([*other, chosen].into_iter()).is_some_and(|it| it.id == other.id);
+        let is_newer = newest(state, [*other, chosen].into_iter()).is_some_and(|it| it.id == other.id);
         let has_other_disk = in_backup(other).iter().any(|series| !in_backup(chosen).contains(series));
         if let Some(damage) = other.damage.as_ref().filter(|_| is_newer) {
             entry.messages.push(format!("{name}: skipped the newer backup {id}: {damage}"));

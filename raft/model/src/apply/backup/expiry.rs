@@ -46,7 +46,7 @@ fn doomed(state: &State, schedule: &Schedule, follows_disks: bool) -> Vec<Digest
         // Without further drills, nothing would ever replace this backup.
         let is_drilled = schedule.settings.drill_every_s > 0 && !vm.metadata.tags.contains(NO_DRILL_TAG);
         let proved = state.vault.results.get(&vm.id).and_then(|it| it.proved_backup).filter(|_| is_drilled);
-        let last = if follows_disks { last_backups(&series) } else { Default::default() };
+        let last = if follows_disks { last_backups(state, vm, &series) } else { Default::default() };
         ids.extend(expired(series, keep).into_iter().filter(|id| Some(*id) != proved && !last.contains(id)));
     }
     let in_use = in_use(state);

@@ -5,12 +5,14 @@ use std::collections::BTreeSet;
 use uuid::Uuid;
 
 use crate::apply::context::Cx;
-use crate::records::backup::Series;
+use crate::records::backup::{Backup, Retirement, Series};
 use crate::records::operation::Operation;
 use crate::records::vm::{Restore, Vm};
-use crate::rules::disk_series::continued_by;
-use crate::rules::lost_disks::is_of_new_disk;
+use crate::rules::backups::is_backup_of;
+use crate::rules::disk_series::{continued_by, in_backup, lost_root, of_disk, of_root_image};
+use crate::rules::lost_disks::{awaits_restore, is_of_new_disk};
 use crate::values::id::{DiskId, VmId, VolumeId};
+use crate::values::version::Feature;
 
 impl Cx<'_> {
     /// Records that the contents of a disk no longer descend from those in its backups.
@@ -27,6 +29,42 @@ impl Cx<'_> {
                 loss.new_series.insert(id);
             }
         }
+    }
+
+    /// Records that a rebuild replaces the root disk of `vm`, which still has its former image. Returns false if the VM may have
+    /// lost this disk or an earlier one.
+    pub(in crate::apply) fn retire_root(&mut self, vm: &Vm) -> bool {
+        let has_disk = vm.root.exists && !vm.root.is_missing && !awaits_restore(self.state, vm);
+        if !self.supports(Feature::RetiredDisks) || !has_disk {
+            return false;
+        }
+        self.drop_unused_retirements();
+        let (root, image) = (of_disk(self.state, vm.id.into()), of_root_image(self.state, vm));
+        self.state.vault.retired.insert(root, Retirement::Rebuilt { image });
+        lost_root(self.state, vm).is_none()
+    }
+
+    /// The root disks in the backups of `vm`, if the restore of `source` makes it the successor of another VM.
+    fn displaced_by(&self, source: &Backup, vm: &Vm) -> Vec<DiskId> {
+        let state = &*self.state;
+        let before = state.vms.get(&vm.id).filter(|before| {
+            self.supports(Feature::RetiredDisks)
+                && !is_backup_of(state, source, before)
+                && is_backup_of(state, source, vm)
+        });
+        let own =
+            state.vault.catalog.values().filter(|it| before.is_some_and(|vm| is_backup_of(state, it, vm)));
+        own.filter_map(|it| in_backup(it).first().copied())
+            .filter(|root| !in_backup(source).contains(root))
+            .collect()
+    }
+
+    fn drop_unused_retirements(&mut self) {
+        let vault = &mut self.state.vault;
+        let backups = vault.catalog.values().chain(vault.removed.values().map(|it| &it.backup));
+        let roots: BTreeSet<DiskId> = backups.filter_map(|it| in_backup(it).first().copied()).collect();
+        vault.retired =
+            std::mem::take(&mut vault.retired).into_iter().filter(|(root, _)| roots.contains(root)).collect();
     }
 
     /// Gives each restored disk the series of its source, if that is the whole and newest backup of it. Any other disk begins
@@ -46,13 +84,18 @@ impl Cx<'_> {
         let root = (request.disk_sha256.is_some() || vm.spec.size.disk_gib == 0).then(|| vm.id.into());
         let disks: Vec<Option<DiskId>> =
             std::iter::once(root).chain(request.volumes.iter().map(volume)).collect();
+        let displaced = source.map(|backup| self.displaced_by(backup, vm)).unwrap_or_default();
+        for root in displaced {
+            self.state.vault.retired.insert(root, Retirement::Displaced);
+        }
         for disk in disks.iter().skip(1).flatten() {
             self.end_volume_loss(VolumeId(disk.0));
         }
         for (at, disk) in disks.into_iter().enumerate() {
             match (disk, saved.get(at).copied().flatten()) {
                 (Some(disk), Some(id)) => {
-                    _ = self.state.vault.series.insert(disk, Series { id, is_restored: true })
+                    self.state.vault.retired.remove(&id);
+                    self.state.vault.series.insert(disk, Series { id, is_restored: true });
                 }
                 (Some(disk), None) => self.begin_series(disk, true),
                 (None, _) => {}
