@@ -2,6 +2,7 @@
 
 pub mod calendar;
 pub mod catalog;
+pub mod choice;
 pub mod description;
 pub mod files;
 pub mod layout;

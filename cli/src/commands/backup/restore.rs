@@ -1,7 +1,7 @@
-//! `holm backup restore`: chooses a backup, and has the cluster restore it.
+//! `holm backup restore`: has the cluster choose a backup and restore it.
 
 use holm_api::Vm;
-use holm_api::backups::RestoreBackup;
+use holm_api::backups::{BackupChoiceQuery, RestoreBackup};
 
 use super::{choose, restore_all};
 use crate::args::backups::Restore;
@@ -13,10 +13,8 @@ use crate::error::Error;
 pub async fn run(cx: &Context, typed: &Restore) -> Result<(), Error> {
     let Some(word) = &typed.backup else { return Box::pin(restore_all::run(cx, typed)).await };
     let Restore { replace_disk, stop, off, salvage, .. } = *typed;
-    let mut backup = match salvage {
-        true => choose::for_salvage(cx, word, typed.repository.as_deref()).await?,
-        false => choose::backup(cx, word, typed.repository.as_deref()).await?,
-    };
+    let query = BackupChoiceQuery { repository: typed.repository.clone(), salvage, replace_disk };
+    let mut backup = choose::request(cx, word, query).await?;
     let is_id = word.len() >= 8
         && backup.id.starts_with(&word.rsplit(':').next().unwrap_or(word).to_ascii_lowercase());
     let mut name = typed.name.clone();

@@ -70,6 +70,27 @@ impl Backup {
     }
 }
 
+/// Query of `GET /v1/backups/{backup}/choice`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, IntoParams)]
+#[serde(deny_unknown_fields, default)]
+#[into_params(parameter_in = Query)]
+pub struct BackupChoiceQuery {
+    /// Uses only the backups in this repository.
+    pub repository: Option<String>,
+    /// Also accepts a damaged backup.
+    pub salvage: bool,
+    /// Refuses a name that could stand for the data of two VMs, or of a lost disk and its replacement.
+    pub replace_disk: bool,
+}
+
+/// The backup that a name or an id stands for.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct BackupChoice {
+    pub backup: Backup,
+    /// They name the other backups that you may want instead.
+    pub warnings: Vec<String>,
+}
+
 /// The state of the backups of one VM.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct BackupStatus {
@@ -84,7 +105,7 @@ pub struct BackupStatus {
     pub last_drill_at: Option<Timestamp>,
     /// The failure of its latest backup and its latest drill, each with the next step.
     pub problems: Vec<String>,
-    /// The id of the newest backup of an earlier root disk, if the VM's present one was made from its image.
+    /// The id of the newest backup of a root disk that the VM may have lost, or of an earlier VM with its name.
     #[serde(default)]
     pub lost_disk_backup: Option<String>,
 }

@@ -35,7 +35,8 @@ pub struct FetchProgress {
 pub struct RestoreBackup {
     /// The name of the new VM, or of the existing one with `replace_disk`. The default is the name in the backup.
     pub name: Option<String>,
-    /// Gives the disks to the existing VM that the backup was made of. It must be off, and its present disks move to the trash.
+    /// Gives the disks to the existing VM that the backup was made of, or to a later VM with its name.
+    /// It must be off, and its present disks move to the trash.
     pub replace_disk: bool,
     /// The only node on which a new VM may run.
     pub node: Option<String>,

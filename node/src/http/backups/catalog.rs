@@ -5,8 +5,10 @@ use std::ops::RangeBounds;
 
 use axum::extract::State;
 use axum::http::StatusCode;
-use holm_api::backups::{Backup, BackupListQuery, BackupStatus, CreateBackup, DeleteBackupQuery};
-use holm_api::{Deleted, List, Operation, ProjectListQuery, ReadQuery};
+use holm_api::backups::{
+    Backup, BackupChoice, BackupChoiceQuery, BackupListQuery, BackupStatus, CreateBackup, DeleteBackupQuery,
+};
+use holm_api::{Consistency, Deleted, List, Operation, ProjectListQuery, ReadQuery};
 use holm_macros::documented;
 use holm_model::backups::covers;
 use holm_model::names::qualified_name;
@@ -17,7 +19,7 @@ use crate::http::server::{
     Answer, Change, Keys, ListRequest, Listed, Named, NoBody, ProjectHeader, Query, Route, View,
     WriteHeaders, route,
 };
-use crate::ops::backups::{catalog, render};
+use crate::ops::backups::{catalog, choice, render};
 use crate::ops::{Project, Result, Snapshot};
 
 pub fn routes() -> Vec<Route> {
@@ -25,6 +27,7 @@ pub fn routes() -> Vec<Route> {
         route!(create_backup, Operator, Project),
         route!(list_backups, Reader, Project),
         route!(show_backup, Reader, Project),
+        route!(choose_backup, Reader, Project),
         route!(delete_backup, Administrator, Cluster),
         route!(undelete_backup, Administrator, Cluster),
         route!(drill_backup, Operator, Project),
@@ -61,6 +64,23 @@ async fn show_backup(
 ) -> Result<Answer<Backup>> {
     let read = Snapshot::take(&app.raft, query.consistency).await?;
     Ok(Answer::read(&read, render::backup(read.state(), catalog::find(read.state(), &project, &name)?)))
+}
+
+/// Show the backup that the name of a VM stands for.
+///
+/// This is the newest intact backup of the VM's data. The VM may have been deleted.
+#[documented(get, path = "/v1/backups/{backup}/choice", tag = "backups",
+    params(("backup" = String, Path, description = "Name or id of a VM, or id of a backup"), BackupChoiceQuery, ProjectHeader),
+    responses((status = 200, body = BackupChoice)))]
+async fn choose_backup(
+    State(app): State<Shared>,
+    project: Project,
+    name: Named,
+    Query(query): Query<BackupChoiceQuery>,
+) -> Result<Answer<BackupChoice>> {
+    let read = Snapshot::take(&app.raft, Consistency::Linearizable).await?;
+    let (backup, warnings) = choice::choose(read.state(), &project, &name, &query)?;
+    Ok(Answer::read(&read, BackupChoice { backup: render::backup(read.state(), backup), warnings }))
 }
 
 /// Delete a backup.

@@ -75,11 +75,17 @@ fn find_among<'a>(
     best.ok_or_else(|| Failure::not_found(Kind::Backup, reference))
 }
 
-/// Another cluster's project of the same name belongs to other people.
 fn is_visible(state: &State, project: &Project, backup: &Backup) -> bool {
-    let is_local = backup.content.cluster == state.cluster.as_ref().map(|cluster| cluster.id);
-    !project.is_only()
-        || is_local && backup.content.vm.as_ref().is_some_and(|vm| vm.project == project.name())
+    !project.is_only() || belongs_to(state, project.name(), backup)
+}
+
+/// Another cluster's project of the same name belongs to other people.
+pub fn belongs_to(state: &State, project: &str, backup: &Backup) -> bool {
+    is_local(state, backup) && backup.content.vm.as_ref().is_some_and(|vm| vm.project == project)
+}
+
+pub fn is_local(state: &State, backup: &Backup) -> bool {
+    backup.content.cluster == state.cluster.as_ref().map(|cluster| cluster.id)
 }
 
 /// The backups that match `query`. A VM's name also matches its backups from before a rename or a restore.

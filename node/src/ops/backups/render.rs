@@ -118,7 +118,9 @@ pub fn status(state: &State, vm: &Vm) -> api::BackupStatus {
             .into_iter()
             .chain(lost_disks::unrestored(state, vm).map(|it| it.worded()))
             .collect(),
-        lost_disk_backup: disk_series::lost_root(state, vm).map(|backup| backup.id.to_string()),
+        lost_disk_backup: disk_series::lost_root(state, vm)
+            .or_else(|| super::choice::of_earlier_local_vm(state, vm))
+            .map(|backup| backup.id.to_string()),
     }
 }
 

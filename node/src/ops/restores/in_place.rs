@@ -1,18 +1,21 @@
 //! Plans the restore of a VM that exists. It keeps its id and its settings.
 
 use holm_api::{Code, Origin};
-use holm_model::vm::{Completion, Restore, RestoreRequest, Vm, WantPower};
+use holm_model::vm::{Completion, PREDECESSORS_MAX, Restore, RestoreRequest, Vm, WantPower};
 use holm_model::{ImageId, State, VmId, lost_disks};
 
-use super::request::Request;
+use super::request::{Disks, Request};
 use super::{identity, target, warnings};
+use crate::ops::backups::choice;
 use crate::ops::{Failure, Result};
 
 pub fn plan(state: &State, request: &Request, vm: &Vm, notes: &mut Vec<String>) -> Result<RestoreRequest> {
     let (Request { record, options, .. }, name) = (request, &vm.name);
     let is_own = target::is_backup_of(state, vm, record);
     let is_empty = lost_disks::is_empty(state, vm) || lost_disks::needs_node(state, vm);
-    if !is_own && options.from_vm.is_none() {
+    let is_earlier =
+        !is_own && matches!(&request.disks, Disks::Repository(it) if choice::is_of_namesake(state, vm, it));
+    if !is_own && !is_earlier && options.from_vm.is_none() {
         let detail = format!("the backup is of another VM than `{name}`");
         return Err(Failure::new(Code::WrongState, detail).hint("restore it as a new VM with another name"));
     }
@@ -26,11 +29,21 @@ pub fn plan(state: &State, request: &Request, vm: &Vm, notes: &mut Vec<String>) 
             "VM {name} gets the disk of another VM: {} of cluster {}",
             record.id, record.cluster
         ));
+    } else if let Some(earlier) = choice::of_earlier_local_vm(state, vm) {
+        notes.push(format!(
+            "this backup lacks the data of the earlier VM {name}, which is in backup {}",
+            earlier.short_id()
+        ));
     }
     if let Some(node) = &options.node {
         notes.push(format!("VM {name} keeps its placement rules, so it is not restricted to node {node}"));
     }
-    let (origin, new_machine) = identity::for_disk(state, request, vm, is_own);
+    let (mut origin, new_machine) = identity::for_disk(state, request, vm, is_own);
+    if is_earlier {
+        let nearer = record.predecessors_of_successor(target::is_local(state, record));
+        origin.predecessors.retain(|it| !nearer.contains(it));
+        origin.predecessors = nearer.into_iter().chain(origin.predecessors).take(PREDECESSORS_MAX).collect();
+    }
     let obstacle = warnings::boot_obstacle(state, request, &images_of(vm));
     let mut awaited = request.awaited(state, origin);
     awaited.off |= obstacle.is_some();

@@ -155,18 +155,19 @@ export function VmBackups({ project, name, vm }: { project: string; name: string
           ) : (
             <SearchedTable
               label="Backups"
-              rows={backups.toSorted((a, b) => b.taken_at.localeCompare(a.taken_at))}
+              rows={backups}
               rowKey={referenceOf}
               searchText={({ id, taken_at, repository }) => `${moment(taken_at)} ${repository} ${id.slice(0, 12)}`}
               columns={[
                 {
                   title: 'Taken',
-                  cell: ({ taken_at, vm: formerName }) => (
+                  cell: ({ taken_at, vm: formerName, vm_id }) => (
                     <>
                       <span class="name">
                         <Time at={taken_at} />
                       </span>
                       {formerName !== name && <p class="muted">as {formerName}</p>}
+                      {vm && vm_id !== vm.id && <p class="muted">of an earlier VM</p>}
                     </>
                   ),
                 },

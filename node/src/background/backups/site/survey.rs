@@ -4,13 +4,15 @@ use std::collections::BTreeMap;
 
 use holm_model::backup::{Backup, SiteRestore, SiteVm, SiteVmState};
 use holm_model::backups::{covers, is_backup_of, known_time, lineage, newest};
-use holm_model::disk_series::{in_backup, is_displaced, is_last_of_disk, lost_root, of_disk, retirement};
+use holm_model::disk_series::{in_backup, is_displaced, lost_root, of_disk, retirement};
 use holm_model::lost_disks::{self, is_of_new_disk};
 use holm_model::names::qualified_name;
 use holm_model::operation::Operation;
 use holm_model::vm::Vm;
 use holm_model::{State, VmId, codes, disk_faults};
 use holm_wording::Worded;
+
+use crate::ops::backups::choice;
 
 pub fn all(state: &State, site: &SiteRestore) -> Vec<SiteVm> {
     let mut by_vm: BTreeMap<VmId, Vec<&Backup>> = BTreeMap::new();
@@ -154,26 +156,18 @@ fn remark(state: &State, vm: &Vm, own: &[&Backup], namesake: Option<&Missing<'_>
 /// Chooses among the backups of one VM, and names those with data that the chosen one lacks.
 fn with_backup(state: &State, mut entry: SiteVm, backups: &[&Backup]) -> SiteVm {
     let name = qualified_name(&entry.project, &entry.name);
-    let Some(chosen) = newest(state, backups.iter().copied().filter(|it| it.damage.is_none())) else {
-        let latest = newest(state, backups.iter().copied());
-        entry.backup = latest.map(|it| (it.repository, it.id));
-        let advice =
-            codes::advice_salvage_backup(&latest.map(Backup::short_id).unwrap_or_default(), &entry.project);
-        return failed(entry, &advice.worded());
+    let Some(chosen) = choice::best(state, None, backups, false) else {
+        return failed(entry, "it has no backup");
     };
-    for other in backups.iter().filter(|it| it.id != chosen.id) {
-        let id = other.short_id();
-        let is_newer = newest(state, [*other, chosen].into_iter()).is_some_and(|it| it.id == other.id);
-        let has_other_disk = in_backup(other).iter().any(|series| !in_backup(chosen).contains(series));
-        if let Some(damage) = other.damage.as_ref().filter(|_| is_newer) {
-            entry.messages.push(format!("{name}: skipped the newer backup {id}: {damage}"));
-        } else if has_other_disk && is_last_of_disk(state, other) {
-            entry.messages.push(format!(
-                "{name}: the older backup {id} is the last one of a disk that was lost, replaced or detached"
-            ));
-        }
+    entry.backup = Some((chosen.repository, chosen.id));
+    if chosen.damage.is_some() {
+        let advice = codes::advice_salvage_backup(&chosen.short_id(), &entry.project);
+        return failed(entry, &advice.worded());
     }
-    SiteVm { backup: Some((chosen.repository, chosen.id)), ..entry }
+    entry
+        .messages
+        .extend(choice::passed_over(state, chosen, backups).iter().map(|it| format!("{name}: {it}")));
+    entry
 }
 
 pub fn down_node(state: &State, vm: &Vm) -> Option<String> {

@@ -1,0 +1,175 @@
+//! Decides which backup the name of a VM stands for. Where the records allow two answers, the user must give an id.
+
+use holm_api::Code;
+use holm_api::backups::{BackupChoiceQuery, BackupListQuery};
+use holm_model::backup::Backup;
+use holm_model::backups::{known_time, lineage, newest};
+use holm_model::disk_series::{in_backup, is_displaced, is_last_of_disk, of_disk};
+use holm_model::lost_disks::is_of_new_disk;
+use holm_model::vm::Vm;
+use holm_model::{State, codes};
+use holm_wording::Worded;
+
+use super::catalog;
+use crate::ops::{Failure, Project, Result, timestamp};
+
+/// The backup for `word`, which names a VM or a backup, and the warnings.
+pub fn choose<'a>(
+    state: &'a State,
+    project: &Project,
+    word: &str,
+    query: &BackupChoiceQuery,
+) -> Result<(&'a Backup, Vec<String>)> {
+    let filter = BackupListQuery {
+        vm: Some(word.to_owned()),
+        repository: query.repository.clone(),
+        ..BackupListQuery::default()
+    };
+    let all = catalog::list(state, project, &filter)?;
+    let vm = project.find_vm(state, word).ok();
+    let is_own = |it: &&Backup| vm.is_some_and(|vm| lineage(state, vm.id).any(|id| it.vm() == Some(id)));
+    let own: Vec<&Backup> = all.iter().copied().filter(is_own).collect();
+    let candidates = if own.is_empty() { &all } else { &own };
+    let Some(chosen) = best(state, vm, candidates, query.salvage) else {
+        return Ok((by_id(state, project, word, query.repository.as_deref())?, Vec::new()));
+    };
+    let mut warnings = passed_over(state, chosen, candidates);
+    if let Some(vm) = vm
+        && let Some((other, what)) = rival(state, vm, chosen, &own, &all)
+    {
+        let detail = format!("backup {} is of {what}", dated(other));
+        let mut hint = codes::advice_replace_from_backup(&other.short_id(), &vm.name, &vm.project).worded();
+        if !own.is_empty() {
+            hint = format!("{hint}. For the newer data instead, give the id of backup {}", dated(chosen));
+        }
+        if query.replace_disk {
+            return Err(Failure::new(
+                Code::WrongState,
+                format!("{detail}, so you must choose the backup by its id"),
+            )
+            .hint(hint));
+        }
+        warnings.push(detail);
+    }
+    match chosen.damage.as_ref().filter(|_| !query.salvage) {
+        None => Ok((chosen, warnings)),
+        Some(damage) => Err(Failure::new(Code::WrongState, format!("all backups of this VM are damaged: {damage}")).hint(
+            "if the VM still has the data, `holm backup create VM` uploads it again. Otherwise bring the lost files back. Then \
+             run `holm backup check --read-all`. To get the data that is still readable, run `holm backup restore VM --salvage \
+             --name NEW`. `holm backup list --deleted` may show an intact backup to bring back",
+        )),
+    }
+}
+
+fn by_id<'a>(state: &'a State, project: &Project, id: &str, repository: Option<&str>) -> Result<&'a Backup> {
+    let reference = repository.map_or_else(|| id.to_owned(), |repository| format!("{repository}:{id}"));
+    catalog::find(state, project, &reference).map_err(|mut failure| {
+        if failure.code == Code::NotFound {
+            failure.detail = format!(
+                "there is no backup of a VM `{id}` in project {}, and none with that id",
+                project.name()
+            );
+            failure.message = None;
+        }
+        failure
+    })
+}
+
+/// The newest intact backup, or else the newest damaged one. The root disk that `vm` has now goes before its other ones.
+pub fn best<'a>(
+    state: &State,
+    vm: Option<&Vm>,
+    backups: &[&'a Backup],
+    accepts_damage: bool,
+) -> Option<&'a Backup> {
+    let root = vm.map(|vm| of_disk(state, vm.id.into()));
+    let rank = |it: &Backup| {
+        let is_present = root.is_some_and(|root| it.content.series.first() == Some(&root));
+        (!is_displaced(state, it), accepts_damage || it.damage.is_none(), is_present)
+    };
+    let highest = backups.iter().copied().map(rank).max()?;
+    newest(state, backups.iter().copied().filter(|it| rank(it) == highest))
+}
+
+/// Names the backups with data that `chosen` lacks.
+pub fn passed_over(state: &State, chosen: &Backup, backups: &[&Backup]) -> Vec<String> {
+    let is_newest_of_vm = |it: &Backup| {
+        newest(state, backups.iter().copied().filter(|other| other.vm() == it.vm()))
+            .is_some_and(|last| last.id == it.id)
+    };
+    let mut warnings = Vec::new();
+    for other in backups.iter().copied().filter(|it| it.id != chosen.id) {
+        let is_newer = || newest(state, [other, chosen].into_iter()).is_some_and(|it| it.id == other.id);
+        let has_other_disk = in_backup(other).iter().any(|series| !in_backup(chosen).contains(series));
+        if let Some(damage) = other.damage.as_ref().filter(|_| is_newer()) {
+            warnings.push(format!(
+                "skipped the newer backup {}: {damage}. `holm backup restore {} --salvage --name salvaged` restores its readable data",
+                dated(other),
+                other.short_id()
+            ));
+        } else if has_other_disk
+            && (is_last_of_disk(state, other) || other.vm() != chosen.vm() && is_newest_of_vm(other))
+        {
+            warnings.push(format!(
+                "backup {} is the last one of a disk that was lost, replaced or detached. To get that disk, give this id instead \
+                 of the VM's name",
+                dated(other)
+            ));
+        }
+    }
+    warnings
+}
+
+/// The backup with the data that `vm` lacks because it began again with a blank disk, and a description of that data.
+fn rival<'a>(
+    state: &State,
+    vm: &Vm,
+    chosen: &Backup,
+    own: &[&'a Backup],
+    all: &[&'a Backup],
+) -> Option<(&'a Backup, String)> {
+    let lost: Vec<&Backup> = own.iter().copied().filter(|it| !is_of_new_disk(state, vm, it)).collect();
+    if is_of_new_disk(state, vm, chosen)
+        && let Some(backup) = best(state, None, &lost, false)
+    {
+        return Some((backup, format!("the disk that VM {} has lost", vm.name)));
+    }
+    let earlier = match own {
+        [] => best(state, None, all, false).filter(|it| is_of_namesake(state, vm, it)),
+        _ => of_earlier_vm(state, vm, all.iter().copied()),
+    };
+    Some((earlier?, format!("an earlier VM named {}", vm.name)))
+}
+
+/// Whether `backup` is of a VM that had the name of `vm`, and that this cluster does not have.
+pub fn is_of_namesake(state: &State, vm: &Vm, backup: &Backup) -> bool {
+    backup.content.vm.as_ref().is_some_and(|saved| {
+        (&saved.name, &saved.project) == (&vm.name, &vm.project) && !state.vms.contains_key(&saved.id)
+    })
+}
+
+/// The best of `backups` that is of an earlier VM with the name of `vm`. None once a user has chosen the VM's predecessor.
+pub fn of_earlier_vm<'a>(
+    state: &State,
+    vm: &Vm,
+    backups: impl Iterator<Item = &'a Backup>,
+) -> Option<&'a Backup> {
+    if lineage(state, vm.id).count() > 1 {
+        return None;
+    }
+    let named: Vec<&Backup> = backups.filter(|it| is_of_namesake(state, vm, it)).collect();
+    let local: Vec<&Backup> = named.iter().copied().filter(|it| catalog::is_local(state, it)).collect();
+    // Another site may still run its own VM with this name.
+    let foreign =
+        || best(state, None, &named, false).filter(|it| known_time(state, it) <= Some(vm.created_at));
+    best(state, None, &local, false).or_else(foreign)
+}
+
+/// [`of_earlier_vm`] among the backups that every user of the VM may see.
+pub fn of_earlier_local_vm<'a>(state: &'a State, vm: &Vm) -> Option<&'a Backup> {
+    of_earlier_vm(state, vm, state.vault.catalog.values().filter(|it| catalog::is_local(state, it)))
+}
+
+fn dated(backup: &Backup) -> String {
+    format!("{} from {}", backup.short_id(), timestamp(backup.content.taken_at))
+}
