@@ -17,6 +17,7 @@ pub mod order;
 pub mod present;
 pub mod readiness;
 mod rehearsal;
+mod restored_volumes;
 pub mod step;
 pub mod succession;
 pub mod undo;

@@ -13,7 +13,7 @@ use holm_wording::Worded;
 use super::canonical::{canonical, in_file_terms};
 use super::order::Order;
 use super::rehearsal::rehearse;
-use super::{cautions, config, live, newer_disks, succession};
+use super::{cautions, config, live, newer_disks, restored_volumes, succession};
 use crate::app::Shared;
 use crate::ops::vms::readiness;
 use crate::ops::{Failure, Project, Result, run_blocking};
@@ -25,6 +25,7 @@ pub fn planned(state: &State, order: &Order, project: &Project, file: Site) -> R
     config::check_access(&state, &order.caller(), project.name(), &site, config::records(&state, project))?;
     canonical(&state, project.name(), &mut site, &order.images)?;
     let mut owned = succession::take_ownership(&mut state, project.name(), &site)?;
+    let kept = restored_volumes::follow(&state, project.name(), &mut site, &mut owned);
     let live = live::records(&state, project, &site.name);
     if let Some(record) = state.fleet.site(project.name(), &site.name) {
         holm_site_file::claim_unrecorded(&mut owned, &live, |vm| {
@@ -35,6 +36,7 @@ pub fn planned(state: &State, order: &Order, project: &Project, file: Site) -> R
     let mut plan = holm_site_file::plan(&storable(&state, &site), &live, &owned, options, order.is_from_top);
     config::keep_ownership(&order.caller(), &mut plan, owned);
     plan.approve(&order.approvals, &file);
+    plan.warnings.extend(kept);
     plan.warnings.extend(succession::warnings(&state, project.name(), &site, options.prune));
     Ok((plan, site))
 }
