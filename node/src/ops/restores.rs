@@ -10,10 +10,12 @@ pub mod images;
 mod in_place;
 mod new_vm;
 mod plan;
+mod readers;
 mod request;
 mod target;
 mod warnings;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use holm_api::backups::RestoreBackup;
@@ -47,19 +49,19 @@ pub struct Begun {
 /// Reads the description that `body` names. The returned intent is in the project of the backup, unless `body` names another.
 pub async fn resolve(app: &App, intent: &Intent, body: CreateRestore) -> Result<(Intent, Request)> {
     let CreateRestore { backup, record, upload, options } = body;
-    let (record, disks) = match (backup, record) {
+    let ((record, unreadable), disks) = match (backup, record) {
         (Some(reference), None) if upload == RestoreUpload::default() => {
             let backup = files::readable(app, &intent.caller, &intent.project, &reference).await?;
-            (files::record(app, &backup).await?, Disks::Repository(backup))
+            (Box::pin(readers::read(app, &backup)).await?, Disks::Repository(backup))
         }
         (Some(_), _) => return Err(Failure::invalid("backup", "cannot be used with `record` or `upload`")),
-        (None, Some(record)) => (*record, Disks::Upload(upload)),
+        (None, Some(record)) => ((*record, BTreeMap::new()), Disks::Upload(upload)),
         (None, None) => return Err(Failure::missing("backup", "is required without `record`")),
     };
     let project = options.project.as_ref().unwrap_or(&record.project);
     let mut intent = intent.clone();
     intent.project = Project::new(&intent.caller, Some(project.clone()))?;
-    let request = Request { record, disks, options, purpose: Purpose::Restore };
+    let request = Request { record, disks, options, purpose: Purpose::Restore, unreadable };
     // An id can name a VM of another project, which must also get the images.
     let published = app.raft.read(READ_TIMEOUT).await?;
     let found = published.state.find_vm(intent.project.name(), request.name());

@@ -35,6 +35,8 @@ pub struct Request<'a> {
     pub project: ProjectId,
     /// The only node that can run the VM, because it stores the VM's data.
     pub required_node: Option<RequiredNode>,
+    /// The nodes that cannot read the backup which the VM awaits, with the causes.
+    pub avoided: Option<&'a BTreeMap<NodeId, Message>>,
     /// Resources that the VM will claim, including the space of its volumes that have no node yet.
     pub claim: Resources,
     /// The claim in a form that is quick to compare.
@@ -181,7 +183,9 @@ impl<'a> Request<'a> {
     }
 
     fn with_second_nodes(self, state: &'a State, policy: &Policy, hosts: &[Host<'_>]) -> Self {
-        let second_nodes = Some(SecondNodes::find(state, policy, hosts, &self));
+        // The second copy gets its data from the first.
+        let second_nodes =
+            Some(SecondNodes::find(state, policy, hosts, &Self { avoided: None, ..self.clone() }));
         Self { copies: Some(Copies { state, second_nodes }), ..self }
     }
 
@@ -194,12 +198,14 @@ impl<'a> Request<'a> {
             ids.iter().map(mate).collect()
         };
         let spec = &vm.spec;
+        let restore = state.awaited_restore(vm).filter(|_| vm.claim.is_none());
         let claim = feasible::needs_of(state, vm);
         Self {
             vm,
             // `default` needs no record.
             project: state.projects.get(&vm.project).map(|project| project.id).unwrap_or_default(),
             required_node: required_node(state, vm),
+            avoided: restore.and_then(|(operation, _)| operation.completion()).map(|it| &it.avoided),
             wanted: ClaimSummary::of(&claim),
             claim,
             parts: device_request::asks(spec).then(|| device_request::Wanted::of(spec)),
@@ -268,6 +274,7 @@ pub fn same_shape(one: &Vm, other: &Vm) -> bool {
         && one.spec.size == other.spec.size
         && one.spec == other.spec
         && one.excluded == other.excluded
+        && one.operation == other.operation
         && one.recovery.tried_before == other.recovery.tried_before
         && one.recovery.was_real == other.recovery.was_real
         && one.project == other.project

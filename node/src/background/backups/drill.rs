@@ -60,6 +60,7 @@ pub async fn run(turn: &Turn, drill: Drill) -> Ending {
             disks: Disks::Repository(backup.clone()),
             options: RestoreBackup::default(),
             purpose: Purpose::Drill { id: drill.vm, images },
+            unreadable: Default::default(),
         };
         Box::pin(restores::begin(app, &intent(), request)).await.map_err(failed)?;
     }

@@ -44,6 +44,13 @@ pub fn routes() -> Vec<Route> {
             Administrator,
             Cluster
         ),
+        route!(
+            POST,
+            "/v1/from-nodes/{node}/backup-repositories/{repository}/test-reading",
+            test_reading_here,
+            Administrator,
+            Cluster
+        ),
     ]
 }
 
@@ -91,7 +98,15 @@ async fn test_here(
     NamedPair(node, repository): NamedPair,
 ) -> Result<Json<probe::Verdict>> {
     check_is_own(app.raft.node_id(), &node)?;
-    Ok(Json(probe::own(&app, &repository).await))
+    Ok(Json(probe::own(&app, &repository, probe::Access::Full).await))
+}
+
+async fn test_reading_here(
+    State(app): State<Shared>,
+    NamedPair(node, repository): NamedPair,
+) -> Result<Json<probe::Verdict>> {
+    check_is_own(app.raft.node_id(), &node)?;
+    Ok(Json(probe::own(&app, &repository, probe::Access::Read).await))
 }
 
 /// Add the passphrase of a new recovery sheet to a backup repository.

@@ -36,5 +36,6 @@ fn request(state: &State, id: VmId, RestoreCopy { mut record, images }: RestoreC
         disks: Disks::Upload(RestoreUpload::default()),
         options: RestoreBackup::default(),
         purpose: Purpose::Move { id, images },
+        unreadable: Default::default(),
     }
 }

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use holm_api as api;
 use holm_model::State;
+use holm_model::backup::Location;
 use holm_model::mirror::MirrorWork;
 use holm_model::operation::{Operation, OperationResult, Progress, Step, Work};
 use holm_raft::{Handle, ProgressView};
@@ -50,7 +51,9 @@ impl<'a> Renderer<'a> {
             cell: None,
             state: operation.state(),
             progress: progress.map(|progress| render_progress(operation, progress)),
-            next_step: advice.or_else(|| self.next_step_for_node(operation)),
+            next_step: advice
+                .or_else(|| self.next_step_for_node(operation))
+                .or_else(|| next_step_for_store(self.state, &self.progress, operation)),
             continue_command: for_client
                 .and_then(Operation::continue_command)
                 .map(|command| command.worded()),
@@ -133,6 +136,24 @@ impl<'a> Renderer<'a> {
             None => None,
         }
     }
+}
+
+/// Names the store that the node of a restore is waiting for.
+pub fn next_step_for_store(state: &State, live: &ProgressView, operation: &Operation) -> Option<String> {
+    let node = operation.node.filter(|_| operation.is_running())?;
+    live.get(node, operation.id).filter(|now| now.step == Step::WaitingForRepository)?;
+    let reference = operation.restore()?.request.place.as_ref()?.strip_prefix(api::backups::PLACE_PREFIX)?;
+    let repository = state.vault.find_repository(reference.split_once(':')?.0)?;
+    let fix = match repository.location {
+        Location::Directory(_) => "Mount it on that node",
+        Location::Bucket(_) => "Check its connection to the store",
+    };
+    Some(format!(
+        "Node `{}` cannot read {}. {fix}. `holm backup repository test {}` shows the cause",
+        node_name(state, node),
+        repository.location.place(),
+        repository.name
+    ))
 }
 
 fn restore_warnings(operation: &Operation) -> Vec<String> {

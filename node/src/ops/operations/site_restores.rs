@@ -12,6 +12,7 @@ use holm_model::{Command, OperationId, State};
 use holm_raft::ProgressView;
 use uuid::Uuid;
 
+use super::render::next_step_for_store;
 use super::rendered::Rendered;
 use crate::ops::{Intent, Result, node_name, timestamp};
 
@@ -51,7 +52,11 @@ fn render(state: &State, site: &SiteRestore, live: &ProgressView) -> api::Operat
         cell: None,
         state: site.end.as_ref().map_or(OperationState::Running, |(_, end)| site_state(end)),
         progress: is_running.then(|| progress(state, site, live)),
-        next_step: None,
+        next_step: site
+            .vms
+            .values()
+            .filter(|_| is_running)
+            .find_map(|vm| next_step_for_store(state, live, state.operations.get(&vm.operation?)?)),
         continue_command: None,
         may_cancel: is_running,
         result: site.end.as_ref().map(|(_, end)| result(site, end)),

@@ -54,6 +54,7 @@ pub fn plan(state: &State, request: &Request, vm: &Vm, notes: &mut Vec<String>) 
         snapshot_schedule: None,
         stops_vm: options.stop && !is_empty && (vm.power.want == WantPower::On || vm.task_state.is_some()),
         notes: warnings::stored(notes),
+        ..Completion::default()
     };
     Ok(request.stored(state, &awaited, completion))
 }

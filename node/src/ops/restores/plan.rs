@@ -11,7 +11,7 @@ use super::conflict::Conflict;
 use super::new_vm::{self, NewVm};
 use super::request::Request;
 use super::target::{self, Target};
-use super::{fit, images, in_place, warnings};
+use super::{fit, images, in_place, readers, warnings};
 use crate::ops::{Failure, Intent, Result};
 
 pub struct Plan {
@@ -36,7 +36,9 @@ pub fn plan(state: &State, intent: &Intent, request: &Request, mut notes: Vec<St
         let begin = BeginRestore { vm: vm.id, request: stored.clone(), expected: None };
         Step::Change(Box::new(Command::BeginRestore(begin)))
     };
-    let (step, stored, conflicts) = match target::find(state, intent, request)? {
+    let target = target::find(state, intent, request)?;
+    notes.extend(readers::check(state, request, &target)?);
+    let (step, stored, conflicts) = match target {
         Target::New => {
             let NewVm { body, command, stored, conflicts } =
                 new_vm::plan(state, intent, request, &mut notes)?;

@@ -1,5 +1,7 @@
 //! The request for a restore, and the record that the cluster keeps of it.
 
+use std::collections::BTreeMap;
+
 use holm_api::backup::LATEST_FORMAT;
 use holm_api::backups::{PLACE_PREFIX, RestoreBackup};
 use holm_api::restores::{DiskFile, RestoreUpload};
@@ -7,8 +9,9 @@ use holm_api::{BeginRestore, CreateVm, Origin, RestoreVolume, VmBackup};
 use holm_model::access::AccessRole;
 use holm_model::alert::NO_BACKUP_TAG;
 use holm_model::backup::{Backup, Drill};
+use holm_model::version::Feature;
 use holm_model::vm::{Availability, Completion, RestoreRequest, UNKNOWN_DIGEST, Unattended};
-use holm_model::{ImageId, State, VmId};
+use holm_model::{ImageId, NodeId, State, VmId};
 
 use crate::ops::snapshots::schedule_settings;
 use crate::ops::vms::restore::to_request;
@@ -23,6 +26,8 @@ pub struct Request {
     pub disks: Disks,
     pub options: RestoreBackup,
     pub purpose: Purpose,
+    /// The nodes that cannot read the repository, each with a sentence that names the cause.
+    pub unreadable: BTreeMap<NodeId, String>,
 }
 
 /// The source of the disks.
@@ -185,8 +190,12 @@ impl Request {
         &self,
         state: &State,
         awaited: &BeginRestore,
-        completion: Completion,
+        mut completion: Completion,
     ) -> RestoreRequest {
+        if state.supports(Feature::RestoreReaders) {
+            completion.avoided =
+                self.unreadable.iter().map(|(node, cause)| (*node, cause.as_str().into())).collect();
+        }
         let completes = !self.is_move() && (state.version() >= COMPLETION_VERSION || completion.stops_vm);
         let unattended = Unattended {
             protects: completion.protects && !completes,

@@ -26,6 +26,10 @@ impl Command {
             {
                 Feature::Retries.version()
             }
+            Self::BeginRestore(it) if it.request.avoids_nodes() => Feature::RestoreReaders.version(),
+            Self::CreateVm(vm) if vm.guest.restore.as_ref().is_some_and(|it| it.avoids_nodes()) => {
+                Feature::RestoreReaders.version()
+            }
             Self::VacateVms(it) if it.to.is_some() => Feature::FitNodes.version(),
             Self::ChangeWorkflow(_) => 8,
             Self::ChangeFleet(it) if matches!(&**it, FleetChange::Site { change, .. } if change.needs_ids()) => {

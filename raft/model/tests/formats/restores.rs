@@ -138,7 +138,13 @@ fn losses() -> Vec<LostData> {
 fn salvage_and_completion_need_version_8_and_are_written_unchanged() {
     let snapshot_schedule = Some(NewSchedule { every_s: 3600, keep: 3, max_pause_s: 60 });
     let notes = vec![codes::former_image_deleted()];
-    let completion = Some(Completion { protects: true, snapshot_schedule, stops_vm: true, notes });
+    let completion = Some(Completion {
+        protects: true,
+        snapshot_schedule,
+        stops_vm: true,
+        notes,
+        ..Completion::default()
+    });
     let unattended = Some(Unattended { salvages: true, ..Unattended::default() });
     let (operation, milestone) = (OperationId(uuid(71)), Milestone::Commit);
     let commit = AdvanceOperation { operation, node: NodeId(1), milestone, losses: losses() };
@@ -152,4 +158,15 @@ fn salvage_and_completion_need_version_8_and_are_written_unchanged() {
         let committed = committed(file, &entry.encode());
         assert_eq!((Entry::decode(&committed).unwrap(), entry.encode()), (entry, committed));
     }
+}
+
+#[test]
+fn avoided_nodes_need_version_9_and_are_written_unchanged() {
+    let completion =
+        Some(Completion { avoided: [(NodeId(2), "text".into())].into(), ..Completion::default() });
+    let command = create(RestoreRequest { completion, ..request() });
+    assert_eq!(command.needs_version(), 9);
+    let entry = Entry { rules: 10, ..entry(command) };
+    let committed = committed("entry-CreateVm-restore-avoided.mp", &entry.encode());
+    assert_eq!((Entry::decode(&committed).unwrap(), entry.encode()), (entry, committed));
 }

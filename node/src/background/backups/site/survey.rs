@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use holm_api::backups::PLACE_PREFIX;
 use holm_model::backup::{Backup, SiteRestore, SiteVm, SiteVmState};
 use holm_model::backups::{covers, is_backup_of, known_time, lineage, newest};
 use holm_model::disk_series::{in_backup, is_displaced, lost_root, of_disk, retirement};
@@ -12,7 +13,8 @@ use holm_model::vm::Vm;
 use holm_model::{State, VmId, codes, disk_faults};
 use holm_wording::Worded;
 
-use crate::ops::backups::choice;
+use crate::ops::Project;
+use crate::ops::backups::{catalog, choice};
 
 pub fn all(state: &State, site: &SiteRestore) -> Vec<SiteVm> {
     let mut by_vm: BTreeMap<VmId, Vec<&Backup>> = BTreeMap::new();
@@ -91,6 +93,14 @@ fn of_vm(state: &State, vm: &Vm, own: &[&Backup], namesake: Option<&Missing<'_>>
         return Some(failed(entry, &cause));
     }
     let awaited = state.awaited_restore(vm);
+    // Repeating the request tests the nodes again, which may have got their mounts since.
+    if let Some((_, restore)) = awaited.filter(|(_, it)| vm.claim.is_none() && it.request.avoids_nodes())
+        && let Some(reference) = restore.request.place.as_ref().and_then(|it| it.strip_prefix(PLACE_PREFIX))
+        && let Ok(backup) = catalog::find(state, &Project::default(), reference)
+        && (restore.created_vm || !lost_disks::needs_node(state, vm))
+    {
+        return Some(with_backup(state, entry, &[backup]));
+    }
     if let Some((operation, restore)) = awaited.filter(|_| !lost_disks::needs_node(state, vm)) {
         return Some(match restore.request.unattended {
             Some(_) => following(entry, operation),

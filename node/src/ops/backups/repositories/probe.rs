@@ -7,6 +7,7 @@ use futures::future::join_all;
 use holm_api::header as holm;
 use holm_model::State;
 use holm_model::node::Node;
+use hyper::header::HeaderValue;
 use serde::{Deserialize, Serialize};
 
 use crate::app::App;
@@ -28,6 +29,14 @@ pub enum Verdict {
     Untested(String),
 }
 
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Access {
+    /// A restore also works from a store that is full or mounted read-only.
+    Read,
+    /// Includes a write, unless the cluster only reads the repository.
+    Full,
+}
+
 /// One message for each node that cannot use the repository or was not tested.
 pub async fn node_problems(app: &App, state: &State, id: &str) -> Vec<String> {
     // A witness has no VMs, and gets other work only while no other node is up.
@@ -37,27 +46,39 @@ pub async fn node_problems(app: &App, state: &State, id: &str) -> Vec<String> {
     join_all(tests).await.into_iter().flatten().collect()
 }
 
+pub async fn verdict(app: &App, node: &Node, id: &str, access: Access) -> Verdict {
+    if node.id == app.raft.node_id() {
+        own(app, id, access).await
+    } else {
+        remote(app, node, id, access).await
+    }
+}
+
+/// The headers of a request to another node, after this one has checked the rights of its caller.
+pub fn headers(app: &App) -> [(&'static str, HeaderValue); 2] {
+    [
+        (holm::FORWARDED_BY, app.raft.node_id().0.into()),
+        (holm::CALLER, Caller::root().encode().parse().expect("the name of root is ASCII")),
+    ]
+}
+
 async fn problem_of(app: &App, node: &Node, id: &str) -> Option<String> {
-    let verdict =
-        if node.id == app.raft.node_id() { own(app, id).await } else { remote(app, node, id).await };
-    match verdict {
+    match verdict(app, node, id, Access::Full).await {
         Verdict::Usable => None,
         Verdict::Unusable(cause) => Some(format!("node {} cannot use the repository: {cause}", node.name)),
         Verdict::Untested(cause) => Some(format!("node {} was not tested: {cause}", node.name)),
     }
 }
 
-async fn remote(app: &App, node: &Node, id: &str) -> Verdict {
+async fn remote(app: &App, node: &Node, id: &str, access: Access) -> Verdict {
     // A node that has just joined counts as down until its first report.
     if !node.up && node.report.is_some() {
         return Verdict::Untested("the node is down".to_owned());
     }
-    let path = format!("/v1/from-nodes/{}/backup-repositories/{id}/test", node.id);
-    let headers = [
-        (holm::FORWARDED_BY, app.raft.node_id().0.into()),
-        (holm::CALLER, Caller::root().encode().parse().expect("the name of root is ASCII")),
-    ];
-    let response = peer::post_for_json::<Verdict>(app.raft.trust(), node.id, &node.api_addr, &path, headers);
+    let test = if access == Access::Read { "test-reading" } else { "test" };
+    let path = format!("/v1/from-nodes/{}/backup-repositories/{id}/{test}", node.id);
+    let response =
+        peer::post_for_json::<Verdict>(app.raft.trust(), node.id, &node.api_addr, &path, headers(app));
     Verdict::Untested(match tokio::time::timeout(NODE_TIMEOUT, response).await {
         Ok(Ok(verdict)) => return verdict,
         Ok(Err(error)) if error.kind() == ErrorKind::NotFound => {
@@ -69,15 +90,15 @@ async fn remote(app: &App, node: &Node, id: &str) -> Verdict {
 }
 
 /// Tests the repository from this node.
-pub async fn own(app: &App, id: &str) -> Verdict {
-    Box::pin(use_store(app, id)).await.unwrap_or_else(|failure| Verdict::Untested(failure.detail))
+pub async fn own(app: &App, id: &str, access: Access) -> Verdict {
+    Box::pin(use_store(app, id, access)).await.unwrap_or_else(|failure| Verdict::Untested(failure.detail))
 }
 
-async fn use_store(app: &App, id: &str) -> Result<Verdict> {
+async fn use_store(app: &App, id: &str, access: Access) -> Result<Verdict> {
     // Another node may have created the repository a moment ago.
     let published = app.raft.read(READ_TIMEOUT).await?;
     let record = find_repository(&published.state, id)?;
-    let is_writable = record.writer.is_some();
+    let is_writable = record.writer.is_some() && access == Access::Full;
     let connection = Connection::of(app, &published.state, record.id, false)?;
     let _cancel = connection.cancel_on_drop();
     let test = on_thread(move || -> holm_restic::Result<()> {

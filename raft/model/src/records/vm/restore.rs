@@ -6,12 +6,14 @@
 //!
 //! A restore with a [`Completion`] needs no such reference, because its operation runs until the VM does.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 
 use super::{GuestProfile, LostData, Power, Vm, WantPower};
 use crate::records::disk_snapshot::ScheduleSettings;
 use crate::values::defaults::is_default;
-use crate::values::id::{OperationId, VmId};
+use crate::values::id::{NodeId, OperationId, VmId};
 use crate::values::message::Message;
 
 /// The digest of a disk whose sender does not know it in advance.
@@ -86,6 +88,9 @@ pub struct Completion {
     pub stops_vm: bool,
     /// The differences between the backup and the restored VM.
     pub notes: Vec<Message>,
+    /// The nodes that cannot read the repository, with the causes. The VM is not placed there. It needs `Feature::RestoreReaders`.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub avoided: BTreeMap<NodeId, Message>,
 }
 
 /// The options of the node that reads a repository. It applies the settings only if the restore has no [`Completion`].
@@ -138,6 +143,10 @@ pub struct Predecessor {
 impl RestoreRequest {
     pub(crate) fn needs_version_8(&self) -> bool {
         self.completion.is_some() || self.unattended.is_some_and(|it| it.salvages)
+    }
+
+    pub fn avoids_nodes(&self) -> bool {
+        self.completion.as_ref().is_some_and(|it| !it.avoided.is_empty())
     }
 
     pub(crate) fn stops_vm(&self) -> bool {

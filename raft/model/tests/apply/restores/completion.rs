@@ -6,7 +6,8 @@ use super::*;
 
 fn completed() -> RestoreRequest {
     let snapshot_schedule = Some(NewSchedule { every_s: 3_600, keep: 3, max_pause_s: 60 });
-    let completion = Completion { protects: true, snapshot_schedule, stops_vm: true, notes: Vec::new() };
+    let completion =
+        Completion { protects: true, snapshot_schedule, stops_vm: true, ..Completion::default() };
     RestoreRequest { completion: Some(completion), unattended: Some(Default::default()), ..request() }
 }
 

@@ -1,0 +1,85 @@
+//! Finds the nodes that can read a backup. A node that has just joined often lacks the mount of a share.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use futures::future::join_all;
+use holm_api::{Code, VmBackup};
+use holm_model::backup::Backup;
+use holm_model::node::Node;
+use holm_model::{NodeId, State};
+
+use super::request::Request;
+use super::target::Target;
+use crate::app::App;
+use crate::ops::backups::repositories::probe::{self, Access, Verdict};
+use crate::ops::backups::{files, find_repository};
+use crate::ops::{Failure, Result};
+use crate::peer;
+
+const RECORD_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// The settings in `backup`, and a sentence for each node that cannot read it. A node that was not tested is tried.
+pub async fn read(app: &App, backup: &Backup) -> Result<(VmBackup, BTreeMap<NodeId, String>)> {
+    let (published, id) = (app.raft.state(), backup.repository.to_string());
+    let repository = &find_repository(&published.state, &id)?.name;
+    let nodes: Vec<&Node> = published.state.nodes.values().filter(|node| node.up && !node.witness).collect();
+    let tests: Vec<_> = nodes.iter().map(|node| probe::verdict(app, node, &id, Access::Read)).collect();
+    let verdicts = join_all(tests).await;
+    let (mut unreadable, mut readers) = (BTreeMap::new(), BTreeMap::new());
+    for (node, verdict) in nodes.into_iter().zip(verdicts) {
+        match verdict {
+            Verdict::Usable => _ = readers.insert(node.id, node),
+            Verdict::Unusable(cause) => {
+                unreadable.insert(
+                    node.id,
+                    format!("node {} cannot read repository {repository}: {cause}", node.name),
+                );
+            }
+            Verdict::Untested(_) => {}
+        }
+    }
+    let other = readers.values().next().copied().filter(|_| !readers.contains_key(&app.raft.node_id()));
+    if let Some(node) = other
+        && let Some(record) = record_from(app, node, backup).await
+    {
+        return Ok((record, unreadable));
+    }
+    match unreadable.get(&app.raft.node_id()) {
+        Some(cause) => Err(refusal(cause)),
+        None => Ok((files::record(app, backup).await?, unreadable)),
+    }
+}
+
+async fn record_from(app: &App, node: &Node, backup: &Backup) -> Option<VmBackup> {
+    let path = format!("/v1/backups/{}:{}/record", backup.repository, backup.id);
+    let response =
+        peer::read_json::<VmBackup>(app.raft.trust(), node.id, &node.api_addr, &path, probe::headers(app));
+    let record = tokio::time::timeout(RECORD_TIMEOUT, response).await.ok()?;
+    record
+        .inspect_err(
+            |error| tracing::warn!(node = node.name, %error, "cannot read a backup through another node"),
+        )
+        .ok()
+}
+
+/// Refuses a restore that is bound to a node which cannot read the backup. Returns the warnings of one that needs a node.
+pub fn check(state: &State, request: &Request, target: &Target<'_>) -> Result<Vec<String>> {
+    let bound = match target {
+        Target::Continued(..) => return Ok(Vec::new()),
+        Target::InPlace(vm) => vm.claim.as_ref().map(|claim| claim.node).or(vm.spec.node),
+        Target::New | Target::Obsolete(_) => {
+            let name = request.options.node.as_ref().or(request.record.vm.node.as_ref());
+            name.and_then(|name| state.find_node(name)).filter(|node| node.up).map(|node| node.id)
+        }
+    };
+    match bound {
+        Some(node) => request.unreadable.get(&node).map_or(Ok(Vec::new()), |cause| Err(refusal(cause))),
+        None => Ok(request.unreadable.values().cloned().collect()),
+    }
+}
+
+fn refusal(cause: &str) -> Failure {
+    Failure::new(Code::WrongState, cause)
+        .hint("mount the share on that node or repair its access to the store, and repeat the restore")
+}
