@@ -203,7 +203,7 @@ test("a project's operator backs up and restores, and a reader only looks @sampl
     holm vm create till --image debian --memory 1G --disk 1G --project shop`);
   await page.goto(cluster.url('backups'));
   await signIn(page, await cluster.sh('holm access token create ben --role operator --project shop'));
-  await expect(page.getByRole('main').getByRole('link')).toHaveText(['till']);
+  await expect(page.getByRole('main').getByRole('link')).toHaveText(['Restore all lost VMs', 'till']);
   await link(page, 'till').click();
   await link(page.getByRole('region', { name: 'Backups' }), 'Back up now').click();
   await submit(page, 'Back up till');

@@ -1,6 +1,6 @@
 //! `holm backup restore --all`: requests the restore of the site, and waits for it.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use holm_api::backups::{RestoreSite, SiteRestore};
 use holm_api::{Code, Operation, Vm};
@@ -22,25 +22,23 @@ pub async fn run(cx: &Context, typed: &Restore) -> Result<(), Error> {
     let begun: Operation = begun.map_err(of_older_node)?;
     let Some(limit) = typed.wait.limit() else { return cx.output.done(&begun, &accepted(&begun)) };
     let id = begun.id;
-    let ended = tokio::select! {
-        ended = Box::pin(until_succeeded(cx, begun.clone(), Duration::MAX)) => ended,
-        last = Box::pin(until_stalled(cx, begun, limit)) => Err(Error::OutcomeUnknown {
-            detail: format!("{}, but has made no progress within --timeout", summary(&last)),
-            hint: Some("`holm operation list --all-projects` shows each restore. Repeat this command to wait again".to_owned()),
-        }),
-    };
+    let ended = Box::pin(while_advancing(cx, begun, limit)).await;
     let printed = Box::pin(print_results(cx, id)).await;
     cx.output.tell(&summary(&ended?));
     printed
 }
 
 /// A site can take many hours, so `limit` applies only to a time without progress.
-async fn until_stalled(cx: &Context, mut last: Operation, limit: Duration) -> Operation {
+async fn while_advancing(cx: &Context, mut last: Operation, limit: Duration) -> Result<Operation, Error> {
     loop {
-        tokio::time::sleep(limit).await;
+        let started = Instant::now();
+        let ended = Box::pin(until_succeeded(cx, last.clone(), limit)).await;
+        if !matches!(ended, Err(Error::OutcomeUnknown { .. })) || started.elapsed() < limit {
+            return ended;
+        }
         match read(cx, &last.id.to_string(), None).await {
             Ok(now) if now.progress != last.progress => last = now,
-            _ => return last,
+            _ => return ended,
         }
     }
 }

@@ -10,6 +10,7 @@ use std::time::Duration;
 use holm_api::Code;
 use holm_api::backups::RestoreBackup;
 use holm_model::Reply;
+use holm_model::access::AccessRole;
 use holm_model::backup::{SiteRestore, SiteVm, SiteVmState};
 use holm_model::command::{BackupChange, SiteRestoreChange, SiteRestoreStep};
 use holm_model::names::qualified_name;
@@ -58,9 +59,10 @@ async fn advance(app: &Shared, site: &SiteRestore, next: Next) -> Attempt {
 /// Fails only if the request is to be repeated.
 async fn restore(app: &Shared, site: &SiteRestore, mut vm: SiteVm) -> Result<SiteVm> {
     let Some((repository, backup)) = vm.backup else { return Ok(survey::failed(vm, "it has no backup")) };
-    // The request has checked the rights of its caller.
-    let caller = Caller { name: site.actor.clone(), ..Caller::root() };
-    let intent = Intent::new(caller, Project::default().of_record(&vm.project), &[]);
+    let role = if site.operator.is_some() { AccessRole::Operator } else { AccessRole::Administrator };
+    let caller = Caller { name: site.actor.clone(), role, project: site.project().map(str::to_owned) };
+    let project = Project::new(&caller, Some(vm.project.clone()))?;
+    let intent = Intent::new(caller, project, &[]);
     let options = RestoreBackup {
         name: Some(vm.name.clone()),
         project: Some(vm.project.clone()),

@@ -7,18 +7,19 @@ use holm_macros::documented;
 
 use crate::app::Shared;
 use crate::http::operations::begun;
-use crate::http::server::{Answer, Change, Named, Query, Route, WriteHeaders, route};
+use crate::http::server::{Answer, Change, Named, ProjectHeader, Query, Route, WriteHeaders, route};
 use crate::ops::backups::site;
-use crate::ops::{Result, Snapshot};
+use crate::ops::{Project, Result, Snapshot};
 
 pub fn routes() -> Vec<Route> {
-    vec![route!(restore_site, Administrator, Cluster), route!(show_site_restore, Reader, Cluster)]
+    vec![route!(restore_site, Operator, Project), route!(show_site_restore, Reader, Project)]
 }
 
 /// Restore every VM that has lost its disks or is missing.
 ///
 /// The operation succeeds only if no VM awaits its data afterwards. It never replaces a disk. A repeated request returns the
-/// running operation, or continues with the VMs that remain.
+/// running operation, or continues with the VMs that remain. It has the rights of its caller, so a token that is limited to a
+/// project restores only that project.
 #[documented(post, path = "/v1/site-restores", tag = "backups", params(WriteHeaders),
     request_body = RestoreSite,
     responses((status = 202, body = Operation)))]
@@ -28,13 +29,14 @@ async fn restore_site(State(app): State<Shared>, change: Change<RestoreSite>) ->
 
 /// Show the result of a site restore for each VM.
 #[documented(get, path = "/v1/site-restores/{operation}", tag = "backups",
-    params(("operation" = String, Path, description = "The id of the operation"), ReadQuery),
+    params(("operation" = String, Path, description = "The id of the operation"), ReadQuery, ProjectHeader),
     responses((status = 200, body = SiteRestore)))]
 async fn show_site_restore(
     State(app): State<Shared>,
+    project: Project,
     name: Named,
     Query(query): Query<ReadQuery>,
 ) -> Result<Answer<SiteRestore>> {
     let read = Snapshot::take(&app.raft, query.consistency).await?;
-    Ok(Answer::read(&read, site::shown(read.state(), &name)?))
+    Ok(Answer::read(&read, site::shown(read.state(), &project, &name)?))
 }

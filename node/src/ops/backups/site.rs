@@ -2,29 +2,39 @@
 
 use holm_api::backups::{RestoreSite, SiteRestore, SiteRestoreVm};
 use holm_model::access::AccessRole;
-use holm_model::backup::SiteVm;
+use holm_model::backup::{SiteOperator, SiteVm};
 use holm_model::command::{BackupChange, SiteRestoreChange};
 use holm_model::reply::Kind;
 use holm_model::{OperationId, State};
 
 use super::{choose_repository, command};
 use crate::app::App;
-use crate::ops::{Accepted, Basis, Failure, Intent, Result, perform};
+use crate::ops::{Accepted, Basis, Failure, Intent, Project, Result, perform};
 
 pub async fn begin(app: &App, intent: &Intent, body: &RestoreSite) -> Result<Accepted> {
-    intent.require(AccessRole::Administrator)?;
+    intent.require(AccessRole::Operator)?;
     intent.refuse_if_match()?;
     perform(&app.raft, intent, Basis::Fresh, |state| {
         let named =
             body.repository.as_deref().map(|name| choose_repository(state, Some(name))).transpose()?;
-        let change = SiteRestoreChange::Begin { repository: named.map(|it| it.id), off: body.off };
+        let (repository, off) = (named.map(|it| it.id), body.off);
+        let change = if intent.caller.role == AccessRole::Administrator {
+            SiteRestoreChange::Begin { repository, off }
+        } else {
+            SiteRestoreChange::BeginAs {
+                repository,
+                off,
+                operator: SiteOperator { project: intent.caller.project.clone() },
+            }
+        };
         Ok(command(BackupChange::RestoreSite(change)))
     })
     .await
 }
 
-pub fn shown(state: &State, id: &str) -> Result<SiteRestore> {
+pub fn shown(state: &State, project: &Project, id: &str) -> Result<SiteRestore> {
     let site = id.parse().ok().and_then(|id| state.vault.site_restores.get(&OperationId(id)));
+    let site = site.filter(|it| !project.is_only() || it.project() == Some(project.name()));
     let site = site.ok_or_else(|| Failure::not_found(Kind::Operation, id))?;
     let vm = |it: &SiteVm| SiteRestoreVm {
         id: it.vm.map(|id| id.0),

@@ -21,14 +21,16 @@ const REPEAT: &str = "To continue with the remaining VMs, run `holm backup resto
 pub fn all(state: &State, progress: &ProgressView) -> Vec<Rendered> {
     let one = |site: &SiteRestore| Rendered {
         began: site.began,
-        is_cluster_wide: true,
+        is_cluster_wide: site.project().is_none(),
         operation: render(state, site, progress),
     };
     state.vault.site_restores.values().map(one).collect()
 }
 
-pub fn cancel(_: &State, intent: &Intent, id: Uuid) -> Result<Command> {
-    intent.require(AccessRole::Administrator)?;
+pub fn cancel(state: &State, intent: &Intent, id: Uuid) -> Result<Command> {
+    if state.vault.site_restores.get(&OperationId(id)).is_none_or(|site| site.operator.is_none()) {
+        intent.require(AccessRole::Administrator)?;
+    }
     let change = SiteRestoreChange::Cancel { id: OperationId(id), expected: intent.expected };
     Ok(Command::ChangeBackups(Box::new(BackupChange::RestoreSite(change))))
 }
@@ -40,7 +42,7 @@ fn render(state: &State, site: &SiteRestore, live: &ProgressView) -> api::Operat
         id: site.id.0,
         kind: OperationKind::SiteRestore.as_str().to_owned(),
         description: "Restore all lost VMs".to_owned(),
-        project: holm_model::project::DEFAULT.to_owned(),
+        project: site.project().unwrap_or(holm_model::project::DEFAULT).to_owned(),
         target: api::OperationTarget { kind: "cluster".to_owned(), id, name },
         details: site
             .vms

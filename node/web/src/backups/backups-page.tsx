@@ -41,7 +41,7 @@ function AllBackups(): VNode {
   const repositories = useRepositories();
   const schedules = useQuery(seesCluster ? 'schedules' : null, (signal) => list('/v1/backup-schedules', { signal }));
   const names = repositories.data?.map(({ name }) => name) ?? [];
-  const canRestore = may('POST /v1/site-restores') && names.length > 0;
+  const canRestore = may('POST /v1/site-restores') && (names.length > 0 || !seesCluster);
   const canBackUp = may('POST /v1/backup-schedules') && repositories.data?.some(({ read_only }) => !read_only);
   return (
     <Page

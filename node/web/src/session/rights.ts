@@ -50,7 +50,7 @@ export const RIGHTS = {
   'POST /v1/rollouts': ['administrator', 'cluster'],
   'POST /v1/security-groups': ['operator', 'project'],
   'POST /v1/trash/{item}/restore': ['operator', 'project'],
-  'POST /v1/site-restores': ['administrator', 'cluster'],
+  'POST /v1/site-restores': ['operator', 'project'],
   'POST /v1/vms': ['operator', 'project'],
   'POST /v1/vms/{vm}/accept-loss': ['operator', 'project'],
   'POST /v1/vms/{vm}/risk/accept': ['administrator', 'project'],

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::records::backup::{
-    Backup, Content, Date, Limits, Location, Protection, SavedVms, ScheduleSettings, SiteVm,
+    Backup, Content, Date, Limits, Location, Protection, SavedVms, ScheduleSettings, SiteOperator, SiteVm,
 };
 use crate::values::id::{NodeId, OperationId, RepositoryId, Revision, Timestamp, VmId, WriterId};
 use crate::values::secret::{Digest, Secret};
@@ -108,6 +108,12 @@ pub enum SiteRestoreChange {
         id: OperationId,
         expected: Option<Revision>,
     },
+    /// It needs `Feature::OperatorRestores`.
+    BeginAs {
+        repository: Option<RepositoryId>,
+        off: bool,
+        operator: SiteOperator,
+    },
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -144,6 +150,10 @@ impl BackupChange {
             BackupReport::Found { backups, .. } => backups.iter().any(|it| !it.content.series.is_empty()),
             BackupReport::Index(_) | BackupReport::ReplaceIndexes { .. } | BackupReport::End(_) => false,
         }
+    }
+
+    pub(super) fn is_restore_by_operator(&self) -> bool {
+        matches!(self, Self::RestoreSite(SiteRestoreChange::BeginAs { .. }))
     }
 }
 

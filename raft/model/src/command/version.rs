@@ -30,6 +30,7 @@ impl Command {
             Self::CreateVm(vm) if vm.guest.restore.as_ref().is_some_and(|it| it.avoids_nodes()) => {
                 Feature::RestoreReaders.version()
             }
+            Self::ChangeBackups(it) if it.is_restore_by_operator() => Feature::OperatorRestores.version(),
             Self::VacateVms(it) if it.to.is_some() => Feature::FitNodes.version(),
             Self::ChangeWorkflow(_) => 8,
             Self::ChangeFleet(it) if matches!(&**it, FleetChange::Site { change, .. } if change.needs_ids()) => {

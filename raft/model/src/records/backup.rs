@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-pub use self::loss::{Loss, SITE_RESTORES_MAX, SiteEnd, SiteRestore, SiteVm, SiteVmState};
+pub use self::loss::{Loss, SITE_RESTORES_MAX, SiteEnd, SiteOperator, SiteRestore, SiteVm, SiteVmState};
 pub use self::removed::{GRACE_S_DEFAULT, GRACE_S_MAX, RemovalCause, Removed};
 pub use self::repository::{
     Bucket, Limits, Location, Problems, Protection, Repository, SavedVms, TimeWindow,

@@ -1,6 +1,7 @@
 //! The commands and records of the backups that the cluster makes itself.
 
 mod off_site;
+mod restore_records;
 mod version_8;
 
 use holm_model::alert::{AlertKind, Subject};

@@ -18,14 +18,15 @@ use crate::ops::backups::{catalog, choice};
 
 pub fn all(state: &State, site: &SiteRestore) -> Vec<SiteVm> {
     let mut by_vm: BTreeMap<VmId, Vec<&Backup>> = BTreeMap::new();
-    for backup in state.vault.catalog.values() {
+    let is_visible = |it: &&Backup| site.project().is_none_or(|only| catalog::belongs_to(state, only, it));
+    for backup in state.vault.catalog.values().filter(is_visible) {
         if let Some(vm) = backup.vm().filter(|_| site.repository.is_none_or(|id| id == backup.repository)) {
             by_vm.entry(vm).or_default().push(backup);
         }
     }
     let mut missing = without_record(state, site, by_vm.clone());
     let mut found = Vec::new();
-    for vm in state.vms.values().filter(|vm| covers(state, None, vm)) {
+    for vm in state.vms.values().filter(|vm| covers(state, None, vm) && site.covers(&vm.project)) {
         let own = lineage(state, vm.id).filter_map(|id| by_vm.get(&id)).flatten().copied();
         let own: Vec<&Backup> =
             own.filter(|it| is_backup_of(state, it, vm) && !is_displaced(state, it)).collect();
@@ -64,8 +65,11 @@ fn without_record<'a>(
         by_vm.remove(&id);
     }
     // A later backup of the cluster state lacks a VM whose restore has failed, although no user has deleted it.
-    let earlier = state.vault.site_restores.values().filter(|it| it.id != site.id && !it.vms.is_empty());
-    let previous = earlier.max_by_key(|it| it.began).into_iter().flat_map(|it| it.vms.values());
+    let earlier = || state.vault.site_restores.values().filter(|it| it.id != site.id && !it.vms.is_empty());
+    let is_last =
+        |of: &SiteRestore, vm: &SiteVm| !earlier().any(|it| it.began > of.began && it.covers(&vm.project));
+    let entries = earlier().flat_map(|it| it.vms.values().map(move |vm| (it, vm)));
+    let previous = entries.filter(|(it, vm)| is_last(it, vm)).map(|(_, vm)| vm);
     let owed: Vec<_> =
         previous.filter(|vm| vm.state.lacks_data()).filter_map(|vm| Some((vm.backup?, vm.vm))).collect();
     let mut missing = Vec::new();

@@ -6,7 +6,7 @@ use uuid::Uuid;
 
 use crate::apply::context::{Cx, check_expected, not_found, wrong_state};
 use crate::command::{BackupRequest, SiteRestoreChange, SiteRestoreStep};
-use crate::records::backup::{SITE_RESTORES_MAX, SiteEnd, SiteRestore};
+use crate::records::backup::{SITE_RESTORES_MAX, SiteEnd, SiteOperator, SiteRestore};
 use crate::records::operation::Operation;
 use crate::records::vm::VmStatus;
 use crate::rules::lost_disks::site_state;
@@ -22,7 +22,10 @@ impl Cx<'_> {
     pub(super) fn change_site_restore(&mut self, change: &SiteRestoreChange) -> Result<Outcome, Reason> {
         match *change {
             SiteRestoreChange::Begin { repository, off } => {
-                self.all_or_nothing(&mut |cx| cx.begin_site_restore(repository, off))
+                self.all_or_nothing(&mut |cx| cx.begin_site_restore(repository, off, None))
+            }
+            SiteRestoreChange::BeginAs { repository, off, ref operator } => {
+                self.all_or_nothing(&mut |cx| cx.begin_site_restore(repository, off, Some(operator)))
             }
             SiteRestoreChange::Advance { id, seen, ref step } => {
                 let site = self.open_site_restore(id, Some(seen))?;
@@ -37,9 +40,15 @@ impl Cx<'_> {
         }
     }
 
-    fn begin_site_restore(&mut self, repository: Option<RepositoryId>, off: bool) -> Result<Outcome, Reason> {
+    fn begin_site_restore(
+        &mut self,
+        repository: Option<RepositoryId>,
+        off: bool,
+        operator: Option<&SiteOperator>,
+    ) -> Result<Outcome, Reason> {
         if let Some(running) = self.state.vault.running_site_restore() {
-            return match (running.repository, running.off) == (repository, off) {
+            let project = operator.and_then(|it| it.project.as_deref());
+            return match (running.repository, running.off, running.project()) == (repository, off, project) {
                 true => Ok(Outcome::Operation(running.id)),
                 false => Err(wrong_state(codes::site_restore_running(&running.id))),
             };
@@ -65,6 +74,7 @@ impl Cx<'_> {
             started_at: self.at,
             end: None,
             revision: self.revision,
+            operator: operator.cloned(),
         };
         let all = &mut self.state.vault.site_restores;
         let oldest = all.values().min_by_key(|it| it.began).map(|it| it.id);
@@ -100,7 +110,7 @@ impl Cx<'_> {
                 // A VM may have been lost again after its restore.
                 for (id, loss) in &self.state.vault.lost {
                     let vm = &self.state.vms[id];
-                    if loss.had_data && vm.status != VmStatus::Deleting {
+                    if loss.had_data && vm.status != VmStatus::Deleting && site.covers(&vm.project) {
                         awaiting.insert(qualified_name(&vm.project, &vm.name));
                     }
                 }

@@ -39,6 +39,27 @@ pub struct SiteRestore {
     pub started_at: Timestamp,
     pub end: Option<(Timestamp, SiteEnd)>,
     pub revision: Revision,
+    /// None for an administrator. It needs `Feature::OperatorRestores`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub operator: Option<SiteOperator>,
+}
+
+/// The rights of an operator who has begun a site restore.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SiteOperator {
+    /// None for all projects.
+    pub project: Option<String>,
+}
+
+impl SiteRestore {
+    /// The only project that it restores.
+    pub fn project(&self) -> Option<&str> {
+        self.operator.as_ref()?.project.as_deref()
+    }
+
+    pub fn covers(&self, project: &str) -> bool {
+        self.project().is_none_or(|only| only == project)
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

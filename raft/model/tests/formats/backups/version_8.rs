@@ -113,6 +113,7 @@ fn snapshot_with_a_lost_vm_is_read_and_written_unchanged() {
         started_at: at,
         end: Some((at, SiteEnd::Finished { awaiting: ["web".to_owned()].into() })),
         revision: Revision(3),
+        operator: None,
     };
     state.vault.site_restores.insert(OPERATION, site);
     check("snapshot-backups-lost.mp", &state);
