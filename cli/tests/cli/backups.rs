@@ -17,6 +17,7 @@ mod sheets;
 mod site_loss;
 mod stores;
 mod unattended;
+mod way_back;
 
 use std::fs::{self, File};
 use std::os::unix::fs::FileExt;

@@ -72,3 +72,23 @@ fn advice_names_files_only_if_the_vm_was_saved_to_them() {
     cluster.0.vault.exported_at.insert(VM, Timestamp(1));
     assert!(fault(&cluster).contains("`holm vm restore FOLDER --replace-disk --name till`"));
 }
+
+#[test]
+fn wrong_date_does_not_decide_between_repositories() {
+    use holm_model::backup::{Backup, Content, SavedVm};
+    const YEAR_2038_MS: u64 = 2_147_483_648_000;
+
+    let mut cluster = Cluster::with_vm(None);
+    let mut newest_after = |repository: u128, sequence: u8, at: u64| {
+        let vm = Some(SavedVm { id: VM, name: "till".into(), project: "default".into() });
+        let content = Content { vm, taken_at: Timestamp(at), ..Content::default() };
+        let repository = holm_model::RepositoryId(uuid::Uuid::from_u128(repository));
+        let id = holm_model::secret::Digest([sequence; 32]);
+        let backup = Backup { id, repository, sequence: sequence.into(), content, damage: None };
+        cluster.0.vault.catalog.insert((repository, id), backup);
+        lost_disks::backup_of(&cluster.0, cluster.vm(), None).unwrap().sequence
+    };
+    for (repository, sequence, at) in [(1, 1, 1000), (1, 2, YEAR_2038_MS), (2, 3, 2000), (2, 4, 0)] {
+        assert_eq!(newest_after(repository, sequence, at), u64::from(sequence));
+    }
+}
