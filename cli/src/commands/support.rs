@@ -108,7 +108,7 @@ fn write(file: &Path, folder: &str, bundle: &SupportBundle) -> io::Result<u64> {
     let SupportBundle { cluster, collected_by, collected_at, files, missing } = bundle;
     let mut summary = format!(
         "Cluster {cluster}, collected by {collected_by} at {collected_at} with holm {}\n",
-        env!("CARGO_PKG_VERSION")
+        holm_release::launch::own_version()
     );
     summary.extend(missing.iter().map(|part| format!("Missing: {part}\n")));
     let mut archive = tar::Builder::new(GzEncoder::new(Vec::new(), Compression::default()));

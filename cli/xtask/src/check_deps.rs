@@ -61,7 +61,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "holm-store",
         ],
     ),
-    ("xtask", &[HARNESS]),
+    ("xtask", &[HARNESS, "holm-release"]),
     ("xtask-launcher", &[]),
 ];
 const BELOW_NODE: &[&str] = &[

@@ -11,6 +11,7 @@ use std::process::Command;
 
 use anyhow::{Context, ensure};
 use clap::Args;
+use holm_release::version;
 
 use crate::process;
 use crate::workspace::{self, Programs};
@@ -21,14 +22,14 @@ const FILE: u32 = 0o644;
 
 #[derive(Debug, Args)]
 pub struct Arguments {
-    /// Take `holm` and `holmd` from this folder instead of building them.
+    /// Take `holm` and `holmd` from this folder instead of building them. The package gets their version.
     #[arg(long, value_name = "FOLDER")]
     programs: Option<PathBuf>,
     /// Folder for the package.
     #[arg(long, value_name = "FOLDER", default_value = "target/package")]
     out: PathBuf,
-    /// Version of the package [default: the version of Holm, and the time of the last commit].
-    #[arg(long)]
+    /// Version of the package and its programs [default: the version of Holm, and the time of the last commit].
+    #[arg(long, value_parser = valid_version)]
     version: Option<String>,
     /// Add `cloud-hypervisor` and `CLOUDHV.fd` from this folder to the release archive.
     #[arg(long, value_name = "FOLDER")]
@@ -42,16 +43,18 @@ pub struct Arguments {
 pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let architecture = process::capture(Command::new("dpkg").arg("--print-architecture"))
         .context("a package is built with `dpkg-deb`, which Debian and Ubuntu have")?;
-    if arguments.programs.is_none() {
-        // Otherwise a missing Node.js would be reported only after the whole build.
-        process::capture(Command::new("npm").arg("--version"))
-            .context("the package includes the web page. Install Node.js 20.19 or later with npm")?;
-    }
-    let programs = workspace::released(arguments.programs.as_deref(), workspace::Profile::Dist)?;
-    let version = match &arguments.version {
-        Some(version) => version.clone(),
-        None => version()?,
+    let programs = match &arguments.programs {
+        Some(folder) => workspace::released(Some(folder), workspace::Profile::Dist)?,
+        None => {
+            // Otherwise a missing Node.js would be reported only after the whole build.
+            process::capture(Command::new("npm").arg("--version"))
+                .context("the package includes the web page. Install Node.js 20.19 or later with npm")?;
+            workspace::shipped("dist", Some(&arguments.version.clone().unwrap_or_else(default_version)))?
+        }
     };
+    let printed = |program: &Path| process::capture(Command::new(program).arg("--version"));
+    let version =
+        common_version(&printed(&programs.holm)?, &printed(&programs.holmd)?, arguments.version.as_deref())?;
     let out = std::path::absolute(&arguments.out)?;
     fs::create_dir_all(&out).with_context(|| format!("cannot make {}", out.display()))?;
     let package = out.join(format!("holm_{version}_{}.deb", architecture.trim()));
@@ -137,11 +140,32 @@ fn pack(tree: &Path, folder: &str, compression: &str, file: &Path) -> anyhow::Re
 }
 
 /// The version of Holm with the time and id of the last commit, so that a later build counts as an upgrade.
-fn version() -> anyhow::Result<String> {
+fn default_version() -> String {
     let mut log = Command::new("git");
     log.args(["log", "-1", "--date=format-local:%Y%m%d%H%M%S", "--format=+%cd.%h"]);
     let build = process::capture(log.env("TZ", "UTC").current_dir(workspace::root())).unwrap_or_default();
-    Ok(format!("{}{}", env!("CARGO_PKG_VERSION"), build.trim()))
+    format!("{}{}", env!("CARGO_PKG_VERSION"), build.trim())
+}
+
+fn valid_version(text: &str) -> anyhow::Result<String> {
+    ensure!(
+        version::is_valid(text),
+        "{text:?} is not a version such as 0.6.1 or 0.6.1-rc1 of at most {} characters",
+        version::BYTES_MAX
+    );
+    Ok(text.to_owned())
+}
+
+/// Takes the output of `--version` of both programs. A host selects its release by that, and never by the name of the package.
+fn common_version(holm: &str, holmd: &str, wanted: Option<&str>) -> anyhow::Result<String> {
+    let [holm, holmd] = [holm, holmd].map(|line| line.split_whitespace().nth(1).unwrap_or_default());
+    let wanted = wanted.unwrap_or(holmd);
+    ensure!(
+        holm == wanted && holmd == wanted,
+        "the package would have version {wanted}, but `holm` has {holm} and `holmd` has {holmd}. Build both with \
+         HOLM_VERSION={wanted} in the environment, or omit --programs"
+    );
+    valid_version(wanted)
 }
 
 /// Puts the files that will be installed in `prefix` below `tree`.
@@ -205,7 +229,7 @@ fn describe(tree: &Path, programs: &Programs, version: &str, architecture: &str)
     let minor = holm?.max(holmd?);
     ensure!(minor > 0, "the programs name no version of the C library");
     let control = fs::read_to_string(templates.join("control"))?
-        .replace("@VERSION@", version)
+        .replace("@VERSION@", &version::for_dpkg(version))
         .replace("@ARCHITECTURE@", architecture)
         .replace("@SIZE_KIB@", size)
         .replace("@GLIBC@", &format!("2.{minor}"));
@@ -238,6 +262,15 @@ fn put(path: &Path, bytes: &[u8], mode: u32) -> anyhow::Result<()> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn package_has_the_version_of_both_programs() {
+        let (holm, holmd) = ("holm 0.6.1 (commit a)\n", "holmd 0.6.1 (commit a)\n");
+        assert_eq!(common_version(holm, holmd, None).unwrap(), "0.6.1");
+        let refusal = common_version(holm, holmd, Some("0.6.2")).unwrap_err().to_string();
+        assert!(refusal.contains("HOLM_VERSION=0.6.2"), "{refusal}");
+        assert!(common_version("holm 0.6.0 (commit a)", holmd, None).is_err());
+    }
 
     #[test]
     fn latest_function_of_the_c_library_decides_its_version() {

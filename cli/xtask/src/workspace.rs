@@ -65,15 +65,20 @@ pub fn cargo(arguments: &[&str]) -> Command {
 /// # Errors
 /// When a program does not compile.
 pub fn build(profile: Profile) -> anyhow::Result<Programs> {
-    let shipped = |profile| {
-        built(&[&["build", "--profile", profile, "--bins"], &SHIPPED[..]].concat(), ["holm", "holmd"])
-    };
-    let [holm, holmd] = match profile {
-        Profile::Dev => programs(["holm", "holmd"])?,
-        Profile::Release => shipped("release")?,
-        Profile::Dist => shipped("dist")?,
-    };
-    Ok(Programs { holm, holmd })
+    match profile {
+        Profile::Dev => programs(["holm", "holmd"]).map(|[holm, holmd]| Programs { holm, holmd }),
+        Profile::Release => shipped("release", None),
+        Profile::Dist => shipped("dist", None),
+    }
+}
+
+/// Builds the programs of a release with a profile of Cargo. `version` replaces that of the workspace.
+///
+/// # Errors
+/// When a program does not compile.
+pub fn shipped(profile: &str, version: Option<&str>) -> anyhow::Result<Programs> {
+    let arguments = [&["build", "--profile", profile, "--bins"], &SHIPPED[..]].concat();
+    built(&arguments, version, ["holm", "holmd"]).map(|[holm, holmd]| Programs { holm, holmd })
 }
 
 /// Builds programs for development, and returns their paths. Builds the whole workspace, so that dependencies have the
@@ -84,7 +89,7 @@ pub fn build(profile: Profile) -> anyhow::Result<Programs> {
 pub fn programs<const N: usize>(names: [&str; N]) -> anyhow::Result<[PathBuf; N]> {
     let mut arguments = vec!["build", "--workspace"];
     names.iter().for_each(|name| arguments.extend(["--bin", name]));
-    built(&arguments, names)
+    built(&arguments, None, names)
 }
 
 /// Options of Cargo that turn on the checks of Raft's invariants, which are too expensive for the daemons of tests.
@@ -99,13 +104,19 @@ const RAFT_ASSERTIONS: [&str; 2] = [
 /// When it does not compile.
 pub fn raft_simulation() -> anyhow::Result<PathBuf> {
     let arguments = [&["build", "--workspace", "--bin", "holm-raft-sim"], &RAFT_ASSERTIONS[..]].concat();
-    built(&arguments, ["holm-raft-sim"]).map(|[path]| path)
+    built(&arguments, None, ["holm-raft-sim"]).map(|[path]| path)
 }
 
-fn built<const N: usize>(arguments: &[&str], names: [&str; N]) -> anyhow::Result<[PathBuf; N]> {
-    process::show(&mut cargo(arguments))?;
+fn built<const N: usize>(
+    arguments: &[&str],
+    version: Option<&str>,
+    names: [&str; N],
+) -> anyhow::Result<[PathBuf; N]> {
+    let variable = version.map(|version| ("HOLM_VERSION", version));
+    process::show(cargo(arguments).envs(variable))?;
     // Everything is built by now; this only asks for the paths.
-    let messages = process::capture(cargo(arguments).args(["--quiet", "--message-format", "json"]))?;
+    let messages =
+        process::capture(cargo(arguments).envs(variable).args(["--quiet", "--message-format", "json"]))?;
     let mut paths = names.map(|name| (name, executable(&messages, name)));
     if let Some((missing, _)) = paths.iter().find(|(_, path)| path.is_none()) {
         bail!("cargo did not build `{missing}`");

@@ -133,7 +133,7 @@ pub fn versions(observed: &Observations) -> Finding {
         return Finding::new("versions", Level::Wrong, listed.collect::<Vec<_>>().join("; "));
     }
     let version = by_version.keys().next().copied().unwrap_or("unknown");
-    let own = env!("CARGO_PKG_VERSION");
+    let own = observed.observer_version;
     if version != own && version != "unknown" {
         return Finding::new(
             "versions",

@@ -12,6 +12,7 @@ use holm_api::{
 pub struct Observations {
     /// Who contacted the nodes, as messages name it: `this command`, or the name of a node.
     pub observer: String,
+    pub observer_version: &'static str,
     /// Endpoints as given, with their daemon's answer or error. A node has none.
     pub endpoints: Vec<(String, Result<(), String>)>,
     /// What the daemons at these endpoints say of themselves.

@@ -22,6 +22,7 @@ pub fn documented(arguments: TokenStream, handler: TokenStream) -> TokenStream {
 }
 
 /// The text for `--version`, such as `1.2.0 (commit 0123abcd)`. `HOLM_COMMIT` names the commit of a source tree without git.
+/// `HOLM_VERSION` replaces the version of the workspace.
 ///
 /// Use it only in a small `main.rs`, because each commit recompiles the crate that uses it. A build script would recompile the
 /// whole package, including its library and its tests.

@@ -1,4 +1,4 @@
-//! Finds the commit for `--version`.
+//! Finds the version and the commit for `--version`.
 
 use std::env;
 use std::path::{Path, PathBuf};
@@ -11,13 +11,15 @@ pub fn expression() -> String {
         Ok(commit) => (commit, Vec::new()),
         Err(_) => head(Path::new(&package)).unwrap_or_else(|| ("unknown".to_owned(), Vec::new())),
     };
+    let version = env::var("HOLM_VERSION").unwrap_or_else(|_| env!("CARGO_PKG_VERSION").to_owned());
     let watch = |file: &PathBuf| format!("const _: &[u8] = include_bytes!({file:?});");
     let watched: String = files.iter().map(watch).collect();
     format!(
         r#"{{
             {watched}
             const _: Option<&str> = option_env!("HOLM_COMMIT");
-            concat!(env!("CARGO_PKG_VERSION"), " (commit ", {commit:?}, ")")
+            const _: Option<&str> = option_env!("HOLM_VERSION");
+            concat!({version:?}, " (commit ", {commit:?}, ")")
         }}"#
     )
 }

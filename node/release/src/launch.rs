@@ -3,6 +3,7 @@
 use std::io::Write;
 use std::os::unix::process::CommandExt;
 use std::process::Command;
+use std::sync::OnceLock;
 
 use crate::error::Error;
 use crate::installation::Installation;
@@ -14,6 +15,14 @@ const RELEASE_VARIABLE: &str = "HOLM_RELEASE";
 /// The `--version` of the packaged program that has executed the release.
 const PACKAGED_VARIABLE: &str = "HOLM_PACKAGED";
 
+/// Only `main.rs` is compiled with the version, so that another one rebuilds no library.
+static OWN: OnceLock<&str> = OnceLock::new();
+
+/// The version of this program.
+pub fn own_version() -> &'static str {
+    OWN.get().copied().unwrap_or(env!("CARGO_PKG_VERSION"))
+}
+
 /// The release that was executed in place of the packaged program.
 pub fn executed_release() -> Option<String> {
     std::env::var(RELEASE_VARIABLE).ok().filter(|release| version::is_valid(release))
@@ -21,7 +30,7 @@ pub fn executed_release() -> Option<String> {
 
 /// The release that this process belongs to.
 pub fn running_release() -> String {
-    executed_release().unwrap_or_else(|| env!("CARGO_PKG_VERSION").to_owned())
+    executed_release().unwrap_or_else(|| own_version().to_owned())
 }
 
 /// The `--version` of the packaged program. Empty unless that program has executed a release.
@@ -30,7 +39,8 @@ pub fn packaged() -> String {
 }
 
 /// Returns only if this program is the one to run. `own` is its `--version`. Only the daemon can begin a trial.
-pub fn execute_selected(program: &str, own: &str, is_daemon: bool) {
+pub fn execute_selected(program: &str, own: &'static str, is_daemon: bool) {
+    OWN.get_or_init(|| version::of_program(own));
     let Some(installation) = Installation::find().filter(|_| executed_release().is_none()) else { return };
     let good = installation.good().unwrap_or_else(|error| warned(&error));
     let trial = match is_daemon {
@@ -60,8 +70,7 @@ fn warned<T>(error: &Error) -> Option<T> {
 
 /// Whether the packaged program `own` was installed after the release `good`, and is at least as new.
 fn replaces(own: &str, good: &str, packaged_at_commit: Option<&str>) -> bool {
-    let number = own.split(' ').next().unwrap_or_default();
-    packaged_at_commit != Some(own) && !version::has_lower_numbers(number, good)
+    packaged_at_commit != Some(own) && !version::is_earlier_release(version::of_program(own), good)
 }
 
 /// Records this process as the daemon of a trial that has begun, and returns its release. Records the failure of any other.
@@ -100,6 +109,9 @@ mod tests {
             ("0.5.1 (commit c)", "0.6.0", false),
             ("0.5.1 (commit c)", "0.5.1+2027.b", true),
             ("0.6.0 (commit c)", "0.5.1", true),
+            ("0.6.0-rc9 (commit c)", "0.6.0-rc10", false),
+            ("0.6.0-rc10 (commit c)", "0.6.0-rc9", true),
+            ("0.6.0-rc10 (commit c)", "0.6.0", false),
         ] {
             assert_eq!(replaces(own, good, before), expected, "{own} and {good}");
         }

@@ -289,7 +289,7 @@ async fn next_report(
     let reported_load = last.map_or(0, |last| last.load_thousandths);
     let mut report = NodeReport {
         boot_id: here.boot_id,
-        version: env!("CARGO_PKG_VERSION").to_owned(),
+        version: holm_release::launch::own_version().to_owned(),
         capabilities,
         hypervisor: facts,
         inventory,

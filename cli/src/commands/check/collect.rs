@@ -47,6 +47,7 @@ pub async fn all(client: &Client) -> Result<Observations, Error> {
         unread.take("backups", client.list("/v1/backup-repositories", &stale).await).unwrap_or_default();
     let mut observed = Observations {
         observer: "this command".into(),
+        observer_version: holm_release::launch::own_version(),
         endpoints: endpoints.into_iter().map(|(endpoint, answer)| (endpoint, answer.map(drop))).collect(),
         contacted,
         quorum: Ok(()),
@@ -89,7 +90,7 @@ pub async fn all(client: &Client) -> Result<Observations, Error> {
     let every = VmListQuery { consistency: query.consistency, all_projects: true, ..VmListQuery::default() };
     observed.vms = unread.take("vms", client.list("/v1/vms", &every).await).unwrap_or_default();
     observed.problems = unread.take("problems", client.get("/v1/problems").await);
-    if observed.contacted.iter().any(|health| health.version != env!("CARGO_PKG_VERSION")) {
+    if observed.contacted.iter().any(|health| health.version != holm_release::launch::own_version()) {
         observed.served =
             unread.take("problems", client.get::<Served>("/v1/check").await).map(|it| it.findings);
     }

@@ -60,6 +60,7 @@ fn healthy() -> Observations {
     let names = ["n1", "n2", "n3"];
     Observations {
         observer: "this command".into(),
+        observer_version: env!("CARGO_PKG_VERSION"),
         endpoints: vec![("http://10.0.0.1:7460".into(), Ok(()))],
         contacted: vec![answer("n1").health],
         quorum: Ok(()),

@@ -23,6 +23,7 @@ pub fn observe(app: &App, state: &State) -> Result<Observations> {
     }
     Ok(Observations {
         observer: node_name(state, app.raft.node_id()),
+        observer_version: holm_release::launch::own_version(),
         nodes: all(&view, &ListQuery::default())?,
         cells: all(&view, &ListQuery::default())?,
         time_zone_problems: state

@@ -45,7 +45,7 @@ pub async fn own_health(app: &App) -> Health {
         node: node_name(state, app.raft.node_id()),
         node_id: app.raft.node_id().0,
         leader: leader.map(|leader| node_name(state, leader)),
-        version: env!("CARGO_PKG_VERSION").to_owned(),
+        version: holm_release::launch::own_version().to_owned(),
         uptime_s: app.started_at.elapsed().as_secs(),
         revision: state.revision.0,
         removed: app.removed(),

@@ -22,7 +22,7 @@ use crate::http::server::Traffic;
 pub fn render(app: &App, traffic: &Traffic) -> String {
     let mut text = Text(String::with_capacity(8192));
     text.family("holm_build_info", "gauge", "The daemon's version.");
-    text.sample("holm_build_info", &[("version", &env!("CARGO_PKG_VERSION"))], 1);
+    text.sample("holm_build_info", &[("version", &holm_release::launch::own_version())], 1);
     text.gauge("holm_uptime_seconds", "Time since the daemon started.", app.started_at.elapsed().as_secs());
     if let Some(bytes) = resident_bytes() {
         text.gauge("process_resident_memory_bytes", "Resident memory of the daemon.", bytes);
