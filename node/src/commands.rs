@@ -1,6 +1,7 @@
 //! The commands of `holmd`. All of them except `run` and `watchdog --enable` work on this host's files, without the REST API.
 
 mod check_release;
+mod fallback;
 mod guests;
 mod hypervisor_release;
 mod init;
@@ -25,7 +26,7 @@ use std::process::ExitCode;
 
 use anyhow::Context;
 use clap::{CommandFactory, FromArgMatches};
-use holm_release::{Installation, archive, guard, launch};
+use holm_release::{Installation, archive, crashes, guard, launch};
 
 use crate::cli::{Cli, Command};
 use crate::web::EmbeddedFiles;
@@ -38,6 +39,9 @@ pub fn main(page: EmbeddedFiles, version: &'static str) -> ExitCode {
         let is_question =
             words.iter().any(|word| ["-h", "--help", "-V", "--version"].iter().any(|it| word == it));
         let is_daemon = words.first().is_some_and(|word| word == "run") && !is_question;
+        if is_daemon && fallback::before_start(version).is_break() {
+            return ExitCode::FAILURE;
+        }
         launch::execute_selected(archive::DAEMON, version, is_daemon);
     }
     let command = || Cli::command().version(version);
@@ -67,6 +71,7 @@ pub fn main(page: EmbeddedFiles, version: &'static str) -> ExitCode {
             clap_mangen::generate_to(command(), folder).context("cannot write the manual pages")
         }
     };
+    crashes::end_in_order();
     match result {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {

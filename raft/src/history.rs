@@ -73,6 +73,26 @@ impl Handle {
 /// # Errors
 /// If the identity, the snapshot or an entry cannot be read.
 pub fn stored_state(data_dir: &Path) -> io::Result<(NodeId, State)> {
+    let (identity, state, entries) = stored(data_dir)?;
+    Ok((identity.node, replay(state, &entries, Revision(u64::MAX)).map_err(io::Error::other)?))
+}
+
+/// The cluster version that a release must support to read everything in `data_dir`. The log can be ahead of `node.json`.
+/// No entry is applied, because that may be where this release crashes.
+///
+/// # Errors
+/// As for [`stored_state`].
+pub fn stored_version(data_dir: &Path) -> io::Result<u32> {
+    let (identity, state, entries) = stored(data_dir)?;
+    let logged = entries.iter().filter_map(|entry| match &entry.payload {
+        EntryPayload::Normal(data) => Some(data.version()),
+        _ => None,
+    });
+    Ok(logged.chain(state.cluster.as_ref().map(|cluster| cluster.version)).fold(identity.version(), u32::max))
+}
+
+/// The identity, the state in the snapshot, and the entries after it.
+fn stored(data_dir: &Path) -> io::Result<(Identity, State, Vec<Entry>)> {
     let identity = Identity::load(data_dir).map_err(io::Error::other)?;
     let found = snapshot::File::open(data_dir).and_then(|file| file.load(identity.cluster));
     let (next, state) = match found.map_err(io::Error::other)? {
@@ -83,7 +103,7 @@ pub fn stored_state(data_dir: &Path) -> io::Result<(NodeId, State)> {
     let entries =
         (next..).map_while(|index| stored.get(&index)).map(|bytes| codec::decode("a log entry", bytes));
     let entries = entries.collect::<io::Result<Vec<Entry>>>()?;
-    Ok((identity.node, replay(state, &entries, Revision(u64::MAX)).map_err(io::Error::other)?))
+    Ok((identity, state, entries))
 }
 
 /// The start of a replay up to `revision`: the next entry, and the state before it.

@@ -12,7 +12,7 @@ use openraft::errors::Fatal;
 use tokio::time::{Instant, sleep_until, timeout};
 
 use crate::core::Core;
-use crate::host::fatal::stop_process;
+use crate::host::fatal::{stop_for_outside_cause, stop_process};
 use crate::leadership::stall::STALLED;
 use crate::published::RaftStatus;
 use crate::types::{TypeConfig, node_id};
@@ -135,6 +135,8 @@ async fn probe(core: &Core) -> Result<(), Fatal<TypeConfig>> {
 
 fn fail(core: &Core, fatal: &Fatal<TypeConfig>) {
     if !core.is_stopping() {
-        stop_process(&format!("Raft has failed: {fatal}"));
+        let stop =
+            if matches!(fatal, Fatal::StorageError(_)) { stop_for_outside_cause } else { stop_process };
+        stop(&format!("Raft has failed: {fatal}"));
     }
 }

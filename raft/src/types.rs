@@ -95,6 +95,10 @@ impl Data {
         }
     }
 
+    pub(crate) const fn version(&self) -> u32 {
+        self.version
+    }
+
     pub(crate) fn len(&self) -> usize {
         self.body.len()
     }

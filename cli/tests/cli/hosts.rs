@@ -3,6 +3,7 @@
 mod host;
 mod publisher;
 mod refusals;
+mod returns;
 mod rollouts;
 mod site;
 mod spares;

@@ -64,7 +64,7 @@ impl Installation {
         sync_parent(&target).map(|()| manifest)
     }
 
-    /// Removes each release that no link names and no process runs. Call it only while no upgrade is in progress.
+    /// Removes each release that no link names, no return needs and no process runs. Call it only while no upgrade is in progress.
     pub fn remove_unused(&self) -> Result<(), Error> {
         let (needed, partial) = (self.needed()?, self.dir().join(PARTIAL));
         remove(&partial)?;
@@ -95,8 +95,10 @@ impl Installation {
                 [DAEMON, CLI, HYPERVISOR].into_iter().filter_map(|name| inode(&self.file(release, name)));
             inodes.any(|inode| running.contains(&inode))
         };
-        let linked = self.good()?.into_iter().chain(self.linked(HYPERVISOR_DIR)?);
-        Ok(self.releases()?.into_iter().filter(runs).chain(linked).collect())
+        let good = self.good()?;
+        let earlier = good.as_deref().and_then(|good| self.earlier(good));
+        let linked = [good, earlier, self.linked(HYPERVISOR_DIR)?].into_iter().flatten();
+        Ok(self.releases()?.into_iter().filter(runs).chain(linked).chain(self.hypervisor_sources()).collect())
     }
 }
 
@@ -119,19 +121,54 @@ mod tests {
 
     const WITHOUT_HYPERVISOR: (&str, EntryType) = ("holm-1/README", EntryType::Regular);
 
-    #[test]
-    fn good_release_and_the_last_hypervisor_stay() {
+    fn installed(releases: &[(&str, (&str, EntryType))]) -> (tempfile::TempDir, Installation) {
         let dir = tempfile::tempdir().unwrap();
         let installation = Installation::below(dir.path().to_owned());
-        for (version, extra) in
-            [("1.0.0", PLAIN), ("2.0.0", WITHOUT_HYPERVISOR), ("3.0.0", WITHOUT_HYPERVISOR)]
-        {
-            installation.unpack(&archive(dir.path(), version, extra)).unwrap();
+        for (version, extra) in releases {
+            installation.unpack(&archive(dir.path(), version, *extra)).unwrap();
             installation.commit(version, "0.5.0").unwrap();
+            installation.remove_unused().unwrap();
         }
-        installation.remove_unused().unwrap();
-        assert_eq!(Vec::from_iter(installation.releases().unwrap()), ["1.0.0", "3.0.0"]);
+        (dir, installation)
+    }
+
+    fn links(installation: &Installation) -> [String; 2] {
+        ["good", HYPERVISOR_DIR].map(|name| installation.linked(name).unwrap().unwrap_or_default())
+    }
+
+    #[test]
+    fn good_release_the_earlier_one_and_their_hypervisor_stay() {
+        let [second, third, fourth] = ["2.0.0", "3.0.0", "4.0.0"].map(|it| (it, WITHOUT_HYPERVISOR));
+        let (_dir, installation) = installed(&[("1.0.0", PLAIN), second, third, fourth]);
+        assert_eq!(Vec::from_iter(installation.releases().unwrap()), ["1.0.0", "3.0.0", "4.0.0"]);
         assert!(installation.dir().join(HYPERVISOR).is_file());
+    }
+
+    #[test]
+    fn release_returns_with_the_hypervisor_that_it_ran_with() {
+        let [first, third, fourth] = ["1.0.0", "3.0.0", "4.0.0"].map(|it| (it, PLAIN));
+        let second = ("2.0.0", WITHOUT_HYPERVISOR);
+        assert_eq!(links(&installed(&[first, second, third, fourth, second]).1), ["2.0.0", "1.0.0"]);
+        assert_eq!(links(&installed(&[second, third, second]).1), ["2.0.0", ""]);
+        assert_eq!(links(&installed(&[third, second]).1), ["2.0.0", ""]);
+    }
+
+    #[test]
+    fn failed_trial_of_an_earlier_release_gives_the_hypervisor_back() {
+        let (_dir, installation) = installed(&[("1.0.0", WITHOUT_HYPERVISOR), ("2.0.0", PLAIN)]);
+        installation.restore_hypervisor("2.0.0", "1.0.0").unwrap();
+        assert_eq!(links(&installation), ["2.0.0", ""]);
+        installation.select_hypervisor("2.0.0").unwrap();
+        assert_eq!(links(&installation), ["2.0.0", "2.0.0"]);
+    }
+
+    #[test]
+    fn host_falls_back_once_with_the_earlier_hypervisor() {
+        let (_dir, installation) = installed(&[("1.0.0", PLAIN), ("2.0.0", PLAIN)]);
+        installation.fall_back(&installation.fallback_from("2.0.0", "0.5.0").unwrap()).unwrap();
+        assert_eq!(links(&installation), ["1.0.0", "1.0.0"]);
+        assert_eq!(installation.abandoned_release("1.0.0").as_deref(), Some("2.0.0"));
+        assert_eq!(installation.fallback_from("1.0.0", "0.5.0"), None);
     }
 
     #[test]

@@ -6,7 +6,6 @@ use std::path::{Path, PathBuf};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use crate::archive::{HYPERVISOR, HYPERVISOR_DIR};
 use crate::error::{Error, failed};
 use crate::host::{if_present, replace, sync_parent};
 use crate::signature::TrustedKeys;
@@ -14,14 +13,17 @@ use crate::trial::{Renewal, Trial};
 use crate::version;
 
 /// A prefix for all paths. Tests use it to give each node its own releases and keys.
-const ROOT_VARIABLE: &str = "HOLM_INSTALL_ROOT";
+pub(crate) const ROOT_VARIABLE: &str = "HOLM_INSTALL_ROOT";
 /// The directories of the packaged programs. A build in any other place runs as it is.
-const PACKAGE_DIRS: [&str; 2] = ["/usr/bin", "/usr/local/bin"];
-const GOOD: &str = "good";
+pub(crate) const PACKAGE_DIRS: [&str; 2] = ["/usr/bin", "/usr/local/bin"];
+pub(crate) const FALLBACK: &str = "fallback.json";
+pub(crate) const GOOD: &str = "good";
 const TRIAL: &str = "trial.json";
 const RENEWAL: &str = "renewal.json";
 /// In the directory of a release: the version of the packaged daemon when that release was committed.
 const PACKAGED: &str = "packaged-version";
+/// In the directory of a release: the version to which it can fall back.
+pub(crate) const EARLIER: &str = "earlier-release";
 
 #[derive(Clone, Debug)]
 pub struct Installation {
@@ -85,13 +87,29 @@ impl Installation {
         Ok(target.and_then(|target| names(target).into_iter().rfind(|it| version::is_valid(it))))
     }
 
-    /// Selects the hypervisor of an unpacked release if it has one, and then makes the release the good one. It is safe to repeat.
+    /// The committed release, unless the package with this `--version` has replaced it.
+    pub fn selected(&self, packaged: &str) -> Result<Option<String>, Error> {
+        Ok(self.good()?.filter(|good| !self.is_replaced(good, packaged)))
+    }
+
+    /// Makes an unpacked release the good one, and then selects its hypervisor. It is safe to repeat.
     pub fn commit(&self, release: &str, packaged: &str) -> Result<(), Error> {
-        replace(&self.file(release, PACKAGED), packaged.as_bytes(), true)?;
-        if self.file(release, HYPERVISOR).is_file() {
-            self.link(HYPERVISOR_DIR, &Path::new(release).join(HYPERVISOR_DIR))?;
+        let selected = self.selected(packaged)?;
+        if selected.as_deref() != Some(release) {
+            let from = selected.as_deref().unwrap_or_else(|| version::of_program(packaged));
+            let earlier = if version::is_older(from, release) { from } else { "" };
+            self.plan_hypervisor(from, release)?;
+            self.forget_crashes(release)?;
+            replace(&self.file(release, EARLIER), earlier.as_bytes(), true)?;
         }
-        self.link(GOOD, Path::new(release))
+        replace(&self.file(release, PACKAGED), packaged.as_bytes(), true)?;
+        self.link(GOOD, Path::new(release))?;
+        self.select_hypervisor(release)?;
+        self.unlink(FALLBACK)
+    }
+
+    pub(crate) fn earlier(&self, release: &str) -> Option<String> {
+        fs::read_to_string(self.file(release, EARLIER)).ok().filter(|it| version::is_valid(it))
     }
 
     /// A daemon that was killed during its commit may have left a link that a power cut would lose.
@@ -101,16 +119,20 @@ impl Installation {
 
     /// Removes the link to a release that a newer package has replaced.
     pub fn forget_good(&self) -> Result<(), Error> {
-        let link = self.dir().join(GOOD);
+        self.unlink(GOOD)
+    }
+
+    pub(crate) fn unlink(&self, name: &str) -> Result<(), Error> {
+        let link = self.dir().join(name);
         if_present(fs::remove_file(&link)).map_err(failed("remove", &link))?;
         sync_parent(&link)
     }
 
-    pub(crate) fn packaged_at_commit(&self, release: &str) -> Option<String> {
-        fs::read_to_string(self.file(release, PACKAGED)).ok()
+    pub(crate) fn is_replaced(&self, release: &str, packaged: &str) -> bool {
+        replaces(packaged, release, fs::read_to_string(self.file(release, PACKAGED)).ok().as_deref())
     }
 
-    fn link(&self, name: &str, target: &Path) -> Result<(), Error> {
+    pub(crate) fn link(&self, name: &str, target: &Path) -> Result<(), Error> {
         let link = self.dir().join(name);
         let temporary = link.with_extension("tmp");
         if_present(fs::remove_file(&temporary))
@@ -137,12 +159,40 @@ impl Installation {
         self.write(RENEWAL, renewal, false)
     }
 
-    fn read<T: DeserializeOwned>(&self, name: &str) -> Option<T> {
+    pub(crate) fn read<T: DeserializeOwned>(&self, name: &str) -> Option<T> {
         serde_json::from_slice(&fs::read(self.dir().join(name)).ok()?).ok()
     }
 
-    fn write(&self, name: &str, record: &impl Serialize, is_synced: bool) -> Result<(), Error> {
+    pub(crate) fn write(&self, name: &str, record: &impl Serialize, is_synced: bool) -> Result<(), Error> {
         let bytes = serde_json::to_vec_pretty(record).expect("the records are plain data");
         replace(&self.dir().join(name), &bytes, is_synced)
+    }
+}
+
+/// Whether the packaged program `own` was installed after the release `good`, and is at least as new.
+fn replaces(own: &str, good: &str, packaged_at_commit: Option<&str>) -> bool {
+    packaged_at_commit != Some(own) && !version::is_earlier_release(version::of_program(own), good)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_newly_installed_package_that_is_not_older_replaces_a_release() {
+        let before = Some("0.5.0 (commit a)");
+        for (own, good, expected) in [
+            ("0.5.0 (commit a)", "0.5.1", false),
+            ("0.5.0 (commit a)", "0.5.0+2027.b", false),
+            ("0.5.0 (commit a)", "0.4.9", false),
+            ("0.5.1 (commit c)", "0.6.0", false),
+            ("0.5.1 (commit c)", "0.5.1+2027.b", true),
+            ("0.6.0 (commit c)", "0.5.1", true),
+            ("0.6.0-rc9 (commit c)", "0.6.0-rc10", false),
+            ("0.6.0-rc10 (commit c)", "0.6.0-rc9", true),
+            ("0.6.0-rc10 (commit c)", "0.6.0", false),
+        ] {
+            assert_eq!(replaces(own, good, before), expected, "{own} and {good}");
+        }
     }
 }

@@ -11,7 +11,7 @@ use crate::trial::{Moment, Process};
 use crate::version;
 
 /// The release that a process belongs to. With it, the process executes no other.
-const RELEASE_VARIABLE: &str = "HOLM_RELEASE";
+pub(crate) const RELEASE_VARIABLE: &str = "HOLM_RELEASE";
 /// The `--version` of the packaged program that has executed the release.
 const PACKAGED_VARIABLE: &str = "HOLM_PACKAGED";
 
@@ -47,7 +47,7 @@ pub fn execute_selected(program: &str, own: &'static str, is_daemon: bool) {
         true => take_trial(&installation, good.as_deref()).unwrap_or_else(|error| warned(&error)),
         false => None,
     };
-    let good = good.filter(|good| !replaces(own, good, installation.packaged_at_commit(good).as_deref()));
+    let good = good.filter(|good| !installation.is_replaced(good, own));
     for release in trial.into_iter().chain(good) {
         let path = installation.file(&release, program);
         let cause = command(&installation, &release, program, own).args(std::env::args_os().skip(1)).exec();
@@ -66,11 +66,6 @@ fn warned<T>(error: &Error) -> Option<T> {
     // Standard error may be closed.
     let _ = writeln!(std::io::stderr(), "warning: {error}. An earlier release runs instead");
     None
-}
-
-/// Whether the packaged program `own` was installed after the release `good`, and is at least as new.
-fn replaces(own: &str, good: &str, packaged_at_commit: Option<&str>) -> bool {
-    packaged_at_commit != Some(own) && !version::is_earlier_release(version::of_program(own), good)
 }
 
 /// Records this process as the daemon of a trial that has begun, and returns its release. Records the failure of any other.
@@ -93,27 +88,4 @@ fn take_trial(installation: &Installation, good: Option<&str>) -> Result<Option<
     }
     trial.failure = Some(trial.reason(&Moment::now()?, installation.renewal().as_ref()));
     installation.put_trial(&trial).map(|()| None)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_a_newly_installed_package_that_is_not_older_replaces_a_release() {
-        let before = Some("0.5.0 (commit a)");
-        for (own, good, expected) in [
-            ("0.5.0 (commit a)", "0.5.1", false),
-            ("0.5.0 (commit a)", "0.5.0+2027.b", false),
-            ("0.5.0 (commit a)", "0.4.9", false),
-            ("0.5.1 (commit c)", "0.6.0", false),
-            ("0.5.1 (commit c)", "0.5.1+2027.b", true),
-            ("0.6.0 (commit c)", "0.5.1", true),
-            ("0.6.0-rc9 (commit c)", "0.6.0-rc10", false),
-            ("0.6.0-rc10 (commit c)", "0.6.0-rc9", true),
-            ("0.6.0-rc10 (commit c)", "0.6.0", false),
-        ] {
-            assert_eq!(replaces(own, good, before), expected, "{own} and {good}");
-        }
-    }
 }

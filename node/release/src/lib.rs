@@ -1,10 +1,13 @@
 //! Signed releases of Holm on one host. See README.md.
 
 pub mod archive;
+pub mod crashes;
 mod directories;
 mod error;
+pub mod fallback;
 pub mod guard;
 mod host;
+mod hypervisors;
 mod installation;
 pub mod launch;
 pub mod signature;

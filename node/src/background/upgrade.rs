@@ -174,7 +174,12 @@ async fn begin_trial(app: &App, run: &Upgrade) -> Result<(), String> {
                     daemon: None,
                     failure: None,
                 };
-                installation.put_trial(&trial).map_err(|error| error.to_string())
+                installation
+                    .put_trial(&trial)
+                    .and_then(|()| {
+                        installation.restore_hypervisor(&launch::running_release(), &trial.release)
+                    })
+                    .map_err(|error| error.to_string())
             });
         // Without its guard, no trial starts, even if the record has reached the disk.
         recorded.inspect_err(|_| _ = child.kill().and_then(|()| child.wait()))

@@ -4,7 +4,7 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use holm_model::limits::clip;
-use holm_model::upgrade::{OBSTACLE, REBOOT_PENDING, RELEASE};
+use holm_model::upgrade::{ABANDONED, OBSTACLE, REBOOT_PENDING, RELEASE};
 use holm_release::trial::{Moment, Process, Trial};
 use holm_release::{Installation, launch};
 use nix::sys::signal::{Signal, killpg};
@@ -38,6 +38,11 @@ pub fn limit_cluster_version() -> Result<(), holm_release::Error> {
     Ok(())
 }
 
+/// Whether a service manager starts the daemon again whenever it ends.
+pub fn is_supervised() -> bool {
+    std::env::var_os("NOTIFY_SOCKET").is_some() || std::env::var_os(SUPERVISED).is_some_and(|it| it == "true")
+}
+
 /// The installation of a host that can try a release.
 ///
 /// # Errors
@@ -46,9 +51,7 @@ pub fn upgradable() -> Result<Installation, String> {
     let installation = Installation::find()
         .ok_or("holmd does not run from /usr/bin or /usr/local/bin. Install the Holm package")?;
     installation.keys().and_then(|keys| keys.require_any()).map_err(|error| error.to_string())?;
-    if std::env::var_os("NOTIFY_SOCKET").is_none()
-        && std::env::var_os(SUPERVISED).is_none_or(|it| it != "true")
-    {
+    if !is_supervised() {
         return Err(format!(
             "no service manager would start holmd again. Run it as holmd.service, or set {SUPERVISED}=true if another program restarts it"
         ));
@@ -60,6 +63,12 @@ pub fn upgradable() -> Result<Installation, String> {
 pub fn capabilities() -> impl Iterator<Item = (String, String)> {
     let found = [
         (RELEASE, launch::executed_release()),
+        (
+            ABANDONED,
+            Installation::find()
+                .filter(|_| is_supervised())
+                .and_then(|it| it.abandoned_release(&launch::running_release())),
+        ),
         // A build that is not installed has no use for this advice.
         (OBSTACLE, Installation::find().and_then(|_| upgradable().err()).map(|why| clip(&why))),
         (REBOOT_PENDING, Installation::any().is_reboot_pending().then(|| "yes".to_owned())),

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 
 use super::survey::{Survey, ask};
 use crate::core::Core;
-use crate::host::fatal::stop_process;
+use crate::host::fatal::stop_for_outside_cause;
 use crate::host::{durable, files};
 use crate::identity::{Generation, Identity};
 
@@ -112,10 +112,10 @@ pub(crate) async fn watch(core: Arc<Core>) {
         let others: Vec<_> = others.collect();
         match search_before_start(&core.trust, &core.identity, &core.data_dir, others.into_iter()).await {
             Ok(None) => {}
-            Ok(Some(superseded)) => stop_process(&superseded.to_string()),
-            Err(error) => {
-                stop_process(&format!("cannot record that the cluster has a newer generation: {error}"))
-            }
+            Ok(Some(superseded)) => stop_for_outside_cause(&superseded.to_string()),
+            Err(error) => stop_for_outside_cause(&format!(
+                "cannot record that the cluster has a newer generation: {error}"
+            )),
         }
     }
 }

@@ -3,6 +3,7 @@
 
 use std::io::{self, Write};
 use std::panic::AssertUnwindSafe;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{OnceLock, mpsc};
 use std::time::Duration;
 
@@ -29,6 +30,19 @@ pub(crate) fn announce_store_failure(error: &io::Error) {
     if let Some(listener) = STORE_FAILURE.get() {
         listener(error);
     }
+}
+
+static HAS_OUTSIDE_CAUSE: AtomicBool = AtomicBool::new(false);
+
+/// Whether the process is ending because of its disk or its cluster, and not because of a defect in the program.
+pub fn ends_for_outside_cause() -> bool {
+    HAS_OUTSIDE_CAUSE.load(Ordering::SeqCst)
+}
+
+/// As [`stop_process`], when any other release would have to stop too.
+pub(crate) fn stop_for_outside_cause(reason: &str) -> ! {
+    HAS_OUTSIDE_CAUSE.store(true, Ordering::SeqCst);
+    stop_process(reason)
 }
 
 /// Logs the reason and exits with [`EXIT_CODE`], even if the message cannot be written.

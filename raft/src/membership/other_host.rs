@@ -20,7 +20,7 @@ use tarpc::client::RpcError;
 use tokio::time::{Instant, sleep};
 
 use crate::core::{Core, deadline_after};
-use crate::host::fatal::stop_process;
+use crate::host::fatal::stop_for_outside_cause;
 use crate::host::{durable, files};
 use crate::identity::Identity;
 use crate::log_clock::boot_ms;
@@ -254,7 +254,7 @@ impl Core {
                 if let Err(error) = copy.remember() {
                     tracing::error!(%error, "cannot record that this data directory is a copy");
                 }
-                stop_process(&format!(
+                stop_for_outside_cause(&format!(
                     "{copy}. VMs that are already running here keep running. To stop them, run \
                      `holmd stop-guests`"
                 ))

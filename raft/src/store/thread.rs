@@ -25,7 +25,7 @@ use super::shared::Shared;
 use super::stall::{PROBE_PERIOD, probe};
 use super::storage::Storage;
 use super::takeover;
-use crate::host::fatal::{announce_store_failure, panic_message, stop_process};
+use crate::host::fatal::{announce_store_failure, panic_message, stop_for_outside_cause, stop_process};
 use crate::host::reserve;
 use crate::identity::Identity;
 use crate::types::{Entry, LogId, TypeConfig, Vote, entry_bytes};
@@ -273,7 +273,7 @@ impl Thread {
         if !had_reserve || has_reserve() {
             announce_store_failure(error);
         }
-        stop_process(&format!("cannot write the store: {error}"))
+        stop_for_outside_cause(&format!("cannot write the store: {error}"))
     }
 
     /// Syncs once for all waiting commands.

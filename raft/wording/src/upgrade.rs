@@ -43,6 +43,11 @@ pub const TEXTS: &[(&str, &str)] = &[
     ),
     ("upgrade_cluster_recovered", "the cluster was recovered from a state in which the upgrade was running"),
     (
+        "problem_release_abandoned",
+        "release {release} kept crashing on node `{node}`, which has returned to its earlier release. Install a corrected \
+         release. To end this alert without one, remove /opt/holm/fallback.json on that host",
+    ),
+    (
         "problem_upgrade_failed",
         "the upgrade to {release} has failed: {reason}. `holm cluster upgrade --status` shows the release of each node. To end \
          this alert, run `holm cluster upgrade --cancel`",

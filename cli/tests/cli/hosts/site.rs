@@ -137,11 +137,16 @@ impl Site {
         });
     }
 
-    /// Waits until every node reports the release, and its host has selected it and keeps no other.
+    /// Waits until every node reports the release, and its host has selected it and keeps no other but its fallback.
     #[track_caller]
     pub fn until_release(&self, release: &str) {
         let expected = vec![release.to_owned(), format!("good -> {release}")];
-        until_equal(&vec![expected; self.hosts.len()], || self.installed());
+        for host in &self.hosts {
+            until_equal(&expected, || {
+                let earlier = fs::read_to_string(host.path("opt/holm/good/earlier-release")).ok();
+                host.installed().into_iter().filter(|name| Some(name) != earlier.as_ref()).collect()
+            });
+        }
         let releases = || self.read("cluster status").map(|status| status["hosts"]["releases"].clone());
         until_equal(&Some(Value::from(vec![release])), releases);
     }

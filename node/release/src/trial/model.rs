@@ -1,9 +1,11 @@
 //! Explores every order of the steps of one node's trial. A power cut can follow each step, and loses any of the writes that were
 //! not synced. The new release can crash or hang at any step, and the cluster raises its version whenever the node allows it.
+//! A permanent release can crash, be killed and fall back. The old release may be 0.5.0, so it takes no part in that.
 
 use std::collections::{HashMap, HashSet, VecDeque};
 
 use super::{Moment, Process, Renewal, Trial, Watch};
+use crate::crashes::LIMIT;
 
 const NEW: &str = "2.0.0";
 const PROCESS: Process = Process { pid: 7, start_ticks: 7 };
@@ -20,6 +22,13 @@ enum Rule {
     RecheckDeadline,
     HoldVersion,
     SyncLink,
+    CountCrashes,
+    OnlyOwnCrashes,
+    CheckData,
+    ReadLog,
+    ReturnHypervisor,
+    SelectAtStart,
+    OneFallback,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
@@ -42,6 +51,19 @@ enum Daemon {
     Trying(u8),
     Hung,
     Committed,
+    /// The permanent release has prepared its fallback, but is still the good one.
+    Leaving,
+}
+
+/// The life of the new release after its commit.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+struct Permanent {
+    crashes: u64,
+    counted: u64,
+    /// Whether `node.json` has the raised version, which reaches the log first.
+    is_marked: bool,
+    has_new_hypervisor: bool,
+    fallbacks: u8,
 }
 
 /// The old daemon has no more steps to make.
@@ -60,6 +82,7 @@ struct World {
     is_raised: bool,
     /// The trial has failed, and must not start again.
     has_failed: bool,
+    permanent: Permanent,
 }
 
 type Step = (&'static str, World);
@@ -80,12 +103,20 @@ impl World {
     }
 
     fn fault(&self) -> Option<&'static str> {
+        let Permanent { crashes, has_new_hypervisor, fallbacks, .. } = self.permanent;
         match self.daemon {
             Daemon::Old(_) if self.is_raised => Some("the old release cannot read the data"),
             Daemon::Trying(_) | Daemon::Committed if !self.files.is_unpacked => {
                 Some("the programs are incomplete")
             }
             Daemon::Trying(_) if self.has_failed => Some("a failed release runs again"),
+            Daemon::Committed if crashes == LIMIT && !self.is_raised => Some("the release crashes for ever"),
+            Daemon::Committed if !has_new_hypervisor => Some("the new release has the old hypervisor"),
+            Daemon::Old(_) if fallbacks > 0 && has_new_hypervisor => {
+                Some("the old release has the new hypervisor")
+            }
+            Daemon::Leaving if crashes < LIMIT => Some("a good release is given up"),
+            _ if fallbacks > 1 => Some("the host falls back again"),
             _ => None,
         }
     }
@@ -118,9 +149,20 @@ impl Model {
         let has_expired = self.has(Rule::RecheckDeadline)
             && trial.is_some_and(|it| world.ms >= it.began.ms + it.timeout_ms);
         Some(match world.daemon {
-            Daemon::Stopped if world.files.is_new_good => {
-                world.with("start the good release", |it| it.daemon = Daemon::Committed)
+            Daemon::Stopped if world.files.is_new_good && self.falls_back(world) => {
+                world.with("select the old hypervisor", |it| {
+                    it.permanent.has_new_hypervisor &= !self.has(Rule::ReturnHypervisor);
+                    it.daemon = Daemon::Leaving;
+                })
             }
+            Daemon::Leaving => world.with("fall back", |it| {
+                (it.files.is_new_good, it.synced.is_new_good) = (false, false);
+                (it.daemon, it.has_failed, it.permanent.fallbacks) = (Daemon::Stopped, true, 1);
+            }),
+            Daemon::Stopped if world.files.is_new_good => world.with("start the good release", |it| {
+                it.permanent.has_new_hypervisor |= self.has(Rule::SelectAtStart);
+                it.daemon = Daemon::Committed;
+            }),
             Daemon::Stopped if trial.is_some_and(may_start) => {
                 world.with("choose the trial", |it| it.daemon = Daemon::Chosen)
             }
@@ -133,6 +175,34 @@ impl Model {
             Daemon::Recorded => world.with("start the trial", |it| it.daemon = Daemon::Trying(0)),
             _ => return None,
         })
+    }
+
+    fn falls_back(&self, world: &World) -> bool {
+        let seems_raised = if self.has(Rule::ReadLog) { world.is_raised } else { world.permanent.is_marked };
+        world.permanent.counted == LIMIT && !(seems_raised && self.has(Rule::CheckData))
+    }
+
+    fn permanent_daemon(&self, world: &World) -> Vec<Step> {
+        let end = |name, is_crash: bool, counts: bool| {
+            world.with(name, |it| {
+                it.permanent.crashes = LIMIT.min(it.permanent.crashes + u64::from(is_crash));
+                it.permanent.counted = LIMIT.min(it.permanent.counted + u64::from(counts));
+                it.daemon = Daemon::Stopped;
+            })
+        };
+        match world.daemon {
+            Daemon::Committed => vec![
+                end("crash", true, self.has(Rule::CountCrashes)),
+                end("a kill or a fault of the host", false, !self.has(Rule::OnlyOwnCrashes)),
+                world.with("write node.json", |it| it.permanent.is_marked = it.is_raised),
+            ],
+            IDLE if world.permanent.fallbacks == 1 => {
+                vec![world.with("the old release keeps crashing", |it| {
+                    it.permanent.fallbacks += u8::from(!self.has(Rule::OneFallback));
+                })]
+            }
+            _ => Vec::new(),
+        }
     }
 
     fn guard(&self, world: &World) -> Option<Step> {
@@ -184,6 +254,7 @@ impl Model {
         let mut steps = vec![world.with("crash", |it| (it.daemon, it.has_failed) = (Daemon::Stopped, true))];
         if step > 0 {
             steps.push(world.with("sync the link", |it| {
+                it.permanent.has_new_hypervisor = true;
                 (it.synced.is_new_good, it.daemon) = (self.has(Rule::SyncLink), Daemon::Committed)
             }));
             return steps;
@@ -218,6 +289,7 @@ impl Model {
     fn steps(&self, world: &World) -> Vec<Step> {
         let mut steps = [self.local(world), self.new_daemon(world), Self::power_cuts(world)].concat();
         steps.extend(self.old_daemon(world));
+        steps.extend(self.permanent_daemon(world));
         let is_trying = matches!(world.daemon, Daemon::Trying(_));
         if world.daemon == Daemon::Committed || is_trying && !self.has(Rule::HoldVersion) {
             steps.push(world.with("raise the cluster version", |it| it.is_raised = true));
@@ -255,6 +327,7 @@ impl Model {
             ms: 0,
             is_raised: false,
             has_failed: false,
+            permanent: Permanent::default(),
         };
         let (mut traces, mut queue) = (HashMap::from([(start.clone(), Vec::new())]), VecDeque::from([start]));
         while let Some(world) = queue.pop_front() {
@@ -283,6 +356,7 @@ fn node_always_ends_on_a_release_that_reads_its_data() {
             .any(|it| it.is_raised && it.power_cuts == POWER_CUTS_MAX && it.daemon == Daemon::Committed)
     );
     assert!(worlds.iter().any(|it| it.has_failed && it.daemon == IDLE));
+    assert!(worlds.iter().any(|it| it.permanent.fallbacks == 1 && it.daemon == IDLE));
 }
 
 #[test]
@@ -295,6 +369,13 @@ fn each_rule_prevents_a_fault() {
         (Rule::RecheckDeadline, "the daemon hangs for ever"),
         (Rule::HoldVersion, "the old release cannot read the data"),
         (Rule::SyncLink, "the old release cannot read the data"),
+        (Rule::CountCrashes, "the release crashes for ever"),
+        (Rule::OnlyOwnCrashes, "a good release is given up"),
+        (Rule::CheckData, "the old release cannot read the data"),
+        (Rule::ReadLog, "the old release cannot read the data"),
+        (Rule::ReturnHypervisor, "the old release has the new hypervisor"),
+        (Rule::SelectAtStart, "the new release has the old hypervisor"),
+        (Rule::OneFallback, "the host falls back again"),
     ] {
         let Err((fault, trace)) = (Model { without: Some(rule) }).explore() else {
             panic!("{rule:?} is not needed")

@@ -80,12 +80,14 @@ async fn check(
     let runs_guests = facts.kind == HypervisorKind::CloudHypervisor
         && facts.reason.is_empty()
         && state.nodes.get(&app.raft.node_id()).is_some_and(|node| !node.witness);
+    // The check would test the hypervisor that this release leaves behind. Its trial has the right one.
+    let returns = installation.needs_earlier_hypervisor(release).map_err(|error| error.to_string())?;
     let mut command = launch::command(installation, release, archive::DAEMON, &launch::packaged());
     command
         .args(["check-release", "--cluster-version", &state.version().to_string(), "--data-dir"])
         .arg(data_dir);
     command
-        .args(runs_guests.then_some("--boot-guest"))
+        .args((runs_guests && !returns).then_some("--boot-guest"))
         .args(options.allows_downgrade.then_some("--allow-downgrade"));
     let limit = Duration::from_secs(options.timeout_s.max(CHECK_S_MIN).into());
     let checked = release::run_check(command, &[], limit).await;

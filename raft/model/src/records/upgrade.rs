@@ -27,6 +27,8 @@ pub const VERSION: u32 = 8;
 pub const RELEASE: &str = "release";
 /// The capability that explains why the node cannot install releases. It is absent if the node can.
 pub const OBSTACLE: &str = "release_obstacle";
+/// The capability with the release from which the host has fallen back, because it kept crashing.
+pub const ABANDONED: &str = "release_abandoned";
 /// The capability that is present while the host has updates that need a reboot.
 pub const REBOOT_PENDING: &str = "reboot_pending";
 /// The reason of a freeze that an upgrade began. An upgrade ends no other freeze.

@@ -16,6 +16,7 @@ pub use self::vms::failure;
 use crate::records::alert::{AlertKey, AlertKind, Subject};
 use crate::records::cell::Cell;
 use crate::records::node::Node;
+use crate::records::upgrade::ABANDONED;
 use crate::records::vm::{Vm, VmStatus};
 use crate::rules::disk_faults::missing_disk;
 use crate::rules::lost_disks::unrestored;
@@ -177,9 +178,12 @@ fn failing_targets(state: &State) -> Vec<Message> {
 }
 
 fn failed_upgrade(state: &State) -> Vec<Message> {
-    Vec::from_iter(
-        state
-            .upgrade_failure()
-            .map(|(run, reason)| codes::problem_upgrade_failed(&run.order.release, reason)),
-    )
+    let failure = state
+        .upgrade_failure()
+        .map(|(run, reason)| codes::problem_upgrade_failed(&run.order.release, reason));
+    let fallbacks = state.nodes.values().filter_map(|node| {
+        let abandoned = node.report.as_ref()?.capabilities.get(ABANDONED)?;
+        Some(codes::problem_release_abandoned(&node.name, abandoned))
+    });
+    failure.into_iter().chain(fallbacks).collect()
 }

@@ -14,5 +14,6 @@ codes! {
     upgrade_hypervisor_changed(node);
     upgrade_guest_stopped(vm, node);
     upgrade_cluster_recovered();
+    problem_release_abandoned(node, release);
     problem_upgrade_failed(release, reason);
 }
