@@ -34,8 +34,11 @@ pub enum Request {
     Install {
         size_bytes: u64,
         signature: String,
-        /// The trusted keys of the node. A spare that has its own ignores them.
+        /// The trusted keys of the node. A spare that has its own ignores them, unless `replace_keys` is set.
         keys: Vec<String>,
+        /// This gives the node no new power, because it also chooses the commands in the new node's settings.
+        #[serde(default)]
+        replace_keys: bool,
     },
     /// Runs `holmd check-spare` with this input, and replies with its output.
     Check { input: String },

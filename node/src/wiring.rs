@@ -122,6 +122,7 @@ pub async fn serve(
     essential(&tasks, &stop, "site files", crate::background::sites::run(app.clone(), stop.clone()));
     essential(&tasks, &stop, "downloads", crate::background::downloads::run(app.clone(), stop.clone()));
     essential(&tasks, &stop, "rollouts", crate::background::rollouts::run(app.clone(), stop.clone()));
+    essential(&tasks, &stop, "adoptions", crate::background::adoptions::run(app.clone(), stop.clone()));
     essential(&tasks, &stop, "workflows", crate::background::workflows::run(app.clone(), stop.clone()));
     essential(&tasks, &stop, "alerts", alerts::run(app.clone(), data_dir.to_owned()));
     essential(&tasks, &stop, "audit log", app.audit.clone().follow(app.raft.clone(), stop.clone()));

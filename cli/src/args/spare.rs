@@ -31,6 +31,15 @@ pub struct Adopt {
     /// Store VM disks in a file of this size instead, such as 200G.
     #[arg(long, value_name = "SIZE", value_parser = value::disk_gib)]
     pub storage_file: Option<u64>,
+    /// Erase ALL DATA on the spare's disk with this serial number, and store VM disks on it.
+    #[arg(long, value_name = "SERIAL", conflicts_with_all = ["storage_device", "storage_file"])]
+    pub erase_disk: Option<String>,
+    /// Replace the spare's release keys with those of the cluster's node, for example because they are retired.
+    #[arg(long)]
+    pub replace_keys: bool,
+    /// A signature of the archive by a key of the spare. A spare with Holm 0.5.0 needs it to replace its keys.
+    #[arg(long, value_name = "FILE", requires = "replace_keys")]
+    pub spare_signature: Option<PathBuf>,
     /// Check the spare and show the result, without changing the cluster.
     #[arg(long)]
     pub dry_run: bool,

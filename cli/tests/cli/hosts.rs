@@ -1,10 +1,10 @@
 //! Upgrades from release archives and spare machines, with real daemons and simulated guests.
 
-mod host;
-mod publisher;
+pub mod host;
+pub mod publisher;
 mod refusals;
 mod returns;
 mod rollouts;
-mod site;
-mod spares;
+pub mod site;
+pub mod spares;
 mod upgrades;

@@ -6,6 +6,7 @@ mod cases;
 mod hold;
 mod outcome;
 mod site;
+mod supervised;
 
 use std::process::Stdio;
 use std::thread;
@@ -71,6 +72,11 @@ fn every_kind_of_operation_survives_interruptions() {
 /// The error names the first run that has failed. Its panic is in the test's output.
 fn check(kind: OperationKind, victims: &[Victim]) -> Result<(), String> {
     let name = kind.as_str();
+    if let Some(run) = supervised::case(kind) {
+        return victims.iter().try_for_each(|victim| {
+            std::panic::catch_unwind(|| run(*victim)).map_err(|_| format!("{name}, {victim:?} killed"))
+        });
+    }
     let Ok(case) = case(kind).inspect_err(|why| skip(format!("interruptions of {name}"), why)) else {
         return Ok(());
     };

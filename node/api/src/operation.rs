@@ -61,6 +61,7 @@ kinds! {
     SiteRestore "site-restore";
     Download "download";
     Upgrade "upgrade";
+    Adoption "adoption";
 }
 
 /// A long job, such as the restore of a VM.

@@ -3,6 +3,15 @@
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
+/// The step of an adoption in which neither the spare nor its daemon responds.
+pub const SILENT: &str = "waiting_for_spare";
+
+/// The procedure for a site that has no other node to adopt a spare.
+pub const ONLY_NODE: &str = "a spare cannot replace the only node of a site. With the old machine off, restore the site on the new one, as \
+    root: `holm backup recover LOCATION --to cluster.holm`, `holmd init --restore cluster.holm --name NEW --address IP --start`, \
+    `holm node remove OLD --confirm-node-off`, `holm backup restore --all` and `holm backup repository take-over NAME`. See \
+    \"Restore a whole site\" in the manual";
+
 /// A machine that waits to replace a node. It describes itself, and proves nothing until it is adopted with its code.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Spare {
@@ -71,6 +80,15 @@ pub struct AdoptSpare {
     /// The size of a file for VM disks, instead of a device.
     #[serde(default)]
     pub storage_file_gib: Option<u64>,
+    /// The serial number of a disk of the spare. The spare erases all its data, and stores VM disks on it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub erase_disk: Option<String>,
+    /// The spare trusts the release keys of the responding node from now on, instead of its own.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub replace_keys: bool,
+    /// A second signature file of the archive in Base64, by a key that only the spare trusts.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub spare_signature: Option<String>,
     /// Checks the spare, but leaves the cluster unchanged.
     #[serde(default)]
     pub dry_run: bool,
@@ -95,6 +113,18 @@ pub struct Adoption {
     pub copies: Vec<String>,
     pub lost_vms: Vec<VmToRestore>,
     pub warnings: Vec<String>,
+    /// The path that reports the result, as in `Holm-Wait`. Absent for a dry run.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub wait: Option<String>,
+}
+
+/// Query of `GET /v1/spares/adoption`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, IntoParams)]
+#[serde(deny_unknown_fields, default)]
+#[into_params(parameter_in = Query)]
+pub struct AdoptionQuery {
+    /// As in `Holm-Wait`.
+    pub wait: String,
 }
 
 /// A VM whose only disks were on the dead node.

@@ -11,6 +11,8 @@ use crate::error::{Error, failed};
 
 /// The largest signature file. Its encoded form fits into a property of an image.
 pub const BYTES_MAX: usize = 1_500;
+/// The file with the keys that a spare has got from its cluster.
+const COPIED: &str = "cluster.pub";
 
 /// The content of a signature file as one line. Editors and transfers may have added a byte order mark or carriage returns.
 pub fn encode(file: &[u8]) -> Result<String, Error> {
@@ -60,12 +62,26 @@ impl TrustedKeys {
         if self.keys.is_empty() { Err(Error::NoKey(self.dir.clone())) } else { Ok(()) }
     }
 
-    /// Stores the keys in a new file. Only a spare that had none does this.
+    /// Stores the keys in a new file. Only a spare does this.
     pub fn store(&self) -> Result<(), Error> {
         fs::create_dir_all(&self.dir).map_err(failed("create", &self.dir))?;
         let text =
             format!("untrusted comment: copied from a node of the cluster\n{}\n", self.keys.join("\n"));
-        crate::host::replace(&self.dir.join("cluster.pub"), text.as_bytes(), true)
+        crate::host::replace(&self.dir.join(COPIED), text.as_bytes(), true)
+    }
+
+    /// Trusts only `keys` from now on. The other files get the ending `.retired`.
+    pub fn replace(mut self, keys: &[String]) -> Result<(), Error> {
+        self.keys = keys.to_vec();
+        // The host is never without a key.
+        self.store()?;
+        for entry in fs::read_dir(&self.dir).map_err(failed("read", &self.dir))? {
+            let path = entry.map_err(failed("read", &self.dir))?.path();
+            if path.extension().is_some_and(|extension| extension == "pub") && !path.ends_with(COPIED) {
+                fs::rename(&path, path.with_extension("retired")).map_err(failed("rename", &path))?;
+            }
+        }
+        crate::host::sync_parent(&self.dir.join(COPIED))
     }
 
     /// Checks that a trusted key has signed the file. `signature` is in the form of [`encode`].

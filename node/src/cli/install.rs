@@ -99,6 +99,9 @@ pub struct VmStorage {
     /// Store VM disks and images on XFS in a preallocated file of this size, such as 200G. A number without a unit means GiB.
     #[arg(long, value_name = "SIZE", value_parser = storage_bytes, allow_hyphen_values = true)]
     pub storage_file: Option<u64>,
+    /// Erase the disk with this serial number, and use it as --storage-device. An adoption passes this option.
+    #[arg(long, hide = true, value_name = "SERIAL", conflicts_with_all = ["storage_device", "storage_file"])]
+    pub erase_disk: Option<String>,
 }
 
 /// `holmd init`
@@ -138,6 +141,9 @@ pub struct Join {
     /// With --replace, confirm that the old host is off and will stay off. Its VMs and their local disks are lost.
     #[arg(long, requires = "replace")]
     pub confirm_node_off: bool,
+    /// Trust only these release keys from now on. An adoption passes this option.
+    #[arg(long, hide = true, value_name = "KEY")]
+    pub release_key: Vec<String>,
     /// Time limit for joining, for example `30s` or `2m`. A number without a unit means seconds.
     #[arg(long, default_value = "30s", value_name = "DURATION", value_parser = seconds)]
     pub timeout: u32,

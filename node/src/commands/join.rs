@@ -46,6 +46,9 @@ pub fn run(mut args: Join) -> Result<()> {
     let data_dir = &args.node.data_dir;
     let members = invitation.as_ref().map_or(Members::Seeds(&args.seed), Members::Invitation);
     prepare(&args.node, &config, invitation.is_some(), Some(&members))?;
+    if !args.release_key.is_empty() {
+        holm_release::Installation::any().keys()?.replace(&args.release_key)?;
+    }
     config.write(data_dir)?;
     let (peer_addr, api_addr) = (config.peer.advertised(), config.api.advertised());
     let timeout = Duration::from_secs(args.timeout.into());

@@ -4,6 +4,8 @@
 //! repeated command recognises its own file system, and never formats it again.
 
 mod blank;
+pub mod disks;
+pub mod erase;
 mod mounts;
 mod program;
 
@@ -41,7 +43,9 @@ struct Record {
 
 /// Creates and mounts the file system, if the options request one.
 pub fn create(data_dir: &Path, options: &VmStorage) -> Result<()> {
-    let path = match (&options.storage_device, options.storage_file) {
+    let sys_block = Path::new(disks::SYS_BLOCK);
+    let erased = options.erase_disk.as_ref().map(|serial| disks::by_serial(sys_block, serial)).transpose()?;
+    let path = match (erased.as_ref().or(options.storage_device.as_ref()), options.storage_file) {
         (Some(device), _) => block_device(device)?,
         (None, Some(_)) => data_dir.join(FILE),
         // An earlier node may have left its storage, which the next boot would mount over the new disks.
@@ -67,7 +71,9 @@ pub fn create(data_dir: &Path, options: &VmStorage) -> Result<()> {
         print(&format!("Using the file system that Holm has created in {}.", path.display()));
     } else {
         require_mkfs()?;
-        if own.is_none() && path.exists() {
+        if own.is_none() && erased.is_some() {
+            erase::erase(sys_block, &path).with_context(|| format!("cannot erase {}", path.display()))?;
+        } else if own.is_none() && path.exists() {
             let unused = open_unused(&path)?;
             ensure!(
                 !superblock(&path).is_some_and(|found| found.is_of_holm),
@@ -91,13 +97,29 @@ pub fn create(data_dir: &Path, options: &VmStorage) -> Result<()> {
 /// The size of a device that [`create`] would accept, as far as its two ends show. It prints nothing.
 pub fn examine_device(data_dir: &Path, device: &Path) -> Result<u64> {
     let path = block_device(device)?;
-    let recorded = durable::read_json::<Record>(&data_dir.join(RECORD))?;
-    let is_own = superblock(&path).is_some_and(|found| recorded.is_some_and(|it| it.uuid == found.uuid));
-    if !is_own {
+    if !is_own(data_dir, &path)? {
         blank::scan(&open_unused(&path)?, &path, true)?;
     }
     require_mkfs()?;
     Ok(File::open(&path)?.seek(SeekFrom::End(0))?)
+}
+
+/// Whether an earlier attempt has formatted the device.
+fn is_own(data_dir: &Path, device: &Path) -> Result<bool> {
+    let recorded = durable::read_json::<Record>(&data_dir.join(RECORD))?;
+    Ok(superblock(device).is_some_and(|found| recorded.is_some_and(|it| it.uuid == found.uuid)))
+}
+
+/// The path and the size of a disk that [`create`] would erase and use.
+pub fn examine_erasure(data_dir: &Path, serial: &str) -> Result<(PathBuf, u64)> {
+    let sys_block = Path::new(disks::SYS_BLOCK);
+    let path = block_device(&disks::by_serial(sys_block, serial)?)?;
+    if !is_own(data_dir, &path)? {
+        erase::claim(sys_block, &path, false)?;
+    }
+    require_mkfs()?;
+    let size_bytes = File::open(&path)?.seek(SeekFrom::End(0))?;
+    Ok((path, size_bytes))
 }
 
 /// Checks that [`create`] has the space for a file.

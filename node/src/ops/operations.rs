@@ -23,6 +23,7 @@ use uuid::Uuid;
 pub use self::render::{Renderer, result_message};
 use self::rendered::Rendered;
 pub use self::work::{advance, until_ended};
+use super::spares::verdict::{self, Verdict};
 use super::{Accepted, Basis, Failure, Intent, Project, READ_TIMEOUT, Result, perform};
 use crate::app::App;
 
@@ -64,6 +65,15 @@ pub async fn add_progress(raft: &Handle, state: &State, operations: &mut [Operat
     for current in select(state, progress, &|id| running.contains(&id)) {
         if let Some(shown) = operations.iter_mut().find(|it| it.id == current.operation.id) {
             *shown = current.operation;
+        }
+    }
+    for (workflow, adoption) in state.workflows.adoptions() {
+        let shown = operations.iter_mut().find(|it| it.id == workflow.id.0);
+        if let Some(shown) = shown
+            && let Verdict::Running(status) =
+                Box::pin(verdict::current(state, adoption, workflow.started_at, raft.now())).await
+        {
+            (shown.progress, shown.next_step) = (status.progress, status.next_step);
         }
     }
 }

@@ -4,16 +4,20 @@
 //! checks and has prepared its storage.
 
 mod place;
+pub mod verdict;
 
+use std::collections::BTreeSet;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
 
-use holm_api::spare::{AdoptSpare, Adoption, Spare};
+use holm_api::spare::{AdoptSpare, Adoption, ONLY_NODE, Spare, SpareState};
 use holm_api::{Code, CreateJoinToken};
 use holm_model::access::AccessRole;
+use holm_model::command::AdoptionChange;
 use holm_model::image::{Image, RELEASE_SIGNATURE};
 use holm_model::node::Node;
-use holm_model::{Reason, State, codes};
+use holm_model::version::Feature;
+use holm_model::{Command, Outcome, Reason, State, codes, workflow};
 use holm_release::{Installation, launch, version};
 use holm_trust::pairing::PairingCode;
 
@@ -21,13 +25,11 @@ use self::place::Place;
 use crate::agent::images::Images;
 use crate::agent::peer_addresses;
 use crate::app::{App, Shared, chain};
+use crate::consensus::propose::propose;
 use crate::ops::nodes::{self, setup};
-use crate::ops::{Failure, Intent, Result, join_tokens, upgrade};
+use crate::ops::{Basis, Failure, Intent, Result, join_tokens, perform, upgrade};
 use crate::spare::fitness::{Fitness, Needs};
 use crate::spare::{Connection, PORT, Request, discovery};
-
-/// Checking that a large disk is empty takes hours.
-const TOKEN_TTL_S: u64 = 2 * 86_400;
 
 /// The spares on this node's network, or at `address`.
 pub async fn list(app: &App, address: Option<&str>) -> Result<Vec<Spare>> {
@@ -81,12 +83,19 @@ pub async fn adopt(app: &Shared, intent: &Intent, body: &AdoptSpare) -> Result<A
         return Err(Reason::WrongState { message: codes::upgrade_running(&run.order.release) }.into());
     }
     let old = nodes::find(state, &body.replaces)?;
+    if state.nodes.len() == 1 {
+        return Err(refused(format!("`{}` is the cluster's only node", old.name)).hint(ONLY_NODE));
+    }
     let (spare, mut connection) = connect(app, &code, body).await?;
     let place = Place::new(state, intent, old, &spare, body)?;
     let mut warnings = Vec::from_iter(place.address_warning());
+    warnings.extend(place.lost_rules());
     let keys = Installation::any().keys().map_err(|error| refused(error.to_string()))?.keys;
+    if body.replace_keys && keys.is_empty() {
+        return Err(Failure::invalid("replace_keys", "needs a release key on this node, which has none"));
+    }
     let release = match find_image(state, intent, body)? {
-        Some(image) => install(app, &mut connection, image, keys.clone()).await?,
+        Some(image) => install(app, &mut connection, image, keys.clone(), body).await?,
         None => keep_release(&spare)?,
     };
     let own = launch::running_release();
@@ -102,8 +111,10 @@ pub async fn adopt(app: &Shared, intent: &Intent, body: &AdoptSpare) -> Result<A
         (release != own).then(|| format!("the new node runs release {release}, but the cluster runs {own}")),
     );
     let needs = place.needs();
-    let fitness = check(&mut connection, &needs, old).await?;
+    let fitness = check(&mut connection, &needs, old, body).await?;
+    warnings.extend(key_warning(&fitness, &keys).filter(|_| !body.replace_keys));
     warnings.extend(fitness.warnings);
+    let mut wait = None;
     if !body.dry_run {
         let (mut arguments, input) = admission(app, intent, state, old, body).await?;
         arguments.extend(
@@ -113,17 +124,9 @@ pub async fn adopt(app: &Shared, intent: &Intent, body: &AdoptSpare) -> Result<A
                 .chain(fitness.storage_arguments)
                 .chain(setup::as_arguments(&needs.settings)),
         );
-        let reply = connection
-            .call(&Request::Join { arguments, input, keys }, tokio::io::empty())
-            .await
-            .map_err(|error| {
-                Failure::new(
-                    Code::OutcomeUnknown,
-                    format!("the connection to the spare has failed ({error}), but it may be joining"),
-                )
-                .hint("check it with `holm node spares` and `holm node list`")
-            })?;
-        reply.map_err(refused)?;
+        arguments.extend(keys.iter().filter(|_| body.replace_keys).map(|key| format!("--release-key={key}")));
+        let join = Request::Join { arguments, input, keys };
+        wait = Some(order(app, intent, state, &mut connection, &join, place.record(&spare)).await?);
     }
     Ok(Adoption {
         node: old.name.clone(),
@@ -137,6 +140,49 @@ pub async fn adopt(app: &Shared, intent: &Intent, body: &AdoptSpare) -> Result<A
         copies: place.copies(),
         lost_vms: place.lost_vms(),
         warnings,
+        wait,
+    })
+}
+
+/// Sends the order to join, and returns the path of the wait. The record comes first, so that no spare joins without one.
+async fn order(
+    app: &App,
+    intent: &Intent,
+    state: &State,
+    connection: &mut Connection,
+    join: &Request,
+    mut record: workflow::Adoption,
+) -> Result<String> {
+    let mut operation = None;
+    if state.supports(Feature::Adoptions) {
+        // The fingerprint of the request is derived from the code, and stays out of the log.
+        let own = Intent::new(intent.caller.clone(), intent.project.clone(), &[]);
+        let begin = |_: &State| Ok(Command::ChangeAdoption(AdoptionChange::Begin(Box::new(record.clone()))));
+        let accepted = perform(&app.raft, &own, Basis::Local, begin).await?;
+        let Outcome::Operation(id) = accepted.done.outcome else {
+            return Err(Failure::unexpected(&accepted));
+        };
+        operation = Some((id, accepted.done.revision));
+    }
+    let reply = connection.call(join, tokio::io::empty()).await.map_err(|error| {
+        let detail = format!("the connection to the spare has failed ({error}), but it may be joining");
+        Failure::new(Code::OutcomeUnknown, detail)
+            .hint("check it with `holm node spares` and `holm node list`")
+    })?;
+    reply.map_err(refused)?;
+    let Some((id, began)) = operation else {
+        record.is_confirmed = true;
+        return Ok(format!("/v1/spares/adoption?wait={}", verdict::token(&record, app.raft.now())));
+    };
+    // Without this entry, the leader only notices a failure later.
+    propose(&app.raft, Command::ChangeAdoption(AdoptionChange::Confirm(began))).await;
+    Ok(format!("/v1/operations/{id}"))
+}
+
+fn key_warning(fitness: &Fitness, keys: &[String]) -> Option<String> {
+    let own = fitness.keys.as_ref().filter(|own| !own.is_empty() && !keys.is_empty())?;
+    (BTreeSet::from_iter(own) != BTreeSet::from_iter(keys)).then(|| {
+        "the spare trusts other release keys than this node. Adopt it with --replace-keys, or correct its /etc/holm/release-keys before the next upgrade".to_owned()
     })
 }
 
@@ -148,6 +194,11 @@ async fn connect(app: &App, code: &PairingCode, body: &AdoptSpare) -> Result<(Sp
         let Ok(address) = spare.address.parse() else { continue };
         match Connection::open(address, code).await {
             Ok(connection) => return Ok((spare, connection)),
+            // It accepts no connection meanwhile.
+            Err(_) if spare.state == SpareState::Joining => {
+                return Err(Failure::new(Code::WrongState, "the spare is already joining")
+                    .hint("follow it with `holm node spares` or `holm operation list`"));
+            }
             Err(error) => cause = Some(format!("cannot connect to the spare at {address}: {error}")),
         }
     }
@@ -210,6 +261,7 @@ async fn install(
     connection: &mut Connection,
     image: &Image,
     keys: Vec<String>,
+    body: &AdoptSpare,
 ) -> Result<String> {
     let unreadable = |why: String| refused(format!("the archive `{}` cannot be read: {why}", image.name));
     let path = Images::new(app.clone())
@@ -217,16 +269,29 @@ async fn install(
         .await
         .map_err(|error| unreadable(chain(&error)))?;
     let file = tokio::fs::File::open(path).await.map_err(|error| unreadable(error.to_string()))?;
-    let signature = image.properties.get(RELEASE_SIGNATURE).cloned().unwrap_or_default();
-    let request = Request::Install { size_bytes: image.size_bytes, signature, keys };
+    let signature = body
+        .spare_signature
+        .as_ref()
+        .or(image.properties.get(RELEASE_SIGNATURE))
+        .cloned()
+        .unwrap_or_default();
+    // Only the spare's own keys can verify its own signature.
+    let replace_keys = body.replace_keys && body.spare_signature.is_none();
+    let hint = match body.replace_keys {
+        false => "if the spare has only a retired release key, add --replace-keys",
+        true => {
+            "a spare with Holm 0.5.0 verifies archives only with its own keys. Sign the same archive with one of them, and add --spare-signature FILE. Or copy the current key to its /etc/holm/release-keys"
+        }
+    };
+    let request = Request::Install { size_bytes: image.size_bytes, signature, keys, replace_keys };
     connection
         .call(&request, file)
         .await
         .map_err(lost)?
-        .map_err(|why| refused(format!("on the spare, {why}")))
+        .map_err(|why| refused(format!("on the spare, {why}")).hint(hint))
 }
 
-async fn check(connection: &mut Connection, needs: &Needs, old: &Node) -> Result<Fitness> {
+async fn check(connection: &mut Connection, needs: &Needs, old: &Node, body: &AdoptSpare) -> Result<Fitness> {
     let input = serde_json::to_string(needs).expect("the needs are plain data");
     let output = connection
         .call(&Request::Check { input }, tokio::io::empty())
@@ -235,6 +300,10 @@ async fn check(connection: &mut Connection, needs: &Needs, old: &Node) -> Result
         .map_err(refused)?;
     let fitness: Fitness = serde_json::from_str(&output)
         .map_err(|error| refused(format!("its report cannot be read ({error})")))?;
+    if fitness.keys.is_none() && (body.replace_keys || body.erase_disk.is_some()) {
+        return Err(refused("its release can neither erase a disk nor replace its keys".to_owned())
+            .hint("add --release FILE with the signed archive of Holm 0.6.0 or later"));
+    }
     if fitness.obstacles.is_empty() {
         return Ok(fitness);
     }
@@ -263,7 +332,7 @@ async fn admission(
         return Ok((arguments.map(str::to_owned).collect(), String::new()));
     }
     let request = CreateJoinToken {
-        ttl_s: Some(TOKEN_TTL_S),
+        ttl_s: Some(verdict::JOIN_MAX_S),
         uses: Some(1),
         replaces: Some(old.id.to_string()),
         confirm_node_off: body.confirm_node_off,

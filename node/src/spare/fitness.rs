@@ -27,6 +27,8 @@ pub struct Needs {
     /// Those of the cluster's other networks.
     pub other_devices: BTreeSet<String>,
     pub storage: Storage,
+    /// The serial number of a disk to erase, which is then used instead of `storage`.
+    pub erase_disk: Option<String>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -49,4 +51,6 @@ pub struct Fitness {
     /// The arguments of `holmd join` for the chosen storage, and its description.
     pub storage_arguments: Vec<String>,
     pub storage: String,
+    /// The release keys of the spare. None from 0.5.0, which can neither replace them nor erase a disk.
+    pub keys: Option<Vec<String>>,
 }

@@ -6,6 +6,7 @@
 
 mod access;
 mod admission;
+mod adoption;
 mod aggregate;
 mod alert;
 mod alert_target;
@@ -355,6 +356,7 @@ impl Cx<'_> {
             Command::ChangeUpgrade(c) => self.change_upgrade(c),
             Command::ReportReadiness(c) => self.report_readiness(c),
             Command::ChangeRisks(c) => self.change_risks(c),
+            Command::ChangeAdoption(c) => self.change_adoption(c),
             Command::ChangeWorkflow(c) => self.change_workflow(*c),
         }
     }

@@ -115,7 +115,7 @@ pub use self::volume::{
     AttachVolume, CreateLocalVolume, CreateVolume, CreateVolumeFromImage, DeleteVolume, DetachVolume,
     ReportVolume, ResizeVolume, VolumeReport,
 };
-pub use self::workflow::WorkflowChange;
+pub use self::workflow::{AdoptionChange, WorkflowChange};
 use crate::records::flavor::Size;
 use crate::values::id::{ClusterId, FlavorId, ImageId, Incarnation, NodeId, Revision, Timestamp};
 use crate::values::version::RULES;
@@ -362,6 +362,7 @@ pub enum Command {
     ChangeTopLink(TopLinkChange),
     ChangeUpgrade(ChangeUpgrade),
     ReportReadiness(ReportReadiness),
+    ChangeAdoption(AdoptionChange),
 }
 
 /// Names the cluster and its first node. Refused when the cluster already has a name.

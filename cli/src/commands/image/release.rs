@@ -92,7 +92,7 @@ impl Archive {
     }
 }
 
-fn read_signature(archive: &Path, given: Option<&Path>) -> Result<String, Error> {
+pub fn read_signature(archive: &Path, given: Option<&Path>) -> Result<String, Error> {
     let mut beside = archive.as_os_str().to_owned();
     beside.push(".minisig");
     let (path, mut bytes) = (given.map_or_else(|| PathBuf::from(beside), Path::to_owned), Vec::new());

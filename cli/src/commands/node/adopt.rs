@@ -1,22 +1,23 @@
-//! `holm node spares` and `holm node adopt`. The spare joins by itself, so Ctrl-C ends only the wait.
+//! `holm node spares` and `holm node adopt`. The cluster owns the adoption, so Ctrl-C ends only the wait.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use holm_api::spare::{AdoptSpare, Adoption, Spare, SpareState, SparesQuery};
-use holm_api::{List, Node};
+use holm_api::List;
+use holm_api::operation::WaitStatus;
+use holm_api::spare::{AdoptSpare, Adoption, ONLY_NODE, SILENT, Spare, SpareState, SparesQuery};
 use hyper::Method;
 
 use crate::args::Format;
 use crate::args::spare::Adopt;
-use crate::client::path;
+use crate::client::{Ticket, path};
 use crate::commands::Context;
-use crate::commands::image::release::Archive;
+use crate::commands::image::release::{Archive, read_signature};
+use crate::commands::wait::{Fallback, Lines, Wait};
 use crate::error::Error;
 use crate::output::{self, Record, text};
 use crate::progress::Progress;
 
 const LOOK: &str = "holm node spares";
-const POLL: Duration = Duration::from_millis(250);
 /// How long the spare may be silent before its daemon has reported.
 const SILENCE_MAX: Duration = Duration::from_secs(300);
 
@@ -39,6 +40,8 @@ async fn search(cx: &Context, address: Option<String>) -> Result<Vec<Spare>, Err
 }
 
 pub async fn run(cx: &Context, typed: &Adopt) -> Result<(), Error> {
+    let spare_signature =
+        typed.spare_signature.as_deref().map(|it| read_signature(it, Some(it))).transpose()?;
     let archive = match &typed.release {
         Some(file) => Some(Archive::import(cx, file, typed.signature.as_deref()).await?),
         None => None,
@@ -51,6 +54,9 @@ pub async fn run(cx: &Context, typed: &Adopt) -> Result<(), Error> {
         image: archive.as_ref().map(|archive| archive.image.id.to_string()),
         storage_device: typed.storage_device.clone(),
         storage_file_gib: typed.storage_file,
+        erase_disk: typed.erase_disk.clone(),
+        replace_keys: typed.replace_keys,
+        spare_signature,
         dry_run: typed.dry_run,
     };
     let progress = Progress::new();
@@ -63,7 +69,13 @@ pub async fn run(cx: &Context, typed: &Adopt) -> Result<(), Error> {
         Some(archive) => outcome = archive.keep_unless_refused(cx, outcome).await,
         None => {}
     }
-    let adoption = outcome?;
+    let adoption = outcome.map_err(|error| match error {
+        Error::Unreachable { detail, hint } => {
+            let first = hint.map(|it| format!("{it}. ")).unwrap_or_default();
+            Error::Unreachable { detail, hint: Some(format!("{first}Note that {ONLY_NODE}")) }
+        }
+        other => other,
+    })?;
     if cx.output.format == Format::Table {
         output::print(&adoption.detail(cx.output.now))?;
     }
@@ -80,86 +92,50 @@ pub async fn run(cx: &Context, typed: &Adopt) -> Result<(), Error> {
             &format!("the spare is joining as node {name}\nhint: `{LOOK}` shows its progress"),
         );
     }
-    tokio::select! {
-        biased;
-        joined = wait(cx, &adoption) => joined?,
-        _ = tokio::signal::ctrl_c() => return Err(unknown("you interrupted the wait, but the spare continues")),
-    }
-    cx.output.done(&adoption, &format!("the spare has joined as node {name}{}", next_steps(&adoption)))
+    let ended = wait(cx, &adoption).await?;
+    cx.output.done(&adoption, &format!("the spare has joined as node {name}{}", next_steps(&adoption, ended)))
 }
 
-fn next_steps(adoption: &Adoption) -> String {
+fn next_steps(adoption: &Adoption, ended: WaitStatus) -> String {
     let with_backup = adoption.lost_vms.iter().filter(|vm| vm.has_backup).count();
-    let without =
-        Vec::from_iter(adoption.lost_vms.iter().filter(|vm| !vm.has_backup).map(|vm| vm.name.as_str()));
     let lines = [
         adoption
             .copies
             .first()
             .map(|vm| format!("Holm is rebuilding the copies. To check one, run `holm vm show {vm}`")),
+        ended.result.filter(|it| it.args.contains_key("vms")).map(|it| it.message),
         (with_backup > 0).then(|| {
             format!(
                 "To restore {} from backups, run `holm backup restore --all`",
                 text::count(with_backup, "VM")
             )
         }),
-        (!without.is_empty()).then(|| {
-            format!(
-                "These VMs have lost their disks, and no repository has an intact backup: {}",
-                without.join(", ")
-            )
-        }),
     ];
     lines.into_iter().flatten().map(|line| format!("\n{line}")).collect()
 }
 
-/// Returns when the new node has made its first report.
-async fn wait(cx: &Context, adoption: &Adoption) -> Result<(), Error> {
-    let (progress, mut shown, mut heard) = (Progress::new(), String::new(), Instant::now());
-    let target = path::of("nodes", &adoption.node, "")?;
-    while heard.elapsed() < SILENCE_MAX {
-        // The cluster may be changing its voters, so a failed read is repeated.
-        let new = cx.client.get::<Node>(&target).await.ok().filter(|node| node.id != adoption.old_id);
-        if new.as_ref().is_some_and(|node| node.up && node.hypervisor.is_some()) {
-            return Ok(());
-        }
-        let spares = search(cx, Some(adoption.spare.address.clone())).await.unwrap_or_default();
-        let step = match spares.into_iter().find(|spare| spare.id == adoption.spare.id) {
-            Some(spare) if spare.state == SpareState::Joining => {
-                heard = Instant::now();
-                spare.message
-            }
-            Some(spare) => {
-                let cause = if spare.state == SpareState::Failed {
-                    spare.message
-                } else {
-                    "it was restarted".to_owned()
-                };
-                let hint = Some("remove the cause, and repeat the command".to_owned());
-                return Err(Error::Failed { detail: format!("the spare has not joined: {cause}"), hint });
-            }
-            None if new.is_some() => "waiting for the daemon of the new node".to_owned(),
-            None => "waiting for the spare".to_owned(),
-        };
-        if step != shown {
-            if progress.is_shown() {
-                progress.step(&step)
-            } else {
-                cx.output.tell(&step)
-            }
-            shown = step;
-        }
-        tokio::time::sleep(POLL).await;
+async fn wait(cx: &Context, adoption: &Adoption) -> Result<WaitStatus, Error> {
+    let (subject, look) =
+        (format!("node {}", adoption.node), format!("check it with `{LOOK}` and `holm node list`"));
+    let wait =
+        || Wait::new(cx, Ticket { path: adoption.wait.clone() }, &subject, &look).lines(Lines::Messages);
+    if adoption.wait.is_some() {
+        return wait().stop_at(SILENT, SILENCE_MAX).succeed().await;
     }
-    Err(unknown(&format!(
-        "the spare has not responded for {}, and has not come up as a node",
-        text::span(SILENCE_MAX)
-    )))
-}
-
-fn unknown(detail: &str) -> Error {
-    Error::OutcomeUnknown {
-        detail: detail.to_owned(),
-        hint: Some(format!("check it with `{LOOK}` and `holm node list`")),
-    }
+    // With 0.5.0, the spare leaves the list when it has joined.
+    let query = SparesQuery { address: Some(adoption.spare.address.clone()) };
+    let joining =
+        Fallback::new(path::with_query("/v1/spares", &query, &[])).described_by(|list: &List<Spare>| {
+            list.items.first().map(|spare| match spare.state {
+                SpareState::Joining => WaitStatus::running("joining", &spare.message),
+                _ => WaitStatus::failed("failed", format!("the spare has not joined: {}", spare.message)),
+            })
+        });
+    wait().fallback(joining).succeed().await?;
+    let node = Fallback::new(path::of("nodes", &adoption.node, "")?);
+    wait()
+        .fallback(node.busy_while("/id", adoption.old_id).busy_while("/up", false))
+        .limit(SILENCE_MAX)
+        .succeed()
+        .await
 }

@@ -1,21 +1,23 @@
 //! New machines take the place of a dead node.
 
 use std::fs;
+use std::io::Read;
 use std::net::TcpListener;
+use std::process::Command;
 
-use holm_testing::until_some;
+use holm_testing::{skip, skips_without, until_some};
 use serde_json::{Value, json};
 
-use super::host::Host;
+use super::host::{Host, holmd};
 use super::publisher::Publisher;
 use super::site::{Site, upgrade_to};
-use crate::cluster::noise;
+use crate::cluster::{noise, succeeded};
 
 const SPARE_PORT: u16 = 7462;
 const POWER: &str = r#"--set 'reboot.command=["true"]' --set reboot.enabled=true --set 'shutdown.command=["true"]' --set shutdown.enabled=true"#;
 
 /// Starts a spare without a release key. Returns its address and its code.
-fn add_spare(site: &mut Site) -> (String, String) {
+pub fn add_spare(site: &mut Site) -> (String, String) {
     let host = site.add_host();
     fs::remove_file(host.key_file()).unwrap();
     let address = format!("{}:{SPARE_PORT}", host.addresses.peer.ip());
@@ -140,4 +142,120 @@ fn spare_that_loses_its_power_while_it_joins_continues_with_the_settings() {
         site.read("node show n2").filter(|it| it["id"] != old_id && it["up"] == true)
     });
     assert!(fs::read_to_string(site.hosts[3].path("data/holmd.toml")).unwrap().contains("[shutdown]"));
+}
+
+/// A site whose second node is dead, and the command that adopts the third host. The first node alone has the quorum.
+fn with_dead_n2(publisher: &Publisher, prepare: impl Fn(&Site)) -> (Site, String) {
+    let mut site = Site::new(publisher, 2);
+    prepare(&site);
+    site.hosts[1].stop();
+    let (address, code) = add_spare(&mut site);
+    site.until_node("n2", false);
+    (site, format!("node adopt {code} --replace n2 --address {address} --confirm-node-off"))
+}
+
+#[test]
+fn vm_keeps_its_node_rule_through_an_adoption_and_a_restore() {
+    let Some(publisher) = Publisher::new("the rule of a VM after an adoption") else { return };
+    fs::write(publisher.path("disk.raw"), noise(64 << 10)).unwrap();
+    fs::write(publisher.path("passphrase"), "the passphrase of the sheet").unwrap();
+    fs::create_dir(publisher.path("nas")).unwrap();
+    let (site, adopt) = with_dead_n2(&publisher, |site| {
+        site.good("image import @/disk.raw --name disk");
+        site.good("vm create db --image disk --memory 64M --disk 1G --node n2");
+        site.good("backup repository create nas @/nas --passphrase-file @/passphrase");
+        site.good("backup create db");
+    });
+    let shown = site.good(&adopt);
+    assert_eq!(site.json("vm show db")["requested_node"], "n2");
+    assert!(
+        shown.contains("did not come back: db") && shown.contains("`holm backup restore --all`"),
+        "{shown}"
+    );
+    site.good("backup restore --all");
+    let vm = until_some("the VM runs", || site.read("vm show db").filter(|it| it["status"] == "ACTIVE"));
+    assert_eq!([&vm["requested_node"], &vm["node"]], ["n2", "n2"]);
+}
+
+#[test]
+fn failed_adoption_is_an_operation_with_its_cause() {
+    let Some(publisher) = Publisher::new("a failed adoption") else { return };
+    publisher.release_with("9.1.0", r#"if [ "$1" = join ]; then echo "holmd: bad disk" >&2; exit 1; fi"#, 0);
+    let (site, adopt) = with_dead_n2(&publisher, |_| ());
+    site.bad(&format!("{adopt} --release @/9.1.0.tar.zst"), &["the spare has not joined: bad disk"]);
+    let operations = site.items("operation list").unwrap();
+    assert!(
+        operations.iter().any(|it| it["kind"] == "adoption" && it["state"] == "failed"),
+        "{operations:?}"
+    );
+}
+
+#[test]
+fn retired_key_of_a_spare_is_replaced_only_on_request() {
+    let Some(publisher) = Publisher::new("a spare with a retired key") else { return };
+    publisher.release("9.1.0");
+    publisher.run("minisign -G -W -p old.pub -s old.key");
+    publisher.run("minisign -S -s old.key -m 9.1.0.tar.zst -x old.minisig");
+    let (site, adopt) = with_dead_n2(&publisher, |_| ());
+    let (spare, adopt) = (&site.hosts[2], format!("{adopt} --release @/9.1.0.tar.zst"));
+    fs::copy(publisher.path("old.pub"), spare.key_file()).unwrap();
+    site.bad(&adopt, &["not trusted", "add --replace-keys"]);
+    site.good(&format!("{adopt} --replace-keys --spare-signature @/old.minisig --dry-run"));
+    assert!(spare.key_file().exists());
+    site.good(&format!("{adopt} --replace-keys"));
+    let key = |path| fs::read_to_string(path).unwrap().lines().next_back().map(str::to_owned);
+    assert_eq!(key(spare.path("etc/holm/release-keys/cluster.pub")), key(publisher.path("owner.pub")));
+    assert!(!spare.key_file().exists());
+}
+
+#[test]
+fn refusal_for_the_only_node_names_the_restore_of_the_site() {
+    let Some(publisher) = Publisher::new("a spare for the only node") else { return };
+    let mut site = Site::new(&publisher, 1);
+    let (address, code) = add_spare(&mut site);
+    site.bad(&format!("node adopt {code} --replace n1 --address {address}"), &["holmd init --restore"]);
+}
+
+struct LoopDevice(String);
+
+impl Drop for LoopDevice {
+    fn drop(&mut self) {
+        drop(Command::new("losetup").args(["--detach", &self.0]).status());
+    }
+}
+
+/// It ends with a dry run, because a join would add mounts to this host.
+#[test]
+fn used_disk_of_a_spare_is_offered_by_its_serial_number() {
+    const TEST: &str = "a spare with a used disk";
+    if !nix::unistd::geteuid().is_root() || !fs::exists("/dev/loop-control").unwrap() {
+        return skip(TEST, "needs root and loop devices");
+    }
+    let publisher =
+        Publisher::new(TEST).filter(|_| !skips_without(TEST, &["losetup", "mkfs.xfs", "unshare"]));
+    let Some(publisher) = publisher else { return };
+    fs::write(publisher.path("used"), "data").unwrap();
+    publisher.run("truncate -s 4G used");
+    let attached = Command::new("losetup").args(["--find", "--show"]).arg(publisher.path("used")).output();
+    let device = LoopDevice(succeeded("losetup", attached.unwrap()).trim().to_owned());
+    // The spare's check sees only this disk.
+    let entry = publisher.path(&device.0.replace("/dev", "block"));
+    fs::create_dir_all(entry.join("device")).unwrap();
+    for (file, text) in [("serial", "WD-1"), ("removable", "0"), ("ro", "0")] {
+        fs::write(entry.join(file), text).unwrap();
+    }
+    let script = format!(
+        r#"exec unshare --mount sh -c 'mount --bind "$0" /sys/block && exec "$@"' '{}' '{}' "$@""#,
+        publisher.path("block").display(),
+        holmd().display()
+    );
+    publisher.release_with("9.1.0", &script, 0);
+    let (site, adopt) = with_dead_n2(&publisher, |_| ());
+    let adopt = format!("{adopt} --release @/9.1.0.tar.zst --dry-run");
+    site.bad(&format!("{adopt} --storage-device {}", device.0), &["--erase-disk 'WD-1'"]);
+    site.bad(&format!("{adopt} --erase-disk WD-2"), &["no disk has the serial number WD-2"]);
+    assert!(site.good(&format!("{adopt} --erase-disk WD-1")).contains("after erasing all its data"));
+    let mut start = [0; 4];
+    fs::File::open(&device.0).unwrap().read_exact(&mut start).unwrap();
+    assert_eq!(&start, b"data");
 }

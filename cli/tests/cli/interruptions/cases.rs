@@ -76,7 +76,7 @@ pub fn case(kind: Kind) -> Result<Case, &'static str> {
             vms: &[],
             ..of(|_| (), "cluster reboot n1 --settle 0s")
         },
-        Kind::Upgrade => return Err("needs a service manager, which development clusters do not have"),
+        Kind::Upgrade | Kind::Adoption => unreachable!("these run on supervised hosts"),
         Kind::Shutdown => {
             Case { vms: &["db SHUTOFF n1 first"], ..of(db, "cluster shutdown --keep-hosts-on") }
         }

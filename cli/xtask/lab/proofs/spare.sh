@@ -87,6 +87,7 @@ adopt() {
     same "new id, address, release, label and reboots of $lost" \
         "$(node_field "$lost" "[.id != $old_id, .peer_addr, .capabilities.release, .labels.shelf, .capabilities.reboot] | join(\" \")")" \
         "true 192.0.2.4:7461 ${versions[$RELEASE]} upper $(node_field "$primary" .capabilities.reboot)"
+    same "operation" "$(holm operation list --kind adoption -o json | jq -r '.[].state')" succeeded
     same "spares after the adoption" "$(spares)" ""
     until_so 300 "the cluster has three voters" has_three_voters
     until_so "$COPY_S" "the copy on the spare is current" is_protected wireguard

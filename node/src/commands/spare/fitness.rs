@@ -16,7 +16,8 @@ use crate::spare::fitness::{Fitness, Needs, Storage};
 
 pub fn run(data_dir: &Path) -> Result<()> {
     let needs: Needs = serde_json::from_reader(std::io::stdin()).context("cannot read the demands")?;
-    let mut fitness = Fitness::default();
+    let keys = Some(holm_release::Installation::any().keys()?.keys);
+    let mut fitness = Fitness { keys, ..Fitness::default() };
     let mut require = |what: &str, result: Result<()>| {
         fitness.obstacles.extend(result.err().map(|error| format!("{what}: {error:#}")))
     };
@@ -51,7 +52,11 @@ pub fn run(data_dir: &Path) -> Result<()> {
         "it has too little memory",
         compare(memory_mib.saturating_sub(memory_reserve_mib(memory_mib)) << 20, needs.memory_mib << 20),
     );
-    match storage::choose(data_dir, &needs.storage) {
+    let chosen = match &needs.erase_disk {
+        Some(serial) => storage::choose_erased(data_dir, serial),
+        None => storage::choose(data_dir, &needs.storage),
+    };
+    match chosen {
         Ok(chosen) => {
             require(
                 "it has too little disk space",
@@ -59,9 +64,12 @@ pub fn run(data_dir: &Path) -> Result<()> {
             );
             (fitness.storage, fitness.storage_arguments) = (chosen.description, chosen.arguments);
         }
-        Err(error) => require("it has no storage for VM disks", Err(error)),
+        Err(error) => require(
+            "it has no storage for VM disks",
+            Err(anyhow::anyhow!("{error:#}{}", storage::erasable())),
+        ),
     }
-    if matches!(needs.storage, Storage::Device(_) | Storage::EmptyDisk) {
+    if needs.erase_disk.is_none() && matches!(needs.storage, Storage::Device(_) | Storage::EmptyDisk) {
         fitness.warnings.push("only both ends of the device were checked so far. The join reads all of it, and stops if it finds data".into());
     }
     check_settings(&needs, &mut fitness);

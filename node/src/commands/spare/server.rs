@@ -127,8 +127,9 @@ impl<'a> Server<'a> {
         let mut release = None;
         loop {
             let reply: Reply = match timeout(REQUEST_TIMEOUT, receive(&mut stream)).await.ok()?.ok()? {
-                Request::Install { size_bytes, signature, keys } => {
-                    let installed = self.install(&mut stream, size_bytes, &signature, keys).await;
+                Request::Install { size_bytes, signature, keys, replace_keys } => {
+                    let installed =
+                        self.install(&mut stream, size_bytes, &signature, keys, replace_keys).await;
                     release = installed.as_ref().ok().cloned();
                     installed.map_err(|error| format!("{error:#}"))
                 }
@@ -157,6 +158,7 @@ impl<'a> Server<'a> {
         size_bytes: u64,
         signature: &str,
         offered: Vec<String>,
+        replace_keys: bool,
     ) -> Result<String> {
         ensure!(size_bytes <= archive::UNPACKED_BYTES_MAX, "the archive is too large");
         let (path, mut content) = (self.data_dir.join("release.tmp"), stream.take(size_bytes));
@@ -180,7 +182,7 @@ impl<'a> Server<'a> {
                     "holmd does not run from /usr/bin or /usr/local/bin. Install the Holm package",
                 )?;
                 let mut keys = installation.keys()?;
-                if keys.keys.is_empty() {
+                if replace_keys || keys.keys.is_empty() {
                     keys.keys = offered;
                 }
                 Ok(installation.stage(&path, signature, &keys)?.version)

@@ -1,12 +1,13 @@
 //! Chooses the storage of an adopted spare. This reads only both ends of a device. `holmd join` reads all of it before it formats it.
 
-use std::fs;
+use std::io::{Seek, SeekFrom};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, bail, ensure};
 use holm_api::text::bytes;
 
-use crate::commands::vm_storage;
+use crate::commands::vm_storage::disks::{self, SYS_BLOCK, internal_disks};
+use crate::commands::vm_storage::{self, erase};
 use crate::spare::fitness::Storage;
 
 const OPTIONS: &str = "--storage-device DEVICE or --storage-file SIZE";
@@ -51,7 +52,7 @@ pub fn choose(data_dir: &Path, wanted: &Storage) -> Result<Chosen> {
         Storage::Device(path) => device(Path::new(path)),
         Storage::EmptyDisk => {
             let (mut empty, mut refusals): (Vec<Chosen>, String) = (Vec::new(), String::new());
-            for disk in internal_disks(Path::new("/sys/block"))? {
+            for disk in internal_disks(Path::new(SYS_BLOCK))? {
                 match device(&disk) {
                     Ok(chosen) => empty.push(chosen),
                     Err(error) => {
@@ -74,52 +75,28 @@ pub fn choose(data_dir: &Path, wanted: &Storage) -> Result<Chosen> {
     }
 }
 
-/// The disks that are built in. A virtual device has no link `device`.
-fn internal_disks(sys_block: &Path) -> Result<Vec<PathBuf>> {
-    let mut disks = Vec::new();
-    for entry in fs::read_dir(sys_block).context("cannot list the disks")? {
-        let (name, path) = entry.map(|entry| (entry.file_name(), entry.path()))?;
-        let is_clear = |flag: &str| fs::read_to_string(path.join(flag)).is_ok_and(|text| text.trim() == "0");
-        // iSCSI and USB disks are not removable media, but can belong to somebody else.
-        let is_built_in = |place: PathBuf| {
-            !place
-                .iter()
-                .filter_map(|it| it.to_str())
-                .any(|it| it.starts_with("usb") || it.starts_with("session"))
-        };
-        if path.join("device").exists()
-            && is_clear("removable")
-            && is_clear("ro")
-            && path.canonicalize().is_ok_and(is_built_in)
-        {
-            disks.push(Path::new("/dev").join(name));
-        }
-    }
-    disks.sort();
-    Ok(disks)
+/// `holmd join` looks the disk up again, because a reboot can change its name.
+pub fn choose_erased(data_dir: &Path, serial: &str) -> Result<Chosen> {
+    let (path, size_bytes) = vm_storage::examine_erasure(data_dir, serial)?;
+    let description = format!(
+        "XFS on {} ({}, serial number {serial}), after erasing all its data",
+        path.display(),
+        bytes(size_bytes)
+    );
+    Ok(Chosen { size_bytes, description, arguments: vec![format!("--erase-disk={serial}")] })
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_built_in_writable_disks_are_candidates() {
-        let sys = tempfile::tempdir().unwrap();
-        fs::create_dir(sys.path().join("block")).unwrap();
-        for (place, name, removable, has_device) in [
-            ("pci0/ata1", "sda", "0", true),
-            ("pci0/usb2/2-1", "sdb", "0", true),
-            ("platform/host3/session1", "sdc", "0", true),
-            ("pci0/ata2", "sr0", "1", true),
-            ("virtual", "loop0", "0", false),
-        ] {
-            let dir = sys.path().join(place).join(name);
-            fs::create_dir_all(dir.join(if has_device { "device" } else { "" })).unwrap();
-            fs::write(dir.join("removable"), removable).unwrap();
-            fs::write(dir.join("ro"), "0\n").unwrap();
-            std::os::unix::fs::symlink(&dir, sys.path().join("block").join(name)).unwrap();
-        }
-        assert_eq!(internal_disks(&sys.path().join("block")).unwrap(), [Path::new("/dev/sda")]);
-    }
+/// A sentence for each disk that an administrator can erase.
+pub fn erasable() -> String {
+    let sys_block = Path::new(SYS_BLOCK);
+    let advice = |path: &PathBuf| {
+        let serial = disks::serial(&sys_block.join(path.file_name()?))?;
+        let mut device = erase::claim(sys_block, &disks::by_serial(sys_block, &serial).ok()?, false).ok()?;
+        let size = bytes(device.seek(SeekFrom::End(0)).ok()?);
+        Some(format!(
+            ". To erase all data on {} ({size}) and use it, choose it with --erase-disk '{serial}'",
+            path.display()
+        ))
+    };
+    internal_disks(sys_block).iter().flatten().filter_map(advice).collect()
 }

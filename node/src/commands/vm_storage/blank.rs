@@ -13,10 +13,10 @@ use holm_api::text::bytes;
 use super::program::run;
 use crate::commands::output::print;
 
-const CHUNK_BYTES: usize = 4 << 20;
+pub const CHUNK_BYTES: usize = 4 << 20;
 /// Partition tables and the headers of file systems, LVM, RAID and ZFS are this near to an end of a device.
 const END_BYTES: u64 = 64 << 20;
-const PROGRESS_EVERY: Duration = Duration::from_secs(10);
+pub const PROGRESS_EVERY: Duration = Duration::from_secs(10);
 
 /// With `is_quick`, only both ends are read.
 pub fn check(device: &File, path: &Path, is_quick: bool) -> Result<()> {

@@ -99,6 +99,12 @@ fn away(app: &Shared, cell: &Cell, why: &str) -> Failure {
             format!("cell `{}` has been unreachable since {}", cell.name, timestamp(cell.up_changed_at)),
         ),
     };
+    if !cell.up && cell.summary.as_ref().is_some_and(|it| it.nodes == 1) {
+        return failure.hint(format!(
+            "check the site's link and power. If its machine is lost, {}",
+            holm_api::spare::ONLY_NODE
+        ));
+    }
     failure.hint("check the site's link and power. A cell connects to its top only while a majority of its voters is up")
 }
 

@@ -1,7 +1,10 @@
 //! `/v1/spares`, and the set-up that the replacement of a node needs.
 
 use axum::extract::State;
-use holm_api::spare::{AdoptSpare, Adoption, NodeSetup, Spare, SparesQuery};
+use axum::response::{AppendHeaders, IntoResponse, Response};
+use holm_api::header::WAIT;
+use holm_api::operation::WaitStatus;
+use holm_api::spare::{AdoptSpare, Adoption, AdoptionQuery, NodeSetup, Spare, SparesQuery};
 use holm_api::{List, ReadQuery};
 use holm_macros::documented;
 
@@ -13,6 +16,7 @@ pub fn routes() -> Vec<Route> {
     vec![
         route!(list_spares, Administrator, Cluster),
         route!(adopt_spare, Administrator, Cluster),
+        route!(show_adoption, Administrator, Cluster),
         route!(show_setup, Administrator, Cluster),
     ]
 }
@@ -34,13 +38,26 @@ async fn list_spares(
 /// Replace a dead node with a spare machine.
 ///
 /// The spare gets the cluster's release, and is checked. It then prepares its storage and joins, which removes the dead node. The
-/// response comes when the checks have passed. Until the spare has joined, the list of spares shows its progress or its failure.
+/// response comes when the checks have passed. Its header `Holm-Wait` leads to the result.
 #[documented(post, path = "/v1/spares/adopt", tag = "nodes", params(WriteHeaders),
     request_body = AdoptSpare,
     responses((status = 200, body = Adoption)))]
-async fn adopt_spare(State(app): State<Shared>, change: Change<AdoptSpare>) -> Result<Answer<Adoption>> {
+async fn adopt_spare(State(app): State<Shared>, change: Change<AdoptSpare>) -> Result<Response> {
     let adoption = Box::pin(spares::adopt(&app, &change.intent, &change.body)).await?;
-    Ok(Answer::read(&Snapshot::of(app.raft.state()), adoption))
+    let wait = AppendHeaders(adoption.wait.clone().map(|path| (WAIT, path)));
+    Ok((wait, Answer::read(&Snapshot::of(app.raft.state()), adoption)).into_response())
+}
+
+/// Show the progress or the result of an adoption before cluster version 9, where it is not an operation.
+#[documented(get, path = "/v1/spares/adoption", tag = "nodes", params(AdoptionQuery),
+    responses((status = 200, body = WaitStatus)))]
+async fn show_adoption(
+    State(app): State<Shared>,
+    Query(query): Query<AdoptionQuery>,
+) -> Result<Answer<WaitStatus>> {
+    let snapshot = Snapshot::take(&app.raft, ReadQuery::default().consistency).await?;
+    let status = spares::verdict::of_token(snapshot.state(), &query.wait, app.raft.now()).await?;
+    Ok(Answer::read(&snapshot, status))
 }
 
 /// Show the arguments of `holmd join` that give a new machine the settings of this node.

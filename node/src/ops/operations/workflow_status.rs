@@ -93,6 +93,10 @@ fn outcomes(state: &State, task: Task, vms: &[MovedVm]) -> (String, String) {
                 ),
             )
         }
+        Task::Adoption(_) => (
+            "The spare has joined".into(),
+            "Check the spare with `holm node spares` and `holm node list`. Unless it has joined or is still joining, repeat `holm node adopt`".into(),
+        ),
         Task::Evacuation(vm) => ("The VM has left the node that was down".into(), show(vm)),
         Task::Rebalance { .. } => (
             format!("{} moved", counted(vms.len())),
@@ -176,6 +180,7 @@ fn progress(state: &State, task: Task, began: Revision, vms: &[MovedVm]) -> Opti
                 }),
             )
         }
+        Task::Adoption(_) => WaitStatus::running("joining", "the spare is joining"),
         Task::RollingReboot(_) => {
             let run = state.reboot.as_deref()?;
             let (turn, number) = (run.turn.as_ref()?, run.done.len() + 1);

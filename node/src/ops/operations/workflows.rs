@@ -3,7 +3,9 @@
 use holm_api::operation::{OperationKind, WaitStatus};
 use holm_api::{Code, Operation, OperationTarget};
 use holm_model::access::AccessRole;
-use holm_model::command::{CancelReboot, FleetChange, SetNodeDrain, SiteChange, UpgradeStep, WorkflowChange};
+use holm_model::command::{
+    AdoptionChange, CancelReboot, FleetChange, SetNodeDrain, SiteChange, UpgradeStep, WorkflowChange,
+};
 use holm_model::project::DEFAULT;
 use holm_model::workflow::{Task, Workflow};
 use holm_model::{Command, State, VmId, lost_disks};
@@ -11,12 +13,15 @@ use holm_wording::Worded;
 
 use super::rendered::Rendered;
 use super::workflow_status::status;
+use crate::ops::spares::verdict;
 use crate::ops::{Failure, Intent, Result, node_name, timestamp};
 
 pub fn render(state: &State, workflow: &Workflow) -> Rendered {
     let (target, end) = (&workflow.target, workflow.end.as_ref());
-    let WaitStatus { state: current, progress, next_step, result, .. } =
-        status(state, workflow.task, workflow.began, &workflow.vms, end.map(|(_, ending)| ending));
+    let WaitStatus { state: current, progress, next_step, result, .. } = match (&workflow.adoption, end) {
+        (Some(adoption), Some((_, ending))) => verdict::result(state, adoption, ending),
+        _ => status(state, workflow.task, workflow.began, &workflow.vms, end.map(|(_, ending)| ending)),
+    };
     let (kind, description) = described(state, workflow);
     let notes: Vec<String> = workflow.notes.iter().map(Worded::worded).collect();
     let operation = Operation {
@@ -84,6 +89,7 @@ fn loss_warning(state: &State, evacuation: &Workflow, vm: VmId) -> Option<String
 fn described(state: &State, workflow: &Workflow) -> (OperationKind, String) {
     let name = &workflow.target.name;
     match workflow.task {
+        Task::Adoption(_) => (OperationKind::Adoption, format!("Adopt a spare as node {name}")),
         Task::Drain(_) => (OperationKind::Drain, format!("Drain node {name}")),
         Task::Return(_) => (OperationKind::Return, format!("Return the VMs of node {name}")),
         Task::Evacuation(_) => (OperationKind::Evacuation, format!("Evacuate VM {name}")),
@@ -125,6 +131,7 @@ fn cancellation(workflow: &Workflow) -> std::result::Result<Command, String> {
         Task::Return(_) | Task::Rebalance { migrates: true, .. } => {
             Ok(Command::ChangeWorkflow(WorkflowChange::CancelMigrations(workflow.began)))
         }
+        Task::Adoption(_) => Ok(Command::ChangeAdoption(AdoptionChange::Cancel(workflow.began))),
         Task::RollingReboot(run) => Ok(Command::CancelReboot(CancelReboot { run })),
         Task::Upgrade(id) => Ok(crate::ops::upgrade::command(id, UpgradeStep::Cancel)),
         Task::SiteApplication => Ok(Command::ChangeFleet(Box::new(FleetChange::Site {

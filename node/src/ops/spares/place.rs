@@ -11,7 +11,7 @@ use holm_model::image::ImageKind;
 use holm_model::network::NetworkKind;
 use holm_model::node::Node;
 use holm_model::vm::{Vm, VmStatus};
-use holm_model::{Command, ResourceClass, State, access, lost_disks};
+use holm_model::{Command, ResourceClass, State, access, lost_disks, workflow};
 use holm_wording::Worded;
 
 use crate::ops::nodes::setup;
@@ -27,6 +27,7 @@ pub struct Place<'a> {
     peer: SocketAddr,
     api: SocketAddr,
     storage: Storage,
+    erase_disk: Option<String>,
 }
 
 impl<'a> Place<'a> {
@@ -61,6 +62,17 @@ impl<'a> Place<'a> {
                 return Err(Failure::invalid("storage_device", "cannot be combined with `storage_file_gib`"));
             }
         };
+        if let Some(serial) = &body.erase_disk {
+            if serial.trim().is_empty() {
+                return Err(Failure::invalid("erase_disk", "must be the serial number of a disk"));
+            }
+            if old.witness || body.storage_device.is_some() || body.storage_file_gib.is_some() {
+                return Err(Failure::invalid(
+                    "erase_disk",
+                    "cannot be used for a witness, or with other storage",
+                ));
+            }
+        }
         // The check of a token is the only step that this rehearsal leaves out.
         let mut open = state.clone();
         open.access.mode = AccessMode::Open;
@@ -74,7 +86,7 @@ impl<'a> Place<'a> {
             Code::InUse => failure.hint("if the machine is permanently off, add --confirm-node-off. Its VMs without a second copy lose their disks"),
             _ => failure,
         })?;
-        Ok(Self { state, old, after, peer, api, storage })
+        Ok(Self { state, old, after, peer, api, storage, erase_disk: body.erase_disk.clone() })
     }
 
     /// The VMs that ran on the node, or had a copy there.
@@ -145,6 +157,7 @@ impl<'a> Place<'a> {
             devices: devices(true),
             other_devices: devices(false),
             storage: self.storage.clone(),
+            erase_disk: self.erase_disk.clone(),
         }
     }
 
@@ -164,6 +177,36 @@ impl<'a> Place<'a> {
         })
     }
 
+    /// Before cluster version 9, the new node does not inherit the VMs that are bound to the old one.
+    pub fn lost_rules(&self) -> Vec<String> {
+        let is_freed = |vm: &&Vm| {
+            vm.spec.node == Some(self.old.id)
+                && self.after.vms.get(&vm.id).is_some_and(|it| it.spec.node.is_none())
+        };
+        let warning = |vm: &Vm| {
+            format!(
+                "VM {} loses its rule --node {}, and may then run on any node. Keeping the rule needs cluster version 9",
+                vm_name(self.state, vm.id),
+                self.old.name
+            )
+        };
+        self.vms().filter(is_freed).map(warning).collect()
+    }
+
+    pub fn record(&self, spare: &Spare) -> workflow::Adoption {
+        let healthy = self.vms().filter(|vm| vm.status != VmStatus::Error).map(|vm| vm.id);
+        let vms: BTreeSet<_> = healthy.chain(self.lost().iter().map(|vm| vm.id)).collect();
+        workflow::Adoption {
+            old: self.old.id,
+            node: self.old.name.clone(),
+            peer_addr: self.peer.to_string(),
+            spare_id: spare.id.clone(),
+            spare_addr: spare.address.clone(),
+            is_confirmed: false,
+            vms: vms.into_iter().collect(),
+        }
+    }
+
     pub fn copies(&self) -> Vec<String> {
         let kept = self.vms().filter(|vm| {
             vm.mirror.is_some() && self.after.vms.get(&vm.id).is_some_and(|it| it.mirror.is_some())
@@ -172,17 +215,22 @@ impl<'a> Place<'a> {
     }
 
     /// Includes the VMs that were evacuated earlier, and still lack their data.
-    pub fn lost_vms(&self) -> Vec<VmToRestore> {
+    fn lost(&self) -> Vec<&Vm> {
         let (after, own) = (&self.after, BTreeSet::from_iter(self.vms().map(|vm| vm.id)));
         let is_lost = |vm: &&Vm| {
             lost_disks::describe(after, vm).is_some()
                 || own.contains(&vm.id) && vm.claim.is_none() && !vm.keeps_disks()
         };
+        after.vms.values().filter(is_lost).collect()
+    }
+
+    pub fn lost_vms(&self) -> Vec<VmToRestore> {
+        let after = &self.after;
         let lost = |vm: &Vm| VmToRestore {
             name: vm_name(after, vm.id),
             has_backup: lost_disks::backup_of(after, vm, None).is_some_and(|backup| backup.damage.is_none()),
             advice: lost_disks::advice(after, vm).worded(),
         };
-        after.vms.values().filter(is_lost).map(lost).collect()
+        self.lost().into_iter().map(lost).collect()
     }
 }

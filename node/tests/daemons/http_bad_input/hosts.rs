@@ -19,6 +19,7 @@ pub fn cases() -> Vec<Case> {
         Case::post("/v1/host-rollouts", json!({}), 422, "missing_field", Some("release")),
         invalid("/v1/host-rollouts", json!({"reboot": "some"}), "reboot"),
         Case::new(Method::GET, "/v1/spares?address=nowhere", 422, "invalid_field", Some("address")),
+        Case::new(Method::GET, "/v1/spares/adoption?wait=x", 404, "not_found", None),
         invalid("/v1/spares/adopt", json!({"code": "7F3KD", "replaces": "n1"}), "code"),
     ]
 }

@@ -17,7 +17,7 @@ const EXEMPT: Record<string, RegExp> = {
   'A site file names local files and images, and is applied from version control.': /^\w+ \/v1\/site(s|-plan)\b/,
   'A release archive and its signature are local files. The command that rolls them out also reboots the hosts of cells.':
     /^POST \/v1\/(cluster\/release|host-rollouts|host-rollout-plan)$/,
-  'The page prints the command, so that it never handles the code of a spare.': /^POST \/v1\/spares\/adopt$/,
+  'The page prints the command, so that it never handles the code of a spare.': /^\w+ \/v1\/spares\/adopt(ion)?$/,
   'These tune placement in large clusters, whose operators use scripts.':
     /^\w+ \/v1\/(aggregates|server-groups|scheduler|rebalance|quotas\/\{project\}\/cells)\b/,
   'Only OpenStack clients create networks without a subnet.': /^DELETE \/v1\/empty-networks\//,

@@ -29,6 +29,11 @@ export function joinCommand(token: string, old: Pick<ClusterNode, 'name' | 'witn
 }
 
 /** The user takes the code from the machine's label. No text that a spare has sent is part of the command. */
-export function adoptCommand(node: string): string {
-  return holm('node adopt', ['CODE'], { replace: node || 'NODE', 'confirm-node-off': true });
+export function adoptCommand(node: string, serial = '', replacesKeys = false): string {
+  return holm('node adopt', ['CODE'], {
+    replace: node || 'NODE',
+    'confirm-node-off': true,
+    'erase-disk': serial.trim(),
+    'replace-keys': replacesKeys,
+  });
 }

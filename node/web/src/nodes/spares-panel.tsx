@@ -8,7 +8,7 @@ import { mebibytes } from '../text/units';
 import { Badge, type Tone } from '../widgets/badge';
 import { Callout } from '../widgets/callout';
 import { Copyable } from '../widgets/copyable';
-import { choicesOf, SelectField } from '../widgets/fields';
+import { CheckField, choicesOf, SelectField, TextField } from '../widgets/fields';
 import { Empty, Loaded } from '../widgets/page';
 import { InfoPanel } from '../widgets/panel';
 import { adoptCommand } from './replacement';
@@ -48,6 +48,8 @@ function SpareList({ spares }: { spares: Spare[] }): VNode {
 
 export function SparesPanel({ nodes }: { nodes: ClusterNode[] }): VNode {
   const [searches, setSearches] = useState(0);
+  const [serial, setSerial] = useState('');
+  const [replacesKeys, setReplacesKeys] = useState(false);
   // Each search sends broadcasts and takes a second, so events do not repeat it.
   const query = useQuery(String(searches), (signal) => read('/v1/spares', { signal }), {
     isPreview: true,
@@ -72,7 +74,19 @@ export function SparesPanel({ nodes }: { nodes: ClusterNode[] }): VNode {
           choices={[['', 'Choose a node'], ...choicesOf(down)]}
         />
       )}
-      <Copyable label="Command to adopt a spare" text={adoptCommand(node)} />
+      <TextField
+        label="Serial number of a disk to erase"
+        value={serial}
+        onChange={setSerial}
+        help="Optional. The spare erases all data on this disk, and stores VM disks on it. If it has no empty disk, the command lists the serial numbers."
+      />
+      <CheckField
+        label="Replace the release keys of the spare"
+        value={replacesKeys}
+        onChange={setReplacesKeys}
+        help="Use this if the spare has a key that you have retired."
+      />
+      <Copyable label="Command to adopt a spare" text={adoptCommand(node, serial, replacesKeys)} />
       <p class="muted">
         Take CODE from the label or the screen of the spare, and never from this list. Any machine on the network can
         appear here.

@@ -10,6 +10,7 @@ use crate::records::policy::SchedulerPolicy;
 use crate::values::codes;
 use crate::values::id::{AggregateId, NodeId};
 use crate::values::reply::{Kind, Outcome, Reason};
+use crate::values::version::Feature;
 
 impl Cx<'_> {
     pub(super) fn add_member(&mut self, c: &AddMember) -> Result<Outcome, Reason> {
@@ -55,9 +56,18 @@ impl Cx<'_> {
             .filter(|aggregate| aggregate.nodes.contains(&old.id))
             .map(|aggregate| aggregate.id)
             .collect();
+        let bound: Vec<_> =
+            self.state.vms.values().filter(|vm| vm.spec.node == Some(old.id)).map(|vm| vm.id).collect();
         self.take_out(&old);
         let id = self.insert_node(c);
         self.inherit(id, &old, &aggregates);
+        if self.supports(Feature::Adoptions) {
+            for vm in bound {
+                let Some(mut vm) = self.state.vms.get(&vm).cloned() else { continue };
+                vm.spec.node = Some(id);
+                self.put_vm(vm);
+            }
+        }
         self.event(Kind::Node, id, &c.name, "replaced", codes::node_replaced(&old.id));
         Ok(id)
     }

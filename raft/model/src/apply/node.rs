@@ -5,7 +5,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::apply::aggregate::change;
 use crate::apply::context::{Cx, check_expected, invalid, not_found, some_names, wrong_state};
 use crate::command::{AddNode, RemoveNode, ReportNode, SetNodeEnabled, SetNodeUp, UpdateNode};
-use crate::records::access::JoinToken;
 use crate::records::condition;
 use crate::records::node::{Node, PAST_BOOTS};
 use crate::records::scheduling::Taint;
@@ -218,13 +217,7 @@ impl Cx<'_> {
             self.state.nodes.insert(c.node, node);
             if c.up {
                 // The statement that this machine is off for good was wrong.
-                let tokens = self.state.access.join_tokens.values();
-                let is_wrong =
-                    |token: &&JoinToken| token.replaces.is_some_and(|replaces| replaces.node == c.node);
-                let wrong: Vec<_> = tokens.filter(is_wrong).map(|token| token.id).collect();
-                for token in wrong {
-                    self.state.access.join_tokens.remove(&token);
-                }
+                self.revoke_replacements_of(c.node);
             }
         }
         Ok(Outcome::Node(c.node))

@@ -125,7 +125,7 @@ impl Cx<'_> {
         Some((task, Vec::new()))
     }
 
-    fn begin_workflow(&mut self, task: Task, vms: Vec<MovedVm>) {
+    pub(super) fn begin_workflow(&mut self, task: Task, vms: Vec<MovedVm>) {
         let same =
             self.state.workflows.running.values().find(|it| it.task == task && task.is_repeatable()).cloned();
         if let Some(same) = same {
@@ -145,6 +145,7 @@ impl Cx<'_> {
             notes: Vec::new(),
             end: None,
             revision: self.revision,
+            adoption: None,
         };
         self.put_workflow(workflow, None);
     }
@@ -154,7 +155,7 @@ impl Cx<'_> {
         let state = &*self.state;
         let cluster = state.cluster.as_ref()?;
         let (project, kind, id, name) = match task {
-            Task::Drain(node) | Task::Return(node) => {
+            Task::Drain(node) | Task::Return(node) | Task::Adoption(node) => {
                 (None, Kind::Node, cluster.id.0, state.nodes.get(&node)?.name.as_str())
             }
             Task::Evacuation(vm) => {
@@ -179,7 +180,7 @@ impl Cx<'_> {
         Some((project.map(str::to_owned), Target { kind, id, name: name.to_owned() }))
     }
 
-    fn put_workflow(&mut self, mut workflow: Workflow, end: Option<Ending>) {
+    pub(super) fn put_workflow(&mut self, mut workflow: Workflow, end: Option<Ending>) {
         workflow.revision = self.revision;
         let Some(end) = end else {
             self.state.workflows.running.insert(workflow.began, workflow);
@@ -237,7 +238,7 @@ impl Cx<'_> {
         Ok(Outcome::Nothing)
     }
 
-    fn running_workflow(&self, began: Revision) -> Result<Workflow, Reason> {
+    pub(super) fn running_workflow(&self, began: Revision) -> Result<Workflow, Reason> {
         self.state.workflows.running.get(&began).cloned().ok_or(Reason::StaleReport)
     }
 

@@ -177,6 +177,7 @@ impl Command {
             Self::ChangeUpgrade(_) => "ChangeUpgrade",
             Self::ReportReadiness(_) => "ReportReadiness",
             Self::ChangeRisks(_) => "ChangeRisks",
+            Self::ChangeAdoption(_) => "ChangeAdoption",
             Self::ChangeWorkflow(_) => "ChangeWorkflow",
         }
     }

@@ -32,6 +32,7 @@ impl Command {
             }
             Self::ChangeBackups(it) if it.is_restore_by_operator() => Feature::OperatorRestores.version(),
             Self::VacateVms(it) if it.to.is_some() => Feature::FitNodes.version(),
+            Self::ChangeAdoption(_) => Feature::Adoptions.version(),
             Self::ChangeWorkflow(_) => 8,
             Self::ChangeFleet(it) if matches!(&**it, FleetChange::Site { change, .. } if change.needs_ids()) => {
                 8

@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::records::workflow::{Adoption, Ending};
 use crate::values::id::{NodeId, Revision, VmId};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -18,4 +19,19 @@ pub enum WorkflowChange {
     ContinueRebalance { began: Revision, vm: VmId, admitted: Revision },
     /// The leader found that no planned migration can begin, when the workflow had the revision `seen`.
     AbandonRebalance { began: Revision, seen: Revision },
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum AdoptionChange {
+    /// Supersedes a running adoption for the same node.
+    Begin(Box<Adoption>),
+    Confirm(Revision),
+    /// The leader's verdict, with the VMs that are not back.
+    End {
+        began: Revision,
+        ending: Ending,
+        vms: Vec<VmId>,
+    },
+    /// Also revokes the join tokens for the dead node's place.
+    Cancel(Revision),
 }

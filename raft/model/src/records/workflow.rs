@@ -33,6 +33,25 @@ pub struct Workflow {
     pub notes: Vec<Message>,
     pub end: Option<(Timestamp, Ending)>,
     pub revision: Revision,
+    /// Set for [`Task::Adoption`]. From cluster version 9.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub adoption: Option<Box<Adoption>>,
+}
+
+/// A spare that takes the place of a dead node. Only the spare stores its code and its join token.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Adoption {
+    pub old: NodeId,
+    /// The name of both nodes.
+    pub node: String,
+    /// The peer address of the new node.
+    pub peer_addr: String,
+    pub spare_id: String,
+    pub spare_addr: String,
+    /// Whether the spare has confirmed its order to join.
+    pub is_confirmed: bool,
+    /// The VMs that depend on the dead node. After the end, those that were not back.
+    pub vms: Vec<VmId>,
 }
 
 /// The kind of a workflow, with the records that show its progress.
@@ -62,6 +81,8 @@ pub enum Task {
     },
     /// By the id of the upgrade.
     Upgrade(Uuid),
+    /// By the node that the spare replaces.
+    Adoption(NodeId),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

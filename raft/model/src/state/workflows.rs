@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::records::workflow::{Task, Workflow};
+use crate::records::workflow::{Adoption, Task, Workflow};
 use crate::state::table::Table;
 use crate::values::id::Revision;
 
@@ -15,6 +15,11 @@ pub struct Workflows {
 impl Workflows {
     pub fn all(&self) -> impl Iterator<Item = &Workflow> {
         self.running.values().chain(self.finished.values())
+    }
+
+    /// The running adoptions.
+    pub fn adoptions(&self) -> Vec<(&Workflow, &Adoption)> {
+        self.running.values().filter_map(|it| Some((it, it.adoption.as_deref()?))).collect()
     }
 
     /// The workflow that the entry with this revision began, or that it continued by requesting `task` again.

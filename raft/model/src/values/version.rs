@@ -43,6 +43,8 @@ pub const RULES: u32 = 10;
 pub enum Feature {
     /// The policy can forbid that a node takes a new address by itself.
     NewAddresses,
+    /// The adoption of a spare has a record, and a VM that was bound to a replaced node is bound to the new one.
+    Adoptions,
     /// The device, the subnet and the gateway of a LAN network can be changed.
     LanChanges,
     /// VMs avoid and leave a node with a fault of its storage or its networks.
@@ -74,6 +76,7 @@ impl Feature {
     pub const fn version(self) -> u32 {
         match self {
             Self::NewAddresses
+            | Self::Adoptions
             | Self::LanChanges
             | Self::FitNodes
             | Self::LimitedFreeze

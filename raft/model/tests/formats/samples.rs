@@ -168,6 +168,7 @@ pub fn samples() -> Vec<Command> {
             | Command::ChangeRisks(_)
             | Command::ReportReadiness(_)
             | Command::ChangeWorkflow(_)
+            | Command::ChangeAdoption(_)
             | Command::PurgeVm(_)
             | Command::PurgeVolume(_)
             | Command::RestoreTrash(_)

@@ -1,9 +1,9 @@
 //! The command and the records of workflows.
 
-use holm_model::command::{MoveVms, Relocation, WorkflowChange};
+use holm_model::command::{AdoptionChange, MoveVms, Relocation, WorkflowChange};
 use holm_model::operation::{MigrationRequest, Target};
 use holm_model::vm::StopMode;
-use holm_model::workflow::{Ending, MoveStage, MovedVm, Task, Workflow};
+use holm_model::workflow::{Adoption, Ending, MoveStage, MovedVm, Task, Workflow};
 use holm_model::{
     ClusterId, Command, Entry, Epoch, Kind, NodeId, OperationId, Reason, Revision, State, Timestamp,
 };
@@ -11,7 +11,53 @@ use holm_model::{
 use super::{cells, committed, entry, uuid, vm};
 
 pub fn commands() -> Vec<Command> {
-    vec![Command::ChangeWorkflow(WorkflowChange::BeginReturn(NodeId(1)))]
+    vec![
+        Command::ChangeWorkflow(WorkflowChange::BeginReturn(NodeId(1))),
+        Command::ChangeAdoption(AdoptionChange::Begin(Box::new(adoption()))),
+    ]
+}
+
+fn adoption() -> Adoption {
+    Adoption {
+        old: NodeId(1),
+        node: "n1".into(),
+        peer_addr: "192.0.2.4:7461".into(),
+        spare_id: "3fa85f64".into(),
+        spare_addr: "192.0.2.4:7462".into(),
+        is_confirmed: true,
+        vms: vec![vm()],
+    }
+}
+
+#[test]
+fn adoption_is_read_and_written_unchanged() {
+    let began = Revision(7);
+    for (name, change) in [
+        ("confirm", AdoptionChange::Confirm(began)),
+        ("end", AdoptionChange::End { began, ending: Ending::Incomplete, vms: vec![vm()] }),
+        ("cancel", AdoptionChange::Cancel(began)),
+    ] {
+        let entry = entry(Command::ChangeAdoption(change));
+        let committed = committed(&format!("entry-ChangeAdoption-{name}.mp"), &entry.encode());
+        assert_eq!((Entry::decode(&committed).unwrap(), entry.encode()), (entry, committed));
+    }
+    let workflow = Workflow {
+        id: OperationId(uuid(9)),
+        task: Task::Adoption(NodeId(1)),
+        project: None,
+        target: Target { kind: Kind::Node, id: uuid(8), name: "n1".into() },
+        actor: "admin".into(),
+        began,
+        started_at: Timestamp(4),
+        vms: Vec::new(),
+        notes: Vec::new(),
+        end: None,
+        revision: began,
+        adoption: Some(Box::new(adoption())),
+    };
+    let mut state = State::default();
+    state.workflows.running.insert(began, workflow);
+    cells::check("snapshot-adoption.mp", &state);
 }
 
 #[test]
@@ -89,6 +135,7 @@ fn records_are_read_and_written_unchanged() {
             notes: vec!["a note".into()],
             end: end.map(|end| (Timestamp(5), end)),
             revision: began,
+            adoption: None,
         };
         table.insert(began, workflow);
     }

@@ -3,6 +3,7 @@
 use holm_model::command::*;
 use holm_model::download::{DownloadEnd, DownloadJob, DownloadResult};
 use holm_model::secret::{Digest, Secret};
+use holm_model::workflow::{Adoption, Ending};
 use holm_model::{Command, NodeId, OperationId, Revision, State};
 use uuid::Uuid;
 
@@ -54,6 +55,14 @@ pub fn download(variant: u8, state: &State, n: u64) -> Command {
 pub fn workflow(variant: u8, state: &State, n: u64) -> Command {
     let (began, seen) =
         state.workflows.all().next().map_or((Revision(0), Revision(0)), |it| (it.began, it.revision));
+    if n.is_multiple_of(3) {
+        return Command::ChangeAdoption(match variant {
+            0 => AdoptionChange::Confirm(began),
+            1 => AdoptionChange::Cancel(began),
+            2 => AdoptionChange::End { began, ending: Ending::Succeeded, vms: Vec::new() },
+            _ => AdoptionChange::Begin(Box::new(Adoption { old: NodeId(n % 2 + 1), ..Adoption::default() })),
+        });
+    }
     Command::ChangeWorkflow(match variant {
         0..3 => WorkflowChange::ReturnVm { began, vm: vm_id(variant) },
         3 => WorkflowChange::FinishDrain { began, seen },
