@@ -40,6 +40,7 @@ pub struct Wait<'a> {
     look: String,
     limit: Duration,
     is_late_a_failure: bool,
+    is_limit_renewed: bool,
     /// How long any error of a read is tolerated.
     outage: Duration,
     lines: Lines,
@@ -64,6 +65,7 @@ impl<'a> Wait<'a> {
             look: look.to_owned(),
             limit: Duration::MAX,
             is_late_a_failure: false,
+            is_limit_renewed: false,
             outage: Duration::ZERO,
             lines: Lines::Obstacles,
             stops: vec![(step::NEEDS_RESTART, Duration::ZERO)],
@@ -82,6 +84,11 @@ impl<'a> Wait<'a> {
     /// As [`Wait::limit`], for the commands whose timeout has exit code 1.
     pub fn failing_after(self, limit: Duration) -> Self {
         Self { limit, is_late_a_failure: true, ..self }
+    }
+
+    /// As [`Wait::limit`], but any progress starts the time again.
+    pub fn stalled_after(self, limit: Duration) -> Self {
+        Self { limit, is_limit_renewed: true, ..self }
     }
 
     pub fn lines(self, lines: Lines) -> Self {
@@ -139,7 +146,13 @@ impl<'a> Wait<'a> {
     ) -> Result<WaitStatus, Error> {
         let limit = self.limit;
         // Without time left, the command still reads once, because the work may have ended while it waited for other work.
-        let allowed = if limit.is_zero() { DOWN } else { limit };
+        let allowed = if limit.is_zero() {
+            DOWN
+        } else if self.is_limit_renewed {
+            Duration::MAX
+        } else {
+            limit
+        };
         let is_late = tokio::select! {
             biased;
             _ = tokio::signal::ctrl_c() => Some(false),
@@ -160,17 +173,21 @@ impl<'a> Wait<'a> {
         })
     }
 
-    /// Returns whether the wait is over. It returns earlier only without any time to wait.
+    /// Returns whether the wait is over. It returns earlier only without any time to wait, or when the work has stalled.
     async fn poll(&mut self, mut show: impl AsyncFnMut(&WaitStatus, &Value)) -> Result<bool, Error> {
         let (id, since) = self.events.clone().unwrap_or_default();
         let (mut events, mut has_events) = (Events::new(self.client, since), self.events.is_some());
         let (mut pause, mut responded, mut step_began) = (PAUSE, Instant::now(), Instant::now());
+        let mut advanced = responded;
         loop {
             match self.read().await {
                 Ok(status) => {
                     responded = Instant::now();
                     if status.step() != self.last.step() {
                         step_began = responded;
+                    }
+                    if status.progress != self.last.progress {
+                        advanced = responded;
                     }
                     self.last = status;
                     if self.patience(&self.last).is_some_and(|patience| step_began.elapsed() >= patience) {
@@ -189,7 +206,7 @@ impl<'a> Wait<'a> {
                     return Err(Error::OutcomeUnknown { detail, hint: Some(self.look.clone()) });
                 }
             }
-            if self.limit.is_zero() {
+            if self.limit.is_zero() || self.is_limit_renewed && advanced.elapsed() >= self.limit {
                 return Ok(false);
             }
             tokio::select! {

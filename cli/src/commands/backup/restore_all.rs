@@ -1,15 +1,13 @@
 //! `holm backup restore --all`: requests the restore of the site, and waits for it.
 
-use std::time::{Duration, Instant};
-
 use holm_api::backups::{RestoreSite, SiteRestore};
 use holm_api::{Code, Operation, Vm};
 use hyper::Method;
 
 use crate::args::backups::Restore;
 use crate::commands::Context;
-use crate::commands::operation::read;
-use crate::commands::operation::wait::until_succeeded;
+use crate::commands::operation::wait::until_succeeded_within;
+use crate::commands::wait::Wait;
 use crate::error::Error;
 use crate::output;
 use crate::output::record::name_among_all;
@@ -22,25 +20,11 @@ pub async fn run(cx: &Context, typed: &Restore) -> Result<(), Error> {
     let begun: Operation = begun.map_err(of_older_node)?;
     let Some(limit) = typed.wait.limit() else { return cx.output.done(&begun, &accepted(&begun)) };
     let id = begun.id;
-    let ended = Box::pin(while_advancing(cx, begun, limit)).await;
+    // A site can take many hours.
+    let ended = Box::pin(until_succeeded_within(cx, begun, Wait::stalled_after, limit)).await;
     let printed = Box::pin(print_results(cx, id)).await;
     cx.output.tell(&summary(&ended?));
     printed
-}
-
-/// A site can take many hours, so `limit` applies only to a time without progress.
-async fn while_advancing(cx: &Context, mut last: Operation, limit: Duration) -> Result<Operation, Error> {
-    loop {
-        let started = Instant::now();
-        let ended = Box::pin(until_succeeded(cx, last.clone(), limit)).await;
-        if !matches!(ended, Err(Error::OutcomeUnknown { .. })) || started.elapsed() < limit {
-            return ended;
-        }
-        match read(cx, &last.id.to_string(), None).await {
-            Ok(now) if now.progress != last.progress => last = now,
-            _ => return ended,
-        }
-    }
 }
 
 async fn print_results(cx: &Context, id: uuid::Uuid) -> Result<(), Error> {

@@ -23,15 +23,25 @@ pub async fn run(cx: &Context, typed: &args::operation::Wait) -> Result<(), Erro
 /// Shows the progress of `operation`, and returns it when it has succeeded. Any other end of the wait is an error.
 pub async fn until_succeeded(
     cx: &Context,
+    operation: Operation,
+    limit: Duration,
+) -> Result<Operation, Error> {
+    until_succeeded_within(cx, operation, Wait::limit, limit).await
+}
+
+/// As [`until_succeeded`]. `limited` gives `limit` its meaning.
+pub async fn until_succeeded_within<'a>(
+    cx: &'a Context,
     mut operation: Operation,
+    limited: fn(Wait<'a>, Duration) -> Wait<'a>,
     limit: Duration,
 ) -> Result<Operation, Error> {
     if operation.state == OperationState::Running {
         let id = short_id(&operation);
         let again = format!("to wait again, run `holm operation wait {id}`");
         let mut wait = Wait::new(cx, Ticket::of_operation(&operation), &operation.description, &again)
-            .lines(Lines::Steps)
-            .limit(limit);
+            .lines(Lines::Steps);
+        wait = limited(wait, limit);
         // The events of a cell do not reach the top.
         if operation.cell.is_none() {
             wait = wait.woken_by(operation.id, Some(operation.revision));
