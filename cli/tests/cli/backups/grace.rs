@@ -54,7 +54,7 @@ fn full_store_ends_the_oldest_grace_period() {
         .flat_map(|it| std::fs::read_dir(it.unwrap().path()).unwrap());
     let packs = packs.map(|it| it.unwrap().path()).filter(|it| it.metadata().unwrap().len() > 3 << 20);
     std::fs::remove_file(packs.max_by_key(|it| it.metadata().unwrap().modified().unwrap()).unwrap()).unwrap();
-    site.write("db", 0, 40 << 20);
+    site.write("db", 0, 14 << 20);
     site.bad("backup create db", &["full"]);
     assert_eq!(site.good("backup list --deleted -o name").trim(), ids[1]);
 }

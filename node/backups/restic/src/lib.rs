@@ -32,7 +32,7 @@ pub use self::file_reader::{FileReader, Piece};
 pub use self::id::Id;
 pub use self::key_file::new_passphrase;
 pub use self::log::{Log, Records, Step};
-pub use self::prune::{Pruned, prune};
+pub use self::prune::{Pruned, could_fit, prune};
 pub use self::reader::Reader;
 pub use self::repository::{Folder, KEYS_MAX, Repository};
 pub use self::snapshot::{Origin, SEQUENCE_TAG, STATE_FILE, STATE_TAG, Snapshot};

@@ -7,10 +7,12 @@
 //! It deletes only files that it listed before the log's acceptance, and that no accepted index file names afterwards. Its
 //! deletions are therefore harmless however late they arrive.
 
+mod forecast;
 mod plan;
 
 use std::collections::{BTreeSet, HashSet};
 
+pub use self::forecast::could_fit;
 use self::plan::{Fate, Needs, Root};
 use crate::error::{Error, Result};
 use crate::id::Id;
@@ -61,12 +63,7 @@ fn attempt(repository: &Repository, records: &Records, repack_bytes: u64, log: &
         &Survey::take(repository, records, &|| log.progress(Step::ReadingIndex, 0, 0))?,
         &mut || tick(0, 0),
     )?;
-    let listed: BTreeSet<Id> =
-        repository.list_confirmed(Folder::Index, &records.indexes)?.into_keys().collect();
-    // The accepted files come first, so their packs are preferred.
-    let ordered = listed.intersection(&records.indexes).chain(listed.difference(&records.indexes));
-    let index =
-        Index::load(repository, ordered.copied().filter(|id| !records.damaged.contains(id)), || tick(0, 0))?;
+    let (listed, index) = load_index(repository, records, &mut || tick(0, 0))?;
     let mut reader = Reader::with_index(repository, index);
     let (needs, unreadable_packs) = find_needs(&mut reader, records, &roots, &mut || tick(0, 0))?;
     let mut fates = plan::fates(&reader.index, records, &needs, repack_bytes);
@@ -112,6 +109,20 @@ fn attempt(repository: &Repository, records: &Records, repack_bytes: u64, log: &
         freed_bytes: before_bytes.saturating_sub(stored_bytes),
         stored_bytes,
     })
+}
+
+/// Also returns all index files of the store.
+fn load_index(
+    repository: &Repository,
+    records: &Records,
+    tick: &mut dyn FnMut() -> Result<()>,
+) -> Result<(BTreeSet<Id>, Index)> {
+    let listed: BTreeSet<Id> =
+        repository.list_confirmed(Folder::Index, &records.indexes)?.into_keys().collect();
+    // The accepted files come first, so their packs are preferred.
+    let ordered = listed.intersection(&records.indexes).chain(listed.difference(&records.indexes));
+    let index = Index::load(repository, ordered.copied().filter(|id| !records.damaged.contains(id)), tick)?;
+    Ok((listed, index))
 }
 
 /// The snapshots that stay, and those to delete.

@@ -10,7 +10,7 @@ use crate::repository::{FILE_BYTES_MAX, Folder, Repository};
 use crate::tree::{self, Entries};
 
 /// restic's default.
-const LEVEL: i32 = 3;
+pub const LEVEL: i32 = 3;
 /// A pack is uploaded when it has this size, unless the link is slow.
 pub const PACK_BYTES: usize = 4 << 20;
 /// A check must be able to read the pack, even after a prune has compressed the tree again and added others.

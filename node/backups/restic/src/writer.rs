@@ -15,7 +15,7 @@ use std::time::{Duration, Instant};
 use nix::errno::Errno;
 use nix::unistd::{Whence, lseek};
 
-use self::known::KnownBlobs;
+pub(crate) use self::known::KnownBlobs;
 use crate::chunks::ChunkList;
 use crate::error::{Error, Result};
 use crate::id::Id;
@@ -188,8 +188,7 @@ impl<'a> Writer<'a> {
     fn read_chunk(&mut self, file: &File, offset: u64, chunk: &mut [u8]) -> Result<Option<Id>> {
         file.read_exact_at(chunk, offset).map_err(Error::Source)?;
         self.totals.read_bytes += chunk.len() as u64;
-        let is_zero = chunk.chunks(256).all(|part| part.iter().fold(0, |all, byte| all | byte) == 0);
-        if is_zero { Ok(None) } else { self.put(chunk).map(Some) }
+        if is_zero(chunk) { Ok(None) } else { self.put(chunk).map(Some) }
     }
 
     fn advance(&mut self, bytes: u64) -> Result<()> {
@@ -240,8 +239,12 @@ impl Earlier<'_> {
     }
 }
 
+pub(crate) fn is_zero(chunk: &[u8]) -> bool {
+    chunk.chunks(256).all(|part| part.iter().fold(0, |all, byte| all | byte) == 0)
+}
+
 /// The next range at or after `offset` that is not a hole.
-fn next_data(file: &File, offset: u64, file_bytes: u64) -> io::Result<Option<Range<u64>>> {
+pub(crate) fn next_data(file: &File, offset: u64, file_bytes: u64) -> io::Result<Option<Range<u64>>> {
     if offset >= file_bytes {
         return Ok(None);
     }

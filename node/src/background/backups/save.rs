@@ -3,6 +3,7 @@
 //! The store is opened before a guest is paused, and the upload reads only the capture. A slow store therefore never stalls
 //! a guest.
 
+mod full;
 mod images;
 
 use std::collections::BTreeMap;
@@ -39,14 +40,40 @@ const REUSES_MAX: u32 = 30;
 pub async fn next(turn: &Turn, images: &Images, save: Save) -> Ending {
     let item = *save.pending.front().expect("a running backup has an item");
     let Some(vm) = item.vm else {
-        return turn.on_thread(move |turn, repository| save_state(turn, repository, &save)).await;
+        return turn
+            .on_thread(move |turn, repository| match save_state(turn, repository, &save) {
+                Err(error @ Error::Full { .. }) if full::would_displace(turn, None) => {
+                    full::judge(turn, repository, error, &[], &holm_model::snapshot::encode(turn.state()))
+                }
+                saved => saved,
+            })
+            .await;
     };
     if item.deferrals > 0 {
         tokio::time::sleep(DEFERRAL).await;
     }
     let source = read_source(turn, vm, item).await?;
+    let document = layout::record(&source.record);
     let (files, left_out) = images::open_all(turn, images, &source.record.images).await;
-    turn.on_thread(move |turn, repository| save_vm(turn, repository, &save, item, &files, left_out)).await?
+    turn.on_thread(move |turn, repository| {
+        let mut captured = None;
+        let error = match save_vm(turn, repository, &save, item, &files, left_out, &mut captured) {
+            Err(error @ Error::Full { .. }) if full::would_displace(turn, Some(vm)) => error,
+            saved => return saved,
+        };
+        let captured = match captured {
+            Some(captured) => captured,
+            None => match turn.block_on(capture(turn, &save, item))? {
+                Ok((_, captured)) => captured,
+                Err(end) => return Ok(Err(end)),
+            },
+        };
+        let disks = captured.disks.iter().zip(chunk_sizes_of(turn, vm, &captured)?);
+        let mut all: Vec<_> = disks.filter_map(|(disk, size)| Some((disk.file.as_ref()?, size))).collect();
+        all.extend(files.iter().map(|(_, file)| file).zip(images::chunk_sizes_of(&files)?));
+        full::judge(turn, repository, error, &all, &document).map(Ok)
+    })
+    .await?
 }
 
 /// Reads the VM from the current state. The error ends the turn.
@@ -114,6 +141,7 @@ async fn capture(turn: &Turn, save: &Save, item: Item) -> Result<(Source, Captur
     Ok((source, captured.map_err(|error| capture_failed(item, error))?))
 }
 
+/// It leaves its capture in `kept`.
 #[allow(clippy::result_large_err, reason = "it runs once in a turn")]
 fn save_vm(
     turn: &Turn,
@@ -122,6 +150,7 @@ fn save_vm(
     item: Item,
     images: &[(String, File)],
     mut left_out: Vec<String>,
+    kept: &mut Option<Captured>,
 ) -> Result<Ending, Error> {
     let records = turn.records();
     let mut writer = begin(turn, repository, &records)?;
@@ -129,6 +158,7 @@ fn save_vm(
         Ok(captured) => captured,
         Err(end) => return Ok(Err(end)),
     };
+    let captured = &*kept.insert(captured);
     let (vm, taken_at) = (VmId(record.id), turn.app.raft.now());
     if record.images.len() != images.len() + left_out.len()
         || images.iter().any(|(sha256, _)| record.images.iter().all(|it| it.sha256 != *sha256))
@@ -156,7 +186,7 @@ fn save_vm(
         .chain(images.iter().map(|(_, file)| file));
     writer.total_bytes =
         files.filter_map(|file| file.metadata().ok()).map(|meta| meta.len().min(meta.blocks() * 512)).sum();
-    let added = add_disks(turn, &mut writer, vm, &captured)
+    let added = add_disks(turn, &mut writer, vm, captured)
         .and_then(|lists| images::add_all(turn, &mut writer, images).map(|()| lists));
     let lists = added.inspect_err(|error| {
         if matches!(error, Error::Stopped | Error::Source(_)) {
@@ -224,13 +254,9 @@ fn add_disks(
     captured: &Captured,
 ) -> Result<BTreeMap<DiskId, ChunkList>, Error> {
     let (baselines, mut lists) = (Baselines::new(turn.app.hypervisor.vm_root()), BTreeMap::new());
-    let latest = turn.state().vault.newest_intact(turn.run.repository, Some(vm));
-    let mut sizes = Vec::new();
-    for disk in &captured.disks {
-        let known = latest.and_then(|backup| backup.content.chunk_bytes.get(&disk.id).copied());
-        sizes.push((disk.file.as_ref().map_or(Ok(0), file_bytes)?, known));
-    }
-    for (at, (disk, chunk_bytes)) in captured.disks.iter().zip(chunk_sizes(&sizes)).enumerate() {
+    for (at, (disk, chunk_bytes)) in
+        captured.disks.iter().zip(chunk_sizes_of(turn, vm, captured)?).enumerate()
+    {
         let path = layout::disk(at.checked_sub(1));
         let Some(file) = &disk.file else {
             if at > 0 {
@@ -248,6 +274,16 @@ fn add_disks(
         lists.insert(disk.id, writer.add_file(&path, file, chunk_bytes, earlier)?);
     }
     Ok(lists)
+}
+
+fn chunk_sizes_of(turn: &Turn, vm: VmId, captured: &Captured) -> Result<Vec<u32>, Error> {
+    let latest = turn.state().vault.newest_intact(turn.run.repository, Some(vm));
+    let mut sizes = Vec::new();
+    for disk in &captured.disks {
+        let known = latest.and_then(|backup| backup.content.chunk_bytes.get(&disk.id).copied());
+        sizes.push((disk.file.as_ref().map_or(Ok(0), file_bytes)?, known));
+    }
+    Ok(chunk_sizes(&sizes))
 }
 
 fn file_bytes(file: &File) -> Result<u64, Error> {

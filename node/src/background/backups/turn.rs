@@ -85,7 +85,11 @@ impl Turn {
         };
         let report = async {
             let (Ok(end) | Err(end)) = work.await;
-            if let TurnEnd::Failed(cause) | TurnEnd::StoreFailed(cause) | TurnEnd::StoreFull(cause) = &end {
+            if let TurnEnd::Failed(cause)
+            | TurnEnd::StoreFailed(cause)
+            | TurnEnd::StoreFull(cause)
+            | TurnEnd::DoesNotFit(cause) = &end
+            {
                 tracing::warn!(operation = %self.operation, cause, "the work on a backup repository failed");
             }
             if let Err(reason) = self.report(BackupReport::End(end)).await {

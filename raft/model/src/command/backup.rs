@@ -124,6 +124,10 @@ pub enum SiteRestoreStep {
 }
 
 impl BackupChange {
+    pub(super) fn needs_full_stores(&self) -> bool {
+        matches!(self, Self::ReportTurn { report: BackupReport::End(TurnEnd::DoesNotFit(_)), .. })
+    }
+
     pub(super) fn sets_off_site(&self) -> bool {
         matches!(
             self,
@@ -259,6 +263,8 @@ pub enum TurnEnd {
     },
     /// A backup does not fit into the store.
     StoreFull(String),
+    /// The store is full, and no other data may give way, because the backup is not known to fit then.
+    DoesNotFit(String),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

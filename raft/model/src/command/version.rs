@@ -33,6 +33,7 @@ impl Command {
             Self::ChangeBackups(it) if it.is_restore_by_operator() => Feature::OperatorRestores.version(),
             Self::VacateVms(it) if it.to.is_some() => Feature::FitNodes.version(),
             Self::ChangeAdoption(_) => Feature::Adoptions.version(),
+            Self::ChangeBackups(change) if change.needs_full_stores() => Feature::FullStores.version(),
             Self::ChangeWorkflow(_) => 8,
             Self::ChangeFleet(it) if matches!(&**it, FleetChange::Site { change, .. } if change.needs_ids()) => {
                 8

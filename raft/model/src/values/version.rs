@@ -65,6 +65,8 @@ pub enum Feature {
     Retries,
     /// A VM has a readiness check.
     Readiness,
+    /// A backup that does not fit into its store releases its upload, and ends no grace period.
+    FullStores,
     /// A cell reports its warnings to its top.
     CellWarnings,
     /// A backup or a drill that is dated in the future does not count as recent.
@@ -87,6 +89,7 @@ impl Feature {
             | Self::OperatorRestores
             | Self::Retries
             | Self::Readiness
+            | Self::FullStores
             | Self::CellWarnings
             | Self::BackupDates => 9,
         }

@@ -1,5 +1,6 @@
 //! The commands and records of the backups that the cluster makes itself.
 
+mod full_stores;
 mod off_site;
 mod restore_records;
 mod version_8;

@@ -22,13 +22,17 @@ pub struct KnownBlobs {
 }
 
 impl KnownBlobs {
+    pub fn empty() -> Self {
+        Self { key: RandomState::new(), buckets: vec![Vec::new(); 1 << u16::BITS] }
+    }
+
     /// The blobs in the intact packs of the accepted index files. `on_file` can stop the work.
     pub fn load(
         repository: &Repository,
         records: &Records,
         mut on_file: impl FnMut() -> Result<()>,
     ) -> Result<Self> {
-        let mut known = Self { key: RandomState::new(), buckets: vec![Vec::new(); 1 << u16::BITS] };
+        let mut known = Self::empty();
         // The cache can have an index file that the store has lost.
         let listed = repository.list(Folder::Index)?;
         repository.cache.retain(Folder::Index.name(), |id| listed.contains_key(&id));

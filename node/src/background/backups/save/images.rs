@@ -65,11 +65,7 @@ async fn open(turn: &Turn, images: &Images, image: &Image) -> Result<File, Strin
 ///
 /// The chunks are those of a small disk, so a raw image shares them with the disks that were made from it.
 pub fn add_all(turn: &Turn, writer: &mut Writer<'_>, files: &[(String, File)]) -> Result<(), Error> {
-    let mut sizes = Vec::new();
-    for (_, file) in files {
-        sizes.push((file.metadata().map_err(Error::Source)?.len(), Some(chunk_bytes_for(0))));
-    }
-    for ((sha256, file), chunk_bytes) in files.iter().zip(chunk_sizes(&sizes)) {
+    for ((sha256, file), chunk_bytes) in files.iter().zip(chunk_sizes_of(files)?) {
         let known = cache::image_chunks(&turn.app, sha256);
         let earlier = known.as_ref().map(|chunks| Earlier { chunks, changed: &[] });
         let added = writer.add_file(&layout::image(sha256), file, chunk_bytes, earlier);
@@ -98,6 +94,14 @@ pub fn add_all(turn: &Turn, writer: &mut Writer<'_>, files: &[(String, File)]) -
         }
     }
     Ok(())
+}
+
+pub fn chunk_sizes_of(files: &[(String, File)]) -> Result<Vec<u32>, Error> {
+    let mut sizes = Vec::new();
+    for (_, file) in files {
+        sizes.push((file.metadata().map_err(Error::Source)?.len(), Some(chunk_bytes_for(0))));
+    }
+    Ok(chunk_sizes(&sizes))
 }
 
 /// An unreadable sector counts as damage.

@@ -10,10 +10,11 @@ use crate::apply::context::{Cx, not_found, wrong_state};
 use crate::records::backup::{RemovalCause, Removed, Run, Save, Task};
 use crate::rules::backups::runs;
 use crate::values::codes;
-use crate::values::id::{RepositoryId, Timestamp};
+use crate::values::id::{RepositoryId, Timestamp, VmId};
 use crate::values::message::Message;
 use crate::values::reply::{Kind, Outcome, Reason};
 use crate::values::secret::Digest;
+use crate::values::version::Feature;
 
 impl Cx<'_> {
     pub(super) fn forget_on_request(
@@ -95,11 +96,17 @@ impl Cx<'_> {
     }
 
     /// Begins a prune for a backup that has found the store full. Returns whether the backup should try again after it.
-    pub(super) fn make_space(&mut self, run: &Run, save: &mut Save) -> bool {
+    pub(super) fn make_space(&mut self, run: &Run, save: &mut Save, vm: Option<VmId>) -> bool {
         let (id, repository) = (run.repository, self.state.vault.repositories[&run.repository].clone());
         let problems = &repository.problems;
         if problems.is_ahead {
             return false;
+        }
+        // An upload can be repeated, so it gives way before any grace period. Its prune may still be waiting for the window.
+        if self.supports(Feature::FullStores) && (repository.has_other_upload(vm) || problems.needs_space) {
+            self.repository_mut(id).release_uploads(|of| Some(of) != vm);
+            self.prune_for_space(run);
+            return true;
         }
         let oldest = self.state.vault.removed_from(id).map(|it| it.removed_in).min();
         // The listed backups may have been damaged or repaired since the last check, so only a new one can end a grace period.
@@ -125,6 +132,18 @@ impl Cx<'_> {
         }
         self.prune_for_space(run);
         is_worthwhile
+    }
+
+    /// Frees the space of a backup that does not fit, before the next one begins.
+    pub(super) fn give_up_upload(&mut self, run: &Run, vm: Option<VmId>) {
+        if !self.supports(Feature::FullStores) {
+            return;
+        }
+        let repository = self.repository_mut(run.repository);
+        repository.release_uploads(|of| Some(of) == vm);
+        if !repository.problems.is_ahead {
+            self.prune_for_space(run);
+        }
     }
 
     fn prune_for_space(&mut self, backup: &Run) {

@@ -177,8 +177,11 @@ impl Cx<'_> {
                     None => save.problem = Some(clip(cause)),
                 }
             }
-            TurnEnd::StoreFull(_) if self.make_space(run, save) => save.pending.push_front(item),
-            TurnEnd::StoreFailed(cause) | TurnEnd::StoreFull(cause) => {
+            TurnEnd::StoreFull(_) if self.make_space(run, save, item.vm) => save.pending.push_front(item),
+            TurnEnd::StoreFailed(cause) | TurnEnd::StoreFull(cause) | TurnEnd::DoesNotFit(cause) => {
+                if !matches!(end, TurnEnd::StoreFailed(_)) {
+                    self.give_up_upload(run, item.vm);
+                }
                 save.problem = Some(clip(cause));
                 // The other VMs may still fit into a full store.
                 let is_here = |item: &Item| {
@@ -234,9 +237,7 @@ impl Cx<'_> {
         self.event(Kind::Backup, id, &backup.short_id(), "created", "");
         self.state.vault.catalog.insert((run.repository, id), backup);
         self.mark_unchecked(run, id);
-        let repository = self.repository_mut(run.repository);
-        repository.indexes =
-            repository.indexes.iter().map(|(index, of)| (*index, of.filter(|_| *of != vm))).collect();
+        self.repository_mut(run.repository).release_uploads(|of| Some(of) == vm);
         match vm {
             None => {
                 self.repository_mut(run.repository).saved_vms =

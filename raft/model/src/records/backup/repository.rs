@@ -134,6 +134,17 @@ pub struct Problems {
 }
 
 impl Repository {
+    /// Whether prunes keep the unfinished backup of a VM other than `vm`.
+    pub fn has_other_upload(&self, vm: Option<VmId>) -> bool {
+        self.indexes.values().any(|of| of.is_some() && *of != vm)
+    }
+
+    /// From now on, prunes keep only the parts of these VMs' uploads that a snapshot needs.
+    pub(crate) fn release_uploads(&mut self, is_chosen: impl Fn(VmId) -> bool) {
+        self.indexes =
+            self.indexes.iter().map(|(index, of)| (*index, of.filter(|vm| !is_chosen(*vm)))).collect();
+    }
+
     /// How long an expired or deleted backup can be brought back.
     pub fn grace_s(&self) -> u32 {
         self.chosen_grace_s.unwrap_or(super::GRACE_S_DEFAULT)

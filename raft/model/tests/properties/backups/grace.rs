@@ -130,6 +130,23 @@ fn vm_that_does_not_fit_keeps_nothing_else_from_its_backup() {
 }
 
 #[test]
+fn upload_outlasts_an_outage_but_gives_way_before_a_grace_period() {
+    let mut site = Site::with_expired();
+    let index = Digest([0xee; 32]);
+    assert!(site.change(run_schedule(ScheduleCause::Request, 5)));
+    site.state.vault.repositories.get_mut(&REPOSITORY).unwrap().indexes.insert(index, Some(vm_id(0)));
+    site.end_turn("backup", |_| TurnEnd::StoreFailed("away".into()));
+    site.finish(0);
+    let upload = |site: &Site| site.state.vault.repositories[&REPOSITORY].indexes[&index];
+    assert_eq!(upload(&site), Some(vm_id(0)));
+
+    let request = BackupRequest::SaveVms { vms: vec![vm_id(1)], max_pause_s: 60 };
+    assert!(site.change(BackupChange::BeginRun { repository: REPOSITORY, request }));
+    site.end_turn("backup", |_| TurnEnd::StoreFull("full".into()));
+    assert_eq!((upload(&site), site.removed_days()), (None, vec![1, 2]));
+}
+
+#[test]
 fn upgrade_distrusts_the_disk_of_a_vm_that_has_changed_since_its_backup() {
     let mut site = Site::new().without_drills();
     site.run_on(1);
