@@ -59,7 +59,7 @@ fn judge(space: DiskSpace, needed_bytes: u64) -> Result<(), Shortage> {
     }
 }
 
-fn floor(space: DiskSpace) -> u64 {
+pub(crate) fn floor(space: DiskSpace) -> u64 {
     FLOOR_BYTES.min(space.total_bytes / SHARE)
 }
 

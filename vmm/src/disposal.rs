@@ -26,7 +26,7 @@ pub use self::layout::{
     volumes_dir,
 };
 pub use self::scratch::{remove_if_empty, remove_received, remove_scratch, remove_volume_link};
-pub use self::space::{give_way, offer};
+pub use self::space::{give_way, offer, offered_bytes};
 use crate::{durable, vm_group};
 
 /// Removes the root disk and the snapshots in `home`, which is the directory of a VM or of its copy.

@@ -15,6 +15,7 @@ mod salvage;
 mod schedules;
 mod sheets;
 mod site_loss;
+mod space;
 mod stores;
 mod unattended;
 mod way_back;

@@ -12,6 +12,7 @@ mod new_vm;
 mod plan;
 mod readers;
 mod request;
+pub mod space;
 mod target;
 mod warnings;
 
@@ -92,6 +93,8 @@ pub async fn dry_run(app: &App, intent: &Intent, request: &Arc<Request>) -> Resu
     request.check(intent)?;
     let snapshot = Snapshot::take(&app.raft, Consistency::Linearizable).await?;
     let (published, intent, request) = (snapshot.published(), intent.clone(), Arc::clone(request));
+    let target = target::find(&published.state, &intent, &request)?;
+    Box::pin(space::check_backup(app, &published.state, &request, &target)).await?;
     Ok((snapshot, run_blocking(move || plan::preview(&published.state, &intent, &request)).await??))
 }
 
@@ -128,6 +131,7 @@ async fn prepare(
     state: &State,
 ) -> Result<Vec<String>> {
     let target = target::find(state, intent, request)?;
+    Box::pin(space::check_backup(app, state, request, &target)).await?;
     let mut notes = Vec::from_iter(warnings::replaced_restore(state, request, &target));
     if let Target::Obsolete(vm) = target {
         target::remove(app, intent, state, vm).await?;

@@ -10,8 +10,12 @@ use holm_model::{Command, Proposal, Reply, SnapshotId, State, VmId, apply_hypoth
 use holm_vmm::storage::Cost;
 use holm_wording::Worded;
 
+use super::restores::space;
 use super::vms::disk_cost;
-use super::{Accepted, Basis, Failure, Intent, Project, Result, checked_name, node_name, perform, timestamp};
+use super::{
+    Accepted, Basis, Failure, Intent, Project, READ_TIMEOUT, Result, checked_name, node_name, perform,
+    timestamp,
+};
 use crate::app::App;
 
 /// Finds a snapshot of a VM by their names or ids.
@@ -97,6 +101,11 @@ pub async fn restore(
     body: RestoreSnapshot,
 ) -> Result<Accepted> {
     intent.require(AccessRole::Operator)?;
+    let read = app.raft.read(READ_TIMEOUT).await?;
+    if intent.answered(&read.state)?.is_none() {
+        let snapshot = find(&read.state, &intent.project, vm, name)?;
+        Box::pin(space::check_snapshot(app, &read.state, snapshot)).await?;
+    }
     // A deleted snapshot keeps its record for a while, although another one may already have its name.
     perform(&app.raft, intent, Basis::Fresh, |state| {
         Ok(Command::RestoreSnapshot(command::RestoreSnapshot {

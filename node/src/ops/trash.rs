@@ -87,6 +87,9 @@ pub async fn restore(
         let moved =
             states.wait_for(|now| now.state.trash.get(&id).is_none_or(|item| item.stage != Stage::Pending));
         let _ = tokio::time::timeout(PENDING_PATIENCE, async { moved.await.is_ok() }).await;
+        if body.replace_disk && in_project.answered(&read.state)?.is_none() {
+            Box::pin(super::restores::space::check_trash(app, &read.state, item)).await?;
+        }
     }
     let build = |state: &State| {
         let item = find(state, &intent.caller, &intent.project, name, !body.replace_disk)?;

@@ -3,4 +3,4 @@
 
 pub mod current;
 pub mod history;
-mod remote;
+pub(super) mod remote;

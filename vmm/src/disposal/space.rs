@@ -51,6 +51,12 @@ pub fn give_way(dir: &Path, bytes: u64, takes_less: bool) -> bool {
     true
 }
 
+/// The most that the items below `root` can free, without the item `kept`.
+pub fn offered_bytes(root: &Path, kept: Option<TrashId>) -> u64 {
+    let items = OFFERED.lock().get(root).cloned().unwrap_or_default();
+    items.into_iter().filter(|id| Some(*id) != kept).map(|id| occupied_bytes(&item_dir(root, id))).sum()
+}
+
 fn occupied_bytes(path: &Path) -> u64 {
     let Ok(found) = path.symlink_metadata() else { return 0 };
     let inside = if found.is_dir() { names(path).unwrap_or_default() } else { Vec::new() };

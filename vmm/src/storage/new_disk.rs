@@ -118,7 +118,11 @@ impl NewDisk {
         let length = bytes.len() as u64;
         if self.admitted_bytes < length {
             self.admitted_bytes = files::STEP_BYTES.max(length);
-            disk_floor::admit(&self.root, self.admitted_bytes).map_err(Error::NoSpace)?;
+            if disk_floor::admit(&self.root, self.admitted_bytes).is_err() {
+                // The rest of the disk may be smaller than a step.
+                self.admitted_bytes = length;
+                disk_floor::admit(&self.root, length).map_err(Error::NoSpace)?;
+            }
             files::start_writeback(&self.file);
         }
         write_sparse(&self.file, bytes, self.position.offset)?;

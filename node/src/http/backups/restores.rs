@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use axum::Json;
 use axum::extract::State;
 use axum::http::HeaderMap;
 use axum::response::{IntoResponse, Response};
@@ -9,17 +10,21 @@ use holm_api::backups::RestoreBackup;
 use holm_api::restores::{CreateRestore, CreateRestoreQuery, RestorePlan};
 use holm_api::{Operation, header};
 use holm_macros::documented;
+use holm_model::TrashId;
+use holm_vmm::storage::RestoreSpace;
+use serde::Deserialize;
 
 use crate::app::Shared;
 use crate::http::operations::begun_with;
 use crate::http::server::{Answer, Change, Named, Query, Route, WriteHeaders, route};
-use crate::ops::{Intent, Result, restores};
+use crate::ops::{Intent, Result, check_is_own, restores};
 
 pub fn routes() -> Vec<Route> {
     vec![
         route!(create_restore, Operator, Project),
         route!(restore_backup, Operator, Project),
         route!(restore_in_place, Operator, Project),
+        route!(GET, "/v1/from-nodes/{node}/restore-space", own_space, Administrator, Cluster),
     ]
 }
 
@@ -73,6 +78,20 @@ async fn restore_in_place(
 ) -> Result<Response> {
     body.options = RestoreBackup { name: Some(name.0), replace_disk: true, project: None, ..body.options };
     Box::pin(respond(&app, &intent, true, body, query.dry_run)).await
+}
+
+#[derive(Deserialize)]
+struct SpaceQuery {
+    trash: Option<TrashId>,
+}
+
+async fn own_space(
+    State(app): State<Shared>,
+    node: Named,
+    Query(query): Query<SpaceQuery>,
+) -> Result<Json<RestoreSpace>> {
+    check_is_own(app.raft.node_id(), &node.0)?;
+    Ok(Json(restores::space::own(&app, query.trash).await?))
 }
 
 async fn respond(
