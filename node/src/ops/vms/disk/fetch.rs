@@ -11,6 +11,7 @@ use holm_model::operation::{OperationResult, Progress, Step};
 use holm_model::{OperationId, State, VmId};
 use holm_restic::{Id, Reader};
 use holm_vmm::storage;
+use tokio::sync::Semaphore;
 
 use super::commit;
 use super::download::{Disks, Download, ReadError};
@@ -19,10 +20,14 @@ use crate::app::{App, Shared, chain};
 use crate::ops::backups::catalog::find;
 use crate::ops::backups::report_damage;
 use crate::ops::backups::store::{Connection, on_thread};
+use crate::ops::restores::space::repository_bytes;
 use crate::ops::{Caller, Failure, Project, READ_TIMEOUT, Result, operations};
 
 /// A request waits this long for the end.
 const WAIT: Duration = Duration::from_secs(1);
+/// Each restore holds a part of its repository's index in memory. Together, they may index this much data.
+const INDEXED_GIB_MAX: u32 = 512;
+static INDEXED_GIB: Semaphore = Semaphore::const_new(INDEXED_GIB_MAX as usize);
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Mode {
@@ -113,6 +118,16 @@ pub async fn fetch(
     };
     let total_bytes = backup.content.data_bytes;
     let chunk_sizes: Vec<u32> = backup.content.chunk_bytes.values().copied().collect();
+    // A drill can take days, so no restore may wait for it.
+    let gib = if mode == Mode::Drill {
+        0
+    } else {
+        repository_bytes(&app.raft.state().state, backup.repository) >> 30
+    };
+    let _permit = tokio::select! {
+        permit = INDEXED_GIB.acquire_many(gib.min(INDEXED_GIB_MAX.into()) as u32) => permit,
+        ended = operations::until_ended(app, operation) => return Err(ended),
+    };
     let reading = on_thread(move || {
         let mut file = Reader::new(&connection.open()?)?.into_files();
         if mode == Mode::Salvage {
