@@ -12,6 +12,7 @@ use crate::background::sites::application::start_stopped_vm;
 use crate::background::sites::progress::Application;
 use crate::ops::admission::perform_admitted;
 use crate::ops::operations::result_message;
+use crate::ops::restores::space::check_trash;
 use crate::ops::sites::step::is_freeing;
 use crate::ops::sites::undo::{migration, restore_command};
 use crate::ops::vms::migrate::{Migrated, migrate};
@@ -83,6 +84,12 @@ impl Application<'_> {
     async fn restore_item(&mut self, step: &Step, trashed: Trashed) -> Result<()> {
         let (site, intent) = (self.site, self.order.intent(&self.site.project));
         let build = |state: &State| restore_command(state, &site.project, step, trashed);
+        let now = site.app.raft.state();
+        if matches!(step.work, Work::Vm(VmStep::UpdateImage(_)))
+            && let Some(item) = now.state.trash.get(&trashed.item)
+        {
+            Box::pin(check_trash(&site.app, &now.state, item)).await?;
+        }
         let admitted = Box::pin(perform_admitted(&site.app, &intent, Basis::Fresh, &build)).await?;
         admitted.warnings.iter().for_each(|warning| self.note(format!("VM {}: {warning}", step.name())));
         self.wait_for_operation(step.name(), &admitted.accepted).await
