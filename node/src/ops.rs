@@ -27,6 +27,7 @@ pub mod orphans;
 pub mod placement;
 mod project;
 pub mod projects;
+pub mod proof;
 pub mod quotas;
 pub mod reachability;
 mod read;

@@ -9,7 +9,7 @@ use holm_model::site::{self, IDS_VERSION, Progress, Stage, Watched};
 use holm_node::ops::sites::order::{Order, pack, unpack};
 use holm_node::ops::sites::undo::{self, StepResult};
 use holm_node::ops::sites::{assess, evidence, file_failure, live, refuse_obstacles, site_command};
-use holm_node::ops::{Failure, Project, Result};
+use holm_node::ops::{Failure, Project, Result, proof};
 use holm_site_file::reverse::UndoStep;
 use holm_site_file::{Plan, Site, Step, VmStep, Work};
 
@@ -93,7 +93,7 @@ impl Application {
     /// Returns false while a changed VM is off for a shutdown.
     pub fn verify(&self, cell: &mut Cluster) -> bool {
         let (state, names) = (cell.state(), Vec::from_iter(record(cell).unverified.iter().cloned()));
-        if state.vms.values().any(|vm| names.contains(&vm.name) && evidence::held_off_by(state, vm).is_some())
+        if state.vms.values().any(|vm| names.contains(&vm.name) && proof::held_off_by(state, vm).is_some())
         {
             return false;
         }

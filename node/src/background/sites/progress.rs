@@ -10,7 +10,7 @@ use holm_site_file::{Record, Site};
 
 use super::account::Account;
 use super::handle::{Handle, PAUSE, overtaken};
-use crate::ops::sites::evidence::held_off_by;
+use crate::ops::proof::held_off_by;
 use crate::ops::sites::order::Order;
 use crate::ops::{Failure, Result, vm_name};
 

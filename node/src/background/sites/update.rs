@@ -19,7 +19,7 @@ use holm_model::{Revision, State};
 use holm_wording::Worded;
 
 use super::handle::{Handle, PAUSE, is_transient, overtaken};
-use crate::ops::sites::evidence::{held_off_by, is_meant_to_run};
+use crate::ops::proof::{held_off_by, is_meant_to_run};
 use crate::ops::sites::{command, readiness, step};
 use crate::ops::vms::readiness::attempt;
 use crate::ops::vms::{power, reimage};

@@ -13,7 +13,8 @@ use holm_site_file::Site;
 use holm_wording::Worded;
 
 use super::progress::{Application, BUSY_LIMIT, readiness_of};
-use crate::ops::sites::evidence::{has_run, held_off_by, is_meant_to_run};
+use crate::ops::proof::{held_off_by, is_meant_to_run};
+use crate::ops::sites::evidence::has_run;
 use crate::ops::sites::step::is_busy;
 use crate::ops::vms::power;
 use crate::ops::{Failure, Result};

@@ -4,17 +4,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use holm_model::shutdown::ShutdownPhase;
 use holm_model::site::{Assignment, Baseline, Readiness, Site, Undo, Watched};
 use holm_model::vm::{TaskState, Vm, VmStatus, WantPower};
-use holm_model::{State, VmId, readiness};
+use holm_model::{State, VmId};
 use holm_site_file::reverse::is_overridden;
 use holm_site_file::{Record, Step, VmStep, Work, has_local_image};
-use holm_wording::Worded;
 
 use super::live;
 use crate::cells::exchange::Evidence;
 use crate::ops::Project;
+use crate::ops::proof::{self, Guest, is_meant_to_run, new_fault, no_longer_runs};
 
 /// Whether the step changes a VM in a way that only a running guest can prove.
 pub fn affects_guest(step: &Step) -> bool {
@@ -25,21 +24,6 @@ pub fn affects_guest(step: &Step) -> bool {
         }
         work => matches!(work, Work::Vm(_)),
     }
-}
-
-/// The cause that keeps a VM off for now, although it is meant to run.
-pub fn held_off_by(state: &State, vm: &Vm) -> Option<&'static str> {
-    let shutdown = state.shutdown.as_deref().filter(|it| it.phase != ShutdownPhase::Ended);
-    if shutdown.is_some_and(|it| {
-        it.stopped.contains_key(&vm.id) || it.holds_guests() && vm.power.want == WantPower::On
-    }) {
-        return Some("the shutdown of the cluster");
-    }
-    vm.recovery.stopped_for.map(|_| "the drain of its node")
-}
-
-pub fn is_meant_to_run(state: &State, vm: &Vm) -> bool {
-    vm.power.want == WantPower::On || state.starts_again(vm) || held_off_by(state, vm).is_some()
 }
 
 /// The assignment, if the present application records its changed VMs.
@@ -97,34 +81,19 @@ pub fn has_run(site: &Site, vm: &Vm) -> bool {
 
 /// Checks that no VM of the file, changed or not, has failed since the application ended.
 pub fn check_faults(state: &State, site: &Site) -> Result<(), String> {
-    for vm in owned_vms(state, site).into_iter().flatten() {
-        if let Some(why) = new_fault(site, vm).filter(|_| vm.status == VmStatus::Error) {
-            return Err(format!("VM {} failed after the change: {why}", vm.name));
-        }
-        // This counts even if a reboot has cured the guest.
-        if let Some((at, why)) = vm.readiness.as_ref().and_then(|it| it.last_failure.as_ref())
-            && site.application.ended_at.is_some_and(|since| *at >= since)
-        {
-            let tense = if readiness::failure(vm).is_some() {
-                "is no longer ready"
-            } else {
-                "was not ready for a while"
-            };
-            return Err(format!("VM {} {tense}: {why}", vm.name));
-        }
-    }
-    Ok(())
+    owned_vms(state, site)
+        .into_iter()
+        .flatten()
+        .try_for_each(|vm| proof::check_faults(vm, site.application.ended_at))
 }
 
 /// The evidence of a successful assignment, apart from the readiness checks. None if it is unknown.
 pub fn of(state: &State, site: &Site, own: &Assignment) -> Result<Option<Evidence>, String> {
     // An earlier rollout may have ended this VM with a change that the later waves have yet to get.
     let mut vms = owned_vms(state, site).into_iter().flatten();
-    let ended = vms.find(|vm| vm.fault.is_some() && !is_meant_to_run(state, vm));
+    let ended = vms.find_map(|vm| proof::stopped_by_itself(state, vm));
     Ok(match (of_changes(state, site, own)?, ended) {
-        (Some(Evidence::Proved | Evidence::Unneeded), Some(vm)) => {
-            Some(Evidence::Nothing(format!("VM {} has stopped by itself, and is still off", vm.name)))
-        }
+        (Some(Evidence::Proved | Evidence::Unneeded), Some(why)) => Some(Evidence::Nothing(why)),
         (Some(given @ (Evidence::Proved | Evidence::Unneeded)), None) => Some(
             overridden(state, site, own)
                 .or_else(|| not_ready(state, site, own))
@@ -138,7 +107,7 @@ pub fn of(state: &State, site: &Site, own: &Assignment) -> Result<Option<Evidenc
 fn not_ready(state: &State, site: &Site, own: &Assignment) -> Option<String> {
     let mut vms =
         owned_vms(state, site).into_iter().flatten().filter(|vm| !own.watched.contains_key(&vm.name));
-    vms.find_map(|vm| Some(format!("VM {} is not ready: {}", vm.name, readiness::failure(vm)?)))
+    vms.find_map(proof::not_ready)
 }
 
 /// Explains that a VM works with a local change in place of the rollout's.
@@ -177,20 +146,19 @@ fn of_changes(state: &State, site: &Site, own: &Assignment) -> Result<Option<Evi
             _ => Ok(Some(Evidence::Unneeded)),
         };
     }
-    let (mut pending, mut has_proof) = (None, false);
+    let mut guests = Vec::new();
     for (name, watched) in &own.watched {
         match watched_vm(state, watched) {
             None if watched.is_on => return Err(format!("VM {name} was deleted after the change")),
             Some(vm) if watched.is_on || is_meant_to_run(state, vm) => {
-                pending = pending.or(check_running(state, site, watched, vm)?);
-                has_proof = true;
+                guests.push(Guest { vm, has_restarted: has_restarted(site, watched, vm) });
             }
             _ => {}
         }
     }
-    match has_proof {
-        true => Ok(Some(pending.map_or(Evidence::Proved, Evidence::Pending))),
-        false => nothing("all changed VMs are off"),
+    match proof::of_guests(state, &guests, site.application.ended_at)? {
+        None => nothing("all changed VMs are off"),
+        evidence => Ok(evidence),
     }
 }
 
@@ -205,57 +173,29 @@ pub fn probes<'a>(state: &'a State, site: &'a Site) -> Vec<(&'a Vm, &'a Readines
         .collect()
 }
 
-/// Returns a reason to wait, if the VM is expected to run again by itself.
-fn check_running(state: &State, site: &Site, watched: &Watched, vm: &Vm) -> Result<Option<String>, String> {
-    let name = &vm.name;
+fn has_restarted(site: &Site, watched: &Watched, vm: &Vm) -> bool {
     // The count begins again with each window of the restart policy.
-    let has_restarted = watched.baseline.is_some_and(|then| {
-        vm.power.run != then.run
-            && (vm.recovery.restarts != then.restarts
-                || vm.recovery.restarts_since > site.application.ended_at)
-    });
-    if has_restarted || vm.task_state == Some(TaskState::Restarting) {
-        return Err(format!(
-            "VM {name} crashed or powered itself off after the change. Check `holm vm log {name}`"
-        ));
-    }
-    if !is_meant_to_run(state, vm) {
-        return Err(no_longer_runs(site, vm));
-    }
-    let is_node_up = vm.claim.as_ref().and_then(|it| state.nodes.get(&it.node)).is_some_and(|it| it.up);
-    Ok(match (held_off_by(state, vm), vm.task_state) {
-        (Some(cause), _) => Some(format!("VM {name} is off for {cause}")),
-        _ if !is_node_up => Some(format!("VM {name} has no node that is up")),
-        (_, Some(task)) => Some(format!("VM {name} is {task}")),
-        _ => (vm.status != VmStatus::Active).then(|| format!("VM {name} is {}", vm.status)),
-    })
+    vm.task_state == Some(TaskState::Restarting)
+        || watched.baseline.is_some_and(|then| {
+            vm.power.run != then.run
+                && (vm.recovery.restarts != then.restarts
+                    || vm.recovery.restarts_since > site.application.ended_at)
+        })
 }
 
 /// A rollout that began before cluster version 8 has no list of its changed VMs, so every VM of the file counts.
 fn without_watched_vms(state: &State, site: &Site) -> Result<Option<Evidence>, String> {
-    let mut doubt = None;
+    let (mut doubt, since) = (None, site.application.ended_at);
     for vm in owned_vms(state, site) {
         match vm {
             None => doubt = Some("a VM of the file was deleted".to_owned()),
             Some(vm) if vm.power.want == WantPower::On => {}
-            Some(vm) if new_fault(site, vm).is_some() => return Err(no_longer_runs(site, vm)),
-            Some(vm) if Some(vm.updated_at) > site.application.ended_at => {
-                doubt = Some(format!("VM {} is off", vm.name))
-            }
+            Some(vm) if new_fault(vm, since).is_some() => return Err(no_longer_runs(vm, since)),
+            Some(vm) if Some(vm.updated_at) > since => doubt = Some(format!("VM {} is off", vm.name)),
             Some(_) => {}
         }
     }
     Ok(doubt.map(Evidence::Nothing))
-}
-
-fn no_longer_runs(site: &Site, vm: &Vm) -> String {
-    let why = new_fault(site, vm).map(|why| format!(": {why}")).unwrap_or_default();
-    format!("VM {} has stopped after the change{why}", vm.name)
-}
-
-fn new_fault(site: &Site, vm: &Vm) -> Option<String> {
-    let since = site.application.ended_at?;
-    vm.fault.as_ref().filter(|fault| fault.at >= since).map(|fault| fault.message.worded())
 }
 
 fn watched_vm<'a>(state: &'a State, watched: &Watched) -> Option<&'a Vm> {

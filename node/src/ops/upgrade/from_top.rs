@@ -2,6 +2,8 @@
 //!
 //! The records of the upgrade and of the rolling reboot name their ticket, so a repeated call begins neither of them again.
 
+mod evidence;
+
 use holm_api::release::RebootHosts;
 use holm_api::site::{SiteChange, SitePlan};
 use holm_api::{Code, RebootCluster};
@@ -75,13 +77,22 @@ impl Visit<'_> {
             }
         }
         let message = messages.join(", and ");
-        let evidence = match self.state.nodes.values().find(|node| !node.up) {
-            _ if !is_proof => Evidence::Nothing(message.clone()),
-            Some(node) => Evidence::Pending(format!("node {} is down", node.name)),
-            None => Evidence::Proved,
+        let evidence = match is_proof.then(|| self.evidence()) {
+            Some(Ok(evidence)) => evidence,
+            Some(Err(why)) => return Ok(Progress::new(Stage::Failed, format!("{message}, but {why}")).into()),
+            None => Evidence::Nothing(message.clone()),
         };
         let evidence = self.call.wants_evidence.then_some(evidence);
         Ok(SiteReply { evidence, ..Progress::new(Stage::Succeeded, message).into() })
+    }
+
+    fn evidence(&self) -> std::result::Result<Evidence, String> {
+        let (state, call, actor) = (self.state, self.call, self.own_intent().caller.name);
+        let release = call.order.release.as_ref().map(|it| &it.version);
+        let upgrade = state.upgrade.as_deref().filter(|run| Some(&run.order.release) == release);
+        let own = upgrade.filter(|run| run.order.ticket.is_some_and(|ticket| ticket.is_same(call.ticket)));
+        let rebooted_at = state.reboot.as_deref().filter(|run| run.actor == actor).map(|run| run.started_at);
+        evidence::of(state, upgrade, own.and_then(|run| run.ended_at).or(rebooted_at))
     }
 
     /// The progress of an order that may not begin now.

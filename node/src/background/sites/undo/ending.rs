@@ -13,7 +13,7 @@ use crate::background::sites::application::OWNED_AT_ONCE;
 use crate::background::sites::handle::is_transient;
 use crate::background::sites::progress::Application;
 use crate::background::sites::verification;
-use crate::ops::sites::evidence::is_meant_to_run;
+use crate::ops::proof::is_meant_to_run;
 use crate::ops::sites::undo::{UndoOrder, taken_from};
 use crate::ops::vms::power;
 use crate::ops::{Failure, Result};
