@@ -19,7 +19,7 @@ pub enum Verb {
     List,
     /// Show the progress of each cell.
     Status(Target),
-    /// Wait until a rollout is done, paused or failed.
+    /// Wait until a rollout is done, paused or failed. The command fails if a cell has not finished.
     Wait(Target),
     /// Keep the cells that have not begun from beginning.
     Pause(Target),
@@ -31,6 +31,8 @@ pub enum Verb {
         #[arg(long)]
         skip_failed: bool,
     },
+    /// End a rollout or an undo permanently. Cells that have begun finish, and keep their changes.
+    Cancel(Target),
     /// Show the plan for reversing the changes of a rollout, and reverse them.
     ///
     /// This deletes the VMs that the rollout has created, and restores the disks that it has deleted or replaced. Volumes keep
@@ -47,7 +49,7 @@ pub enum Verb {
 pub struct Undo {
     #[command(flatten)]
     pub target: Target,
-    /// Do not wait for the windows of the cells.
+    /// Do not wait for the windows of the cells. You can add this to an undo that is waiting.
     #[arg(long)]
     pub now: bool,
     /// Only show the plan.

@@ -5,25 +5,27 @@ mod prepare;
 mod table;
 mod target;
 
+use std::time::Duration;
+
 use holm_api::rollout::{
     ResumeRollout, Rollout, RolloutPlan, RolloutState, RolloutVariables, StartRollout, UndoRollout,
 };
-use holm_api::{ListQuery, text};
+use holm_api::{ListQuery, OperationState, text};
 use hyper::Method;
 use serde::Serialize;
 
 use self::prepare::{Prepared, prepare, variables_path};
 use super::Context;
 use super::site::file::SiteFile;
-use super::site::follow::follow;
 use super::site::{prune, sources};
+use super::wait::{Fallback, Lines, Wait, clause};
 use crate::args::Format;
 use crate::args::rollout::{Start, Target, Undo, Verb};
-use crate::client::path;
+use crate::client::{Ticket, path};
 use crate::error::Error;
 use crate::output;
 use crate::output::record::Record;
-use crate::output::record::rollout::{subject, summary};
+use crate::output::record::rollout::subject;
 
 pub async fn run(cx: &Context, verb: Verb) -> Result<(), Error> {
     match verb {
@@ -53,6 +55,10 @@ pub async fn run(cx: &Context, verb: Verb) -> Result<(), Error> {
         Verb::Resume { target, skip_failed } => {
             let number = target::to_change(cx, &target).await?;
             steer(cx, &number, "/resume", &ResumeRollout { skip_failed }, "continues").await
+        }
+        Verb::Cancel(typed) => {
+            let result = "is cancelled. Cells that have begun, or that have their order and cannot be reached, continue";
+            steer(cx, &target::to_change(cx, &typed).await?, "/cancel", &(), result).await
         }
         Verb::Undo(typed) => Box::pin(undo(cx, &typed)).await,
         Verb::Variables { site } => Box::pin(variables(cx, site)).await,
@@ -133,15 +139,20 @@ async fn wait(cx: &Context, typed: &Target) -> Result<(), Error> {
     let first = target::to_read(cx, typed).await?;
     let (target, look) =
         (path::of("rollouts", &first.id, "")?, format!("run `holm rollout status {}`", first.id));
-    let ended = follow(cx, &target, first, &look, |now: &Rollout| {
-        (now.state == RolloutState::Running).then(|| summary(now))
-    })
-    .await?;
+    let (ticket, name) = (first.wait.map(Ticket::at).unwrap_or_default(), format!("rollout {}", first.id));
+    let mut wait = Wait::new(cx, ticket, &name, &look)
+        .lines(Lines::Messages)
+        .stop_at("paused", Duration::ZERO)
+        .fallback(Fallback::new(target.as_str()).expecting("/state", RolloutState::Done));
+    let status = wait.follow().await?;
+    let ended: Rollout = cx.client.get(&target).await?;
     cx.output.one(&ended)?;
-    match ended.state {
-        RolloutState::Done => Ok(()),
-        state => Err(Error::failed(format!("rollout {} is {}", ended.id, state.as_str()))),
+    if status.state == OperationState::Succeeded {
+        return Ok(());
     }
+    let state = if status.code() == "incomplete" { "incomplete" } else { ended.state_name() };
+    let detail = format!("{name} is {state}: {}", clause(status.message()));
+    Err(Error::Failed { detail, hint: status.next_step.as_deref().map(clause) })
 }
 
 async fn undo(cx: &Context, typed: &Undo) -> Result<(), Error> {

@@ -210,7 +210,8 @@ fn every_kind_has_a_case() {
     let all = holm_api::check::AlertKind::ALL.iter().map(|kind| kind.as_str());
     // The first needs DRBD, so the lab's proof `no-kvm` has its case. The second needs a restored top. The third needs a
     // service manager, so `hosts::upgrades` has its case.
-    let elsewhere = ["vm-unprotected", "cell-ahead", "upgrade-failed"];
+    // Only a cell has `rollout-disk-lost`, so `sites::holds` has its case.
+    let elsewhere = ["vm-unprotected", "cell-ahead", "upgrade-failed", "rollout-disk-lost"];
     assert_eq!(Vec::from_iter(all.filter(|kind| !covered.contains(kind))), elsewhere);
 }
 

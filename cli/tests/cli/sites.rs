@@ -2,11 +2,13 @@
 
 mod evidence;
 mod generated;
+mod holds;
 mod inputs;
 mod links;
 mod local_changes;
 mod planning;
 mod remote;
+mod results;
 mod rollouts;
 pub mod slow_link;
 mod undo;

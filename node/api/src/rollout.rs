@@ -84,6 +84,12 @@ pub struct Rollout {
     pub state: RolloutState,
     /// Whether the cells are returning, or have returned, to their state before the rollout.
     pub is_undo: bool,
+    /// The caller who has cancelled it. The state is then `replaced`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cancelled_by: Option<String>,
+    /// The path that reports the result of the rollout, or of its undo, as in the header `Holm-Wait`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub wait: Option<String>,
     /// The latest wave that was released, and the number of waves.
     pub wave: u32,
     pub waves: u32,
@@ -99,6 +105,11 @@ pub struct Rollout {
 }
 
 impl Rollout {
+    /// The state as users read it.
+    pub fn state_name(&self) -> &'static str {
+        if self.cancelled_by.is_some() { "cancelled" } else { self.state.as_str() }
+    }
+
     /// Whether it upgrades or reboots hosts instead of applying a site file.
     pub fn is_for_hosts(&self) -> bool {
         holm_model::rollout::is_for_hosts(&self.site)
@@ -132,7 +143,7 @@ pub struct ResumeRollout {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct UndoRollout {
-    /// Makes the cells ignore their windows.
+    /// Makes the cells ignore their windows, also in an undo that has begun.
     pub now: bool,
     /// Begins even if a cell's plan has obstacles. Such a cell fails, and the others return.
     #[serde(skip_serializing_if = "Not::not")]

@@ -30,8 +30,11 @@ pub struct TrashItem {
     pub size_gib: u64,
     pub created_at: Timestamp,
     /// When Holm deletes the item at the latest. Null while it is not stored or has a disk that is missing elsewhere,
-    /// and for the cause `lost`.
+    /// while a rollout holds it, and for the cause `lost`. The item of a rollout expires only while the top is reachable.
     pub expires_at: Option<Timestamp>,
+    /// The number of the open rollout that keeps the item from expiring.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub held_by_rollout: Option<u32>,
     pub revision: u64,
 }
 

@@ -5,6 +5,7 @@
 
 mod application;
 mod cluster;
+mod days;
 mod events;
 mod file;
 mod old_rules;

@@ -119,7 +119,7 @@ fn step(
             None => storage.delete_trash(item).map(|()| report.gone.push(item.id))?,
         },
         Stage::Stored if stored.binary_search(&item.id).is_err() => report.gone.push(item.id),
-        Stage::Stored if state.expiry_of(item).is_some_and(|at| at <= now) => report.expired.push(item.id),
+        Stage::Stored if state.has_expired(item, now) => report.expired.push(item.id),
         Stage::Restoring
             if stored.binary_search(&item.id).is_err() && is_awaited_in_vain(&storage, state, item.id) =>
         {

@@ -11,6 +11,7 @@ use std::time::{Duration, Instant};
 
 use futures::FutureExt;
 use holm_api::Code;
+use holm_api::check::ProblemList;
 use holm_model::cell::AsOf;
 use holm_model::command::{FleetChange, RolloutChange};
 use holm_model::rollout::{Rollout, WANTED_VERSION};
@@ -22,9 +23,9 @@ use uuid::Uuid;
 
 use crate::app::Shared;
 use crate::cells::client::{CellClient, RequestError, is_final};
-use crate::cells::exchange::{HOSTS, SITE, SITE_STATES, SiteCall, SiteReply, SiteStates, StatesQuery};
+use crate::cells::exchange::{HOSTS, SITE, SITE_STATES, SiteCall, SiteReply, SiteStates};
 use crate::ops::rollouts::visits::{self, Next};
-use crate::ops::rollouts::{hosts, refusal};
+use crate::ops::rollouts::{hosts, problems, refusal};
 use crate::ops::sites::command;
 use crate::ops::{Project, run_blocking};
 use crate::tasks::{Backoff, Supervisor};
@@ -48,6 +49,7 @@ struct Work {
     issued: Option<AsOf>,
     is_held: bool,
     wants_proof: bool,
+    wants_problems: bool,
     progress: Progress,
 }
 
@@ -123,6 +125,7 @@ fn present_contacts(
             issued: target.issued,
             is_held: rollout.is_held(),
             wants_proof: wants_proof(rollout, target, now),
+            wants_problems: problems::are_wanted(state, rollout, target),
             progress: target.progress.clone(),
         }));
         if !work.is_empty() || state.version() >= WANTED_VERSION {
@@ -136,15 +139,16 @@ fn present_contacts(
 
 async fn visit(app: Shared, cell: ClusterId, is_old: Arc<AtomicBool>) {
     let (client, project) = (CellClient::new(&app, cell), Project::default());
-    let states: Option<SiteStates> =
-        match client.post_for(project.name(), SITE_STATES, &StatesQuery {}, TIMEOUT).await {
-            Ok(states) => Some(states),
-            Err(RequestError::Refused(problem)) if problem.code == Code::NoSuchRoute => None,
-            Err(error) => {
-                tracing::debug!(%cell, ?error, "cannot read the site files of a cell");
-                return;
-            }
-        };
+    let query = visits::query(&app.raft.state().state, cell);
+    let states: Option<SiteStates> = match client.post_for(project.name(), SITE_STATES, &query, TIMEOUT).await
+    {
+        Ok(states) => Some(states),
+        Err(RequestError::Refused(problem)) if problem.code == Code::NoSuchRoute => None,
+        Err(error) => {
+            tracing::debug!(%cell, ?error, "cannot read the site files of a cell");
+            return;
+        }
+    };
     is_old.store(states.is_none(), Relaxed);
     let observation = |state: &State| visits::observation(state, cell, states.as_ref()?);
     let change = observation(&app.raft.state().state);
@@ -152,12 +156,18 @@ async fn visit(app: Shared, cell: ClusterId, is_old: Arc<AtomicBool>) {
         record(&app, change).await;
     }
     let state = app.raft.state().state.clone();
-    // Until the report is stored, the cell could be ahead.
-    if observation(&state).is_some() {
+    // Until the report is stored, the cell could be ahead. It must also know of each open rollout.
+    if observation(&state).is_some() || visits::query(&state, cell) != query {
         return;
     }
-    for (rollout, _) in wanted::due(&state, cell) {
+    for (rollout, target) in wanted::due(&state, cell) {
         let changes = match visits::next(&state, cell, rollout, states.as_ref(), app.raft.now()) {
+            Next::Call(call) if problems::are_wanted(&state, rollout, target) => {
+                match list_problems(&client).await {
+                    Ok(list) => vec![problems::note(rollout, cell, &list)],
+                    Err(error) => refused(cell, &call, &error),
+                }
+            }
             Next::Call(call) => Box::pin(ask(&client, &state, rollout, *call, states.is_none())).await,
             Next::Record(change) => vec![*change],
             Next::Wait => continue,
@@ -206,11 +216,36 @@ async fn ask(
         reply = client.post_for(&rollout.project, SITE, &call, ORDER_TIMEOUT).await;
     }
     match reply {
-        Ok(Some(reply)) => visits::changes(cell, rollout, &call, reply),
-        Err(RequestError::Refused(problem)) if is_final(&problem) => {
-            vec![visits::failure(cell, call.ticket, refusal(&problem))]
+        Ok(Some(reply)) if call.wants_evidence => match list_problems(client).await {
+            Ok(list) => {
+                let problem = problems::first_new(&rollout.targets[&cell], &list);
+                visits::changes(cell, rollout, &call, reply, problem)
+            }
+            Err(error) => refused(cell, &call, &error),
+        },
+        Ok(Some(reply)) => visits::changes(cell, rollout, &call, reply, None),
+        Ok(None) => Vec::new(),
+        Err(error) => refused(cell, &call, &error),
+    }
+}
+
+async fn list_problems(client: &CellClient) -> Result<ProblemList, RequestError> {
+    match client.find::<ProblemList>("/v1/problems").await {
+        // Release 0.4.0 has no such list.
+        Err(RequestError::Refused(problem)) if problem.code == Code::NoSuchRoute => {
+            Ok(ProblemList::default())
         }
-        Ok(None) | Err(_) => Vec::new(),
+        listed => listed.map(Option::unwrap_or_default),
+    }
+}
+
+/// A final refusal fails the cell. After any other error, the next visit tries again.
+fn refused(cell: ClusterId, call: &SiteCall, error: &RequestError) -> Vec<FleetChange> {
+    match error {
+        RequestError::Refused(problem) if is_final(problem) => {
+            vec![visits::failure(cell, call.ticket, refusal(problem))]
+        }
+        _ => Vec::new(),
     }
 }
 

@@ -10,6 +10,7 @@ use holm_model::cell::AsOf;
 use holm_model::site::{Progress, Ticket};
 use holm_site_file::Approval;
 use serde::{Deserialize, Serialize};
+use uuid::Uuid;
 
 use super::wanted_image::WantedImage;
 
@@ -122,8 +123,12 @@ pub enum Evidence {
 }
 
 /// The body of [`SITE_STATES`].
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub struct StatesQuery {}
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StatesQuery {
+    /// The ids of the rollouts whose disks the cell must hold in its trash. A top before 0.6.0 does not send them.
+    #[serde(default)]
+    pub open_rollouts: Option<BTreeSet<Uuid>>,
+}
 
 /// The response to [`SITE_STATES`].
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -32,6 +32,7 @@ pub fn routes() -> Vec<Route> {
         route!(show, Reader, Cluster),
         route!(pause, Administrator, Cluster),
         route!(resume, Administrator, Cluster),
+        route!(cancel, Administrator, Cluster),
         route!(undo, Administrator, Cluster),
         route!(plan_undo, Administrator, Cluster),
         route!(show_variables, Administrator, Cluster),
@@ -117,6 +118,16 @@ async fn show(request: ShowRequest<Rollout>) -> Result<Answer<Rollout>> {
     responses((status = 200, body = Rollout)))]
 async fn pause(State(app): State<Shared>, name: Named, change: Change<NoBody>) -> Result<Answer<Rollout>> {
     steer(&app, &change.intent, &name, RolloutChange::Pause).await
+}
+
+/// End a rollout or an undo permanently.
+///
+/// Cells that have not begun drop their orders. The others finish, and keep their changes.
+#[documented(post, path = "/v1/rollouts/{rollout}/cancel", tag = "rollouts",
+    params(("rollout" = String, Path, description = "Number, or `latest`"), WriteHeaders),
+    responses((status = 200, body = Rollout)))]
+async fn cancel(State(app): State<Shared>, name: Named, change: Change<NoBody>) -> Result<Answer<Rollout>> {
+    steer(&app, &change.intent, &name, RolloutChange::Cancel).await
 }
 
 /// Continue a paused or failed rollout.

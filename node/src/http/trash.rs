@@ -135,6 +135,7 @@ fn shown(state: &Model, item: &trash::TrashItem) -> TrashItem {
         size_gib: item.disks.iter().map(|disk| disk.size_gib).sum(),
         created_at: timestamp(item.since),
         expires_at: state.expiry_of(item).map(timestamp),
+        held_by_rollout: if let Some(trash::Hold::Open(number)) = item.hold { Some(number) } else { None },
         revision: item.began.0,
     }
 }

@@ -3,12 +3,13 @@
 mod approvals;
 pub mod hosts;
 pub mod orders;
+pub mod problems;
 pub mod pushes;
 pub mod request;
 pub mod undo;
 pub mod variables;
 pub mod visits;
-mod waiting;
+pub mod waiting;
 mod wording;
 
 use std::sync::Arc;
@@ -23,12 +24,13 @@ use holm_model::command::{FleetChange, RolloutChange};
 use holm_model::reply::Kind;
 use holm_model::rollout::{Proof, Rollout, is_for_hosts};
 use holm_model::site::Stage;
-use holm_model::{ClusterId, State, wanted};
+use holm_model::{ClusterId, Revision, State, wanted};
 use serde::Serialize;
 use uuid::Uuid;
 
 use self::request::Checked;
 use super::sites::command;
+use super::waits::{Goal, token};
 use super::{
     Accepted, Basis, Failure, Intent, READ_TIMEOUT, Result, cells, perform, run_blocking, timestamp,
 };
@@ -180,7 +182,7 @@ pub fn shown(state: &State, rollout: &Rollout) -> api::Rollout {
             .collect(),
         unproven: match target.proof.as_ref().filter(|_| target.progress.stage == Stage::Succeeded) {
             None | Some(Proof::Given) => None,
-            Some(Proof::Missing(why) | Proof::Pending(why)) => Some(why.clone()),
+            Some(Proof::Missing(why) | Proof::Pending(why) | Proof::Problem(why)) => Some(why.clone()),
             Some(Proof::Away) => Some("the cell was away at the end of the soak".to_owned()),
             Some(Proof::Unsupported) => Some(
                 "the cell cannot check its VMs again until its upgrade from 0.4.0 is finished".to_owned(),
@@ -190,6 +192,7 @@ pub fn shown(state: &State, rollout: &Rollout) -> api::Rollout {
     let mut cells: Vec<_> = rollout.targets.iter().map(cell).collect();
     cells.sort_by(|a, b| (a.wave, &a.cell).cmp(&(b.wave, &b.cell)));
     let (waiting, hosts) = (waiting::reason(state, rollout), orders::host_work(rollout));
+    let goal = Goal::Rollout { number: rollout.number, is_undo: rollout.is_undo };
     api::Rollout {
         id: rollout.number.to_string(),
         uuid: rollout.id().map(|id| id.to_string()),
@@ -200,6 +203,8 @@ pub fn shown(state: &State, rollout: &Rollout) -> api::Rollout {
         project: rollout.project.clone(),
         state: rollout.state,
         is_undo: rollout.is_undo,
+        cancelled_by: rollout.cancelled_by.clone(),
+        wait: Some(format!("/v1/waits/{}", token(Revision::default(), goal))),
         wave: rollout.wave,
         waves: rollout.last_wave(),
         soak_until: rollout

@@ -45,6 +45,11 @@ pub enum Goal {
     Pushed(Push),
     /// A workflow without a record, as before cluster version 8.
     Workflow(Task),
+    /// Unlike the rollout's operation, this also follows the cells that return after the last wave.
+    Rollout {
+        number: u32,
+        is_undo: bool,
+    },
     Unknown,
 }
 
@@ -92,6 +97,10 @@ pub async fn check(app: &Shared, state: &State, project: &Project, token: &str) 
         Goal::VolumeReady(id) => Some(records::volume_ready(state, project, id)),
         Goal::VolumesRestored(first) => records::volumes_restored(state, project, revision, first),
         Goal::TrashEmptied => Some(records::trash_emptied(state, project, revision)),
+        Goal::Rollout { number, is_undo } => (!project.is_only()).then(|| {
+            let end = workflows::of_rollout(state, number, is_undo);
+            status(state, Task::Rollout { number, is_undo }, revision, &[], end.as_ref())
+        }),
         Goal::Workflow(task) => workflow(state, project, task, revision, &[]),
         Goal::Trashed | Goal::StorageAccepted(_) | Goal::Pushed(_) if project.is_only() => None,
         Goal::Trashed => Some(records::trashed(state, revision)),

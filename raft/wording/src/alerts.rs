@@ -125,6 +125,11 @@ pub const TEXTS: &[(&str, &str)] = &[
         "cell {cell} has only {up} of {nodes} nodes up. Run `holm --in-cell {cell} node list`",
     ),
     (
+        "problem_rollout_disk_lost",
+        "node {node} lacked space, and has deleted the disks that rollout {rollout} kept in the trash for these VMs: {vms}. An \
+         undo cannot bring them back. Free some space, and check the backups with `holm backup list`",
+    ),
+    (
         "problem_rollout_failed",
         "rollout {rollout} has failed in cell {cell}: {cause}. Run `holm rollout status {rollout}`",
     ),

@@ -26,7 +26,7 @@ pub const TEXTS: &[(&str, &str)] = &[
     (
         "rollout_running",
         "rollout {number} is still running for these cells. Wait for it, or run `holm rollout pause {number}` so \
-         that a new one can replace it",
+         that a new one can replace it. `holm rollout cancel {number}` ends it",
     ),
     ("rollout_in_state", "rollout {number} is {state}. Run `holm rollout status {number}` for details"),
     (

@@ -64,6 +64,9 @@ fn describe(kind: AlertKind) -> (&'static str, &'static str, Action) {
         AlertKind::CellUnhealthy => ("reports problems", "reported problems", Show),
         AlertKind::CellWarning => ("reports warnings", "reported warnings", Show),
         AlertKind::RolloutFailed => ("has a failed rollout", "had a failed rollout", Run("rollout list")),
+        AlertKind::RolloutDiskLost => {
+            ("has deleted disks of a rollout", "had deleted disks of a rollout", Run("trash list"))
+        }
         AlertKind::CellAhead => ("is ahead of its top", "was ahead of its top", Show),
         AlertKind::UpgradeFailed => {
             ("has a failed upgrade", "had a failed upgrade", Run("cluster upgrade --status"))

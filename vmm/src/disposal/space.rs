@@ -11,18 +11,19 @@ use parking_lot::Mutex;
 
 use super::layout::{item_dir, names, unlink};
 
-/// The items that may give way below each directory of VMs, oldest first. Images share the file system with these
+/// The items that may give way below each directory of VMs, in their order. Images share the file system with these
 /// directories and know nothing about them, so the list belongs to the process.
 static OFFERED: Mutex<BTreeMap<PathBuf, Vec<TrashId>>> = Mutex::new(BTreeMap::new());
 
 /// Replaces the list of the items below `root` that may give way, by those of `items` whose record permits that.
 pub fn offer<'a>(root: &Path, items: impl Iterator<Item = &'a TrashItem>) {
-    let mut items: Vec<_> = items.filter(|item| item.gives_way()).map(|item| (item.began, item.id)).collect();
+    let mut items: Vec<_> =
+        items.filter(|item| item.gives_way()).map(|item| (item.rank(), item.id)).collect();
     items.sort_unstable();
     OFFERED.lock().insert(root.to_owned(), items.into_iter().map(|(_, id)| id).collect());
 }
 
-/// Deletes the oldest items on the file system of `dir` until they amount to `bytes`, and returns whether it deleted any.
+/// Deletes the first items on the file system of `dir` until they amount to `bytes`, and returns whether it deleted any.
 /// If all of them together are too small, it deletes them only with `takes_less`.
 ///
 /// Files that share their blocks free less than their size, so the caller measures again.

@@ -22,6 +22,7 @@ fn item(number: u64, stage: Stage) -> TrashItem {
         snapshots: Vec::new(),
         since: Timestamp(0),
         began: Revision(number),
+        hold: None,
     }
 }
 
@@ -108,6 +109,12 @@ fn the_oldest_stored_items_give_way_first() {
     assert_eq!(left(), [true, false, true, true]);
     assert!(give_way(root.path(), 1 << 40, true));
     assert_eq!(left(), [false, false, true, true]);
+
+    let held = TrashItem { hold: Some(holm_model::trash::Hold::Open(1)), ..items[1].clone() };
+    items[..2].iter().for_each(|item| write(&item_dir(root.path(), item.id).join("disk"), "x"));
+    offer(root.path(), [&items[0], &held].into_iter());
+    assert!(give_way(root.path(), 1, false));
+    assert_eq!(left(), [false, true, true, true], "the disks of a rollout go last");
 }
 
 #[test]

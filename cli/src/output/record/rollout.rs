@@ -133,9 +133,11 @@ fn result(cell: &CellPlan) -> &'static str {
 fn state(rollout: &Rollout) -> &'static str {
     match (rollout.is_undo, rollout.state) {
         (true, RolloutState::Running) => "undoing",
+        (true, RolloutState::Done) if rollout.cells.iter().any(|it| !it.stage.has_ended()) => "undo pending",
         (true, RolloutState::Done) => "undone",
         (true, RolloutState::Failed) => "undo failed",
-        (_, state) => state.as_str(),
+        (true, _) if rollout.cancelled_by.is_some() => "undo cancelled",
+        _ => rollout.state_name(),
     }
 }
 
@@ -170,17 +172,6 @@ fn counts(rollout: &Rollout) -> String {
         .map(|(count, what)| format!(", {count} {what}"))
         .collect();
     format!("{} of {} succeeded{others}", count(|it| it.stage == Stage::Succeeded), rollout.cells.len())
-}
-
-/// The progress in one line.
-pub fn summary(rollout: &Rollout) -> String {
-    let soak = rollout
-        .soak_until
-        .as_ref()
-        .map(|until| format!(". The next wave begins at {until}"))
-        .or_else(|| rollout.waiting.as_ref().map(|why| format!(". Waiting, because {why}")))
-        .unwrap_or_default();
-    format!("wave {} of {}: {}{soak}", rollout.wave, rollout.waves, counts(rollout))
 }
 
 impl Record for Rollout {

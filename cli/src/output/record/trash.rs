@@ -41,7 +41,9 @@ impl Record for TrashItem {
     fn row(&self, now: Now) -> Vec<String> {
         let expires = match (&self.expires_at, self.status) {
             (Some(at), _) => now.until(at),
-            (None, TrashStatus::Stored) => "never".to_owned(),
+            (None, TrashStatus::Stored) => self
+                .held_by_rollout
+                .map_or_else(|| "never".to_owned(), |number| format!("after rollout {number}")),
             (None, status) => status.as_str().to_owned(),
         };
         vec![

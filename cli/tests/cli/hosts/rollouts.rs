@@ -86,6 +86,35 @@ fn release_reaches_a_cell_that_was_off_and_one_that_loses_its_link() {
 }
 
 #[test]
+fn canary_of_a_release_fails_for_a_vm_in_error_but_not_for_one_power_off() {
+    let Some(publisher) = Publisher::new("the canary of a release") else { return };
+    publisher.release("9.1.0");
+    let top = Site::new(&publisher, 1);
+    let [north, south] = ["north", "south"].map(|name| join(&publisher, &top, name));
+    fs::write(publisher.path("v1.raw"), vec![7; 1 << 20]).unwrap();
+    north.good("image import @/v1.raw --name v1");
+    north.good("vm create batch --image v1 --memory 64M --disk 1G --restart always");
+    north.good("vm create till --image v1 --memory 64M --disk 1G");
+    top.good(&format!("{} --trial-soak 1s --soak 1h", ROLL_OUT.replace("100%", "1,100%")));
+    until_stage(&top, "north", "succeeded");
+
+    north.hosts[0].shell("printf q | HOLM_SOCKET=$PWD/run/holm/api.sock holm vm console batch");
+    until_some("the guest has powered itself off", || {
+        north.items("events")?.into_iter().find(|it| it["name"] == "batch" && it["what"] == "shutoff")
+    });
+    until_equal(&json!("ACTIVE"), || north.json("vm show batch")["status"].clone());
+    north.good("vm stop till --force");
+    north.hosts[0].shell(&format!("rm data/vms/{}/root.img", north.json("vm show till")["id"]));
+    north.run("vm start till");
+    assert_eq!(north.json("vm show till")["status"], "ERROR");
+    let row = until_stage(&top, "north", "failed");
+    assert!(row["message"].as_str().unwrap().contains("VM till"), "{row}");
+    top.good("rollout cancel");
+    top.bad("rollout wait", &["is cancelled"]);
+    assert_eq!(south.hosts[0].good_release(), None);
+}
+
+#[test]
 #[ignore = "waits for the time limit of a trial"]
 fn cell_that_loses_its_top_during_the_trial_returns_by_itself() {
     let Some(publisher) = Publisher::new("a trial without a link") else { return };

@@ -15,7 +15,17 @@ const UP: &str = "dev up --nodes 1 --hypervisor simulated";
 
 pub(super) fn roll_out(top: &Cluster, options: &str) {
     top.good(format!("rollout start -f @/site.yaml {options}").trim());
-    top.good("rollout wait");
+    until_released(top);
+}
+
+/// The wait succeeds only if no cell is away.
+fn until_released(top: &Cluster) {
+    if top.json("rollout status")["cells"].as_array().unwrap().iter().all(|it| it["up"] == true) {
+        top.good("rollout wait");
+    } else {
+        top.run("rollout wait");
+        assert_eq!(top.json("rollout status")["state"], "done");
+    }
 }
 
 fn until_state(top: &Cluster, cell: &str, state: &str) -> Value {
@@ -24,7 +34,7 @@ fn until_state(top: &Cluster, cell: &str, state: &str) -> Value {
     })
 }
 
-fn stop(cluster: &Cluster) {
+pub(super) fn stop(cluster: &Cluster) {
     let pid = cluster.dev.pid(0);
     send_signal(pid, Signal::SIGKILL);
     until_some("the daemon has ended", || std::fs::read_link(format!("/proc/{pid}/cwd")).err());
@@ -116,7 +126,7 @@ fn restored_top_does_not_resume_a_rebuild_whose_undo_it_has_lost() {
     roll_out(&top, "--waves 100% --set image=v2 --allow-rebuild");
     back_up(&top);
     top.good("rollout undo");
-    top.good("rollout wait");
+    until_released(&top);
 
     restore(&top);
     until_state(&top, "north", "ahead");
@@ -169,7 +179,7 @@ fn cell_keeps_its_variables_and_the_approvals_that_it_has_missed() {
     roll_out(&top, "--set image=v2 --reset");
     assert_eq!(north.vm("till-north")["description"], "none");
     top.good("rollout undo");
-    top.good("rollout wait");
+    until_released(&top);
     roll_out(&top, "--set image=v2");
 
     south.good("dev up");

@@ -15,7 +15,7 @@ use holm_site_file::{Plan, Site, Step, VmStep, Work};
 
 use super::cluster::Cluster;
 use super::file::SITE;
-use super::old_rules;
+use super::{days, old_rules};
 
 /// The memory of a cell's leader, which an interruption loses.
 pub struct Application {
@@ -68,8 +68,9 @@ impl Application {
     pub fn advance(&mut self, cell: &mut Cluster, cut: Option<Cut>) -> bool {
         let application = &record(cell).application;
         let has_begun = application.progress.stage == Stage::Applying;
+        let is_open = self.order.window.as_ref().is_none_or(|it| it.contains(days::minute(cell.now)));
         let turn = match self.order.undo.clone() {
-            _ if !has_begun && application.is_held => Ok(Turn::Waited),
+            _ if !has_begun && (application.is_held || !is_open) => Ok(Turn::Waited),
             Some(order) => self.undo(cell, &order, has_begun, cut),
             None => match self.steps.pop_front() {
                 Some(step) => self.make(cell, step, cut),
@@ -93,8 +94,7 @@ impl Application {
     /// Returns false while a changed VM is off for a shutdown.
     pub fn verify(&self, cell: &mut Cluster) -> bool {
         let (state, names) = (cell.state(), Vec::from_iter(record(cell).unverified.iter().cloned()));
-        if state.vms.values().any(|vm| names.contains(&vm.name) && proof::held_off_by(state, vm).is_some())
-        {
+        if state.vms.values().any(|vm| names.contains(&vm.name) && proof::held_off_by(state, vm).is_some()) {
             return false;
         }
         self.report(cell, SiteReport::Verified(names));

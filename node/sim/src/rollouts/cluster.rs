@@ -117,6 +117,20 @@ impl Cluster {
         self.write(command).map(|()| self.settle())
     }
 
+    /// Returns the disks that were deleted.
+    pub fn expire_trash(&mut self) -> Vec<Content> {
+        let (state, now) = (self.state(), Timestamp(self.now));
+        let expired =
+            Vec::from_iter(state.trash.values().filter(|it| state.has_expired(it, now)).map(|it| it.id));
+        let mut contents = Vec::from_iter(expired.iter().filter_map(|id| self.trash.get(id).copied()));
+        if !expired.is_empty() {
+            self.report(Command::ReportTrash(ReportTrash { node: NODE, expired, ..ReportTrash::default() }));
+            self.tend_trash();
+        }
+        contents.retain(|it| !self.has_in_trash(*it));
+        contents
+    }
+
     /// Begins a new generation in a copy that was kept as a backup.
     pub fn recover(&mut self, now: u64) {
         self.now = now;

@@ -7,12 +7,14 @@ use holm_api::site::{ApplyOptions, LocalEdits, SiteSource};
 use holm_api::{CreateVm, PatchVm};
 use holm_model::Command;
 use holm_model::command::{EmptyTrash, FleetChange, RolloutChange, ShutdownChange};
+use holm_model::version::Feature;
 use holm_node::ops::Project;
 use holm_node::ops::rollouts::request;
 use holm_node::ops::sites::command;
 use holm_site_file::{VmStep, Work};
 use uuid::Uuid;
 
+use super::days;
 use super::file::{self, File, LOCAL, Name};
 use super::oracle::{Aspect, Request};
 use super::outcome::Count;
@@ -36,9 +38,18 @@ pub enum Event {
     /// Makes a backup of the top, or restores it.
     TopBackup,
     CellBackup,
+    /// The next day, within the window.
+    Night,
+    /// The next day, outside the window.
+    Noon,
+    UrgentUndo,
+    Cancel,
 }
 
 impl Event {
+    pub const OF_DAYS: [Self; 7] =
+        [Self::Night, Self::Night, Self::Night, Self::Noon, Self::Undo, Self::UrgentUndo, Self::Cancel];
+
     /// The events of one history, each as often as its weight. Leaving kinds out makes long chains of the others likely.
     pub fn mixture(rng: &mut Rng) -> Vec<Self> {
         let mut optional = vec![
@@ -77,6 +88,21 @@ impl World {
             Event::Undo => {
                 let accepts_data_loss = coin && !self.has_old_rules;
                 self.steer(number, RolloutChange::Undo { is_urgent: false, accepts_data_loss }, Count::Undos);
+            }
+            Event::Night => self.sleep_until(days::WINDOW_HOUR),
+            Event::Noon => self.sleep_until(12),
+            Event::UrgentUndo => self.steer(
+                number,
+                RolloutChange::Undo { is_urgent: true, accepts_data_loss: false },
+                Count::UrgentUndos,
+            ),
+            Event::Cancel => {
+                let state = self.top.state();
+                if state.supports(Feature::RolloutResults)
+                    && state.fleet.rollouts.get(&number).is_some_and(|it| !it.is_undo)
+                {
+                    self.steer(number, RolloutChange::Cancel, Count::Cancellations);
+                }
             }
             Event::Pause => self.steer(number, RolloutChange::Pause, Count::Pauses),
             Event::Resume => self.steer(number, RolloutChange::Resume { skips_failed: coin }, Count::Resumes),
@@ -158,12 +184,15 @@ impl World {
     /// Starts a rollout without a plan, as `--ignore-plan` does.
     pub fn start(&mut self, file: File, options: ApplyOptions, cells: Range<usize>, has_canary: bool) {
         let row = |at| RolloutRow { cell: format!("cell{at}"), variables: Default::default() };
+        let has_window = self.has_days && self.rng.percent(50);
         let body = StartRollout {
             source: SiteSource { text: file::text(&file), ..SiteSource::default() },
             options,
             cells: cells.clone().map(row).collect(),
             waves: if has_canary { Vec::new() } else { vec!["100%".to_owned()] },
             soak_s: ROUND_S,
+            window: has_window.then(|| days::WINDOW.to_owned()),
+            time_zone: has_window.then(|| "UTC".to_owned()),
             ..StartRollout::default()
         };
         let (state, serial) = (self.top.state(), self.requests.len());
@@ -182,6 +211,9 @@ impl World {
         } else {
             Count::Rollouts
         });
+        if has_window {
+            self.log.count(Count::Windows);
+        }
         self.requests.push(Request { number, began: state.revision, file: file.clone(), options });
         self.file = file;
     }

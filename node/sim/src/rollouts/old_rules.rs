@@ -17,6 +17,8 @@ use super::cluster::Cluster;
 use super::requests::intent;
 
 pub const VERSION: u32 = 7;
+/// The product itself has the rules of 0.5.0, which holds no disks in the trash.
+pub const VERSION_WITHOUT_HOLDS: u32 = 8;
 
 /// A cell recognizes a rollout by its number, has no approvals of missed rollouts, and undoes by applying the earlier file.
 pub fn decide(cell: &Cluster, call: &SiteCall) -> Result<Decision> {

@@ -31,6 +31,8 @@ pub enum Fault {
     MissedApproval,
     /// A restored cell lacks a rollout that the top reports as succeeded.
     RestoredCellStaysSucceeded,
+    /// An earlier disk has expired while its rollout or undo was open.
+    NeededDiskExpired,
     UnapprovedLoss,
     CellAheadChanged,
     FalseSuccess,
@@ -39,13 +41,14 @@ pub enum Fault {
 }
 
 impl Fault {
-    /// The known faults of release 0.4.0.
-    pub const OF_OLD_RULES: [Self; 5] = [
+    /// The known faults of the releases 0.4.0 and 0.5.0.
+    pub const OF_OLD_RULES: [Self; 6] = [
         Self::BlankVmAfterUndo,
         Self::ReusedNumber,
         Self::ProtectedVmRebuilt,
         Self::MissedApproval,
         Self::RestoredCellStaysSucceeded,
+        Self::NeededDiskExpired,
     ];
 }
 
@@ -55,6 +58,10 @@ pub enum Count {
     Rollouts,
     RegionalRollouts,
     Undos,
+    UrgentUndos,
+    Cancellations,
+    Windows,
+    ExpiredDisks,
     Pauses,
     Resumes,
     LocalEdits,

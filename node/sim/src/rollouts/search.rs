@@ -27,7 +27,7 @@ pub struct Search {
     /// Print every event.
     #[arg(long)]
     trace: bool,
-    /// Use the rules of release 0.4.0, and succeed only if all their known faults are found.
+    /// Use the rules of the releases 0.4.0 and 0.5.0, and succeed only if all their known faults are found.
     #[arg(long)]
     old_rules: bool,
 }

@@ -28,6 +28,14 @@ impl World {
     }
 
     pub fn visit(&mut self, at: usize) {
+        if self.has_days {
+            let (query, cluster) =
+                (visits::query(self.top.state(), cell_id(at)), &mut self.cells[at].cluster);
+            if let Some(change) = present::holds(cluster.state(), &query, Timestamp(cluster.now)) {
+                cluster.write(command(change)).expect("the cell has just decided it");
+            }
+            self.expire_trash(at);
+        }
         let (id, cell) = (cell_id(at), &mut self.cells[at]);
         if cell.states.as_of.revision != cell.cluster.state().revision {
             cell.states = present::states(cell.cluster.state());
@@ -74,7 +82,7 @@ impl World {
             self.log.count(Count::LostReplies);
             return Vec::new();
         }
-        reply.map(|reply| visits::changes(id, rollout, &call, reply)).unwrap_or_default()
+        reply.map(|reply| visits::changes(id, rollout, &call, reply, None)).unwrap_or_default()
     }
 
     /// The cell's response. `job` is only for the oracle.

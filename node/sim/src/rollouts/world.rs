@@ -14,9 +14,9 @@ use super::application::{Application, Cut, record};
 use super::cluster::Cluster;
 use super::events::Event;
 use super::file::{File, Spec};
-use super::old_rules;
 use super::oracle::{Aspect, CellHistory, Job, Request};
 use super::outcome::{Count, Fault, Log, Outcome};
+use super::{days, old_rules};
 use crate::rng::Rng;
 
 const BEGIN_MS: u64 = 1_800_000_000_000;
@@ -30,7 +30,7 @@ const TURNS_MAX: u64 = 30;
 pub struct Options {
     pub seed: u64,
     pub trace: bool,
-    /// Whether all clusters follow the rules of release 0.4.0.
+    /// Whether all clusters follow the rules of release 0.4.0, or of 0.5.0 in a history that lasts for days.
     pub old_rules: bool,
 }
 
@@ -51,6 +51,7 @@ pub struct World {
     pub rng: Rng,
     pub log: Log,
     pub has_old_rules: bool,
+    pub has_days: bool,
     pub now: u64,
     pub top: Cluster,
     pub top_backup: Cluster,
@@ -69,7 +70,10 @@ pub fn cell_id(at: usize) -> ClusterId {
 
 pub fn run(options: Options) -> Outcome {
     let mut world = World::new(options);
-    let events = Event::mixture(&mut world.rng);
+    let mut events = Event::mixture(&mut world.rng);
+    if world.has_days {
+        events.extend(Event::OF_DAYS);
+    }
     for at in 0..world.cells.len() {
         if world.rng.percent(25) {
             world.edit_locally(at, "b", Aspect::Existence);
@@ -98,7 +102,12 @@ pub fn run(options: Options) -> Outcome {
 impl World {
     fn new(options: Options) -> Self {
         let mut rng = Rng::new(options.seed);
-        let (now, version) = (BEGIN_MS, if options.old_rules { old_rules::VERSION } else { CLUSTER_VERSION });
+        let (now, has_days) = (BEGIN_MS, days::are_in(options.seed));
+        let version = match (options.old_rules, has_days) {
+            (false, _) => CLUSTER_VERSION,
+            (true, false) => old_rules::VERSION,
+            (true, true) => old_rules::VERSION_WITHOUT_HOLDS,
+        };
         let (mut top, token) = (Cluster::new(1, now, version), JoinTokenId(Uuid::from_u128(9)));
         let secret = Digest([9; 32]);
         let create =
@@ -125,7 +134,8 @@ impl World {
             loss_percent: 15 * rng.below(2),
             rng,
             log: Log { outcome: Outcome::default(), is_tracing: options.trace },
-            has_old_rules: options.old_rules,
+            has_old_rules: version == old_rules::VERSION,
+            has_days,
             now,
             top_backup: top.clone(),
             top,
@@ -135,7 +145,7 @@ impl World {
         }
     }
 
-    fn tick(&mut self) {
+    pub fn tick(&mut self) {
         self.now += u64::from(ROUND_S) * 1_000;
         self.top.now = self.now;
         self.cells.iter_mut().for_each(|cell| cell.cluster.now = self.now);
@@ -223,6 +233,9 @@ impl World {
     fn calm(&mut self) {
         self.log.trace(|| "all cells return".to_owned());
         self.loss_percent = 0;
+        if self.has_days {
+            self.sleep_until(days::WINDOW_HOUR);
+        }
         for at in 0..self.cells.len() {
             (self.cells[at].is_away, self.cells[at].delayed) = (false, None);
             if self.cells[at].cluster.is_shut_down() {

@@ -108,10 +108,10 @@ async fn take_site(
 async fn report_sites(
     State(app): State<Shared>,
     Extension(origin): Extension<Origin>,
-    _: Change<StatesQuery>,
+    change: Change<StatesQuery>,
 ) -> Result<Json<SiteStates>> {
     check(origin)?;
-    sites::from_top::states(&app).await.map(Json)
+    sites::from_top::states(&app, &change.intent, &change.body).await.map(Json)
 }
 
 async fn plan_undo(

@@ -3,7 +3,6 @@
 use holm_api::OperationState;
 use holm_api::operation::WaitStatus;
 use holm_model::cell_vm::MovePhase;
-use holm_model::rollout::RolloutState;
 use holm_model::workflow::{Ending, MoveStage, MovedVm, Task};
 use holm_model::workflows::site_of;
 use holm_model::{NodeId, Revision, State, VmId, codes};
@@ -132,6 +131,9 @@ fn shortfall(state: &State, task: Task, vms: &[MovedVm]) -> String {
     let whole = match task {
         Task::Shutdown => Some("Some guests have not confirmed that they are off".to_owned()),
         Task::Move { .. } => Some("The VM is in its new cell, but has failed there".to_owned()),
+        Task::Rollout { .. } => {
+            Some("Some cells have not finished. A cell that is away continues when it returns".to_owned())
+        }
         Task::Rebalance { postponed: count @ 1.., .. } => {
             Some(format!("{} of the plan could not move yet", counted(count as usize)))
         }
@@ -223,17 +225,7 @@ fn progress(state: &State, task: Task, began: Revision, vms: &[MovedVm]) -> Opti
             )
         }
         Task::Rollout { number, .. } => {
-            let rollout = state.fleet.rollouts.get(&number)?;
-            let (done, all) = (
-                rollout.targets.values().filter(|it| it.progress.stage.has_ended()).count(),
-                rollout.targets.len(),
-            );
-            let resume = format!("The rollout is paused. To continue, run `holm rollout resume {number}`");
-            WaitStatus::running(
-                "rolling_out",
-                format!("wave {} of {}, cells done: {done} of {all}", rollout.wave, rollout.last_wave()),
-            )
-            .advise((rollout.state == RolloutState::Paused).then_some(resume))
+            crate::ops::rollouts::waiting::progress(state, state.fleet.rollouts.get(&number)?)
         }
     })
 }

@@ -4,7 +4,8 @@ use holm_api::operation::{OperationKind, WaitStatus};
 use holm_api::{Code, Operation, OperationTarget};
 use holm_model::access::AccessRole;
 use holm_model::command::{
-    AdoptionChange, CancelReboot, FleetChange, SetNodeDrain, SiteChange, UpgradeStep, WorkflowChange,
+    AdoptionChange, CancelReboot, FleetChange, RolloutChange, SetNodeDrain, SiteChange, UpgradeStep,
+    WorkflowChange,
 };
 use holm_model::project::DEFAULT;
 use holm_model::workflow::{Task, Workflow};
@@ -153,7 +154,7 @@ fn cancellation(workflow: &Workflow) -> std::result::Result<Command, String> {
         }
         Task::Move { .. } => Err("wait until the move has ended, and then move the VM back".into()),
         Task::Rollout { number, .. } => {
-            Err(format!("run `holm rollout pause {number}` or `holm rollout undo {number}`"))
+            Ok(Command::ChangeFleet(Box::new(FleetChange::Rollout { number, change: RolloutChange::Cancel })))
         }
     }
 }

@@ -43,7 +43,7 @@ impl Approvals {
             let (kept, limited): (Vec<Approval>, Vec<Approval>) =
                 all.into_iter().partition(|it| is_undone && !matches!(it, Approval::Prune { .. }));
             all = [kept, still_wanted(&limited, &site)].concat();
-            if target.is_open() && !rollout.is_undo {
+            if target.is_open() && !rollout.is_undo && rollout.cancelled_by.is_none() {
                 all.extend(approvals(&site, stored.options));
                 if let Some(at) = &mut order.approved_at
                     && (stored.options.allow_rebuild || stored.options.allow_replace)

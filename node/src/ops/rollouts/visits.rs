@@ -17,7 +17,7 @@ use super::approvals::{Approvals, of_missed_rollout};
 use super::orders::{Orders, Stored, seen_revisions};
 use super::variables;
 use super::wording::AHEAD;
-use crate::cells::exchange::{Evidence, Expected, SiteCall, SiteOrder, SiteReply, SiteStates};
+use crate::cells::exchange::{Evidence, Expected, SiteCall, SiteOrder, SiteReply, SiteStates, StatesQuery};
 use crate::ops::sites::order::{pack, unpack};
 use crate::ops::{Failure, Project, Result};
 
@@ -28,6 +28,17 @@ pub enum Next {
     Call(Box<SiteCall>),
     Record(Box<FleetChange>),
     Wait,
+}
+
+/// The first request of a visit. The cell learns of each open rollout before it gets the order.
+pub fn query(state: &State, cell: ClusterId) -> StatesQuery {
+    let is_open = |rollout: &&Rollout| {
+        !rollout.is_for_hosts()
+            && rollout.targets.get(&cell).is_some_and(|it| it.issued.is_some() && rollout.is_open_for(it))
+    };
+    StatesQuery {
+        open_rollouts: Some(state.fleet.rollouts.values().filter(is_open).filter_map(Rollout::id).collect()),
+    }
 }
 
 /// The command that stores the cell's report. None if the report has nothing new.
@@ -82,8 +93,8 @@ pub fn next(
 ) -> Next {
     let Some(ticket) = ticket(state, cell, rollout) else { return Next::Wait };
     let mut sites = states.into_iter().flat_map(|it| &it.sites);
-    let held =
-        sites.find(|it| it.project == rollout.project && it.site == rollout.site).and_then(|it| it.ticket);
+    let site = sites.find(|it| it.project == rollout.project && it.site == rollout.site);
+    let held = site.and_then(|it| it.ticket);
     // Without stored reports and ids, only its time shows that a rollout is from before the restore.
     let is_ahead_without_ids = state.version() < WANTED_VERSION
         && held.is_some_and(|it| it.top == ticket.top && wanted::is_lost_moment(state, it.issued))
@@ -94,6 +105,14 @@ pub fn next(
             false => Next::Record(Box::new(failure(cell, ticket, AHEAD.to_owned()))),
         };
     }
+    // A cell only pauses a replaced undo, so a cancelled one is presented as an ordinary order, which it drops.
+    let cancels_undo = rollout.is_undo && rollout.cancelled_by.is_some() && states.is_some();
+    let drops_undo = cancels_undo
+        && held.is_some_and(|it| it.has_rollout_of(ticket))
+        && site.is_some_and(|it| it.progress.stage < Stage::Applying);
+    if cancels_undo && !drops_undo && !held.is_some_and(|it| it.is_same(ticket)) {
+        return Next::Record(Box::new(failure(cell, ticket, "the undo was cancelled".to_owned())));
+    }
     let expected = match states.is_some() && state.version() >= WANTED_VERSION {
         true => Expected::of(held),
         false => Expected::Unknown,
@@ -102,7 +121,7 @@ pub fn next(
         ticket,
         site: rollout.site.clone(),
         is_held: rollout.is_held(),
-        is_undo: rollout.is_undo,
+        is_undo: rollout.is_undo && !drops_undo,
         is_replaced: rollout.state == RolloutState::Replaced,
         order: None,
         expected,
@@ -162,11 +181,22 @@ fn report(cell: ClusterId, ticket: Ticket, progress: Progress) -> FleetChange {
     }
 }
 
-/// The commands that store a reply. `rollout` is the record from which the call was made.
-pub fn changes(cell: ClusterId, rollout: &Rollout, call: &SiteCall, reply: SiteReply) -> Vec<FleetChange> {
+/// The commands that store a reply. `rollout` is the record from which the call was made, and `problem` is a new
+/// failing problem of the cell.
+pub fn changes(
+    cell: ClusterId,
+    rollout: &Rollout,
+    call: &SiteCall,
+    mut reply: SiteReply,
+    problem: Option<String>,
+) -> Vec<FleetChange> {
     let (target, mut changes) = (&rollout.targets[&cell], Vec::new());
-    if reply.is_conflict {
+    // The reply to a dropped undo can be about the rollout itself, so the next visit reads the result.
+    if reply.is_conflict || call.is_undo != rollout.is_undo {
         return changes;
+    }
+    if rollout.cancelled_by.is_some() && reply.progress.stage == Stage::Skipped {
+        reply.progress = Progress::new(Stage::Skipped, "the rollout was cancelled");
     }
     let is_checked = call.wants_evidence && reply.progress.stage == Stage::Succeeded;
     if reply.progress != target.progress {
@@ -178,6 +208,7 @@ pub fn changes(cell: ClusterId, rollout: &Rollout, call: &SiteCall, reply: SiteR
         Some(Evidence::Pending(why)) => Proof::Pending(clip(&why)),
         None => Proof::Unsupported,
     };
+    let proof = problem.map_or(proof, Proof::Problem);
     if let Some(soak_since) =
         rollout.soak_since.filter(|_| is_checked && target.proof.as_ref() != Some(&proof))
     {

@@ -1,10 +1,35 @@
-//! Explains why a running rollout makes no progress.
+//! Describes the progress of a rollout, and explains why it waits.
 
+use holm_api::operation::WaitStatus;
 use holm_model::rollout::{Proof, Rollout, RolloutState, Target};
 use holm_model::site::Stage;
 use holm_model::{ClusterId, State};
 
 use super::wording::named_cells;
+use crate::ops::timestamp;
+
+pub fn progress(state: &State, rollout: &Rollout) -> WaitStatus {
+    let (number, targets) = (rollout.number, &rollout.targets);
+    let done = targets.values().filter(|it| it.progress.stage.has_ended()).count();
+    let counts =
+        format!("wave {} of {}, cells done: {done} of {}", rollout.wave, rollout.last_wave(), targets.len());
+    if rollout.state == RolloutState::Paused {
+        let resume = format!("The rollout is paused. To continue, run `holm rollout resume {number}`");
+        return WaitStatus::running("paused", counts).advise(Some(resume));
+    }
+    let soak = rollout.soak_until().filter(|until| Some(*until) != rollout.soak_since);
+    let message = match (reason(state, rollout), soak) {
+        (Some(why), _) => format!("{counts}. Waiting, because {why}"),
+        (None, Some(until)) => format!("{counts}. The next wave begins at {}", timestamp(until)),
+        (None, None) => counts,
+    };
+    let awaits_window = rollout.is_undo
+        && !rollout.is_urgent
+        && targets.values().any(|it| it.progress.stage == Stage::Waiting);
+    WaitStatus::running("rolling_out", message).advise(
+        awaits_window.then(|| format!("To ignore the windows, run `holm rollout undo {number} --now`")),
+    )
+}
 
 /// None while a cell is working or soaking.
 pub(super) fn reason(state: &State, rollout: &Rollout) -> Option<String> {
@@ -12,6 +37,17 @@ pub(super) fn reason(state: &State, rollout: &Rollout) -> Option<String> {
     let reachable = || rollout.targets.iter().filter(|(cell, _)| is_up(cell)).map(|(_, target)| target);
     if rollout.state != RolloutState::Running || rollout.is_undo || reachable().any(Target::is_open) {
         return None;
+    }
+    for target in
+        rollout.targets.values().filter(|it| (it.wave, it.progress.stage) == (rollout.wave, Stage::Succeeded))
+    {
+        if let Some(Proof::Problem(headline)) = &target.proof {
+            let (cell, number) = (&target.name, rollout.number);
+            return Some(format!(
+                "cell {cell} has a new problem: {headline}. Run `holm --in-cell {cell} check` and remove the cause, or run \
+                 `holm rollout cancel {number}`"
+            ));
+        }
     }
     let witnesses =
         || reachable().filter(|it| (it.wave, it.progress.stage) == (rollout.wave, Stage::Succeeded));

@@ -6,9 +6,9 @@ use holm_model::site::{IDS_VERSION, Stage};
 
 use super::decision::{self, Decision};
 use super::order::Order;
-use super::{assess, find, present, readiness, site_command, undo};
+use super::{assess, command, find, present, readiness, site_command, undo};
 use crate::app::{App, Shared};
-use crate::cells::exchange::{Evidence, SiteCall, SiteOrder, SiteReply, SiteStates, UndoQuery};
+use crate::cells::exchange::{Evidence, SiteCall, SiteOrder, SiteReply, SiteStates, StatesQuery, UndoQuery};
 use crate::ops::{Basis, Failure, Intent, READ_TIMEOUT, Result, perform, run_blocking};
 
 pub async fn plan(app: &Shared, intent: &Intent, body: &SiteOrder) -> Result<SitePlan> {
@@ -50,9 +50,13 @@ pub async fn plan_undo(app: &Shared, intent: &Intent, query: &UndoQuery) -> Resu
     }
 }
 
-pub async fn states(app: &App) -> Result<SiteStates> {
+pub async fn states(app: &App, intent: &Intent, query: &StatesQuery) -> Result<SiteStates> {
     // An outdated state would look like that of a restored cell.
     let state = app.raft.read(READ_TIMEOUT).await?.state.clone();
+    if let Some(change) = present::holds(&state, query, app.raft.now()) {
+        let own = Intent::new(intent.caller.clone(), intent.project.clone(), &[]);
+        perform(&app.raft, &own, Basis::Local, |_| Ok(command(change.clone()))).await?;
+    }
     run_blocking(move || present::states(&state)).await
 }
 

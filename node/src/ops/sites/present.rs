@@ -1,16 +1,26 @@
 //! The present state of a cell's site files, for its top.
 
-use holm_model::State;
 use holm_model::cell::AsOf;
+use holm_model::command::FleetChange;
 use holm_model::site::{Site, Stage};
+use holm_model::version::Feature;
+use holm_model::{State, Timestamp};
 
 use super::decision::assignment;
 use super::live;
-use crate::cells::exchange::{SiteState, SiteStates};
+use crate::cells::exchange::{SiteState, SiteStates, StatesQuery};
 use crate::ops::Project;
 
 /// Most local edits that are named for one file.
 const EDITS_MAX: usize = 20;
+
+/// The command that stores the top's open rollouts. None if it would change nothing.
+pub fn holds(state: &State, query: &StatesQuery, now: Timestamp) -> Option<FleetChange> {
+    let stored = &state.fleet.open_rollouts;
+    let open = query.open_rollouts.clone().filter(|ids| !ids.is_empty() || stored.is_some());
+    let is_needed = open != *stored || state.trash_awaiting_top(now).next().is_some();
+    (is_needed && state.supports(Feature::TrashHolds)).then_some(FleetChange::SetOpenRollouts(open))
+}
 
 pub fn states(state: &State) -> SiteStates {
     SiteStates {

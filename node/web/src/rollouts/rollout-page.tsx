@@ -15,7 +15,7 @@ import { ButtonLink, Loaded, Page } from '../widgets/page';
 import { Prose } from '../widgets/prose';
 import { SearchedTable } from '../widgets/searched-table';
 import { Stat } from '../widgets/stat';
-import { rolloutStatus, STAGE_TONES, succeededCells } from './stages';
+import { isOpen, rolloutStatus, STAGE_TONES, succeededCells } from './stages';
 import { StoredVariables } from './stored-variables';
 import { canUndo, isForHosts, summaryOf } from './subject';
 import { UndoPanel } from './undo-panel';
@@ -32,6 +32,7 @@ export function RolloutPage({ id }: { id: string }): VNode {
       {(current.state === 'paused' || current.state === 'failed') && (
         <ButtonLink href={panelHref('resume')} label="Resume" />
       )}
+      {isOpen(current) && <ButtonLink href={panelHref('cancel')} label="Cancel rollout" />}
       {canUndo(current) && <ButtonLink href={panelHref('undo')} label="Undo" />}
     </>
   );
@@ -107,7 +108,7 @@ function Progress({ rollout }: { rollout: Rollout }): VNode {
             cell: ({ message, is_released, unproven, warnings }) => (
               <div class="lines">
                 <p>
-                  <Prose text={message || (is_released ? '' : 'Waits for its wave.')} />
+                  <Prose text={message || (is_released || rollout.state === 'replaced' ? '' : 'Waits for its wave.')} />
                 </p>
                 {[...(unproven ? [`Proved nothing: ${unproven}`] : []), ...warnings].map((note) => (
                   <p key={note} class="muted">
@@ -151,6 +152,17 @@ function SteerPanel({ rollout }: { rollout: Rollout }): VNode | null {
           {state === 'failed' && (
             <CheckField label="Leave out the failed cells" {...option} help="Otherwise Holm tries them again." />
           )}
+        </ConfirmPanel>
+      );
+    case 'cancel':
+      return (
+        <ConfirmPanel
+          action="Cancel rollout"
+          command={holm('rollout cancel', [id])}
+          notice={`Rollout ${id} is cancelled.`}
+          request={() => write('post', '/v1/rollouts/{rollout}/cancel', { path })}
+        >
+          <p>Cells that have not begun drop their orders when the top reaches them. The others keep their changes.</p>
         </ConfirmPanel>
       );
     case 'undo':

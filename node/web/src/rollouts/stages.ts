@@ -19,9 +19,19 @@ const STATE_TONES: Record<Rollout['state'], Tone> = {
   replaced: 'neutral',
 };
 
-export function rolloutStatus({ state, is_undo }: Rollout): Status {
-  const undoing = state === 'done' ? 'undone' : `undo ${state}`;
-  return { label: is_undo ? undoing : state, tone: is_undo && state === 'done' ? 'neutral' : STATE_TONES[state] };
+export function rolloutStatus(rollout: Rollout): Status {
+  const { state, is_undo, cancelled_by } = rollout;
+  if (is_undo && state === 'done') {
+    return isOpen(rollout) ? { label: 'undo pending', tone: 'warn' } : { label: 'undone', tone: 'neutral' };
+  }
+  const name = cancelled_by ? 'cancelled' : state;
+  return { label: is_undo ? `undo ${name}` : name, tone: STATE_TONES[state] };
+}
+
+/** Whether the rollout or its undo can still change a cell. */
+export function isOpen({ state, cells }: Rollout): boolean {
+  if (state !== 'done') return state !== 'replaced';
+  return cells.some(({ stage }) => !['succeeded', 'failed', 'skipped'].includes(stage));
 }
 
 export function succeededCells({ cells }: Rollout): number {

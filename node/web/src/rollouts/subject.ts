@@ -1,6 +1,7 @@
 // A rollout applies a site file, or it upgrades or reboots the hosts of cells.
 
 import type { Rollout } from '../api/types';
+import { isOpen } from './stages';
 
 /** These take the place of the name of a site file, which cannot contain parentheses. */
 const HOST_WORK = new Map([
@@ -31,6 +32,8 @@ export function summaryOf(rollout: Rollout): string {
   return isForHosts(rollout) ? siteLabel(site) : `Site file ${site}`;
 }
 
+/** A repeated undo can add options, or continue a cancelled one. */
 export function canUndo(rollout: Rollout): boolean {
-  return rollout.state !== 'replaced' && !rollout.is_undo && !isForHosts(rollout);
+  if (isForHosts(rollout)) return false;
+  return Boolean(rollout.cancelled_by) || (rollout.is_undo ? isOpen(rollout) : rollout.state !== 'replaced');
 }

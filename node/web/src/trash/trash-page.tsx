@@ -108,8 +108,9 @@ function Items({ items }: { items: TrashItem[] }): VNode {
         { title: 'Node', cell: (item) => <NodeLink name={item.node} /> },
         {
           title: 'Kept until',
-          cell: ({ status, expires_at }) => {
+          cell: ({ status, expires_at, held_by_rollout }) => {
             if (status !== 'stored') return <Badge label={status} tone="info" />;
+            if (held_by_rollout) return `After rollout ${held_by_rollout}`;
             return expires_at ? <Time at={expires_at} /> : 'You delete it';
           },
         },

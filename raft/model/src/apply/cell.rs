@@ -301,6 +301,7 @@ impl Cx<'_> {
                 self.state.top_link.addresses = Default::default();
                 self.state.top_link.renewal = Default::default();
                 self.event(Kind::Cell, top.id, &top.name, "left", "");
+                self.set_open_rollouts(None);
             }
             return Ok(Outcome::Nothing);
         };

@@ -9,6 +9,7 @@ use crate::apply::context::Cx;
 use crate::command::SetClock;
 use crate::records::node::Node;
 use crate::records::token_expiry::ClockStep;
+use crate::records::trash::Hold;
 use crate::records::vm::Vm;
 use crate::values::codes;
 use crate::values::id::Timestamp;
@@ -70,6 +71,9 @@ impl Cx<'_> {
         for id in self.state.trash.keys().copied().collect::<Vec<_>>() {
             let item = self.state.trash.get_mut(&id).expect("the item was just listed");
             item.since = moved(item.since, c.by_ms);
+            if let Some(Hold::Undoable(at) | Hold::Ended(at)) = &mut item.hold {
+                *at = moved(*at, c.by_ms);
+            }
         }
         // A backup that seems to be in the future would never become too old.
         self.state.backups = self.state.backups.iter().map(|(vm, at)| (*vm, now.min(*at))).collect();

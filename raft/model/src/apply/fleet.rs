@@ -1,5 +1,6 @@
 //! Site files, rollouts and the distribution of images.
 
+mod holds;
 mod observation;
 mod rollout;
 mod rollout_start;
@@ -23,7 +24,13 @@ use crate::values::{codes, limits};
 impl Cx<'_> {
     pub(super) fn change_fleet(&mut self, change: &FleetChange) -> Result<Outcome, Reason> {
         match change {
-            FleetChange::Site { name, change } => self.change_site(name, change),
+            FleetChange::Site { name, change } => {
+                self.change_site(name, change).inspect(|_| self.hold_trash())
+            }
+            FleetChange::SetOpenRollouts(open) => {
+                self.set_open_rollouts(open.clone());
+                Ok(Outcome::Nothing)
+            }
             FleetChange::RevertRoot(snapshot) => self.revert(
                 &RestoreSnapshot { snapshot: *snapshot, skip_missing_volumes: true, expected: None },
                 true,

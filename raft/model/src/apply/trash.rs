@@ -69,9 +69,10 @@ impl Cx<'_> {
     pub(super) fn report_trash(&mut self, c: &ReportTrash) -> Result<Outcome, Reason> {
         let node = self.state.nodes.get(&c.node).ok_or_else(|| not_found(Kind::Node, c.node))?.name.clone();
         c.found.iter().for_each(|content| self.store_item(c.node, content));
+        self.hold_trash();
         for id in &c.expired {
             let item = self.state.trash.get(id).filter(|item| item.node == c.node);
-            if item.and_then(|item| self.state.expiry_of(item)).is_some_and(|at| at <= self.at) {
+            if item.is_some_and(|item| self.state.has_expired(item, self.at)) {
                 self.delete_item(*id, codes::trash_item_expired());
             }
         }
@@ -85,6 +86,7 @@ impl Cx<'_> {
             let was_promised = item.stage == Stage::Stored
                 || item.stage == Stage::Pending && item.keeps && item.cause == Cause::Deleted;
             if was_promised {
+                self.note_eviction(*id);
                 self.delete_item(*id, codes::trash_item_gave_way(&node));
             }
             self.state.trash.remove(id);
@@ -118,12 +120,13 @@ impl Cx<'_> {
         let seed_bytes =
             |item: &TrashItem| item.vm.as_ref().and_then(|vm| vm.seed.as_ref()).map_or(0, GuestSeed::bytes);
         let stored = self.state.trash.values().filter(|item| item.gives_way());
-        let mut stored: Vec<_> = stored.map(|item| (item.began, item.id, seed_bytes(item))).collect();
+        let mut stored: Vec<_> = stored.map(|item| (item.rank(), item.id, seed_bytes(item))).collect();
         stored.sort_unstable();
         let mut bytes = 0;
         for (newer, (_, id, own_bytes)) in stored.into_iter().rev().enumerate() {
             bytes += own_bytes;
             if newer >= ITEMS_MAX || bytes > SEED_BYTES_MAX {
+                self.note_eviction(id);
                 self.delete_item(id, codes::trash_full(&ITEMS_MAX));
             }
         }

@@ -162,6 +162,7 @@ impl Cx<'_> {
             snapshots: Vec::new(),
             since: self.at,
             began: self.revision,
+            hold: None,
         }
     }
 

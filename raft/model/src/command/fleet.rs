@@ -1,6 +1,6 @@
 //! Commands about site files, rollouts and the distribution of images.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
@@ -12,6 +12,7 @@ use crate::records::rollout::{Follow, PresentState, Proof};
 use crate::records::site::Progress;
 use crate::values::id::{ClusterId, ImageId, NodeId, SnapshotId, Timestamp};
 use crate::values::secret::Secret;
+use crate::values::version::Feature;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum FleetChange {
@@ -50,9 +51,25 @@ pub enum FleetChange {
         cell: ClusterId,
         observation: PresentState,
     },
+    /// In a cell, stores the ids of the rollouts that are open on its top now. None if the top does not report them.
+    SetOpenRollouts(Option<BTreeSet<Uuid>>),
 }
 
 impl FleetChange {
+    pub(super) fn feature(&self) -> Option<Feature> {
+        match self {
+            Self::SetOpenRollouts(_) => Some(Feature::TrashHolds),
+            Self::Rollout {
+                change:
+                    RolloutChange::Cancel
+                    | RolloutChange::NoteProblems { .. }
+                    | RolloutChange::Prove { proof: Proof::Problem(_), .. },
+                ..
+            } => Some(Feature::RolloutResults),
+            _ => None,
+        }
+    }
+
     pub(crate) fn needs_wanted_version(&self) -> bool {
         match self {
             Self::Observe { .. } => true,
@@ -120,6 +137,13 @@ pub enum RolloutChange {
         cell: ClusterId,
         soak_since: Timestamp,
         proof: Proof,
+    },
+    /// Ends a rollout or an undo. The cells that have not begun drop their orders.
+    Cancel,
+    /// Stores the problems that a cell has before it gets the order.
+    NoteProblems {
+        cell: ClusterId,
+        problems: BTreeSet<String>,
     },
 }
 

@@ -15,6 +15,11 @@ impl Command {
     /// command, or an arm that checks whether the field is set (`Self::CreateVm(vm) if vm.seed.is_some() => 2`).
     /// `tests/formats/version.rs` fails for a forgotten addition.
     pub fn needs_version(&self) -> u32 {
+        if let Self::ChangeFleet(change) = self
+            && let Some(feature) = change.feature()
+        {
+            return feature.version();
+        }
         match self {
             Self::ReportReadiness(_) => Feature::Readiness.version(),
             _ if self.needs_readiness() => Feature::Readiness.version(),

@@ -99,4 +99,5 @@ kinds! {
     CellWarning: "cell-warning", Warning, "cells", 9;
     VmImpaired: "vm-impaired", Critical, "vms", 9;
     VmNotReady: "vm-not-ready", Critical, "vms", 9;
+    RolloutDiskLost: "rollout-disk-lost", Warning, "rollouts", 9;
 }

@@ -64,6 +64,9 @@ pub struct Rollout {
     /// Whether the undo may continue without the data that is gone.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub accepts_data_loss: bool,
+    /// The state is then `Replaced`, which released cells and clients understand.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cancelled_by: Option<String>,
 }
 
 /// Distinguishes a rollout from one with the same number that a restored top has lost.
@@ -93,6 +96,8 @@ pub enum Proof {
     /// The wave waits for this reason.
     Pending(String),
     Away,
+    /// The cell has this new failing problem. The wave waits, even while the cell is away.
+    Problem(String),
 }
 
 /// A cell's latest report on the files that it has from this top.
@@ -153,7 +158,7 @@ pub enum RolloutState {
     Failed,
     /// All waves are released. Cells that are away get the file when they return.
     Done,
-    /// A later rollout of the same file has replaced this paused or failed one.
+    /// A later rollout of the same file has replaced this paused or failed one, or it was cancelled.
     Replaced,
 }
 
@@ -173,6 +178,9 @@ pub struct Target {
     /// Whether the cell may have changes of this rollout even if it is skipped.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_partial: bool,
+    /// The problems that the cell had before it first got the order. None before cluster version 9.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub known_problems: Option<BTreeSet<String>>,
 }
 
 impl Target {
@@ -231,6 +239,15 @@ impl Rollout {
             RolloutState::Running | RolloutState::Done => false,
             RolloutState::Failed => !self.is_undo,
             RolloutState::Paused | RolloutState::Replaced => true,
+        }
+    }
+
+    /// Whether the rollout or its undo can still change the cell.
+    pub fn is_open_for(&self, target: &Target) -> bool {
+        match self.state {
+            RolloutState::Running | RolloutState::Paused | RolloutState::Failed => true,
+            RolloutState::Done => target.is_open(),
+            RolloutState::Replaced => false,
         }
     }
 

@@ -11,7 +11,7 @@ use uuid::Uuid;
 use crate::records::cell::AsOf;
 pub use crate::records::readiness::Readiness;
 use crate::records::site_journal::Journal;
-use crate::values::id::{ClusterId, ImageId, Revision, Timestamp, VmId};
+use crate::values::id::{ClusterId, ImageId, NodeId, Revision, Timestamp, VmId};
 use crate::values::secret::Secret;
 
 /// The cluster version that introduced site files, rollouts and the eviction of images.
@@ -140,6 +140,9 @@ pub struct Assignment {
     /// The VMs whose guests the rollout has changed in any of its attempts, by name.
     #[serde(default, skip_serializing_if = "OrdMap::is_empty")]
     pub watched: OrdMap<String, Watched>,
+    /// The VMs whose disks have left the trash early, by name.
+    #[serde(default, skip_serializing_if = "OrdMap::is_empty")]
+    pub evicted: OrdMap<String, (NodeId, Timestamp)>,
 }
 
 /// The expectations that a changed VM must meet until the end of the soak.

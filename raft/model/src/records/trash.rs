@@ -48,6 +48,18 @@ pub struct TrashItem {
     pub since: Timestamp,
     /// The revision that recorded the item. It orders the items, whatever the clocks showed.
     pub began: Revision,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub hold: Option<Hold>,
+}
+
+/// Delays the expiry of the disks that a rollout or its undo has removed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Hold {
+    /// The rollout with this number is open.
+    Open(u32),
+    /// The rollout ended at this time. Before the item expires, the top must confirm that no undo has begun since.
+    Undoable(Timestamp),
+    Ended(Timestamp),
 }
 
 /// Why files are in the trash.
@@ -150,9 +162,19 @@ impl TrashItem {
         self.stage == Stage::Stored && self.cause != Cause::Lost
     }
 
+    /// The lowest item gives way first: the oldest one, and those of rollouts last.
+    pub fn rank(&self) -> (u8, Revision) {
+        (self.hold.map_or(0, |hold| if matches!(hold, Hold::Open(_)) { 2 } else { 1 }), self.began)
+    }
+
     /// When a trash that keeps items for `trash_ms` deletes this one.
     pub fn expires_at(&self, trash_ms: u64) -> Option<Timestamp> {
-        self.gives_way().then(|| Timestamp(self.since.0.saturating_add(trash_ms)))
+        let since = match self.hold {
+            Some(Hold::Open(_)) => return None,
+            Some(Hold::Undoable(at) | Hold::Ended(at)) => at.max(self.since),
+            None => self.since,
+        };
+        self.gives_way().then(|| Timestamp(since.0.saturating_add(trash_ms)))
     }
 }
 

@@ -79,6 +79,7 @@ fn rules(kind: AlertKind) -> &'static [Rule] {
         Kind::CellUnhealthy => &[Rule::Cell(cells::unhealthy)],
         Kind::CellWarning => &[Rule::Cell(cells::warnings)],
         Kind::RolloutFailed => &[Rule::Listed(rollouts::failed)],
+        Kind::RolloutDiskLost => &[Rule::Node(rollouts::disk_lost)],
         Kind::CellAhead => &[Rule::Listed(rollouts::ahead)],
         Kind::PowerAtRisk => &[Rule::Cluster(power_setup::risks)],
         Kind::UpgradeFailed => &[Rule::Cluster(failed_upgrade)],

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::records::rollout::{Proof, Rollout, RolloutState, Target, WANTED_VERSION};
-use crate::records::site::Stage;
+use crate::records::site::{Site, Stage};
 use crate::rules::wanted::assignment;
 use crate::state::replicated::State;
 use crate::values::id::{ClusterId, Timestamp};
@@ -38,7 +38,12 @@ pub fn next_move(state: &State, rollout: &Rollout, now: Timestamp) -> Option<Mov
     if is_proved && rollout.needs_proof() {
         let Some(until) = rollout.soak_until() else { return Some(Move::BeginSoak) };
         let witnesses = || of_wave().filter(|(cell, _)| responds(cell)).map(|(_, target)| target);
-        if now < until || witnesses().any(lacks_proof) {
+        let has_problem = of_wave().any(|(cell, it)| {
+            matches!(it.proof, Some(Proof::Problem(_)))
+                && state.cells.cells.contains_key(cell)
+                && !has_moved_on(cell)
+        });
+        if now < until || has_problem || witnesses().any(lacks_proof) {
             return None;
         }
         is_proved = witnesses().any(|it| matches!(it.proof, Some(Proof::Given | Proof::Unsupported)));
@@ -61,7 +66,7 @@ pub fn next_move(state: &State, rollout: &Rollout, now: Timestamp) -> Option<Mov
 }
 
 pub(crate) fn lacks_proof(target: &Target) -> bool {
-    matches!(target.proof, None | Some(Proof::Pending(_)))
+    matches!(target.proof, None | Some(Proof::Pending(_) | Proof::Problem(_)))
 }
 
 /// Whether the soak has ended, and the cell has yet to check its changed VMs.
@@ -111,4 +116,11 @@ pub fn is_watched(rollout: &Rollout, target: &Target) -> bool {
         Stage::Succeeded => target.wave == rollout.wave && !rollout.is_undo && soaks(),
         stage => !stage.has_ended(),
     }
+}
+
+/// In a cell, the number of the file's latest rollout, if that is unfinished here or open on the top.
+pub(crate) fn open_rollout(state: &State, site: &Site) -> Option<u32> {
+    let own = site.assignment.as_ref()?;
+    let is_open_on_top = state.fleet.open_rollouts.iter().flatten().any(|id| own.ticket.id == Some(*id));
+    (is_open_on_top || !own.progress.stage.has_ended()).then_some(own.ticket.rollout)
 }

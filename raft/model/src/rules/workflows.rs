@@ -4,18 +4,20 @@ use crate::records::cell_vm::MovePhase;
 use crate::records::node::Node;
 use crate::records::operation::OperationState;
 use crate::records::rolling_reboot::RebootResult;
-use crate::records::rollout::RolloutState;
+use crate::records::rollout::{Rollout, RolloutState, Target};
 use crate::records::shutdown::ShutdownPhase;
 use crate::records::site::{Site, Stage};
 use crate::records::upgrade::UpgradeStop;
 use crate::records::vm::{Vm, VmStatus};
 use crate::records::workflow::{Ending, MoveStage, MovedVm, Task};
 use crate::rules::names::qualified_name;
+use crate::rules::wanted::due;
 use crate::state::replicated::State;
 use crate::values::codes;
 use crate::values::id::{ClusterId, NodeId, Revision, VmId};
 use crate::values::message::Message;
 use crate::values::reply::{Moved, Outcome};
+use crate::values::version::Feature;
 
 /// The VMs that the node's latest drain has moved to other nodes.
 pub fn displaced<'a>(state: &'a State, node: &'a Node) -> impl Iterator<Item = &'a Vm> {
@@ -136,7 +138,18 @@ pub fn ending(state: &State, task: Task, began: Revision, vms: &[MovedVm], actor
                 Stage::Skipped => Some(Ending::Superseded),
             },
         },
-        Task::Rollout { number, is_undo } => of_rollout(state, number, is_undo),
+        Task::Rollout { number, is_undo } => {
+            let is_done = state
+                .fleet
+                .rollouts
+                .get(&number)
+                .is_some_and(|it| (it.state, it.is_undo) == (RolloutState::Done, is_undo));
+            // Earlier cluster versions store a success as soon as all waves are released.
+            if is_done && !state.supports(Feature::RolloutResults) {
+                return Some(Ending::Succeeded);
+            }
+            of_rollout(state, number, is_undo)
+        }
     }
 }
 
@@ -170,14 +183,17 @@ fn of_move(state: &State, vm: VmId, to: ClusterId, began: Revision) -> Option<En
     }
 }
 
-fn of_rollout(state: &State, number: u32, is_undo: bool) -> Option<Ending> {
+/// The end of a rollout or of its undo, or none while it continues.
+pub fn of_rollout(state: &State, number: u32, is_undo: bool) -> Option<Ending> {
     let Some(rollout) = state.fleet.rollouts.get(&number).filter(|it| it.is_undo == is_undo) else {
         return Some(Ending::Superseded);
     };
     match rollout.state {
         RolloutState::Running | RolloutState::Paused => None,
-        RolloutState::Done => Some(Ending::Succeeded),
-        RolloutState::Replaced => Some(Ending::Superseded),
+        RolloutState::Done => of_released_rollout(state, rollout),
+        RolloutState::Replaced => {
+            Some(rollout.cancelled_by.clone().map_or(Ending::Superseded, Ending::Cancelled))
+        }
         RolloutState::Failed => {
             let failed = rollout.targets.values().find(|it| it.progress.stage == Stage::Failed);
             Some(Ending::Failed(
@@ -185,6 +201,20 @@ fn of_rollout(state: &State, number: u32, is_undo: bool) -> Option<Ending> {
             ))
         }
     }
+}
+
+/// Every cell must have finished, unless a user has skipped or removed it. At least one must remain.
+fn of_released_rollout(state: &State, rollout: &Rollout) -> Option<Ending> {
+    let open = || {
+        rollout.targets.iter().filter(|(_, it)| it.is_open()).filter_map(|(id, _)| state.cells.cells.get(id))
+    };
+    if open().any(|cell| cell.up && due(state, cell.id).iter().any(|(it, _)| it.number == rollout.number)) {
+        return None;
+    }
+    let is_untouched = |it: &Target| it.progress.stage == Stage::Skipped && !it.is_partial;
+    let has_result = rollout.targets.values().any(|it| it.progress.stage == Stage::Succeeded)
+        || rollout.is_undo && rollout.targets.values().all(is_untouched);
+    Some(if has_result && open().next().is_none() { Ending::Succeeded } else { Ending::Incomplete })
 }
 
 /// The notes that a workflow keeps with its result.

@@ -1,6 +1,6 @@
 //! Site files, rollouts, and the images that travel between a top and its cells.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use imbl::{OrdMap, OrdSet};
 use serde::{Deserialize, Serialize};
@@ -31,6 +31,9 @@ pub struct Fleet {
     /// The numbers and ids of removed rollouts. A cell that has one of them is not ahead.
     #[serde(default, skip_serializing_if = "OrdMap::is_empty")]
     pub retired: OrdMap<u32, Option<Uuid>>,
+    /// In a cell, the ids of the rollouts that its top last reported as open. None if the top does not report them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub open_rollouts: Option<BTreeSet<Uuid>>,
 }
 
 impl Fleet {

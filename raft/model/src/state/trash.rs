@@ -3,7 +3,7 @@
 use crate::records::disk_snapshot::{Snapshot, SnapshotState};
 use crate::records::mirror::record::CopyState;
 use crate::records::operation::Operation;
-use crate::records::trash::{Cause, Stage, TrashItem, TrashedDisk};
+use crate::records::trash::{Cause, Hold, Stage, TrashItem, TrashedDisk};
 use crate::records::vm::Vm;
 use crate::records::volume::FileProblem;
 use crate::state::replicated::State;
@@ -93,6 +93,17 @@ impl State {
                     .is_some_and(|it| it.file.problem == Some(FileProblem::Missing))
         };
         item.expires_at(self.policy.trash_ms).filter(|_| !item.disks.iter().any(is_missing))
+    }
+
+    pub fn has_expired(&self, item: &TrashItem, now: Timestamp) -> bool {
+        !matches!(item.hold, Some(Hold::Undoable(_))) && self.expiry_of(item).is_some_and(|at| at <= now)
+    }
+
+    /// The items that expire as soon as the top confirms that their rollouts are not open.
+    pub fn trash_awaiting_top(&self, now: Timestamp) -> impl Iterator<Item = &TrashItem> {
+        self.trash.values().filter(move |item| {
+            matches!(item.hold, Some(Hold::Undoable(_))) && self.expiry_of(item).is_some_and(|at| at <= now)
+        })
     }
 
     /// The item for the files that `epoch` of `vm` has on `node`.

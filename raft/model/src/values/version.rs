@@ -63,6 +63,10 @@ pub enum Feature {
     OperatorRestores,
     /// Failed starts and crash loops are retried.
     Retries,
+    /// A rollout can be cancelled, waits for new problems of its cells, and succeeds only when they have finished.
+    RolloutResults,
+    /// An open rollout holds its disks in the trash.
+    TrashHolds,
     /// A VM has a readiness check.
     Readiness,
     /// A backup that does not fit into its store releases its upload, and ends no grace period.
@@ -88,6 +92,8 @@ impl Feature {
             | Self::RestoreReaders
             | Self::OperatorRestores
             | Self::Retries
+            | Self::RolloutResults
+            | Self::TrashHolds
             | Self::Readiness
             | Self::FullStores
             | Self::CellWarnings

@@ -359,3 +359,15 @@ fn order_that_arrives_after_its_undo_is_undone() {
     observe(&mut state, 1, delayed, 0);
     assert_eq!(due(&state, 1), [1]);
 }
+
+#[test]
+fn undo_that_waits_for_its_window_can_be_made_urgent() {
+    let mut state = top();
+    state.cluster.as_mut().unwrap().version = version::CLUSTER_VERSION;
+    roll_out(&mut state, &[1]);
+    steer(&mut state, 1, UNDO).unwrap();
+    end(&mut state, 1, 1, Stage::Waiting);
+    let earlier = ticket(&state, 1, 1);
+    steer(&mut state, 1, RolloutChange::Undo { is_urgent: true, accepts_data_loss: false }).unwrap();
+    assert!(state.fleet.rollouts[&1].is_urgent && ticket(&state, 1, 1).is_later_than(earlier));
+}

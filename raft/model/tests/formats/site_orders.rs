@@ -75,3 +75,12 @@ fn snapshot_with_a_journal_is_read_and_written_unchanged() {
         Some(holm_model::site_journal::Takeover { from: "store".into(), keys: ["vms/db".into()].into() });
     check("snapshot-site-orders.mp", &state);
 }
+
+#[test]
+fn snapshot_with_an_evicted_disk_is_read_and_written_unchanged() {
+    let mut state = state_under(10, super::samples().into_iter().take(1).chain([take(None)]));
+    let key = state.fleet.sites.keys().next().unwrap().clone();
+    let assignment = state.fleet.sites.get_mut(&key).unwrap().assignment.as_mut().unwrap();
+    assignment.evicted.insert("db".into(), (NodeId(1), Timestamp(5)));
+    check("snapshot-evicted-disk.mp", &state);
+}

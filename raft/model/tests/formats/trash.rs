@@ -168,6 +168,7 @@ fn item(state: &State, number: u128, source: Source) -> TrashItem {
         snapshots: vec![snapshot],
         since: Timestamp(6),
         began: Revision(4),
+        hold: None,
     }
 }
 
@@ -267,4 +268,20 @@ fn restore_with_another_kernel_needs_version_8_and_is_written_unchanged() {
     assert_eq!(entry.proposal.command.needs_version(), 8);
     let committed = committed("entry-RestoreTrash-kernel.mp", &entry.encode());
     assert_eq!((Entry::decode(&committed).unwrap(), entry.encode()), (entry, committed));
+}
+
+#[test]
+fn snapshot_with_held_items_is_read_and_written_unchanged() {
+    let cluster = super::samples().into_iter().take(1);
+    let mut state = state_under(
+        10,
+        cluster.chain([networks::disk_image(), vm_actions::create(), volumes::local_volume(16)]),
+    );
+    for (hold, number) in
+        [Hold::Open(1), Hold::Undoable(Timestamp(5)), Hold::Ended(Timestamp(5))].into_iter().zip(70..)
+    {
+        let held = TrashItem { hold: Some(hold), ..item(&state, number, Source::Volumes) };
+        state.trash.insert(held.id, held);
+    }
+    super::cells::check("snapshot-held-trash.mp", &state);
 }

@@ -92,3 +92,24 @@ fn snapshot_with_a_renamed_file_is_read_and_written_unchanged() {
     history.extend([cells::token(), cells::commands().remove(0), command(rename())]);
     check("snapshot-renamed-file.mp", &state_under(9, history));
 }
+
+#[test]
+fn cancellations_problems_and_open_rollouts_need_version_9_and_are_written_unchanged() {
+    let changes = [
+        RolloutChange::NoteProblems { cell: CELL, problems: ["node-down /n1".into()].into() },
+        RolloutChange::Cancel,
+        RolloutChange::Prove { cell: CELL, soak_since: Timestamp(5), proof: Proof::Problem("text".into()) },
+    ];
+    let mut commands = vec![command(FleetChange::SetOpenRollouts(Some([uuid(7)].into())))];
+    commands.extend(changes.map(|change| command(FleetChange::Rollout { number: 1, change })));
+    for (number, command) in commands.iter().cloned().enumerate() {
+        assert_eq!(command.needs_version(), 9);
+        let (name, entry) = (format!("entry-ChangeFleet-results-{number}.mp"), entry(command));
+        let committed = committed(&name, &entry.encode());
+        assert_eq!((Entry::decode(&committed).unwrap(), entry.encode()), (entry, committed), "{name}");
+    }
+    let mut history = Vec::from_iter(super::samples().into_iter().take(1));
+    history.extend([cells::token(), cells::commands().remove(0), command(start(None))]);
+    history.extend(commands.into_iter().take(3));
+    check("snapshot-cancelled-rollout.mp", &state_under(10, history));
+}

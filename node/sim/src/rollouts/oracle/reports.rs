@@ -7,6 +7,7 @@ use holm_model::wanted::{CellSiteState, site_state};
 use holm_model::{Revision, project};
 
 use super::{Aspect, Job, Serial};
+use crate::rollouts::cluster::Content;
 use crate::rollouts::file::SITE;
 use crate::rollouts::outcome::{Count, Fault};
 use crate::rollouts::world::{World, cell_id};
@@ -94,6 +95,30 @@ impl World {
                 }
             }
             _ => {}
+        }
+    }
+
+    /// The disk that an undo needs must not expire while the top has the rollout or its undo open.
+    pub fn check_expiry(&mut self, at: usize, content: Content) {
+        let history = &self.cells[at].history;
+        let Some(origin) = &history.origin else { return };
+        let serial = origin.serial;
+        let is_needed = origin
+            .guests
+            .iter()
+            .any(|(name, it)| it.content == content && !origin.later_edits.contains(&(*name, Aspect::Image)));
+        let is_latest =
+            history.jobs.iter().skip_while(|it| it.serial != serial).all(|it| it.serial == serial);
+        let is_open = self.released(at).any(|(it, target)| {
+            let has_ended = it.state == RolloutState::Replaced
+                || it.state == RolloutState::Done && target.progress.stage.has_ended();
+            self.serial(it) == serial && !has_ended
+        });
+        if is_needed && is_latest && is_open {
+            self.log.violation(
+                Fault::NeededDiskExpired,
+                format!("cell{at} has lost a disk while #{serial} is open"),
+            );
         }
     }
 

@@ -10,6 +10,7 @@ use crate::rules::rollouts::{Move, is_watched, lacks_proof, next_move, overtaken
 use crate::values::codes;
 use crate::values::id::ClusterId;
 use crate::values::reply::{Kind, Outcome, Reason};
+use crate::values::version::Feature;
 
 impl Cx<'_> {
     pub(super) fn change_rollout(&mut self, number: u32, change: &RolloutChange) -> Result<Outcome, Reason> {
@@ -27,7 +28,27 @@ impl Cx<'_> {
                     && rollout.targets.get(cell).is_some_and(|it| wants_proof(&rollout, it, self.at));
                 let target =
                     rollout.targets.get_mut(cell).filter(|_| is_wanted).ok_or(Reason::StaleReport)?;
-                target.proof = Some(proof.clone());
+                let has_waited = target.proof.replace(proof.clone()).is_some() && !lacks_proof(target);
+                // The other cells may have got new problems in the meantime.
+                if has_waited && self.supports(Feature::RolloutResults) {
+                    let wave = rollout.wave;
+                    self.change_targets(&mut rollout, |target, _| {
+                        if target.wave == wave && !lacks_proof(target) {
+                            target.proof = None;
+                        }
+                    });
+                    rollout.targets.get_mut(cell).expect("the target was checked").proof =
+                        Some(proof.clone());
+                }
+            }
+            (RolloutChange::NoteProblems { cell, problems }, ..) => {
+                let target = rollout.targets.get_mut(cell).filter(|it| it.known_problems.is_none());
+                target.ok_or(Reason::StaleReport)?.known_problems = Some(problems.clone());
+            }
+            (RolloutChange::Cancel, ..) if rollout.targets.values().any(|it| rollout.is_open_for(it)) => {
+                (rollout.state, rollout.cancelled_by) =
+                    (RolloutState::Replaced, Some(self.actor.name.clone()));
+                self.rollout_event(&rollout, "cancelled");
             }
             (RolloutChange::Pause, RolloutState::Running | RolloutState::Done, _) => {
                 rollout.state = RolloutState::Paused;
@@ -41,6 +62,21 @@ impl Cx<'_> {
             }
             (RolloutChange::Undo { .. }, _, Some(later)) => {
                 return Err(wrong_state(codes::rollout_overtaken(&number, &later)));
+            }
+            (&RolloutChange::Undo { is_urgent, accepts_data_loss }, ..)
+                if self.supports(Feature::RolloutResults)
+                    && amends_undo(&rollout, is_urgent, accepts_data_loss) =>
+            {
+                rollout.is_urgent |= is_urgent;
+                rollout.accepts_data_loss |= accepts_data_loss;
+                rollout.cancelled_by = None;
+                // A cell reads the options only with a new ticket.
+                self.change_targets(&mut rollout, |target, now| {
+                    if target.is_open() && target.progress.stage < Stage::Applying {
+                        (target.issued, target.progress) = (Some(now), Progress::default());
+                    }
+                });
+                self.resume_rollout(&mut rollout, false);
             }
             (&RolloutChange::Undo { is_urgent, accepts_data_loss: true }, ..)
                 if rollout.is_undo && !rollout.accepts_data_loss =>
@@ -63,6 +99,7 @@ impl Cx<'_> {
                     accepts_data_loss,
                     state: RolloutState::Running,
                     soak_since: None,
+                    cancelled_by: None,
                     ..rollout
                 };
                 // Lost entries may have released further waves, so only the cells know whether they were reached.
@@ -78,6 +115,7 @@ impl Cx<'_> {
                 });
                 self.rollout_event(&rollout, "undoing");
             }
+            _ if rollout.cancelled_by.is_some() => return refusal("cancelled"),
             (_, state, _) => return refusal(state.as_str()),
         }
         Ok(self.put_rollout(rollout))
@@ -219,4 +257,11 @@ impl Cx<'_> {
         self.state.fleet.rollouts.insert(number, Rollout { revision: self.revision, ..rollout });
         Outcome::Rollout(number)
     }
+}
+
+/// Whether a repeated request adds an option to an unfinished undo, or continues a cancelled one.
+fn amends_undo(rollout: &Rollout, is_urgent: bool, accepts_data_loss: bool) -> bool {
+    let adds_option = is_urgent && !rollout.is_urgent || accepts_data_loss && !rollout.accepts_data_loss;
+    let is_unfinished = rollout.targets.values().any(|it| !rollout.leaves_out(it));
+    rollout.is_undo && (adds_option && is_unfinished || rollout.cancelled_by.is_some())
 }

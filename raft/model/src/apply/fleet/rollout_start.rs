@@ -55,6 +55,7 @@ impl Cx<'_> {
             renamed_from: new.renamed_from.clone(),
             has_passed: false,
             accepts_data_loss: false,
+            cancelled_by: None,
         };
         let mut previous: Vec<Rollout> = overlapping(self.state, &rollout).cloned().collect();
         if !self.knows(9) {

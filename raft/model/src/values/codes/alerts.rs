@@ -59,6 +59,7 @@ codes! {
     problem_unnamed(count);
     problem_condition(node, condition, cause);
     problem_cell_nodes_down(cell, up, nodes);
+    problem_rollout_disk_lost(node, rollout, vms);
     problem_rollout_failed(rollout, cell, cause);
     problem_cell_ahead(cell, site);
     problem_target_failing(target, cause);

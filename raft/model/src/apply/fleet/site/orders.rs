@@ -122,6 +122,9 @@ impl Cx<'_> {
 
 /// `earlier` is the assignment of the same rollout.
 fn assigned(ticket: Ticket, earlier: Option<Assignment>) -> Assignment {
-    let (undo, watched) = earlier.map_or((Undo::Unneeded, Default::default()), |it| (it.undo, it.watched));
-    Assignment { ticket, progress: Progress::default(), undo, watched }
+    let (progress, watched, evicted) = Default::default();
+    match earlier {
+        Some(earlier) => Assignment { ticket, progress, ..earlier },
+        None => Assignment { ticket, progress, undo: Undo::Unneeded, watched, evicted },
+    }
 }

@@ -1,0 +1,86 @@
+//! A rollout passes, succeeds and ends only as its cells do.
+
+use std::time::SystemTime;
+
+use holm_testing::until_some;
+
+use super::rollouts::{TILL, join, until_link, until_stage};
+use super::wanted::{roll_out, stop};
+use crate::cluster::Cluster;
+
+const STUCK: &str = "--image v1 --memory 64M --selector rack=none --no-wait";
+
+/// A top, and its cell `north` with the VM `till-north`.
+pub(super) fn shop() -> Option<(Cluster, Cluster)> {
+    let top = Cluster::up(1)?;
+    let cell = join(&top, "north", None);
+    top.put("site.yaml", TILL);
+    roll_out(&top, "");
+    Some((top, cell))
+}
+
+pub(super) fn now_s() -> u64 {
+    SystemTime::UNIX_EPOCH.elapsed().unwrap().as_secs()
+}
+
+/// The options for a window of one hour that closes at this minute since 1970.
+pub(super) fn window_until(minute: u64) -> String {
+    let time = |minute: u64| format!("{:02}:{:02}", minute / 60 % 24, minute % 60);
+    format!("--window {}-{} --time-zone UTC", time(minute - 60), time(minute))
+}
+
+pub(super) fn until_problem(cell: &Cluster, words: &str) {
+    until_some(words, || {
+        String::from_utf8_lossy(&cell.run("check -o json").stdout).contains(words).then_some(())
+    });
+}
+
+#[test]
+fn wait_fails_while_the_only_cell_has_not_made_its_undo() {
+    let Some((top, cell)) = shop() else { return };
+    stop(&cell);
+    until_link(&top, "north", false);
+    top.good("rollout undo");
+    top.bad("rollout wait", &["is incomplete"]);
+    cell.good("dev up");
+    until_link(&top, "north", true);
+    top.good("rollout wait");
+}
+
+#[test]
+fn wave_waits_for_a_new_problem_but_not_for_an_earlier_one() {
+    let Some((top, north)) = shop() else { return };
+    let south = join(&top, "south", None);
+    north.good(&format!("vm create early {STUCK}"));
+    until_problem(&north, "VM early is stuck");
+    top.good("rollout start -f @/site.yaml --set store=Harbour --waves 1,100% --soak 4s");
+    until_stage(&top, "north", "succeeded");
+    top.good("rollout pause");
+    north.good(&format!("vm create late {STUCK}"));
+    until_problem(&north, "VM late is stuck");
+    top.good("rollout resume");
+    until_some("the wave waits", || {
+        let status = top.json("rollout status");
+        assert_eq!(status["wave"], 1, "{status}");
+        status["waiting"].as_str()?.contains("VM late is stuck").then_some(())
+    });
+    north.good("vm delete late");
+    top.good("rollout wait");
+    assert_eq!(south.list("vm list").len(), 1);
+}
+
+#[test]
+fn cancelled_rollout_is_dropped_by_a_cell_that_waits_for_its_window() {
+    let Some((top, cell)) = shop() else { return };
+    top.good(&format!(
+        "rollout start -f @/site.yaml --set store=Harbour {}",
+        window_until(now_s() / 60 - 60)
+    ));
+    until_stage(&top, "north", "waiting");
+    top.good("rollout cancel");
+    assert_eq!(until_stage(&top, "north", "skipped")["message"], "the rollout was cancelled");
+    top.bad("rollout wait", &["rollout 2 is cancelled"]);
+    top.bad("rollout resume", &["rollout 2 is cancelled"]);
+    assert_eq!(cell.vm("till-north")["description"], "none");
+    roll_out(&top, "--set store=Market");
+}
