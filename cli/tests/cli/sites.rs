@@ -6,6 +6,7 @@ mod holds;
 mod inputs;
 mod links;
 mod local_changes;
+mod lost_images;
 mod planning;
 mod remote;
 mod results;

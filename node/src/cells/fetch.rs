@@ -60,7 +60,7 @@ pub async fn ensure(app: &Shared, wanted: &WantedImage) -> Result<ImageState, St
             && image.is_usable_by(&wanted.project)
             && (image.id == wanted.id || image.properties == wanted.properties)
     };
-    if let Some(image) = state.images.values().find(is_it).filter(|image| !is_lost(image)) {
+    if let Some(image) = state.images.values().filter(is_it).find(|image| !is_lost(image)) {
         if image.properties != wanted.properties {
             let removed = image.properties.keys().map(|key| (key.clone(), None));
             let set = wanted.properties.iter().map(|(key, value)| (key.clone(), Some(value.clone())));

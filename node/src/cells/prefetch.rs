@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use futures::future::{join_all, join3};
 use holm_model::backup::DAY_MS;
 use holm_model::command::{DeleteImage, FleetChange};
-use holm_model::{ClusterId, Command, ImageId, State, Timestamp, image_holders};
+use holm_model::{ClusterId, Command, ImageId, State, Timestamp, image_holders, lost_disks};
 use tokio_util::sync::CancellationToken;
 
 use super::client::{CellClient, RequestError};
@@ -81,7 +81,11 @@ async fn refill(app: &Shared) {
         // The restore of a VM brings its images from the backup, which spares the link.
         let awaits_restore = |image: ImageId| {
             let mut waiting = state.vault.lost.keys().filter_map(|vm| state.vms.get(vm));
-            waiting.any(|vm| vm.claim.is_none() && vm.spec.images().any(|id| id == image))
+            waiting.any(|vm| {
+                vm.claim.is_none()
+                    && vm.spec.images().any(|id| id == image)
+                    && lost_disks::backup_of(state, vm, None).is_some()
+            })
         };
         let mut fetched = state.fleet.fetched.keys().filter_map(|id| state.images.get(id));
         let next =
