@@ -116,7 +116,15 @@ async fn provide_one(
         return Ok((found.expect("an image that is not missing has a record").id, Vec::new()));
     };
     let named = BackupImage { name: name.clone(), ..saved.clone() };
-    let cause = match import_saved(app, intent, backup, named.clone()).await? {
+    let imported = import_saved(app, intent, backup, named.clone()).await;
+    // A cell may have fetched the same file from its top meanwhile, and the import then finds its name taken.
+    let latest = &app.raft.state().state;
+    if !matches!(imported, Ok(Imported::Image(_)))
+        && let Some(image) = find(latest, project, saved).filter(|it| latest.holds_image(it))
+    {
+        return Ok((image.id, Vec::new()));
+    }
+    let cause = match imported? {
         Imported::Image(id) => {
             let warning =
                 format!("image {name} was imported from the backup, because the VM was created from it");
