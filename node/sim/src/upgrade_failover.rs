@@ -200,8 +200,10 @@ impl Site {
     fn follow_upgrade(&mut self, node: NodeId) {
         let Some(run) = self.state().running_upgrade() else { return };
         let outlives_hang = self.lease_ends[&node] > self.now + u64::from(OPTIONS.lease_s()) * 1_000;
+        // After an operator has cancelled the freeze, the upgrade begins another one in its next round.
+        let is_cancelled = self.state().freeze.as_ref().is_some_and(|freeze| freeze.over);
         assert!(
-            outlives_hang || !run.stage(node).is_on_trial(),
+            outlives_hang || is_cancelled || !run.stage(node).is_on_trial(),
             "node {node} is on trial with a short lease"
         );
         let (report, restarts) = match (run.phase, run.stage(node)) {
@@ -278,6 +280,21 @@ fn longest_wait_s(version: u32, rules: Rules) -> Result<u64, FencedDuringLease> 
 fn lost_host_is_fenced_within_220_seconds_in_every_phase() {
     let wait_s = longest_wait_s(CLUSTER_VERSION, Rules::All).unwrap();
     assert!(wait_s <= 220, "{wait_s} s");
+}
+
+#[test]
+fn new_leader_respects_the_leases_of_an_operators_freeze() {
+    for is_cancelled in [false, true] {
+        let mut site = Site::new(CLUSTER_VERSION, Rules::All);
+        (0..100).for_each(|_| site.tick());
+        site.write(Command::SetFreeze(SetFreeze { for_ms: Some(600_000), reason: None }));
+        site.tick();
+        if is_cancelled {
+            site.write(Command::SetFreeze(SetFreeze { for_ms: None, reason: None }));
+        }
+        let (leader, _) = site.leader.unwrap();
+        assert!(site.lose(leader).unwrap() > 600);
+    }
 }
 
 #[test]
