@@ -4,7 +4,7 @@ import { signal } from '@preact/signals';
 import type { paths } from '../../generated/api';
 import { asProblem, Problem } from './problem';
 import { jsonOf, type Outgoing, pause, randomUuid, send, sendForJson } from './transport';
-import { addWait, type Status } from './waits';
+import { addWait, type WaitOptions } from './waits';
 
 type Method = 'get' | 'post' | 'put' | 'patch' | 'delete';
 type Route<M extends Method> = {
@@ -129,7 +129,7 @@ export function postOnce<P extends Route<'post'>>(
 export async function write<M extends Exclude<Method, 'get'>, P extends Route<M>>(
   method: M,
   route: P,
-  options: Options<paths[P][M]> & { retryLimitMs?: number; onProgress?: (status: Status) => void },
+  options: Options<paths[P][M]> & WaitOptions & { retryLimitMs?: number },
 ): Promise<WriteReply<paths[P][M]>> {
   const request = outgoing(method, { ...options, headers: { ...options.headers, 'Idempotency-Key': randomUuid() } });
   const deadline = performance.now() + (options.retryLimitMs ?? RETRY_LIMIT_MS);

@@ -65,7 +65,6 @@ export type SiteLink = Schemas['SiteLink'];
 export type SmtpTls = Schemas['SmtpTls'];
 export type Snapshot = Schemas['Snapshot'];
 export type Spare = Schemas['Spare'];
-export type StartImageDownload = Schemas['StartImageDownload'];
 export type StartRollout = Schemas['StartRollout'];
 export type TrashItem = Schemas['TrashItem'];
 export type Usage = Schemas['Usage'];

@@ -14,9 +14,16 @@ export interface Wait {
   subject: string;
   /** The warnings in the first response of an operation, which later ones can lack. */
   warnings: string[];
+  showsWarnings?: boolean;
   status?: Status;
   /** A form that shows the progress and the result itself. */
   form?: { onProgress: (status: Status) => void; onEnd: () => void; onLost: (problem: Problem) => void };
+}
+
+export interface WaitOptions {
+  onProgress?: (status: Status) => void;
+  /** The caller shows the warnings of the first response, so the result omits them. */
+  showsWarnings?: boolean;
 }
 
 export const waits = signal<Wait[]>([]);
@@ -25,7 +32,7 @@ export const waits = signal<Wait[]>([]);
 export async function addWait(
   { headers }: Response,
   reply: unknown,
-  { project, onProgress }: { project?: string; onProgress?: (status: Status) => void },
+  { project, onProgress, showsWarnings }: WaitOptions & { project?: string },
 ): Promise<void> {
   // A daemon before 0.5.0 names only its operations.
   const path = headers.get('Holm-Wait') ?? headers.get('Location')?.match(/^.*\/v1\/operations\/.+/)?.[0];
@@ -36,7 +43,7 @@ export async function addWait(
   const warnings = ('progress' in first && first.warnings) || [];
   await new Promise<void>((onEnd, onLost) => {
     const form = onProgress && { onProgress, onEnd, onLost };
-    waits.value = [...waits.value, { path, project, subject, warnings, form }];
+    waits.value = [...waits.value, { path, project, subject, warnings, showsWarnings, form }];
     if (!form) onEnd();
   });
 }

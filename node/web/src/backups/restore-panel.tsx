@@ -59,6 +59,7 @@ export function RestoreBackupPanel({ backup, name: ownName, vm }: { backup: Back
       body,
       limitMs: LIMIT_MS,
       retryLimitMs: LIMIT_MS,
+      showsWarnings: true,
     }).finally(() => setSending(false));
     // The differences are reported now, because the restore continues after the page is closed.
     notify(`Restoring ${name}.`, operation.warnings);

@@ -20,7 +20,8 @@ async function advance(wait: Wait, signal: AbortSignal): Promise<boolean> {
     const headers = wait.project ? { 'Holm-Project': wait.project } : undefined;
     // The path of a cell's wait already leads through the top.
     const status = await sendForJson<Status>(wait.path, { headers, signal, isDirect: true });
-    wait.status = { ...status, warnings: [...new Set([...wait.warnings, ...(status.warnings ?? [])])] };
+    const later = (status.warnings ?? []).filter((warning) => !wait.warnings.includes(warning));
+    wait.status = { ...status, warnings: wait.showsWarnings ? later : [...wait.warnings, ...later] };
   } catch (error) {
     const problem = asProblem(error);
     if (signal.aborted || problem.isTemporary || problem.code === 'cell_unreachable') return false;
