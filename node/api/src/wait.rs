@@ -142,7 +142,8 @@ pub fn node_down(subject: &str, node: &str) -> WaitStatus {
     WaitStatus::running(step::NODE_DOWN, message)
 }
 
-fn vm_down(vm: &Vm) -> WaitStatus {
+/// The wait for a VM whose node or cell is down.
+pub fn vm_down(vm: &Vm) -> WaitStatus {
     let subject = format!("VM `{}`", vm.name);
     if let Some(cell) = vm.cell.as_ref().filter(|_| vm.cell_up != Some(true)) {
         let message = format!(
@@ -187,12 +188,16 @@ pub fn of_volume(volume: &Volume) -> Option<WaitStatus> {
         return None;
     }
     Some(match volume.node.as_ref().filter(|_| volume.node_up == Some(false)) {
-        Some(node) => node_down(&format!("volume `{}`", volume.name), node).advise(Some(format!(
-            "If the machine is permanently off, run `holm node remove {node} --confirm-node-off`. All data on the node is then lost"
-        ))),
+        Some(node) => volume_down(&volume.name, node),
         None => WaitStatus::running(step::WAITING_FOR_NODE, volume.status.as_str())
             .advise(Some(format!("Check it with `holm volume show {}`", volume.id))),
     })
+}
+
+pub fn volume_down(name: &str, node: &str) -> WaitStatus {
+    node_down(&format!("volume `{name}`"), node).advise(Some(format!(
+        "If the machine is permanently off, run `holm node remove {node} --confirm-node-off`. All data on the node is then lost"
+    )))
 }
 
 /// The step of a drain that has not finished.

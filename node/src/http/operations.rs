@@ -20,6 +20,7 @@ use crate::http::server::page::Page;
 use crate::http::server::{
     Answer, Change, MatchHeader, Named, ProjectHeader, Query, Route, WriteHeaders, route,
 };
+use crate::http::vms::convert;
 use crate::ops::{Accepted, Failure, Project, Result, Snapshot, operations, waits};
 
 pub fn routes() -> Vec<Route> {
@@ -68,6 +69,7 @@ async fn show(
     let state = Box::new(app.image_downloads.added_to(snapshot.state()));
     let mut shown = operations::find(&state, &project, &prefix)?;
     operations::add_progress(&app.raft, &state, std::slice::from_mut(&mut shown)).await;
+    super::nodes::drain::add_step(&state, &mut shown);
     let revision = shown.revision;
     Ok(Answer::read(&snapshot, shown).etag(revision))
 }
@@ -86,8 +88,17 @@ async fn wait(
 ) -> Result<Answer<WaitStatus>> {
     refuse_cell(query.cell.as_deref())?;
     let snapshot = Snapshot::take(&app.raft, Consistency::Linearizable).await?;
-    let status = waits::check(&app, snapshot.state(), &project, &token).await?;
+    let status = waits::check(&app, snapshot.state(), &project, show_vm, &token).await?;
     Ok(Answer::read(&snapshot, status))
+}
+
+fn show_vm(state: &holm_model::State, project: &Project, id: holm_model::VmId) -> Option<holm_api::Vm> {
+    match project.visible(state.vms.get(&id), |vm| &vm.project) {
+        Some(vm) => Some(convert::vm(state, project, vm)),
+        None => project
+            .visible(state.cells.vms().get(&id), |vm| vm.project())
+            .map(|vm| convert::cell_vm(state, vm)),
+    }
 }
 
 /// Cancel a running operation. Cancelling a restore stops its upload, and deletes a VM that the restore created. An operation that

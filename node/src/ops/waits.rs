@@ -11,6 +11,7 @@ mod vms;
 use base64::Engine;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 use holm_api::operation::WaitStatus;
+pub use holm_api::wait::{System, VmGoal};
 use holm_api::{Code, OperationState};
 use holm_model::workflow::{Ending, MovedVm, Task};
 use holm_model::{Epoch, NodeId, Outcome, Revision, SnapshotId, State, VmId, VolumeId, workflows};
@@ -19,7 +20,7 @@ use serde::{Deserialize, Serialize};
 
 pub use self::pushes::Push;
 pub use self::settings::Setting;
-pub use self::vms::{System, VmGoal};
+use self::vms::ShowVm;
 use super::operations::workflow_status::status;
 use super::{Failure, Project, Result};
 use crate::app::Shared;
@@ -27,7 +28,7 @@ use crate::app::Shared;
 /// The state in which a request is complete. Tokens contain these names, and outlive an upgrade.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Goal {
-    /// The write itself was all the work.
+    /// No node reports on the write, so the wait confirms only the record.
     Done,
     Vm(VmId, VmGoal),
     /// The setting has taken effect, and the VM still has it.
@@ -62,7 +63,13 @@ pub fn token(revision: Revision, goal: Goal) -> String {
 ///
 /// # Errors
 /// `not_found` if this cluster cannot have issued the token.
-pub async fn check(app: &Shared, state: &State, project: &Project, token: &str) -> Result<WaitStatus> {
+pub async fn check(
+    app: &Shared,
+    state: &State,
+    project: &Project,
+    show: ShowVm,
+    token: &str,
+) -> Result<WaitStatus> {
     let bytes = BASE64_URL_SAFE_NO_PAD.decode(token).unwrap_or_default();
     let wait =
         serde_json::from_slice::<(Revision, Goal)>(&bytes).ok().filter(|wait| wait.0 <= state.revision);
@@ -76,25 +83,30 @@ pub async fn check(app: &Shared, state: &State, project: &Project, token: &str) 
             "The request was lost when the cluster was recovered. Send it again",
         ));
     }
+    // A workflow responds as its operation would.
+    let effect = (!matches!(goal, Goal::Workflow(_))).then(|| "effect".to_owned());
     let known = match goal {
-        Goal::Done => Some(records::complete()),
-        Goal::Vm(vm, goal) => Some(Box::pin(vms::current(app, state, project, vm, goal)).await),
+        Goal::Done => Some(WaitStatus::recorded()),
+        Goal::Vm(vm, goal) => {
+            Some(Box::pin(vms::current(app, state, vm, show(state, project, vm), goal)).await)
+        }
         Goal::Changed(id, setting) => Some(match project.visible(state.vms.get(&id), |vm| &vm.project) {
             Some(vm) if !setting.holds(state, vm) => WaitStatus::ended(
                 OperationState::Cancelled,
                 "superseded",
                 "A later request replaced this change",
             ),
-            _ => Box::pin(vms::current(app, state, project, id, setting.goal())).await,
+            _ => Box::pin(vms::current(app, state, id, show(state, project, id), setting.goal())).await,
         }),
-        Goal::Batch => batch(state, project, revision),
-        Goal::SnapshotGone(id) => {
-            Some(records::gone(project, state.snapshots.get(&id).map(|it| it.project.as_str())))
-        }
-        Goal::VolumeGone(id) => {
-            Some(records::gone(project, state.volumes.get(&id).map(|it| it.project.as_str())))
-        }
-        Goal::VolumeReady(id) => Some(records::volume_ready(state, project, id)),
+        Goal::Batch => batch(state, project, show, revision),
+        Goal::SnapshotGone(id) => Some(records::snapshot_gone(state, project, id)),
+        Goal::VolumeGone(id) => Some(records::volume_gone(state, project, id)),
+        Goal::VolumeReady(id) => Some(match records::volume_ready(state, project, id) {
+            open if open.state == OperationState::Running => {
+                vms::obstacle_of_user(state, project, show, id).unwrap_or(open)
+            }
+            ended => ended,
+        }),
         Goal::VolumesRestored(first) => records::volumes_restored(state, project, revision, first),
         Goal::TrashEmptied => Some(records::trash_emptied(state, project, revision)),
         Goal::Rollout { number, is_undo } => (!project.is_only()).then(|| {
@@ -108,6 +120,7 @@ pub async fn check(app: &Shared, state: &State, project: &Project, token: &str) 
         Goal::Pushed(push) => Some(push.status(state)),
         Goal::Unknown => None,
     };
+    let known = known.map(|status| WaitStatus { confirms: status.confirms.or(effect), ..status });
     Ok(known.unwrap_or_else(|| {
         WaitStatus::failed(
             "unknown",
@@ -116,10 +129,10 @@ pub async fn check(app: &Shared, state: &State, project: &Project, token: &str) 
     }))
 }
 
-fn batch(state: &State, project: &Project, revision: Revision) -> Option<WaitStatus> {
+fn batch(state: &State, project: &Project, show: ShowVm, revision: Revision) -> Option<WaitStatus> {
     let (_, outcome) = project.visible(state.window.outcome_at(revision), |found| found.0)?;
     if let Outcome::Vms { created, refused } = outcome {
-        return Some(vms::all_built(state, project, created, refused.len()));
+        return Some(vms::all_built(state, project, show, created, refused.len()));
     }
     let (task, vms) = workflows::rebalancing(state, revision, outcome)?;
     workflow(state, project, task, revision, &workflows::advanced(state, &vms))

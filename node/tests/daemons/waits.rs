@@ -100,9 +100,39 @@ async fn push_waits_for_its_own_cells_until_it_is_cancelled() {
     };
     let away = path(push("hamburg", false).await);
     for cancel in [false, true] {
-        assert_eq!(result(&top, push("berlin", cancel).await).await, "The request is complete");
+        assert_eq!(end(&top, &path(push("berlin", cancel).await)).await["state"], "succeeded");
     }
     assert_eq!(top.get(&away).await.json["state"], "running");
     push("hamburg", true).await.expect(202);
     assert_eq!(end(&top, &away).await["state"], "cancelled");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn change_that_needs_a_restart_keeps_running_at_its_own_step() {
+    let daemon = Daemon::first().await;
+    daemon.make_guest().await;
+    result(
+        &daemon,
+        daemon.post("/v1/vms", json!({"name": "web", "image": "guest", "memory_mib": 128})).await,
+    )
+    .await;
+    let resize = path(daemon.post("/v1/vms/web/resize", json!({"memory_mib": 64})).await);
+    let is_reported = async |daemon: &Daemon| {
+        (daemon.get("/v1/vms/web").await.json["pending"]["needs_restart"] == true).then_some(())
+    };
+    daemon.until("the node needs a restart", is_reported).await;
+    let status = daemon.get(&resize).await.json;
+    assert_eq!(json!([status["state"], status["progress"]["step"]]), json!(["running", "needs_restart"]));
+
+    daemon.post("/v1/vms/web/reboot", json!({"hard": true})).await.expect(202);
+    let status = end(&daemon, &resize).await;
+    assert_eq!(json!([status["state"], status["confirms"]]), json!(["succeeded", "effect"]));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn wait_that_confirms_only_the_record_says_so() {
+    let daemon = Daemon::first().await;
+    daemon.make_guest().await;
+    let status = end(&daemon, &path(daemon.delete("/v1/images/guest").await)).await;
+    assert_eq!(json!([status["state"], status["confirms"]]), json!(["succeeded", "record"]));
 }

@@ -7,6 +7,7 @@ use axum::http::{HeaderValue, Method, StatusCode};
 use axum::response::Response;
 use holm_api::header::WAIT;
 use holm_model::reply::Done;
+use holm_model::vm::WantPower;
 use holm_model::workflow::Task;
 use holm_model::{ClusterId, Outcome, Revision, State, VmId};
 use holm_raft::Published;
@@ -56,6 +57,7 @@ pub enum Pending {
 pub enum Rule {
     Fixed(Goal),
     Vm(VmGoal),
+    Create,
     Drain,
     Reboot,
     Upgrade,
@@ -81,7 +83,8 @@ pub fn rule(method: &str, route: &str) -> Option<Rule> {
         ("POST", ["vms", "rescue"]) => Rule::Vm(VmGoal::Booted(System::Rescue)),
         ("POST", ["vms", "unrescue"]) => Rule::Vm(VmGoal::Booted(System::Own)),
         ("POST", ["vms", "reset-state"]) => Rule::Vm(VmGoal::Reported),
-        ("POST", ["vms"] | ["vms", "evacuate" | "eject"] | ["vms", "copies", "keep"])
+        ("POST", ["vms"]) => Rule::Create,
+        ("POST", ["vms", "evacuate" | "eject"] | ["vms", "copies", "keep"])
         | (_, ["from-top", "vms", ..]) => Rule::Vm(VmGoal::Settled),
         (_, ["vms", "resize" | "attach" | "detach" | "interfaces"]) => Rule::Vm(VmGoal::Reconfigured),
         ("POST", ["vms", "move"]) => Rule::Move,
@@ -154,9 +157,22 @@ fn of_write(state: &State, done: &Done, rule: Option<Rule>) -> Option<String> {
     operation.map(|id| format!("{OPERATIONS}{id}")).or_else(|| goal.map(|goal| wait(done.revision, goal)))
 }
 
+fn of_new_vm(state: &State, id: VmId) -> VmGoal {
+    // A VM with an operation gets its disks later.
+    match state.vms.get(&id).filter(|vm| vm.operation.is_none()) {
+        Some(vm) if vm.spec.policies.is_replicated => VmGoal::Protected,
+        Some(vm) if vm.power.want == WantPower::On => VmGoal::Running,
+        _ => VmGoal::Settled,
+    }
+}
+
 fn goal(state: &State, outcome: &Outcome, rule: Rule) -> Option<Goal> {
     Some(match (rule, outcome) {
         (Rule::Fixed(goal), _) => goal,
+        (Rule::Create, _) => match goal(state, outcome, Rule::Vm(VmGoal::Settled))? {
+            Goal::Vm(vm, _) => Goal::Vm(vm, of_new_vm(state, vm)),
+            batch => batch,
+        },
         (Rule::Vm(goal), &Outcome::Vm(vm)) => Goal::Vm(vm, goal),
         (Rule::Vm(goal), Outcome::Vms { created, refused }) => match created[..] {
             [vm] if refused.is_empty() => Goal::Vm(vm, goal),

@@ -11,7 +11,7 @@ use crate::http::server::{
 };
 use crate::ops::vms::interfaces;
 use crate::ops::vms::networks::PortsChanged;
-use crate::ops::waits::Setting;
+use crate::ops::waits::{Goal, Setting};
 use crate::ops::{Intent, Result};
 
 pub fn routes() -> Vec<Route> {
@@ -52,6 +52,7 @@ async fn patch_interface(
 ) -> Result<Answer<Vm>> {
     let Change { body, intent } = change;
     render(&app, &intent, interfaces::update(&app, &intent, &name, &network, &body).await?, &network, true)
+        .map(|answer| answer.goal(Some(Goal::Done)))
 }
 
 /// Detach a network interface from a VM, also while it runs.

@@ -2,6 +2,7 @@
 
 use holm_api::OperationState;
 use holm_api::operation::WaitStatus;
+use holm_api::wait::step;
 use holm_model::{ClusterId, ImageId, State};
 use serde::{Deserialize, Serialize};
 
@@ -44,7 +45,10 @@ impl Push {
             let message = "The push to a cell was cancelled, or that cell was removed";
             return WaitStatus::ended(OperationState::Cancelled, "cancelled", message);
         }
-        match pushes.iter().find(|push| !push.is_held) {
+        match pushes.iter().filter(|push| !push.is_held).min_by_key(|push| !push.up) {
+            Some(push) if !push.up => {
+                WaitStatus::running(step::NODE_DOWN, format!("cell {} is disconnected", push.cell))
+            }
             Some(push) => WaitStatus::running("fetching_image", format!("waiting for cell {}", push.cell)),
             None => complete(),
         }

@@ -3,14 +3,16 @@
 use holm_api::OperationState;
 use holm_api::operation::WaitStatus;
 use holm_api::volume::status;
+use holm_api::wait::{node_down, volume_down};
 use holm_model::disk_faults::lacks_storage;
 use holm_model::event::Since;
 use holm_model::trash::{Stage, TrashItem};
-use holm_model::volume::FileProblem;
-use holm_model::{Kind, NodeId, Revision, State, VolumeId};
+use holm_model::volume::{FileProblem, Volume};
+use holm_model::{Kind, NodeId, Revision, SnapshotId, State, VolumeId};
+use holm_wording::Worded;
 
-use crate::ops::Project;
 use crate::ops::volumes::status::status_of;
+use crate::ops::{Project, node_name};
 
 pub fn complete() -> WaitStatus {
     WaitStatus::succeeded("The request is complete")
@@ -24,12 +26,44 @@ fn complete_unless(is_open: bool, work: &str) -> WaitStatus {
     }
 }
 
-/// `owner` is the project of the record, while that exists.
-pub fn gone(project: &Project, owner: Option<&str>) -> WaitStatus {
-    complete_unless(
-        owner.is_some_and(|owner| !project.is_only() || owner == project.name()),
-        "remove the files",
-    )
+pub fn snapshot_gone(state: &State, project: &Project, id: SnapshotId) -> WaitStatus {
+    let Some(snapshot) = project.visible(state.snapshots.get(&id), |it| &it.project) else {
+        return complete();
+    };
+    match state.nodes.get(&snapshot.node).filter(|node| !node.up) {
+        Some(node) => node_down(&format!("snapshot `{}`", snapshot.name), &node.name),
+        None => complete_unless(true, "remove the files"),
+    }
+}
+
+pub fn volume_gone(state: &State, project: &Project, id: VolumeId) -> WaitStatus {
+    let Some(volume) = project.visible(state.volumes.get(&id), |it| &it.project) else { return complete() };
+    match volume.file.problem {
+        Some(FileProblem::Failed(_)) => failure(state, volume),
+        _ => if_down(state, volume).unwrap_or_else(|| complete_unless(true, "remove the files")),
+    }
+}
+
+fn node_of(state: &State, volume: &Volume) -> Option<NodeId> {
+    state.disk_of_volume(volume.id)?.nodes.first().copied()
+}
+
+fn if_down(state: &State, volume: &Volume) -> Option<WaitStatus> {
+    let node = state.nodes.get(&node_of(state, volume)?)?;
+    (!node.up).then(|| volume_down(&volume.name, &node.name))
+}
+
+fn failure(state: &State, volume: &Volume) -> WaitStatus {
+    let node = node_of(state, volume).map(|node| node_name(state, node)).unwrap_or_default();
+    let cause = match volume.problem(&node) {
+        Some(problem) => problem.worded(),
+        None if volume.file.is_deleting => format!("Volume {} is being deleted", volume.name),
+        None => format!(
+            "Volume {} has lost its data, and is empty until a restore of its VM succeeds",
+            volume.name
+        ),
+    };
+    WaitStatus::failed("failed", format!("{cause}. Check it with `holm volume show {}`", volume.id))
 }
 
 pub fn volume_ready(state: &State, project: &Project, id: VolumeId) -> WaitStatus {
@@ -43,15 +77,17 @@ pub fn volume_ready(state: &State, project: &Project, id: VolumeId) -> WaitStatu
     // A file that is being replaced counts as missing until it has arrived.
     let is_replaced = current == status::RESTORING && volume.file.problem == Some(FileProblem::Missing);
     if (volume.file.problem.is_some() && !is_replaced) || current == status::DELETING {
-        return WaitStatus::failed(
-            "failed",
-            format!("Volume {} has a problem, or is being deleted. {look}", volume.name),
-        );
+        return failure(state, volume);
     }
     if current != status::AVAILABLE && current != status::IN_USE {
-        return WaitStatus::running("waiting_for_node", current).advise(Some(look));
+        return if_down(state, volume)
+            .unwrap_or_else(|| WaitStatus::running("waiting_for_node", current).advise(Some(look)));
     }
-    complete()
+    match node_of(state, volume) {
+        _ if volume.file.lacks_data => failure(state, volume),
+        Some(_) => complete(),
+        None => WaitStatus::recorded(),
+    }
 }
 
 /// A failed restore removes the volumes that it created, so only the events of the write name them all.
@@ -106,7 +142,7 @@ pub fn storage_accepted(state: &State, node: NodeId) -> Option<WaitStatus> {
 
 #[cfg(test)]
 mod tests {
-    use holm_model::volume::{TrashedFile, Volume, VolumeFile, VolumeLock};
+    use holm_model::volume::{TrashedFile, VolumeFile, VolumeLock};
     use holm_model::{Timestamp, TrashId};
     use uuid::Uuid;
 

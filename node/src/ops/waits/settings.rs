@@ -1,10 +1,9 @@
 //! The hardware or rescue image that one request gives a VM. A later request can undo it before the node has acted.
 
+use holm_api::wait::{System, VmGoal};
 use holm_model::vm::Vm;
 use holm_model::{ImageId, NetworkId, State, VolumeId};
 use serde::{Deserialize, Serialize};
-
-use super::vms::{System, VmGoal};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Setting {
