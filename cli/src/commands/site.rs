@@ -1,27 +1,27 @@
 //! `holm export`, `diff`, `apply`, `site …` and `cluster link`.
 
 pub mod file;
-pub mod follow;
 pub mod prune;
 pub mod sources;
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use holm_api::operation::WaitStatus;
 use holm_api::site::{
     ApplyOptions, ApplySite, ExportQuery, Link, SiteExport, SitePlan, SiteSource, SiteStatus, Stage,
 };
-use holm_api::{Deleted, ListQuery, text};
+use holm_api::{Deleted, ListQuery, OperationState, text};
 use holm_site_file::Site;
 use hyper::Method;
 
 use self::file::SiteFile;
-use self::follow::follow;
 use super::Context;
 use super::backup::time_zone;
 use crate::args::Format;
 use crate::args::site::{self as args, Verb};
 use crate::client::path;
+use crate::commands::wait::{Fallback, Lines, Wait};
 use crate::error::Error;
 use crate::output;
 use crate::output::record::Record;
@@ -139,10 +139,10 @@ pub async fn apply(cx: &Context, typed: &args::Apply) -> Result<(), Error> {
     let is_new = |name: &str| new.contains(name);
     Box::pin(file.import_images(&cx, &site, &is_new)).await?;
     let (target, look) = (path::of("sites", &site.name, "")?, format!("holm site show {}", site.name));
-    let begun: SiteStatus = cx
+    let (begun, ticket) = cx
         .client
         .for_store()
-        .write(Method::POST, "/v1/sites", &body, &look)
+        .begin::<SiteStatus>(Method::POST, "/v1/sites", &body, &look)
         .await
         .map_err(|error| file.about(error))?;
     if typed.wait.up_to(Duration::MAX).is_none() {
@@ -151,16 +151,24 @@ pub async fn apply(cx: &Context, typed: &args::Apply) -> Result<(), Error> {
             .done(&begun, &format!("site file {} is being applied. Follow it with `{look}`", site.name));
     }
     let number = begun.application;
-    let pending =
-        |now: &SiteStatus| (now.application == number && !now.stage.has_ended()).then(|| now.message.clone());
-    let ended = follow(&cx, &target, begun, &format!("run `{look}`"), pending).await?;
+    let pending = |now: &SiteStatus| {
+        (now.application == number && !now.stage.has_ended())
+            .then(|| WaitStatus::running("applying", &now.message))
+    };
+    let fallback = Fallback::new(target).described_by(pending).expecting("/stage", Stage::Succeeded);
+    let check = format!("the cluster continues by itself. To check, run `{look}`");
+    let mut wait = Wait::new(&cx, ticket, &format!("site file {}", site.name), &check)
+        .lines(Lines::Messages)
+        .fallback(fallback);
+    let status = wait.follow().await?;
+    let ended = wait.record().unwrap_or_else(|| SiteStatus { message: status.message().to_owned(), ..begun });
     output::warn(&Vec::from_iter(ended.warnings.iter().filter(|it| !plan.warnings.contains(it)).cloned()));
-    match ended.stage {
+    match status.state {
         _ if ended.application != number => Err(Error::failed(format!(
             "`{}` has applied the file again meanwhile. Run `{look}`",
             ended.actor
         ))),
-        Stage::Succeeded => {
+        OperationState::Succeeded => {
             let adopted = if plan.adopted > 0 {
                 format!(", and has adopted {}", text::count(plan.adopted, "record"))
             } else {

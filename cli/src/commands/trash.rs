@@ -1,10 +1,12 @@
 //! `holm trash …`
 
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use holm_api::volume::status;
+use holm_api::wait::of_volume;
 use holm_api::{
-    EmptyTrashQuery, Operation, RestoreTrash, TrashEmptied, TrashItem, TrashRestore, Volume, text,
+    EmptyTrashQuery, Operation, OperationState, RestoreTrash, TrashEmptied, TrashItem, TrashRestore, Volume,
+    text,
 };
 use hyper::Method;
 
@@ -12,12 +14,10 @@ use super::Context;
 use super::vm::copy::{started, state, until_filled};
 use crate::args::trash::{Empty, Restore, Verb};
 use crate::client::path;
+use crate::commands::wait::{Fallback, Wait};
 use crate::error::Error;
 use crate::output::record::operation::accepted;
 use crate::output::warn;
-
-/// The time between two looks at a volume whose file its node is moving.
-const POLL: Duration = Duration::from_millis(100);
 
 pub async fn run(cx: &Context, verb: Verb) -> Result<(), Error> {
     match verb {
@@ -39,14 +39,27 @@ async fn restore(cx: &Context, typed: &Restore) -> Result<(), Error> {
         initramfs: typed.initramfs.clone(),
     };
     let target = path::of("trash", &typed.item, "/restore")?;
-    let begun: TrashRestore = cx.client.write(Method::POST, &target, &body, "holm trash list").await?;
+    let (begun, ticket) =
+        cx.client.begin::<TrashRestore>(Method::POST, &target, &body, "holm trash list").await?;
     warn(&begun.warnings);
     if let Some(operation) = begun.operation {
         return Box::pin(restore_vm(cx, typed, operation)).await;
     }
     for id in begun.volumes {
-        let volume =
-            until_restored(cx, &path::of("volumes", &id.to_string(), "")?, typed.wait.limit()).await?;
+        let record = path::of("volumes", &id.to_string(), "")?;
+        if let Some(limit) = typed.wait.limit() {
+            let look = format!("`holm volume show {id}` shows when its node has finished");
+            let fallback = Fallback::new(&record).described_by(of_volume).expecting("/problem", ());
+            let wait = Wait::new(cx, ticket.clone(), "the restore from the trash", &look);
+            let ended = wait.fallback(fallback).failing_after(limit).follow().await?;
+            if ended.state != OperationState::Succeeded {
+                return Err(Error::Failed {
+                    detail: format!("the volume was not restored: {}", ended.message()),
+                    hint: Some("`holm events` shows the cause. A full node deletes its trash".to_owned()),
+                });
+            }
+        }
+        let volume: Volume = cx.client.get(&record).await?;
         let result = if volume.status == status::RESTORING { "is being restored" } else { "was restored" };
         cx.output.done(&volume, &format!("volume {} {result} from the trash", volume.name))?;
     }
@@ -66,32 +79,6 @@ async fn restore_vm(cx: &Context, typed: &Restore, begun: Operation) -> Result<(
     };
     let vm = started(cx, &vm, limit.saturating_sub(start.elapsed()), &done).await?;
     cx.output.done(&vm, &format!("{done}, and {}", state(&vm, start)))
-}
-
-async fn until_restored(cx: &Context, record: &str, limit: Option<Duration>) -> Result<Volume, Error> {
-    let start = Instant::now();
-    loop {
-        let found =
-            cx.client.find::<Volume>(record).await?.filter(|it| {
-                ![status::MISSING, status::LOST, status::DELETING].contains(&it.status.as_str())
-            });
-        let volume = found.ok_or_else(|| Error::Failed {
-            detail: "the volume was not restored, because it or its file was deleted meanwhile".to_owned(),
-            hint: Some("`holm events` shows the cause. A full node deletes its trash".to_owned()),
-        })?;
-        let Some(limit) = limit.filter(|_| volume.status == status::RESTORING) else { return Ok(volume) };
-        if let Some(fault) = &volume.problem {
-            return Err(Error::failed(format!("volume {} was not restored: {fault}", volume.name)));
-        }
-        if start.elapsed() >= limit {
-            return Err(Error::failed(format!(
-                "volume {0} is still being restored after {1}. `holm volume show {0}` shows when its node has finished",
-                volume.name,
-                text::span(limit),
-            )));
-        }
-        tokio::time::sleep(POLL).await;
-    }
 }
 
 async fn empty(cx: &Context, typed: &Empty) -> Result<(), Error> {

@@ -236,7 +236,7 @@ impl<'a> Wait<'a> {
         };
         let Some(status) = reported else {
             self.ticket = Ticket::default();
-            self.record = match fallback.first.take() {
+            self.record = match fallback.first.take().filter(|_| !self.limit.is_zero()) {
                 Some(first) => first,
                 None => self.client.find(&fallback.path).await?.unwrap_or_default(),
             };

@@ -66,4 +66,5 @@ mod vm_settings_kept;
 mod vms;
 mod volumes;
 mod volumes_interrupted;
+mod waits;
 mod web_server;

@@ -148,7 +148,10 @@ async fn commands_succeed_when_their_goal_is_reached_already() {
     let mut off = vm("SHUTOFF", None);
     off["power"] = json!("off");
     let (_server, endpoint) = cluster(move |got| match (got.method.as_str(), got.target.as_str()) {
-        ("GET", "/v1/vms/web") => Act::json(200, &off),
+        ("GET", target) if target.starts_with("/v1/vms/") => Act::json(200, &off),
+        ("GET", target) if target.starts_with("/v1/waits/") => {
+            Act::problem(404, "no_such_route", "this is 0.4.0")
+        }
         ("GET", "/v1/freeze") => Act::problem(404, "not_found", "the cluster is not frozen"),
         (_, "/v1/freeze") => Act::problem(409, "wrong_state", "the cluster is not frozen"),
         _ => Act::problem(409, "wrong_state", "VM `web` is off already"),
@@ -234,8 +237,12 @@ async fn create_says_once_into_a_pipe_that_no_node_fits() {
 
 #[tokio::test]
 async fn stale_reads_empty_logs_and_overdue_stops_have_a_note() {
-    let (_server, endpoint) = cluster(|got| match got.target.as_str() {
+    let first_poll = std::sync::OnceLock::new();
+    let is_stopping = move || first_poll.get_or_init(std::time::Instant::now).elapsed().as_secs() < 1;
+    let by_id = format!("/v1/vms/{}", vm("ACTIVE", None)["id"].as_str().unwrap());
+    let (_server, endpoint) = cluster(move |got| match got.target.as_str() {
         "/v1/vms/web/stop" => Act::json(202, &vm("ACTIVE", Some("powering-off"))),
+        target if target == by_id && is_stopping() => Act::json(200, &vm("ACTIVE", Some("powering-off"))),
         target if target.starts_with("/v1/vms/web/log") => Act::Answer(200, "text/plain", String::new()),
         target if target.starts_with("/v1/events") => Act::Stream("text/event-stream", ":\n\n".into()),
         _ => Act::json(200, &vm("SHUTOFF", None)),

@@ -1,27 +1,25 @@
 //! `holm access close`: waits until every node has created its key, logs the operator in, and closes the cluster. The
 //! command can be repeated after an interruption: it continues from the state that the cluster is in.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
+use holm_api::operation::WaitStatus;
 use holm_api::{
     AccessMode, AccessRole, AccessStatus, Code, CreateAccessToken, ListQuery, Node, SetAccess, WhoAmI,
 };
 use hyper::Method;
-use tokio::time::sleep;
 
 use super::token::{self, ClusterAddress};
 use crate::args::access::Close;
 use crate::client::credentials::Credentials;
-use crate::client::{Client, Endpoint};
+use crate::client::{Client, Endpoint, Ticket};
 use crate::commands::Context;
 use crate::commands::login::{context_name, store, warn_if_overridden};
+use crate::commands::wait::{Fallback, Wait};
 use crate::contexts::{self, Contexts};
 use crate::error::Error;
 use crate::login::Secret;
 use crate::output::{note, text, warn};
-use crate::progress::Progress;
-
-const PAUSE: Duration = Duration::from_millis(500);
 
 pub async fn run(cx: &Context, typed: &Close) -> Result<(), Error> {
     let mut status: AccessStatus = cx.client.get("/v1/access").await?;
@@ -80,34 +78,22 @@ fn nodes_without_key(status: &AccessStatus) -> Vec<&str> {
     status.nodes.iter().filter(|node| !node.has_key).map(|node| node.name.as_str()).collect()
 }
 
-async fn wait_for_keys(cx: &Context, mut status: AccessStatus, limit: Duration) -> Result<(), Error> {
-    let (start, progress) = (Instant::now(), Progress::new());
-    loop {
-        let missing = nodes_without_key(&status).join(", ");
-        if missing.is_empty() && status.fingerprint.is_some() {
-            return Ok(());
-        }
-        let what = match missing.as_str() {
+async fn wait_for_keys(cx: &Context, status: AccessStatus, limit: Duration) -> Result<(), Error> {
+    let fallback = Fallback::new("/v1/access").beginning_with(&status).described_by(|now: &AccessStatus| {
+        let message = match nodes_without_key(now).join(", ").as_str() {
+            "" if now.fingerprint.is_some() => return None,
             "" => "waiting for the certificate authority".to_owned(),
             nodes => format!("waiting for a key on {nodes}"),
         };
-        if start.elapsed() >= limit {
-            return Err(Error::Failed {
-                detail: format!(
-                    "the cluster is not closed. The command was still {what} after {}",
-                    text::span(limit)
-                ),
-                hint: Some(
-                    "the cluster still works as before. Start holmd on the nodes that are down, and then \
-                     run this command again"
-                        .into(),
-                ),
-            });
-        }
-        progress.step(&what);
-        sleep(PAUSE).await;
-        status = cx.client.get("/v1/access").await?;
-    }
+        Some(WaitStatus::running("making_keys", message))
+    });
+    let look = "the cluster still works as before. Start holmd on the nodes that are down, and then run this command again";
+    Wait::new(cx, Ticket::default(), "the cluster is not closed", look)
+        .fallback(fallback)
+        .failing_after(limit)
+        .succeed()
+        .await
+        .map(drop)
 }
 
 /// Logs in an operator who uses the cluster from another machine without a token: closing the cluster would lock them out.

@@ -1,22 +1,23 @@
 //! `holm access rotate`: replaces the certificate authority and the keys of all nodes. The cluster does the work, and goes on
 //! with it if this command ends early; repeated, the command follows it.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use holm_api::{AccessMode, AccessStatus, ListQuery, Node, Top};
+use holm_api::operation::WaitStatus;
+use holm_api::wait::step;
+use holm_api::{AccessMode, AccessStatus, ListQuery, Node, OperationState, Top};
 use hyper::Method;
-use tokio::time::sleep;
 
 use crate::args::access::Rotate;
-use crate::client::Endpoint;
+use crate::client::{Endpoint, Ticket};
 use crate::commands::Context;
+use crate::commands::wait::{Fallback, Wait};
 use crate::error::Error;
-use crate::output::{note, text, warn};
-use crate::progress::Progress;
+use crate::output::{note, warn};
 
-const PAUSE: Duration = Duration::from_millis(200);
 /// How long a cell waits for its top to accept a new secret.
 const TOP_WAIT: Duration = Duration::from_secs(10);
+const OUTAGE_MAX: Duration = Duration::from_secs(40);
 const LOOK: &str = "holm access show";
 
 pub async fn run(cx: &Context, typed: &Rotate) -> Result<(), Error> {
@@ -55,28 +56,28 @@ pub async fn run(cx: &Context, typed: &Rotate) -> Result<(), Error> {
             ),
         });
     }
+    let mut ticket = Ticket::default();
     if left(&status, &down).is_none() {
-        status = cx.client.write(Method::POST, "/v1/access/rotate", &(), LOOK).await?;
+        (status, ticket) = cx.client.begin(Method::POST, "/v1/access/rotate", &(), LOOK).await?;
     }
-    let (start, progress) = (Instant::now(), Progress::new());
-    while let Some(left) = left(&status, &down) {
-        if start.elapsed() >= typed.timeout {
-            return Err(Error::Failed {
-                detail: format!("still {left} after {}", text::span(typed.timeout)),
-                hint: Some(format!(
-                    "the rotation continues in the background. Run `{LOOK}` to see its progress"
-                )),
-            });
+    let progress = |now: &AccessStatus| match left(now, &down) {
+        Some(left) => Some(WaitStatus::running("replacing_keys", left)),
+        None => {
+            waiting(now).next().map(|node| WaitStatus::running(step::NODE_DOWN, format!("{node} is down")))
         }
-        progress.step(&left);
-        sleep(PAUSE).await;
-        status = match cx.client.get("/v1/access").await {
-            Ok(status) => status,
-            // A cell's new secret ends the connections through its top once.
-            Err(_) => cx.client.get("/v1/access").await?,
-        };
+    };
+    let look = format!("the rotation continues in the background. Run `{LOOK}` to see its progress");
+    let mut wait = Wait::new(cx, ticket, "the rotation", &look)
+        // A cell's new secret ends the connections through its top once.
+        .across_restarts(&cx.client, OUTAGE_MAX)
+        .stop_at(step::NODE_DOWN, Duration::ZERO)
+        .fallback(Fallback::new("/v1/access").described_by(progress))
+        .failing_after(typed.timeout);
+    let ended = wait.follow().await?;
+    if matches!(ended.state, OperationState::Failed | OperationState::Cancelled) {
+        return Err(Error::failed(ended.message()));
     }
-    drop(progress);
+    let status = wait.record().unwrap_or(status);
     let waits_for: Vec<_> = waiting(&status).collect();
     let sentence = match waits_for.as_slice() {
         [] => "the cluster has a new certificate authority, and every node has a new key".to_owned(),
@@ -101,29 +102,24 @@ pub async fn run(cx: &Context, typed: &Rotate) -> Result<(), Error> {
 
 /// In a cell, reports whether its secret for the top was replaced. The rotation succeeds in either case.
 async fn report_top_secret(cx: &Context, typed: &Rotate) {
-    let start = Instant::now();
-    let warning = loop {
-        let is_late = start.elapsed() >= typed.timeout.min(TOP_WAIT);
-        match cx.client.find::<Top>("/v1/top").await {
-            Ok(None) => return,
-            Ok(Some(Top { needs_new_secret: Some(false), .. })) => {
-                return note("This cell has a new secret for its top.");
-            }
-            Ok(Some(Top { needs_new_secret: None, .. })) => {
-                break "this cell's secret for its top was not replaced, because that needs cluster version 8. Finish the \
-                       upgrade, and repeat this command";
-            }
-            Ok(Some(_)) if is_late => {
-                break "this cell's secret for its top is not replaced yet, so a stolen machine can still pose as this \
-                       cell. Holm replaces it when the top is reachable and has cluster version 8. `holm cell top` shows \
-                       whether it is done";
-            }
-            Err(_) if is_late => {
-                break "cannot find out whether this cluster has a secret for a top to replace. Run `holm cell top`";
-            }
-            Ok(Some(_)) | Err(_) => {}
+    let mut wait = Wait::new(cx, Ticket::default(), "the secret for the top", "")
+        .across_restarts(&cx.client, OUTAGE_MAX)
+        .fallback(Fallback::new("/v1/top").busy_while("/needs_new_secret", true))
+        .limit(typed.timeout.min(TOP_WAIT));
+    let has_ended = wait.follow().await.is_ok();
+    let warning = match wait.record::<Top>().map(|top| top.needs_new_secret) {
+        None if has_ended => return,
+        None => "cannot find out whether this cluster has a secret for a top to replace. Run `holm cell top`",
+        Some(Some(false)) => return note("This cell has a new secret for its top."),
+        Some(None) => {
+            "this cell's secret for its top was not replaced, because that needs cluster version 8. Finish the \
+             upgrade, and repeat this command"
         }
-        sleep(PAUSE).await;
+        Some(Some(true)) => {
+            "this cell's secret for its top is not replaced yet, so a stolen machine can still pose as this \
+             cell. Holm replaces it when the top is reachable and has cluster version 8. `holm cell top` shows \
+             whether it is done"
+        }
     };
     warn(&[warning.to_owned()]);
 }

@@ -1,22 +1,22 @@
 //! `holm cluster reboot`. The cluster does the work, so Ctrl-C ends only the wait.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
+use holm_api::operation::WaitStatus;
 use holm_api::{Cluster, OperationState, RebootCluster, RebootClusterQuery, RollingReboot};
 use hyper::Method;
 
 use crate::args::Format;
 use crate::args::reboot::Reboot;
-use crate::client::{Client, Endpoint, path};
+use crate::client::{Client, Endpoint, Ticket, path};
 use crate::commands::Context;
+use crate::commands::wait::{Fallback, Lines, Wait};
 use crate::error::Error;
 use crate::output::note;
-use crate::progress::Progress;
 
 const TARGET: &str = "/v1/cluster/reboot";
 const LOOK: &str = "holm cluster reboot --status";
 const FOLLOW: &str = "to see its progress, run `holm cluster reboot --follow`";
-const POLL: Duration = Duration::from_millis(250);
 /// How much longer than the time limit of a node the command waits for a cluster that does not respond.
 const GRACE: Duration = Duration::from_secs(60);
 
@@ -32,7 +32,7 @@ pub async fn run(cx: &Context, typed: &Reboot) -> Result<(), Error> {
     // The node that responds now can be the first to go down.
     let client = with_all_members(&cx.client).await?;
     if typed.follow {
-        return wait(cx, &client, cx.client.get(TARGET).await?).await;
+        return wait(cx, &client, cx.client.get(TARGET).await?, Ticket::default()).await;
     }
     let body = RebootCluster {
         nodes: Some(typed.nodes.clone()).filter(|nodes| !nodes.is_empty()),
@@ -43,7 +43,7 @@ pub async fn run(cx: &Context, typed: &Reboot) -> Result<(), Error> {
         max_pause_ms: typed.max_pause,
     };
     let target = path::with_query(TARGET, &RebootClusterQuery { dry_run: typed.dry_run }, &[]);
-    let run: RollingReboot = cx.client.write(Method::POST, &target, &body, LOOK).await?;
+    let (run, ticket) = cx.client.begin::<RollingReboot>(Method::POST, &target, &body, LOOK).await?;
     if typed.dry_run {
         return cx.output.one(&run);
     }
@@ -54,7 +54,7 @@ pub async fn run(cx: &Context, typed: &Reboot) -> Result<(), Error> {
     if cx.output.format == Format::Table && is_on_node {
         note(&format!("the rolling reboot continues when this host goes down. Afterwards, {FOLLOW}"));
     }
-    wait(cx, &client, run).await
+    wait(cx, &client, run, ticket).await
 }
 
 /// A client that also tries the other nodes. A local socket has no credentials for them.
@@ -68,13 +68,26 @@ pub(super) async fn with_all_members(client: &Client) -> Result<Client, Error> {
     Ok(client.with_endpoints(endpoints))
 }
 
-async fn wait(cx: &Context, client: &Client, mut run: RollingReboot) -> Result<(), Error> {
-    tokio::select! {
-        biased;
-        followed = follow(client, &mut run, cx.output.format == Format::Table) => followed?,
-        _ = tokio::signal::ctrl_c() => return Err(unknown("you interrupted the wait, but the rolling reboot continues")),
-    }
-    if run.state == OperationState::Succeeded {
+async fn wait(cx: &Context, client: &Client, begun: RollingReboot, ticket: Ticket) -> Result<(), Error> {
+    let fallback = Fallback::new(TARGET).beginning_with(&begun).described_by(|run: &RollingReboot| {
+        let done = run.nodes.iter().filter(|node| node.done).count();
+        let line = format!("[{}/{}] {}", done + 1, run.nodes.len(), run.message);
+        (run.id == begun.id && run.state == OperationState::Running)
+            .then(|| WaitStatus::running("rebooting", line))
+    });
+    let mut wait = Wait::new(
+        cx,
+        ticket,
+        "the rolling reboot",
+        "the cluster continues by itself. To wait again, run `holm cluster reboot --follow`",
+    )
+    .across_restarts(client, Duration::from_secs(begun.node_timeout_s.into()) + GRACE)
+    .lines(Lines::Messages)
+    .fallback(fallback);
+    let status = wait.follow().await?;
+    let run = wait.record::<RollingReboot>().filter(|run| run.id == begun.id);
+    let run = run.ok_or_else(|| unknown("this rolling reboot has ended, and another one has begun"))?;
+    if status.state == OperationState::Succeeded {
         return cx.output.done(&run, &run.message);
     }
     // A script needs the record too.
@@ -82,33 +95,6 @@ async fn wait(cx: &Context, client: &Client, mut run: RollingReboot) -> Result<(
         cx.output.one(&run)?;
     }
     Err(Error::Failed { detail: run.message, hint: run.next_step })
-}
-
-/// Reads `run` again until it has ended. `has_lines`: each step is printed on a line of its own.
-async fn follow(client: &Client, run: &mut RollingReboot, has_lines: bool) -> Result<(), Error> {
-    let (progress, mut shown, mut responded) = (Progress::new(), String::new(), Instant::now());
-    while run.state == OperationState::Running {
-        let done = run.nodes.iter().filter(|node| node.done).count();
-        let line = format!("[{}/{}] {}", done + 1, run.nodes.len(), run.message);
-        if line != shown {
-            progress.step(&line);
-            if has_lines && !progress.is_shown() {
-                note(&line);
-            }
-            shown = line;
-        }
-        tokio::time::sleep(POLL).await;
-        let patience = Duration::from_secs(run.node_timeout_s.into()) + GRACE;
-        match client.get::<RollingReboot>(TARGET).await {
-            Ok(current) if current.id == run.id => (*run, responded) = (current, Instant::now()),
-            Ok(_) => return Err(unknown("this rolling reboot has ended, and another one has begun")),
-            Err(error) if error.exit_code() == 3 && responded.elapsed() < patience => {}
-            Err(error) => {
-                return Err(unknown(&format!("cannot read the rolling reboot, which may continue: {error}")));
-            }
-        }
-    }
-    Ok(())
 }
 
 fn unknown(detail: &str) -> Error {

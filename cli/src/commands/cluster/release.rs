@@ -1,7 +1,7 @@
 //! `holm cluster upgrade --to`. The cluster does the work, so Ctrl-C ends only the wait.
 
 use std::path::Path;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use holm_api::OperationState;
 use holm_api::release::{ReleaseUpgrade, UpgradePhase};
@@ -10,16 +10,15 @@ use hyper::Method;
 use super::reboot::with_all_members;
 use crate::args::Format;
 use crate::args::upgrade::Upgrade;
-use crate::client::Client;
+use crate::client::{Client, Ticket};
 use crate::commands::Context;
 use crate::commands::image::release::Archive;
+use crate::commands::wait::{Fallback, Lines, Wait};
 use crate::error::Error;
-use crate::progress::Progress;
 
 const TARGET: &str = "/v1/cluster/release";
 const LOOK: &str = "holm cluster upgrade --status";
 const FOLLOW: &str = "to see its progress, run `holm cluster upgrade --follow`";
-const POLL: Duration = Duration::from_millis(250);
 /// How much longer than the time limit of a node the command waits for a cluster that does not respond.
 const GRACE: Duration = Duration::from_secs(90);
 
@@ -28,12 +27,12 @@ pub async fn install(cx: &Context, file: &Path, typed: &Upgrade) -> Result<(), E
     let client = with_all_members(&cx.client).await?;
     let archive = Archive::import(cx, file, typed.trial.signature.as_deref()).await?;
     let body = typed.trial.request(archive.image.id.to_string(), typed.soak);
-    let begun = cx.client.write(Method::POST, TARGET, &body, LOOK).await;
-    let run: ReleaseUpgrade = archive.keep_unless_refused(cx, begun).await?;
+    let begun = cx.client.begin::<ReleaseUpgrade>(Method::POST, TARGET, &body, LOOK).await;
+    let (run, ticket) = archive.keep_unless_refused(cx, begun).await?;
     if typed.no_wait {
         return cx.output.done(&run, &format!("the upgrade to {} has begun\nhint: {FOLLOW}", run.release));
     }
-    let run = wait(cx, &client, run).await?;
+    let run = wait(cx, &client, run, ticket).await?;
     if run.phase == UpgradePhase::Staging {
         archive.discard(cx).await;
     }
@@ -46,7 +45,7 @@ pub async fn show(cx: &Context) -> Result<(), Error> {
 
 pub async fn follow_latest(cx: &Context) -> Result<(), Error> {
     let client = with_all_members(&cx.client).await?;
-    report(cx, wait(cx, &client, cx.client.get(TARGET).await?).await?)
+    report(cx, wait(cx, &client, cx.client.get(TARGET).await?, Ticket::default()).await?)
 }
 
 pub async fn cancel(cx: &Context) -> Result<(), Error> {
@@ -70,34 +69,25 @@ fn report(cx: &Context, run: ReleaseUpgrade) -> Result<(), Error> {
     Err(Error::Failed { detail: run.message, hint: run.next_step })
 }
 
-async fn wait(cx: &Context, client: &Client, run: ReleaseUpgrade) -> Result<ReleaseUpgrade, Error> {
-    tokio::select! {
-        biased;
-        ended = follow(cx, client, run) => ended,
-        _ = tokio::signal::ctrl_c() => Err(unknown("you interrupted the wait, but the upgrade continues")),
-    }
-}
-
-async fn follow(cx: &Context, client: &Client, mut run: ReleaseUpgrade) -> Result<ReleaseUpgrade, Error> {
-    let (progress, mut shown, mut responded) = (Progress::new(), String::new(), Instant::now());
-    while run.state == OperationState::Running {
-        if run.message != shown {
-            shown.clone_from(&run.message);
-            if progress.is_shown() { progress.step(&shown) } else { cx.output.tell(&shown) }
-        }
-        tokio::time::sleep(POLL).await;
-        let patience = Duration::from_secs(run.node_timeout_s.into()) + GRACE;
-        match client.get::<ReleaseUpgrade>(TARGET).await {
-            Ok(current) if current.id == run.id => (run, responded) = (current, Instant::now()),
-            Ok(_) => return Err(unknown("this upgrade has ended, and another one has begun")),
-            // Daemons restart, and a faulty release can give any response.
-            Err(_) if responded.elapsed() < patience => {}
-            Err(error) => {
-                return Err(unknown(&format!("cannot read the upgrade, which may continue: {error}")));
-            }
-        }
-    }
-    Ok(run)
+async fn wait(
+    cx: &Context,
+    client: &Client,
+    begun: ReleaseUpgrade,
+    ticket: Ticket,
+) -> Result<ReleaseUpgrade, Error> {
+    let mut wait = Wait::new(
+        cx,
+        ticket,
+        "the upgrade",
+        "the cluster continues by itself. To wait again, run `holm cluster upgrade --follow`",
+    )
+    .across_restarts(client, Duration::from_secs(begun.node_timeout_s.into()) + GRACE)
+    .lines(Lines::Messages)
+    .fallback(Fallback::new(TARGET).beginning_with(&begun));
+    let state = wait.follow().await?.state;
+    let run = wait.record::<ReleaseUpgrade>().filter(|run| run.id == begun.id);
+    run.map(|run| ReleaseUpgrade { state, ..run })
+        .ok_or_else(|| unknown("this upgrade has ended, and another one has begun"))
 }
 
 fn unknown(detail: &str) -> Error {

@@ -1,20 +1,17 @@
 //! `holm cluster shutdown`. The cluster does the work, so Ctrl-C ends only the wait.
 
-use std::time::Duration;
-
-use holm_api::RebootClusterQuery;
 use holm_api::shutdown::{ShutDownCluster, Shutdown, ShutdownPhase};
+use holm_api::{OperationState, RebootClusterQuery};
 use hyper::Method;
 
-use crate::args::{self, Format};
+use crate::args;
 use crate::client::path;
 use crate::commands::Context;
+use crate::commands::wait::{DOWN, Fallback, Lines, Wait};
 use crate::error::Error;
-use crate::output::note;
 
 const TARGET: &str = "/v1/cluster/shutdown";
 const LOOK: &str = "holm cluster shutdown --status";
-const POLL: Duration = Duration::from_millis(250);
 
 pub async fn run(cx: &Context, typed: &args::shutdown::Shutdown) -> Result<(), Error> {
     if typed.status {
@@ -28,7 +25,7 @@ pub async fn run(cx: &Context, typed: &args::shutdown::Shutdown) -> Result<(), E
     }
     let body = ShutDownCluster { timeout_s: typed.timeout, keep_hosts_on: typed.keep_hosts_on };
     let target = path::with_query(TARGET, &RebootClusterQuery { dry_run: typed.dry_run }, &[]);
-    let mut shutdown: Shutdown = cx.client.write(Method::POST, &target, &body, LOOK).await?;
+    let (shutdown, ticket) = cx.client.begin::<Shutdown>(Method::POST, &target, &body, LOOK).await?;
     if typed.dry_run {
         return cx.output.one(&shutdown);
     }
@@ -37,11 +34,15 @@ pub async fn run(cx: &Context, typed: &args::shutdown::Shutdown) -> Result<(), E
             .output
             .done(&shutdown, &format!("the shutdown has begun\nhint: to see its progress, run `{LOOK}`"));
     }
-    tokio::select! {
-        biased;
-        followed = follow(cx, &mut shutdown) => followed?,
-        _ = tokio::signal::ctrl_c() => return Err(unknown("you interrupted the wait, but the shutdown continues".to_owned())),
-    }
+    let fallback =
+        Fallback::new(TARGET).beginning_with(&shutdown).busy_while("/phase", ShutdownPhase::Stopping);
+    let look = format!("the shutdown continues. Run `{LOOK}`");
+    let mut wait = Wait::new(cx, ticket, "the shutdown", &look)
+        .lines(Lines::Messages)
+        .across_restarts(&cx.client, DOWN)
+        .fallback(fallback);
+    let status = wait.follow().await?;
+    let shutdown = wait.record().unwrap_or(shutdown);
     if shutdown.phase != ShutdownPhase::Off {
         return Err(Error::failed("the shutdown was cancelled, and its VMs start again"));
     }
@@ -53,28 +54,10 @@ pub async fn run(cx: &Context, typed: &args::shutdown::Shutdown) -> Result<(), E
         .map(|(nodes, text)| format!("\n{text}: {}", nodes.join(", ")));
     cx.output.done(&shutdown, &format!("{}{}", shutdown.message, hosts.collect::<String>()))?;
     match shutdown.problems.is_empty() {
-        true => Ok(()),
+        true if status.state == OperationState::Succeeded => Ok(()),
+        true => Err(Error::failed(status.message())),
         false => {
             Err(Error::failed(format!("the shutdown was not clean:\n  {}", shutdown.problems.join("\n  "))))
         }
     }
-}
-
-async fn follow(cx: &Context, shutdown: &mut Shutdown) -> Result<(), Error> {
-    let mut shown = String::new();
-    while shutdown.phase == ShutdownPhase::Stopping {
-        if shown != shutdown.message && cx.output.format == Format::Table {
-            shown.clone_from(&shutdown.message);
-            note(&shown);
-        }
-        tokio::time::sleep(POLL).await;
-        let current = cx.client.get(TARGET).await;
-        *shutdown = current
-            .map_err(|error| unknown(format!("cannot read the shutdown, which may continue: {error}")))?;
-    }
-    Ok(())
-}
-
-fn unknown(detail: String) -> Error {
-    Error::OutcomeUnknown { detail, hint: Some(format!("run `{LOOK}`")) }
 }

@@ -2,14 +2,16 @@
 
 use std::time::Duration;
 
+use holm_api::operation::WaitStatus;
 use holm_api::rollout::{ImagePushes, PushImage};
-use holm_api::text;
+use holm_api::wait::step;
+use holm_api::{OperationState, text};
 use hyper::Method;
 
 use crate::args::rollout::Push;
 use crate::client::path;
 use crate::commands::Context;
-use crate::commands::site::follow::follow;
+use crate::commands::wait::{Fallback, Lines, Wait};
 use crate::error::Error;
 
 pub async fn run(cx: &Context, typed: Push) -> Result<(), Error> {
@@ -18,7 +20,7 @@ pub async fn run(cx: &Context, typed: Push) -> Result<(), Error> {
         format!("holm image push {} --all-cells --no-wait", typed.image),
     );
     let body = PushImage { cells: typed.cells, selector: typed.selector, cancel: typed.cancel };
-    let mut pushes: ImagePushes = cx.client.write(Method::POST, &target, &body, &look).await?;
+    let (mut pushes, ticket) = cx.client.begin::<ImagePushes>(Method::POST, &target, &body, &look).await?;
     let count = |pushes: &ImagePushes| {
         let held = pushes.cells.iter().filter(|cell| cell.is_held).count();
         format!("{held} of {}", text::count(pushes.cells.len(), "cell"))
@@ -32,12 +34,21 @@ pub async fn run(cx: &Context, typed: Push) -> Result<(), Error> {
     if typed.wait.up_to(Duration::MAX).is_some() {
         let is_asked = |name: &String| body.cells.is_empty() || body.cells.contains(name);
         let pending = |now: &ImagePushes| {
-            now.cells
-                .iter()
-                .any(|it| it.up && !it.is_held && is_asked(&it.cell))
-                .then(|| format!("image {} is in {}", now.image, count(now)))
+            let is_up =
+                now.cells.iter().filter(|it| !it.is_held && is_asked(&it.cell)).map(|it| it.up).max()?;
+            let step = if is_up { "fetching_image" } else { step::NODE_DOWN };
+            Some(WaitStatus::running(step, format!("image {} is in {}", now.image, count(now))))
         };
-        pushes = follow(cx, &target, pushes, "repeat this command with --no-wait", pending).await?;
+        let check = "the cluster continues by itself. To check, repeat this command with --no-wait";
+        let mut wait = Wait::new(cx, ticket, &format!("image {}", pushes.image), check)
+            .lines(Lines::Messages)
+            .stop_at(step::NODE_DOWN, Duration::ZERO)
+            .fallback(Fallback::new(target).described_by(pending));
+        let status = wait.follow().await?;
+        if matches!(status.state, OperationState::Failed | OperationState::Cancelled) {
+            return Err(Error::failed(status.message()));
+        }
+        pushes = wait.record().unwrap_or(pushes);
     }
     let lacking: Vec<_> =
         pushes.cells.iter().filter(|cell| !cell.is_held).map(|cell| cell.cell.as_str()).collect();

@@ -4,18 +4,22 @@
 use std::io::{IsTerminal, Write};
 use std::time::{Duration, Instant};
 
+use holm_api::operation::WaitStatus;
 use holm_api::vm::Power;
+use holm_api::wait::{drain_step, step};
 use holm_api::{
     Availability, Code, DrainAction, DrainNode, DrainPinned, DrainProgress, DrainQuery, Node, Vm, VmListQuery,
 };
 use hyper::Method;
-use tokio::time::sleep;
+use serde::Deserialize;
+use serde_json::Value;
 
 use super::migrating_drain;
 use crate::args::node::{Drain, DrainOptions, Pinned};
-use crate::client::path;
+use crate::client::{Ticket, path};
 use crate::commands::Context;
 use crate::commands::vm::seconds;
+use crate::commands::wait::{Fallback, Wait};
 use crate::error::Error;
 use crate::output::record::drain::{drain_warning, left_in_words, snapshot_losses};
 use crate::output::record::migrating_drain::{restarted_guests, staying_volumes};
@@ -23,16 +27,12 @@ use crate::output::record::name_among_all;
 use crate::output::{Output, Record, text, warn};
 use crate::progress::Progress;
 
-/// The pause between two requests for the state of a drain.
-const PAUSE: Duration = Duration::from_millis(500);
 /// Longest wait; run the command again to wait for a drain that takes longer.
 pub const LIMIT: Duration = Duration::from_secs(3600);
 /// The longest wait for a drain that migrates, which may have to copy large disks over a slow link.
 const MIGRATION_LIMIT: Duration = Duration::from_secs(24 * 3600);
 /// The wait ends with an error when no VM has moved for this long because none fits elsewhere or the node is down.
 const STUCK: Duration = Duration::from_secs(10);
-/// After this long without any answer, the command stops waiting.
-const LOST: Duration = Duration::from_secs(60);
 
 pub async fn drain(cx: &Context, typed: &Drain) -> Result<(), Error> {
     let target = path::of("nodes", &typed.node, "/drain")?;
@@ -62,9 +62,9 @@ pub async fn drain(cx: &Context, typed: &Drain) -> Result<(), Error> {
             allow_cold: how.allow_cold.then_some(true),
             max_pause_ms: how.max_pause,
         };
-        cx.client.write::<DrainProgress>(Method::POST, &dry, &body, &look).await
+        cx.client.begin::<DrainProgress>(Method::POST, &dry, &body, &look).await
     };
-    let begun = send_with_pinned_choice(cx, &typed.node, typed.how, send).await?;
+    let (begun, ticket) = send_with_pinned_choice(cx, &typed.node, typed.how, send).await?;
     if typed.dry_run {
         cx.output.one(&begun)?;
         warn(drain_warning(None).filter(|_| begun.switch_off.is_none()).as_slice());
@@ -78,7 +78,7 @@ pub async fn drain(cx: &Context, typed: &Drain) -> Result<(), Error> {
             warn(drain_warning(begun.switch_off.as_ref()).as_slice());
             cx.output.done(&begun, &format!("drain of {} accepted: {}", begun.node, left_in_words(&begun)))
         }
-        Some(limit) => wait(cx, begun, limit).await,
+        Some(limit) => wait(cx, begun, ticket, limit).await,
     }
 }
 
@@ -149,80 +149,46 @@ fn prompt_for_pinned(vms: &[Vm]) -> Result<Option<Pinned>, Error> {
     })
 }
 
-pub async fn wait(cx: &Context, begun: DrainProgress, limit: Duration) -> Result<(), Error> {
-    let start = Instant::now();
-    let limit = if begun.migration.is_some() { MIGRATION_LIMIT } else { limit };
-    let mut last = begun;
-    let ended = tokio::select! {
-        outcome = watch(cx, &mut last) => {
-            outcome?;
+pub async fn wait(cx: &Context, begun: DrainProgress, ticket: Ticket, limit: Duration) -> Result<(), Error> {
+    let (start, node, migrates) = (Instant::now(), &begun.node, begun.migration.is_some());
+    let look = format!(
+        "the drain continues. To wait for it again, run `holm node drain {node}`. To cancel it, run `holm node drain {node} --cancel`"
+    );
+    let fallback = Fallback::new(path::of("nodes", &begun.node_id.to_string(), "/drain")?)
+        .beginning_with(&begun)
+        .described_by(|now: &DrainProgress| {
+            drain_step(now).map(|step| WaitStatus::running(step, left_in_words(now)))
+        });
+    let mut wait = Wait::new(cx, ticket, &format!("the drain of {node} has not finished"), &look)
+        .stop_at(step::NODE_DOWN, STUCK)
+        .stop_at(step::BLOCKED, if migrates { Duration::ZERO } else { STUCK })
+        .fallback(fallback)
+        .limit(if migrates { MIGRATION_LIMIT } else { limit });
+    let (board, mut migrations) = (Progress::new(), migrating_drain::Display::default());
+    let show = async |_: &WaitStatus, record: &Value| {
+        let Ok(now) = DrainProgress::deserialize(record) else { return };
+        match &now.migration {
+            Some(options) => migrations.show(cx, &board, &now, options).await,
+            None => board.lines(&now.detail(Output::new(cx.output.format).now)),
+        }
+    };
+    let status = wait.follow_showing(show).await?;
+    drop(board);
+    let last: DrainProgress = wait.record().ok_or_else(|| cancelled(node))?;
+    match (status.step(), status.code()) {
+        (step::NODE_DOWN, _) => Err(node_down(&last)),
+        (step::BLOCKED, _) if last.migration.is_some() => Err(migrating_drain::blocked(&last)),
+        (step::BLOCKED, _) => Err(no_capacity(&last)),
+        // A drain that has restarted a guest is complete, and `finish` reports that failure with its record.
+        (_, code)
+            if code == "succeeded" || (code == "guest_restarted" && restarted_guests(&last).is_some()) =>
+        {
             warn(staying_volumes(&last).as_slice());
             warn(drain_warning(last.switch_off.as_ref()).as_slice());
-            return migrating_drain::finish(cx, &last, &drained(&last, start.elapsed()));
+            migrating_drain::finish(cx, &last, &drained(&last, start.elapsed()))
         }
-        () = sleep(limit) => format!("the wait timed out after {}", text::short(limit)),
-        _ = tokio::signal::ctrl_c() => "you interrupted the wait".into(),
-    };
-    Err(Error::OutcomeUnknown {
-        detail: format!(
-            "the drain of {} has not finished, and {ended} ({})",
-            last.node,
-            left_in_words(&last)
-        ),
-        hint: Some(format!(
-            "the drain continues. To wait for it again, run `holm node drain {0}`. To cancel it, run `holm \
-             node drain {0} --cancel`",
-            last.node
-        )),
-    })
-}
-
-/// Follows the drain until it is done; `last` is the latest state that was read.
-async fn watch(cx: &Context, last: &mut DrainProgress) -> Result<(), Error> {
-    let board = Progress::new();
-    let target = path::of("nodes", &last.node_id.to_string(), "/drain")?;
-    let (mut moved, mut heard) = (Instant::now(), Instant::now());
-    let mut migrations = migrating_drain::Display::default();
-    while !last.done {
-        match &last.migration {
-            Some(options) if options.blocked && last.node_up => return Err(migrating_drain::blocked(last)),
-            Some(options) => migrations.show(cx, &board, last, options).await,
-            None => board.lines(&last.detail(Output::new(cx.output.format).now)),
-        }
-        if moved.elapsed() >= STUCK {
-            if !last.node_up {
-                return Err(node_down(last));
-            }
-            if last.left.iter().all(|left| matches!(left.next, DrainAction::Stuck | DrainAction::Kept)) {
-                return Err(no_capacity(last));
-            }
-        }
-        sleep(PAUSE).await;
-        match cx.client.find::<DrainProgress>(&target).await {
-            Ok(Some(now)) => {
-                if (&now.left, now.node_up) != (&last.left, last.node_up) {
-                    moved = Instant::now();
-                }
-                (*last, heard) = (now, Instant::now());
-            }
-            Ok(None) => return Err(cancelled(&last.node)),
-            Err(Error::Unreachable { .. }) if heard.elapsed() < LOST => {}
-            Err(Error::Unreachable { detail, .. }) => {
-                return Err(Error::OutcomeUnknown {
-                    detail: format!(
-                        "lost contact with the cluster during the drain of {}: {detail}",
-                        last.node
-                    ),
-                    hint: Some(format!(
-                        "the drain continues. To wait for it again, run `holm node drain {}`",
-                        last.node
-                    )),
-                });
-            }
-            Err(error) => return Err(error),
-        }
+        _ => Err(Error::failed(format!("the drain of {node} did not succeed: {}", status.message()))),
     }
-    Ok(())
 }
 
 fn drained(last: &DrainProgress, took: Duration) -> String {

@@ -51,9 +51,9 @@ async fn begin(cx: &Context, typed: &Maintenance) -> Result<(), Error> {
             allow_cold: how.allow_cold.then_some(true),
             max_pause_ms: how.max_pause,
         };
-        cx.client.write::<Node>(Method::PUT, &target, &body, &look).await
+        cx.client.begin::<Node>(Method::PUT, &target, &body, &look).await
     };
-    let node = drain::send_with_pinned_choice(cx, &typed.node, typed.how, send).await?;
+    let (node, ticket) = drain::send_with_pinned_choice(cx, &typed.node, typed.how, send).await?;
     let Some(limit) = typed.wait.up_to(LIMIT) else {
         warn(drain_warning(node.switch_off.as_ref()).as_slice());
         return cx.output.done(&node, &format!("node {} is in maintenance, and is being drained", node.name));
@@ -62,7 +62,7 @@ async fn begin(cx: &Context, typed: &Maintenance) -> Result<(), Error> {
     let progress =
         cx.client.find::<DrainProgress>(&target).await?.ok_or_else(|| drain::cancelled(&node.name))?;
     warn(&snapshot_losses(&progress));
-    drain::wait(cx, progress, limit).await
+    drain::wait(cx, progress, ticket, limit).await
 }
 
 async fn end(cx: &Context, typed: &Maintenance) -> Result<(), Error> {

@@ -2,17 +2,16 @@
 
 use std::time::Duration;
 
+use holm_api::wait::step;
 use holm_api::{Deleted, Snapshot};
 use hyper::Method;
-use tokio::time::{sleep, timeout};
 
 use super::target;
 use crate::args::snapshot::Delete;
 use crate::commands::Context;
+use crate::commands::wait::{DOWN, Fallback, Wait};
 use crate::error::Error;
 use crate::output::note;
-
-const POLL: Duration = Duration::from_millis(100);
 
 pub async fn run(cx: &Context, typed: &Delete) -> Result<(), Error> {
     let mut found: Vec<Snapshot> = Vec::new();
@@ -41,26 +40,20 @@ pub async fn run(cx: &Context, typed: &Delete) -> Result<(), Error> {
 }
 
 async fn delete(cx: &Context, snapshot: &Snapshot, limit: Option<Duration>) -> Result<(), Error> {
-    let Snapshot { name, vm, node, .. } = snapshot;
+    let Snapshot { name, vm, .. } = snapshot;
     let path = target(&snapshot.vm_id.to_string(), &snapshot.id.to_string(), "")?;
     let look = format!("holm snapshot list {vm}");
-    let deleted: Deleted = cx.client.write(Method::DELETE, &path, &(), &look).await?;
+    let (deleted, ticket) = cx.client.begin::<Deleted>(Method::DELETE, &path, &(), &look).await?;
     let Some(limit) = limit else {
         return cx.output.done(&deleted, &format!("snapshot {name} of VM {vm}: delete accepted"));
     };
-    let gone = async {
-        while cx.client.find::<Snapshot>(&path).await?.is_some() {
-            sleep(POLL).await;
-        }
-        Ok::<(), Error>(())
-    };
+    let look = format!("the deletion continues. Run `{look}` to check");
     // The cluster warns if the node is down, and waiting is then useless.
-    let limit = if deleted.warnings.is_empty() { limit } else { Duration::ZERO };
-    timeout(limit, gone).await.map_err(|_| Error::OutcomeUnknown {
-        detail: deleted.warnings.first().cloned().unwrap_or_else(|| {
-            format!("node {node} has not yet removed the files of snapshot {name}. The wait timed out")
-        }),
-        hint: Some(format!("the deletion continues. Run `{look}` to check")),
-    })??;
+    if let Some(warning) = deleted.warnings.first() {
+        return Err(Error::OutcomeUnknown { detail: warning.clone(), hint: Some(look) });
+    }
+    let wait =
+        Wait::new(cx, ticket, &format!("snapshot {name} of VM {vm}"), &look).stop_at(step::NODE_DOWN, DOWN);
+    wait.fallback(Fallback::deletion(path)).limit(limit).succeed().await?;
     cx.output.done(&deleted, &format!("snapshot {name} of VM {vm} deleted"))
 }

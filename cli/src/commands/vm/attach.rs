@@ -28,7 +28,7 @@ pub async fn detach(cx: &Context, typed: &Attachment) -> Result<(), Error> {
 async fn send(cx: &Context, typed: &Attachment, action: &str) -> Result<Vm, Error> {
     let (target, look) = (path::of("vms", &typed.vm, action)?, format!("holm vm show {}", typed.vm));
     let body = VolumeAttachment { volume: typed.volume.clone() };
-    let accepted: Vm = cx.client.write(Method::POST, &target, &body, &look).await?;
+    let (accepted, ticket) = cx.client.begin::<Vm>(Method::POST, &target, &body, &look).await?;
     output::warn(&accepted.warnings);
-    pending::wait(cx, accepted, typed.wait.limit()).await
+    pending::wait(cx, accepted, ticket, typed.wait.limit()).await
 }

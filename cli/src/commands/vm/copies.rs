@@ -1,14 +1,12 @@
 //! `holm vm copies show|verify|keep`
 
-pub mod wait;
-
 use std::time::Duration;
 
 use holm_api::vm::Power;
 use holm_api::{KeepCopy, Operation, OperationState, Replication, Vm};
 use hyper::Method;
 
-use super::wait::{Goal, until};
+use super::wait::{Goal, follow};
 use crate::args::vm_copies::{Keep, Verb, Verify};
 use crate::client::path;
 use crate::commands::{Context, operation};
@@ -89,13 +87,13 @@ async fn keep(cx: &Context, typed: &Keep) -> Result<(), Error> {
     let body = KeepCopy { node: typed.node.clone(), accept_data_loss: typed.accept_data_loss };
     let (target, look) =
         (path::of("vms", &typed.vm, "/copies/keep")?, format!("holm vm copies show {}", typed.vm));
-    let vm: Vm = cx.client.write(Method::POST, &target, &body, &look).await?;
+    let (vm, ticket) = cx.client.begin::<Vm>(Method::POST, &target, &body, &look).await?;
     warn(&vm.warnings);
     let kept = format!("VM {} continues with its copy on node {}", vm.name, typed.node);
     let Some(limit) = typed.wait.limit().filter(|_| vm.power == Power::On) else {
         return cx.output.done(&vm, &format!("{kept} ({})", vm.status));
     };
-    let vm = until(cx, vm, Goal::Running, limit).await.map_err(|error| error.about(&kept))?;
+    let vm = follow(cx, (vm, ticket), Goal::Running, limit).await.map_err(|error| error.about(&kept))?;
     let sentence =
         format!("{kept}. It is {} on {}. `{look}` shows when it is protected again", vm.status, place(&vm));
     cx.output.done(&vm, &sentence)

@@ -10,9 +10,9 @@ use hyper::Method;
 use serde::de::DeserializeOwned;
 
 use super::wait::{self, Goal};
-use super::{copies, download, iso, networks, password, set, user_data};
+use super::{download, iso, networks, password, set, user_data};
 use crate::args::vm_create::{Create, OnNoHost as Typed};
-use crate::client::path;
+use crate::client::{Ticket, path};
 use crate::commands::{Context, image, ssh_keys};
 use crate::error::Error;
 use crate::output::record::migration::simulated_mark;
@@ -36,7 +36,7 @@ pub async fn run(cx: &Context, typed: Create) -> Result<(), Error> {
         advise(&vms);
         return match body.count {
             Some(_) => Box::pin(many(cx, vms, failed, goal, Instant::now(), limit)).await,
-            None => Box::pin(one(cx, vms.remove(0), goal, Instant::now(), limit)).await,
+            None => Box::pin(one(cx, vms.remove(0), None, goal, Instant::now(), limit)).await,
         };
     }
     if body.iso.is_some() {
@@ -48,35 +48,54 @@ pub async fn run(cx: &Context, typed: Create) -> Result<(), Error> {
     let look = format!("holm vm show {}", body.name);
     if dry_run {
         let target = path::with_query(TARGET, &CreateVmQuery { dry_run }, &[]);
-        let explanation: Explanation = send(cx, &target, &body, &look).await?;
+        let (explanation, _) = send::<Explanation>(cx, &target, &body, &look).await?;
         return cx.output.one(&explanation);
     }
     if body.count.is_some() {
-        let created: CreatedVms = send(cx, TARGET, &body, "holm vm list").await?;
+        // Each VM gets a wait of its own, because the command reports each failure.
+        let (created, _) = send::<CreatedVms>(cx, TARGET, &body, "holm vm list").await?;
         crate::output::warn(&created.warnings);
         advise(&created.items);
         let failed = refusals(&created);
         return Box::pin(many(cx, created.items, failed, goal, start, limit)).await;
     }
-    let vm: Vm = send(cx, TARGET, &body, &look).await?;
+    let (vm, ticket) = send::<Vm>(cx, TARGET, &body, &look).await?;
     crate::output::warn(&vm.warnings);
     set::advise_restart(&keep, &vm);
-    Box::pin(one(cx, vm, goal, start, limit)).await
+    Box::pin(one(cx, vm, Some(ticket), goal, start, limit)).await
 }
 
-async fn one(cx: &Context, vm: Vm, goal: Goal, start: Instant, limit: Option<Duration>) -> Result<(), Error> {
+async fn one(
+    cx: &Context,
+    vm: Vm,
+    ticket: Option<Ticket>,
+    goal: Goal,
+    start: Instant,
+    limit: Option<Duration>,
+) -> Result<(), Error> {
     let Some(limit) = limit else {
         return cx.output.done(&vm, &format!("VM {} accepted ({})", vm.name, vm.status));
     };
-    let vm = Box::pin(until_ready(cx, vm, goal, limit)).await?;
+    let vm = Box::pin(until_ready(cx, vm, ticket, goal, limit)).await?;
     cx.output.done(&vm, &sentence(&vm, start.elapsed()))
 }
 
 /// Waits for `goal`, and then for the second copy of a replicated VM.
-async fn until_ready(cx: &Context, vm: Vm, goal: Goal, limit: Duration) -> Result<Vm, Error> {
+async fn until_ready(
+    cx: &Context,
+    vm: Vm,
+    ticket: Option<Ticket>,
+    goal: Goal,
+    limit: Duration,
+) -> Result<Vm, Error> {
     let start = Instant::now();
-    let vm = wait::until(cx, vm, goal, limit).await?;
-    copies::wait::until_protected(cx, vm, limit.saturating_sub(start.elapsed())).await
+    let ticket = ticket.unwrap_or_else(|| Ticket::of_vm(vm.id, goal));
+    let vm = wait::follow(cx, (vm, ticket), goal, limit).await?;
+    // The ticket of a top, or of an earlier daemon, does not include the second copy.
+    match vm.replication.is_some() {
+        true => wait::until(cx, vm, Goal::Protected, limit.saturating_sub(start.elapsed())).await,
+        false => Ok(vm),
+    }
 }
 
 /// Sends the request. A node of the first release refuses a field that the user did not ask for, before it has done
@@ -86,8 +105,8 @@ async fn send<T: DeserializeOwned>(
     target: &str,
     body: &CreateVm,
     look: &str,
-) -> Result<T, Error> {
-    let answer = cx.client.write(Method::POST, target, body, look).await;
+) -> Result<(T, Ticket), Error> {
+    let answer = cx.client.begin(Method::POST, target, body, look).await;
     let Err(Error::Problem(problem)) = &answer else { return answer };
     let is_unknown =
         problem.code == Code::UnknownField && problem.field.as_deref() == Some("default_ssh_keys");
@@ -95,7 +114,7 @@ async fn send<T: DeserializeOwned>(
         return answer;
     }
     let body = CreateVm { default_ssh_keys: Vec::new(), ..body.clone() };
-    cx.client.write(Method::POST, target, &body, look).await
+    cx.client.begin(Method::POST, target, &body, look).await
 }
 
 fn request(typed: Create) -> Result<CreateVm, Error> {
@@ -198,7 +217,7 @@ async fn many(
             continue;
         };
         let target = path::of("vms", &vm.id.to_string(), "")?;
-        match Box::pin(until_ready(cx, vm, goal, left)).await {
+        match Box::pin(until_ready(cx, vm, None, goal, left)).await {
             Ok(vm) => ended.push(vm),
             Err(error @ (Error::Failed { .. } | Error::OutcomeUnknown { .. })) => {
                 // The command no longer waits; the other VMs are shown as they were accepted.

@@ -5,9 +5,9 @@ use std::time::Instant;
 use holm_api::{DeleteVmQuery, Deleted, Vm};
 use hyper::Method;
 
-use super::wait;
+use super::wait::{self, Goal};
 use crate::args::vm::Delete;
-use crate::client::path;
+use crate::client::{Ticket, path};
 use crate::commands::Context;
 use crate::commands::named::{self, ResolvedName};
 use crate::error::Error;
@@ -18,7 +18,7 @@ pub async fn run(cx: &Context, typed: &Delete) -> Result<(), Error> {
     let start = Instant::now();
     let limit = typed.wait.limit();
     let vms = named::all(cx, "vms", &typed.vms, typed.missing, "no VMs were deleted").await?;
-    let mut accepted: Vec<(&str, Deleted)> = Vec::new();
+    let mut accepted: Vec<(&str, Deleted, Ticket)> = Vec::new();
     let mut refused = None;
     // A refusal does not stop the other deletions: each error is printed, the last one at the end.
     let mut refuse = |error: Error| {
@@ -31,20 +31,20 @@ pub async fn run(cx: &Context, typed: &Delete) -> Result<(), Error> {
         if sent.is_ok() && !snapshots.is_empty() {
             warn(&[format!("the snapshots of VM {name} are deleted with it: {}", snapshots.join(", "))]);
         }
-        if let Ok(deleted) = &sent {
+        if let Ok((deleted, _)) = &sent {
             warn(&deleted.warnings);
             note_trash(deleted, name, cx.is_project_chosen.then_some(&cx.project), cell.as_deref());
         }
         match sent {
-            Ok(deleted) if limit.is_none() => {
+            Ok((deleted, _)) if limit.is_none() => {
                 cx.output.done(&deleted, &format!("VM {name}: delete accepted{}", kept(&deleted)))?
             }
-            Ok(deleted) => accepted.push((name, deleted)),
+            Ok((deleted, ticket)) => accepted.push((name, deleted, ticket)),
             Err(error) if typed.missing.ignores(&error) => {}
             Err(error) => refuse(error),
         }
     }
-    for (name, deleted) in accepted {
+    for (name, deleted, ticket) in accepted {
         // Look the VM up by id: another VM may have the name by now.
         if let Some(vm) = cx.client.find::<Vm>(&path::of("vms", &deleted.id, "")?).await? {
             if let Some(cell) = vm.cell.as_ref().filter(|_| typed.when_back && vm.node_up == Some(false)) {
@@ -53,7 +53,7 @@ pub async fn run(cx: &Context, typed: &Delete) -> Result<(), Error> {
                 continue;
             }
             let left = limit.unwrap_or_default().saturating_sub(start.elapsed());
-            if let Err(error) = wait::until_gone(cx, vm, left).await {
+            if let Err(error) = wait::of(cx, &vm, ticket, Goal::Gone).limit(left).succeed().await {
                 refuse(error);
                 continue;
             }
@@ -72,7 +72,7 @@ fn kept(deleted: &Deleted) -> String {
     }
 }
 
-async fn send(cx: &Context, id: &str, name: &str, typed: &Delete) -> Result<Deleted, Error> {
+async fn send(cx: &Context, id: &str, name: &str, typed: &Delete) -> Result<(Deleted, Ticket), Error> {
     let look = format!("holm vm show {name}");
     let mut target = path::of("vms", id, "")?;
     // Earlier releases refuse parameters that they do not know.
@@ -80,5 +80,5 @@ async fn send(cx: &Context, id: &str, name: &str, typed: &Delete) -> Result<Dele
         target =
             path::with_query(&target, &DeleteVmQuery { when_back: typed.when_back, purge: typed.purge }, &[]);
     }
-    cx.client.write(Method::DELETE, &target, &(), &look).await
+    cx.client.begin(Method::DELETE, &target, &(), &look).await
 }

@@ -1,11 +1,11 @@
 //! Has the cluster download an image of the catalogue and create VMs from it. Ctrl-C ends only the waiting.
 
 use holm_api::image_download::{ImageDownload, ImageDownloadState, SOURCE_UNAVAILABLE, StartImageDownload};
-use holm_api::{Code, CreateVm, Vm};
+use holm_api::{Code, CreateVm, OperationState, Vm};
 use hyper::Method;
 
 use crate::commands::Context;
-use crate::commands::site::follow::follow;
+use crate::commands::wait::{Fallback, Lines, Wait};
 use crate::error::Error;
 use crate::output;
 
@@ -17,44 +17,44 @@ pub async fn create(cx: &Context, vm: &CreateVm) -> Result<Option<(Vec<Vm>, Opti
         checksum: None,
         vm: Some(Box::new(vm.clone())),
     };
-    let begun: ImageDownload =
-        match cx.client.write(Method::POST, "/v1/image-downloads", &body, "holm operation list").await {
-            // A node of another release lacks this request, or this name of the catalogue.
-            Err(Error::Problem(problem))
-                if matches!(problem.code, Code::NoSuchRoute | Code::UnknownField)
-                    || problem.field.as_deref() == Some("source") =>
-            {
-                return Ok(None);
-            }
-            begun => begun?,
-        };
-    let (target, look) =
-        (format!("/v1/image-downloads/{}", begun.id), format!("run `holm operation wait {}`", begun.id));
-    let ended = follow(cx, &target, begun, &look, step).await?;
+    let (begun, ticket) = match cx
+        .client
+        .begin::<ImageDownload>(Method::POST, "/v1/image-downloads", &body, "holm operation list")
+        .await
+    {
+        // A node of another release lacks this request, or this name of the catalogue.
+        Err(Error::Problem(problem))
+            if matches!(problem.code, Code::NoSuchRoute | Code::UnknownField)
+                || problem.field.as_deref() == Some("source") =>
+        {
+            return Ok(None);
+        }
+        begun => begun?,
+    };
+    let (target, look) = (
+        format!("/v1/image-downloads/{}", begun.id),
+        format!("the cluster continues by itself. To check, run `holm operation wait {}`", begun.id),
+    );
+    let fallback = Fallback::new(&target)
+        .busy_while("/state", ImageDownloadState::Downloading)
+        .busy_while("/state", ImageDownloadState::Importing);
+    let subject = format!("image {}", begun.source);
+    let status =
+        Wait::new(cx, ticket, &subject, &look).lines(Lines::Steps).fallback(fallback).follow().await?;
+    let ended: ImageDownload = cx.client.get(&target).await?;
+    let failure = (status.state != OperationState::Succeeded).then(|| status.message().to_owned());
+    let failure = ended.failure.or(failure);
     if ended.result.as_deref() == Some(SOURCE_UNAVAILABLE) {
         output::note(&format!("the node cannot download {}, so this machine does", vm.image));
         return Ok(None);
     }
     output::warn(&ended.warnings);
     if ended.created_vms.is_empty() {
-        return Err(Error::failed(ended.failure.unwrap_or_default()));
+        return Err(Error::failed(failure.unwrap_or_default()));
     }
     let mut vms = Vec::new();
     for id in &ended.created_vms {
         vms.push(cx.client.get(&format!("/v1/vms/{id}")).await?);
     }
-    Ok(Some((vms, ended.failure.map(Error::failed))))
-}
-
-fn step(download: &ImageDownload) -> Option<String> {
-    let source = &download.source;
-    match (download.state, download.total_bytes) {
-        (ImageDownloadState::Downloading, Some(total)) => Some(format!(
-            "the cluster is downloading {source}: {} %",
-            download.done_bytes * 20 / total.max(1) * 5
-        )),
-        (ImageDownloadState::Downloading, None) => Some(format!("the cluster is downloading {source}")),
-        (ImageDownloadState::Importing, _) => Some(format!("the cluster is converting {source}")),
-        (ImageDownloadState::Succeeded | ImageDownloadState::Failed, _) => None,
-    }
+    Ok(Some((vms, failure.map(Error::failed))))
 }

@@ -10,7 +10,7 @@ use hyper::Method;
 use super::wait::{self, Goal};
 use crate::args::delete::IfExists;
 use crate::args::vm::{Evacuate, Target};
-use crate::client::path;
+use crate::client::{Ticket, path};
 use crate::commands::Context;
 use crate::commands::named::{self, ResolvedName};
 use crate::error::Error;
@@ -18,7 +18,7 @@ use crate::output::warn;
 
 pub async fn run(cx: &Context, typed: &Evacuate) -> Result<(), Error> {
     let (start, limit) = (Instant::now(), typed.wait.limit());
-    let mut accepted = Vec::new();
+    let mut accepted: Vec<(Ticket, Vm)> = Vec::new();
     let mut refused: Option<Error> = None;
     // A refusal does not stop the other evacuations: each error is printed, the last one at the end.
     let mut refuse = |error: Error| {
@@ -32,23 +32,23 @@ pub async fn run(cx: &Context, typed: &Evacuate) -> Result<(), Error> {
         for refusal in all.refused {
             refuse(Error::Failed { detail: refusal.detail, hint: refusal.hint });
         }
-        accepted.extend(all.items);
+        accepted.extend(all.items.into_iter().map(|vm| (Ticket::of_vm(vm.id, Goal::Running), vm)));
         unsent.clear();
     }
     for ResolvedName { id, name, .. } in unsent {
         let target = path::of("vms", &id, "/evacuate")?;
-        match cx.client.write::<Vm>(Method::POST, &target, &body, &format!("holm vm show {name}")).await {
-            Ok(vm) => accepted.push(vm),
+        match cx.client.begin::<Vm>(Method::POST, &target, &body, &format!("holm vm show {name}")).await {
+            Ok((vm, ticket)) => accepted.push((ticket, vm)),
             Err(error) => refuse(error),
         }
     }
-    accepted.iter().for_each(|vm| warn(&vm.warnings));
-    for vm in accepted {
+    accepted.iter().for_each(|(_, vm)| warn(&vm.warnings));
+    for (ticket, vm) in accepted {
         let Some(limit) = limit.filter(|_| vm.status == VmStatus::Build) else {
             cx.output.done(&vm, &format!("VM {} is evacuated ({})", vm.name, vm.status))?;
             continue;
         };
-        match wait::until(cx, vm, Goal::Running, limit.saturating_sub(start.elapsed())).await {
+        match wait::follow(cx, (vm, ticket), Goal::Running, limit.saturating_sub(start.elapsed())).await {
             Ok(vm) => {
                 let node = vm.node.as_deref().unwrap_or("?");
                 cx.output.done(&vm, &format!("VM {} is {} on {node}", vm.name, vm.status))?;

@@ -33,8 +33,9 @@ async fn attach(cx: &Context, typed: &Attach) -> Result<(), Error> {
         extra_addresses,
     };
     let target = path::of("vms", &typed.target.vm, "/interfaces")?;
-    let accepted = cx.client.write(Method::POST, &target, &body, &look(&typed.target)).await?;
-    let vm = pending::wait(cx, accepted, typed.wait.limit()).await?;
+    let (accepted, ticket) =
+        cx.client.begin::<Vm>(Method::POST, &target, &body, &look(&typed.target)).await?;
+    let vm = pending::wait(cx, accepted, ticket, typed.wait.limit()).await?;
     pending::done(
         cx,
         &vm,
@@ -51,14 +52,14 @@ async fn set(cx: &Context, typed: &Set) -> Result<(), Error> {
 }
 
 async fn detach(cx: &Context, typed: &Detach) -> Result<(), Error> {
-    let accepted: Vm =
-        cx.client.write(Method::DELETE, &path_of(&typed.target)?, &(), &look(&typed.target)).await?;
+    let (accepted, ticket) =
+        cx.client.begin::<Vm>(Method::DELETE, &path_of(&typed.target)?, &(), &look(&typed.target)).await?;
     output::warn(&accepted.warnings);
     let closed_ports = accepted.closed_ports.clone();
     if !closed_ports.is_empty() {
         output::warn(&[format!("closed published ports: {}", closed_ports.join(", "))]);
     }
-    let vm = Vm { closed_ports, ..pending::wait(cx, accepted, typed.wait.limit()).await? };
+    let vm = Vm { closed_ports, ..pending::wait(cx, accepted, ticket, typed.wait.limit()).await? };
     pending::done(cx, &vm, &format!("VM {} is detached from network {}", vm.name, typed.target.network))
 }
 

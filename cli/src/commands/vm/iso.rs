@@ -92,14 +92,14 @@ pub fn next_steps(vm: &Vm) -> String {
 
 pub async fn eject(cx: &Context, typed: &Eject) -> Result<(), Error> {
     let (target, look) = (path::of("vms", &typed.vm, "/eject")?, format!("holm vm show {}", typed.vm));
-    let vm: Vm = cx
+    let (vm, ticket) = cx
         .client
-        .write(Method::POST, &target, &RebootVm { hard: typed.hard, timeout_s: None }, &look)
+        .begin::<Vm>(Method::POST, &target, &RebootVm { hard: typed.hard, timeout_s: None }, &look)
         .await?;
     let ejected = format!("the ISO of VM {} is ejected", vm.name);
     let Some(limit) = typed.wait.up_to(RESTART_LIMIT).filter(|_| vm.power == Power::On) else {
         return cx.output.done(&vm, &ejected);
     };
-    let vm = Box::pin(wait::until(cx, vm, Goal::Running, limit)).await?;
+    let vm = Box::pin(wait::follow(cx, (vm, ticket), Goal::Running, limit)).await?;
     cx.output.done(&vm, &format!("{ejected}, and the VM has restarted from its root disk"))
 }

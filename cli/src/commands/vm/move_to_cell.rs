@@ -2,6 +2,8 @@
 
 use std::time::Instant;
 
+use holm_api::operation::WaitStatus;
+use holm_api::wait::{of_vm, vm_down};
 use holm_api::{MoveVm, Vm};
 use hyper::Method;
 
@@ -9,6 +11,7 @@ use super::wait::{self, Goal};
 use crate::args::vm::Move;
 use crate::client::path;
 use crate::commands::Context;
+use crate::commands::wait::Fallback;
 use crate::error::Error;
 use crate::output::{self, text};
 
@@ -17,17 +20,29 @@ pub async fn run(cx: &Context, typed: &Move) -> Result<(), Error> {
     let (target, look) = (path::of("vms", &typed.vm, "/move")?, format!("holm vm show {}", typed.vm));
     let body = MoveVm { cell: typed.cell.clone() };
     let before: Vm = cx.client.get(&path::of("vms", &typed.vm, "")?).await?;
-    let vm: Vm = cx.client.write(Method::POST, &target, &body, &look).await?;
+    let (vm, ticket) = cx.client.begin::<Vm>(Method::POST, &target, &body, &look).await?;
     let Some(limit) = typed.wait.limit() else {
         let next =
             format!("`{look}` shows the progress, and any address or port that the VM could not keep.");
         return cx.output.done(&vm, &format!("VM {} is moving to cell {}\n{next}", vm.name, typed.cell));
     };
-    let vm = wait::until(cx, vm, Goal::Moved, limit).await?;
+    let record = path::of("vms", &vm.id.to_string(), "")?;
+    let fallback = Fallback::new(&record).described_by(progress).expecting("/cell_move", ());
+    wait::of(cx, &vm, ticket, Goal::Settled).fallback(fallback).limit(limit).succeed().await?;
+    let vm: Vm = cx.client.get(&record).await?;
+    output::warn(&vm.warnings);
     output::warn(&changes(&before, &vm));
     let cell = vm.cell.as_deref().unwrap_or(&typed.cell);
     let took = text::short(begin.elapsed());
     cx.output.done(&vm, &format!("VM {} is in cell {cell} after {took}, and is {}", vm.name, vm.status))
+}
+
+fn progress(vm: &Vm) -> Option<WaitStatus> {
+    let Some(moving) = &vm.cell_move else { return of_vm(vm, Goal::Settled) };
+    moving.under_way.then(|| match vm.node_up {
+        Some(false) => vm_down(vm),
+        _ => WaitStatus::running("moving", format!("moving to cell {}: {}", moving.to, moving.message)),
+    })
 }
 
 /// The settings that the VM lost in its move. A top before cluster version 6 does not record them, so the VM's network settings

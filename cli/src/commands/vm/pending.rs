@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use holm_api::{Vm, VmStatus};
+use holm_api::Vm;
 
-use super::wait::{Goal, until, until_gone};
+use super::wait::{Goal, follow};
 use crate::args::Format;
-use crate::client::path;
+use crate::client::Ticket;
 use crate::commands::Context;
 use crate::error::Error;
 use crate::output;
@@ -16,30 +16,11 @@ use crate::output::record::pending::notice;
 /// second case the returned VM still has `pending`. Without a `limit`, it returns the VM at once.
 ///
 /// # Errors
-/// [`Error::Failed`] if the node reports an error, and otherwise as [`until`].
-pub async fn wait(cx: &Context, vm: Vm, limit: Option<Duration>) -> Result<Vm, Error> {
+/// [`Error::Failed`] if the node reports an error, and otherwise as [`follow`].
+pub async fn wait(cx: &Context, vm: Vm, ticket: Ticket, limit: Option<Duration>) -> Result<Vm, Error> {
     match limit {
-        Some(limit) => Box::pin(until(cx, vm, Goal::Reconfigured, limit)).await,
+        Some(limit) => Box::pin(follow(cx, (vm, ticket), Goal::Reconfigured, limit)).await,
         None => Ok(vm),
-    }
-}
-
-/// As [`wait`], but returns `None` if the VM is deleted meanwhile, once it is gone.
-///
-/// # Errors
-/// As [`wait`].
-pub async fn wait_unless_deleted(cx: &Context, vm: Vm, limit: Duration) -> Result<Option<Vm>, Error> {
-    let target = path::of("vms", &vm.id.to_string(), "")?;
-    let waited = match wait(cx, vm, Some(limit)).await {
-        Err(error) if error.exit_code() != 1 => return Err(error),
-        waited => waited,
-    };
-    match cx.client.find::<Vm>(&target).await? {
-        None => Ok(None),
-        Some(vm) if vm.status == VmStatus::Deleting => {
-            Box::pin(until_gone(cx, vm, limit)).await.map(|()| None)
-        }
-        Some(_) => waited.map(Some),
     }
 }
 

@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use futures::{FutureExt, StreamExt, stream};
 use holm_api::vm::Power;
-use holm_api::{RebootVm, StopVm, Vm};
+use holm_api::{OperationState, RebootVm, StopVm, Vm};
 use hyper::Method;
 use serde_json::{Value, json};
 use tokio::signal::unix::{SignalKind, signal};
@@ -12,7 +12,7 @@ use tokio::signal::unix::{SignalKind, signal};
 use super::wait::{self, Goal};
 use crate::args::Format;
 use crate::args::vm::{Reboot, Stop, Targets};
-use crate::client::path;
+use crate::client::{Ticket, path};
 use crate::commands::Context;
 use crate::error::Error;
 use crate::output::record::name_among_all;
@@ -35,7 +35,7 @@ pub async fn pause(cx: &Context, typed: &Targets) -> Result<(), Error> {
 }
 
 pub async fn resume(cx: &Context, typed: &Targets) -> Result<(), Error> {
-    Action::plain("resume", Goal::Resumed, typed).run(cx, &typed.vms).await
+    Action::plain("resume", Goal::Running, typed).run(cx, &typed.vms).await
 }
 
 pub async fn stop(cx: &Context, typed: &Stop) -> Result<(), Error> {
@@ -67,6 +67,8 @@ struct Action {
 /// A VM after its request.
 struct Requested {
     vm: Vm,
+    /// None if the VM was at its goal already.
+    ticket: Option<Ticket>,
     /// When the cluster accepted the request. None if the VM was at its goal or on its way there already.
     accepted: Option<Instant>,
 }
@@ -79,12 +81,12 @@ impl Action {
     async fn run(self, cx: &Context, names: &[String]) -> Result<(), Error> {
         let [name] = names else { return Box::pin(self.run_for_several(cx, names)).await };
         let start = Instant::now();
-        let Requested { vm, accepted } = self.request(cx, name).await?;
-        let (limit, name) = match self.sentence_without_wait(&vm, &vm.name, accepted) {
+        let Requested { vm, ticket, accepted } = self.request(cx, name).await?;
+        let (limit, name) = match self.sentence_without_wait(&vm, &vm.name, ticket.is_none()) {
             Some(sentence) => return cx.output.done(&vm, &sentence),
             None => (self.limit.unwrap_or_default(), vm.name.clone()),
         };
-        let vm = wait::until(cx, vm, self.goal, limit).await?;
+        let vm = wait::follow(cx, (vm, ticket.unwrap_or_default()), self.goal, limit).await?;
         self.note_power_off(cx, &name, accepted.map(|accepted| accepted.elapsed()));
         let took = text::short(start.elapsed());
         cx.output.done(&vm, &format!("VM {name} is {} on {} after {took}", vm.status, place(&vm)))
@@ -129,17 +131,12 @@ impl Action {
         requested: Requested,
         left: Duration,
     ) -> Result<(Vm, String), Error> {
-        let Requested { vm: before, accepted } = requested;
+        let Requested { vm: before, ticket, accepted } = requested;
         let name = name_among_all(&before.project, &before.name);
-        if let Some(sentence) = self.sentence_without_wait(&before, &name, accepted) {
+        if let Some(sentence) = self.sentence_without_wait(&before, &name, ticket.is_none()) {
             return Ok((before, sentence));
         }
-        // The VM may have reached its goal while the command waited for the others.
-        let mut vm: Vm = cx.client.get(&path::of("vms", &before.id.to_string(), "")?).await?;
-        output::warn(&vm.warnings);
-        if wait::is_at(&vm, self.goal) != Some(true) {
-            vm = wait::until(cx, vm, self.goal, left).await?;
-        }
+        let vm = wait::follow(cx, (before.clone(), ticket.unwrap_or_default()), self.goal, left).await?;
         let times = text::unix_ms(&vm.updated_at).zip(text::unix_ms(&before.updated_at));
         let took_ms = accepted.and(times).and_then(|(end, begin)| u64::try_from(end - begin).ok());
         self.note_power_off(cx, &name, took_ms.map(Duration::from_millis));
@@ -150,40 +147,44 @@ impl Action {
     async fn request(&self, cx: &Context, name: &str) -> Result<Requested, Error> {
         let target = path::of("vms", name, &format!("/{}", self.verb))?;
         let written =
-            cx.client.write::<Vm>(Method::POST, &target, &self.body, &format!("holm vm show {name}")).await;
+            cx.client.begin::<Vm>(Method::POST, &target, &self.body, &format!("holm vm show {name}")).await;
         match written {
-            Ok(vm) => {
+            Ok((vm, ticket)) => {
                 output::warn(&vm.warnings);
-                Ok(Requested { vm, accepted: Some(Instant::now()) })
+                Ok(Requested { vm, ticket: Some(ticket), accepted: Some(Instant::now()) })
             }
             // A refused reboot has not taken place.
             Err(refusal) if refusal.is_wrong_state() && self.verb != "reboot" => {
                 let vm: Vm = cx.client.get(&path::of("vms", name, "")?).await?;
-                if self.is_requested_already(&vm) {
-                    output::warn(&vm.warnings);
-                    Ok(Requested { vm, accepted: None })
-                } else {
-                    Err(refusal)
+                if !self.is_requested_already(&vm) {
+                    return Err(refusal);
                 }
+                let ticket = Ticket::of_vm(vm.id, self.goal);
+                let ticket = match wait::of(cx, &vm, ticket.clone(), self.goal).read().await?.state {
+                    OperationState::Succeeded => None,
+                    OperationState::Running => Some(ticket),
+                    _ => return Err(refusal),
+                };
+                output::warn(&vm.warnings);
+                Ok(Requested { vm, ticket, accepted: None })
             }
             Err(refusal) => Err(refusal),
         }
     }
 
-    /// Whether the VM is in the requested state or on its way there. A script that runs every night must not fail then.
+    /// Whether an earlier request had the same goal. A script that runs every night must not fail then.
     fn is_requested_already(&self, vm: &Vm) -> bool {
-        let is_requested = match self.goal {
+        match self.goal {
             // A VM that an operation or a drain has stopped would start again, so the refusal stands.
             Goal::Off => vm.power == Power::Off && !vm.starts_again,
             Goal::Paused => vm.pause_requested,
             _ => vm.power == Power::On && !vm.pause_requested,
-        };
-        is_requested && wait::is_at(vm, self.goal).is_some()
+        }
     }
 
     /// The result, if the command has nothing to wait for.
-    fn sentence_without_wait(&self, vm: &Vm, name: &str, accepted: Option<Instant>) -> Option<String> {
-        if accepted.is_none() && wait::is_at(vm, self.goal) == Some(true) {
+    fn sentence_without_wait(&self, vm: &Vm, name: &str, was_at_goal: bool) -> Option<String> {
+        if was_at_goal {
             return Some(format!("VM {name} is already {}", vm.status));
         }
         let grace = self.grace.map(|time| format!(". The guest has {} to shut down", text::span(time)));

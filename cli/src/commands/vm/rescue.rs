@@ -7,7 +7,7 @@ use hyper::Method;
 
 use super::wait::{self, Goal};
 use crate::args::vm_copy::{Unrescue, WithImage};
-use crate::client::path;
+use crate::client::{Ticket, path};
 use crate::commands::Context;
 use crate::error::Error;
 use crate::output::record::name_among_all;
@@ -17,20 +17,25 @@ use crate::output::warn;
 pub async fn rescue(cx: &Context, typed: &WithImage) -> Result<(), Error> {
     let (target, look) = (path::of("vms", &typed.vm, "/rescue")?, format!("holm vm show {}", typed.vm));
     let body = ImageChoice { image: typed.image.clone() };
-    let vm = cx.client.write(Method::POST, &target, &body, &look).await?;
-    Box::pin(finish(cx, vm, "rescue", typed.wait.limit())).await
+    let begun = cx.client.begin(Method::POST, &target, &body, &look).await?;
+    Box::pin(finish(cx, begun, "rescue", typed.wait.limit())).await
 }
 
 pub async fn unrescue(cx: &Context, typed: &Unrescue) -> Result<(), Error> {
     let (target, look) = (path::of("vms", &typed.vm, "/unrescue")?, format!("holm vm show {}", typed.vm));
-    let vm = cx.client.write(Method::POST, &target, &(), &look).await?;
-    Box::pin(finish(cx, vm, "unrescue", typed.wait.limit())).await
+    let begun = cx.client.begin(Method::POST, &target, &(), &look).await?;
+    Box::pin(finish(cx, begun, "unrescue", typed.wait.limit())).await
 }
 
-async fn finish(cx: &Context, vm: Vm, verb: &str, limit: Option<Duration>) -> Result<(), Error> {
+async fn finish(
+    cx: &Context,
+    (vm, ticket): (Vm, Ticket),
+    verb: &str,
+    limit: Option<Duration>,
+) -> Result<(), Error> {
     warn(&vm.warnings);
     let Some(limit) = limit else { return cx.output.done(&vm, &format!("VM {}: {verb} accepted", vm.name)) };
-    let vm = wait::until(cx, vm, Goal::Running, limit).await?;
+    let vm = wait::follow(cx, (vm, ticket), Goal::Running, limit).await?;
     let (name, node) = (name_among_all(&vm.project, &vm.name), place(&vm));
     let sentence = match &vm.rescue {
         Some(image) => format!(

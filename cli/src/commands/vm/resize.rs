@@ -4,7 +4,6 @@ use holm_api::{ResizeVm, Vm};
 use hyper::Method;
 
 use super::pending;
-use super::wait::{self, Goal};
 use crate::args::resize::Resize;
 use crate::client::path;
 use crate::commands::Context;
@@ -20,15 +19,12 @@ pub async fn run(cx: &Context, typed: &Resize) -> Result<(), Error> {
         restart: typed.restart,
     };
     let (target, look) = (path::of("vms", &typed.vm, "/resize")?, format!("holm vm show {}", typed.vm));
-    let accepted: Vm = cx.client.write(Method::POST, &target, &body, &look).await?;
+    let (accepted, ticket) = cx.client.begin::<Vm>(Method::POST, &target, &body, &look).await?;
     output::warn(&accepted.warnings);
     let (run, disk_before) =
         (accepted.run, accepted.pending.as_ref().map(|pending| pending.current_disk_gib));
-    let mut vm = pending::wait(cx, accepted, typed.wait.limit()).await?;
+    let vm = pending::wait(cx, accepted, ticket, typed.wait.limit()).await?;
     let was_restarted = typed.restart && vm.run != run;
-    if let Some(limit) = typed.wait.limit().filter(|_| was_restarted) {
-        vm = wait::until(cx, vm, Goal::Running, limit).await?;
-    }
     let restarted = if was_restarted { " was restarted and" } else { "" };
     let mut sentence = format!("VM {}{restarted} has {}", vm.name, sizes(&vm));
     if disk_before.is_some_and(|gib| gib < vm.flavor.disk_gib) {

@@ -1,4 +1,4 @@
-//! Waiting for a VM: judged on fixed records, and tried against a real server.
+//! Waiting for a VM: its progress in words, and servers of earlier releases.
 
 use holm_api::vm::{Observed, ObservedState};
 use serde_json::json;
@@ -16,32 +16,15 @@ fn vm(status: VmStatus, task_state: Option<TaskState>) -> Vm {
     Vm { status, task_state, ..active() }
 }
 
-#[test]
-fn a_goal_is_reached_only_when_the_vm_has_finished_its_step() {
-    assert_eq!(evaluate(&active(), Goal::Running), Verdict::Reached);
-    assert_eq!(evaluate(&vm(VmStatus::Shutoff, None), Goal::Off), Verdict::Reached);
-    let pending = [
-        (Goal::Running, vm(VmStatus::Active, Some(TaskState::Rebooting)), "rebooting on n1"),
-        (Goal::Running, vm(VmStatus::Error, Some(TaskState::PoweringOn)), "powering-on on n1"),
-        (Goal::Off, vm(VmStatus::Active, Some(TaskState::PoweringOff)), "powering-off on n1"),
-        (Goal::Gone, vm(VmStatus::Deleting, Some(TaskState::Deleting)), "deleting on n1"),
-    ];
-    for (goal, vm, what) in pending {
-        assert_eq!(evaluate(&vm, goal), Verdict::Pending(what.into()));
-    }
+fn pending(vm: &Vm) -> String {
+    of_vm(vm, Goal::Running).unwrap().message().to_owned()
 }
 
 #[test]
-fn waiting_fails_with_the_reason_when_a_vm_cannot_reach_the_goal() {
-    let missed = [
-        (Goal::Running, failed(), "is ERROR: guest kernel panicked: no init"),
-        (Goal::Running, vm(VmStatus::Shutoff, None), "is SHUTOFF"),
-        (Goal::Running, vm(VmStatus::Deleting, Some(TaskState::Deleting)), "is being deleted"),
-        (Goal::Off, active(), "was started again"),
-    ];
-    for (goal, vm, why) in missed {
-        assert_eq!(evaluate(&vm, goal), Verdict::Missed(why.into()));
-    }
+fn vm_that_no_cell_accepts_is_queued_with_the_reason() {
+    let waiting = Vm { refusals: Vec::new(), fault: failed().fault, ..building() };
+    let status = of_vm(&waiting, Goal::Settled).unwrap();
+    assert_eq!((status.step(), status.message()), ("queued", "scheduling: guest kernel panicked: no init"));
 }
 
 #[test]
@@ -74,7 +57,7 @@ fn a_pending_vm_is_described_by_its_step_and_its_hindrance() {
     let of_an_earlier_run = Vm { run: 2, ..spawning };
     assert_eq!(pending(&of_an_earlier_run), "spawning on n1");
     let lost = Vm { task_state: Some(TaskState::PoweringOff), ..unreachable_and_simulated() };
-    assert_eq!(pending(&lost), "powering-off on n3, which does not respond");
+    assert_eq!(of_vm(&lost, Goal::Off).unwrap().step(), "node_down");
 }
 
 /// A server whose VM is `before` until an event stream was opened, then `after`.
@@ -148,4 +131,34 @@ async fn a_wait_that_ends_early_describes_the_vm() {
             .starts_with("VM `web`: the wait timed out after 300 ms. Its current state is scheduling"),
         "{error}"
     );
+}
+
+#[tokio::test]
+async fn verdict_of_the_daemon_overrules_the_record() {
+    let server = TestServer::start(|_, got| match got.target == "/v1/waits/7" {
+        true => {
+            Act::json(200, &json!(WaitStatus::ended(OperationState::Cancelled, "superseded", "Replaced")))
+        }
+        false => Act::json(200, &json!(active())),
+    })
+    .await;
+    let begun = (active(), Ticket::at("/v1/waits/7"));
+    let error = follow(&context(&server), begun, Goal::Reconfigured, LIMIT).await.unwrap_err();
+    assert!(error.exit_code() == 1 && error.to_string().contains("requested state. Replaced"), "{error}");
+}
+
+#[tokio::test]
+async fn wait_stops_for_a_restart_that_an_earlier_daemon_does_not_name() {
+    let mut record = json!(active());
+    record["pending"] = json!({
+        "changes": [], "needs_restart": true, "obstacle": "cannot_shrink", "reason": "it runs", "current_vcpus": 1,
+        "current_memory_mib": 64, "current_disk_gib": 0, "current_volumes": [],
+    });
+    let server = TestServer::start(move |_, got| match got.target.starts_with("/v1/waits/") {
+        true => Act::json(200, &json!(WaitStatus::running("waiting_for_node", "the change is pending"))),
+        false => Act::json(200, &record),
+    })
+    .await;
+    let vm = until(&context(&server), active(), Goal::Reconfigured, LIMIT).await.unwrap();
+    assert!(vm.pending.unwrap().needs_restart);
 }

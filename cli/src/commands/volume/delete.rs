@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use holm_api::volume::status;
-use holm_api::{DeleteVolumeQuery, Deleted, Volume};
+use holm_api::wait::of_volume;
+use holm_api::{DeleteVolumeQuery, Deleted};
 use hyper::Method;
 
 use super::wait;
@@ -11,6 +11,7 @@ use crate::args::volume::Delete;
 use crate::client::path;
 use crate::commands::Context;
 use crate::commands::named::{self, ResolvedName};
+use crate::commands::wait::Fallback;
 use crate::error::Error;
 use crate::output::record::trash::note_trash;
 
@@ -40,14 +41,16 @@ async fn delete_with_data(
 ) -> Result<(), Error> {
     let (name, record) = (&volume.name, path::of("volumes", &volume.id, "")?);
     let target = path::with_query(&record, &DeleteVolumeQuery { delete_data: true, purge }, &[]);
-    let deleted: Deleted =
-        cx.client.write(Method::DELETE, &target, &(), &format!("holm volume show {name}")).await?;
+    let (deleted, ticket) =
+        cx.client.begin::<Deleted>(Method::DELETE, &target, &(), &format!("holm volume show {name}")).await?;
     note_trash(&deleted, name, cx.is_project_chosen.then_some(&cx.project), None);
     let Some(limit) = limit else {
         return cx.output.done(&deleted, &format!("volume {name}: delete accepted"));
     };
-    if let Some(volume) = cx.client.find::<Volume>(&record).await? {
-        wait::while_status(cx, volume, status::DELETING, limit).await?;
-    }
+    wait::of(cx, name, ticket)
+        .fallback(Fallback::deletion(record).described_by(of_volume))
+        .limit(limit)
+        .succeed()
+        .await?;
     cx.output.done(&deleted, &format!("volume {name} deleted with its data"))
 }

@@ -1,6 +1,6 @@
 //! `holm volume resize`
 
-use holm_api::volume::status;
+use holm_api::wait::{VmGoal, of_volume, step};
 use holm_api::{ResizeVolume, Vm, Volume};
 use hyper::Method;
 
@@ -9,7 +9,8 @@ use crate::args::Format;
 use crate::args::volume::Resize;
 use crate::client::path;
 use crate::commands::Context;
-use crate::commands::vm::pending;
+use crate::commands::vm;
+use crate::commands::wait::Fallback;
 use crate::error::Error;
 use crate::output::record::pending::notice;
 use crate::output::{self, text};
@@ -18,28 +19,22 @@ pub async fn run(cx: &Context, typed: &Resize) -> Result<(), Error> {
     let (target, look) =
         (path::of("volumes", &typed.volume, "/resize")?, format!("holm volume show {}", typed.volume));
     let body = ResizeVolume { size_gib: typed.size_gib };
-    let mut volume: Volume = cx.client.write(Method::POST, &target, &body, &look).await?;
+    let (volume, ticket) = cx.client.begin::<Volume>(Method::POST, &target, &body, &look).await?;
     let (name, size) = (volume.name.clone(), text::exact_bytes(typed.size_gib << 30));
     let Some(limit) = typed.wait.limit() else {
         return cx.output.done(&volume, &format!("volume {name}: resize to {size} accepted"));
     };
-    let mut incomplete = None;
-    if !volume.vms.is_empty() {
-        if let Some(vm) = user(cx, &volume).await? {
-            incomplete = pending::wait_unless_deleted(cx, vm, limit).await?.as_ref().and_then(notice);
-        }
-        let target = path::of("volumes", &volume.id.to_string(), "")?;
-        volume = cx.client.find(&target).await?.ok_or_else(|| deleted(&name))?;
-    }
-    // Without a VM, the node confirms the size for the volume itself.
-    if volume.vms.is_empty() {
-        volume =
-            wait::while_status(cx, volume, status::GROWING, limit).await?.ok_or_else(|| deleted(&name))?;
-    }
-    if let Some(problem) = volume.problem.take() {
-        return Err(Error::failed(problem));
-    }
-    match incomplete.filter(|_| volume.status != status::IN_USE) {
+    let record = path::of("volumes", &volume.id.to_string(), "")?;
+    let attached = if volume.vms.is_empty() { None } else { user(cx, &volume).await? };
+    let fallback = match &attached {
+        Some(user) => vm::wait::fallback(user, VmGoal::Reconfigured),
+        None => Fallback::new(&record).described_by(of_volume).expecting("/problem", ()),
+    };
+    let mut wait = wait::of(cx, &name, ticket).fallback(fallback).limit(limit);
+    let needs_restart = wait.succeed().await?.step() == step::NEEDS_RESTART;
+    let volume: Volume = cx.client.find(&record).await?.ok_or_else(|| deleted(&name))?;
+    let attached = wait.record::<Vm>().inspect(|user| output::warn(&user.warnings));
+    match attached.as_ref().filter(|_| needs_restart).and_then(notice) {
         Some(notice) => {
             if cx.output.format != Format::Table {
                 output::warn(std::slice::from_ref(&notice));

@@ -49,7 +49,10 @@ impl<'a> Fallback<'a> {
     }
 
     /// The record is busy exactly while `describe` returns its progress.
-    pub fn described_by<T: DeserializeOwned>(self, describe: impl Fn(&T) -> Option<WaitStatus> + 'a) -> Self {
+    pub fn described_by<T: DeserializeOwned + 'a>(
+        self,
+        describe: impl Fn(&T) -> Option<WaitStatus> + 'a,
+    ) -> Self {
         let describe: Describe<'a> = Box::new(move |record| describe(&T::deserialize(record).ok()?));
         Self { describe: Some(describe), ..self }
     }

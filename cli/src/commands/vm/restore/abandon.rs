@@ -4,17 +4,16 @@ use std::time::{Duration, Instant};
 
 use holm_api::vm::Power;
 use holm_api::{CancelOperation, Deleted, Restore, Vm};
-use serde::de::IgnoredAny;
 
-use crate::client::path;
+use crate::client::{Ticket, path};
 use crate::commands::vm::wait;
+use crate::commands::wait::{Fallback, Wait};
 use crate::commands::{Context, operation};
 use crate::error::Error;
 use crate::output;
 
 /// A node that is up deletes an empty volume well within this time.
 const DELETION_LIMIT: Duration = Duration::from_secs(30);
-const POLL: Duration = Duration::from_millis(100);
 
 pub async fn run(cx: &Context, name: &str) -> Result<(), Error> {
     let vm: Vm = cx.client.get(&path::of("vms", name, "")?).await?;
@@ -71,9 +70,14 @@ async fn cancel(cx: &Context, vm: &Vm, restore: &Restore, damaged_input: bool) -
     let begin = Instant::now();
     for name in &restore.volumes {
         let target = path::of("volumes", name, "")?;
-        while cx.client.find::<IgnoredAny>(&target).await?.is_some() && begin.elapsed() < DELETION_LIMIT {
-            tokio::time::sleep(POLL).await;
-        }
+        let wait =
+            Wait::new(cx, Ticket::default(), &format!("volume `{name}`"), "run `holm volume list` to check");
+        // The restore is abandoned even if a volume takes longer.
+        let _ = wait
+            .fallback(Fallback::deletion(target))
+            .limit(DELETION_LIMIT.saturating_sub(begin.elapsed()))
+            .follow()
+            .await;
     }
     Ok(())
 }

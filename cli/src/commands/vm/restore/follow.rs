@@ -2,19 +2,22 @@
 
 use std::time::{Duration, Instant};
 
+use holm_api::operation::WaitStatus;
 use holm_api::vm::Power;
+use holm_api::wait::step;
 use holm_api::{Operation, OperationState, Vm, VmStatus};
+use serde_json::Value;
 
 use super::abandon;
 use crate::args::Format;
+use crate::client::Ticket;
 use crate::commands::operation::wait::until_succeeded;
 use crate::commands::vm::wait::{self, Goal};
+use crate::commands::wait::{Fallback, Wait};
 use crate::commands::{Context, operation};
 use crate::error::Error;
 use crate::output::{self, Output, text};
 
-const POLL: Duration = Duration::from_millis(100);
-const NODE_POLL: Duration = Duration::from_secs(2);
 /// The VM's node may restart for this long.
 const NODE_DOWN_MAX: Duration = Duration::from_secs(60);
 
@@ -49,7 +52,7 @@ pub async fn unless_interrupted<T>(
             hint: Some(format!("to wait again, run `holm operation wait {id}`. To give up, run `holm operation cancel {id}`")),
         }),
         outcome = waiting => outcome,
-        next_step = Box::pin(until_node_stays_down(cx, begun)) => Err(Error::OutcomeUnknown {
+        Some(next_step) = Box::pin(until_node_stays_down(cx, begun)) => Err(Error::OutcomeUnknown {
             detail: format!("the restore of VM {name} is waiting for its node, and continues when that returns"),
             hint: Some(next_step),
         }),
@@ -57,23 +60,20 @@ pub async fn unless_interrupted<T>(
 }
 
 /// Warns as soon as the VM's node is down. Returns the cluster's advice after [`NODE_DOWN_MAX`].
-async fn until_node_stays_down(cx: &Context, begun: &Operation) -> String {
-    let (id, mut since) = (begun.id.to_string(), None::<Instant>);
-    loop {
-        tokio::time::sleep(NODE_POLL).await;
-        // The main wait reports a cluster that does not respond.
-        let Ok(now) = operation::read(cx, &id, begun.cell.as_deref()).await else { continue };
-        let awaits_node = now.node.is_some() && now.progress.is_some_and(|it| it.step == "waiting_for_node");
-        match (now.next_step.filter(|_| awaits_node), since) {
-            (None, _) => since = None,
-            (Some(next_step), None) => {
-                output::warn(&[next_step]);
-                since = Some(Instant::now());
-            }
-            (Some(next_step), Some(at)) if at.elapsed() >= NODE_DOWN_MAX => return next_step,
-            (Some(_), Some(_)) => {}
-        }
-    }
+async fn until_node_stays_down(cx: &Context, begun: &Operation) -> Option<String> {
+    let fallback = Fallback::new(Ticket::of_operation(begun).path?).described_by(|now: &Operation| {
+        let awaits_node = now.progress.as_ref()?.step == step::WAITING_FOR_NODE && now.node.is_some();
+        let advice = now.next_step.clone().filter(|_| awaits_node);
+        Some(
+            WaitStatus::running(if advice.is_some() { step::NODE_DOWN } else { "unknown" }, "")
+                .advise(advice),
+        )
+    });
+    let mut wait =
+        Wait::new(cx, Ticket::default(), "", "").fallback(fallback).stop_at(step::NODE_DOWN, NODE_DOWN_MAX);
+    let warn = async |status: &WaitStatus, _: &Value| output::warn(status.next_step.as_slice());
+    // The main wait reports every other end.
+    wait.follow_showing(warn).await.ok()?.next_step
 }
 
 /// Waits until the VM has a node, because only the VM's record explains why no node takes it.
@@ -94,20 +94,13 @@ pub async fn until_placed(cx: &Context, begun: &Operation, limit: Duration) -> R
 /// Waits until the VM has its disks and its settings, and runs if it should.
 pub async fn until_done(cx: &Context, begun: &Operation, limit: Duration) -> Result<Vm, Error> {
     let ended = Box::pin(until_ended(cx, begun, limit)).await?;
-    let (mut vm, since) = (vm_of(cx, begun).await?, Instant::now());
     // Before cluster version 8, the node starts the VM after the end of the operation.
-    while vm.restore.as_ref().is_some_and(|restore| restore.operation == begun.id) {
-        if since.elapsed() > limit {
-            let detail =
-                format!("VM {} has its disks, but its node has not completed the restore yet", vm.name);
-            return Err(Error::OutcomeUnknown {
-                detail,
-                hint: Some(format!("check `holm vm show {}`", vm.id)),
-            });
-        }
-        tokio::time::sleep(POLL).await;
-        vm = vm_of(cx, begun).await?;
-    }
+    let fallback = Fallback::new(vm_path(begun)).busy_while("/restore/operation", begun.id);
+    let subject =
+        format!("VM {} has its disks, but its node has not completed the restore yet", begun.target.name);
+    let look = format!("check `holm vm show {}`", begun.target.id);
+    Wait::new(cx, Ticket::default(), &subject, &look).fallback(fallback).limit(limit).follow().await?;
+    let vm = vm_of(cx, begun).await?;
     if ended.state != OperationState::Succeeded {
         let (name, status, at, id) = (&vm.name, vm.status, taken_at(begun), begun.id);
         return Err(Error::Failed {

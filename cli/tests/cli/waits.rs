@@ -1,0 +1,37 @@
+//! Commands report the verdict of the daemon.
+
+use std::process::Stdio;
+
+use nix::sys::signal::{Signal, kill};
+
+use crate::lost_disks::{run, until};
+use crate::program::{code, stderr};
+use crate::vm_backup::Site;
+
+#[test]
+fn resize_of_a_vm_without_its_disk_fails() {
+    let Some(site) = Site::new() else { return };
+    run(&site, "vm set web --restart never");
+    run(&site, "vm stop web");
+    std::fs::remove_file(site.disk("web")).unwrap();
+    site.dev.bad(&["vm", "start", "web"]);
+    let refusal = site.dev.bad(&["vm", "resize", "web", "--memory", "192M"]);
+    assert!(refusal.contains("The change is recorded, but") && refusal.contains("is missing"), "{refusal}");
+}
+
+#[test]
+fn resize_that_a_later_request_replaces_fails() {
+    let Some(site) = Site::new() else { return };
+    run(&site, "vm create shop --image debian --memory 128M --disk 1G --node n2");
+    // The first request stays open while the VM's node cannot act.
+    let node = site.dev.pid(1);
+    kill(node, Signal::SIGSTOP).unwrap();
+    let mut first = site.dev.command(&["vm", "resize", "shop", "--memory", "256M"], &[]);
+    let first = first.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+    until("the first size is recorded", || site.vm("shop")["flavor"]["memory_mib"] == 256);
+    run(&site, "vm resize shop --memory 384M --no-wait");
+    kill(node, Signal::SIGCONT).unwrap();
+    let output = first.wait_with_output().unwrap();
+    assert_eq!(code(&output), 1);
+    assert!(stderr(&output).contains("A later request replaced this change"), "{}", stderr(&output));
+}
