@@ -9,6 +9,7 @@ mod disabled_tests;
 mod layers;
 mod paths;
 mod plans;
+mod polling;
 mod removals;
 
 use std::collections::BTreeMap;
@@ -188,6 +189,7 @@ pub fn run() -> anyhow::Result<()> {
     let inside = layers::check(&metadata.workspace_root)?;
     let mut inside: Vec<String> = inside.iter().map(ToString::to_string).collect();
     inside.extend(cycles::check(&metadata.workspace_root)?);
+    inside.extend(polling::check(&metadata.workspace_root)?);
     inside.extend(removals::check(&metadata.workspace_root)?);
     let targets: Vec<_> = metadata.packages.iter().flat_map(|package| &package.targets).collect();
     inside.extend(disabled_tests::check(&metadata.workspace_root, &targets)?);
