@@ -13,7 +13,7 @@ use crate::dev::Dev;
 use crate::program::{stderr, stdout};
 
 /// Three nodes, and the VM `web` with the volume `data` on the third, which is not the leader.
-fn cluster() -> Option<Dev> {
+pub fn cluster() -> Option<Dev> {
     let dev = Dev::new()?;
     run(&dev, "dev up --nodes 3 --hypervisor simulated");
     let image = dev.path().with_file_name("debian.raw");
@@ -28,7 +28,7 @@ fn run(dev: &Dev, line: &str) -> String {
     dev.good(&line.split(' ').collect::<Vec<_>>())
 }
 
-fn show(dev: &Dev, record: &str, name: &str) -> Value {
+pub fn show(dev: &Dev, record: &str, name: &str) -> Value {
     serde_json::from_str(&run(dev, &format!("{record} show {name} -o json"))).unwrap()
 }
 

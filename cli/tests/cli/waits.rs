@@ -7,6 +7,7 @@ use nix::sys::signal::{Signal, kill};
 use crate::lost_disks::{run, until};
 use crate::program::{code, stderr};
 use crate::vm_backup::Site;
+use crate::volumes_interrupted::{cluster, show};
 
 #[test]
 fn resize_of_a_vm_without_its_disk_fails() {
@@ -21,15 +22,14 @@ fn resize_of_a_vm_without_its_disk_fails() {
 
 #[test]
 fn resize_that_a_later_request_replaces_fails() {
-    let Some(site) = Site::new() else { return };
-    run(&site, "vm create shop --image debian --memory 128M --disk 1G --node n2");
+    let Some(dev) = cluster() else { return };
     // The first request stays open while the VM's node cannot act.
-    let node = site.dev.pid(1);
+    let node = dev.pid(2);
     kill(node, Signal::SIGSTOP).unwrap();
-    let mut first = site.dev.command(&["vm", "resize", "shop", "--memory", "256M"], &[]);
+    let mut first = dev.command(&["vm", "resize", "web", "--memory", "256M"], &[]);
     let first = first.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
-    until("the first size is recorded", || site.vm("shop")["flavor"]["memory_mib"] == 256);
-    run(&site, "vm resize shop --memory 384M --no-wait");
+    until("the first size is recorded", || show(&dev, "vm", "web")["flavor"]["memory_mib"] == 256);
+    dev.good(&["vm", "resize", "web", "--memory", "384M", "--no-wait"]);
     kill(node, Signal::SIGCONT).unwrap();
     let output = first.wait_with_output().unwrap();
     assert_eq!(code(&output), 1);
