@@ -28,6 +28,7 @@ mod trash;
 mod usage;
 mod vms;
 mod volumes;
+mod waits;
 mod web_page;
 
 use std::sync::Arc;
@@ -105,6 +106,7 @@ fn routes() -> Vec<Route> {
         trash::routes(),
         orphans::routes(),
         operations::routes(),
+        waits::routes(),
         usage::routes(),
         alerts::routes(),
         backups::routes(),

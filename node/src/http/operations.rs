@@ -1,4 +1,4 @@
-//! `/v1/operations`: list, show and cancel. `cells/operations.rs` passes requests about a cell's operations on to that cell.
+//! `/v1/operations`: list and cancel. `cells/operations.rs` passes requests about a cell's operations on to that cell.
 
 use std::fmt;
 use std::ops::RangeBounds;
@@ -6,11 +6,7 @@ use std::str::FromStr;
 
 use axum::extract::State;
 use axum::http::StatusCode;
-use holm_api::operation::{WaitQuery, WaitStatus};
-use holm_api::{
-    CancelOperation, CancelOperationQuery, Code, Consistency, List, Operation, OperationListQuery,
-    OperationQuery,
-};
+use holm_api::{CancelOperation, CancelOperationQuery, Code, List, Operation, OperationListQuery};
 use holm_macros::documented;
 use holm_model::reply::{Kind, Outcome};
 use holm_model::{OperationId, Revision};
@@ -20,16 +16,10 @@ use crate::http::server::page::Page;
 use crate::http::server::{
     Answer, Change, MatchHeader, Named, ProjectHeader, Query, Route, WriteHeaders, route,
 };
-use crate::http::vms::convert;
-use crate::ops::{Accepted, Failure, Project, Result, Snapshot, operations, waits};
+use crate::ops::{Accepted, Failure, Project, Result, Snapshot, operations};
 
 pub fn routes() -> Vec<Route> {
-    vec![
-        route!(list, Reader, Project),
-        route!(show, Reader, Project),
-        route!(cancel, Operator, Project),
-        route!(wait, Reader, Project),
-    ]
+    vec![route!(list, Reader, Project), route!(cancel, Operator, Project)]
 }
 
 /// List running and recently finished operations, oldest first.
@@ -51,54 +41,6 @@ async fn list(
     let mut list = page.cut(state.revision, rest);
     operations::add_progress(&app.raft, state, &mut list.items).await;
     Ok(Answer::read(&snapshot, list))
-}
-
-/// Show an operation with its progress or its result.
-#[documented(get, path = "/v1/operations/{operation}", tag = "operations",
-    params(("operation" = String, Path, description = "Id, or a unique prefix of it"), OperationQuery, ProjectHeader),
-    responses((status = 200, body = Operation)))]
-async fn show(
-    State(app): State<Shared>,
-    project: Project,
-    Named(prefix): Named,
-    Query(query): Query<OperationQuery>,
-) -> Result<Answer<Operation>> {
-    refuse_cell(query.cell.as_deref())?;
-    let snapshot = Snapshot::take(&app.raft, query.consistency).await?;
-    // Before cluster version 8, only its node has the record of a download.
-    let state = Box::new(app.image_downloads.added_to(snapshot.state()));
-    let mut shown = operations::find(&state, &project, &prefix)?;
-    operations::add_progress(&app.raft, &state, std::slice::from_mut(&mut shown)).await;
-    super::nodes::drain::add_step(&state, &mut shown);
-    let revision = shown.revision;
-    Ok(Answer::read(&snapshot, shown).etag(revision))
-}
-
-/// Show whether a request without an operation has reached its goal.
-///
-/// Take the path from the header `Holm-Wait`. The result describes the current state, so a later request can change it.
-#[documented(get, path = "/v1/waits/{wait}", tag = "operations",
-    params(("wait" = String, Path, description = "An opaque token"), WaitQuery, ProjectHeader),
-    responses((status = 200, body = WaitStatus)))]
-async fn wait(
-    State(app): State<Shared>,
-    project: Project,
-    Named(token): Named,
-    Query(query): Query<WaitQuery>,
-) -> Result<Answer<WaitStatus>> {
-    refuse_cell(query.cell.as_deref())?;
-    let snapshot = Snapshot::take(&app.raft, Consistency::Linearizable).await?;
-    let status = waits::check(&app, snapshot.state(), &project, show_vm, &token).await?;
-    Ok(Answer::read(&snapshot, status))
-}
-
-fn show_vm(state: &holm_model::State, project: &Project, id: holm_model::VmId) -> Option<holm_api::Vm> {
-    match project.visible(state.vms.get(&id), |vm| &vm.project) {
-        Some(vm) => Some(convert::vm(state, project, vm)),
-        None => project
-            .visible(state.cells.vms().get(&id), |vm| vm.project())
-            .map(|vm| convert::cell_vm(state, vm)),
-    }
 }
 
 /// Cancel a running operation. Cancelling a restore stops its upload, and deletes a VM that the restore created. An operation that
@@ -148,7 +90,7 @@ pub async fn begun_with(
 }
 
 /// A request that names an existing cell does not reach these handlers.
-fn refuse_cell(cell: Option<&str>) -> Result<()> {
+pub fn refuse_cell(cell: Option<&str>) -> Result<()> {
     let Some(cell) = cell else { return Ok(()) };
     Err(Failure { code: Code::InvalidQuery, ..Failure::unknown_reference("cell", Kind::Cell, cell) })
 }

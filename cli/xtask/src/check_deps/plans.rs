@@ -170,6 +170,7 @@ pub const PLANS: &[Plan] = &[
                 "rollouts",
                 "sites",
                 "volumes",
+                "waits",
                 "web_page",
             ],
             &["backups", "nodes"],
