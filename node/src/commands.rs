@@ -29,6 +29,7 @@ use clap::{CommandFactory, FromArgMatches};
 use holm_release::{Installation, archive, crashes, guard, launch};
 
 use crate::cli::{Cli, Command};
+use crate::host::fault;
 use crate::web::EmbeddedFiles;
 
 /// Runs the program and returns its exit code.
@@ -71,7 +72,9 @@ pub fn main(page: EmbeddedFiles, version: &'static str) -> ExitCode {
             clap_mangen::generate_to(command(), folder).context("cannot write the manual pages")
         }
     };
-    crashes::end_in_order();
+    if result.as_ref().err().is_none_or(fault::is_of_host) {
+        crashes::end_in_order();
+    }
     match result {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {

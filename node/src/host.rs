@@ -1,6 +1,7 @@
 //! This machine's operating system, hardware and guest processes.
 
 pub mod clock;
+pub mod fault;
 pub mod guest_hold;
 pub mod guest_stop;
 pub mod hypervisor;

@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, anyhow};
 use axum::Router;
 use holm_raft::generation::plan::Plan;
 use holm_raft::{StartError, Timing};
@@ -29,7 +29,7 @@ use crate::audit::Audit;
 use crate::background::{alerts, event_log, leader};
 use crate::config::{Config, FILE};
 use crate::diagnostics::log;
-use crate::host::{hypervisor, systemd};
+use crate::host::{fault, hypervisor, systemd};
 use crate::web::Page;
 use crate::{address, cells, http, listen};
 
@@ -61,22 +61,24 @@ pub async fn serve(
     let mut terminate = signal(SignalKind::terminate())?;
     let mut interrupt = signal(SignalKind::interrupt())?;
     std::fs::create_dir_all(&config.run_dir)
-        .with_context(|| format!("cannot create the directory {}", config.run_dir.display()))?;
+        .with_context(|| format!("cannot create the directory {}", config.run_dir.display()))
+        .map_err(fault::of_host)?;
     let start = tokio::select! {
         _ = terminate.recv() => return Ok(End::Stopped),
         _ = interrupt.recv() => return Ok(End::Stopped),
-        start = address::start::decide(&config, data_dir, host) => start?,
+        start = address::start::decide(&config, data_dir, host) => start.map_err(fault::of_host)?,
     };
     if start == Start::Again {
         return Ok(End::Restart);
     }
     let lacks_address = start == Start::WithoutAddress;
     let hypervisor = hypervisor::open(&config, data_dir).await?;
-    let images = Arc::new(ImageStore::open(data_dir.join("images"))?);
+    let images = Arc::new(ImageStore::open(data_dir.join("images")).map_err(fault::of_host)?);
     let settings = data_dir.join(FILE);
     let api = listen::bind(config.api.listen, lacks_address);
-    let api = api.map_err(|error| listen::bind_error("api", config.api.listen, &settings, error))?;
-    crate::host::release::limit_cluster_version()?;
+    let api =
+        api.map_err(|error| fault::of_host(listen::bind_error("api", config.api.listen, &settings, error)))?;
+    crate::host::release::limit_cluster_version().map_err(fault::of_host)?;
     let raft = holm_raft::start(holm_raft::Config {
         data_dir: data_dir.to_owned(),
         listen: config.peer.listen,
@@ -87,11 +89,11 @@ pub async fn serve(
         boot: Some(holm_vmm::host::boot_id().context("cannot read the host's boot id")?),
         timing,
     });
-    let raft =
-        raft_runtime.spawn(raft).await.context("Raft did not start")?.map_err(|error| match error {
-            StartError::Listen(address, error) => listen::bind_error("peer", address, &settings, error),
-            error => error.into(),
-        })?;
+    let raft = raft_runtime
+        .spawn(raft)
+        .await
+        .context("Raft did not start")?
+        .map_err(|error| raft_error(error, &settings))?;
     let hypervisor = hypervisor::confirm(hypervisor, &config, data_dir, &raft).await?;
     let _ = std::fs::remove_file(config.run_dir.join(LAST_ERROR));
     let clock = raft.clone();
@@ -151,6 +153,17 @@ pub async fn serve(
     Ok(end)
 }
 
+fn raft_error(error: StartError, settings: &Path) -> anyhow::Error {
+    match error {
+        StartError::Listen(address, error) => {
+            fault::of_host(listen::bind_error("peer", address, settings, error))
+        }
+        StartError::Timing(_) | StartError::Raft(_) => error.into(),
+        // The data directory is damaged, in use, copied or superseded.
+        _ => fault::of_host(error),
+    }
+}
+
 fn start_http(
     app: &Shared,
     router: &Router,
@@ -160,10 +173,10 @@ fn start_http(
     tasks: &TaskTracker,
 ) -> Result<()> {
     if std::os::unix::net::UnixStream::connect(socket).is_ok() {
-        bail!(
+        return Err(fault::of_host(anyhow!(
             "another daemon uses {}. Give each node on a host its own --run-dir",
             socket.parent().unwrap_or(socket).display()
-        );
+        )));
     }
     // A killed process may have left its socket.
     let _ = std::fs::remove_file(socket);

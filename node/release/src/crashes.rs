@@ -94,7 +94,7 @@ impl Installation {
     }
 }
 
-/// Declares that the daemon was stopped, or that it ends with an error that it has reported.
+/// Declares that the daemon was stopped, or that it ends because of a fault of its host.
 pub fn end_in_order() {
     IS_DONE.store(true, SeqCst);
 }

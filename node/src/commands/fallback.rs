@@ -82,6 +82,11 @@ fn leave_if_crashing(installation: &Installation, args: &Run, release: &str, pac
         && let Some(run_dir) =
             args.run_dir.clone().or_else(|| Config::read(&args.data_dir).ok().map(|it| it.run_dir))
     {
+        if result.is_ok()
+            && let Err(error) = failure::rearm(&run_dir)
+        {
+            warn(&format!("cannot repeat the alert: {error}"));
+        }
         failure::report_start(&args.data_dir, &run_dir, &cause);
     }
     result.is_ok()

@@ -14,6 +14,7 @@ use crate::cli::Run;
 use crate::config::Config;
 use crate::consensus::raft_thread::RaftThread;
 use crate::diagnostics::log;
+use crate::host::fault;
 use crate::notify::failure;
 use crate::web::{EmbeddedFiles, Page};
 use crate::wiring::{End, LAST_ERROR, serve};
@@ -36,7 +37,7 @@ pub fn run(mut args: Run, embedded: EmbeddedFiles) -> Result<()> {
     };
     // systemd names the run directory even if the settings cannot be read.
     let given_dir = args.run_dir.clone().or_else(|| std::env::var_os("RUNTIME_DIRECTORY").map(Into::into));
-    let config = configuration(args).inspect_err(|_| {
+    let config = configuration(args).map_err(fault::of_host).inspect_err(|_| {
         if let Some(run_dir) = &given_dir {
             // The error can quote a password.
             failure::report_start(&data_dir, run_dir, "its settings in holmd.toml cannot be used");
@@ -46,7 +47,7 @@ pub fn run(mut args: Run, embedded: EmbeddedFiles) -> Result<()> {
     let run_dir = config.run_dir.clone();
     failure::watch_store(data_dir.clone(), run_dir.clone());
     let alert = |error: &anyhow::Error| failure::report_start(&data_dir, &run_dir, &format!("{error:#}"));
-    super::vm_storage::root(&data_dir).inspect_err(alert)?;
+    super::vm_storage::root(&data_dir).map_err(fault::of_host).inspect_err(alert)?;
     let runtime = tokio::runtime::Builder::new_multi_thread().thread_name(log::TASKS).enable_all().build()?;
     // Work on VMs and images writes to disks on threads of its own. If a disk hangs, only they do: leases, leadership
     // and answers go on.

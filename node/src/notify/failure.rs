@@ -47,6 +47,13 @@ pub fn report_start(data_dir: &Path, run_dir: &Path, cause: &str) {
     }
 }
 
+/// Makes the next report reach all targets, even those that know of the failure.
+pub fn rearm(run_dir: &Path) -> io::Result<()> {
+    let file = run_dir.join(FILE);
+    let Some(earlier) = durable::read_unsynced_json::<Failure>(&file)? else { return Ok(()) };
+    durable::write_json(&file, &Failure { reached: BTreeSet::new(), retry_at_ns: 0, ..earlier }, Sync::No)
+}
+
 /// Makes a failed write of the log send the alert before it ends the process.
 pub fn watch_store(data_dir: PathBuf, run_dir: PathBuf) {
     holm_raft::on_store_failure(move |error| {

@@ -70,7 +70,7 @@ fn crashing_release_falls_back_and_alerts_until_the_next_upgrade() {
     site.good(&format!("alert target create ops --webhook {}", hook.url()));
     site.good("alert policy set --delay 0 --group 0 --disk-percent 100");
     install(&site, &publisher, "9.0.0", WATCHED);
-    end_daemons(&site, &[Signal::SIGABRT; 3]);
+    end_daemons(&site, &[Signal::SIGABRT, Signal::SIGSEGV, Signal::SIGILL]);
     assert_eq!(site.hosts[0].good_release(), None);
     let message = until_some("the alert fires", || alert(&site));
     assert!(message.contains("release 9.0.0 kept crashing on node `n1`"), "{message}");
@@ -98,6 +98,21 @@ fn release_that_cannot_start_falls_back_only_to_one_that_reads_the_data() {
 }
 
 #[test]
+fn release_that_always_ends_with_an_error_falls_back() {
+    let Some(publisher) = Publisher::new("the fallback after errors") else { return };
+    let mut site = Site::new(&publisher, 1);
+    install(&site, &publisher, "9.0.0", WATCHED);
+    let host = &mut site.hosts[0];
+    host.stop();
+    // Only this release uses the wrong path for its socket.
+    host.shell("mkdir -p run/bad/api.sock; echo 'export HOLMD_RUN_DIR=run/bad' >fault");
+    host.start();
+    until_equal(&None, || host.good_release());
+    assert!(host.log().contains("holmd: cannot listen on"));
+    site.until_node("n1", true);
+}
+
+#[test]
 fn kills_and_faults_of_the_host_are_not_crashes() {
     let Some(publisher) = Publisher::new("ends that are not crashes") else { return };
     let mut site = Site::new(&publisher, 1);
@@ -105,8 +120,10 @@ fn kills_and_faults_of_the_host_are_not_crashes() {
     end_daemons(&site, &[Signal::SIGKILL, Signal::SIGTERM]);
     site.hosts[0].stop();
     let before = starts(&site).len();
-    site.hosts[0].shell("mv data unmounted");
+    let _taken = std::net::TcpListener::bind(site.hosts[0].addresses.peer).unwrap();
     site.hosts[0].start();
-    until_equal(&true, || starts(&site).len() > before + 4);
+    until_equal(&true, || starts(&site).len() > before + 2);
+    site.hosts[0].shell("mv data/holmd.toml .");
+    until_equal(&true, || starts(&site).len() > before + 5);
     assert_eq!(fs::read(site.hosts[0].path("opt/holm/good/crashes")).unwrap(), b"");
 }
