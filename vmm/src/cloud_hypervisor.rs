@@ -56,6 +56,7 @@ use crate::vm_dir::VmDir;
 use crate::vm_files;
 pub use crate::vmm_process::program::{
     Finder as ProgramFinder, RELEASE_DIR, file_sha256, find as find_program,
+    outside_releases as program_outside_releases,
 };
 use crate::vmm_process::{config, program};
 use crate::volume;

@@ -172,6 +172,13 @@ mod tests {
     }
 
     #[test]
+    fn fallback_to_an_updated_package_leaves_the_hypervisor_behind() {
+        let (_dir, installation) = installed(&[("2.0.0", PLAIN)]);
+        installation.fall_back(&installation.fallback_from("2.0.0", "0.5.1").unwrap()).unwrap();
+        assert_eq!(links(&installation), ["", ""]);
+    }
+
+    #[test]
     fn another_build_replaces_only_an_unused_release() {
         let dir = tempfile::tempdir().unwrap();
         let installation = Installation::below(dir.path().to_owned());

@@ -55,6 +55,10 @@ impl Installation {
         if let Some(trial) = self.trial().filter(|trial| trial.release == *from) {
             self.put_trial(&Trial { failure: Some(format!("holmd {from} kept crashing")), ..trial })?;
         }
+        // A package that has replaced the earlier release meanwhile has no record, and inherits its hypervisor.
+        if let Some(earlier) = self.earlier(from) {
+            self.select_hypervisor(&earlier)?;
+        }
         self.select_hypervisor(to)?;
         if *is_package {
             return self.forget_good();

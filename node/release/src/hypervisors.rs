@@ -50,7 +50,7 @@ impl Installation {
     }
 
     /// The source for a release that is being installed.
-    fn source_for(&self, release: &str) -> Result<Option<String>, Error> {
+    pub fn source_for(&self, release: &str) -> Result<Option<String>, Error> {
         if self.has_hypervisor(release) {
             return Ok(Some(release.to_owned()));
         }
@@ -74,7 +74,10 @@ impl Installation {
     pub(crate) fn plan_hypervisor(&self, from: &str, to: &str) -> Result<(), Error> {
         let mut history = self.history();
         // The trial may have begun with `restore_hypervisor`.
-        if history.current.as_deref() != Some(to) || self.has_hypervisor(to) {
+        if history.current.as_deref() != Some(to)
+            || self.has_hypervisor(to)
+            || self.needs_earlier_hypervisor(to)?
+        {
             history.note(from, self.linked(HYPERVISOR_DIR)?);
             history.note(to, self.source_for(to)?);
             history.current = None;

@@ -6,7 +6,7 @@ use anyhow::{Context, Result, anyhow, ensure};
 use holm_model::version::CLUSTER_VERSION;
 use holm_release::{Installation, archive, launch};
 use holm_vmm::cloud_hypervisor::boot_test::{BootTest, Payload};
-use holm_vmm::cloud_hypervisor::{detect, firmware};
+use holm_vmm::cloud_hypervisor::{detect, firmware, program_outside_releases};
 
 use crate::agent::guest_test;
 use crate::cli::CheckRelease;
@@ -48,7 +48,8 @@ pub fn boot_guest(node: Option<&HypervisorConfig>, data_dir: &Path, allows_older
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let config = node.cloned().unwrap_or_default();
     let present = runtime.block_on(detect(config.binary.as_deref()));
-    let program = match own_file(archive::HYPERVISOR).filter(|_| config.binary.is_none()) {
+    let (future_program, future_firmware) = future_files(&config)?;
+    let program = match future_program {
         Some(path) => runtime.block_on(detect(Some(&path))),
         None => present.clone(),
     };
@@ -66,46 +67,64 @@ pub fn boot_guest(node: Option<&HypervisorConfig>, data_dir: &Path, allows_older
         return Ok(program.version);
     }
     let (shim, vmm_users) = (shim_command()?, vmm_users(&config)?);
-    let boot = |binary: &Path, payload: Payload| {
+    let boot = |binary: &Path, payload: Payload, vmm_users| {
         let test = BootTest { shim: shim.clone(), vmm_binary: binary.to_owned(), vmm_users };
         // The daemon reports only the last line.
         runtime.block_on(test.run(payload)).map_err(|why| anyhow!(why.replace('\n', " ")))
     };
-    boot(&program.path, Payload::Kernel)?;
+    boot(&program.path, Payload::Kernel, vmm_users)?;
 
     let before = firmware::find(config.firmware.as_deref()).ok();
-    let Some(after) = future_firmware(&config) else {
+    let Some(after) = future_firmware else {
         ensure!(
             allows_older || before.is_none(),
             "it has a hypervisor but no CLOUDHV.fd, so the host would lose its firmware. To install it anyway, add --allow-downgrade"
         );
         return Ok(program.version);
     };
-    if let Err(failure) = boot(&program.path, Payload::Firmware(after.clone())) {
-        // The release is not the cause if the node already has this firmware, and cannot boot it now. The daemon reports that.
+    if let Err(failure) = boot(&program.path, Payload::Firmware(after.clone()), vmm_users) {
+        // The release is not the cause if the node already has this firmware, and cannot boot it even without this release's
+        // confinement. The daemon reports that.
         let was_broken = before.zip(present).is_some_and(|(before, present)| {
             node.is_some()
                 && has_same_bytes(&before, &after)
                 && !guest_test::has_passed(data_dir, &before)
-                && (has_same_bytes(&present.path, &program.path)
-                    || boot(&present.path, Payload::Firmware(before)).is_err())
+                && boot(&present.path, Payload::Firmware(before), None).is_err()
         });
         if !was_broken {
             return Err(failure);
         }
-        boot(&program.path, Payload::BuiltInFirmware)?;
+        boot(&program.path, Payload::BuiltInFirmware, vmm_users)?;
     }
     Ok(program.version)
 }
 
-/// The hypervisor of a release replaces that of an earlier one together with its firmware.
-fn future_firmware(config: &HypervisorConfig) -> Option<PathBuf> {
-    config.firmware.clone().or_else(|| own_file(archive::FIRMWARE)).or_else(|| {
-        match own_file(archive::HYPERVISOR) {
-            Some(_) => firmware::outside_releases(),
-            None => firmware::find(None).ok(),
+/// The hypervisor, if this release changes it, and the firmware. A release replaces both together, also when it returns to earlier ones.
+fn future_files(config: &HypervisorConfig) -> Result<(Option<PathBuf>, Option<PathBuf>)> {
+    let installation = Installation::any();
+    let source = match launch::executed_release() {
+        Some(release)
+            if own_file(archive::HYPERVISOR).is_some()
+                || installation.needs_earlier_hypervisor(&release)? =>
+        {
+            installation.source_for(&release)?
         }
-    })
+        _ => {
+            let given = config.firmware.clone().or_else(|| own_file(archive::FIRMWARE));
+            return Ok((None, given.or_else(|| firmware::find(None).ok())));
+        }
+    };
+    let file = |name: &str| Some(installation.file(source.as_deref()?, name)).filter(|path| path.is_file());
+    let program =
+        config.binary.clone().or_else(|| file(archive::HYPERVISOR)).or_else(program_outside_releases);
+    ensure!(
+        program.is_some(),
+        "it needs the host's own Cloud Hypervisor, which is not on PATH. Install one, or use an archive that has one"
+    );
+    Ok((
+        program,
+        config.firmware.clone().or_else(|| file(archive::FIRMWARE)).or_else(firmware::outside_releases),
+    ))
 }
 
 fn has_same_bytes(one: &Path, other: &Path) -> bool {

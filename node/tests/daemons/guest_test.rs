@@ -113,6 +113,55 @@ async fn release_whose_guests_fail_only_when_confined_is_refused() {
 }
 
 #[tokio::test]
+async fn unchanged_firmware_that_fails_only_when_confined_is_refused() {
+    if !enter_host("unchanged_firmware_that_fails_only_when_confined_is_refused") {
+        return;
+    }
+    let node = Daemon::first().await;
+    // As in a jail that is too small for its copy of a real firmware.
+    use_script(
+        &node.data_dir(),
+        r#"[ "$(cat /.copy-* 2>&1 | wc -c)" -lt 500000 ] && exec cloud-hypervisor "$@""#,
+    );
+    let mut large = elf(Variant::Banner);
+    large.resize(1 << 20, 0);
+    for file in [HOST_FIRMWARE, RELEASE_FIRMWARE] {
+        fs::write(file, &large).unwrap();
+    }
+    let refusal = check(&node).unwrap_err();
+    assert!(refusal.contains("cannot boot the firmware"), "{refusal}");
+}
+
+#[tokio::test]
+async fn earlier_release_tests_the_hypervisor_that_it_returns_to() {
+    if !enter_host("earlier_release_tests_the_hypervisor_that_it_returns_to") {
+        return;
+    }
+    let node = Daemon::first().await;
+    shell(
+        "cd /opt/holm; mkdir 8.0.0; mv 9.0.0/hypervisor 8.0.0/; : >8.0.0/hypervisor/CLOUDHV.fd; rmdir hypervisor",
+    );
+    shell("cd /opt/holm; install -D /bin/false 9.1.0/hypervisor/cloud-hypervisor; ln -s 9.1.0/hypervisor .");
+    assert_eq!(check(&node), Ok(()), "the host's own hypervisor works");
+    let history = json!({"current": "9.1.0", "entries": [{"release": "9.0.0", "source": "8.0.0"}]});
+    fs::write("/opt/holm/hypervisors.json", history.to_string()).unwrap();
+    let refusal = check(&node).unwrap_err();
+    assert!(refusal.contains("cannot boot the firmware /opt/holm/8.0.0/"), "{refusal}");
+}
+
+#[tokio::test]
+async fn check_passes_with_restricted_shared_memory() {
+    if !enter_host("check_passes_with_restricted_shared_memory") {
+        return;
+    }
+    let node = Daemon::first().await;
+    for flags in [MsFlags::MS_NOEXEC | MsFlags::MS_NODEV | MsFlags::MS_NOSUID, MsFlags::MS_RDONLY] {
+        mount(Some("test"), "/dev/shm", Some("tmpfs"), flags, None::<&str>).unwrap();
+        assert_eq!(check(&node), Ok(()), "{flags:?}");
+    }
+}
+
+#[tokio::test]
 async fn killed_check_leaves_no_guest() {
     if !enter_host("killed_check_leaves_no_guest") {
         return;

@@ -25,6 +25,8 @@ use crate::shim::cgroup;
 use crate::vm_dir::VmDir;
 use crate::{host, test_guest};
 
+/// A service can be denied some of these. `noexec` and `nodev` do no harm, because a jail has a file system of its own.
+const PARENTS: [&str; 3] = ["/dev/shm", "/run", "/tmp"];
 /// With the id of the VM, the path is just short enough for sockets.
 const PREFIX: &str = "holm-test-";
 /// Firmware needs 4 seconds on an emulated host. Release 0.5.0 may end its check after 60, which must suffice for two silent guests.
@@ -77,9 +79,7 @@ impl BootTest {
     fn run_here(self, payload: Payload) -> Result<(), Box<dyn Error>> {
         sweep();
         let vm: VmId = fs::read_to_string("/proc/sys/kernel/random/uuid")?.trim().parse().map(VmId)?;
-        let dir = parent().join(format!("{PREFIX}{vm}"));
-        let created = DirBuilder::new().mode(0o700).create(&dir);
-        created.map_err(|error| format!("cannot create {}: {error}", dir.display()))?;
+        let dir = create_dir(vm)?;
         let lock = File::open(&dir)?;
         lock.lock()?;
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
@@ -195,14 +195,21 @@ fn spec(vm: VmId, boot: Boot, nic: Option<Nic>, lease: Lease) -> StartSpec {
     }
 }
 
-fn parent() -> &'static Path {
-    let memory = Path::new("/dev/shm");
-    if memory.is_dir() { memory } else { Path::new("/tmp") }
+fn create_dir(vm: VmId) -> Result<PathBuf, String> {
+    let mut failures = Vec::new();
+    for parent in PARENTS {
+        let dir = Path::new(parent).join(format!("{PREFIX}{vm}"));
+        match DirBuilder::new().mode(0o700).create(&dir) {
+            Ok(()) => return Ok(dir),
+            Err(error) => failures.push(format!("{parent} ({error})")),
+        }
+    }
+    Err(format!("cannot create a directory in {}", failures.join(" or ")))
 }
 
 /// Removes the remains of this user's tests whose processes were killed.
 pub fn sweep() {
-    for entry in fs::read_dir(parent()).into_iter().flatten().flatten() {
+    for entry in PARENTS.into_iter().flat_map(fs::read_dir).flatten().flatten() {
         let vm = entry.file_name().to_str().and_then(|name| name.strip_prefix(PREFIX)?.parse::<VmId>().ok());
         // A new directory may not be locked yet.
         let is_new = |found: &fs::Metadata| {

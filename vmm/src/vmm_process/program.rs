@@ -105,9 +105,14 @@ pub fn file_sha256(path: &Path) -> std::io::Result<String> {
 }
 
 fn on_path() -> Option<PathBuf> {
+    Some(Path::new(RELEASE_DIR).join(BINARY)).filter(|file| file.is_file()).or_else(outside_releases)
+}
+
+/// The program that the host has apart from any release of Holm.
+pub fn outside_releases() -> Option<PathBuf> {
     let path = std::env::var_os("PATH").unwrap_or_default();
     let dirs = std::env::split_paths(&path).filter(|dir| !dir.as_os_str().is_empty());
-    std::iter::once(RELEASE_DIR.into()).chain(dirs).map(|dir| dir.join(BINARY)).find(|file| file.is_file())
+    dirs.map(|dir| dir.join(BINARY)).find(|file| file.is_file())
 }
 
 /// An executable file without privileges of its own: set-id bits and file capabilities would clear the

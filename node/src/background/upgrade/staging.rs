@@ -17,6 +17,8 @@ use crate::host::release;
 
 /// A first start from a slow disk, with a test guest, can take longer than a short timeout of the upgrade.
 const CHECK_S_MIN: u32 = 60;
+/// Programs without this cluster version would test the hypervisor that they leave behind, so a bad one would block their return.
+const TESTS_EARLIER_HYPERVISOR: u32 = 9;
 
 /// None if the archive cannot be fetched at the moment.
 pub async fn stage(
@@ -80,16 +82,21 @@ async fn check(
     let runs_guests = facts.kind == HypervisorKind::CloudHypervisor
         && facts.reason.is_empty()
         && state.nodes.get(&app.raft.node_id()).is_some_and(|node| !node.witness);
-    // The check would test the hypervisor that this release leaves behind. Its trial has the right one.
-    let returns = installation.needs_earlier_hypervisor(release).map_err(|error| error.to_string())?;
-    let mut command = launch::command(installation, release, archive::DAEMON, &launch::packaged());
-    command
-        .args(["check-release", "--cluster-version", &state.version().to_string(), "--data-dir"])
-        .arg(data_dir);
-    command
-        .args((runs_guests && !returns).then_some("--boot-guest"))
-        .args(options.allows_downgrade.then_some("--allow-downgrade"));
     let limit = Duration::from_secs(options.timeout_s.max(CHECK_S_MIN).into());
+    let command_for = |version: u32| {
+        let mut command = launch::command(installation, release, archive::DAEMON, &launch::packaged());
+        command
+            .args(["check-release", "--cluster-version", &version.to_string(), "--data-dir"])
+            .arg(data_dir);
+        command
+    };
+    let returns = installation.needs_earlier_hypervisor(release).map_err(|error| error.to_string())?;
+    let boots = runs_guests
+        && (!returns || release::run_check(command_for(TESTS_EARLIER_HYPERVISOR), &[], limit).await.is_ok());
+    let mut command = command_for(state.version());
+    command
+        .args(boots.then_some("--boot-guest"))
+        .args(options.allows_downgrade.then_some("--allow-downgrade"));
     let checked = release::run_check(command, &[], limit).await;
     checked.map(drop).map_err(|why| format!("release {release} has failed its check: {why}"))
 }
