@@ -51,9 +51,7 @@ pub enum Error {
     UnknownNeeds { snapshot: Id, cause: Box<Error> },
     #[error("cannot read the data to be saved: {0}")]
     Source(io::Error),
-    #[error(
-        "cannot keep a temporary copy of the repository's index in {place}: {cause}. Check that disk and its free space"
-    )]
+    #[error("cannot read the temporary copy of the repository's index in {place}: {cause}. Check that disk")]
     Scratch { place: String, cause: io::Error },
     #[error("the VM's disks are too large for one backup. Move some of its volumes to another VM")]
     TooLarge,

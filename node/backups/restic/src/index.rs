@@ -69,7 +69,7 @@ impl Index {
             on_file()?;
             match repository.load_json::<IndexFile>(Folder::Index, id) {
                 Ok(file) => {
-                    let packs = file.packs.into_iter().map(|pack| index.add(&pack)).collect::<Result<_>>()?;
+                    let packs = file.packs.into_iter().map(|pack| index.add(&pack)).collect();
                     index.files.push((id, packs));
                 }
                 Err(error) if error.is_damage() => _ = index.unreadable.insert(id),
@@ -101,7 +101,7 @@ impl Index {
         for (id, bytes) in self.unlisted_packs().collect::<Vec<_>>() {
             on_pack()?;
             match Pack::read_header(repository, id, bytes) {
-                Ok(pack) => _ = self.add(&pack)?,
+                Ok(pack) => _ = self.add(&pack),
                 Err(error) if error.is_damage() => _ = unreadable.insert(id),
                 Err(error) => return Err(error),
             }
@@ -154,9 +154,9 @@ impl Index {
         self.stored.get(&pack.id) == Some(&pack.bytes) && !damaged.contains(&pack.id)
     }
 
-    fn add(&mut self, pack: &Pack) -> Result<u32> {
+    fn add(&mut self, pack: &Pack) -> u32 {
         if let Some(known) = self.positions.get(&pack.id) {
-            return Ok(*known);
+            return *known;
         }
         let (position, start) = (self.packs.len() as u32, self.blob_count());
         for blob in &pack.blobs {
@@ -166,13 +166,13 @@ impl Index {
             record[..32].copy_from_slice(&blob.id.0);
             record[32..48].copy_from_slice(numbers.as_flattened());
             record[48] = u8::from(blob.kind == Kind::Tree);
-            self.locations.push(record)?;
+            self.locations.push(record);
         }
         let (blob_bytes, blobs) =
             (pack.blobs.iter().map(|blob| u64::from(blob.length)).sum(), start..self.blob_count());
         self.packs.push(IndexedPack { id: pack.id, bytes: pack.bytes(), blob_bytes, blobs });
         self.positions.insert(pack.id, position);
-        Ok(position)
+        position
     }
 
     fn location(&self, position: usize) -> Result<Location> {
@@ -217,7 +217,7 @@ mod tests {
             [(0, Kind::Data, 1), (1, Kind::Data, 2), (2, Kind::Tree, 1), (3, Kind::Data, 1)]
         {
             let blob = Blob { id: id(last), kind, offset: 0, length: 40, uncompressed_length: 0 };
-            index.add(&Pack { id: id(pack), blobs: vec![blob] }).unwrap();
+            index.add(&Pack { id: id(pack), blobs: vec![blob] });
         }
         index.sort().unwrap();
         let packs =

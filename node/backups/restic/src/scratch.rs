@@ -1,4 +1,5 @@
 //! A list that moves to a file without a name when it is long, so that it does not take the memory of the guests.
+//! Without space for the file, it stays in memory, because a full disk must not prevent the prune that frees it.
 //!
 //! A prune decides by these records. Each page therefore has a checksum, and no failure here counts as damage to the store.
 
@@ -26,7 +27,9 @@ pub struct ScratchList<const N: usize> {
     file: Option<File>,
     /// One for each page in the file.
     checksums: Vec<u64>,
-    /// The records after those in the file.
+    /// The blocks of [`MEMORY_RECORDS`] that the file could not take.
+    unwritten: Vec<Vec<[u8; N]>>,
+    /// The last records.
     tail: Vec<[u8; N]>,
     /// The page that was read last, with its number.
     page: RefCell<Option<(usize, [[u8; N]; PAGE_RECORDS])>>,
@@ -34,25 +37,27 @@ pub struct ScratchList<const N: usize> {
 
 impl<const N: usize> ScratchList<N> {
     pub fn new(cache: &Cache) -> Self {
-        Self { dir: cache.0.clone().unwrap_or_else(std::env::temp_dir), ..Self::default() }
+        // `/tmp` is often in memory.
+        let temporary = || PathBuf::from(std::env::var_os("TMPDIR").unwrap_or_else(|| "/var/tmp".into()));
+        Self { dir: cache.0.clone().unwrap_or_else(temporary), ..Self::default() }
     }
 
     pub fn count(&self) -> usize {
-        self.checksums.len() * PAGE_RECORDS + self.tail.len()
+        self.checksums.len() * PAGE_RECORDS + self.unwritten.len() * MEMORY_RECORDS + self.tail.len()
     }
 
-    pub fn push(&mut self, record: [u8; N]) -> Result<()> {
-        if self.tail.len() == MEMORY_RECORDS {
-            self.write_tail().map_err(|cause| self.failure(cause))?;
+    pub fn push(&mut self, record: [u8; N]) {
+        if self.tail.len() == MEMORY_RECORDS && (!self.unwritten.is_empty() || self.write_tail().is_err()) {
+            self.unwritten.push(std::mem::take(&mut self.tail));
         }
         self.tail.push(record);
-        Ok(())
     }
 
     pub fn get(&self, at: usize) -> Result<[u8; N]> {
         let number = at / PAGE_RECORDS;
         let Some((file, expected)) = self.file.as_ref().zip(self.checksums.get(number)) else {
-            return Ok(self.tail[at - self.checksums.len() * PAGE_RECORDS]);
+            let at = at - self.checksums.len() * PAGE_RECORDS;
+            return Ok(self.unwritten.get(at / MEMORY_RECORDS).unwrap_or(&self.tail)[at % MEMORY_RECORDS]);
         };
         if let Some((_, page)) = self.page.borrow().as_ref().filter(|(loaded, _)| *loaded == number) {
             return Ok(page[at % PAGE_RECORDS]);
@@ -105,10 +110,23 @@ mod tests {
     #[test]
     fn long_list_returns_its_records_or_fails() {
         let mut list = ScratchList::<4>::new(&Cache::default());
-        (0..150_000_u32).for_each(|number| list.push(number.to_le_bytes()).unwrap());
+        (0..150_000_u32).for_each(|number| list.push(number.to_le_bytes()));
         assert_eq!((list.count(), list.tail.len()), (150_000, 18_928));
         assert!((0..150_000_u32).all(|number| list.get(number as usize).unwrap() == number.to_le_bytes()));
         list.file.as_ref().unwrap().write_all_at(&[9], 0).unwrap();
         assert!(!list.get(0).unwrap_err().is_damage());
+    }
+
+    #[test]
+    fn list_continues_in_memory_when_a_write_fails() {
+        let mut list = ScratchList::<4>::new(&Cache::default());
+        (0..100_000_u32).for_each(|number| list.push(number.to_le_bytes()));
+        let other = tempfile::NamedTempFile::new().unwrap();
+        let writable = list.file.replace(File::open(other.path()).unwrap());
+        (100_000..150_000_u32).for_each(|number| list.push(number.to_le_bytes()));
+        list.file = writable;
+        (150_000..200_000_u32).for_each(|number| list.push(number.to_le_bytes()));
+        assert_eq!((list.count(), list.unwritten.len()), (200_000, 2));
+        assert!((0..200_000_u32).all(|number| list.get(number as usize).unwrap() == number.to_le_bytes()));
     }
 }

@@ -32,12 +32,13 @@ impl PackedTree {
     }
 
     pub fn parse(&self, cache: &Cache) -> Result<Tree> {
-        let (mut tree, mut failure) = (Tree { nodes: Vec::new(), chunks: ScratchList::new(cache) }, None);
+        let mut tree = Tree { nodes: Vec::new(), chunks: ScratchList::new(cache) };
         let mut json = serde_json::Deserializer::from_reader(BufReader::new(self.json()));
-        let parser = Parser { tree: &mut tree, failure: &mut failure, level: Level::Root };
+        let parser = Parser { tree: &mut tree, level: Level::Root };
         let parsed = parser.deserialize(&mut json).and_then(|_| json.end());
-        let damaged = || Error::Damaged { place: format!("tree {}", self.id.short()), file: self.id };
-        parsed.map(|()| tree).map_err(|_| failure.unwrap_or_else(damaged))
+        parsed
+            .map(|()| tree)
+            .map_err(|_| Error::Damaged { place: format!("tree {}", self.id.short()), file: self.id })
     }
 
     fn json(&self) -> Box<dyn Read + '_> {
@@ -60,14 +61,12 @@ enum Level {
 /// Adds one JSON value to the tree. The result is false for a list that is null.
 struct Parser<'a> {
     tree: &'a mut Tree,
-    /// An error that is not the fault of the JSON.
-    failure: &'a mut Option<Error>,
     level: Level,
 }
 
 impl Parser<'_> {
     fn below(&mut self, level: Level) -> Parser<'_> {
-        Parser { tree: self.tree, failure: self.failure, level }
+        Parser { tree: self.tree, level }
     }
 }
 
@@ -103,9 +102,7 @@ impl<'de> Visitor<'de> for Parser<'_> {
             return Ok(true);
         }
         while let Some(id) = list.next_element::<Id>()? {
-            if let Err(error) = self.tree.chunks.push(id.0) {
-                return Err(de::Error::custom(self.failure.insert(error)));
-            }
+            self.tree.chunks.push(id.0);
         }
         Ok(true)
     }
