@@ -56,8 +56,20 @@ pub async fn next(turn: &Turn, images: &Images, save: Save) -> Ending {
     let document = layout::record(&source.record);
     let (files, left_out) = images::open_all(turn, images, &source.record.images).await;
     turn.on_thread(move |turn, repository| {
+        if let Some(free_bytes) = full::space_for_retry(turn, vm) {
+            let captured = match turn.block_on(capture(turn, &save, item))? {
+                Ok((_, captured)) => captured,
+                Err(end) => return Ok(Err(end)),
+            };
+            let all = chunked_files(turn, vm, &captured, &files)?;
+            if let Some(end) = full::refuse_retry(turn, repository, free_bytes, &all, &document) {
+                return Ok(Err(end));
+            }
+        }
         let mut captured = None;
-        let error = match save_vm(turn, repository, &save, item, &files, left_out, &mut captured) {
+        let saved = save_vm(turn, repository, &save, item, &files, left_out, &mut captured);
+        full::remember(turn, vm, matches!(saved, Err(Error::Full { .. })));
+        let error = match saved {
             Err(error @ Error::Full { .. }) if full::would_displace(turn, Some(vm)) => error,
             saved => return saved,
         };
@@ -68,9 +80,7 @@ pub async fn next(turn: &Turn, images: &Images, save: Save) -> Ending {
                 Err(end) => return Ok(Err(end)),
             },
         };
-        let disks = captured.disks.iter().zip(chunk_sizes_of(turn, vm, &captured)?);
-        let mut all: Vec<_> = disks.filter_map(|(disk, size)| Some((disk.file.as_ref()?, size))).collect();
-        all.extend(files.iter().map(|(_, file)| file).zip(images::chunk_sizes_of(&files)?));
+        let all = chunked_files(turn, vm, &captured, &files)?;
         full::judge(turn, repository, error, &all, &document).map(Ok)
     })
     .await?
@@ -274,6 +284,18 @@ fn add_disks(
         lists.insert(disk.id, writer.add_file(&path, file, chunk_bytes, earlier)?);
     }
     Ok(lists)
+}
+
+/// The disks and the images of a backup, with their chunk sizes.
+fn chunked_files<'a>(
+    turn: &Turn,
+    vm: VmId,
+    captured: &'a Captured,
+    images: &'a [(String, File)],
+) -> Result<Vec<(&'a File, u32)>, Error> {
+    let disks = captured.disks.iter().zip(chunk_sizes_of(turn, vm, captured)?);
+    let disks = disks.filter_map(|(disk, size)| Some((disk.file.as_ref()?, size)));
+    Ok(disks.chain(images.iter().map(|(_, file)| file).zip(images::chunk_sizes_of(images)?)).collect())
 }
 
 fn chunk_sizes_of(turn: &Turn, vm: VmId, captured: &Captured) -> Result<Vec<u32>, Error> {

@@ -21,12 +21,13 @@ use crate::writer::{KnownBlobs, is_zero, next_data};
 /// The encryption of a new chunk, and its entries in a pack's header, the index and a tree.
 const CHUNK_OVERHEAD_BYTES: u64 = 160;
 
-/// `files` come with their chunk sizes, and `document` is the rest of the backup.
+/// `files` come with their chunk sizes, and `document` is the rest of the backup. The store has `spare_bytes` free now.
 pub fn could_fit(
     repository: &Repository,
     records: &Records,
     files: &[(&File, u32)],
     document: &[u8],
+    spare_bytes: u64,
     log: &dyn Log,
 ) -> Result<bool> {
     let tick = || log.progress(Step::Checking, 0, 0);
@@ -39,7 +40,7 @@ pub fn could_fit(
     let used =
         index.packs.iter().zip(&needs.used_bytes).filter(|(_, bytes)| **bytes > 0).map(|(pack, _)| pack.id);
     let kept_bytes: u64 = used.chain(unreadable).filter_map(|id| index.stored.get(&id)).sum();
-    let free_bytes = index.stored.values().sum::<u64>() - kept_bytes;
+    let free_bytes = spare_bytes.saturating_add(index.stored.values().sum::<u64>() - kept_bytes);
 
     let (mut counted, mut compressor) =
         (KnownBlobs::empty(), Compressor::new(LEVEL).expect("the level is valid"));
