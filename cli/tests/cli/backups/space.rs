@@ -5,7 +5,7 @@ use std::os::unix::fs::FileExt;
 use std::process::Command;
 
 use holm_harness::disk::{Disk, FileSystem};
-use holm_testing::{send_signal, skip};
+use holm_testing::{send_signal, skip, until_some};
 use nix::fcntl::{FallocateFlags, fallocate};
 use nix::sys::signal::Signal;
 use nix::sys::statvfs::statvfs;
@@ -42,9 +42,20 @@ impl Small {
         Some(this)
     }
 
-    /// The VM has 16 MiB of data. After `prepare`, the node has 8 MiB above its floor.
-    fn node(test: &str, prepare: &[&str]) -> Option<Self> {
-        let this = Self::new(test, 4096, |site, disk| {
+    /// The VM has 16 MiB of data.
+    fn node(test: &str, lines: &[&str]) -> Option<Self> {
+        Self::node_with(test, |site| {
+            site.write("db", 0, 16 << 20);
+            for line in lines {
+                site.good(line);
+            }
+        })
+    }
+
+    /// After `prepare`, the node has 8 MiB above its floor.
+    fn node_with(test: &str, prepare: impl FnOnce(&Site)) -> Option<Self> {
+        // The node reserves more than 10 GiB for the host.
+        let this = Self::new(test, 16 << 10, |site, disk| {
             send_signal(site.dev.pid(0), Signal::SIGKILL);
             let vms = site.data_dir(&"n1".into()).join("vms");
             assert!(Command::new("cp").arg("-a").arg(&vms).arg(disk.bound_dir()).status().unwrap().success());
@@ -52,10 +63,7 @@ impl Small {
             site.good("dev up");
         })?;
         this.site.use_directory();
-        this.site.write("db", 0, 16 << 20);
-        for line in prepare {
-            this.site.good(line);
-        }
+        prepare(&this.site);
         let space = statvfs(this.disk.mount_point()).unwrap();
         let bytes = (space.blocks_available() - space.blocks() / 10) * space.fragment_size() - (8 << 20);
         let filling = fs::File::create(this.disk.mount_point().join("filling")).unwrap();
@@ -136,4 +144,70 @@ fn restore_from_the_trash_checks_the_space_first() {
     {
         small.assert_refused_until_there_is_space("trash restore db --replace-disk");
     }
+}
+
+#[test]
+fn backup_that_is_too_large_is_not_uploaded_again_until_it_fits() {
+    let Some(small) = Small::store("backup_that_is_too_large_is_not_uploaded_again_until_it_fits", 48) else {
+        return;
+    };
+    let site = &small.site;
+    fs::write(small.disk.mount_point().join("filling"), vec![1; 26 << 20]).unwrap();
+    let disk = site.write("db", 0, 24 << 20);
+    site.bad("backup create db", &["the store is full"]);
+    site.until_idle();
+    site.bad("backup create db", &["the store is full", "did not upload it again"]);
+    small.disk.make_room().unwrap();
+    site.good("backup create db");
+    site.assert_restores("db", &disk);
+}
+
+#[test]
+fn restore_needs_no_space_for_the_holes_in_its_chunks() {
+    let prepare = |site: &Site| {
+        let disk = fs::File::options().write(true).open(site.disk("db")).unwrap();
+        (0..256_u64).for_each(|chunk| disk.write_all_at(&noise(4096), chunk << 16).unwrap());
+        site.good("backup create db");
+    };
+    let Some(small) = Small::node_with("restore_needs_no_space_for_the_holes_in_its_chunks", prepare) else {
+        return;
+    };
+    let site = &small.site;
+    let saved = used(&site.disk("db"));
+    site.write("db", 0, 4096);
+    site.good("backup restore db --replace-disk --stop");
+    assert!(used(&site.disk("db")) == saved);
+}
+
+#[test]
+fn restore_that_runs_out_of_space_releases_it_and_starts_the_guest() {
+    // The check counts on a disk in the trash, but an open file keeps its blocks.
+    let mut trashed = None;
+    let prepare = |site: &Site| {
+        site.create_vm("old");
+        site.write("old", 0, 16 << 20);
+        trashed = Some(fs::File::open(site.disk("old")).unwrap());
+        site.good("vm delete old");
+        site.write("db", 0, 16 << 20);
+        site.good("backup create db");
+    };
+    let Some(small) =
+        Small::node_with("restore_that_runs_out_of_space_releases_it_and_starts_the_guest", prepare)
+    else {
+        return;
+    };
+    // It is closed before the disk is unmounted.
+    let (site, _trashed) = (&small.site, trashed.unwrap());
+    let free_bytes =
+        || statvfs(small.disk.mount_point()).map(|it| it.blocks_available() * it.fragment_size()).unwrap();
+    let (changed, before_bytes) = (site.write("db", 0, 4096), free_bytes());
+    let error = until_some("the node offers its trash", || {
+        let output = site.run("backup restore db --replace-disk --stop");
+        assert!(!output.status.success());
+        String::from_utf8(output.stderr).ok().filter(|error| !error.contains("the VM was not changed"))
+    });
+    assert!(error.contains("no space left"), "{error}");
+    until_some("the guest runs again", || (site.json("vm show db")["status"] == "ACTIVE").then_some(()));
+    until_some("the space is free again", || (free_bytes() + (1 << 20) > before_bytes).then_some(()));
+    assert!(used(&site.disk("db")) == changed);
 }

@@ -12,7 +12,11 @@ use crate::id::Id;
 use crate::pack::Kind;
 use crate::reader::Reader;
 use crate::tree::Chunks;
+use crate::writer::is_zero;
 
+/// How many chunks are read to estimate the space of a file.
+const SAMPLES: u64 = 64;
+const PAGE_BYTES: usize = 4096;
 /// How many further chunks one request may fetch, when reading in order and when not.
 const AHEAD: usize = 512;
 const AHEAD_AT_RANDOM: usize = 16;
@@ -118,9 +122,24 @@ impl FileReader {
         self.offsets.last().copied().unwrap_or(0)
     }
 
-    /// The size without the holes.
-    pub fn data_bytes(&self) -> u64 {
-        self.data_bytes
+    /// Estimates the space of the restored file from evenly spread chunks. Their pages of zeros become holes too.
+    pub fn allocated_bytes(&mut self) -> Result<u64> {
+        let (mut passed_bytes, mut samples, mut read_bytes, mut used_bytes) = (0, 0, 0_u64, 0_u64);
+        for at in 0..self.content.len() {
+            if zeros_length(Id(self.chunks.get(self.content.start + at)?)).is_some() {
+                continue;
+            }
+            passed_bytes += self.offsets[at + 1] - self.offsets[at];
+            if passed_bytes > self.data_bytes.div_ceil(SAMPLES) * samples
+                && let Piece::Data(bytes) = self.piece(at, 0)?
+            {
+                let used = bytes.chunks(PAGE_BYTES).filter(|page| !is_zero(page));
+                used_bytes += used.map(|page| page.len() as u64).sum::<u64>();
+                read_bytes += bytes.len() as u64;
+                samples += 1;
+            }
+        }
+        Ok((u128::from(self.data_bytes) * u128::from(used_bytes) / u128::from(read_bytes.max(1))) as u64)
     }
 
     /// Continues at `offset`, where a piece of an earlier reading of this file has ended.

@@ -14,12 +14,13 @@ use holm_vmm::storage::RestoreSpace;
 use super::request::{Disks, Request};
 use super::target::Target;
 use crate::app::{App, chain};
+use crate::ops::backups::layout;
 use crate::ops::backups::store::{Connection, on_thread};
-use crate::ops::backups::{layout, report_damage};
 use crate::ops::usage::remote;
 use crate::ops::{Failure, READ_TIMEOUT, Result, node_name, run_blocking};
 
 const NODE_TIMEOUT: Duration = Duration::from_secs(10);
+const SAMPLING_TIMEOUT: Duration = Duration::from_secs(10);
 /// The temporary index of a restore takes one byte for this many in the repository.
 const DATA_PER_INDEX_BYTE: u64 = 800;
 
@@ -41,15 +42,13 @@ pub(super) async fn check_backup(
         }
         Disks::Repository(backup) => {
             let index_bytes = repository_bytes(state, backup.repository) / DATA_PER_INDEX_BYTE;
+            if backup.content.data_bytes + index_bytes <= space.usable_bytes {
+                return Ok(());
+            }
             // The recorded size includes the images, of which only the size with their holes is known.
             let image_bytes: u64 = request.record.images.iter().map(|image| image.size_bytes).sum();
-            let most = backup.content.data_bytes + index_bytes;
-            let least = most.saturating_sub(image_bytes);
-            if (least..most).contains(&space.usable_bytes) && !request.options.salvage {
-                disk_bytes(app, state, backup, &request.record).await? + index_bytes
-            } else {
-                least
-            }
+            let sampled = disk_bytes(app, state, backup, &request.record).await;
+            sampled.unwrap_or(backup.content.data_bytes.saturating_sub(image_bytes)) + index_bytes
         }
     };
     require(state, node, space, needed_bytes)
@@ -112,9 +111,9 @@ async fn space_of(
     }
 }
 
-/// Adds up the chunks of the disks, which requires the repository's index.
-async fn disk_bytes(app: &App, state: &State, backup: &Backup, record: &VmBackup) -> Result<u64> {
-    let (connection, id) = (Connection::of(app, state, backup.repository, false)?, Id(backup.id.0));
+/// Estimates the space of the restored disks. None if this node cannot read them in time, which the restore does not require.
+async fn disk_bytes(app: &App, state: &State, backup: &Backup, record: &VmBackup) -> Option<u64> {
+    let (connection, id) = (Connection::of(app, state, backup.repository, false).ok()?, Id(backup.id.0));
     let _cancel = connection.cancel_on_drop();
     let disks: Vec<Option<usize>> =
         (0..record.volumes.len()).map(Some).chain(record.disk_bytes.map(|_| None)).collect();
@@ -122,13 +121,10 @@ async fn disk_bytes(app: &App, state: &State, backup: &Backup, record: &VmBackup
         let mut file = Reader::new(&connection.open()?)?.into_files();
         disks
             .into_iter()
-            .map(|disk| file.switch_to(id, &layout::disk(disk)).map(|()| file.data_bytes()))
+            .map(|disk| file.switch_to(id, &layout::disk(disk)).and_then(|()| file.allocated_bytes()))
             .sum()
     });
-    match measured.await? {
-        Ok(bytes) => Ok(bytes),
-        Err(error) => Err(report_damage(app, backup.repository, &error).await),
-    }
+    tokio::time::timeout(SAMPLING_TIMEOUT, measured).await.ok()?.ok()?.ok()
 }
 
 fn require(state: &State, node: NodeId, space: RestoreSpace, needed_bytes: u64) -> Result<()> {
@@ -136,7 +132,7 @@ fn require(state: &State, node: NodeId, space: RestoreSpace, needed_bytes: u64) 
         return Ok(());
     }
     let detail = format!(
-        "node {} has too little space for the restore, so the VM was not changed. The restored disks need at least {} in \
+        "node {} has too little space for the restore, so the VM was not changed. The restored disks need about {} in \
          addition to the current ones, and {} are available, including the trash",
         node_name(state, node),
         text::bytes(needed_bytes),
