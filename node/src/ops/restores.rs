@@ -144,7 +144,7 @@ async fn prepare(
     dry_run(app, intent, request).await?;
     match &request.disks {
         Disks::Repository(backup) => {
-            notes.extend(images::provide(app, intent, backup, &request.record).await?.warnings);
+            notes.extend(Box::pin(readers::provide_images(app, intent, backup, request)).await?.warnings);
         }
         Disks::Upload(_) if matches!(target, Target::InPlace(_)) => {}
         Disks::Upload(_) => return Err(images::not_imported(&missing, intent.project.name())),
