@@ -38,7 +38,8 @@ pub fn choose<'a>(
         && let Some((other, what)) = rival(state, vm, chosen, &own, &all)
     {
         let detail = format!("backup {} is of {what}", dated(other));
-        let mut hint = codes::advice_replace_from_backup(&other.short_id(), &vm.name, &vm.project).worded();
+        let advice = codes::advice_replace_from_backup(&other.short_id(), &vm.name, &vm.project).worded();
+        let mut hint = advice.clone();
         if !own.is_empty() {
             hint = format!("{hint}. For the newer data instead, give the id of backup {}", dated(chosen));
         }
@@ -47,9 +48,20 @@ pub fn choose<'a>(
                 Code::WrongState,
                 format!("{detail}, so you must choose the backup by its id"),
             )
-            .hint(hint));
+            .hint(format!(
+                "{hint}. `holm backup list --vm {} --project {}` shows all backups",
+                vm.name, vm.project
+            )));
         }
-        warnings.push(detail);
+        let id = other.short_id();
+        warnings.retain(|it| !it.starts_with(&format!("backup {id}")));
+        warnings.push(match other.id == chosen.id {
+            true => detail,
+            false => format!(
+                "{detail}. The name stands for backup {}, which lacks that data. {advice}",
+                dated(chosen)
+            ),
+        });
     }
     match chosen.damage.as_ref().filter(|_| !query.salvage) {
         None => Ok((chosen, warnings)),
@@ -110,9 +122,12 @@ pub fn passed_over(state: &State, chosen: &Backup, backups: &[&Backup]) -> Vec<S
         } else if has_other_disk
             && (is_last_of_disk(state, other) || other.vm() != chosen.vm() && is_newest_of_vm(other))
         {
+            let what = match other.vm() == chosen.vm() || is_last_of_disk(state, other) {
+                true => "a disk that was lost, replaced or detached",
+                false => "an earlier VM with this name",
+            };
             warnings.push(format!(
-                "backup {} is the last one of a disk that was lost, replaced or detached. To get that disk, give this id instead \
-                 of the VM's name",
+                "backup {} is the last one of {what}. To get that disk, give this id instead of the VM's name",
                 dated(other)
             ));
         }
