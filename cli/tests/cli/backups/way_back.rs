@@ -39,8 +39,25 @@ fn updated() -> Option<Site> {
     let (site, ..) = declared()?;
     fs::write(site.path("next.raw"), vec![8; 1 << 20]).unwrap();
     site.good("image import @/next.raw");
-    site.good("vm rebuild db --image next");
+    fs::write(site.path("site.yaml"), FILE.replace("debian", "next")).unwrap();
+    site.good("apply -f @/site.yaml --allow-rebuild");
     Some(site)
+}
+
+/// Restarts one of two nodes without the share. Returns the words that name the mount.
+fn unmount(site: &mut Site, node: usize) -> String {
+    let share = site.path("nas").display().to_string();
+    fs::write(site.path("fstab"), format!("nas:/holm {share} nfs nofail 0 0\n")).unwrap();
+    site.variables.push(("LIBMOUNT_FSTAB", site.path("fstab").display().to_string()));
+    kill(site.dev.pid(node), Signal::SIGKILL).unwrap();
+    let missing = format!("{share} is not mounted");
+    until_some("the node runs without the share", || {
+        site.run("dev up --nodes 2 --hypervisor simulated");
+        String::from_utf8_lossy(&site.run("backup repository test nas").stderr)
+            .contains(&missing)
+            .then_some(())
+    });
+    missing
 }
 
 #[test]
@@ -59,6 +76,30 @@ fn recreated_vm_takes_the_earlier_backup_by_id() {
         site.good(&format!("backup restore {word} --replace-disk --name db --off"));
         assert!(used(&site.disk("db")) == data, "{word}");
     }
+}
+
+#[test]
+fn restore_as_a_new_vm_names_the_earlier_backup() {
+    let Some((site, _, real)) = recreated() else { return };
+    let advice = format!("holm backup restore {}", &real[..8]);
+    site.bad("backup restore db", &["an earlier VM", &advice]);
+    let warnings = site.warnings("backup restore db --name copy --off");
+    assert!(warnings.contains("lacks that data") && warnings.contains(&advice), "{warnings}");
+    site.good("vm delete db --purge");
+    let warnings = site.warnings("backup restore db --off");
+    assert!(warnings.contains("an earlier VM") && warnings.contains(&real[..8]), "{warnings}");
+}
+
+#[test]
+fn earlier_data_outlasts_nightly_runs_and_an_apply() {
+    let Some((site, data, real)) = recreated() else { return };
+    site.run_nightly();
+    site.good(&format!("backup restore {real} --replace-disk --name db"));
+    let volumes = site.json("vm show db")["volumes"].clone();
+    site.good("apply -f @/site.yaml");
+    assert_eq!(site.json("vm show db")["volumes"], volumes);
+    site.run_nightly();
+    site.assert_restores("db", &data);
 }
 
 #[test]
@@ -123,21 +164,45 @@ fn restore_avoids_a_node_without_the_share_and_names_the_mount() {
     let data = site.write("till", 2 << 20, 5000);
     site.good("backup create till");
     site.good("vm delete till --purge");
-    let share = site.path("nas").display().to_string();
-    fs::write(site.path("fstab"), format!("nas:/holm {share} nfs nofail 0 0\n")).unwrap();
-    site.variables.push(("LIBMOUNT_FSTAB", site.path("fstab").display().to_string()));
-    kill(site.dev.pid(1), Signal::SIGKILL).unwrap();
-    let missing = format!("{share} is not mounted");
-    until_some("n2 runs without the share", || {
-        site.run("dev up --nodes 2 --hypervisor simulated");
-        String::from_utf8_lossy(&site.run("backup repository test nas").stderr)
-            .contains(&missing)
-            .then_some(())
-    });
+    let missing = unmount(&mut site, 1);
 
     let warnings = site.warnings("backup restore --all --timeout 20s");
     assert!(warnings.contains(&missing), "{warnings}");
     assert_eq!(site.json("vm show till")["node"], "n1");
     assert!(used(&site.disk("till")) == data);
     site.bad("backup restore till --name copy --node n2", &["node n2", &missing]);
+}
+
+#[test]
+fn serving_node_without_the_share_restores_a_vm_and_its_image() {
+    let Some(mut site) = Site::new(2) else { return };
+    site.use_directory();
+    let data = site.write("db", 2 << 20, 5000);
+    for line in ["backup create db", "vm delete db --purge", "image delete debian"] {
+        site.good(line);
+    }
+    unmount(&mut site, 0);
+    let node = site.dev.nodes().remove(0);
+    site.good(&format!("--endpoint {} backup restore db --timeout 20s", node["api"].as_str().unwrap()));
+    assert!(used(&site.disk("db")) == data);
+}
+
+#[test]
+fn waiting_restore_names_the_share() {
+    let Some(site) = Site::new(1) else { return };
+    site.use_directory();
+    site.good("backup create db");
+    // The share goes away between the request and the placement.
+    site.good("node cordon n1");
+    site.good("backup restore db --name copy --no-wait");
+    fs::rename(site.path("nas"), site.path("away")).unwrap();
+    site.good("node uncordon n1");
+    let waiting = until_some("the restore waits for the share", || {
+        let running = site.list("operation list --state running");
+        running
+            .into_iter()
+            .find(|it| it["kind"] == "restore" && it["progress"]["step"] == "waiting_for_repository")
+    });
+    let reason = format!("Node `n1` cannot read {}", site.path("nas").display());
+    assert!(waiting["next_step"].as_str().is_some_and(|it| it.contains(&reason)), "{waiting}");
 }
