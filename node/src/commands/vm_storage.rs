@@ -72,11 +72,12 @@ pub fn create(data_dir: &Path, options: &VmStorage) -> Result<()> {
     } else {
         require_mkfs()?;
         if own.is_none() && erased.is_some() {
-            erase::erase(sys_block, &path).with_context(|| format!("cannot erase {}", path.display()))?;
+            erase::erase(sys_block, Path::new(erase::FSTAB), &path)
+                .with_context(|| format!("cannot erase {}", path.display()))?;
         } else if own.is_none() && path.exists() {
             let unused = open_unused(&path)?;
             ensure!(
-                !superblock(&path).is_some_and(|found| found.is_of_holm),
+                !is_of_holm(&path),
                 "{0} contains the VM disks and images of a Holm node, and was not changed. To use them again, mount it as the manual \
                  describes under \"Put VM disks on XFS\", and omit the --storage option. Otherwise choose other storage",
                 path.display()
@@ -105,9 +106,14 @@ pub fn examine_device(data_dir: &Path, device: &Path) -> Result<u64> {
 }
 
 /// Whether an earlier attempt has formatted the device.
-fn is_own(data_dir: &Path, device: &Path) -> Result<bool> {
+pub fn is_own(data_dir: &Path, device: &Path) -> Result<bool> {
     let recorded = durable::read_json::<Record>(&data_dir.join(RECORD))?;
     Ok(superblock(device).is_some_and(|found| recorded.is_some_and(|it| it.uuid == found.uuid)))
+}
+
+/// Whether the device was the storage of a node.
+pub fn is_of_holm(device: &Path) -> bool {
+    superblock(device).is_some_and(|found| found.is_of_holm)
 }
 
 /// The path and the size of a disk that [`create`] would erase and use.
@@ -115,7 +121,7 @@ pub fn examine_erasure(data_dir: &Path, serial: &str) -> Result<(PathBuf, u64)> 
     let sys_block = Path::new(disks::SYS_BLOCK);
     let path = block_device(&disks::by_serial(sys_block, serial)?)?;
     if !is_own(data_dir, &path)? {
-        erase::claim(sys_block, &path, false)?;
+        erase::claim(sys_block, Path::new(erase::FSTAB), &path, false)?;
     }
     require_mkfs()?;
     let size_bytes = File::open(&path)?.seek(SeekFrom::End(0))?;

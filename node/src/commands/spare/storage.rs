@@ -78,12 +78,21 @@ pub fn choose(data_dir: &Path, wanted: &Storage) -> Result<Chosen> {
 /// `holmd join` looks the disk up again, because a reboot can change its name.
 pub fn choose_erased(data_dir: &Path, serial: &str) -> Result<Chosen> {
     let (path, size_bytes) = vm_storage::examine_erasure(data_dir, serial)?;
-    let description = format!(
-        "XFS on {} ({}, serial number {serial}), after erasing all its data",
-        path.display(),
-        bytes(size_bytes)
-    );
+    let effect = match vm_storage::is_own(data_dir, &path)? {
+        true => "which this host has already formatted, and does not erase again".to_owned(),
+        false => format!("after erasing all its data{}", caution(&path)),
+    };
+    let description =
+        format!("XFS on {} ({}, serial number {serial}), {effect}", path.display(), bytes(size_bytes));
     Ok(Chosen { size_bytes, description, arguments: vec![format!("--erase-disk={serial}")] })
+}
+
+/// Somebody may have moved the dead node's disk into the spare.
+fn caution(disk: &Path) -> &'static str {
+    match vm_storage::is_of_holm(disk) {
+        true => ". That disk contains the VM disks of a Holm node, and may be their only copy",
+        false => "",
+    }
 }
 
 /// A sentence for each disk that an administrator can erase.
@@ -91,11 +100,18 @@ pub fn erasable() -> String {
     let sys_block = Path::new(SYS_BLOCK);
     let advice = |path: &PathBuf| {
         let serial = disks::serial(&sys_block.join(path.file_name()?))?;
-        let mut device = erase::claim(sys_block, &disks::by_serial(sys_block, &serial).ok()?, false).ok()?;
+        let mut device = erase::claim(
+            sys_block,
+            Path::new(erase::FSTAB),
+            &disks::by_serial(sys_block, &serial).ok()?,
+            false,
+        )
+        .ok()?;
         let size = bytes(device.seek(SeekFrom::End(0)).ok()?);
         Some(format!(
-            ". To erase all data on {} ({size}) and use it, choose it with --erase-disk '{serial}'",
-            path.display()
+            ". To erase all data on {} ({size}) and use it, choose it with --erase-disk '{serial}'{}",
+            path.display(),
+            caution(path)
         ))
     };
     internal_disks(sys_block).iter().flatten().filter_map(advice).collect()

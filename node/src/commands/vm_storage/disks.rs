@@ -30,11 +30,22 @@ pub fn by_serial(sys_block: &Path, wanted: &str) -> Result<PathBuf> {
     let Some(disk) = found.pop() else { bail!("no disk has the serial number {wanted}") };
     ensure!(found.is_empty(), "several disks have the serial number {wanted}, so Holm erases none of them");
     ensure!(
-        internal_disks(sys_block)?.contains(&disk),
+        internal_disks(sys_block)?.contains(&disk)
+            && !is_on_fabric(&sys_block.join(disk.strip_prefix("/dev")?))?,
         "{} is external, removable or read-only, so Holm does not erase it",
         disk.display()
     );
     Ok(disk)
+}
+
+/// Another host can use a disk on Fibre Channel or on NVMe over a network, which no check on this host shows.
+fn is_on_fabric(disk: &Path) -> Result<bool> {
+    // The device of an NVMe disk is a controller, or a subsystem with links to its controllers.
+    let device = disk.join("device");
+    let mut controllers = fs::read_dir(&device)?.flatten().map(|it| it.path()).chain([device.clone()]);
+    let is_remote =
+        |it: PathBuf| fs::read_to_string(it.join("transport")).is_ok_and(|it| it.trim() != "pcie");
+    Ok(controllers.any(is_remote) || disk.canonicalize()?.to_string_lossy().contains("/rport-"))
 }
 
 /// The disks that are built in. A virtual device has no link `device`.
@@ -94,5 +105,25 @@ mod tests {
         assert!(refusal("STICK").contains("is external"));
         fs::write(block.join("sdc/serial"), "WD-1").unwrap();
         assert!(refusal("WD-1").contains("several disks"));
+    }
+
+    #[test]
+    fn disk_on_a_storage_network_is_not_erased() {
+        for (place, file, transport, is_erasable) in [
+            ("host1/rport-1:0-0", "other", "", false),
+            ("nvme0", "transport", "tcp\n", false),
+            ("nvme-subsys0", "nvme0/transport", "rdma\n", false),
+            ("nvme-subsys0", "nvme0/transport", "pcie\n", true),
+        ] {
+            let (devices, block) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+            let dir = devices.path().join(place).join("disk");
+            fs::create_dir_all(dir.join("device/nvme0")).unwrap();
+            fs::write(dir.join("device").join(file), transport).unwrap();
+            for (name, text) in [("serial", "S1"), ("removable", "0"), ("ro", "0")] {
+                fs::write(dir.join(name), text).unwrap();
+            }
+            std::os::unix::fs::symlink(&dir, block.path().join("disk")).unwrap();
+            assert_eq!(by_serial(block.path(), "S1").is_ok(), is_erasable, "{place} {transport}");
+        }
     }
 }

@@ -14,15 +14,20 @@ use nix::fcntl::OFlag;
 use super::blank::{CHUNK_BYTES, PROGRESS_EVERY};
 use crate::commands::output::print;
 
+pub const FSTAB: &str = "/etc/fstab";
+
 /// Opens the disk exclusively. The kernel refuses that while a part is mounted, or belongs to swap, LVM, RAID or LUKS.
-pub fn claim(sys_block: &Path, disk: &Path, is_writable: bool) -> Result<File> {
+pub fn claim(sys_block: &Path, fstab: &Path, disk: &Path, is_writable: bool) -> Result<File> {
     let partitions = sys_block.join(disk.file_name().unwrap_or_default());
     let is_part = |path: &Path| {
         path == disk
             || path.strip_prefix("/dev").is_ok_and(|name| partitions.join(name).join("partition").exists())
     };
     let shown = disk.display();
-    ensure!(!in_fstab()?.iter().any(|it| is_part(it)), "/etc/fstab uses {shown}, so Holm does not erase it");
+    ensure!(
+        !in_fstab(fstab)?.iter().any(|it| is_part(it)),
+        "/etc/fstab uses {shown}, so Holm does not erase it"
+    );
     let in_use = || format!("{shown} is in use, so Holm does not erase it");
     ensure!(!open_files(sys_block).any(|it| is_part(&it)), in_use());
     match File::options().read(true).write(is_writable).custom_flags(OFlag::O_EXCL.bits()).open(disk) {
@@ -32,11 +37,14 @@ pub fn claim(sys_block: &Path, disk: &Path, is_writable: bool) -> Result<File> {
 }
 
 /// The devices of the system, even if they are not mounted now.
-fn in_fstab() -> Result<Vec<PathBuf>> {
-    let options = ["--fstab", "--evaluate", "--noheadings", "--output", "SOURCE"];
-    let listed = Command::new("findmnt").args(options).output().context("cannot run findmnt")?;
-    // An empty table also gives the exit code 1, but no message.
-    let is_known = listed.status.success() || listed.stderr.is_empty() || !Path::new("/etc/fstab").exists();
+fn in_fstab(fstab: &Path) -> Result<Vec<PathBuf>> {
+    if !fs::exists(fstab)? {
+        return Ok(Vec::new());
+    }
+    let options = ["--fstab", "--evaluate", "--noheadings", "--output", "SOURCE", "--tab-file"];
+    let listed = Command::new("findmnt").args(options).arg(fstab).output().context("cannot run findmnt")?;
+    // An empty table gives the exit code 1. A skipped line gives only a message, and may name this disk.
+    let is_known = matches!(listed.status.code(), Some(0 | 1)) && listed.stderr.is_empty();
     ensure!(is_known, "cannot read /etc/fstab: {}", String::from_utf8_lossy(&listed.stderr).trim());
     Ok(String::from_utf8_lossy(&listed.stdout)
         .lines()
@@ -54,8 +62,8 @@ fn open_files(sys_block: &Path) -> impl Iterator<Item = PathBuf> {
 }
 
 /// Writes only where the disk has data, which spares an SSD and shortens a second attempt.
-pub fn erase(sys_block: &Path, disk: &Path) -> Result<()> {
-    let mut device = claim(sys_block, disk, true)?;
+pub fn erase(sys_block: &Path, fstab: &Path, disk: &Path) -> Result<()> {
+    let mut device = claim(sys_block, fstab, disk, true)?;
     let size = device.seek(SeekFrom::End(0))?;
     let (zeros, mut buffer, mut due) = (vec![0; CHUNK_BYTES], vec![0; CHUNK_BYTES], Instant::now());
     for at in (0..size).step_by(CHUNK_BYTES) {
@@ -78,32 +86,90 @@ mod tests {
     use crate::commands::vm_storage::disks::SYS_BLOCK;
     use crate::commands::vm_storage::program::run;
 
-    struct Loop(PathBuf);
+    /// A loop device with a file system, and an fstab of its own.
+    struct Disk {
+        device: PathBuf,
+        label: String,
+        dir: tempfile::TempDir,
+    }
 
-    impl Drop for Loop {
+    impl Disk {
+        fn new() -> Option<Self> {
+            if !nix::unistd::geteuid().is_root() || !Path::new("/dev/loop-control").exists() {
+                holm_testing::skip("erasing a disk", "needs root and loop devices");
+                return None;
+            }
+            if holm_testing::skips_without("erasing a disk", &["losetup", "findmnt", "mkfs.ext4", "mount"]) {
+                return None;
+            }
+            let dir = tempfile::tempdir().unwrap();
+            let (file, label) = (dir.path().join("disk"), uuid::Uuid::new_v4().to_string()[..13].to_owned());
+            fs::write(&file, vec![7; CHUNK_BYTES + 4096]).unwrap();
+            fs::create_dir(dir.path().join("mounted")).unwrap();
+            run(Command::new("mkfs.ext4").args(["-q", "-E", "nodiscard", "-L", &label]).arg(&file)).unwrap();
+            let device = run(Command::new("losetup").args(["--find", "--show"]).arg(&file)).unwrap().into();
+            Some(Self { device, label, dir })
+        }
+
+        fn path(&self, name: &str) -> PathBuf {
+            self.dir.path().join(name)
+        }
+
+        fn erase(&self) -> Result<()> {
+            erase(Path::new(SYS_BLOCK), &self.path("fstab"), &self.device)
+        }
+
+        fn assert_is_refused(&self, cause: &str) {
+            let before = fs::read(self.path("disk")).unwrap();
+            let refusal = self.erase().unwrap_err().to_string();
+            assert!(refusal.contains(cause), "{refusal}");
+            assert!(fs::read(self.path("disk")).unwrap().eq(&before), "the disk has changed");
+        }
+
+        fn assert_is_erased(&self) {
+            // udev may still be probing the device.
+            holm_testing::until_some("the disk is erased", || self.erase().ok());
+            assert!(fs::read(self.path("disk")).unwrap().iter().all(|byte| *byte == 0));
+        }
+    }
+
+    impl Drop for Disk {
         fn drop(&mut self) {
-            drop(run(Command::new("losetup").arg("--detach").arg(&self.0)));
+            drop(run(Command::new("umount").arg(self.path("mounted"))));
+            drop(run(Command::new("losetup").arg("--detach").arg(&self.device)));
         }
     }
 
     #[test]
     fn disk_is_erased_only_while_it_is_unused() {
-        if !nix::unistd::geteuid().is_root() || !Path::new("/dev/loop-control").exists() {
-            return holm_testing::skip("erasing a disk", "needs root and loop devices");
-        }
-        if holm_testing::skips_without("erasing a disk", &["losetup", "findmnt"]) {
-            return;
-        }
-        let (file, sys_block) = (tempfile::NamedTempFile::new().unwrap(), Path::new(SYS_BLOCK));
-        fs::write(&file, vec![7; CHUNK_BYTES + 4096]).unwrap();
-        let disk =
-            Loop(run(Command::new("losetup").args(["--find", "--show"]).arg(file.path())).unwrap().into());
-        let user = File::open(&disk.0).unwrap();
-        assert!(erase(sys_block, &disk.0).unwrap_err().to_string().contains("is in use"));
-        assert!(!fs::read(&file).unwrap().contains(&0));
+        let Some(disk) = Disk::new() else { return };
+        let user = File::open(&disk.device).unwrap();
+        disk.assert_is_refused("is in use");
         drop(user);
-        // udev may still be probing the new device.
-        holm_testing::until_some("the disk is erased", || erase(sys_block, &disk.0).ok());
-        assert!(!fs::read(&file).unwrap().contains(&7));
+        disk.assert_is_erased();
+    }
+
+    #[test]
+    fn mounted_disk_is_not_erased() {
+        let Some(disk) = Disk::new() else { return };
+        run(Command::new("mount").args(["-o", "ro"]).arg(&disk.device).arg(disk.path("mounted"))).unwrap();
+        disk.assert_is_refused("is in use");
+    }
+
+    #[test]
+    fn disk_in_fstab_is_not_erased() {
+        let Some(disk) = Disk::new() else { return };
+        std::os::unix::fs::symlink(&disk.device, disk.path("link")).unwrap();
+        for (line, cause) in [
+            (format!("{} /srv ext4 noauto 0 0", disk.device.display()), "fstab uses"),
+            (format!("{} none swap sw", disk.path("link").display()), "fstab uses"),
+            (format!("LABEL={} /srv ext4 nofail", disk.label), "fstab uses"),
+            (disk.device.display().to_string(), "cannot read /etc/fstab"),
+        ] {
+            fs::write(disk.path("fstab"), format!("proc /proc proc defaults 0 0\n{line}\n")).unwrap();
+            disk.assert_is_refused(cause);
+        }
+        fs::write(disk.path("fstab"), format!("# {} /srv ext4 defaults\n", disk.device.display())).unwrap();
+        disk.assert_is_erased();
     }
 }
