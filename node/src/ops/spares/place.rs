@@ -194,8 +194,9 @@ impl<'a> Place<'a> {
     }
 
     pub fn record(&self, spare: &Spare) -> workflow::Adoption {
-        let healthy = self.vms().filter(|vm| vm.status != VmStatus::Error).map(|vm| vm.id);
-        let vms: BTreeSet<_> = healthy.chain(self.lost().iter().map(|vm| vm.id)).collect();
+        let waiting = self.state.vms.values().filter(|vm| vm.waits() && vm.spec.node == Some(self.old.id));
+        let own = self.vms().map(|vm| vm.id).chain(waiting.map(|vm| vm.id));
+        let vms: BTreeSet<_> = own.chain(self.lost().iter().map(|vm| vm.id)).collect();
         workflow::Adoption {
             old: self.old.id,
             node: self.old.name.clone(),

@@ -76,7 +76,7 @@ fn of_spare(spare: Option<Announcement>, is_confirmed: bool, age_ms: u64) -> Ver
 fn of_vms(state: &State, adoption: &Adoption, node: &Node, now: Timestamp) -> Verdict {
     let absent = absent(state, &adoption.vms);
     let due: Vec<_> = absent.iter().filter(|vm| !is_lost(state, vm)).collect();
-    let starting = due.iter().find(|vm| vm.status != VmStatus::Error);
+    let starting = due.iter().find(|vm| vm.status != VmStatus::Error || vm.recovery.retry_at.is_some());
     if let Some(vm) = starting.filter(|_| now.since_ms(node.up_changed_at) < START_MAX_MS) {
         return running("starting_vms", &advice(state, vm), None);
     }
@@ -85,14 +85,24 @@ fn of_vms(state: &State, adoption: &Adoption, node: &Node, now: Timestamp) -> Ve
 }
 
 fn is_lost(state: &State, vm: &Vm) -> bool {
+    // A failed build also leaves a VM without a claim, but its node still exists.
+    let is_node_gone =
+        vm.fault.as_ref().and_then(|it| it.node).is_some_and(|it| !state.nodes.contains_key(&it));
     lost_disks::describe(state, vm).is_some()
-        || vm.status == VmStatus::Error && vm.claim.is_none() && !vm.keeps_disks()
+        || vm.status == VmStatus::Error && vm.claim.is_none() && !vm.keeps_disks() && is_node_gone
+}
+
+/// The status of such a VM is only its last report.
+fn is_on_down_node(state: &State, vm: &Vm) -> bool {
+    vm.claim.as_ref().and_then(|claim| state.nodes.get(&claim.node)).is_some_and(|node| !node.up)
 }
 
 /// The VMs that lack their data, or should run but do not.
 fn absent<'a>(state: &'a State, vms: &[VmId]) -> Vec<&'a Vm> {
     let is_stopped = |vm: &Vm| {
-        vm.should_run() && matches!(vm.status, VmStatus::Build | VmStatus::Shutoff | VmStatus::Error)
+        vm.should_run()
+            && (matches!(vm.status, VmStatus::Build | VmStatus::Shutoff | VmStatus::Error)
+                || is_on_down_node(state, vm))
     };
     vms.iter().filter_map(|id| state.vms.get(id)).filter(|vm| is_lost(state, vm) || is_stopped(vm)).collect()
 }
@@ -104,6 +114,9 @@ fn advice(state: &State, vm: &Vm) -> String {
         Some(loss) => loss.worded(),
         None if is_lost(state, vm) => {
             format!("VM {name} has no disks. `holm vm start {name}` builds it again from its image")
+        }
+        None if is_on_down_node(state, vm) => {
+            format!("VM {name} is on a node that is down. Check it with `holm node list`")
         }
         None if vm.waits() => {
             format!("VM {name} has no node yet. For the reason, run `holm vm explain {name}`")
@@ -153,7 +166,11 @@ pub async fn of_token(state: &State, token: &str, now: Timestamp) -> Result<Wait
 
 #[cfg(test)]
 mod tests {
+    use holm_model::NodeId;
+    use holm_model::vm::Fault;
+
     use super::*;
+    use crate::agent::plan::tests::record;
 
     #[test]
     fn spare_fails_only_after_its_order_was_due() {
@@ -172,6 +189,55 @@ mod tests {
                 has_failed,
                 "{state:?} {age_ms}"
             );
+        }
+    }
+
+    #[test]
+    fn adoption_fails_if_a_vm_does_not_start() {
+        let (old, new, down) = (NodeId(1), NodeId(2), NodeId(3));
+        let mut state = State::default();
+        for id in [new, down] {
+            let node = serde_json::json!({
+                "id": id.0, "name": format!("n{}", id.0), "peer_addr": "", "api_addr": "", "enabled": true, "up": id == new,
+                "up_changed_at": 0, "report_sequence": 0, "past_boots": [], "allocated": {}, "created_at": 0, "revision": 1,
+            });
+            state.nodes.insert(id, serde_json::from_value(node).unwrap());
+        }
+        let on = |node, status| Vm { status, ..record(node) };
+        let failed_on = |node| {
+            let fault =
+                Fault { message: "no firmware".to_owned().into(), node: Some(node), at: Timestamp(0) };
+            Vm { claim: None, fault: Some(fault), ..on(node, VmStatus::Error) }
+        };
+        let mut retried = failed_on(new);
+        retried.recovery.retry_at = Some(Timestamp(1));
+        for (vm, now, expected, text) in [
+            (on(new, VmStatus::Active), 0, Some(Ending::Succeeded), "has joined"),
+            (failed_on(old), 0, Some(Ending::Succeeded), "has no disks"),
+            (failed_on(new), 0, Some(Ending::Incomplete), "no firmware"),
+            (retried, 0, None, "no firmware"),
+            (on(new, VmStatus::Build), 0, None, "holm vm show"),
+            (on(new, VmStatus::Build), START_MAX_MS, Some(Ending::Incomplete), "did not come back"),
+            (on(down, VmStatus::Active), START_MAX_MS, Some(Ending::Incomplete), "node that is down"),
+        ] {
+            let adoption = Adoption {
+                old,
+                node: "n2".into(),
+                peer_addr: String::new(),
+                spare_id: String::new(),
+                spare_addr: String::new(),
+                is_confirmed: true,
+                vms: vec![vm.id],
+            };
+            state.vms.insert(vm.id, vm);
+            let (shown, ending) = match of_vms(&state, &adoption, &state.nodes[&new], Timestamp(now)) {
+                Verdict::Running(shown) => (*shown, None),
+                Verdict::Ended(ending, vms) => {
+                    (result(&state, &Adoption { vms, ..adoption }, &ending), Some(ending))
+                }
+            };
+            assert_eq!(ending, expected, "{text}");
+            assert!(shown.message().contains(text), "{}", shown.message());
         }
     }
 }
