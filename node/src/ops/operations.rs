@@ -198,7 +198,7 @@ fn cancellation(state: &State, intent: &Intent, id: Uuid, body: CancelOperation)
         .into());
     }
     match state.workflows.running.values().find(|it| it.id == operation) {
-        Some(workflow) => workflows::cancel(intent, workflow),
+        Some(workflow) => workflows::cancel(state, intent, workflow),
         None if found.kind == OperationKind::Download.as_str() => downloads::cancel(state, intent, id),
         None => site_restores::cancel(state, intent, id),
     }

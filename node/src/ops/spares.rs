@@ -95,7 +95,7 @@ pub async fn adopt(app: &Shared, intent: &Intent, body: &AdoptSpare) -> Result<A
         return Err(Failure::invalid("replace_keys", "needs a release key on this node, which has none"));
     }
     let release = match find_image(state, intent, body)? {
-        Some(image) => install(app, &mut connection, image, keys.clone(), body).await?,
+        Some(image) => install(app, &mut connection, image, &keys, body).await?,
         None => keep_release(&spare)?,
     };
     let own = launch::running_release();
@@ -245,7 +245,7 @@ fn find_image<'a>(state: &'a State, intent: &Intent, body: &AdoptSpare) -> Resul
 /// Without an archive, the spare's own release must do.
 fn keep_release(spare: &Spare) -> Result<String> {
     let own = launch::running_release();
-    match version::is_older(&spare.release, &own) {
+    match version::is_earlier_release(&spare.release, &own) {
         true => Err(refused(format!(
             "it has release {}, and the cluster has no archive of its release {own}",
             spare.release
@@ -260,7 +260,7 @@ async fn install(
     app: &Shared,
     connection: &mut Connection,
     image: &Image,
-    keys: Vec<String>,
+    keys: &[String],
     body: &AdoptSpare,
 ) -> Result<String> {
     let unreadable = |why: String| refused(format!("the archive `{}` cannot be read: {why}", image.name));
@@ -268,27 +268,23 @@ async fn install(
         .ensure(image, |_| async {})
         .await
         .map_err(|error| unreadable(chain(&error)))?;
-    let file = tokio::fs::File::open(path).await.map_err(|error| unreadable(error.to_string()))?;
-    let signature = body
-        .spare_signature
-        .as_ref()
-        .or(image.properties.get(RELEASE_SIGNATURE))
-        .cloned()
-        .unwrap_or_default();
-    // Only the spare's own keys can verify its own signature.
-    let replace_keys = body.replace_keys && body.spare_signature.is_none();
-    let hint = match body.replace_keys {
-        false => "if the spare has only a retired release key, add --replace-keys",
-        true => {
-            "a spare with Holm 0.5.0 verifies archives only with its own keys. Sign the same archive with one of them, and add --spare-signature FILE. Or copy the current key to its /etc/holm/release-keys"
+    let own = image.properties.get(RELEASE_SIGNATURE).cloned().unwrap_or_default();
+    // An earlier attempt may have replaced the spare's keys, so the signature for its old key is only the second choice.
+    let attempts = [Some((own, body.replace_keys)), body.spare_signature.clone().map(|it| (it, false))];
+    let mut why = String::new();
+    for attempt in attempts {
+        let Some((signature, replace_keys)) = attempt else { break };
+        let file = tokio::fs::File::open(&path).await.map_err(|error| unreadable(error.to_string()))?;
+        let request =
+            Request::Install { size_bytes: image.size_bytes, signature, keys: keys.to_vec(), replace_keys };
+        match connection.call(&request, file).await.map_err(lost)? {
+            Ok(release) => return Ok(release),
+            Err(refusal) => why = refusal,
         }
-    };
-    let request = Request::Install { size_bytes: image.size_bytes, signature, keys, replace_keys };
-    connection
-        .call(&request, file)
-        .await
-        .map_err(lost)?
-        .map_err(|why| refused(format!("on the spare, {why}")).hint(hint))
+    }
+    Err(refused(format!("on the spare, {why}")).hint(
+        "if the spare has only a retired release key, add --replace-keys. A spare with Holm 0.5.0 also needs --spare-signature FILE, a signature of the same archive by that key. Without it, copy the current key to the spare's /etc/holm/release-keys",
+    ))
 }
 
 async fn check(connection: &mut Connection, needs: &Needs, old: &Node, body: &AdoptSpare) -> Result<Fitness> {

@@ -25,6 +25,8 @@ pub struct Host {
     pub addresses: Addresses,
     /// The network namespace of its daemon.
     pub namespace: Option<File>,
+    /// The packaged `holmd` that its service starts.
+    pub program: PathBuf,
     /// The root of its file system.
     dir: PathBuf,
     supervisor: Option<(Sender<()>, JoinHandle<()>)>,
@@ -36,7 +38,14 @@ impl Host {
         for folder in ["etc/holm/release-keys", "run"] {
             fs::create_dir_all(dir.join(folder)).unwrap();
         }
-        Self { addresses, namespace: None, dir, supervisor: None, _slot: DaemonSlot::take() }
+        Self {
+            addresses,
+            namespace: None,
+            program: holmd(),
+            dir,
+            supervisor: None,
+            _slot: DaemonSlot::take(),
+        }
     }
 
     pub fn path(&self, name: &str) -> PathBuf {
@@ -84,11 +93,11 @@ impl Host {
     }
 
     fn service(&self, words: &[&str]) -> Command {
-        let mut command = self.command(holmd());
+        let mut command = self.command(&self.program);
         if self.path("boot_id").exists() {
             command = self.command("unshare");
             command.args(["--mount", "--propagation", "private", "sh", "-c", OTHER_BOOT]);
-            command.arg(self.path("boot_id")).arg(holmd());
+            command.arg(self.path("boot_id")).arg(&self.program);
         }
         let log = File::options().create(true).append(true).open(self.path("log")).unwrap();
         command.args(words).stdout(log.try_clone().unwrap()).stderr(log);

@@ -3,6 +3,7 @@
 use std::fs;
 use std::io::Read;
 use std::net::TcpListener;
+use std::path::PathBuf;
 use std::process::Command;
 
 use holm_testing::{skip, skips_without, until_some};
@@ -144,13 +145,14 @@ fn spare_that_loses_its_power_while_it_joins_continues_with_the_settings() {
     assert!(fs::read_to_string(site.hosts[3].path("data/holmd.toml")).unwrap().contains("[shutdown]"));
 }
 
-/// A site whose second node is dead, and the command that adopts the third host. The first node alone has the quorum.
+/// A site whose second node is dead, and the command that adopts the third host. The fourth is a witness.
 fn with_dead_n2(publisher: &Publisher, prepare: impl Fn(&Site)) -> (Site, String) {
     let mut site = Site::new(publisher, 2);
-    prepare(&site);
-    site.hosts[1].stop();
     let (address, code) = add_spare(&mut site);
-    site.until_node("n2", false);
+    site.add_node("--witness");
+    site.until_three_voters();
+    prepare(&site);
+    lose_n2(&mut site, 1);
     (site, format!("node adopt {code} --replace n2 --address {address} --confirm-node-off"))
 }
 
@@ -190,15 +192,20 @@ fn failed_adoption_is_an_operation_with_its_cause() {
     );
 }
 
+/// The spare trusts only another key, whose signature of the release is `old.minisig`.
+fn retire_key(publisher: &Publisher, spare: &Host) {
+    publisher.run("minisign -G -W -p old.pub -s old.key");
+    publisher.run("minisign -S -s old.key -m 9.1.0.tar.zst -x old.minisig");
+    fs::copy(publisher.path("old.pub"), spare.key_file()).unwrap();
+}
+
 #[test]
 fn retired_key_of_a_spare_is_replaced_only_on_request() {
     let Some(publisher) = Publisher::new("a spare with a retired key") else { return };
     publisher.release("9.1.0");
-    publisher.run("minisign -G -W -p old.pub -s old.key");
-    publisher.run("minisign -S -s old.key -m 9.1.0.tar.zst -x old.minisig");
     let (site, adopt) = with_dead_n2(&publisher, |_| ());
     let (spare, adopt) = (&site.hosts[2], format!("{adopt} --release @/9.1.0.tar.zst"));
-    fs::copy(publisher.path("old.pub"), spare.key_file()).unwrap();
+    retire_key(&publisher, spare);
     site.bad(&adopt, &["not trusted", "add --replace-keys"]);
     site.good(&format!("{adopt} --replace-keys --spare-signature @/old.minisig --dry-run"));
     assert!(spare.key_file().exists());
@@ -206,6 +213,86 @@ fn retired_key_of_a_spare_is_replaced_only_on_request() {
     let key = |path| fs::read_to_string(path).unwrap().lines().next_back().map(str::to_owned);
     assert_eq!(key(spare.path("etc/holm/release-keys/cluster.pub")), key(publisher.path("owner.pub")));
     assert!(!spare.key_file().exists());
+}
+
+/// Publishes a release whose join waits until the file `hold` is removed.
+fn hold_joins(publisher: &Publisher) {
+    let hold = publisher.path("hold");
+    fs::write(&hold, "").unwrap();
+    let script = format!(r#"while [ "$1" = join ] && [ -e '{}' ]; do sleep 0.1; done"#, hold.display());
+    publisher.release_with("9.1.0", &script, 0);
+}
+
+/// Returns the id of the operation.
+fn begin(site: &Site, adopt: &str) -> String {
+    let adoption = site.json(&format!("{adopt} --release @/9.1.0.tar.zst --no-wait"));
+    adoption["wait"].as_str().unwrap().trim_start_matches("/v1/operations/").to_owned()
+}
+
+#[test]
+fn cancelled_adoption_keeps_the_old_node_and_can_be_repeated() {
+    let Some(publisher) = Publisher::new("a cancelled adoption") else { return };
+    hold_joins(&publisher);
+    let (site, adopt) = with_dead_n2(&publisher, |site| drop(site.good("access close")));
+    retire_key(&publisher, &site.hosts[2]);
+    let adopt = format!("{adopt} --replace-keys --spare-signature @/old.minisig");
+    let old_id = site.json("node show n2")["id"].clone();
+    let id = begin(&site, &adopt);
+    assert_eq!(site.json(&format!("operation cancel {id}"))["state"], "cancelled");
+    fs::remove_file(publisher.path("hold")).unwrap();
+    let list = format!("node spares --address {}", site.hosts[2].addresses.peer.ip());
+    until_some("the spare is refused", || site.items(&list)?.pop().filter(|it| it["state"] == "failed"));
+    assert_eq!(site.json("node show n2")["id"], old_id);
+
+    site.good(&format!("operation wait {}", begin(&site, &adopt)));
+    assert_ne!(site.until_node("n2", true)["id"], old_id);
+}
+
+#[test]
+fn adoption_in_an_open_cluster_refuses_a_cancellation_without_effect() {
+    let Some(publisher) = Publisher::new("a cancellation in an open cluster") else { return };
+    hold_joins(&publisher);
+    let (site, adopt) = with_dead_n2(&publisher, |_| ());
+    let id = begin(&site, &adopt);
+    site.bad(&format!("operation cancel {id}"), &["switch it off"]);
+    fs::remove_file(publisher.path("hold")).unwrap();
+    site.good(&format!("operation wait {id}"));
+}
+
+#[test]
+fn superseded_spare_cannot_take_the_place() {
+    let Some(publisher) = Publisher::new("two spares for one node") else { return };
+    hold_joins(&publisher);
+    let (mut site, adopt) = with_dead_n2(&publisher, |site| drop(site.good("access close")));
+    begin(&site, &adopt);
+    let (address, code) = add_spare(&mut site);
+    let id = begin(&site, &format!("node adopt {code} --replace n2 --address {address}"));
+    assert_eq!(site.items("node token list").unwrap().len(), 1);
+    fs::remove_file(publisher.path("hold")).unwrap();
+    site.good(&format!("operation wait {id}"));
+    assert_eq!(site.until_node("n2", true)["peer_addr"], site.hosts[4].addresses.peer.to_string());
+}
+
+#[test]
+#[ignore = "needs the programs of 0.5.0 in the directory that HOLM_RELEASE_0_5_BIN names"]
+fn shelved_spare_of_0_5_0_is_adopted_with_its_retired_key() {
+    let released = PathBuf::from(std::env::var_os("HOLM_RELEASE_0_5_BIN").unwrap());
+    let Some(publisher) = Publisher::new("a spare of 0.5.0") else { return };
+    publisher.release("9.1.0");
+    let (mut site, adopt) = with_dead_n2(&publisher, |site| drop(site.good("access close")));
+    let spare = &mut site.hosts[2];
+    let address = format!("{}:{SPARE_PORT}", spare.addresses.peer.ip());
+    spare.stop();
+    spare.program = released.join("holmd");
+    retire_key(&publisher, spare);
+    spare.start_with(&["spare", "--listen", &address]);
+    until_some("the spare responds", || site.items(&format!("node spares --address {address}"))?.pop());
+    site.bad(&adopt, &["it has release 0.5.0", "--release FILE"]);
+    let adopt = format!("{adopt} --release @/9.1.0.tar.zst --replace-keys");
+    site.bad(&adopt, &["not trusted", "--spare-signature"]);
+    site.good(&format!("{adopt} --spare-signature @/old.minisig"));
+    assert_eq!(site.until_node("n2", true)["capabilities"]["release"], "9.1.0");
+    assert!(!site.hosts[2].key_file().exists());
 }
 
 #[test]
@@ -234,8 +321,8 @@ fn used_disk_of_a_spare_is_offered_by_its_serial_number() {
     let publisher =
         Publisher::new(TEST).filter(|_| !skips_without(TEST, &["losetup", "mkfs.xfs", "unshare"]));
     let Some(publisher) = publisher else { return };
-    fs::write(publisher.path("used"), "data").unwrap();
     publisher.run("truncate -s 4G used");
+    publisher.run("mkfs.xfs -q -L holm used");
     let attached = Command::new("losetup").args(["--find", "--show"]).arg(publisher.path("used")).output();
     let device = LoopDevice(succeeded("losetup", attached.unwrap()).trim().to_owned());
     // The spare's check sees only this disk.
@@ -252,10 +339,13 @@ fn used_disk_of_a_spare_is_offered_by_its_serial_number() {
     publisher.release_with("9.1.0", &script, 0);
     let (site, adopt) = with_dead_n2(&publisher, |_| ());
     let adopt = format!("{adopt} --release @/9.1.0.tar.zst --dry-run");
-    site.bad(&format!("{adopt} --storage-device {}", device.0), &["--erase-disk 'WD-1'"]);
+    site.bad(
+        &format!("{adopt} --storage-device {}", device.0),
+        &["--erase-disk 'WD-1'", "may be their only copy"],
+    );
     site.bad(&format!("{adopt} --erase-disk WD-2"), &["no disk has the serial number WD-2"]);
     assert!(site.good(&format!("{adopt} --erase-disk WD-1")).contains("after erasing all its data"));
     let mut start = [0; 4];
     fs::File::open(&device.0).unwrap().read_exact(&mut start).unwrap();
-    assert_eq!(&start, b"data");
+    assert_eq!(&start, b"XFSB");
 }

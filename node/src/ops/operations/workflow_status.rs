@@ -94,7 +94,7 @@ fn outcomes(state: &State, task: Task, vms: &[MovedVm]) -> (String, String) {
         }
         Task::Adoption(_) => (
             "The spare has joined".into(),
-            "Check the spare with `holm node spares` and `holm node list`. Unless it has joined or is still joining, repeat `holm node adopt`".into(),
+            "Check the spare with `holm node spares` and `holm node list`. A spare that is erasing a disk continues until you switch it off. Unless it has joined or is still joining, repeat `holm node adopt`".into(),
         ),
         Task::Evacuation(vm) => ("The VM has left the node that was down".into(), show(vm)),
         Task::Rebalance { .. } => (

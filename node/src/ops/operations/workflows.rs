@@ -46,7 +46,7 @@ pub fn render(state: &State, workflow: &Workflow) -> Rendered {
         progress,
         next_step,
         continue_command: None,
-        may_cancel: end.is_none() && cancellation(workflow).is_ok(),
+        may_cancel: end.is_none() && cancellation(state, workflow).is_ok(),
         result,
         started_at: timestamp(workflow.started_at),
         finished_at: end.map(|(at, _)| timestamp(*at)),
@@ -112,11 +112,11 @@ fn described(state: &State, workflow: &Workflow) -> (OperationKind, String) {
 }
 
 /// The command that cancels a running workflow. `intent` must have the workflow's project.
-pub fn cancel(intent: &Intent, workflow: &Workflow) -> Result<Command> {
+pub fn cancel(state: &State, intent: &Intent, workflow: &Workflow) -> Result<Command> {
     if workflow.project.is_none() {
         intent.require(AccessRole::Administrator)?;
     }
-    cancellation(workflow).map_err(|hint| {
+    cancellation(state, workflow).map_err(|hint| {
         Failure::new(
             Code::WrongState,
             format!("operation {} cannot be cancelled with this request", workflow.id),
@@ -126,11 +126,14 @@ pub fn cancel(intent: &Intent, workflow: &Workflow) -> Result<Command> {
 }
 
 /// The command, or the user's alternative.
-fn cancellation(workflow: &Workflow) -> std::result::Result<Command, String> {
+fn cancellation(state: &State, workflow: &Workflow) -> std::result::Result<Command, String> {
     match workflow.task {
         Task::Drain(node) => Ok(Command::SetNodeDrain(SetNodeDrain { node, drain: None, expected: None })),
         Task::Return(_) | Task::Rebalance { migrates: true, .. } => {
             Ok(Command::ChangeWorkflow(WorkflowChange::CancelMigrations(workflow.began)))
+        }
+        Task::Adoption(old) if state.access.authority.is_none() && state.nodes.contains_key(&old) => {
+            Err("the spare needs no token to join an open cluster. To stop it, switch it off".into())
         }
         Task::Adoption(_) => Ok(Command::ChangeAdoption(AdoptionChange::Cancel(workflow.began))),
         Task::RollingReboot(run) => Ok(Command::CancelReboot(CancelReboot { run })),

@@ -42,6 +42,16 @@ impl Cx<'_> {
         let earlier = self.state.workflows.running.values().find(|it| it.task == task).cloned();
         if let Some(earlier) = earlier {
             self.put_workflow(earlier, Some(Ending::Superseded));
+            // The earlier spare must not take the place. The newest token is that of this adoption.
+            let tokens = self.state.access.join_tokens.values();
+            let own = tokens
+                .filter(|it| it.replaces.is_some_and(|it| it.node == adoption.old))
+                .max_by_key(|it| it.revision)
+                .cloned();
+            self.revoke_replacements_of(adoption.old);
+            if let Some(own) = own {
+                self.state.access.join_tokens.insert(own.id, own);
+            }
         }
         self.begin_workflow(task, Vec::new());
         let mut workflow = self.running_workflow(self.revision)?;
