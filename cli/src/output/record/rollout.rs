@@ -133,7 +133,7 @@ fn result(cell: &CellPlan) -> &'static str {
 fn state(rollout: &Rollout) -> &'static str {
     match (rollout.is_undo, rollout.state) {
         (true, RolloutState::Running) => "undoing",
-        (true, RolloutState::Done) if rollout.cells.iter().any(|it| !it.stage.has_ended()) => "undo pending",
+        (true, RolloutState::Done) if has_late_cells(rollout) => "undo pending",
         (true, RolloutState::Done) => "undone",
         (true, RolloutState::Failed) => "undo failed",
         (true, _) if rollout.cancelled_by.is_some() => "undo cancelled",
@@ -151,10 +151,14 @@ pub fn subject(rollout: &Rollout) -> String {
     }
 }
 
+fn has_late_cells(rollout: &Rollout) -> bool {
+    rollout.state == RolloutState::Done && rollout.cells.iter().any(|it| !it.stage.has_ended())
+}
+
 fn is_unproven(rollout: &Rollout) -> bool {
     rollout.state == RolloutState::Done
         && !rollout.is_undo
-        && !rollout.is_for_hosts()
+        && (!rollout.is_for_hosts() || rollout.release.is_some())
         && rollout.cells.iter().all(|it| it.stage != Stage::Succeeded || it.unproven.is_some())
 }
 
@@ -195,8 +199,15 @@ impl Record for Rollout {
             field("Status", state(self)),
             optional(
                 "Warning",
-                is_unproven(self)
-                    .then_some("no cell has proved that the file works. Check the VMs in the cells"),
+                is_unproven(self).then(|| {
+                    let change = if self.is_for_hosts() { "release" } else { "file" };
+                    format!("no cell has proved that the {change} works. Check the VMs in the cells")
+                }),
+            ),
+            optional(
+                "Warning",
+                has_late_cells(self)
+                    .then_some("not all cells have finished. A cell that is away continues when it returns"),
             ),
             field("Wave", format!("{} of {}", self.wave, self.waves)),
             optional("Next wave", self.soak_until.as_ref()),

@@ -85,6 +85,33 @@ fn release_reaches_a_cell_that_was_off_and_one_that_loses_its_link() {
     top.bad("rollout undo", &["cannot be undone", "--allow-downgrade"]);
 }
 
+fn break_till(cell: &Site) {
+    cell.good("vm stop till --force");
+    cell.hosts[0].shell(&format!("rm data/vms/{}/root.img", cell.json("vm show till")["id"]));
+    cell.run("vm start till");
+    assert_eq!(cell.json("vm show till")["status"], "ERROR");
+}
+
+#[test]
+fn canary_of_a_release_proves_nothing_if_its_only_vm_was_already_in_error() {
+    let Some(publisher) = Publisher::new("the canary of a release") else { return };
+    publisher.release("9.1.0");
+    let top = Site::new(&publisher, 1);
+    let north = join(&publisher, &top, "north");
+    fs::write(publisher.path("v1.raw"), vec![7; 1 << 20]).unwrap();
+    north.good("image import @/v1.raw --name v1");
+    north.good("vm create till --image v1 --memory 64M --disk 1G");
+    break_till(&north);
+    until_some("the cell has found the cause", || {
+        String::from_utf8_lossy(&north.run("check").stdout)
+            .contains("VM till is missing a disk")
+            .then_some(())
+    });
+    top.good(&format!("{ROLL_OUT} --trial-soak 1s"));
+    let result = top.good("rollout wait");
+    assert!(result.contains("north proved nothing") && result.contains("that the release works"), "{result}");
+}
+
 #[test]
 fn canary_of_a_release_fails_for_a_vm_in_error_but_not_for_one_power_off() {
     let Some(publisher) = Publisher::new("the canary of a release") else { return };
@@ -103,10 +130,7 @@ fn canary_of_a_release_fails_for_a_vm_in_error_but_not_for_one_power_off() {
         north.items("events")?.into_iter().find(|it| it["name"] == "batch" && it["what"] == "shutoff")
     });
     until_equal(&json!("ACTIVE"), || north.json("vm show batch")["status"].clone());
-    north.good("vm stop till --force");
-    north.hosts[0].shell(&format!("rm data/vms/{}/root.img", north.json("vm show till")["id"]));
-    north.run("vm start till");
-    assert_eq!(north.json("vm show till")["status"], "ERROR");
+    break_till(&north);
     let row = until_stage(&top, "north", "failed");
     assert!(row["message"].as_str().unwrap().contains("VM till"), "{row}");
     top.good("rollout cancel");

@@ -81,8 +81,11 @@ fn ten_cells_converge_once_despite_a_bad_link_an_absent_cell_and_the_loss_of_the
     let leader = top.list("node list").iter().position(|node| node["role"] == "leader").unwrap();
     send_signal(top.dev.pid(leader), Signal::SIGKILL);
     (0..9).for_each(|n| drop(until_stage(&top, &format!("shop{n}"), "succeeded")));
-    top.bad("rollout wait", &["is incomplete"]);
-    assert!(top.good("rollout status").contains("9 of 10 succeeded, 1 away"));
+    let result = top.good("rollout wait");
+    assert!(
+        result.contains("9 of 10 succeeded, 1 away") && result.contains("not all cells have finished"),
+        "{result}"
+    );
 
     cells[9].good("dev up");
     until_stage(&top, "shop9", "succeeded");

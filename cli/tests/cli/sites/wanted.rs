@@ -15,17 +15,7 @@ const UP: &str = "dev up --nodes 1 --hypervisor simulated";
 
 pub(super) fn roll_out(top: &Cluster, options: &str) {
     top.good(format!("rollout start -f @/site.yaml {options}").trim());
-    until_released(top);
-}
-
-/// The wait succeeds only if no cell is away.
-fn until_released(top: &Cluster) {
-    if top.json("rollout status")["cells"].as_array().unwrap().iter().all(|it| it["up"] == true) {
-        top.good("rollout wait");
-    } else {
-        top.run("rollout wait");
-        assert_eq!(top.json("rollout status")["state"], "done");
-    }
+    top.good("rollout wait");
 }
 
 fn until_state(top: &Cluster, cell: &str, state: &str) -> Value {
@@ -126,7 +116,7 @@ fn restored_top_does_not_resume_a_rebuild_whose_undo_it_has_lost() {
     roll_out(&top, "--waves 100% --set image=v2 --allow-rebuild");
     back_up(&top);
     top.good("rollout undo");
-    until_released(&top);
+    top.good("rollout wait");
 
     restore(&top);
     until_state(&top, "north", "ahead");
@@ -179,7 +169,7 @@ fn cell_keeps_its_variables_and_the_approvals_that_it_has_missed() {
     roll_out(&top, "--set image=v2 --reset");
     assert_eq!(north.vm("till-north")["description"], "none");
     top.good("rollout undo");
-    until_released(&top);
+    top.good("rollout wait");
     roll_out(&top, "--set image=v2");
 
     south.good("dev up");

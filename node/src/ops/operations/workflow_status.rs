@@ -132,7 +132,7 @@ fn shortfall(state: &State, task: Task, vms: &[MovedVm]) -> String {
         Task::Shutdown => Some("Some guests have not confirmed that they are off".to_owned()),
         Task::Move { .. } => Some("The VM is in its new cell, but has failed there".to_owned()),
         Task::Rollout { .. } => {
-            Some("Some cells have not finished. A cell that is away continues when it returns".to_owned())
+            Some("No cell has done the work. A cell that is away continues when it returns".to_owned())
         }
         Task::Rebalance { postponed: count @ 1.., .. } => {
             Some(format!("{} of the plan could not move yet", counted(count as usize)))

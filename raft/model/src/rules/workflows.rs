@@ -203,18 +203,18 @@ pub fn of_rollout(state: &State, number: u32, is_undo: bool) -> Option<Ending> {
     }
 }
 
-/// Every cell must have finished, unless a user has skipped or removed it. At least one must remain.
+/// A cell that is away is no failure, but at least one cell must have done the work. The notes name the others.
 fn of_released_rollout(state: &State, rollout: &Rollout) -> Option<Ending> {
-    let open = || {
-        rollout.targets.iter().filter(|(_, it)| it.is_open()).filter_map(|(id, _)| state.cells.cells.get(id))
-    };
-    if open().any(|cell| cell.up && due(state, cell.id).iter().any(|(it, _)| it.number == rollout.number)) {
-        return None;
-    }
     let is_untouched = |it: &Target| it.progress.stage == Stage::Skipped && !it.is_partial;
-    let has_result = rollout.targets.values().any(|it| it.progress.stage == Stage::Succeeded)
-        || rollout.is_undo && rollout.targets.values().all(is_untouched);
-    Some(if has_result && open().next().is_none() { Ending::Succeeded } else { Ending::Incomplete })
+    if rollout.targets.values().any(|it| it.progress.stage == Stage::Succeeded)
+        || rollout.is_undo && rollout.targets.values().all(is_untouched)
+    {
+        return Some(Ending::Succeeded);
+    }
+    let mut cells = rollout.targets.keys().filter_map(|id| state.cells.cells.get(id));
+    let has_returned =
+        cells.any(|cell| cell.up && due(state, cell.id).iter().any(|(it, _)| it.number == rollout.number));
+    (!has_returned).then_some(Ending::Incomplete)
 }
 
 /// The notes that a workflow keeps with its result.

@@ -63,7 +63,7 @@ pub enum Feature {
     OperatorRestores,
     /// Failed starts and crash loops are retried.
     Retries,
-    /// A rollout can be cancelled, waits for new problems of its cells, and succeeds only when they have finished.
+    /// A rollout can be cancelled, waits for new problems of its cells, and succeeds only if one of them has.
     RolloutResults,
     /// An open rollout holds its disks in the trash.
     TrashHolds,
