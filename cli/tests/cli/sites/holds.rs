@@ -37,6 +37,17 @@ fn open_rollout_holds_its_disk_until_its_end() {
 }
 
 #[test]
+fn hold_ends_when_the_cell_leaves_its_lost_top() {
+    let Some((top, cell)) = shop() else { return };
+    roll_out(&top, UPDATE);
+    top.good("rollout pause");
+    stop(&top);
+    assert_eq!(expire(&cell), 1);
+    cell.good("cell leave --without-top");
+    until_some("the disk has expired", || cell.list("trash list").is_empty().then_some(()));
+}
+
+#[test]
 fn disk_stays_for_an_undo_that_has_not_reached_the_cell() {
     let Some((top, cell)) = shop() else { return };
     roll_out(&top, UPDATE);

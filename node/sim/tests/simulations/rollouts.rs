@@ -51,6 +51,15 @@ fn random_search_finds_each_fault_of_the_old_rules() {
 }
 
 #[test]
+fn history_that_loses_a_disk_without_holds_keeps_it_with_them() {
+    let fault = |seed, old_rules| run(Options { seed, old_rules, trace: false }).violation.map(|it| it.fault);
+    // These seeds last for days, and have none of the rules of 0.4.0.
+    let mut seeds = (12..=6_000).step_by(12);
+    let (seed, found) = seeds.find_map(|seed| Some((seed, fault(seed, true)?))).expect("no disk was lost");
+    assert_eq!((found, fault(seed, false)), (Fault::NeededDiskExpired, None), "seed {seed}");
+}
+
+#[test]
 fn seed_reproduces_its_history_of_rollouts() {
     let options = Options { seed: 7, trace: true, old_rules: false };
     assert_eq!(run(options), run(options));

@@ -119,8 +119,11 @@ pub fn is_watched(rollout: &Rollout, target: &Target) -> bool {
 }
 
 /// In a cell, the number of the file's latest rollout, if that is unfinished here or open on the top.
-pub(crate) fn open_rollout(state: &State, site: &Site) -> Option<u32> {
+pub fn open_rollout(state: &State, site: &Site) -> Option<u32> {
     let own = site.assignment.as_ref()?;
     let is_open_on_top = state.fleet.open_rollouts.iter().flatten().any(|id| own.ticket.id == Some(*id));
-    (is_open_on_top || !own.progress.stage.has_ended()).then_some(own.ticket.rollout)
+    // Only the top resumes a paused order. It never does after a replacement, or after the cell has left.
+    let can_continue =
+        !site.application.is_held || state.top.is_some() && state.fleet.open_rollouts.is_none();
+    (is_open_on_top || can_continue && !own.progress.stage.has_ended()).then_some(own.ticket.rollout)
 }

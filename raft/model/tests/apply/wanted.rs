@@ -388,3 +388,24 @@ fn rollout_and_its_undo_succeed_despite_an_absent_cell() {
     end(&mut state, 1, 1, Stage::Succeeded);
     assert_eq!(workflows::of_rollout(&state, 1, true), Some(workflow::Ending::Succeeded));
 }
+
+#[test]
+fn paused_order_holds_disks_only_while_its_top_can_resume_it() {
+    let mut state = top();
+    state.cluster.as_mut().unwrap().version = version::CLUSTER_VERSION;
+    let id = Uuid::from_u128(1);
+    let ticket = Ticket { top: cell(9), rollout: 1, issued: AsOf::default(), id: Some(id) };
+    let of_site = |change| FleetChange::Site { name: FILE.1.into(), change };
+    let take =
+        SiteChange::Take { order: Some(Secret::new(Vec::new())), ticket, expected: None, continues: false };
+    for (case, step, open) in [
+        ("waiting", of_site(take), Some(1)),
+        ("reported", FleetChange::SetOpenRollouts(Some([id].into())), Some(1)),
+        ("paused", of_site(SiteChange::Hold { ticket, is_held: true }), Some(1)),
+        ("replaced", FleetChange::SetOpenRollouts(Some([Uuid::from_u128(2)].into())), None),
+        ("without a top", FleetChange::SetOpenRollouts(None), None),
+    ] {
+        change(&mut state, step).unwrap();
+        assert_eq!(rollouts::open_rollout(&state, state.fleet.site(FILE.0, FILE.1).unwrap()), open, "{case}");
+    }
+}
