@@ -16,7 +16,7 @@ later=$(basename "${packages[1]}" | cut -d _ -f 2)
 explain() {
     journalctl --no-pager --lines 60 --unit holmd
     ls -l /opt/holm
-    tail -v /opt/holm/*.json
+    tail -v /opt/holm/*.json /var/lib/holm/test-guest.json
     timeout 20 holm cluster upgrade --status
     timeout 20 holm vm list
 }
@@ -52,7 +52,7 @@ vmm() {
 
 start_vm() {
     run holm vm create "$1" --image tiny --memory 64M || fail "$1 was not created"
-    until_so 120 "the guest of $1 has printed a line" has_printed "$1" .
+    until_so 30 "the guest of $1 has printed a line" has_printed "$1" .
 }
 
 # upgrade NAME [OPTION…]
@@ -73,13 +73,13 @@ falls_back() {
     receive_alerts 127.0.0.1
     upgrade good --keep-version || fail "the archive was not installed"
     for _ in 1 2 3; do
-        until_so 300 "the cluster answers" holm node list
+        until_so 90 "the cluster answers" holm node list
         pid=$(daemon)
         ((pid > 0)) || fail "no daemon runs"
         run kill -ABRT "$pid"
         until_so 60 "the daemon has crashed" test ! -e "/proc/$pid"
     done
-    until_so 300 "0.5.0 runs again" runs_package 0.5.0
+    until_so 90 "0.5.0 runs again" runs_package 0.5.0
     same "links after the fallback" "$(find /opt/holm -type l)" ""
     until_so 60 "an alert gives the reason" grep -F "returns to 0.5.0" /lab/out/webhook
 }
@@ -91,8 +91,8 @@ if [ ! -e /root/rebooted ]; then
     install -m 755 /lab/bin/cloud-hypervisor /usr/local/bin/
     run dpkg --install "${packages[0]}"
     run holmd --version
-    run holmd init --cluster lab --name host1 --start
-    until_so 300 "0.5.0 runs" runs_package 0.5.0
+    run holmd init --cluster lab --name host1 --start || fail "the node did not start"
+    until_so 90 "0.5.0 runs" runs_package 0.5.0
     same "cluster version" "$(status .version)" 8
     import_tiny_guest
     start_vm first
@@ -101,6 +101,7 @@ if [ ! -e /root/rebooted ]; then
     [ "${1-}" != fallback ] || falls_back
 
     upgrade good || fail "the archive was not installed"
+    until_so 90 "the daemon's own test guest has booted" jq -e '.failure == null' /var/lib/holm/test-guest.json
     release=$(readlink -e /opt/holm/good) || fail "no release is permanent"
     same "program after the upgrade" "$(program)" "$release/holmd"
     same "cluster version" "$(status .version)" 9
@@ -109,8 +110,8 @@ if [ ! -e /root/rebooted ]; then
     [ "/proc/$(vmm second)/exe" -ef "$release/hypervisor/cloud-hypervisor" ] || fail "the new VM has another hypervisor"
     refuses_empty_firmware
 
-    run apt install --yes --no-install-recommends "${packages[1]}"
-    until_so 300 "the package $later has taken over" runs_package "$later"
+    run apt install --yes --no-install-recommends "${packages[1]}" || fail "the later package was not installed"
+    until_so 90 "the package $later has taken over" runs_package "$later"
     same "version of holm" "$(holm --version | cut -d ' ' -f 2)" "$later"
     same "VMM after the package" "$(vmm first)" "$first"
     no_differences
@@ -124,6 +125,6 @@ if [ ! -e /root/rebooted ]; then
     sleep infinity
 fi
 
-until_so 300 "the package runs after the cold boot" runs_package "$later"
-until_so 300 "the first VM runs again" vmm first
+until_so 90 "the package runs after the cold boot" runs_package "$later"
+until_so 90 "the first VM runs again" vmm first
 start_vm third
