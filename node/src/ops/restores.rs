@@ -3,6 +3,7 @@
 //! `plan.rs` decides everything from one state, and the result is one proposal. The cluster then owns the operation, and
 //! `crate::background::backups::restore` or an upload brings the disks.
 
+mod backup_space;
 mod conflict;
 mod fit;
 mod identity;
@@ -94,7 +95,7 @@ pub async fn dry_run(app: &App, intent: &Intent, request: &Arc<Request>) -> Resu
     let snapshot = Snapshot::take(&app.raft, Consistency::Linearizable).await?;
     let (published, intent, request) = (snapshot.published(), intent.clone(), Arc::clone(request));
     let target = target::find(&published.state, &intent, &request)?;
-    Box::pin(space::check_backup(app, &published.state, &request, &target)).await?;
+    Box::pin(backup_space::check(app, &published.state, &request, &target)).await?;
     Ok((snapshot, run_blocking(move || plan::preview(&published.state, &intent, &request)).await??))
 }
 
@@ -131,7 +132,7 @@ async fn prepare(
     state: &State,
 ) -> Result<Vec<String>> {
     let target = target::find(state, intent, request)?;
-    Box::pin(space::check_backup(app, state, request, &target)).await?;
+    Box::pin(backup_space::check(app, state, request, &target)).await?;
     let mut notes = Vec::from_iter(warnings::replaced_restore(state, request, &target));
     if let Target::Obsolete(vm) = target {
         target::remove(app, intent, state, vm).await?;

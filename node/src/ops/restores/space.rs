@@ -3,56 +3,17 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use holm_api::{Code, UsageState, VmBackup, text};
-use holm_model::backup::Backup;
+use holm_api::{Code, UsageState, text};
 use holm_model::disk_snapshot::Snapshot;
 use holm_model::trash::TrashItem;
-use holm_model::{NodeId, RepositoryId, State, TrashId, lost_disks};
-use holm_restic::{Id, Reader};
+use holm_model::{NodeId, RepositoryId, State, TrashId};
 use holm_vmm::storage::RestoreSpace;
 
-use super::request::{Disks, Request};
-use super::target::Target;
 use crate::app::{App, chain};
-use crate::ops::backups::layout;
-use crate::ops::backups::store::{Connection, on_thread};
 use crate::ops::usage::remote;
 use crate::ops::{Failure, READ_TIMEOUT, Result, node_name, run_blocking};
 
 const NODE_TIMEOUT: Duration = Duration::from_secs(10);
-const SAMPLING_TIMEOUT: Duration = Duration::from_secs(10);
-/// The temporary index of a restore takes one byte for this many in the repository.
-const DATA_PER_INDEX_BYTE: u64 = 800;
-
-pub(super) async fn check_backup(
-    app: &App,
-    state: &State,
-    request: &Request,
-    target: &Target<'_>,
-) -> Result<()> {
-    let Target::InPlace(vm) = target else { return Ok(()) };
-    // A lost VM has no guest to stop, and may get another node.
-    let claim = vm.claim.as_ref().filter(|_| !lost_disks::is_empty(state, vm));
-    let Some(node) = claim.map(|claim| claim.node) else { return Ok(()) };
-    let Some(space) = space_of(app, state, node, None).await? else { return Ok(()) };
-    let needed_bytes = match &request.disks {
-        // Such a backup records only its compressed size.
-        Disks::Upload(upload) => {
-            upload.disk.iter().chain(&upload.volume_files).map(|file| file.bytes).fold(0, u64::saturating_add)
-        }
-        Disks::Repository(backup) => {
-            let index_bytes = repository_bytes(state, backup.repository) / DATA_PER_INDEX_BYTE;
-            if backup.content.data_bytes + index_bytes <= space.usable_bytes {
-                return Ok(());
-            }
-            // The recorded size includes the images, of which only the size with their holes is known.
-            let image_bytes: u64 = request.record.images.iter().map(|image| image.size_bytes).sum();
-            let sampled = disk_bytes(app, state, backup, &request.record).await;
-            sampled.unwrap_or(backup.content.data_bytes.saturating_sub(image_bytes)) + index_bytes
-        }
-    };
-    require(state, node, space, needed_bytes)
-}
 
 pub async fn check_snapshot(app: &App, state: &State, snapshot: &Snapshot) -> Result<()> {
     let Some(vm) = state.vms.get(&snapshot.vm) else { return Ok(()) };
@@ -90,7 +51,7 @@ pub async fn own(app: &App, source: Option<TrashId>) -> Result<RestoreSpace> {
 }
 
 /// None for a node that is down, which the restore itself reports, and for one of an earlier release.
-async fn space_of(
+pub(super) async fn space_of(
     app: &App,
     state: &State,
     node: NodeId,
@@ -111,23 +72,7 @@ async fn space_of(
     }
 }
 
-/// Estimates the space of the restored disks. None if this node cannot read them in time, which the restore does not require.
-async fn disk_bytes(app: &App, state: &State, backup: &Backup, record: &VmBackup) -> Option<u64> {
-    let (connection, id) = (Connection::of(app, state, backup.repository, false).ok()?, Id(backup.id.0));
-    let _cancel = connection.cancel_on_drop();
-    let disks: Vec<Option<usize>> =
-        (0..record.volumes.len()).map(Some).chain(record.disk_bytes.map(|_| None)).collect();
-    let measured = on_thread(move || -> holm_restic::Result<u64> {
-        let mut file = Reader::new(&connection.open()?)?.into_files();
-        disks
-            .into_iter()
-            .map(|disk| file.switch_to(id, &layout::disk(disk)).and_then(|()| file.allocated_bytes()))
-            .sum()
-    });
-    tokio::time::timeout(SAMPLING_TIMEOUT, measured).await.ok()?.ok()?.ok()
-}
-
-fn require(state: &State, node: NodeId, space: RestoreSpace, needed_bytes: u64) -> Result<()> {
+pub(super) fn require(state: &State, node: NodeId, space: RestoreSpace, needed_bytes: u64) -> Result<()> {
     if needed_bytes <= space.usable_bytes {
         return Ok(());
     }
