@@ -81,13 +81,30 @@ fn recreated_vm_takes_the_earlier_backup_by_id() {
 #[test]
 fn restore_as_a_new_vm_names_the_earlier_backup() {
     let Some((site, _, real)) = recreated() else { return };
-    let advice = format!("holm backup restore {}", &real[..8]);
+    let advice = format!("give the id {}", &real[..8]);
     site.bad("backup restore db", &["an earlier VM", &advice]);
     let warnings = site.warnings("backup restore db --name copy --off");
     assert!(warnings.contains("lacks that data") && warnings.contains(&advice), "{warnings}");
+    assert!(!warnings.contains("--replace-disk"), "{warnings}");
     site.good("vm delete db --purge");
     let warnings = site.warnings("backup restore db --off");
     assert!(warnings.contains("an earlier VM") && warnings.contains(&real[..8]), "{warnings}");
+}
+
+#[test]
+fn advice_for_a_recreated_vm_warns_of_its_volumes() {
+    let Some((site, ..)) = recreated() else { return };
+    site.bad("backup restore db --replace-disk", &["also returns its volumes"]);
+}
+
+#[test]
+fn every_restore_of_the_blank_vm_names_the_earlier_backup() {
+    let Some((site, _, real)) = recreated() else { return };
+    site.good("vm delete db --purge");
+    for line in ["backup restore --all", "backup restore db --replace-disk --stop"] {
+        let warnings = site.warnings(line);
+        assert!(warnings.contains("an earlier VM") && warnings.contains(&real[..8]), "{line}: {warnings}");
+    }
 }
 
 #[test]

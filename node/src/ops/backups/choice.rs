@@ -34,12 +34,12 @@ pub fn choose<'a>(
         return Ok((by_id(state, project, word, query.repository.as_deref())?, Vec::new()));
     };
     let mut warnings = passed_over(state, chosen, candidates);
+    warnings.extend(of_namesakes(state, chosen, candidates));
     if let Some(vm) = vm
         && let Some((other, what)) = rival(state, vm, chosen, &own, &all)
     {
         let detail = format!("backup {} is of {what}", dated(other));
-        let advice = codes::advice_replace_from_backup(&other.short_id(), &vm.name, &vm.project).worded();
-        let mut hint = advice.clone();
+        let mut hint = advice_to_replace(state, vm, other);
         if !own.is_empty() {
             hint = format!("{hint}. For the newer data instead, give the id of backup {}", dated(chosen));
         }
@@ -58,7 +58,7 @@ pub fn choose<'a>(
         warnings.push(match other.id == chosen.id {
             true => detail,
             false => format!(
-                "{detail}. The name stands for backup {}, which lacks that data. {advice}",
+                "{detail}. The name stands for backup {}, which lacks that data. To get it, give the id {id} instead of the VM's name",
                 dated(chosen)
             ),
         });
@@ -126,13 +126,37 @@ pub fn passed_over(state: &State, chosen: &Backup, backups: &[&Backup]) -> Vec<S
                 true => "a disk that was lost, replaced or detached",
                 false => "an earlier VM with this name",
             };
-            warnings.push(format!(
-                "backup {} is the last one of {what}. To get that disk, give this id instead of the VM's name",
-                dated(other)
-            ));
+            warnings.push(last_of(other, what));
         }
     }
     warnings
+}
+
+/// Names the last backup of another deleted VM of this cluster that had the name in `chosen`. `known` are left out.
+pub fn of_namesakes(state: &State, chosen: &Backup, known: &[&Backup]) -> Option<String> {
+    let saved = chosen.content.vm.as_ref()?;
+    let others = state.vault.catalog.values().filter(|it| {
+        it.content.vm.as_ref().is_some_and(|vm| vm.name == saved.name && !state.vms.contains_key(&vm.id))
+            && catalog::belongs_to(state, &saved.project, it)
+            && known.iter().all(|own| own.vm() != it.vm())
+            && in_backup(it).first() != in_backup(chosen).first()
+    });
+    Some(last_of(newest(state, others)?, "an earlier VM with this name"))
+}
+
+fn last_of(backup: &Backup, what: &str) -> String {
+    format!(
+        "backup {} is the last one of {what}. To get that disk, give this id instead of the VM's name",
+        dated(backup)
+    )
+}
+
+/// The command that overwrites `vm` with `backup`. Its volumes can have newer data, although its root disk is blank.
+pub fn advice_to_replace(state: &State, vm: &Vm, backup: &Backup) -> String {
+    let advice = codes::advice_replace_from_backup(&backup.short_id(), &vm.name, &vm.project).worded();
+    let has_volumes = state.local_volumes_of(vm).next().is_some();
+    let volumes = if has_volumes { ". That also returns its volumes to the time of the backup" } else { "" };
+    format!("{advice}{volumes}")
 }
 
 /// The backup with the data that `vm` lacks because it began again with a blank disk, and a description of that data.

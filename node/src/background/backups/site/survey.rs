@@ -153,13 +153,8 @@ fn remark(state: &State, vm: &Vm, own: &[&Backup], namesake: Option<&Missing<'_>
     let doubted = newest(state, own.iter().copied())
         .filter(|it| is_rebuilt && !is_saved && retirement(state, it).is_none());
     if let Some(backup) = lost_root(state, vm).or(doubted) {
-        let advice = codes::advice_replace_from_backup(&backup.short_id(), &vm.name, &vm.project).worded();
-        let has_volumes = state.local_volumes_of(vm).next().is_some();
-        let volumes =
-            if has_volumes { ". That also returns its volumes to the time of the backup" } else { "" };
-        return Some(format!(
-            "skipped VM {name}, which may lack the data of its earlier disk. {advice}{volumes}"
-        ));
+        let advice = choice::advice_to_replace(state, vm, backup);
+        return Some(format!("skipped VM {name}, which may lack the data of its earlier disk. {advice}"));
     }
     let id = namesake?.latest.short_id();
     Some(format!(
@@ -178,9 +173,9 @@ fn with_backup(state: &State, mut entry: SiteVm, backups: &[&Backup]) -> SiteVm 
         let advice = codes::advice_salvage_backup(&chosen.short_id(), &entry.project);
         return failed(entry, &advice.worded());
     }
-    entry
-        .messages
-        .extend(choice::passed_over(state, chosen, backups).iter().map(|it| format!("{name}: {it}")));
+    let mut warnings = choice::passed_over(state, chosen, backups);
+    warnings.extend(choice::of_namesakes(state, chosen, backups));
+    entry.messages.extend(warnings.iter().map(|it| format!("{name}: {it}")));
     entry
 }
 
