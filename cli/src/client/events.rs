@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use bytes::{Buf, BytesMut};
-use holm_api::{Code, Event, EventsQuery};
+use holm_api::{Event, EventsQuery};
 use http_body_util::BodyExt;
 use hyper::body::Incoming;
 use tokio::time::{sleep, timeout};
@@ -92,11 +92,6 @@ impl<'a> Events<'a> {
             }
         }
     }
-}
-
-/// Whether a problem says that the events asked for are gone.
-pub fn is_compacted(error: &Error) -> bool {
-    matches!(error, Error::Problem(problem) if problem.code == Code::Compacted)
 }
 
 /// Turns the bytes of a `text/event-stream` into events.
