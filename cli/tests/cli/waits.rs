@@ -35,3 +35,13 @@ fn resize_that_a_later_request_replaces_fails() {
     assert_eq!(code(&output), 1);
     assert!(stderr(&output).contains("A later request replaced this change"), "{}", stderr(&output));
 }
+
+#[test]
+fn resize_of_a_vm_that_fits_no_node_succeeds() {
+    let Some(site) = Site::new() else { return };
+    let web = show(&site.dev, "vm", "web");
+    let image = web["image"]["name"].as_str().unwrap();
+    site.dev.bad(&["vm", "create", "big", "--image", image, "--memory", "900G", "--on-no-host", "fail"]);
+    run(&site, "vm resize big --memory 128M");
+    assert_eq!(show(&site.dev, "vm", "big")["flavor"]["memory_mib"], 128);
+}

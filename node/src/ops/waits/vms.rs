@@ -131,10 +131,11 @@ fn judge(id: VmId, vm: &Facts, goal: VmGoal) -> WaitStatus {
         (VmGoal::Reconfigured, _) if vm.missing_disk.is_some() => {
             failed(format!("The change is recorded, but {}", vm.missing_disk.as_deref().unwrap_or_default()))
         }
+        // A VM that fits no node is in ERROR, and a change is the remedy.
+        (VmGoal::Reconfigured, _) if vm.lacks_node => WaitStatus::recorded(),
         (VmGoal::Reconfigured, VmStatus::Error) => {
             failed(format!("The change is recorded, but the VM is {status}{fault}"))
         }
-        (VmGoal::Reconfigured, _) if vm.lacks_node => WaitStatus::recorded(),
         // A full disk also pauses a guest.
         (VmGoal::Paused, VmStatus::Paused) if vm.wants_pause => WaitStatus::succeeded("The VM is PAUSED"),
         (VmGoal::Booted(system), VmStatus::Active | VmStatus::Paused) if system != vm.system => {
