@@ -249,6 +249,14 @@ impl<'a> Wait<'a> {
         if may_end || is_vague {
             self.record = self.client.find(&fallback.path).await?.unwrap_or_default();
         }
+        // 0.5.0 judges a goal by the last report of a node that is down.
+        if status.state == OperationState::Succeeded
+            && status.confirms.is_none()
+            && self.ticket.path.as_ref().is_some_and(|path| path.contains("/waits/"))
+            && let Some(down) = fallback.progress(&self.record).filter(|it| it.step() == step::NODE_DOWN)
+        {
+            return Ok(down);
+        }
         Ok(if is_vague { fallback.progress(&self.record).unwrap_or(status) } else { status })
     }
 

@@ -162,3 +162,14 @@ async fn wait_stops_for_a_restart_that_an_earlier_daemon_does_not_name() {
     let vm = until(&context(&server), active(), Goal::Reconfigured, LIMIT).await.unwrap();
     assert!(vm.pending.unwrap().needs_restart);
 }
+
+#[tokio::test]
+async fn start_on_a_node_that_is_down_is_no_success_with_an_earlier_daemon() {
+    let server = TestServer::start(|_, got| match got.target.starts_with("/v1/waits/") {
+        true => Act::json(200, &json!(WaitStatus::succeeded("The VM is ACTIVE"))),
+        false => Act::json(200, &json!(Vm { node_up: Some(false), availability_in_force: None, ..active() })),
+    })
+    .await;
+    let error = until(&context(&server), active(), Goal::Running, Duration::ZERO).await.unwrap_err();
+    assert!(error.exit_code() == 3 && error.to_string().contains("which is down"), "{error}");
+}
