@@ -151,7 +151,11 @@ async fn wait(cx: &Context, typed: &Target) -> Result<(), Error> {
         return Ok(());
     }
     let state = if status.code() == "incomplete" { "incomplete" } else { ended.state_name() };
-    let detail = format!("{name} is {state}: {}", clause(status.message()));
+    let detail = match state {
+        // The table has each cell's reason, with commands that are adapted to the top.
+        "failed" | "paused" => format!("{name} is {state}"),
+        _ => format!("{name} is {state}: {}", clause(status.message())),
+    };
     Err(Error::Failed { detail, hint: status.next_step.as_deref().map(clause) })
 }
 

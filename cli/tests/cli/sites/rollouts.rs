@@ -153,7 +153,7 @@ fn plan_names_the_obstacles_a_failure_stops_the_rollout_and_an_undo_returns() {
     // A simulated guest fails every readiness check.
     top.put("broken.yaml", format!("{TILL}    readiness: {{port: 80, timeout: 1s}}\n"));
     top.good("rollout start -f @/broken.yaml --set image=v2 --allow-rebuild");
-    top.bad("rollout wait", &["rollout 2 is failed"]);
+    top.bad("rollout wait", &["rollout 2 is failed\n"]);
     assert!(until_stage(&top, "north", "failed")["message"].as_str().unwrap().contains("old root disk"));
     assert_eq!((images(), events(&cells[1], "requested")), (["v1", "v1"].map(String::from), 1));
 
