@@ -4,11 +4,12 @@ use std::collections::BTreeMap;
 
 use futures::StreamExt;
 use holm_api::rollout::{CellPlan, RolloutPlan, UndoRollout};
-use holm_api::{Code, text};
+use holm_api::{Cluster, Code, text};
 use holm_model::command::RolloutChange;
 use holm_model::rollout::Rollout;
 use holm_model::rollouts::overtaken_by;
 use holm_model::site::Stage;
+use holm_model::version::Feature;
 use holm_model::{ClusterId, State, wanted};
 use holm_wording::Worded;
 
@@ -104,10 +105,16 @@ async fn ask_cells(app: &App, state: &State, rollout: &Rollout, body: UndoRollou
         };
         let risk = risk_in_old_cell(state, rollout, stored.options).filter(|_| !query.accepts_data_loss);
         let (client, project) = (CellClient::new(app, id), rollout.project.clone());
+        let has_window = !body.now && !rollout.is_urgent && stored.window_of(id)?.is_some();
         asked.push(async move {
             match ask_for_plan(&client, is_up, &project, UNDO_PLAN, &query).await {
                 Err(RequestError::Refused(problem)) if problem.code == Code::NoSuchRoute => {
                     CellPlan { cell: name, wave, problem: risk, ..CellPlan::default() }
+                }
+                Ok(mut plan) if has_window && !plan.changes.is_empty() => {
+                    let cluster = client.find::<Cluster>("/v1/cluster").await.ok().flatten();
+                    plan.warnings.extend(expiry_warning(cluster.map(|it| it.version)));
+                    cell_plan(name, wave, Ok(plan))
                 }
                 planned => cell_plan(name, wave, planned),
             }
@@ -126,6 +133,17 @@ async fn ask_cells(app: &App, state: &State, rollout: &Rollout, body: UndoRollou
     });
     let warnings = warnings.chain(unplanned_warning(&cells)).chain(missed_warnings(state, rollout)).collect();
     Ok(RolloutPlan::new(rollout.site.clone(), cells, warnings))
+}
+
+/// For a cell that waits for its window. `version` is its cluster version, if that is known.
+fn expiry_warning(version: Option<u32>) -> Option<String> {
+    let needed = Feature::TrashHolds.version();
+    version.is_none_or(|it| it < needed).then(|| {
+        format!(
+            "before cluster version {needed}, the earlier disks can expire while the undo waits for its window. Repeat the \
+             undo with --now, or raise the time of the cell's trash"
+        )
+    })
 }
 
 /// The plan of such a cell does not show its final state.
@@ -162,6 +180,11 @@ fn unplanned_warning(cells: &[CellPlan]) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn cell_that_may_not_hold_its_disks_gets_a_warning() {
+        assert_eq!([None, Some(8), Some(9)].map(|it| expiry_warning(it).is_some()), [true, true, false]);
+    }
 
     #[test]
     fn cell_that_cannot_plan_gets_a_warning() {
