@@ -74,6 +74,8 @@ fn crashing_release_falls_back_and_alerts_until_the_next_upgrade() {
     assert_eq!(site.hosts[0].good_release(), None);
     let message = until_some("the alert fires", || alert(&site));
     assert!(message.contains("release 9.0.0 kept crashing on node `n1`"), "{message}");
+    let status = site.good("cluster upgrade --status");
+    assert!(status.contains("not all nodes run it now"), "{status}");
     install(&site, &publisher, "9.0.1", "");
     until_equal(&None, || alert(&site));
 }

@@ -64,6 +64,11 @@ pub fn message(state: &State, run: &Upgrade) -> String {
     let release = &run.order.release;
     let cause = match &run.stop {
         None if run.is_running() => return activity(state, run) + &absences(state, run),
+        None if !state.runs_release(release) => {
+            return format!(
+                "release {release} was installed, but not all nodes run it now. Run `holm check`"
+            );
+        }
         None if run.has_switched() => return format!("all nodes run release {release}"),
         None => return format!("all nodes already ran release {release}, so no program was changed"),
         Some(UpgradeStop::Failed(reason)) => {
