@@ -9,6 +9,7 @@ pub mod events;
 pub mod handle;
 mod headroom;
 pub mod info;
+mod lifeline;
 pub mod migration_stream;
 pub mod process;
 pub mod program;

@@ -225,3 +225,32 @@ async fn script_starts_a_hypervisor_in_opt() {
         let _ = guest.kill();
     }
 }
+
+#[tokio::test]
+async fn guest_of_a_script_without_exec_ends_with_its_shim() {
+    if !enter_host("guest_of_a_script_without_exec_ends_with_its_shim") {
+        return;
+    }
+    shell("install $(command -v cloud-hypervisor) /opt/cloud-hypervisor");
+    let line = r#"/opt/cloud-hypervisor "$@"; exit $?"#;
+    let scratch = tempfile::tempdir().unwrap();
+    let node = Daemon::first_real(&scratch.path().join("holmd"), |dir| use_script(dir, line)).await;
+    node.make_guest().await;
+    node.post("/v1/vms", json!({"name": "web", "flavor": "tiny", "image": "guest"})).await.expect(202);
+    let running = |word: &str| {
+        process::of_folder(&node.data_dir().join("vms")).into_iter().find(|it| it.command.starts_with(word))
+    };
+    node.until_status("web", "ACTIVE").await;
+    let vmm = running("/opt/cloud-hypervisor").unwrap();
+    node.post("/v1/vms/web/stop", json!({"force": true})).await.expect(202);
+    node.until_status("web", "SHUTOFF").await;
+    until("the stop ends the hypervisor", PATIENCE, || !vmm.is_alive());
+
+    node.post("/v1/vms/web/start", json!({})).await.expect(202);
+    node.until_status("web", "ACTIVE").await;
+    let vmm = running("/opt/cloud-hypervisor").unwrap();
+    // The shim leads the session.
+    let shim = nix::unistd::getsid(Some(nix::unistd::Pid::from_raw(vmm.pid))).unwrap();
+    process::Process::find(shim.as_raw()).unwrap().kill().unwrap();
+    until("the hypervisor ends with its shim", PATIENCE, || !vmm.is_alive());
+}

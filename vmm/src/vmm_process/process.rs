@@ -9,8 +9,10 @@ use std::process::{Child, Command};
 
 use nix::errno::Errno;
 
+use super::lifeline::{self, Lifeline};
 use super::program::check_privileges;
 use crate::confinement::Jail;
+use crate::confinement::script::named_files;
 
 /// Cloud Hypervisor needs about 70 descriptors and 5 a vCPU.
 const VMM_OPEN_FILES: u64 = 65536;
@@ -38,6 +40,8 @@ pub struct Launch<'a> {
 pub struct Vmm {
     child: Child,
     pidfd: OwnedFd,
+    /// Only a script has one.
+    lifeline: Option<Lifeline>,
 }
 
 impl Vmm {
@@ -51,6 +55,7 @@ impl Vmm {
             if launch.jail.is_some() { launch.binary.canonicalize()? } else { launch.binary.to_owned() };
         let mut jail = launch.jail;
         jail.iter_mut().for_each(|jail| jail.add_program(&program));
+        let (lifeline, reader) = named_files(&program).map(|_| Lifeline::new()).transpose()?.unzip();
         let mut command = Command::new(program);
         command
             .arg0(launch.binary)
@@ -68,7 +73,10 @@ impl Vmm {
         let cpus = cpu_mask(launch.cpus);
         // SAFETY: the shim has one thread, so its child may use any function.
         unsafe {
-            command.pre_exec(move || prepare_child(shim, &inherited, jail.as_ref(), &cpus));
+            command.pre_exec(move || {
+                reader.iter().try_for_each(|reader| lifeline::attach(reader.as_raw_fd()))?;
+                prepare_child(shim, &inherited, jail.as_ref(), &cpus)
+            });
         }
         let child = command.spawn()?;
         // SAFETY: the child is not reaped yet, so its pid is its own; flags 0.
@@ -83,7 +91,7 @@ impl Vmm {
         }
         // SAFETY: a descriptor just opened, owned by nobody else.
         let pidfd = unsafe { OwnedFd::from_raw_fd(pidfd as i32) };
-        Ok(Self { child, pidfd })
+        Ok(Self { child, pidfd, lifeline })
     }
 
     /// Process id of the VMM.
@@ -98,17 +106,20 @@ impl Vmm {
 
     /// Sends `signal`; a VMM that is gone already is no error.
     pub fn signal(&self, signal: i32) {
-        let _ = send_signal(self.pidfd.as_fd(), signal);
+        let _ = if signal == libc::SIGKILL { self.kill() } else { send_signal(self.pidfd.as_fd(), signal) };
     }
 
     /// Sends SIGKILL. After a success, the guest runs no more.
     pub fn kill(&self) -> io::Result<()> {
+        self.lifeline.iter().for_each(Lifeline::cut);
         send_signal(self.pidfd.as_fd(), libc::SIGKILL)
     }
 
     /// The VMM's exit status, once it has exited.
     pub fn try_wait(&mut self) -> io::Result<Option<std::process::ExitStatus>> {
-        self.child.try_wait()
+        let status = self.child.try_wait()?;
+        self.lifeline.iter().filter(|_| status.is_some()).for_each(Lifeline::cut);
+        Ok(status)
     }
 }
 
