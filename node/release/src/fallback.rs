@@ -7,7 +7,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::archive::DAEMON;
 use crate::error::Error;
-use crate::installation::{EARLIER, FALLBACK, GOOD, Installation, PACKAGE_DIRS, ROOT_VARIABLE};
+use crate::installation::{
+    EARLIER, FALLBACK, GOOD, Installation, PACKAGE_DIRS, RELEASE_VARIABLE, ROOT_VARIABLE,
+};
 use crate::trial::Trial;
 use crate::{launch, version};
 
@@ -36,7 +38,7 @@ impl Installation {
         let command = |program: &Path| {
             let mut command = Command::new(program);
             // No release is selected below this root.
-            command.env(ROOT_VARIABLE, self.dir()).env_remove(launch::RELEASE_VARIABLE);
+            command.env(ROOT_VARIABLE, self.dir()).env_remove(RELEASE_VARIABLE);
             command
         };
         let is_packaged = |program: &PathBuf| {

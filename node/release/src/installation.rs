@@ -14,6 +14,8 @@ use crate::version;
 
 /// A prefix for all paths. Tests use it to give each node its own releases and keys.
 pub(crate) const ROOT_VARIABLE: &str = "HOLM_INSTALL_ROOT";
+/// The release that a process belongs to. With it, the process executes no other.
+pub(crate) const RELEASE_VARIABLE: &str = "HOLM_RELEASE";
 /// The directories of the packaged programs. A build in any other place runs as it is.
 pub(crate) const PACKAGE_DIRS: [&str; 2] = ["/usr/bin", "/usr/local/bin"];
 pub(crate) const FALLBACK: &str = "fallback.json";
@@ -38,7 +40,10 @@ impl Installation {
         }
         let (installation, program) = (Self::of_host(), std::env::current_exe().ok()?);
         let is_in = |dir: &Path| dir.canonicalize().is_ok_and(|dir| program.starts_with(dir));
-        (PACKAGE_DIRS.map(Path::new).into_iter().any(is_in) || is_in(&installation.dir()))
+        // The `holmd` of a release can be a script that executes a program elsewhere.
+        let is_release = std::env::var_os(RELEASE_VARIABLE)
+            .is_some_and(|it| installation.file(&it.to_string_lossy(), "holmd").exists());
+        (is_release || PACKAGE_DIRS.map(Path::new).into_iter().any(is_in) || is_in(&installation.dir()))
             .then_some(installation)
     }
 

@@ -6,12 +6,10 @@ use std::process::Command;
 use std::sync::OnceLock;
 
 use crate::error::Error;
-use crate::installation::Installation;
+use crate::installation::{Installation, RELEASE_VARIABLE};
 use crate::trial::{Moment, Process};
 use crate::version;
 
-/// The release that a process belongs to. With it, the process executes no other.
-pub(crate) const RELEASE_VARIABLE: &str = "HOLM_RELEASE";
 /// The `--version` of the packaged program that has executed the release.
 const PACKAGED_VARIABLE: &str = "HOLM_PACKAGED";
 
