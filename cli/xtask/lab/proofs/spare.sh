@@ -3,6 +3,7 @@
 # - the spare is prepared with `holmd spare --start` and switched off. Later it is only plugged in;
 # - a broadcast finds it, and a wrong code adopts nothing;
 # - with its code, it gets the cluster's release and key, and the lost node's name, label, settings and copy;
+# - its used disk is erased by its serial number, and then holds that copy;
 # - the other host loses its power, and the Linux guest runs on the spare with all its data.
 # The cluster runs the release `thin`. For one with real programs, add `-- RELEASE=good`. upgrades.sh has more variables.
 # needs: two-hosts spare systemd busybox releases
@@ -34,11 +35,23 @@ spare_waits() {
     [ "$(spares)" = "$spare_id 192.0.2.4:7462 waiting" ]
 }
 
+# The mark is far from the places that a new file system writes.
+use_disk() {
+    mkfs.xfs -q /dev/vdc
+    echo 'old data' | dd of=/dev/vdc bs=1M seek=3000 conv=fsync status=none
+}
+
+old_marks() {
+    dd if=/dev/vdc bs=1M skip=3000 count=1 iflag=direct status=none | sed -n '/old data/p' | wc -l
+}
+
 # The spare gets no release key. This is the last command on it until the guest runs there.
 prepare_spare() {
     local label
     booted spare
     on spare install_units
+    on spare use_disk
+    same "marks on the used disk" "$(on spare old_marks)" 1
     label=$(on spare holmd spare --start)
     echo "$label"
     spare_id=$(sed -n 's/^Holm spare //p' <<<"$label")
@@ -83,7 +96,7 @@ refuse_wrong_code() {
 
 adopt() {
     local image
-    run on "$primary" holm node adopt "$code" --replace "$lost" --confirm-node-off || fail "the spare was not adopted"
+    run on "$primary" holm node adopt "$code" --replace "$lost" --confirm-node-off --erase-disk USED1 || fail "the spare was not adopted"
     same "new id, address, release, label and reboots of $lost" \
         "$(node_field "$lost" "[.id != $old_id, .peer_addr, .capabilities.release, .labels.shelf, .capabilities.reboot] | join(\" \")")" \
         "true 192.0.2.4:7461 ${versions[$RELEASE]} upper $(node_field "$primary" .capabilities.reboot)"
@@ -114,6 +127,8 @@ inspect_spare() {
     booted spare
     same "hosts with a VMM" "$(hosts_with_vmms)" spare
     all_run "$RELEASE"
+    same "marks on the erased disk" "$(on spare old_marks)" 0
+    same "disk of the copy" "$(on spare find /var/lib/holm/vms -name root.img -exec findmnt -nvo SOURCE -T {} ';' | sort -u)" /dev/vdc
     same "release key" "$(on spare tail -n 1 /etc/holm/release-keys/cluster.pub)" "$(tail -n 1 /lab/releases/lab.pub)"
     same "[reboot]" "$(on spare sed -n '/^\[reboot\]/,/^\[/{/^enabled/p}' /var/lib/holm/holmd.toml)" "enabled = true"
     same "units" "$(on spare systemctl is-enabled holmd holm-guests | xargs)" "enabled enabled"

@@ -21,7 +21,8 @@ use crate::process::Running;
 pub type Host = (&'static str, u8);
 
 pub const FIRST_HOST: &str = "host1";
-const HOSTS: &[Host] = &[(FIRST_HOST, 1), ("host2", 2), ("spare", 4)];
+const SPARE: &str = "spare";
+const HOSTS: &[Host] = &[(FIRST_HOST, 1), ("host2", 2), (SPARE, 4)];
 pub const WITNESS: &str = "witness";
 pub const WITNESS_MEMORY_MIB: u32 = 1024;
 
@@ -29,6 +30,8 @@ pub const WITNESS_MEMORY_MIB: u32 = 1024;
 const NETWORKS: [&str; 2] = ["lan", "control"];
 /// Size of the sparse disk for a host's `/var/lib/holm`.
 const DATA_BYTES: u64 = 40 << 30;
+/// Size of the spare's further disk. An erasure reads all of it, and a node reserves 10 GiB.
+const USED_BYTES: u64 = 13 << 30;
 const LISTEN_TIMEOUT: Duration = Duration::from_secs(120);
 
 pub fn hosts(has_spare: bool) -> &'static [Host] {
@@ -49,6 +52,10 @@ pub fn start_hosts(
         let disk = File::create(scratch.join(format!("{name}.data")));
         disk.and_then(|disk| disk.set_len(DATA_BYTES))
             .with_context(|| format!("cannot create a disk for {name}"))?;
+        if name == SPARE {
+            let disk = File::create(scratch.join("spare.used"));
+            disk.and_then(|disk| disk.set_len(USED_BYTES)).context("cannot create the spare's used disk")?;
+        }
         running.push(Running::start(machine(name).args(host_options(name, number)))?);
     }
     for (host, (name, _)) in running.iter_mut().zip(hosts) {
@@ -70,6 +77,11 @@ fn host_options(name: &str, number: u8) -> Vec<String> {
         ("-drive", format!("file={name}.data,format=raw,if=virtio,cache=unsafe,discard=unmap")),
         ("-qmp", format!("unix:{name}.monitor,server=on,wait=off")),
     ];
+    if name == SPARE {
+        // It ignores discards, so mkfs cannot erase it. The late slot makes it /dev/vdc.
+        options.push(("-drive", "file=spare.used,format=raw,if=none,id=used,cache=unsafe".to_owned()));
+        options.push(("-device", "virtio-blk-pci,drive=used,serial=USED1,addr=0x10".to_owned()));
+    }
     for (index, network) in NETWORKS.iter().enumerate() {
         options.push((
             "-netdev",
