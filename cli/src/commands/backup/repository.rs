@@ -1,6 +1,6 @@
 //! `holm backup repository …`
 
-use std::io::{self, IsTerminal, Write};
+use std::io::{self, BufRead, IsTerminal, Write};
 
 use holm_api::backups::{
     BackupRepository, BackupWindow, CreateBackupRepository, IssueRecoverySheet, PatchBackupRepository,
@@ -113,17 +113,29 @@ fn prompt_for_off_site(location: &str) -> Result<Option<bool>, Error> {
     if !io::stdin().is_terminal() || !output::stdout_is_terminal() || !stderr.is_terminal() {
         return Ok(None);
     }
-    write!(
-        stderr,
-        "Is {location} off site, so that it would survive a fire at the cluster? [y/n, Enter to skip] "
-    )?;
-    let mut line = String::new();
-    io::stdin().read_line(&mut line)?;
-    Ok(match line.trim().to_lowercase().as_str() {
-        "y" | "yes" => Some(true),
-        "n" | "no" => Some(false),
-        _ => None,
-    })
+    Ok(ask_off_site(location, &mut io::stdin().lock(), &mut stderr)?)
+}
+
+/// Repeats the question until the answer is valid or empty.
+fn ask_off_site(
+    location: &str,
+    input: &mut impl BufRead,
+    prompt: &mut impl Write,
+) -> io::Result<Option<bool>> {
+    loop {
+        write!(
+            prompt,
+            "Is {location} off site, so that it would survive a fire at the cluster? [y/n, Enter to skip] "
+        )?;
+        let mut line = String::new();
+        input.read_line(&mut line)?;
+        match line.trim().to_lowercase().as_str() {
+            "y" | "yes" => return Ok(Some(true)),
+            "n" | "no" => return Ok(Some(false)),
+            "" => return Ok(None),
+            _ => {}
+        }
+    }
 }
 
 fn print_sheet(cx: &Context, sheet: &RecoverySheet) -> Result<(), Error> {
@@ -260,4 +272,19 @@ fn s3_settings() -> Result<S3Settings, Error> {
         access_key_id: settings.key,
         secret_access_key: settings.secret,
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::ask_off_site;
+
+    #[test]
+    fn mistyped_answer_repeats_the_off_site_question() {
+        for (typed, answer) in
+            [("yse\nY\n", Some(true)), ("no\n", Some(false)), ("\ny\n", None), ("yse\n", None)]
+        {
+            let got = ask_off_site("/nas", &mut typed.as_bytes(), &mut Vec::<u8>::new()).unwrap();
+            assert_eq!(got, answer, "{typed}");
+        }
+    }
 }
