@@ -131,6 +131,27 @@ fn apply_keeps_a_restored_volume() {
 }
 
 #[test]
+fn recreation_names_a_restored_volume_that_it_leaves_out() {
+    let Some((site, ..)) = declared() else { return };
+    for line in ["vm delete db --purge", "backup restore db", "vm delete db --purge"] {
+        site.good(line);
+    }
+    let warnings = site.warnings("apply -f @/site.yaml --revert-edits");
+    assert!(warnings.contains("db-data may have newer data"), "{warnings}");
+}
+
+#[test]
+fn second_recreation_does_not_hide_the_first_backup() {
+    let Some((site, _, real)) = recreated() else { return };
+    site.good("vm delete db --purge");
+    site.good("apply -f @/site.yaml --revert-edits");
+    site.run_nightly();
+    site.bad("backup restore db --replace-disk --stop", &[&real[..8]]);
+    let warnings = site.warnings("backup restore db --name copy --off");
+    assert!(warnings.contains(&real[..8]), "{warnings}");
+}
+
+#[test]
 fn image_update_is_not_reported_as_a_loss() {
     let Some(site) = updated() else { return };
     let warnings = site.warnings("backup restore --all");

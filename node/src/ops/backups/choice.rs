@@ -1,5 +1,7 @@
 //! Decides which backup the name of a VM stands for. Where the records allow two answers, the user must give an id.
 
+use std::collections::BTreeMap;
+
 use holm_api::Code;
 use holm_api::backups::{BackupChoiceQuery, BackupListQuery};
 use holm_model::backup::Backup;
@@ -44,6 +46,10 @@ pub fn choose<'a>(
             hint = format!("{hint}. For the newer data instead, give the id of backup {}", dated(chosen));
         }
         if query.replace_disk {
+            let named: Vec<&Backup> = own.iter().copied().chain([other]).collect();
+            for further in of_namesakes(state, other, &named) {
+                hint = format!("{hint}. Also, {further}");
+            }
             return Err(Failure::new(
                 Code::WrongState,
                 format!("{detail}, so you must choose the backup by its id"),
@@ -132,16 +138,21 @@ pub fn passed_over(state: &State, chosen: &Backup, backups: &[&Backup]) -> Vec<S
     warnings
 }
 
-/// Names the last backup of another deleted VM of this cluster that had the name in `chosen`. `known` are left out.
-pub fn of_namesakes(state: &State, chosen: &Backup, known: &[&Backup]) -> Option<String> {
-    let saved = chosen.content.vm.as_ref()?;
+/// Names the last backup of each other deleted VM of this cluster that had the name in `chosen`. `known` are left out.
+pub fn of_namesakes(state: &State, chosen: &Backup, known: &[&Backup]) -> Vec<String> {
+    let Some(saved) = &chosen.content.vm else { return Vec::new() };
     let others = state.vault.catalog.values().filter(|it| {
         it.content.vm.as_ref().is_some_and(|vm| vm.name == saved.name && !state.vms.contains_key(&vm.id))
             && catalog::belongs_to(state, &saved.project, it)
             && known.iter().all(|own| own.vm() != it.vm())
             && in_backup(it).first() != in_backup(chosen).first()
     });
-    Some(last_of(newest(state, others)?, "an earlier VM with this name"))
+    let mut by_vm: BTreeMap<_, Vec<&Backup>> = BTreeMap::new();
+    for other in others {
+        by_vm.entry(other.vm()).or_default().push(other);
+    }
+    let last = by_vm.into_values().filter_map(|backups| newest(state, backups.into_iter()));
+    last.map(|it| last_of(it, "an earlier VM with this name")).collect()
 }
 
 fn last_of(backup: &Backup, what: &str) -> String {

@@ -33,18 +33,28 @@ pub fn follow(
                 continue;
             }
             let serial = former.map_or_else(|| name.clone(), Volume::serial);
-            let restored = state.volumes_of(project).filter(|it| {
-                it.kept_serial.as_ref() == Some(&serial)
-                    && !it.file.is_deleting
-                    && !named.contains(&it.name)
-                    && (attached.contains(&it.id) || is_kept(it))
-            });
-            if let Some(volume) = restored.max_by_key(|it| attached.contains(&it.id)) {
+            let restored: Vec<&Volume> = state
+                .volumes_of(project)
+                .filter(|it| {
+                    it.kept_serial.as_ref() == Some(&serial)
+                        && !it.file.is_deleting
+                        && !named.contains(&it.name)
+                })
+                .collect();
+            let kept = restored.iter().copied().filter(|it| attached.contains(&it.id) || is_kept(it));
+            if let Some(volume) = kept.max_by_key(|it| attached.contains(&it.id)) {
                 warnings.push(format!(
                     "VM {vm} keeps the restored volume {0} in place of {name}. To end this warning, name {0} in the file",
                     volume.name
                 ));
                 renamed.insert(name.clone(), volume);
+            } else {
+                // No record tells whether such a volume belonged to this VM or to a copy of it.
+                let unused = restored.iter().filter(|it| state.users_of_volume(it.id).next().is_none());
+                warnings.extend(unused.map(|it| format!(
+                    "VM {vm} gets volume {name}, but the restored volume {0} may have newer data. To use it, name {0} in the file",
+                    it.name
+                )));
             }
         }
     }
