@@ -146,7 +146,7 @@ async fn wait(cx: &Context, typed: &Target) -> Result<(), Error> {
         .fallback(Fallback::new(target.as_str()).expecting("/state", RolloutState::Done));
     let status = wait.follow().await?;
     let ended: Rollout = cx.client.get(&target).await?;
-    cx.output.one(&ended)?;
+    output::Output::new(cx.output.format).one(&ended)?;
     if status.state == OperationState::Succeeded {
         return Ok(());
     }

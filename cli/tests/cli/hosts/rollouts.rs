@@ -110,6 +110,7 @@ fn canary_of_a_release_proves_nothing_if_its_only_vm_was_already_in_error() {
     top.good(&format!("{ROLL_OUT} --trial-soak 1s"));
     let result = top.good("rollout wait");
     assert!(result.contains("north proved nothing") && result.contains("that the release works"), "{result}");
+    assert!(!result.contains(" 0s ago"), "the age omits the wait: {result}");
 }
 
 #[test]
