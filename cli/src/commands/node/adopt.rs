@@ -87,9 +87,11 @@ pub async fn run(cx: &Context, typed: &Adopt) -> Result<(), Error> {
             .done(&adoption, &format!("the spare can replace node {name}. The cluster was not changed"));
     }
     if typed.no_wait {
+        let operation = adoption.wait.as_deref().and_then(|path| path.strip_prefix("/v1/operations/"));
+        let look = operation.map_or_else(|| LOOK.to_owned(), |id| format!("holm operation wait {id}"));
         return cx.output.done(
             &adoption,
-            &format!("the spare is joining as node {name}\nhint: `{LOOK}` shows its progress"),
+            &format!("the spare is joining as node {name}\nhint: `{look}` shows its progress"),
         );
     }
     let ended = wait(cx, &adoption).await?;

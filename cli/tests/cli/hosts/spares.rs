@@ -132,9 +132,10 @@ fn spare_that_loses_its_power_while_it_joins_continues_with_the_settings() {
     publisher.release_with("9.1.0", &fault, 0);
     let (address, code) = add_spare(&mut site);
     let old_id = lose_n2(&mut site, 1);
-    site.good(&format!(
+    let begun = site.good(&format!(
         "node adopt {code} --replace n2 --address {address} --release @/9.1.0.tar.zst --no-wait"
     ));
+    assert!(begun.contains("`holm operation wait "), "{begun}");
     until_some("the spare was killed", || cut.exists().then_some(()));
 
     site.hosts[3].stop();
