@@ -5,7 +5,7 @@ use std::time::Instant;
 use holm_api::{DeleteVmQuery, Deleted, Vm};
 use hyper::Method;
 
-use super::wait::{self, Goal};
+use super::wait;
 use crate::args::vm::Delete;
 use crate::client::{Ticket, path};
 use crate::commands::Context;
@@ -53,7 +53,7 @@ pub async fn run(cx: &Context, typed: &Delete) -> Result<(), Error> {
                 continue;
             }
             let left = limit.unwrap_or_default().saturating_sub(start.elapsed());
-            if let Err(error) = wait::of(cx, &vm, ticket, Goal::Gone).limit(left).succeed().await {
+            if let Err(error) = wait::follow_deletion(cx, &vm, ticket, left).await {
                 refuse(error);
                 continue;
             }

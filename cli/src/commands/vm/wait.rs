@@ -27,7 +27,23 @@ pub async fn until(cx: &Context, vm: Vm, goal: Goal, limit: Duration) -> Result<
 }
 
 pub async fn until_gone(cx: &Context, vm: Vm, limit: Duration) -> Result<(), Error> {
-    of(cx, &vm, Ticket::of_vm(vm.id, Goal::Gone), Goal::Gone).limit(limit).succeed().await.map(drop)
+    follow_deletion(cx, &vm, Ticket::of_vm(vm.id, Goal::Gone), limit).await
+}
+
+/// The usual advice for a node that is down is to start the VM elsewhere, which does not suit a deletion.
+pub async fn follow_deletion(cx: &Context, vm: &Vm, ticket: Ticket, limit: Duration) -> Result<(), Error> {
+    let mut wait = of(cx, vm, ticket, Goal::Gone).limit(limit);
+    let mut waited = wait.succeed().await;
+    if let Err(Error::OutcomeUnknown { hint, .. }) = &mut waited
+        && wait.last.step() == step::NODE_DOWN
+        && vm.cell_up != Some(false)
+    {
+        *hint = Some(format!(
+            "if the machine is off, run `holm vm evacuate {} --confirm-node-off` to complete the deletion without it",
+            vm.id
+        ));
+    }
+    waited.map(drop)
 }
 
 /// Waits for a request, and returns the VM afterwards. `goal` takes the place of the ticket with an earlier daemon.

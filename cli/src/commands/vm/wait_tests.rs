@@ -173,3 +173,12 @@ async fn start_on_a_node_that_is_down_is_no_success_with_an_earlier_daemon() {
     let error = until(&context(&server), active(), Goal::Running, Duration::ZERO).await.unwrap_err();
     assert!(error.exit_code() == 3 && error.to_string().contains("which is down"), "{error}");
 }
+
+#[tokio::test]
+async fn deletion_on_a_node_that_is_down_does_not_advise_to_start_the_vm() {
+    let record = json!(Vm { node_up: Some(false), availability_in_force: None, ..active() });
+    let server = TestServer::start(move |_, _| Act::json(200, &record)).await;
+    let waited = follow_deletion(&context(&server), &active(), Ticket::default(), Duration::ZERO).await;
+    let Err(Error::OutcomeUnknown { hint: Some(hint), .. }) = waited else { panic!("{waited:?}") };
+    assert!(hint.contains("to complete the deletion"), "{hint}");
+}
