@@ -257,7 +257,8 @@ impl<'a> Wait<'a> {
         {
             return Ok(down);
         }
-        Ok(if is_vague { fallback.progress(&self.record).unwrap_or(status) } else { status })
+        let described = fallback.progress(&self.record).filter(|it| is_vague && it.state == status.state);
+        Ok(described.unwrap_or(status))
     }
 
     /// The daemon's verdict. A node or a cell of an earlier release may have none.

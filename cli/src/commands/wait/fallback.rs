@@ -53,7 +53,11 @@ impl<'a> Fallback<'a> {
         self,
         describe: impl Fn(&T) -> Option<WaitStatus> + 'a,
     ) -> Self {
-        let describe: Describe<'a> = Box::new(move |record| describe(&T::deserialize(record).ok()?));
+        let describe: Describe<'a> = Box::new(move |record| match T::deserialize(record) {
+            Ok(typed) => describe(&typed),
+            Err(_) if record.is_null() => None,
+            Err(error) => Some(WaitStatus::failed("unknown", format!("The record cannot be read: {error}"))),
+        });
         Self { describe: Some(describe), ..self }
     }
 
@@ -95,6 +99,12 @@ impl<'a> Fallback<'a> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn unreadable_record_is_no_success() {
+        let fallback = Fallback::new("/v1/x").described_by(|_: &holm_api::AccessStatus| None);
+        assert_eq!(fallback.status(&json!("text")).state.as_str(), "failed");
+    }
 
     #[test]
     fn only_an_idle_record_with_the_expected_fields_succeeds() {
