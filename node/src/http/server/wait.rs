@@ -160,7 +160,8 @@ fn of_write(state: &State, done: &Done, rule: Option<Rule>) -> Option<String> {
 fn of_new_vm(state: &State, id: VmId) -> VmGoal {
     // A VM with an operation gets its disks later.
     match state.vms.get(&id).filter(|vm| vm.operation.is_none()) {
-        Some(vm) if vm.spec.policies.is_replicated => VmGoal::Protected,
+        // Any node must be able to read the token, and 0.5.0 lacks this goal.
+        Some(vm) if vm.spec.policies.is_replicated && state.version() >= 9 => VmGoal::Protected,
         Some(vm) if vm.power.want == WantPower::On => VmGoal::Running,
         _ => VmGoal::Settled,
     }
