@@ -8,13 +8,13 @@ use crate::{process, workspace};
 /// A disk's size in GiB, its chunk size in KiB, and the number of VMs. The smaller disk has more chunks.
 const CASES: [[&str; 3]; 2] = [["1024", "1024", "1"], ["128", "64", "4"]];
 
-/// Runs the benchmark. It reads gigabytes of JSON, which needs an optimised build.
+/// Runs the benchmark. The development profile already optimises this crate.
 ///
 /// # Errors
 /// When the benchmark does not compile or fails.
 pub fn measure(quick: bool, report: &mut Report) -> anyhow::Result<()> {
     eprintln!("backups of large disks, with synthetic chunks");
-    let run = ["run", "--quiet", "--release", "--package", "holm-restic", "--example", "memory_bench", "--"];
+    let run = ["run", "--quiet", "--package", "holm-restic", "--example", "memory_bench", "--"];
     for case in CASES.iter().take(if quick { 1 } else { CASES.len() }) {
         for line in process::capture(workspace::cargo(&run).args(case))?.lines() {
             let measurement: Measurement =
