@@ -5,7 +5,7 @@ use super::world::World;
 
 pub const WINDOW: &str = "02:00-04:00";
 pub const WINDOW_HOUR: u64 = 2;
-const HOUR_MS: u64 = 3_600_000;
+pub const HOUR_MS: u64 = 3_600_000;
 const DAY_MS: u64 = 24 * HOUR_MS;
 
 /// The seed itself decides, so that the seeds of earlier faults keep their histories.

@@ -42,13 +42,22 @@ pub enum Event {
     Night,
     /// The next day, outside the window.
     Noon,
+    /// New images in the night, and their undo in the morning.
+    RegrettedUpdate,
     UrgentUndo,
     Cancel,
 }
 
 impl Event {
-    pub const OF_DAYS: [Self; 7] =
-        [Self::Night, Self::Night, Self::Night, Self::Noon, Self::Undo, Self::UrgentUndo, Self::Cancel];
+    pub const OF_DAYS: [Self; 7] = [
+        Self::Night,
+        Self::Night,
+        Self::RegrettedUpdate,
+        Self::Noon,
+        Self::Undo,
+        Self::UrgentUndo,
+        Self::Cancel,
+    ];
 
     /// The events of one history, each as often as its weight. Leaving kinds out makes long chains of the others likely.
     pub fn mixture(rng: &mut Rng) -> Vec<Self> {
@@ -91,6 +100,25 @@ impl World {
             }
             Event::Night => self.sleep_until(days::WINDOW_HOUR),
             Event::Noon => self.sleep_until(12),
+            Event::RegrettedUpdate => {
+                self.happen(Event::Night);
+                let mut file = self.file.clone();
+                file.values_mut().for_each(|spec| spec.image = (spec.image + 1) % LOCAL);
+                let options = ApplyOptions {
+                    allow_rebuild: true,
+                    local_edits: LocalEdits::Keep,
+                    ..ApplyOptions::default()
+                };
+                self.start(file, options, 0..self.cells.len(), false);
+                self.settle();
+                self.now += 6 * days::HOUR_MS;
+                self.tick();
+                self.happen(Event::Undo);
+                if coin {
+                    self.round(true);
+                }
+                self.sleep_until(days::WINDOW_HOUR + 1);
+            }
             Event::UrgentUndo => self.steer(
                 number,
                 RolloutChange::Undo { is_urgent: true, accepts_data_loss: false },

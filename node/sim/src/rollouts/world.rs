@@ -213,7 +213,7 @@ impl World {
     }
 
     /// Continues until the states have been unchanged for longer than a soak.
-    fn settle(&mut self) {
+    pub fn settle(&mut self) {
         let revisions = |world: &Self| -> Vec<Revision> {
             let cells = world.cells.iter().map(|it| &it.cluster).filter(|it| !it.is_shut_down());
             cells.chain([&world.top]).map(|it| it.state().revision).collect()
