@@ -12,6 +12,9 @@ use hyper::{Method, Request, StatusCode};
 
 use super::client::{Peer, Timeouts, read_body};
 
+/// A header of a request to another node.
+pub type Header = (&'static str, HeaderValue);
+
 const JSON_MAX_BYTES: usize = 4 << 20;
 
 /// Reads `path` of `node`, which is at `address`, as JSON. The caller must limit the time.
@@ -23,7 +26,7 @@ pub async fn read_json<T: serde::de::DeserializeOwned>(
     node: NodeId,
     address: &str,
     path: &str,
-    headers: impl IntoIterator<Item = (&'static str, HeaderValue)>,
+    headers: impl IntoIterator<Item = Header>,
 ) -> io::Result<T> {
     let request = request(Method::GET, path, headers)?;
     let body = read(Peer::Member { trust, node, address }, request).await?;
@@ -39,7 +42,7 @@ pub async fn post_for_json<T: serde::de::DeserializeOwned>(
     node: NodeId,
     address: &str,
     path: &str,
-    headers: impl IntoIterator<Item = (&'static str, HeaderValue)>,
+    headers: impl IntoIterator<Item = Header>,
 ) -> io::Result<T> {
     let request = request(Method::POST, path, headers)?;
     let body = read(Peer::Member { trust, node, address }, request).await?;
@@ -49,7 +52,7 @@ pub async fn post_for_json<T: serde::de::DeserializeOwned>(
 fn request(
     method: Method,
     path: &str,
-    headers: impl IntoIterator<Item = (&'static str, HeaderValue)>,
+    headers: impl IntoIterator<Item = Header>,
 ) -> io::Result<Request<Body>> {
     let mut request = Request::builder().method(method).uri(path);
     for (name, value) in headers {

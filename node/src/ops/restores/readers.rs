@@ -9,7 +9,6 @@ use holm_api::{Code, VmBackup, header as holm};
 use holm_model::backup::Backup;
 use holm_model::node::Node;
 use holm_model::{NodeId, State};
-use hyper::header::HeaderValue;
 
 use super::images;
 use super::request::Request;
@@ -47,10 +46,10 @@ pub async fn provide_images(
         return images::provide(app, intent, backup, &request.record).await;
     };
     let node = test_nodes(app, backup).await?.0.ok_or_else(|| refusal(cause))?;
-    let project = HeaderValue::from_str(intent.project.name())
-        .map_err(|_| Failure::invalid("project", "is not a valid name"))?;
+    let project =
+        intent.project.name().parse().map_err(|_| Failure::invalid("project", "is not a valid name"))?;
     let headers = [
-        (holm::FORWARDED_BY, HeaderValue::from(app.raft.node_id().0)),
+        (holm::FORWARDED_BY, app.raft.node_id().0.into()),
         (holm::CALLER, intent.caller.to_header()),
         (holm::PROJECT, project),
     ];

@@ -7,7 +7,6 @@ use futures::future::join_all;
 use holm_api::header as holm;
 use holm_model::State;
 use holm_model::node::Node;
-use hyper::header::HeaderValue;
 use serde::{Deserialize, Serialize};
 
 use crate::app::App;
@@ -55,7 +54,7 @@ pub async fn verdict(app: &App, node: &Node, id: &str, access: Access) -> Verdic
 }
 
 /// The headers of a request to another node, after this one has checked the rights of its caller.
-pub fn headers(app: &App) -> [(&'static str, HeaderValue); 2] {
+pub fn headers(app: &App) -> [peer::Header; 2] {
     [
         (holm::FORWARDED_BY, app.raft.node_id().0.into()),
         (holm::CALLER, Caller::root().encode().parse().expect("the name of root is ASCII")),
