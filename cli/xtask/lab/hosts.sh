@@ -141,7 +141,7 @@ field() {
 hosts_with_vmms() {
     local host
     for host in "${hosts[@]}"; do
-        on "$host" pgrep -x cloud-hyperviso | sed "s/.*/$host/" || true
+        on "$host" vmm_pids | sed "s/.*/$host/" || true
     done | xargs
 }
 

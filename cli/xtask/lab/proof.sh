@@ -104,10 +104,19 @@ SCRIPT
     run holm alert target create pager --webhook "http://$1:8099/"
 }
 
+# The VMMs of this host, without the daemon's own test guest. Fails if there is none.
+vmm_pids() {
+    local pid shim
+    for pid in $(pgrep -x cloud-hyperviso); do
+        shim=$(ps -o ppid= -p "$pid") || continue
+        grep -qsa /holm-test- "/proc/${shim// /}/cmdline" || [ ! -d "/proc/$pid" ] || echo "$pid"
+    done | grep .
+}
+
 # Fails unless this host runs VMMs, and each has a user of its own, no capabilities, and no access to the daemon's files.
 vmms_are_confined() {
     local pid id ids=() forbidden
-    for pid in $(pgrep -x cloud-hyperviso); do
+    for pid in $(vmm_pids); do
         id=$(sed -n 's/^Uid:\t\([0-9]*\).*/\1/p' "/proc/$pid/status")
         ((id >= 2100000000)) && [[ " ${ids[*]} " != *" $id "* ]] || fail "the VMM $pid runs as user $id"
         grep -qP '^CapPrm:\t0+$' "/proc/$pid/status" || fail "the VMM $pid has capabilities"

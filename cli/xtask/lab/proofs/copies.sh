@@ -69,7 +69,7 @@ traced() {
 confined_threads() {
     local thread
     for thread in $(traced 'landlock_restrict_self -> 0x0$'); do
-        [ ! -d "/proc/$(pgrep -x cloud-hyperviso)/task/${thread##*-}" ] || echo "${thread%-*}"
+        [ ! -d "/proc/$(vmm_pids)/task/${thread##*-}" ] || echo "${thread%-*}"
     done
 }
 

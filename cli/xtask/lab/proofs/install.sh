@@ -13,7 +13,7 @@ explain() {
 }
 
 is_active() {
-    [ "$(holm vm show "$1" -o json | jq -r .status)" = ACTIVE ] && pgrep -x cloud-hyperviso
+    [ "$(holm vm show "$1" -o json | jq -r .status)" = ACTIVE ] && vmm_pids
 }
 
 check_storage() {

@@ -12,7 +12,7 @@ explain() {
 vmm() {
     local pid
     for pid in $(cat /sys/fs/cgroup/system.slice/holm-vms.service/*/cgroup.procs); do
-        ! grep -q -a -e --event-monitor "/proc/$pid/cmdline" || echo "$pid"
+        vmm_pids | grep -x "$pid" || true
     done
 }
 

@@ -22,7 +22,7 @@ judged=0
 watch_guest() {
     local console line
     console=/var/lib/holm/vms/$(field db .id)/console.log
-    vmm=$(on "$primary" pgrep -x cloud-hyperviso)
+    vmm=$(on "$primary" vmm_pids)
     : >$counter
     on "$primary" tail -n 1 -F "$console" </dev/null | while read -r line; do
         echo "$SECONDS ${line%$'\r'}"
@@ -44,7 +44,7 @@ keeps_counting() {
         NR > judged && last { breaks += ($3 != last + 1); if ($1 - time > gap) gap = $1 - time }
         { time = $1; last = $3 }
         END { print NR, breaks + 0, gap + 0, last + 0 }' $counter)"
-    same "VMM on $primary" "$(on "$primary" pgrep -x cloud-hyperviso)" "$vmm"
+    same "VMM on $primary" "$(on "$primary" vmm_pids)" "$vmm"
     same "hosts with a VMM" "$(hosts_with_vmms)" "$primary"
     same "boots and skipped numbers up to $last" "$breaks" 0
     same "the longest gap of $gap s is within $1 s" "$( ((gap <= $1)) && echo yes || echo no)" yes

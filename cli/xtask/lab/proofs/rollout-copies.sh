@@ -53,7 +53,7 @@ is_stopping_or_failed() {
 # The guest ignores the power button, and Holm would wait a minute for it.
 shorten_shutdown() {
     until_so 180 "Holm shuts the guest down" is_stopping_or_failed
-    on "$primary" kill -KILL "$(on "$primary" pgrep -x cloud-hyperviso)" || true
+    on "$primary" kill -KILL "$(on "$primary" vmm_pids)" || true
 }
 
 until_rolled_out() {

@@ -41,7 +41,7 @@ runs_package() {
 vmm() {
     local id pid
     id=$(holm vm show "$1" -o json | jq -er .id) || return 1
-    for pid in $(pgrep -x cloud-hyperviso); do
+    for pid in $(vmm_pids); do
         if grep -qa "$id" "/proc/$pid/cmdline" "/proc/$pid/cgroup"; then
             echo "$pid"
             return
