@@ -277,7 +277,9 @@ fn superseded_spare_cannot_take_the_place() {
 #[test]
 #[ignore = "needs the programs of 0.5.0 in the directory that HOLM_RELEASE_0_5_BIN names"]
 fn shelved_spare_of_0_5_0_is_adopted_with_its_retired_key() {
-    let released = PathBuf::from(std::env::var_os("HOLM_RELEASE_0_5_BIN").unwrap());
+    let Some(released) = std::env::var_os("HOLM_RELEASE_0_5_BIN").map(PathBuf::from) else {
+        return skip("a spare of 0.5.0", "HOLM_RELEASE_0_5_BIN is not set");
+    };
     let Some(publisher) = Publisher::new("a spare of 0.5.0") else { return };
     publisher.release("9.1.0");
     let (mut site, adopt) = with_dead_n2(&publisher, |site| drop(site.good("access close")));
