@@ -40,6 +40,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("holm-sched", &["holm-model", "holm-wording"]),
     ("holm-vmm", &["holm-model", "holm-wording"]),
     ("holm-guest-files", &[]),
+    ("holm-screen", &[]),
     ("holm-net", &["holm-model"]),
     ("holm-macros", &[]),
     ("holm-node", BELOW_NODE),

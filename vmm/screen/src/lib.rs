@@ -1,0 +1,1 @@
+//! A guest's display, keyboard, tablet and CD drives. See README.md.
