@@ -1,1 +1,3 @@
 //! A guest's display, keyboard, tablet and CD drives. See README.md.
+
+pub mod cd;
