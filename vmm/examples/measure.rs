@@ -143,6 +143,7 @@ fn driver(root: &Path) -> CloudHypervisor {
         shim: ShimCommand { exe, args: args.collect() },
         vmm_binary: None,
         firmware: None,
+        screen_rom: None,
         vmm_users: None,
     })
     .expect("driver")

@@ -21,6 +21,7 @@ mod receive;
 mod reconfigure;
 mod relay_socket;
 mod reminder;
+pub mod screen_rom;
 mod send;
 pub mod settings;
 mod start;

@@ -26,6 +26,7 @@ pub mod link;
 mod loop_device;
 mod migration;
 mod nic;
+pub mod option_rom;
 pub mod packed_disk;
 pub mod pci;
 mod progress;

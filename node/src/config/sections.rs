@@ -57,6 +57,9 @@ pub struct HypervisorConfig {
     /// Firmware for disk images that come without a kernel.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub firmware: Option<PathBuf>,
+    /// The option ROM of screens, if it is not in a usual place.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub screen_rom: Option<PathBuf>,
     /// The first id for the users and groups of VMs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub first_user_id: Option<u32>,

@@ -122,6 +122,7 @@ fn real(config: &Config, data_dir: &Path) -> Result<Arc<dyn Hypervisor>> {
         shim: shim_command()?,
         vmm_binary: config.hypervisor.binary.clone(),
         firmware: config.hypervisor.firmware.clone(),
+        screen_rom: config.hypervisor.screen_rom.clone(),
         vmm_users,
     })?))
 }

@@ -105,6 +105,7 @@ impl BootTest {
             shim: self.shim,
             vmm_binary: Some(self.vmm_binary),
             firmware,
+            screen_rom: None,
             vmm_users: self.vmm_users,
         })?;
         let lease = Lease { file: dir.join("lease"), id: LeaseId(1) };

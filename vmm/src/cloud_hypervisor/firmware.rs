@@ -4,7 +4,7 @@
 use std::path::{Path, PathBuf};
 
 /// Places where releases of Holm, administrators, container images and Debian's package `cloudhv-efi-x86-64` put the firmware.
-const PLACES: [&str; 4] = [
+pub(super) const PLACES: [&str; 4] = [
     "/opt/holm/hypervisor/CLOUDHV.fd",
     "/usr/local/share/cloud-hypervisor/CLOUDHV.fd",
     "/usr/share/cloud-hypervisor/CLOUDHV.fd",

@@ -19,6 +19,8 @@ pub struct Settings {
     pub vmm_binary: Option<PathBuf>,
     /// Firmware that boots disk images without a kernel; looked for in the usual places when absent.
     pub firmware: Option<PathBuf>,
+    /// The option ROM of screens; looked for in the usual places when absent.
+    pub screen_rom: Option<PathBuf>,
     /// The ids with which VMMs are confined. Without them, VMMs run as the daemon's user.
     pub vmm_users: Option<UserRange>,
 }

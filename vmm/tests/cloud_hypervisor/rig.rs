@@ -422,6 +422,7 @@ fn settings(root: &Path) -> Settings {
         shim: ShimCommand { exe: env!("CARGO_BIN_EXE_holm-vmm-shim").into(), args: Vec::new() },
         vmm_binary: None,
         firmware: None,
+        screen_rom: None,
         vmm_users: None,
     }
 }
