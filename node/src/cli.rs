@@ -36,10 +36,12 @@ pub enum Command {
     ///
     /// The command prints a code for the machine's label. The code stays the same until the host is adopted.
     Spare(Spare),
-    /// Install Cloud Hypervisor and its UEFI firmware in /usr/local, if they are missing.
+    /// Install Cloud Hypervisor, its UEFI firmware and the option ROM for screens in /usr/local, if they are missing.
     ///
     /// Downloads the tested releases from github.com/cloud-hypervisor with curl, and verifies their checksums. A Cloud Hypervisor in
     /// /usr/local/bin is replaced only if Holm cannot use it, or if --hypervisor-release names another release.
+    ///
+    /// The ROM is made from Debian's package `ovmf`, or else from that of this host's distribution.
     InstallHypervisor(InstallHypervisor),
     /// Install the systemd units in /etc/systemd/system, for programs that `cargo install` has put in /usr/local/bin.
     InstallUnits,
@@ -86,6 +88,14 @@ pub enum Command {
     /// Print the licences of the packages in the web page. Fails if this program does not include the page.
     #[command(hide = true)]
     WebLicenses,
+    /// Write the option ROM for screens and its licence to a directory, for a package.
+    #[command(hide = true)]
+    MakeScreenRom {
+        folder: PathBuf,
+        /// Use this `ovmf` package instead of downloading one.
+        #[arg(long, value_name = "FILE")]
+        from: Option<PathBuf>,
+    },
     /// Print this host's part of a support bundle as JSON. `holm support-bundle` runs this command.
     #[command(hide = true)]
     SupportFiles {

@@ -12,6 +12,7 @@ mod output;
 mod recover;
 mod reset;
 mod run;
+mod screen_rom;
 mod set_address;
 mod spare;
 mod support_files;
@@ -68,6 +69,7 @@ pub fn main(page: EmbeddedFiles, version: &'static str) -> ExitCode {
         Command::TestGuest(args) => test_guest::run(&args),
         Command::SupportFiles { data_dir } => support_files::run(&data_dir, version),
         Command::WebLicenses => web_licenses::run(page),
+        Command::MakeScreenRom { folder, from } => screen_rom::make(from.as_deref(), &folder),
         Command::Manual { folder } => {
             clap_mangen::generate_to(command(), folder).context("cannot write the manual pages")
         }

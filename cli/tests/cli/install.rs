@@ -2,6 +2,7 @@
 //! fourth. Whoever records all packets between them can read neither a VM's name, nor an image, nor a token.
 
 mod manual;
+mod screen_rom;
 mod spy;
 
 use std::path::{Path, PathBuf};
@@ -89,6 +90,7 @@ impl Site {
             self.type_in(at, &line.command, "");
         }
         self.type_in(at, "install -m 755 curl.sh /usr/local/bin/curl", "");
+        self.type_in(at, "ln -sf /bin/false /usr/local/bin/apt-get", "");
     }
 
     /// Types each command where the manual says. Returns the tokens that were printed.
@@ -244,10 +246,9 @@ fn packets_between_hosts_that_the_manual_installed_show_no_name_image_or_token()
     let blocks = manual::read("installation.md", "Install on three hosts");
     let mut tokens = site.follow(&blocks[0]);
     for at in 0..OWN_MACHINE {
-        assert_eq!(
-            site.type_in(at, "holmd install-hypervisor", "").matches("is already installed").count(),
-            2
-        );
+        let printed = site.type_in(at, "holmd install-hypervisor", "");
+        let required = printed.lines().filter(|line| !line.contains("option ROM"));
+        assert_eq!(required.filter(|line| line.contains("is already installed")).count(), 2, "{printed}");
     }
     site.install(OWN_MACHINE);
     tokens.extend(site.follow(&blocks[1]));

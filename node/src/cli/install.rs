@@ -40,7 +40,7 @@ pub struct Node {
     /// controls the cluster. Use this only on a trusted network.
     #[arg(long, env = "HOLMD_INSECURE")]
     pub insecure: bool,
-    /// First download and install Cloud Hypervisor and its firmware if they are missing, as `holmd install-hypervisor` does.
+    /// First download and install Cloud Hypervisor, its firmware and the ROM for screens if they are missing, as `holmd install-hypervisor` does.
     #[arg(long)]
     pub install_hypervisor: bool,
     #[command(flatten)]
@@ -155,8 +155,14 @@ pub struct Join {
 #[derive(Debug, Args)]
 pub struct InstallHypervisor {
     /// Copy `cloud-hypervisor-static` and `CLOUDHV.fd` from this directory instead of downloading them.
+    ///
+    /// The option ROM for screens comes from `screen.rom`, an `ovmf` package or `OVMF_CODE_4M.fd` there. With --only-screen-rom,
+    /// you can also name the file.
     #[arg(long, value_name = "DIR")]
     pub from: Option<PathBuf>,
+    /// Install only the option ROM for screens, and fail if that is not possible.
+    #[arg(long)]
+    pub only_screen_rom: bool,
     #[command(flatten)]
     pub release: HypervisorRelease,
 }

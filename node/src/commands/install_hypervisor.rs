@@ -1,4 +1,4 @@
-//! `holmd install-hypervisor`: installs Cloud Hypervisor and its firmware, which few distributions package.
+//! `holmd install-hypervisor`: installs Cloud Hypervisor and its firmware, which few distributions package, and the ROM for screens.
 //!
 //! A file gets its final name only after it is complete and validated, so the command can be interrupted and repeated.
 
@@ -13,6 +13,7 @@ use holm_vmm::cloud_hypervisor::{RELEASE_DIR, file_sha256, find_program, firmwar
 
 use super::hypervisor_release::{self, Wanted, tag_of};
 use super::output::print;
+use super::screen_rom;
 use crate::cli::{HypervisorRelease, InstallHypervisor};
 
 /// A file of a release on GitHub, and where it is installed.
@@ -48,6 +49,9 @@ const PACKAGED_PROGRAM: &str = "/usr/bin/cloud-hypervisor";
 const FIRMWARE_VOLUME: &[u8] = b"_FVH";
 
 pub fn run(args: &InstallHypervisor) -> Result<()> {
+    if args.only_screen_rom {
+        return screen_rom::install_missing(args.from.as_deref());
+    }
     if install_missing(args.from.as_deref(), &args.release, None)? {
         print("If holmd is running, run `systemctl restart holmd` so that it uses Cloud Hypervisor.");
     }
@@ -59,8 +63,23 @@ pub fn run(args: &InstallHypervisor) -> Result<()> {
     Ok(())
 }
 
-/// Installs the files that this host lacks, from the directory `from` or from GitHub. Returns whether the program was one of them.
+/// Installs the files that this host lacks, from the directory `from` or by download. Returns whether the program was one of them.
 pub fn install_missing(
+    from: Option<&Path>,
+    options: &HypervisorRelease,
+    cluster: Option<&ClusterHypervisor>,
+) -> Result<bool> {
+    let is_program_new = install_required(from, options, cluster)?;
+    // A node works without screens, and a directory that was prepared for an earlier release has no ROM.
+    if holm_vmm::option_rom::IS_SUPPORTED
+        && let Err(error) = screen_rom::install_missing(from)
+    {
+        print(&format!("Warning: VMs on this host cannot have a screen yet: {error:#}."));
+    }
+    Ok(is_program_new)
+}
+
+fn install_required(
     from: Option<&Path>,
     options: &HypervisorRelease,
     cluster: Option<&ClusterHypervisor>,
@@ -200,19 +219,24 @@ impl ReleaseFile {
                 .map(drop)
                 .with_context(|| format!("--from: cannot copy {}", source.display()));
         }
-        let offline = "download the file on another machine and run `holmd install-hypervisor --from DIR`";
-        print(&format!("Downloading {url}"));
-        let status = Command::new("curl")
-            .args(["--fail", "--location", "--proto", "=https", "--progress-bar", "--retry", "3"])
-            // Fails a download that has stalled, but not one that is only slow.
-            .args(["--connect-timeout", "30", "--speed-limit", "1", "--speed-time", "60", "--output"])
-            .arg(to)
-            .arg(&url)
-            .status()
-            .map_err(|error| anyhow!("cannot run curl: {error}. Install curl, or {offline}"))?;
-        ensure!(status.success(), "the download of {url} failed ({status}). Try again, or {offline}");
-        Ok(())
+        download(&url, to).map_err(|error| {
+            anyhow!("{error}. Try again, or download the file on another machine and run `holmd install-hypervisor --from DIR`")
+        })
     }
+}
+
+pub fn download(url: &str, to: &Path) -> Result<()> {
+    print(&format!("Downloading {url}"));
+    let status = Command::new("curl")
+        .args(["--fail", "--location", "--proto", "=https", "--progress-bar", "--retry", "3"])
+        // Fails a download that has stalled, but not one that is only slow.
+        .args(["--connect-timeout", "30", "--speed-limit", "1", "--speed-time", "60", "--output"])
+        .arg(to)
+        .arg(url)
+        .status()
+        .map_err(|error| anyhow!("cannot run curl: {error}. Install curl"))?;
+    ensure!(status.success(), "the download of {url} failed ({status})");
+    Ok(())
 }
 
 /// The version of the program at `path`, if Holm can use it.

@@ -56,6 +56,7 @@ const EXEMPT: &[(&str, &str)] = &[
         "node/src/commands/reset.rs",
         "erases a node that is in no cluster, and its disks only with --delete-disks",
     ),
+    ("node/src/commands/screen_rom.rs", "its downloads"),
     ("node/src/commands/spare", "its code, and the archive of a release"),
     ("node/src/commands/spare.rs", "its code"),
     ("node/src/commands/vm_storage.rs", "sizes a file that contains only zeros"),
