@@ -34,12 +34,15 @@ pub struct Arguments {
     /// Add `cloud-hypervisor` and `CLOUDHV.fd` from this folder to the release archive.
     #[arg(long, value_name = "FOLDER")]
     hypervisor: Option<PathBuf>,
+    /// Make the option ROM for screens from this `ovmf` package instead of downloading one.
+    #[arg(long, value_name = "FILE")]
+    screen_rom: Option<PathBuf>,
 }
 
 /// Builds the package, the tarball, the release archive and their checksums, and prints their paths.
 ///
 /// # Errors
-/// When this machine lacks `dpkg-deb`, a program does not compile, or `holmd` has no web page.
+/// When this machine lacks `dpkg-deb`, a program does not compile, `holmd` has no web page, or the ROM cannot be made.
 pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let architecture = process::capture(Command::new("dpkg").arg("--print-architecture"))
         .context("a package is built with `dpkg-deb`, which Debian and Ubuntu have")?;
@@ -59,16 +62,19 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     fs::create_dir_all(&out).with_context(|| format!("cannot make {}", out.display()))?;
     let package = out.join(format!("holm_{version}_{}.deb", architecture.trim()));
     let tree = tempfile::tempdir()?;
-    fill(&tree.path().join("usr"), "/usr", &programs)?;
+    let rom = screen_rom(&programs, arguments.screen_rom.as_deref())?;
+    fill(&tree.path().join("usr"), "/usr", &programs, rom.path())?;
     describe(tree.path(), &programs, &version, architecture.trim())?;
     let mut build = Command::new("dpkg-deb");
     process::capture(build.args(["--root-owner-group", "--build"]).arg(tree.path()).arg(&package))?;
-    let tarball = tarball(&out, &format!("holm-{version}-linux-{}", std::env::consts::ARCH), &programs)?;
+    let tarball =
+        tarball(&out, &format!("holm-{version}-linux-{}", std::env::consts::ARCH), &programs, rom.path())?;
     let release = release_archive(
         &out,
         &version,
         &programs,
         &tree.path().join("usr/share/doc/holm"),
+        rom.path(),
         arguments.hypervisor.as_deref(),
     )?;
     let names = [&package, &tarball, &release].map(|file| file.file_name().unwrap_or_default());
@@ -84,10 +90,27 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     Ok(())
 }
 
+/// A folder with the option ROM for screens and its licence. It is empty on architectures without screens.
+fn screen_rom(programs: &Programs, from: Option<&Path>) -> anyhow::Result<tempfile::TempDir> {
+    let folder = tempfile::tempdir()?;
+    if cfg!(target_arch = "x86_64") {
+        let mut make = Command::new(&programs.holmd);
+        make.arg("make-screen-rom").arg(folder.path());
+        if let Some(file) = from {
+            make.arg("--from").arg(file);
+        }
+        let origin = process::capture(&mut make).context(
+            "the package includes the ROM for screens. Name an `ovmf` package with --screen-rom FILE",
+        )?;
+        eprint!("{origin}");
+    }
+    Ok(folder)
+}
+
 /// Packs the files for `/usr/local` below a folder `name`, and returns the archive's path.
-fn tarball(out: &Path, name: &str, programs: &Programs) -> anyhow::Result<PathBuf> {
+fn tarball(out: &Path, name: &str, programs: &Programs, rom: &Path) -> anyhow::Result<PathBuf> {
     let (tree, file) = (tempfile::tempdir()?, out.join(format!("{name}.tar.gz")));
-    fill(&tree.path().join(name), "/usr/local", programs)?;
+    fill(&tree.path().join(name), "/usr/local", programs, rom)?;
     pack(tree.path(), name, "--gzip", &file).map(|()| file)
 }
 
@@ -97,6 +120,7 @@ fn release_archive(
     version: &str,
     programs: &Programs,
     notices: &Path,
+    rom: &Path,
     hypervisor: Option<&Path>,
 ) -> anyhow::Result<PathBuf> {
     let (tree, name) = (tempfile::tempdir()?, format!("holm-{version}"));
@@ -105,10 +129,9 @@ fn release_archive(
     put(&folder.join("manifest.json"), format!("{manifest:#}\n").as_bytes(), FILE)?;
     let mut files =
         vec![(programs.holm.clone(), folder.join("holm")), (programs.holmd.clone(), folder.join("holmd"))];
-    for notice in fs::read_dir(notices)? {
-        let notice = notice?;
-        files.push((notice.path(), folder.join("notices").join(notice.file_name())));
-    }
+    copy_files(notices, &folder.join("notices"))?;
+    // Not in `hypervisor`, because that folder is optional, and replaces the host's hypervisor.
+    copy_files(rom, &folder)?;
     for name in ["cloud-hypervisor", "CLOUDHV.fd"] {
         files.extend(hypervisor.map(|dir| (dir.join(name), folder.join("hypervisor").join(name))));
     }
@@ -169,7 +192,7 @@ fn common_version(holm: &str, holmd: &str, wanted: Option<&str>) -> anyhow::Resu
 }
 
 /// Puts the files that will be installed in `prefix` below `tree`.
-fn fill(tree: &Path, prefix: &str, programs: &Programs) -> anyhow::Result<()> {
+fn fill(tree: &Path, prefix: &str, programs: &Programs, rom: &Path) -> anyhow::Result<()> {
     let page_notices = process::capture(Command::new(&programs.holmd).arg("web-licenses"))
         .context("the package must include the web page")?;
     for program in [&programs.holm, &programs.holmd] {
@@ -207,6 +230,11 @@ fn fill(tree: &Path, prefix: &str, programs: &Programs) -> anyhow::Result<()> {
         put(&tree.join(file), script.as_bytes(), FILE)?;
     }
     put(&tree.join("share/doc/holm/third-party-notices.txt"), notices::of_dependencies()?.as_bytes(), FILE)?;
+    copy_files(rom, &tree.join("share/holm"))?;
+    let license = rom.join("screen.rom.license");
+    if license.exists() {
+        put(&tree.join("share/doc/holm/screen-rom-notices.txt"), &fs::read(license)?, FILE)?;
+    }
     for name in ["rules.yml", "dashboard.json"] {
         let bytes = fs::read(workspace::root().join("node/monitoring").join(name))?;
         put(&tree.join("share/holm/monitoring").join(name), &bytes, FILE)?;
@@ -250,6 +278,14 @@ fn glibc(program: &[u8]) -> u32 {
         digits.fold(0, |number, digit| number * 10 + u32::from(digit - b'0'))
     });
     minor.max().unwrap_or(0)
+}
+
+fn copy_files(from: &Path, to: &Path) -> anyhow::Result<()> {
+    for file in fs::read_dir(from)? {
+        let file = file?;
+        put(&to.join(file.file_name()), &fs::read(file.path())?, FILE)?;
+    }
+    Ok(())
 }
 
 fn put(path: &Path, bytes: &[u8], mode: u32) -> anyhow::Result<()> {
