@@ -97,13 +97,21 @@ impl Drive {
         self.unit.reset();
     }
 
+    /// Records whether the guest runs the controller without interrupts, as firmware does. A loaded drive then
+    /// claims to be fixed, because edk2 would boot a removable medium before the installed disk.
+    pub fn set_polled(&mut self, is_polled: bool) {
+        self.unit.is_polled = is_polled;
+    }
+
     /// Takes one complete command wrapper, or any piece of a command's data.
     pub fn bulk_out(&mut self, bytes: &[u8]) -> Result<(), Stall> {
         match &mut self.phase {
             Phase::Command => {
                 self.phase = Command::parse(bytes).map_or(Phase::Halted, |command| self.begin(&command));
             }
-            Phase::DataOut { remaining_bytes, wanted_bytes, parameters } if bytes.len() <= *remaining_bytes => {
+            Phase::DataOut { remaining_bytes, wanted_bytes, parameters }
+                if bytes.len() <= *remaining_bytes =>
+            {
                 parameters.extend(bytes.iter().take(*wanted_bytes - parameters.len()));
                 *remaining_bytes -= bytes.len();
                 if *remaining_bytes == 0 {
@@ -173,7 +181,9 @@ impl Drive {
         match command.cdb.and_then(|cdb| self.unit.execute(cdb)) {
             Ok(Reply::Done) => {}
             Ok(Reply::Data(data)) if data.len() <= in_bytes => source = Source::response(data),
-            Ok(Reply::Image(range)) if range.end - range.start <= in_bytes as u64 => source = Source::image(range),
+            Ok(Reply::Image(range)) if range.end - range.start <= in_bytes as u64 => {
+                source = Source::image(range)
+            }
             Ok(Reply::ModeParameters(len)) if len <= out_bytes => wanted_bytes = len,
             Ok(_) => {
                 // The guest gets no response, so the command must not consume an event or sense data.

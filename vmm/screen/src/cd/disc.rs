@@ -175,7 +175,8 @@ fn address(cdb: Cdb, block: u32) -> [u8; 4] {
 /// Minutes, seconds and frames. The end of a large DVD gets the latest time that fits.
 fn time(block: u32) -> [u8; 4] {
     let frames = block.saturating_add(PREGAP_FRAMES).min(256 * FRAMES_PER_MINUTE - 1);
-    [0, frames / FRAMES_PER_MINUTE, frames / FRAMES_PER_SECOND % 60, frames % FRAMES_PER_SECOND].map(|part| part as u8)
+    [0, frames / FRAMES_PER_MINUTE, frames / FRAMES_PER_SECOND % 60, frames % FRAMES_PER_SECOND]
+        .map(|part| part as u8)
 }
 
 fn block_at_time(cdb: Cdb, at: usize) -> Result<u32, Sense> {

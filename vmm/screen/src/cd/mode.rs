@@ -44,7 +44,11 @@ fn requested_pages(cdb: Cdb, is_locked: bool) -> Result<Vec<u8>, Sense> {
             data.extend(page);
         }
     }
-    if data.is_empty() || !matches!(cdb.byte(3), 0 | ALL_SUBPAGES) { Err(Sense::INVALID_FIELD) } else { Ok(data) }
+    if data.is_empty() || !matches!(cdb.byte(3), 0 | ALL_SUBPAGES) {
+        Err(Sense::INVALID_FIELD)
+    } else {
+        Ok(data)
+    }
 }
 
 pub fn sense_6(cdb: Cdb, is_locked: bool) -> Result<Vec<u8>, Sense> {

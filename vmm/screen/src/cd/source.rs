@@ -42,7 +42,11 @@ impl Source {
     pub fn wanted_read(&self, id: u64, disc: Disc) -> Option<Read> {
         let range = self.next_range()?;
         let len = (range.end.min(disc.size_bytes) - range.start) as usize;
-        (self.buffer.len() - self.taken_bytes < MAX_TRANSFER_BYTES).then_some(Read { id, offset: range.start, len })
+        (self.buffer.len() - self.taken_bytes < MAX_TRANSFER_BYTES).then_some(Read {
+            id,
+            offset: range.start,
+            len,
+        })
     }
 
     /// Appends the wanted read, and fills an incomplete last block with zeros.

@@ -18,6 +18,7 @@ enum MediaEvent {
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Unit {
+    pub is_polled: bool,
     index: usize,
     disc: Option<Disc>,
     is_open: bool,
@@ -63,7 +64,9 @@ impl Unit {
         let disc = self.loaded_disc();
         Ok(match cdb.byte(0) {
             op::REQUEST_SENSE => cdb.reply(4..5, self.collect_sense(previous_sense).encode()),
-            op::INQUIRY => cdb.reply(3..5, inquiry::respond(cdb, self.index)?),
+            op::INQUIRY => {
+                cdb.reply(3..5, inquiry::respond(cdb, self.index, self.is_polled && disc.is_ok())?)
+            }
             op::REPORT_LUNS => cdb.reply(6..10, [8, 0, 0, 0].map(u32::to_be_bytes).concat()),
             op::GET_CONFIGURATION => cdb.reply(7..9, configuration::respond(cdb, disc.ok())?),
             op::GET_EVENT_STATUS => cdb.reply(7..9, self.collect_event(cdb)?),
@@ -81,7 +84,9 @@ impl Unit {
             op::TEST_UNIT_READY | op::SYNCHRONIZE_CACHE | op::SET_READ_AHEAD => disc.and(Ok(Reply::Done))?,
             op::READ_CAPACITY => Reply::Data(disc?.capacity()),
             // The address has 21 bits, and a count of 0 means 256.
-            op::READ_6 => disc?.read(cdb.number(1..4) & 0x1f_ffff, u32::from(cdb.byte(4).wrapping_sub(1)) + 1)?,
+            op::READ_6 => {
+                disc?.read(cdb.number(1..4) & 0x1f_ffff, u32::from(cdb.byte(4).wrapping_sub(1)) + 1)?
+            }
             op::READ_10 => disc?.read(cdb.number(2..6), cdb.number(7..9))?,
             op::READ_12 => disc?.read(cdb.number(2..6), cdb.number(6..10))?,
             op::READ_CD | op::READ_CD_MSF => disc?.read_cd(cdb)?,
@@ -124,7 +129,8 @@ impl Unit {
         if cdb.byte(4) & SUPPORTED_CLASSES == 0 {
             return Ok(with_length(&[&[NO_EVENT_AVAILABLE, SUPPORTED_CLASSES]]));
         }
-        let event = if cdb.number(7..9) > HEADER_BYTES { std::mem::take(&mut self.event) } else { self.event };
+        let event =
+            if cdb.number(7..9) > HEADER_BYTES { std::mem::take(&mut self.event) } else { self.event };
         let status = u8::from(self.is_open) | (u8::from(self.loaded_disc().is_ok()) << 1);
         Ok(with_length(&[&[MEDIA_CLASS, SUPPORTED_CLASSES, event as u8, status, 0, 0]]))
     }

@@ -28,7 +28,12 @@ impl Command {
             None | Some([]) => Err(Sense::INVALID_FIELD),
             Some(cdb) => Ok(Cdb::new(cdb)),
         };
-        Some(Self { tag, data_bytes: u32::from_le_bytes(data_bytes) as usize, is_in: flags & DIRECTION_IN != 0, cdb })
+        Some(Self {
+            tag,
+            data_bytes: u32::from_le_bytes(data_bytes) as usize,
+            is_in: flags & DIRECTION_IN != 0,
+            cdb,
+        })
     }
 }
 
