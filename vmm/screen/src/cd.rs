@@ -14,6 +14,8 @@ mod inquiry;
 mod mode;
 mod scsi;
 mod source;
+#[cfg(test)]
+mod tests;
 mod unit;
 mod wrapper;
 
