@@ -19,6 +19,7 @@ use crate::workspace::{self, Programs};
 /// Files of the package that are programs.
 const PROGRAM: u32 = 0o755;
 const FILE: u32 = 0o644;
+const ROM_LICENSE: &str = "screen.rom.license";
 
 #[derive(Debug, Args)]
 pub struct Arguments {
@@ -103,6 +104,10 @@ fn screen_rom(programs: &Programs, from: Option<&Path>) -> anyhow::Result<tempfi
             "the package includes the ROM for screens. Name an `ovmf` package with --screen-rom FILE",
         )?;
         eprint!("{origin}");
+        ensure!(
+            fs::read_to_string(folder.path().join(ROM_LICENSE))?.contains("Redistribution and use"),
+            "the drivers for screens came without the text of their licence. Name an `ovmf` package with --screen-rom FILE"
+        );
     }
     Ok(folder)
 }
@@ -231,7 +236,7 @@ fn fill(tree: &Path, prefix: &str, programs: &Programs, rom: &Path) -> anyhow::R
     }
     put(&tree.join("share/doc/holm/third-party-notices.txt"), notices::of_dependencies()?.as_bytes(), FILE)?;
     copy_files(rom, &tree.join("share/holm"))?;
-    let license = rom.join("screen.rom.license");
+    let license = rom.join(ROM_LICENSE);
     if license.exists() {
         put(&tree.join("share/doc/holm/screen-rom-notices.txt"), &fs::read(license)?, FILE)?;
     }

@@ -34,24 +34,15 @@ pub fn install_missing(from: Option<&Path>) -> Result<()> {
         return Ok(());
     }
     let dir = Path::new(screen_rom::LOCAL_DIR);
-    write(&get(from, dir)?, dir)?;
+    make(from, dir)?;
     print(&format!("Installed {}. A running holmd finds it without a restart.", dir.join(FILE).display()));
     Ok(())
 }
 
-/// `holmd make-screen-rom`. Its files are distributed, so they need the whole licence.
+/// Writes both files to `dir`. The ROM is last, so that an interrupted command is repeated in full.
 pub fn make(from: Option<&Path>, dir: &Path) -> Result<()> {
     let rom = get(from, dir)?;
-    ensure!(
-        rom.license.is_some(),
-        "the drivers came without their licence. Use an `ovmf` package from {POOL}"
-    );
-    write(&rom, dir)
-}
-
-/// The ROM is last, so that an interrupted command is repeated in full.
-fn write(rom: &Rom, dir: &Path) -> Result<()> {
-    let put = |name, bytes| durable::replace(&dir.join(name), bytes, 0o644, Sync::Yes);
+    let put = |name: &str, bytes: &[u8]| durable::replace(&dir.join(name), bytes, 0o644, Sync::Yes);
     put(LICENSE_FILE, rom.license.as_deref().unwrap_or(SHORT_LICENSE))
         .and_then(|()| put(FILE, &rom.bytes))
         .with_context(|| format!("cannot write {FILE} to {}", dir.display()))

@@ -34,7 +34,6 @@ fn each_source_gives_the_same_screen_rom() {
     assert!(refusal(INSTALL).contains("instead of 78e0d54d"));
     assert!(refusal(&format!("{INSTALL} --from .")).contains(". has no screen.rom"));
     assert!(refusal(&format!("{INSTALL} --from curl.sh")).contains("is not a screen ROM"));
-    assert!(refusal("holmd make-screen-rom bare --from tree").contains("without their licence"));
     assert_eq!(run("ls /usr/local/share/holm"), "");
 
     run(SERVE_BY_APT);
