@@ -2,6 +2,7 @@
 # A Debian package of Holm, `--file holm_….deb`: installed, upgraded while a VM runs on, and removed once no VM needs it.
 # needs: systemd real-time
 source /lab/proof.sh
+source /lab/screen-rom.sh
 
 explain() {
     systemctl status --no-pager --lines 20 holmd || true
@@ -50,6 +51,7 @@ grep -q man1/holm-vm-create.1.gz /root/contents || fail "there is no manual page
 run holmd init --cluster lab --name host1 --start
 same "the units after --start" "$(systemctl is-enabled holmd holm-guests | xargs)" "enabled enabled"
 until_so 300 "the cluster answers" holm node list
+has_screen_rom /usr/share/holm
 import_tiny_guest
 run holm vm create web --image tiny --memory 64M
 vmm=$(vmm)

@@ -6,6 +6,7 @@
 # With `-- fallback`, the archive first crashes at cluster version 8, and the host returns to 0.5.0.
 # needs: systemd
 source /lab/proof.sh
+source /lab/screen-rom.sh
 
 # The programs of the package, and no others.
 PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
@@ -106,6 +107,7 @@ if [ ! -e /root/rebooted ]; then
     same "program after the upgrade" "$(program)" "$release/holmd"
     same "cluster version" "$(status .version)" 9
     same "VMM after the upgrade" "$(vmm first)" "$first"
+    has_screen_rom "$release"
     start_vm second
     [ "/proc/$(vmm second)/exe" -ef "$release/hypervisor/cloud-hypervisor" ] || fail "the new VM has another hypervisor"
     refuses_empty_firmware
@@ -113,6 +115,7 @@ if [ ! -e /root/rebooted ]; then
     run apt install --yes --no-install-recommends "${packages[1]}" || fail "the later package was not installed"
     until_so 90 "the package $later has taken over" runs_package "$later"
     same "version of holm" "$(holm --version | cut -d ' ' -f 2)" "$later"
+    has_screen_rom /usr/share/holm
     same "VMM after the package" "$(vmm first)" "$first"
     no_differences
 
