@@ -3,11 +3,10 @@
 #   bios.qcow2          Debian, installed for a BIOS with grub-pc. It has the guest agent, and a newer kernel in /root/kernel.deb.
 #   agent.qcow2         the kernel and the guest agent of that system, on a disk that is much faster to copy
 #   layout-NAME.qcow2   a disk with a GRUB configuration that only prints `layout NAME`
-#   installer.iso       asks a question on the serial console, and then writes a UEFI system without EFI/BOOT to the first disk
 #   netboot/            `linux` and `initrd.gz` of Debian's own installer
 #
 # The Debian guest prints `online VERSION`. It then reads lines of the form `ID COMMAND` from its console, and prints
-# `ID: OUTPUT;` for each. The system of the installer prints `the installed system runs`.
+# `ID: OUTPUT;` for each.
 set -euo pipefail
 scripts=$(cd "$(dirname "$0")" && pwd)
 source "$scripts/debian.sh"
@@ -134,49 +133,6 @@ layout() {
     qemu-img convert -f raw -O qcow2 "$disk" "$folder/layout-$1.qcow2"
 }
 
-# efi_files IMAGE SIZE_MIB PATH CONFIGURATION: makes a FAT file system with a GRUB at PATH.
-efi_files() {
-    mkfs.vfat -C "$1" $(($2 << 10)) >/dev/null
-    echo "$4" >"$work/grub.cfg"
-    grub-mkstandalone -O x86_64-efi -o "$work/grub.efi" --locales= --fonts= --themes= --modules='part_gpt iso9660 ext2' \
-        --install-modules='normal linux search echo sleep' "boot/grub/grub.cfg=$work/grub.cfg"
-    mmd -i "$1" ::EFI "::$(dirname "$3")"
-    mcopy -i "$1" "$work/grub.efi" "::$3"
-}
-
-installer() {
-    local kernel=$work/$suite disk=$work/installed.img start="search --set=root --file /vmlinuz; linux /vmlinuz $cmdline; initrd /initrd"
-    mkdir -p "$work"/{installed,iso}
-    cp "$kernel"/boot/vmlinuz-* "$work/installed/vmlinuz"
-    cp "$kernel"/boot/vmlinuz-* "$work/iso/vmlinuz"
-    cp -a "$kernel/usr/lib/modules" "$root/usr/lib/"
-    chroot "$root" depmod "$(kernel_version "$root")"
-    initramfs "$work/installed-initramfs" "$root" >"$work/installed/initrd" <<'INIT'
-#!/bin/busybox sh
-echo "the installed system runs"
-exec /bin/busybox sleep 100000
-INIT
-    truncate -s 32M "$disk"
-    printf 'label: gpt\n2048,4M,U\n,,L\n' | sfdisk --quiet "$disk"
-    efi_files "$work/esp" 4 EFI/debian/grubx64.efi "$start; boot"
-    dd if="$work/esp" of="$disk" bs=1M seek=1 conv=notrunc status=none
-    file_system "$disk" 5 25 "$work/installed"
-    cp "$disk" "$work/iso/system.img"
-    initramfs "$work/installer-initramfs" "$root" virtio_blk isofs >"$work/iso/initrd" <<'INIT'
-#!/bin/busybox sh
-/bin/busybox mount -t devtmpfs devtmpfs /dev
-for module in /modules/*; do /bin/busybox insmod "$module"; done
-until [ -b /dev/vdb ]; do /bin/busybox sleep 0.1; done
-/bin/busybox mount -t iso9660 -o ro /dev/vdb /root
-echo "Which disk should get the system?"
-read -r disk
-/bin/busybox dd if=/root/system.img of="$disk" bs=1M conv=fsync && echo "the installation is complete"
-exec /bin/busybox sleep 100000
-INIT
-    efi_files "$work/iso/efi.img" 4 EFI/BOOT/BOOTX64.EFI "menuentry 'Install through the serial console' { $start; }"
-    xorriso -as mkisofs -quiet -r -V INSTALLER -e efi.img -no-emul-boot -o "$folder/installer.iso" "$work/iso" 2>/dev/null
-}
-
 netboot_installer() {
     unpack_debian "$suite" "$work/netboot" --variant=extract --include=debian-installer-13-netboot-amd64
     mkdir "$folder/netboot"
@@ -189,6 +145,5 @@ layout gpt 'label: gpt\n2048,1M,21686148-6449-6E6F-744E-656564454649\n,,L\n' boo
 layout separate-boot '2048,16M,83\n,,8e\n' grub/grub.cfg 1
 layout logical '2048,1M,82\n4096,,5\n6144,,83\n' boot/grub2/grub.cfg 3
 layout lvm '2048,,8e\n' boot/grub/grub.cfg 2
-installer
 netboot_installer
 rm -rf "$work"

@@ -72,7 +72,7 @@ logged_in() {
 
 # type_here VM_ID COMMAND [SECONDS]: types a command at a console on this host, and prints its output.
 type_here() {
-    local folder=/var/lib/holm/vms/$1 id=$RANDOM$RANDOM end=$((SECONDS + ${3:-90}))
+    local folder=${HOLMD_DATA_DIR:-/var/lib/holm}/vms/$1 id=$RANDOM$RANDOM end=$((SECONDS + ${3:-90}))
     echo "$id $2" | socat -t 1 - "UNIX-CONNECT:$(jq -r .console_socket "$folder/shim.json"),shut-none" >/dev/null
     until tr -d '\r' <"$folder/console.log" | sed -n "s/^$id: \(.*\);$/\1/p" | grep ''; do
         [ $SECONDS -lt $end ] || return 1

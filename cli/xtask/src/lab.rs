@@ -4,6 +4,7 @@
 //! Host and guest image are made once, by the scripts in `cli/xtask/lab/`, and kept in a folder outside the repository;
 //! each run starts from fresh copies and keeps nothing.
 
+mod browser;
 mod machine;
 mod needs;
 mod site;
@@ -31,7 +32,7 @@ const MEMORY_MIB: u32 = 6144;
 pub struct Arguments {
     /// The script to run as root in the emulated host: `cloud-image`, `changes`, `scheduled-backup`, `rollout`, `failed-pause`, `vlan`, `migrate`,
     /// `migrate-upgraded`, `rolling-reboot`, `readiness`, `release`, `spare`, `copies`, `copies-encrypted`, `rollout-copies`, `networks`, `networks-encrypted`, `no-kvm`,
-    /// `bios-disk`, `iso`, `netboot`, `guest-agent`, `failing-disk`, `power-failure`, `security-groups`, `systemd`, `package`, `upgrade`, `install`, `address-width`, `old-kernel`, `hypervisor`, or your own bash script.
+    /// `bios-disk`, `iso`, `screen`, `screen-iso`, `screen-installer`, `netboot`, `guest-agent`, `failing-disk`, `power-failure`, `security-groups`, `systemd`, `package`, `upgrade`, `install`, `address-width`, `old-kernel`, `hypervisor`, or your own bash script.
     ///
     /// `cloud-image` imports Debian's cloud image into a cluster of one node, logs in to its VM, and backs it up and
     /// restores it. `hypervisor` boots the same image without Holm, to check that the lab itself works.
@@ -100,6 +101,7 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let image = store.part(match arguments.image {
         _ if needs.busybox => Part::Busybox,
         _ if needs.installed => Part::Installed,
+        _ if needs.cds => Part::Cds,
         Image::Fast => Part::Fast,
         Image::Debian => Part::Debian,
     })?;
@@ -180,7 +182,7 @@ mod tests {
         let error = script("hypervisr").expect_err("no such proof");
         assert_eq!(
             error.to_string(),
-            "hypervisr is neither a file nor one of the lab's tests. Use one of address-width, bios-disk, changes, cloud-image, copies, copies-encrypted, failed-pause, failing-disk, guest-agent, hypervisor, install, iso, migrate, migrate-upgraded, netboot, networks, networks-encrypted, new-subnet, no-kvm, old-kernel, openstack, package, password, power-failure, readiness, release, rolling-reboot, rollout, rollout-copies, scheduled-backup, security-groups, spare, systemd, trash, upgrade, vlan, web-console"
+            "hypervisr is neither a file nor one of the lab's tests. Use one of address-width, bios-disk, changes, cloud-image, copies, copies-encrypted, failed-pause, failing-disk, guest-agent, hypervisor, install, iso, migrate, migrate-upgraded, netboot, networks, networks-encrypted, new-subnet, no-kvm, old-kernel, openstack, package, password, power-failure, readiness, release, rolling-reboot, rollout, rollout-copies, scheduled-backup, screen, screen-installer, screen-iso, security-groups, spare, systemd, trash, upgrade, vlan, web-console"
         );
     }
 }

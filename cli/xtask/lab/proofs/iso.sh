@@ -1,7 +1,7 @@
 #!/bin/bash
 # An ISO installs a system through the serial console. Its boot menu and its installer both get their input there. After the
 # ejection, the system boots from the root disk, although it has no EFI/BOOT/BOOTX64.EFI, and the ISO can be deleted.
-# needs: installed
+# needs: cds
 source /lab/proof.sh
 
 explain() {
@@ -15,7 +15,7 @@ type_line() {
 
 start_node
 run holm vm create fw --iso /images/installer.iso --disk 1G --memory 384M --no-network || fail "no VM"
-until_so 120 "the boot menu is shown" has_printed fw 'Install through the serial console'
+until_so 120 "the boot menu is shown" has_printed fw 'Install the small system'
 type_line ''
 until_so 300 "the installer asks its question" has_printed fw 'Which disk'
 type_line /dev/vda

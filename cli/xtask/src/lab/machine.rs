@@ -1,7 +1,7 @@
 //! The emulated host: QEMU, started from the files in the store, with one folder shared between inside and outside.
 //!
 //! The folder holds the files that `cli/xtask/lab/start` expects there: `script`, `arguments`, programs in `bin`,
-//! `files`; shared functions in `proof.sh`, `hosts.sh`, `copies.sh`, `online.sh` and `upgrades.sh`, the guest `disk-writer.elf`,
+//! `files`; shared functions such as `proof.sh`, the option ROM `screen.rom`, the guest `disk-writer.elf`,
 //! a node's systemd units in `units`, and archives in `releases`. The script leaves its `log`, its `exit-code` and its `out` there.
 //! Changes to the host's disk are dropped at the end.
 
@@ -14,6 +14,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, bail};
 
+use super::browser::Browser;
 use super::needs::Needs;
 use super::{scripts, site};
 use crate::process::{self, Running};
@@ -70,6 +71,11 @@ pub fn run(job: &Job, hardware: &Hardware, scratch: &Path) -> anyhow::Result<()>
         let mut releases = Command::new(scripts().join("releases.sh"));
         process::show(releases.arg(shared.join("releases")).arg(shared.join("bin")))?;
     }
+    if job.needs.cds {
+        let mut holmd = Command::new(shared.join("bin/holmd"));
+        holmd.arg("make-screen-rom").arg(&shared);
+        process::show(holmd.arg("--from").arg(hardware.images.join("ovmf.deb")))?;
+    }
     let slow_clock = scratch.join(SLOW_CLOCK);
     let mut cc = Command::new("cc");
     process::show(
@@ -106,10 +112,12 @@ pub fn run(job: &Job, hardware: &Hardware, scratch: &Path) -> anyhow::Result<()>
         // This machine boots once. A reset ends it, and is reported.
         command.arg("-no-reboot");
     }
+    let browser = job.needs.browser.then(|| Browser::connect(&mut command, &shared)).transpose()?;
     let mut machine = Running::start(&mut command)?;
     let mut log = Log::open(&shared.join("log"))?;
     let ended = interrupt::wait_for("the script in the emulated host", LIMIT, || {
         log.show()?;
+        browser.as_ref().map_or(Ok(()), Browser::run_if_requested)?;
         Ok(machine.0.try_wait()?)
     });
     log.show()?;
@@ -174,7 +182,8 @@ fn share(job: &Job, shared: &Path) -> anyhow::Result<()> {
     let start = shared.join("start");
     fs::copy(scripts().join("start"), &start)?;
     fs::set_permissions(&start, fs::Permissions::from_mode(0o755))?;
-    for file in ["proof.sh", "hosts.sh", "copies.sh", "online.sh", "upgrades.sh", "verifier.py"] {
+    for file in ["proof.sh", "hosts.sh", "copies.sh", "online.sh", "upgrades.sh", "screens.sh", "verifier.py"]
+    {
         fs::copy(scripts().join(file), shared.join(file))?;
     }
     fs::copy(job.script, shared.join("script"))

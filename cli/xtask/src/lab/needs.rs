@@ -22,6 +22,10 @@ pub struct Needs {
     pub busybox: bool,
     /// `installed`: `/images` holds the disks and the installer of `installed.sh` instead.
     pub installed: bool,
+    /// `cds`: `/images` holds the CDs and guests of `cds.sh` instead, and the host has the option ROM for screens.
+    pub cds: bool,
+    /// `browser`: a single host can have its web page tested in Chromium.
+    pub browser: bool,
     /// `unequal-cpus`: of two hosts, the first has 39 physical address bits and the second 46.
     pub unequal_cpus: bool,
     /// `failing-nvme`: a single host also has an empty NVMe disk that reports degraded reliability.
@@ -53,6 +57,8 @@ impl Needs {
                 "two-hosts" => needs.two_hosts = true,
                 "busybox" => needs.busybox = true,
                 "installed" => needs.installed = true,
+                "cds" => needs.cds = true,
+                "browser" => needs.browser = true,
                 "unequal-cpus" => needs.unequal_cpus = true,
                 "failing-nvme" => needs.failing_nvme = true,
                 "spare" => needs.spare = true,
@@ -60,7 +66,7 @@ impl Needs {
                 _ => bail!(
                     "the script needs `{word}`, which the lab does not provide. Use `systemd`, `linux-6.1`, \
                      `real-time`, `two-hosts`, `spare`, `releases`, `unequal-cpus`, `failing-nvme`, \
-                     `installed` or `busybox`"
+                     `browser`, `cds`, `installed` or `busybox`"
                 ),
             }
         }

@@ -30,6 +30,8 @@ pub enum Part {
     Busybox,
     /// Disks that were installed for a BIOS, and an installer.
     Installed,
+    /// Installers on CDs, and guests with drivers for a screen.
+    Cds,
 }
 
 impl Part {
@@ -41,6 +43,7 @@ impl Part {
             Self::Fast => "fast",
             Self::Busybox => "busybox",
             Self::Installed => "installed",
+            Self::Cds => "cds",
         }
     }
 
@@ -50,6 +53,7 @@ impl Part {
             Self::Debian | Self::Fast => "image.sh",
             Self::Busybox => "busybox.sh",
             Self::Installed => "installed.sh",
+            Self::Cds => "cds.sh",
         }
     }
 
@@ -61,6 +65,7 @@ impl Part {
             Self::Fast => "a guest image similar to Debian's cloud image that boots faster",
             Self::Busybox => "a guest with Debian's cloud kernel and busybox",
             Self::Installed => "disks that were installed for a BIOS, and an installer",
+            Self::Cds => "installers on CDs, and guests with drivers for a screen",
         }
     }
 }
