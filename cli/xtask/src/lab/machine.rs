@@ -182,8 +182,16 @@ fn share(job: &Job, shared: &Path) -> anyhow::Result<()> {
     let start = shared.join("start");
     fs::copy(scripts().join("start"), &start)?;
     fs::set_permissions(&start, fs::Permissions::from_mode(0o755))?;
-    for file in ["proof.sh", "hosts.sh", "copies.sh", "online.sh", "upgrades.sh", "screens.sh", "verifier.py"]
-    {
+    for file in [
+        "proof.sh",
+        "hosts.sh",
+        "copies.sh",
+        "online.sh",
+        "upgrades.sh",
+        "screens.sh",
+        "screen-rom.sh",
+        "verifier.py",
+    ] {
         fs::copy(scripts().join(file), shared.join(file))?;
     }
     fs::copy(job.script, shared.join("script"))
