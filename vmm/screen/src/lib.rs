@@ -1,5 +1,8 @@
 //! A guest's display, keyboard, tablet and CD drives. See README.md.
 
 pub mod cd;
+pub mod display;
+pub mod rfb;
+pub mod screenshot;
 pub mod usb;
 pub mod xhci;
