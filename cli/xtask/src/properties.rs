@@ -20,6 +20,8 @@ const TESTS: &[&str] = &[
     "sched",
     "--test",
     "rules",
+    "--test",
+    "viewer",
     "shapes",
 ];
 /// Variable from which `proptest` reads its seed.
