@@ -22,6 +22,7 @@ const TESTS: &[&str] = &[
     "rules",
     "--test",
     "viewer",
+    "--test",
     "shapes",
 ];
 /// Variable from which `proptest` reads its seed.
