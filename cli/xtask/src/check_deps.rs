@@ -38,7 +38,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("holm-raft-shipped", &["holm-model", "holm-trust", "holm-wording"]),
     ("holm-raft-sim", &["holm-model", "holm-raft"]),
     ("holm-sched", &["holm-model", "holm-wording"]),
-    ("holm-vmm", &["holm-model", "holm-wording"]),
+    ("holm-vmm", &["holm-model", "holm-screen", "holm-wording"]),
     ("holm-guest-files", &[]),
     ("holm-screen", &[]),
     ("holm-net", &["holm-model"]),
