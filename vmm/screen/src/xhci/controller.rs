@@ -130,6 +130,9 @@ impl Controller {
         let next_wrap = self.host.announce_wrap(now);
         let mut end_of_rest = None;
         if self.host.is_running() {
+            for drive in self.devices.iter_mut().filter_map(Device::drive_mut) {
+                drive.set_polled(self.host.is_polled());
+            }
             match self.serve_rings(memory, now) {
                 Ok(has_more_work) => end_of_rest = has_more_work.then_some(now + REST),
                 Err(error) => self.host.fail(error, now),

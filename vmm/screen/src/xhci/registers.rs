@@ -150,6 +150,10 @@ fn port_at(offset: u64) -> usize {
 }
 
 impl Host {
+    pub fn is_polled(&self) -> bool {
+        self.command & INTERRUPTS == 0
+    }
+
     pub fn is_running(&self) -> bool {
         self.running_since.is_some()
     }
@@ -254,6 +258,6 @@ impl Host {
 
     pub fn update_interrupt(&mut self) {
         self.status |= flag(self.interrupter.raise(), EVENT_INTERRUPT);
-        self.has_message |= self.command & INTERRUPTS != 0 && self.interrupter.take_message();
+        self.has_message |= !self.is_polled() && self.interrupter.take_message();
     }
 }
