@@ -95,8 +95,8 @@ pub fn from_keysym(keysym: u32, has_caps_lock: bool) -> Option<(u8, Shift)> {
         return Some((usage, Shift::Unchanged));
     }
     let character = u8::try_from(keysym).ok()?;
-    // A small letter keeps Shift, because scripts send shortcuts such as ctrl-shift-t in that way.
-    let case = if character.is_ascii_uppercase() && !has_caps_lock { Shift::Down } else { Shift::Unchanged };
+    // A letter never releases Shift, because scripts send shortcuts such as ctrl-shift-t with a small one.
+    let case = if character.is_ascii_uppercase() == has_caps_lock { Shift::Unchanged } else { Shift::Down };
     [(LETTERS, case), (UNSHIFTED, Shift::Up), (SHIFTED, Shift::Down)]
         .into_iter()
         .find_map(|(runs, shift)| Some((find(runs, &character.to_ascii_lowercase())?, shift)))

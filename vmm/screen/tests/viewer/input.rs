@@ -85,6 +85,12 @@ fn keysyms_get_the_shift_of_a_us_keyboard() {
 }
 
 #[test]
+fn text_keeps_its_case_after_caps_lock() {
+    let typed = inputs(&[scancode(0x3a), keysym('a', true), keysym('B', true)]);
+    assert_eq!(typed, [down(0x39), down(SHIFT), down(4), up(4), up(SHIFT), down(5)]);
+}
+
+#[test]
 fn buttons_and_wheel_use_the_order_of_hid() {
     let messages = [1, 2, 4, 8, 8, 16].map(|mask| pointer(0, 9999, mask));
     let expected = [(1, 0), (4, 0), (2, 0), (0, 1), (0, 0), (0, -1)];
