@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 
 use holm_screen::display::Source;
 use holm_screen::rfb::Held;
+use holm_screen::screenshot;
 use holm_screen::usb::Input;
 
 use super::client::{
@@ -37,7 +38,7 @@ impl Script<'_> {
     /// Most messages are valid, so that random scripts reach the code behind the parser.
     fn message(&mut self) -> Vec<u8> {
         let (kind, value) = (self.byte(), self.byte());
-        match kind % 9 {
+        match kind % 11 {
             0 => self.bytes_after(&[], value % 32),
             1 => {
                 let bits = self.pick(&[8, 16, 32]);
@@ -51,13 +52,20 @@ impl Script<'_> {
             5 => vec![4, value & 1, 0, 0, 0, 0, 0xff, self.pick(&[0xe1, 0xe2, 0xe5])],
             6 => self.bytes_after(&[5, value], 4),
             7 => self.bytes_after(&[6, 0, 0, 0, 0, 0, 0, value % 4], value % 4),
+            8 => [&b"RFB 003.00"[..], &[self.pick(b"3789"), b'\n', value % 3, 1][..self.pick(&[2, 3, 4])]]
+                .concat(),
+            9 => {
+                let bits = self.pick(&[8, 16, 32]);
+                self.bytes_after(&[0, 0, 0, 0, bits], 15)
+            }
             _ => self.bytes_after(&[255, 0, 0, value & 1, 0, 0, 0, 0, 0, 0, 0], 1),
         }
     }
 
-    /// Modes have few pixels for speed, but can have more tiles than one piece.
+    /// Modes have few pixels for speed, but can have more tiles than one piece, and a side near the limit.
     fn set_mode(&mut self, display: &mut Display) {
         let (long, short) = (self.short() % 450, u16::from(self.byte() % 4));
+        let long = if long < 440 { long } else { self.pick(&[4095, 4096, 4097, u16::MAX]) };
         let (width, height) = self.pick(&[(long, short), (short, long), (long % 68, long % 67)]);
         display.set(0x502, width);
         display.set(0x504, height);
@@ -131,6 +139,7 @@ fn check_picture(mut client: Client, display: &Display) {
         let mut new = Client::connect(display, &[RAW]);
         new.update(display);
         assert_eq!((client.size, client.pixels), (new.size, new.pixels));
+        screenshot::png(display, std::io::sink()).unwrap();
     } else {
         assert!(client.pixels.iter().all(|pixel| *pixel == [0; 3]));
     }
