@@ -157,7 +157,7 @@ pub struct InstallHypervisor {
     /// Copy `cloud-hypervisor-static` and `CLOUDHV.fd` from this directory instead of downloading them.
     ///
     /// The option ROM for screens comes from `screen.rom`, an `ovmf` package or `OVMF_CODE_4M.fd` there. With --only-screen-rom,
-    /// you can also name the file.
+    /// you can also name the file, and an installed ROM is replaced.
     #[arg(long, value_name = "DIR")]
     pub from: Option<PathBuf>,
     /// Install only the option ROM for screens, and fail if that is not possible.

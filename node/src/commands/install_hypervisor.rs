@@ -50,7 +50,10 @@ const FIRMWARE_VOLUME: &[u8] = b"_FVH";
 
 pub fn run(args: &InstallHypervisor) -> Result<()> {
     if args.only_screen_rom {
-        return screen_rom::install_missing(args.from.as_deref());
+        return match args.from.as_deref() {
+            None => screen_rom::install_missing(None),
+            from => screen_rom::install(from),
+        };
     }
     if install_missing(args.from.as_deref(), &args.release, None)? {
         print("If holmd is running, run `systemctl restart holmd` so that it uses Cloud Hypervisor.");

@@ -28,14 +28,25 @@ const SHORT_LICENSE: &[u8] =
 
 /// Installs the ROM unless this host has a valid one.
 pub fn install_missing(from: Option<&Path>) -> Result<()> {
-    ensure!(IS_SUPPORTED, "screens need an x86-64 host");
     if let Ok(path) = screen_rom::find(None) {
         print(&format!("The option ROM for screens is already installed as {}.", path.display()));
         return Ok(());
     }
+    install(from)
+}
+
+/// Installs the ROM, also in place of a valid one.
+pub fn install(from: Option<&Path>) -> Result<()> {
+    ensure!(IS_SUPPORTED, "screens need an x86-64 host");
     let dir = Path::new(screen_rom::LOCAL_DIR);
     make(from, dir)?;
-    print(&format!("Installed {}. A running holmd finds it without a restart.", dir.join(FILE).display()));
+    let (new, used) = (dir.join(FILE), screen_rom::find(None).map_err(anyhow::Error::msg)?);
+    let effect = if used == new {
+        "A running holmd finds it without a restart".to_owned()
+    } else {
+        format!("Holm still uses {}, unless you set `hypervisor.screen_rom` in holmd.toml", used.display())
+    };
+    print(&format!("Installed {}. {effect}.", new.display()));
     Ok(())
 }
 

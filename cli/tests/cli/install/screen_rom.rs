@@ -43,5 +43,9 @@ fn each_source_gives_the_same_screen_rom() {
     }
     assert_eq!(run("cat /usr/local/share/holm/screen.rom.license"), "terms\n");
     assert!(run(INSTALL).contains("is already installed"));
+    assert!(refusal(&format!("{INSTALL} --from curl.sh")).contains("is not a screen ROM"));
+    run("cp /usr/local/share/holm/screen.rom /usr/local/bin");
+    assert!(run(&format!("{INSTALL} --from made")).contains("still uses /usr/local/bin/screen.rom"));
+    run("cmp made/screen.rom.license /usr/local/share/holm/screen.rom.license");
     run("test ! -e /usr/local/bin/cloud-hypervisor");
 }
