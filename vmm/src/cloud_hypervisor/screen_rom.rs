@@ -13,7 +13,7 @@ const PACKAGE_DIR: &str = "/usr/share/holm";
 pub fn find(configured: Option<&Path>) -> Result<PathBuf, String> {
     match configured {
         _ if !IS_SUPPORTED => Err("screens need an x86-64 host".to_owned()),
-        Some(path) => checked(path.to_owned()).map_err(|why| {
+        Some(path) => checked(path).map_err(|why| {
             format!("{why}. Restore the file, or correct `hypervisor.screen_rom` in holmd.toml")
         }),
         None => first_valid(places(std::env::current_exe().ok().as_deref())),
@@ -35,7 +35,7 @@ fn places(program: Option<&Path>) -> Vec<PathBuf> {
 fn first_valid(places: Vec<PathBuf>) -> Result<PathBuf, String> {
     let mut fault = None;
     for path in places.into_iter().filter(|path| path.exists()) {
-        match checked(path) {
+        match checked(&path) {
             Ok(path) => return Ok(path),
             Err(why) => fault = fault.or(Some(why)),
         }
@@ -44,11 +44,12 @@ fn first_valid(places: Vec<PathBuf>) -> Result<PathBuf, String> {
     Err(format!("{why}. Run `holmd install-hypervisor --only-screen-rom` on the node"))
 }
 
-fn checked(path: PathBuf) -> Result<PathBuf, String> {
-    match source::read_file(&path, BYTES_MAX).and_then(|rom| option_rom::validate(&rom)) {
-        Ok(()) => Ok(path),
-        Err(error) => Err(format!("the option ROM {} is not usable: {error}", path.display())),
-    }
+/// The result is absolute, because the shim opens it.
+fn checked(path: &Path) -> Result<PathBuf, String> {
+    source::read_file(path, BYTES_MAX)
+        .and_then(|rom| option_rom::validate(&rom))
+        .and_then(|()| std::path::absolute(path).map_err(option_rom::Error::Read))
+        .map_err(|error| format!("the option ROM {} is not usable: {error}", path.display()))
 }
 
 #[cfg(test)]
@@ -60,6 +61,14 @@ mod tests {
         let of = |program: &str| places(Some(Path::new(program)));
         assert_eq!(of("/opt/holm/0.6.0/holmd")[0], Path::new("/opt/holm/0.6.0/screen.rom"));
         assert_eq!(of("/usr/bin/holmd (deleted)")[1], Path::new("/usr/share/holm/screen.rom"));
+    }
+
+    #[test]
+    fn relative_path_is_resolved_for_the_shim() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&file, option_rom::assemble(&[b"MZ"])).unwrap();
+        let to_root: PathBuf = std::env::current_dir().unwrap().iter().map(|_| "..").collect();
+        assert!(checked(&to_root.join(file.path().strip_prefix("/").unwrap())).unwrap().is_absolute());
     }
 
     #[test]
