@@ -21,6 +21,8 @@ const TESTS: &[&str] = &[
     "--test",
     "rules",
     "--test",
+    "xhci",
+    "--test",
     "viewer",
     "--test",
     "shapes",
