@@ -2,6 +2,8 @@
 
 pub mod cd;
 pub mod display;
+pub mod pci;
+pub mod process;
 pub mod rfb;
 pub mod screenshot;
 pub mod usb;

@@ -88,6 +88,11 @@ impl<B: Bus> Driver<B> {
     /// Waits for a report, and polls again.
     pub fn report(&mut self, slot: u8) -> Vec<u8> {
         let event = self.transfer_event(slot, IN);
+        self.report_of(&event)
+    }
+
+    pub fn report_of(&mut self, event: &Trb) -> Vec<u8> {
+        let slot = event.slot();
         assert!(matches!(event.code(), SUCCESS | SHORT), "{event:x?}");
         let report = self.bytes(self.base + REPORTS + 8 * u64::from(slot), 8 - event.length());
         self.poll(slot);

@@ -1,0 +1,29 @@
+//! The process that serves the devices to the VMM and the viewers, and the interface for its supervisor.
+//!
+//! Each source of delays has its own thread, so that a disk or a viewer delays nothing else. All threads start before the
+//! seccomp filter is installed, and handle input only afterwards.
+
+mod boot_prompt;
+mod confinement;
+mod control;
+mod descriptors;
+mod devices;
+mod display_link;
+mod display_server;
+mod framebuffer;
+mod guest_memory;
+mod hang_timer;
+mod main_loop;
+mod media;
+mod regions;
+mod resources;
+mod threads;
+mod usb_server;
+mod viewers;
+mod wait;
+
+pub use confinement::MEMORY_LIMIT_BYTES;
+pub use control::{Control, Status};
+pub use resources::{DISPLAY_SOCKET, Resources, SCREENSHOT_SOCKET, USB_SOCKET, VIEWER_SOCKET};
+pub use threads::main;
+pub use viewers::MAX_VIEWERS;
