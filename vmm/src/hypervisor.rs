@@ -3,6 +3,7 @@
 //! without harm. A call that fails or times out leaves the VM *unknown*, never *absent*.
 
 mod outgoing;
+mod screen;
 
 use std::os::fd::AsRawFd;
 use std::path::{Path, PathBuf};
@@ -19,6 +20,7 @@ use tokio::net::UnixStream;
 use tokio::sync::mpsc;
 
 pub use self::outgoing::{Outgoing, SendOptions};
+pub use self::screen::{CD_DRIVES, Cd, ScreenStatus};
 use crate::guest_agent::GuestInterface;
 pub use crate::hardware::{HostSize, LocalVolume, Reconfigured, WantedHardware};
 pub use crate::lease::{Lease, LeaseId};
@@ -181,6 +183,22 @@ pub trait Hypervisor: Send + Sync + 'static {
     /// The guest's serial console: bytes both ways.
     fn console(&self, vm: VmId) -> BoxFuture<'_, Result<UnixStream, Error>>;
 
+    /// Whether new runs can have a screen. The error names the cause and the remedy.
+    fn check_screens(&self) -> Result<(), String>;
+
+    /// A connection to the guest's screen, which speaks RFB 3.8. Refused if the present run has no screen.
+    fn screen(&self, vm: VmId) -> BoxFuture<'_, Result<UnixStream, Error>>;
+
+    /// The guest's screen as a PNG file. Refused like [`screen`](Self::screen).
+    fn screenshot(&self, vm: VmId) -> BoxFuture<'_, Result<Vec<u8>, Error>>;
+
+    /// `None` if the VM does not run, or was started without [`Extras::has_screen`].
+    fn screen_status(&self, vm: VmId) -> BoxFuture<'_, Result<Option<ScreenStatus>, Error>>;
+
+    /// Puts `iso` into drive 0 or 1 of the present run, or empties the drive. Returns when the drive has changed. The guest
+    /// sees a new medium even if the file is the same. Refused like [`screen`](Self::screen).
+    fn set_cd(&self, vm: VmId, drive: usize, iso: Option<PathBuf>) -> BoxFuture<'_, Result<(), Error>>;
+
     /// The end of the console log, at most `max_bytes` of it; empty when nothing was printed.
     fn log(&self, vm: VmId, max_bytes: u64) -> BoxFuture<'_, Result<Vec<u8>, Error>>;
 
@@ -283,8 +301,14 @@ pub struct StartSpec {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Extras {
-    /// An installer's file in the image store. The guest gets it as a read-only disk after its root disk.
+    /// An installer's file in the image store. It is in the first CD drive, or without a screen a read-only disk after the root disk.
     pub iso: Option<PathBuf>,
+    /// Like `iso`, for the second drive.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub second_iso: Option<PathBuf>,
+    /// Whether the guest gets a display, a keyboard, a tablet and CD drives. It starts without them if the node cannot provide them.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub has_screen: bool,
     /// The initramfs in the image store, for a run that boots a kernel.
     pub initramfs: Option<PathBuf>,
     /// Whether the VM was created without a seed. An adoption reads this if the VM's record is lost.
