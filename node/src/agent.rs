@@ -39,6 +39,7 @@ mod recovery_survey;
 mod replication_facts;
 pub mod replication_link;
 pub mod report;
+pub mod screens;
 pub mod snapshot_schedule;
 mod start;
 pub mod start_order;

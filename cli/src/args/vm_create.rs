@@ -32,10 +32,16 @@ pub struct Create {
     /// use.
     #[arg(long, required_unless_present = "iso")]
     pub image: Option<String>,
-    /// Install a system from this ISO onto an empty disk, through the serial console. Give a file, a URL or an imported image.
-    /// The VM needs --disk, and gets 2 GiB of memory by default. Graphical installers cannot work, because VMs have no display.
+    /// Install a system from this ISO onto an empty disk. Give a file, a URL or an imported image.
+    /// The VM needs --disk, and gets 2 GiB of memory by default. A graphical installer needs --screen.
     #[arg(long, conflicts_with_all = ["image", "kernel", "initramfs", "cmdline"])]
     pub iso: Option<String>,
+    /// Give the VM a screen, a keyboard, a mouse and two CD drives. Such a VM cannot migrate live.
+    #[arg(long)]
+    pub screen: bool,
+    /// Put this ISO into the second CD drive, for example with drivers. Give a file, a URL or an imported image.
+    #[arg(long, value_name = "ISO", requires = "screen")]
+    pub second_iso: Option<String>,
     #[command(flatten)]
     pub mirror: super::image::Mirror,
     /// Place the VM only on this node, given by name or id.

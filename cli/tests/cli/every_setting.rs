@@ -10,7 +10,7 @@ use crate::cluster::Cluster;
 use crate::lost_disks::until;
 
 /// Add the option of a new setting here, with a value that is not its default.
-const OPTIONS: &str = "--flavor custom --image disk --kernel linux --initramfs initrd --cmdline quiet \
+const OPTIONS: &str = "--flavor custom --image disk --kernel linux --initramfs initrd --cmdline quiet --screen \
     --ssh-key @/key.pub --password-file @/password --publish 8080:80 --on-no-host fail --disk-loss recreate --restart always \
     --start-order 3 --start-delay 2s --readiness port=80,path=/up,timeout=1h,permanent,fail-after=2m,max-reboots=3 \
     --selector rack!=b --toleration gpu --priority 5 --preemptible --description till --tag shop --metadata owner=anna --protect";

@@ -96,6 +96,9 @@ pub struct VmBackup {
     pub snapshot_schedule: Option<SetSnapshotSchedule>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub readiness: Option<Readiness>,
+    /// It has no format of its own, so that earlier releases can still restore the VM, without its screen.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub screen: bool,
     /// The extra specs that the VM took from its flavor. Earlier releases did not record them.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub extra_specs: BTreeMap<String, String>,

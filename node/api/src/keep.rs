@@ -33,6 +33,9 @@ pub struct PatchVm {
     /// Replaces the readiness check. An empty object removes it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub readiness: Option<Readiness>,
+    /// Turns the screen on or off from the next start. A VM with a screen cannot migrate live.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub screen: Option<bool>,
     /// Allows a VM that was created for one specific node to run on any node.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub any_node: bool,

@@ -44,6 +44,7 @@ impl VmBackup {
             protected: self.protected,
             copies: self.copies,
             readiness: self.readiness.clone(),
+            screen: self.screen,
             ..self.vm.clone()
         }
     }
@@ -66,6 +67,7 @@ impl Settings {
             protected: _,
             copies: _,
             readiness: _,
+            screen: _,
             // These describe the backup and its disks.
             format: _,
             id: _,
@@ -100,8 +102,10 @@ impl Settings {
             memory_mib,
             disk_gib,
             image,
-            // A backup has no installer.
+            // A backup has no ISOs.
             iso: _,
+            second_iso: _,
+            screen,
             kernel,
             initramfs,
             no_seed,
@@ -156,6 +160,7 @@ impl Settings {
             .with(Setting::Kernel, kernel)
             .with(Setting::Initramfs, initramfs)
             .with(Setting::NoSeed, flag(*no_seed))
+            .with(Setting::Screen, flag(*screen))
             .with(Setting::Cmdline, cmdline)
             .with(Setting::Node, node)
             .with(Setting::OnNoHost, [format!("{on_no_host:?}").to_lowercase()])

@@ -1,6 +1,7 @@
 //! The record of a VM, and the requests about it.
 
 mod create;
+mod screen;
 
 use std::collections::BTreeMap;
 
@@ -10,6 +11,7 @@ use utoipa::ToSchema;
 use uuid::Uuid;
 
 pub use self::create::{CreateVm, CreatedVms, RefusedVm};
+pub use self::screen::{PendingCd, RunScreen};
 use crate::cell::CellMove;
 use crate::explain::{Advice, Decision};
 pub use crate::keep::{
@@ -126,9 +128,18 @@ pub struct Vm {
     /// The image that the VM boots during a rescue.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rescue: Option<ImageRef>,
-    /// The installer that the VM has until it is ejected.
+    /// The CD in the first drive, or the installer of a VM without a screen.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub iso: Option<ImageRef>,
+    /// The CD in the second drive.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub second_iso: Option<ImageRef>,
+    /// Whether the VM gets a screen, a keyboard, a mouse and two CD drives when it starts.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub screen: bool,
+    /// Omitted if the VM is off, or if it neither has nor should have a screen.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub run_screen: Option<RunScreen>,
     pub cmdline: Option<String>,
     /// Names of the VM's local and shared volumes, in the order in which they were attached.
     #[serde(default)]

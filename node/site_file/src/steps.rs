@@ -215,6 +215,7 @@ fn update_vm(wanted: &SiteVm, old: &CreateVm, changed: &BTreeSet<String>, restar
         restart_policy: has("restart_policy").then_some(new.restart_policy),
         start_order: has("start_order").then_some(new.start_order),
         start_delay_s: has("start_delay").then_some(new.start_delay_s),
+        screen: has("screen").then_some(new.screen),
         description: has("description").then(|| new.description.clone()),
         tags: has("tags").then(|| new.tags.clone()),
         metadata: under(changed, "metadata.")

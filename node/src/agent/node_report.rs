@@ -16,6 +16,7 @@ use holm_model::node::{HypervisorFacts, NodeReport};
 use holm_model::node_profile::NodeProfile;
 use holm_model::reply::Done;
 use holm_model::resources::PCPU;
+use holm_model::screen;
 use holm_model::{BootId, Inventory, Outcome, Reason, Reply, ResourceClass, Revision, VmId, rolling_reboot};
 use holm_vmm::cloud_hypervisor::{firmware, landlock};
 use holm_vmm::drbd::Drbd;
@@ -279,6 +280,10 @@ async fn next_report(
         host_facts::capabilities(&here.cpu, &facts, boots_disks, landlock::check(), host.watchdog);
     capabilities.extend(host_facts::confinement(&facts, holm_vmm::confinement::check()));
     capabilities.extend(topology.capabilities());
+    if !is_witness {
+        let fault = app.hypervisor.check_screens().err();
+        capabilities.insert(screen::CAPABILITY.into(), fault.unwrap_or_else(|| screen::AVAILABLE.into()));
+    }
     capabilities.extend(crate::host::release::capabilities());
     capabilities.extend(app.power_status.borrow().capabilities());
     capabilities

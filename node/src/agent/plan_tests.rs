@@ -60,6 +60,8 @@ pub fn epoch(n: u64) -> Epoch {
 pub fn record(node: NodeId) -> Vm {
     Vm {
         iso: None,
+        second_iso: None,
+        screen: None,
         from_top: false,
         snapshots: Default::default(),
         operation: None,

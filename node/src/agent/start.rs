@@ -7,7 +7,8 @@ use std::time::{Duration, Instant};
 use holm_model::command::{Command, ReportFiles};
 use holm_model::disk_faults::{has_root_disk, may_create_root_disk, root_missing};
 use holm_model::image::{Image, ImageKind};
-use holm_model::vm::{ObservedState, Vm, VmStatus};
+use holm_model::screen::Drive;
+use holm_model::vm::{ObservedState, TaskState, Vm, VmStatus};
 use holm_model::{Epoch, ImageId, State, VmId, limits};
 use holm_raft::Published;
 use holm_vmm::hypervisor::{Boot, Error, NewRootDisk, Nic};
@@ -282,16 +283,44 @@ impl Executor {
 
     async fn boots(&self, state: &State, record: &Vm, epoch: Epoch) -> Result<Boots, NoBoot> {
         let own = self.boot(state, record, epoch, record.spec.image).await?;
-        let mut boots = Boots { own, rescue: None, iso: None, initramfs: None };
+        let mut boots = Boots { own, rescue: None, isos: [None, None], initramfs: None };
         if let Some(initramfs) = holm_model::guests::initramfs(state, record) {
             boots.initramfs = Some(self.fetch(record, epoch, find(state, initramfs)?).await?);
         }
         if let Some(rescue) = record.rescue {
             boots.rescue = Some(self.boot(state, record, epoch, rescue.image).await?);
-        } else if let Some(iso) = record.iso {
-            boots.iso = Some(self.fetch(record, epoch, find(state, iso)?).await?);
+        } else {
+            for drive in Drive::ALL {
+                boots.isos[drive.index()] = self.iso(state, record, epoch, drive).await?;
+            }
         }
         Ok(boots)
+    }
+
+    /// The file for `drive`. Only an installation depends on it. `screens.rs` inserts any other CD when its image arrives.
+    async fn iso(
+        &self,
+        state: &State,
+        record: &Vm,
+        epoch: Epoch,
+        drive: Drive,
+    ) -> Result<Option<std::path::PathBuf>, NoBoot> {
+        let Some(id) = record.cd(drive) else { return Ok(None) };
+        let image = find(state, id)?;
+        let is_recovery =
+            record.recovery.failing_over || matches!(record.task_state, None | Some(TaskState::Restarting));
+        let installs = record.installer() == Some(id) && !record.root.exists && !is_recovery;
+        if installs || !record.spec.has_screen {
+            return self.fetch(record, epoch, image).await.map(Some);
+        }
+        // A user who starts the VM may want it to boot from the CD.
+        let is_available =
+            image.holders.iter().any(|holder| state.nodes.get(holder).is_some_and(|node| node.up));
+        Ok(if is_available && !is_recovery {
+            self.fetch(record, epoch, image).await.ok()
+        } else {
+            self.images.stored(image)
+        })
     }
 
     /// Copies `image` here, reports the progress, and returns its file.

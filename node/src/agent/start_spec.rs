@@ -16,8 +16,8 @@ use crate::app::App;
 pub struct Boots {
     pub own: Boot,
     pub rescue: Option<Boot>,
-    /// The file of the VM's installer.
-    pub iso: Option<PathBuf>,
+    /// The files of the VM's ISOs, by drive.
+    pub isos: [Option<PathBuf>; 2],
     pub initramfs: Option<PathBuf>,
 }
 
@@ -33,6 +33,7 @@ pub fn build(
 ) -> Result<StartSpec, Error> {
     let (vm, run, size) = (record.id, record.power.run, record.spec.size);
     let hardware = guest_hardware::wanted(state, record, Vec::new())?;
+    let [iso, second_iso] = boots.isos;
     Ok(StartSpec {
         vm,
         name: record.name.clone(),
@@ -60,7 +61,9 @@ pub fn build(
         is_replicated: record.mirror.is_some(),
         keeps_root_disk: !holm_model::disk_faults::may_create_root_disk(state, record),
         extras: Extras {
-            iso: boots.iso,
+            iso,
+            second_iso,
+            has_screen: record.spec.has_screen,
             initramfs: boots.initramfs,
             has_no_seed: record.spec.has_no_seed,
             needs_boot_helper: guests::needs_boot_helper(state, record),

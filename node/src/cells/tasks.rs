@@ -66,12 +66,14 @@ impl CellClient {
             ));
         };
         // A waiting VM must not finish the upgrade of its cell, which would end the option to roll back.
-        let needed = Feature::Readiness.version();
-        if body.readiness.is_some()
+        let screen = body.screen.then_some(("a screen", Feature::Screen.version()));
+        let readiness =
+            body.readiness.is_some().then_some(("a readiness check", Feature::Readiness.version()));
+        if let Some((setting, needed)) = screen.or(readiness)
             && self.find::<holm_api::Cluster>("/v1/cluster").await?.is_none_or(|it| it.version < needed)
         {
             return Ok(TaskOutcome::Refused(format!(
-                "a readiness check needs cluster version {needed}. Upgrade the cell's nodes, and run `holm cluster upgrade` there"
+                "{setting} needs cluster version {needed}. Upgrade the cell's nodes, and run `holm cluster upgrade` there"
             )));
         }
         for image in std::iter::once(&mut body.image).chain(&mut body.kernel).chain(&mut body.initramfs) {

@@ -91,6 +91,7 @@ fn new_vm(
         kernel: file("kernel", boot.has_kernel, &boot.kernel_sha256, &body.kernel)?,
         initramfs: file("initramfs", boot.has_initramfs, &boot.initramfs_sha256, &body.initramfs)?,
         cmdline: boot.cmdline,
+        screen: boot.has_screen,
         name: name.clone(),
         image: body.image.clone().ok_or_else(|| required("image"))?,
         vcpus: found.size.map(|(vcpus, _)| vcpus),

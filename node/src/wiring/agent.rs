@@ -21,7 +21,7 @@ use crate::agent::orphans::Orphans;
 use crate::agent::replication_link;
 use crate::agent::{adopt, fence, image_deletions, load, network, peer_addresses, usage, vms};
 use crate::agent::{file_report, jobs, migration, snapshot_schedule, storage_identity, trash, volumes};
-use crate::agent::{power, reboot};
+use crate::agent::{power, reboot, screens};
 use crate::app::Shared;
 use crate::background::upgrade;
 use crate::config::{Config, HypervisorChoice, profile};
@@ -153,6 +153,7 @@ pub fn start(
     );
     essential(tasks, stop, "incoming VMs", migration::incoming::run(app.clone(), stop.clone()));
     essential(tasks, stop, "readiness checks", crate::background::readiness::run(app.clone(), stop.clone()));
+    essential(tasks, stop, "screens", screens::run(app.clone(), images.clone(), stop.clone()));
     essential(tasks, stop, "snapshot schedules", snapshot_schedule::run(app.clone(), stop.clone()));
     essential(
         tasks,

@@ -34,6 +34,7 @@ fn requirement(requirement: &Requirement) -> &'static str {
         Requirement::StorageRecognised => "The node recognises its storage.",
         Requirement::InCell => "The VM is in a cell.",
         Requirement::NoIso => "The VM has no ISO.",
+        Requirement::NoIsoDisk => "The VM has no ISO, except as a CD.",
         Requirement::InRescue => "The VM is in rescue mode.",
     }
 }

@@ -72,6 +72,7 @@ mod retry;
 mod risk;
 mod rolling_reboot;
 mod scheduling;
+mod screen;
 mod security_group;
 mod shutdown;
 mod snapshot_restore;
@@ -355,6 +356,8 @@ impl Cx<'_> {
             Command::ChangeTopLink(c) => self.change_top_link(c),
             Command::ChangeUpgrade(c) => self.change_upgrade(c),
             Command::ReportReadiness(c) => self.report_readiness(c),
+            Command::SetCd(c) => self.set_cd(c),
+            Command::ReportScreen(c) => self.report_screen(c),
             Command::ChangeRisks(c) => self.change_risks(c),
             Command::ChangeAdoption(c) => self.change_adoption(c),
             Command::ChangeWorkflow(c) => self.change_workflow(*c),

@@ -29,6 +29,7 @@ mod resize;
 mod restore;
 mod risk;
 mod rolling_reboot;
+mod screen;
 mod security_group;
 mod shutdown;
 mod site;
@@ -96,6 +97,7 @@ pub use self::risk::RiskChange;
 pub use self::rolling_reboot::{
     AdvanceReboot, BeginReboot, CancelReboot, RebootDecision, RebootReport, ReportReboot, ResumeReboot,
 };
+pub use self::screen::{ReportScreen, SetCd};
 pub use self::security_group::{CreateSecurityGroup, DeleteSecurityGroup, UpdateSecurityGroup};
 pub use self::shutdown::{ShutdownChange, ShutdownStep};
 pub use self::site::{SiteChange, SiteReport};
@@ -181,6 +183,7 @@ impl Actor {
 
 /// One change. Applied in log order by every replica.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[allow(clippy::large_enum_variant, reason = "a command is built once, and then only borrowed")]
 pub enum Command {
     /// The first entry of a cluster.
     InitCluster(InitCluster),
@@ -363,6 +366,8 @@ pub enum Command {
     ChangeUpgrade(ChangeUpgrade),
     ReportReadiness(ReportReadiness),
     ChangeAdoption(AdoptionChange),
+    SetCd(SetCd),
+    ReportScreen(ReportScreen),
 }
 
 /// Names the cluster and its first node. Refused when the cluster already has a name.

@@ -32,6 +32,7 @@ pub mod retention;
 pub mod retries;
 pub mod risk;
 pub mod rollouts;
+pub mod screen;
 pub mod snapshot_schedule;
 pub mod switch_off;
 pub mod wanted;

@@ -31,5 +31,5 @@ pub const TEXTS: &[(&str, &str)] = &[
         "rescue_on_fenced_node",
         "the root disk of VM `{vm}` is on a fenced node. Start that node, and then try again",
     ),
-    ("user_for_other_image", "{vm} (for its snapshots, rescue or rebuild)"),
+    ("user_for_other_image", "{vm} (for its snapshots, rescue, rebuild or ISO)"),
 ];

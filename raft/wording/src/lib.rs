@@ -30,6 +30,7 @@ mod resize;
 mod resources;
 mod rolling_reboot;
 mod scheduling;
+mod screens;
 mod security;
 mod shutdown;
 mod snapshots;
@@ -78,6 +79,7 @@ const TEMPLATES: Templates = Templates {
         resources::TEXTS,
         rolling_reboot::TEXTS,
         scheduling::TEXTS,
+        screens::TEXTS,
         security::TEXTS,
         openstack::TEXTS,
         reachability::TEXTS,

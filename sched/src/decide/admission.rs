@@ -79,7 +79,11 @@ pub fn brings_failover(state: &State, command: &Command) -> bool {
             let vm = state.vms.get(&change.vm);
             let arms = change.availability == Some(Availability::Failover)
                 && vm.is_some_and(|vm| vm.spec.availability != Availability::Failover);
-            arms || change.is_replicated == Some(true) && vm.is_some_and(|vm| !vm.spec.policies.is_replicated)
+            let counts = |vm: &Vm| {
+                !vm.spec.has_screen && !vm.spec.availability.is_pinned() && vm.power.want == WantPower::On
+            };
+            arms || change.has_screen == Some(true) && vm.is_some_and(counts)
+                || change.is_replicated == Some(true) && vm.is_some_and(|vm| !vm.spec.policies.is_replicated)
         }
         Command::ResizeVm(resize) => {
             let counts =
@@ -106,6 +110,7 @@ fn takes_room(state: &State, command: &Command) -> bool {
         Command::AdoptOrphan(adopt) => adopt.vm.is_some(),
         Command::SetVmPolicies(change) => {
             change.any_node && vm(&change.vm).is_some_and(|vm| vm.spec.node.is_some() && vm.waits())
+                || change.has_screen == Some(true) && vm(&change.vm).is_some_and(|vm| !vm.spec.has_screen)
         }
         Command::SetVmPower(power) => {
             let homeless = |vm: &Vm| vm.claim.is_none() && !vm.waits();

@@ -69,7 +69,7 @@ impl Outlook {
 pub fn outlook(state: &State, vm: &Vm, request: &MigrationRequest) -> Outlook {
     let mut outlook = choose(state, vm, request, is_live(vm, request.cold), &BTreeSet::new());
     let refusal = |cold| source_refusal(state, vm, cold).or_else(|| fixed_node(state, vm, request));
-    // A device is listed among the obstacles, and is not named twice.
+    // A device or a screen is listed among the obstacles, and is not named twice.
     outlook.source_refusal = refusal(request.cold || obstacles::of_vm(vm).is_some());
     outlook.destination = outlook.destination.filter(|_| outlook.source_refusal.is_none());
     outlook.cold_destination = outlook.cold_destination.filter(|_| refusal(true).is_none());

@@ -1,7 +1,7 @@
 //! The verdicts of filters and weighers on every host for VMs of one shape, and the choice that follows.
 
 use holm_model::vm::{RUNNERS_UP_MAX, Score, Vm};
-use holm_model::{NodeId, VmId};
+use holm_model::{NodeId, VmId, screen};
 
 use crate::decide::weight_columns::{Column, Weights};
 use crate::rules::filter::Filter;
@@ -39,8 +39,9 @@ pub(crate) struct Shape<'a> {
     scores: Vec<i64>,
 }
 
-/// A host that passed: whether the VM was moved there, its score, its draw, its index. The greatest is best.
-type Candidate = (bool, i64, u64, usize);
+/// A host that passed: whether the VM was moved there and whether it has all its devices there, its score, its draw, its
+/// index. The greatest is best.
+type Candidate = ((bool, bool), i64, u64, usize);
 
 impl<'a> Shape<'a> {
     pub fn new(policy: &'a Policy, columns: &[Column<'_>], request: Request<'a>) -> Self {
@@ -91,7 +92,7 @@ impl<'a> Shape<'a> {
     }
 
     /// The host with the greatest score; among equals, the one the VM's id draws. A host that the VM was moved to goes
-    /// before all.
+    /// before all, and one that cannot provide its screen comes last.
     pub fn best(
         &mut self,
         columns: &[Column<'_>],
@@ -100,14 +101,16 @@ impl<'a> Shape<'a> {
     ) -> Option<(usize, ChosenHost)> {
         self.score(columns);
         let move_to = vm.recovery.move_to;
+        let is_by_score = move_to.is_none() && !vm.spec.has_screen;
         let mut best: Vec<Candidate> = Vec::with_capacity(RUNNERS_UP_MAX + 2);
         for (at, score) in self.passing.iter().zip(&self.scores) {
             let full = best.len() > RUNNERS_UP_MAX;
-            if full && move_to.is_none() && best.last().is_some_and(|(_, least, ..)| score < least) {
+            if full && is_by_score && best.last().is_some_and(|(_, least, ..)| score < least) {
                 continue;
             }
             let node = hosts[*at].id();
-            let candidate = (move_to == Some(node), *score, draw(vm.id, node), *at);
+            let lacks_screen = vm.spec.has_screen && screen::node_fault(hosts[*at].node).is_some();
+            let candidate = ((move_to == Some(node), !lacks_screen), *score, draw(vm.id, node), *at);
             let place = best.partition_point(|better| *better > candidate);
             best.insert(place, candidate);
             best.truncate(RUNNERS_UP_MAX + 1);

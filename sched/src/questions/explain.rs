@@ -9,7 +9,7 @@ use holm_model::command::{Command, CreateVm};
 use holm_model::feasible::Refusal;
 use holm_model::reply::Reason;
 use holm_model::vm::Vm;
-use holm_model::{Actor, NodeId, Proposal, Reply, State, Timestamp, VmId, apply_hypothetically};
+use holm_model::{Actor, NodeId, Proposal, Reply, State, Timestamp, VmId, apply_hypothetically, screen};
 use serde::{Deserialize, Serialize};
 
 use crate::decide::hypothetical_state::place;
@@ -141,11 +141,12 @@ pub fn explain(state: &State, policy: &Policy, vm: &Vm) -> Explanation {
         Err(refused) => refused,
         Ok(raw) => score(at, &columns, &ranges, &raw),
     });
-    let hosts: Vec<HostVerdict> = hosts
+    let mut hosts: Vec<HostVerdict> = hosts
         .iter()
         .zip(verdicts)
         .map(|(host, verdict)| HostVerdict { node: host.id(), name: host.node.name.clone(), verdict })
         .collect();
+    pass_over_screenless(state, vm, &mut hosts);
     let best = best(&hosts, vm);
     let seeks = vm.claim.is_none() && best.is_none();
     let eviction = seeks.then(|| Batch::new(state, policy).eviction(&[vm])).flatten();
@@ -188,6 +189,20 @@ pub fn explain_request(
             let after = at_its_turn(&after, request.id);
             let vm = after.vms.get(&request.id).expect("apply has just created it");
             Ok(explain(&after, &Policy::of(&after.scheduler), vm))
+        }
+    }
+}
+
+/// Shows the hosts that cannot provide the VM's screen as refused, if another host fits.
+fn pass_over_screenless(state: &State, vm: &Vm, hosts: &mut [HostVerdict]) {
+    let fits = |host: &HostVerdict| matches!(host.verdict, Verdict::Fits { .. });
+    let lack = |host: &HostVerdict| screen::lack_on(vm, state.nodes.get(&host.node)?);
+    if !vm.spec.has_screen || !hosts.iter().any(|host| fits(host) && lack(host).is_none()) {
+        return;
+    }
+    for host in hosts.iter_mut().filter(|host| fits(host) && vm.recovery.move_to != Some(host.node)) {
+        if let Some(message) = lack(host) {
+            host.verdict = Verdict::Refused { by: "Screen".to_owned(), message, also: Vec::new() };
         }
     }
 }

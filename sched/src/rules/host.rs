@@ -64,8 +64,7 @@ impl ClaimSummary {
         let customs = claim.0.iter().filter(|(class, _)| matches!(class, ResourceClass::Custom(_)));
         let (pcpus, others): (Vec<_>, Vec<_>) = customs.partition(|(class, _)| class.name() == PCPU);
         let pcpus = pcpus.first().map_or(Ok(0), |(_, amount)| u32::try_from(**amount));
-        let asks_for_memory =
-            feasible::asked_for(&ResourceClass::MemoryMb, claim.get(&ResourceClass::MemoryMb)) > 0;
+        let asks_for_memory = claim.get(&ResourceClass::MemoryMb) > holm_model::vm::VMM_OVERHEAD_MIB;
         let is_told = pcpus.is_ok() && others.is_empty() && asks_for_memory;
         Self { usual, pcpus: pcpus.unwrap_or(0), is_told }
     }

@@ -72,7 +72,7 @@ impl SecondNodes {
         for host in hosts {
             let verdict = check(&filters, request, host)
                 .and_then(|()| replication::check_can_replicate(state, host.node))
-                .and_then(|()| feasible::capacity(host.node, host.claimed(), &found.space));
+                .and_then(|()| feasible::capacity(host.node, host.claimed(), &found.space, &request.vm.spec));
             match verdict {
                 Ok(()) => found.nodes.push(host.id()),
                 Err(refusal) => found.refusals.push((host.id(), refusal)),

@@ -81,6 +81,7 @@ impl Storage {
             initramfs_sha256: run.start.extras.initramfs.as_ref().and_then(digest),
             cmdline: run.start.cmdline.clone(),
             has_no_seed: run.start.extras.has_no_seed,
+            has_screen: run.start.extras.has_screen,
         });
         Ok(FoundVm {
             boot: boot.filter(|boot| *boot != OrphanBoot::default()),

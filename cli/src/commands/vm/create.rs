@@ -29,6 +29,9 @@ pub async fn run(cx: &Context, typed: Create) -> Result<(), Error> {
     let (mirror, keep) = (typed.mirror.clone(), typed.keep.clone());
     let advise = |vms: &[Vm]| vms.iter().take(1).for_each(|vm| set::advise_restart(&keep, vm));
     let mut body = request(typed)?;
+    if let Some(source) = body.second_iso.take() {
+        body.second_iso = Some(Box::pin(iso::imported(cx, source, dry_run)).await?);
+    }
     if !dry_run
         && image::catalog::is_for_cluster(cx, &body.image, &mirror).await?
         && let Some((mut vms, failed)) = Box::pin(download::create(cx, &body)).await?
@@ -141,6 +144,8 @@ fn request(typed: Create) -> Result<CreateVm, Error> {
         password_hash,
         image: typed.image.unwrap_or_default(),
         iso: typed.iso,
+        second_iso: typed.second_iso,
+        screen: typed.screen,
         kernel: typed.kernel,
         initramfs: typed.initramfs,
         no_seed: guest.no_seed,

@@ -34,10 +34,17 @@ pub async fn complete(cx: &Context, body: &mut CreateVm, is_dry_run: bool) -> Re
         }
         body.memory_mib.get_or_insert(DEFAULT_MEMORY_MIB);
     }
-    let Some(source) = body.iso.clone().filter(|source| source.contains('/') || Path::new(source).is_file())
-    else {
-        return Ok(());
-    };
+    if let Some(source) = body.iso.take() {
+        body.iso = Some(imported(cx, source, is_dry_run).await?);
+    }
+    Ok(())
+}
+
+/// The name of the image for `source`. A file or a URL is imported first.
+pub async fn imported(cx: &Context, source: String, is_dry_run: bool) -> Result<String, Error> {
+    if !source.contains('/') && !Path::new(&source).is_file() {
+        return Ok(source);
+    }
     let file_name = source.split('?').next().and_then(|path| path.rsplit('/').next()).unwrap_or_default();
     let name = import::default_name(file_name);
     match cx.client.find::<Image>(&path::of("images", &name, "")?).await? {
@@ -46,7 +53,7 @@ pub async fn complete(cx: &Context, body: &mut CreateVm, is_dry_run: bool) -> Re
             return Err(Error::Failed {
                 detail: format!("an image named `{name}` exists, and may be another file"),
                 hint: Some(format!(
-                    "to use it, write `--iso {name}`. Otherwise import the ISO with `holm image import FILE --name NAME` first"
+                    "to use it, write `{name}` in place of the file. Otherwise import the ISO with `holm image import FILE --name NAME` first"
                 )),
             });
         }
@@ -66,8 +73,7 @@ pub async fn complete(cx: &Context, body: &mut CreateVm, is_dry_run: bool) -> Re
             output::note(&format!("image {name} imported ({})", text::bytes(image.size_bytes)));
         }
     }
-    body.iso = Some(name);
-    Ok(())
+    Ok(name)
 }
 
 fn sha256(file: &str) -> Option<String> {

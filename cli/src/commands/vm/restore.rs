@@ -97,6 +97,12 @@ async fn from_files(
     follow::announce(&operation);
     let limit = typed.wait.limit();
     Box::pin(follow::until_placed(cx, &operation, limit.unwrap_or(super::wait::PLACING))).await?;
+    if record.screen && !typed.replace_disk && !follow::vm_of(cx, &operation).await?.screen {
+        output::warn(&[format!(
+            "VM {name} is restored without its screen, because the node runs an earlier release. After the upgrade, run \
+             `holm vm set {name} --screen true`"
+        )]);
+    }
     let operation = Box::pin(disk::send_awaited(cx, source, entry, operation)).await?;
     if plan.needs_client {
         Box::pin(old_cluster::complete(cx, typed, record, follow::vm_of(cx, &operation).await?)).await?;

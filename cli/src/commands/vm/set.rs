@@ -18,6 +18,7 @@ use crate::output::record::vm::start_order;
 pub async fn run(cx: &Context, typed: &Set) -> Result<(), Error> {
     let body = PatchVm {
         any_node: typed.any_node,
+        screen: typed.screen,
         description: typed.metadata.description.clone(),
         add_tags: typed.metadata.tags.clone(),
         remove_tags: typed.untag.clone(),

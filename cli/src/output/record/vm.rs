@@ -1,6 +1,8 @@
 //! The output for a VM. A VM on a silent node is marked UNREACHABLE: its status is the last one known. A VM on a
 //! simulated hypervisor is marked too.
 
+mod screen;
+
 use holm_api::keep::ReadinessState;
 use holm_api::sentences::unprotected_notice;
 use holm_api::vm::{HostReason, ObservedState, Power};
@@ -73,12 +75,9 @@ impl Record for Vm {
                     format!("boots image {}. To end this, run `holm vm unrescue {}`", image.name, self.name)
                 }),
             ),
-            optional(
-                "ISO",
-                self.iso.as_ref().map(|iso| {
-                    format!("{}. After the installation, run `holm vm eject {}`", iso.name, self.name)
-                }),
-            ),
+            optional("Screen", screen::summary(self)),
+            optional("ISO", screen::drive(self, 1)),
+            optional("Second ISO", screen::drive(self, 2)),
             optional("Lost disks", self.lost_disks.as_ref().map(|lost| lost.message.clone())),
             optional("Restore", restore(self)),
             optional("In this step", in_step(self, now)),

@@ -10,6 +10,7 @@ pub enum Setting {
     Memory,
     Disk,
     Profile,
+    Screen,
     /// The name of the image.
     Image,
     Kernel,
@@ -65,6 +66,7 @@ impl Setting {
             Self::Memory => "memory",
             Self::Disk => "disk size",
             Self::Profile => "virtual hardware",
+            Self::Screen => "screen",
             Self::Image | Self::ImageDigest => "image",
             Self::Kernel => "kernel",
             Self::Initramfs => "initramfs",
@@ -113,6 +115,7 @@ impl Setting {
         match self {
             Self::Preemptible
             | Self::NoSeed
+            | Self::Screen
             | Self::Failover
             | Self::Copies
             | Self::Protection

@@ -28,6 +28,8 @@ impl Settings {
             disk_gib: Some(vm.flavor.disk_gib),
             image: vm.image.name.clone(),
             iso: None,
+            second_iso: None,
+            screen: vm.screen,
             kernel: vm.kernel.as_ref().map(|kernel| kernel.name.clone()),
             initramfs: vm.initramfs.as_ref().map(|initramfs| initramfs.name.clone()),
             no_seed: vm.no_seed,

@@ -36,6 +36,12 @@ pub struct CreateVm {
     /// installer until it is ejected.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub iso: Option<String>,
+    /// Name or id of an ISO for the second CD drive, for example with drivers. It needs `screen`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub second_iso: Option<String>,
+    /// Gives the VM a screen, a keyboard, a mouse and two CD drives. Such a VM cannot migrate live.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub screen: bool,
     /// Name or id of a kernel image that boots the disk instead of the node's firmware.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub kernel: Option<String>,

@@ -46,6 +46,7 @@ pub fn record() -> VmBackup {
         copies: None,
         has_shifted_interfaces: false,
         readiness: None,
+        screen: false,
         metadata: Default::default(),
         snapshot_schedule: None,
         extra_specs: Default::default(),

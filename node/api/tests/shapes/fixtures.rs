@@ -87,6 +87,9 @@ pub fn building() -> Vm {
         pending: None,
         rescue: None,
         iso: None,
+        second_iso: None,
+        screen: false,
+        run_screen: None,
         cell: None,
         ports: vec![holm_api::Port {
             network: "default".into(),

@@ -17,6 +17,9 @@ fn vm() -> Vm {
     };
     Vm {
         iso: None,
+        second_iso: None,
+        screen: false,
+        run_screen: None,
         starts_again: false,
         readiness_status: None,
         cell: None,

@@ -88,6 +88,7 @@ pub const VM: &[Field] = &[
     field("password_hash", Text, "The hash of its console password.").secret().fixed().open(),
     field("no_seed", Flag, "Gives cloud-init no data, so that an existing system keeps its identity.")
         .fixed(),
+    field("screen", Flag, "Gives it a screen from its next start. It then cannot migrate live."),
     field("tags", TEXTS, "Its tags."),
     field("metadata", Pairs, "Pairs for your own use."),
     field("protected", Flag, "Refuses its deletion and its rebuild."),

@@ -1,7 +1,8 @@
 //! Finds the files on this node that no record explains.
 
-use holm_model::node_files::{FoundDisk, Orphan, OrphanKind, OrphanVm};
+use holm_model::node_files::{FoundDisk, Orphan, OrphanBoot, OrphanKind, OrphanVm};
 use holm_model::trash::Source;
+use holm_model::version::Feature;
 use holm_model::vm::{Claim, Vm, VmStatus};
 use holm_model::{DiskId, Epoch, NodeId, Revision, SnapshotId, State, VmId, VolumeId};
 use holm_vmm::hypervisor::Observation;
@@ -40,7 +41,9 @@ pub fn find(app: &App, state: &State) -> Result<Vec<Orphan>, Error> {
             size: found.size,
             volumes: found.volumes.iter().map(|(id, _)| *id).collect(),
             snapshots: found.snapshots,
-            boot: found.boot.filter(|_| state.version() >= 8 && !state.vms.contains_key(&vm)),
+            boot: found.boot.filter(|_| state.version() >= 8 && !state.vms.contains_key(&vm)).map(|boot| {
+                OrphanBoot { has_screen: boot.has_screen && state.supports(Feature::Screen), ..boot }
+            }),
         });
         orphans.push(Orphan { name: found.name, ..orphan(vm.0, kind, disks) });
         serials.extend(found.volumes);

@@ -61,6 +61,11 @@ pub async fn has_guest_reset(source: &Source) -> bool {
 
 async fn attempt(source: &Source) -> Result<Sender, Message> {
     source.until_unsealed().await?;
+    // The record can be outdated, for example in a recovered cluster.
+    let screen = source.app.hypervisor.screen_status(source.vm.id).await;
+    if screen.map_err(|error| Message::from(chain(&error)))?.is_some() {
+        return Err(codes::live_migration_with_screen(&source.names.vm));
+    }
     check_expected_pause(source).await?;
     let (progress, pacer) = (Arc::<Progress>::default(), source.pacer());
     let disks = source.open_disks(connect(source, &pacer).await?, &progress).await?;

@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 use holm_api::restore::CLUSTER_VERSION;
 use holm_api::{BeginRestore, Cluster, Code, Vm, VmBackup, header as holm};
 use holm_model::cell_vm::{CellMove, CellVm};
+use holm_model::version::Feature;
 use holm_model::vm::VmStatus;
 use holm_model::{ImageId, State, codes};
 use hyper::Method;
@@ -38,9 +39,12 @@ impl CellClient {
         let path = format!("/v1/vms/{}", vm.id);
         let arrival = Arrival { record, recipe };
         // A restore would raise the version of an older cell.
-        if there.find::<Cluster>("/v1/cluster").await?.is_none_or(|cluster| cluster.version < CLUSTER_VERSION)
-        {
+        let version = there.find::<Cluster>("/v1/cluster").await?.map_or(0, |cluster| cluster.version);
+        if version < CLUSTER_VERSION {
             return Err(MoveError::abandon(codes::move_target_outdated()));
+        }
+        if recipe.screen && version < Feature::Screen.version() {
+            return Err(MoveError::abandon(codes::move_target_without_screens()));
         }
         match there.find::<Vm>(&path).await? {
             // The VM has left that cell a moment ago.

@@ -55,6 +55,7 @@ fn handling(Difference { setting, before, after }: &Difference) -> Handling {
         | Setting::Memory
         | Setting::Disk
         | Setting::Profile
+        | Setting::Screen
         | Setting::ImageDigest
         | Setting::Cmdline
         | Setting::Network

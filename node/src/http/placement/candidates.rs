@@ -213,6 +213,8 @@ fn hypothetical_vm(project: &str, spec: VmSpec) -> Vm {
         handed_over: None,
         rescue: None,
         iso: None,
+        second_iso: None,
+        screen: None,
         created_at: Timestamp(u64::MAX),
         updated_at: Timestamp(0),
         revision: Default::default(),

@@ -20,7 +20,7 @@ use crate::ops::{self, Result, run_blocking, timestamp};
 /// The fields of a VM that hold none of its user's own text, except names.
 const VM_FIELDS: &str = "id name project status task_state phase node node_up cell epoch flavor pending image iso volumes disks ports \
      availability availability_in_force copies replication last_backup_at restart_policy start_order recovery operation migration power \
-     run fault observed excluded refusals created_at updated_at";
+     run second_iso screen run_screen fault observed excluded refusals created_at updated_at";
 /// The number of backups that are listed for each repository, newest first.
 const BACKUPS_MAX: usize = 500;
 

@@ -54,7 +54,10 @@ pub fn explanation_by(state: &Model, project: &Project, policy: &Policy, vm: &Vm
         migration: None,
         placements: Vec::new(),
         refused: Vec::new(),
-        warnings: ignored(state, &vm.spec),
+        warnings: ignored(state, &vm.spec)
+            .into_iter()
+            .chain(crate::ops::vms::screen_setting::node_warning(state, vm))
+            .collect(),
         dry_run: false,
     }
 }

@@ -79,6 +79,7 @@ fn wanted(request: &Request, images: &[ImageId]) -> CreateVm {
         allow_reserved_ports: request.is_move(),
         // Holm saves none of these, but a client can send any record.
         iso: None,
+        second_iso: None,
         cell: None,
         count: None,
         atomic: None,

@@ -119,6 +119,11 @@ fn vm(
     declared_flavors: &BTreeMap<String, Size>,
 ) -> Result<()> {
     let request = &mut it.request;
+    // A rollout must not finish the upgrade of a cell.
+    if request.screen && !state.supports(Feature::Screen) {
+        return Err(Failure::invalid("screen", "is not available until the cluster is upgraded")
+            .hint("run `holm cluster upgrade`"));
+    }
     if !request.flavor.is_empty() {
         let present = state.find_flavor(&request.flavor).map(|it| (&it.name, &it.size));
         let (name, size) = present

@@ -142,7 +142,7 @@ impl Export<'_> {
             (Omission::Addresses, has_lost_address),
             (Omission::ReservedPorts, has_reserved_port && !self.is_administrator),
             (Omission::Nodes, request.node.is_some()),
-            (Omission::Isos, vm.is_some_and(|vm| vm.iso.is_some())),
+            (Omission::Isos, vm.is_some_and(|vm| vm.isos().next().is_some())),
             (Omission::ExtraSpecs, vm.is_some_and(|vm| vm.spec.extra_specs != of_flavor)),
             (Omission::AcceptedRisks, vm.is_some_and(|vm| state.accepted_risks.contains_key(&vm.id))),
         ] {

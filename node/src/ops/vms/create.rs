@@ -155,6 +155,7 @@ pub async fn admit(
         }
         warnings.extend(metadata::protection_warning(vm));
         warnings.extend(super::readiness::warning(state, vm));
+        warnings.extend(super::screen_setting::node_warning(state, vm));
         warnings.extend(replication::disk_loss_warning(vm));
         warnings.extend(replication::plain_text_warning(state, vm));
     }

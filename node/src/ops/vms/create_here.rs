@@ -75,9 +75,11 @@ pub fn template(
     let boots = image("image", &body.image)?;
     let iso =
         body.iso.as_deref().map(|name| iso::find(state, known, name).map(|image| image.id)).transpose()?;
+    let second_iso =
+        body.second_iso.as_deref().map(|name| iso::find_cd(state, known, "second_iso", name)).transpose()?;
     Ok(command::CreateVm {
         size: guest::size(body, flavor, boots)?,
-        guest: NewGuest { iso, ..guest::guest(state, known, body, boots)? },
+        guest: NewGuest { iso, second_iso, ..guest::guest(state, known, body, boots)? },
         id,
         name: name.to_owned(),
         flavor: flavor.map(|flavor| flavor.id).unwrap_or_default(),
@@ -89,6 +91,7 @@ pub fn template(
             .map(|name| image("initramfs", name).map(|image| image.id))
             .transpose()?,
         has_no_seed: body.no_seed,
+        has_screen: body.screen,
         cmdline: body.cmdline.clone(),
         node: body.node.as_ref().map(node).transpose()?,
         availability: replication::availability_of(body),
@@ -176,6 +179,7 @@ fn named(body: &CreateVm) -> impl Iterator<Item = (Kind, &str)> {
         .chain(&body.kernel)
         .chain(&body.initramfs)
         .chain(&body.iso)
+        .chain(&body.second_iso)
         .map(of(Kind::Image));
     let one = one.chain(flavor.map(of(Kind::Flavor))).chain(body.node.iter().map(of(Kind::Node)));
     let one = one.chain(body.group.iter().map(of(Kind::Group))).chain(networks.map(of(Kind::Network)));

@@ -29,6 +29,7 @@ pub fn destination(state: &State, body: &CreateVm) -> Result<Destination> {
         let names_records_of_here = body.node.is_some()
             || body.restore.is_some()
             || body.iso.is_some()
+            || body.second_iso.is_some()
             || body.group.is_some()
             || !body.different_host.is_empty()
             || !body.same_host.is_empty()

@@ -84,6 +84,7 @@ pub fn guest(state: &Model, project: &str, body: &CreateVm, image: &Image) -> Re
     let metadata = super::metadata::of_new_vm(body);
     Ok(NewGuest {
         iso: None,
+        second_iso: None,
         ports,
         seed: Some(seed).filter(|seed| !seed.is_empty()),
         off: body.off,

@@ -41,7 +41,8 @@ pub fn recipe(state: &State, project: &Project, vm: &Vm, now: holm_model::Timest
         [] => Vec::new(),
         names => vec![format!("the data on its shared volumes ({})", names.join(", "))],
     };
-    left_out.extend(vm.iso.map(|_| "its ISO".to_owned()));
+    // A CD is not a part of the VM, and must not mark its backups as incomplete.
+    left_out.extend(holm_model::screen::has_iso_disk(vm).then(|| "its ISO".to_owned()));
     let volumes = state.local_volumes_of(vm).map(|(volume, disk)| BackupVolume {
         name: volume.name.clone(),
         serial: volume.serial(),
@@ -88,6 +89,7 @@ pub fn recipe(state: &State, project: &Project, vm: &Vm, now: holm_model::Timest
         }),
         extra_specs: spec.extra_specs,
         readiness: spec.readiness.map(|check| *check),
+        screen: spec.has_screen,
     }
 }
 
@@ -132,10 +134,11 @@ fn request(
         on_no_host,
         scheduling: demands,
         volumes,
-        // `is_replicated` and the next three fields are at the top level of the backup.
+        // `is_replicated` and the next four fields are at the top level of the backup.
         policies: VmPolicies { disk_loss, restart_policy, start_order, start_delay_s, is_replicated: _ },
         profile: _,
         readiness: _,
+        has_screen: _,
         extra_specs: _,
         // A new VM takes these from its flavor and its image.
         flavor: _,
@@ -165,6 +168,7 @@ fn request(
         disk_gib: Some(size.disk_gib),
         image: image_name(image),
         iso: None,
+        second_iso: None,
         kernel: kernel.as_ref().map(image_name),
         initramfs: initramfs.as_ref().map(image_name),
         no_seed: *has_no_seed,
@@ -202,6 +206,7 @@ fn request(
         protected: false,
         copies: None,
         readiness: None,
+        screen: false,
         off: false,
         restore: None,
         count: None,

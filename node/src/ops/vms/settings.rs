@@ -3,9 +3,10 @@
 use holm_api::replication::COPIES;
 use holm_api::vm::Readiness;
 use holm_api::{Code, EvacuateVm, PatchVm};
+use holm_model::version::Feature;
 use holm_model::{Command, command};
 
-use super::{change, metadata, readiness};
+use super::{change, metadata, readiness, screen_setting};
 use crate::app::Shared;
 use crate::ops::admission::Admitted;
 use crate::ops::{Failure, Intent, Result, replication};
@@ -17,12 +18,16 @@ pub async fn update(app: &Shared, intent: &Intent, name: &str, body: &PatchVm) -
             .field("availability")
             .hint(
                 "specify `availability`, `copies`, `disk_loss`, `restart_policy`, `start_order`, `start_delay_s`, \
-                 `readiness`, `any_node`, `description`, `tags`, `add_tags`, `remove_tags`, `metadata` or `protected`",
+                 `readiness`, `screen`, `any_node`, `description`, `tags`, `add_tags`, `remove_tags`, `metadata` or `protected`",
             ));
     }
     replication::check_copies(body.copies, body.availability)?;
     // A request that is refused only by apply would already have finished an upgrade.
     body.readiness.iter().filter(|it| **it != Readiness::default()).try_for_each(Readiness::validate)?;
+    // No VM has a screen before the upgrade, and a request that changes nothing must not finish it.
+    let is_supported =
+        body.screen == Some(false) && intent.read(&app.raft).await?.state.supports(Feature::Screen);
+    let has_screen = body.screen.filter(|is_on| *is_on || is_supported);
     let expected = intent.expected;
     let mut admitted = change(app, intent, name, &|vm| {
         Command::SetVmPolicies(command::SetVmPolicies {
@@ -33,6 +38,7 @@ pub async fn update(app: &Shared, intent: &Intent, name: &str, body: &PatchVm) -
             start_order: body.start_order,
             start_delay_s: body.start_delay_s,
             readiness: body.readiness.clone().map(Box::new),
+            has_screen,
             is_replicated: body.copies.map(|copies| copies == COPIES),
             admitted: None,
             any_node: body.any_node,
@@ -53,6 +59,11 @@ pub async fn update(app: &Shared, intent: &Intent, name: &str, body: &PatchVm) -
         let state = &admitted.accepted.published.state;
         let warning = metadata::changed_vm(&admitted).and_then(|vm| readiness::warning(state, vm));
         admitted.warnings.extend(warning);
+    }
+    if body.screen.is_some() {
+        let state = &admitted.accepted.published.state;
+        let warnings = metadata::changed_vm(&admitted).map(|vm| screen_setting::warnings(state, vm));
+        admitted.warnings.extend(warnings.into_iter().flatten());
     }
     if body.copies.is_some() {
         let state = &admitted.accepted.published.state;

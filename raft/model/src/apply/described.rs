@@ -96,6 +96,7 @@ impl Cx<'_> {
             kernel,
             initramfs,
             has_no_seed,
+            has_screen,
             cmdline,
             node,
             availability,
@@ -121,6 +122,7 @@ impl Cx<'_> {
             kernel: *kernel,
             initramfs: *initramfs,
             has_no_seed: *has_no_seed,
+            has_screen: *has_screen,
             cmdline: cmdline.clone(),
             node: *node,
             availability: *availability,
@@ -138,6 +140,7 @@ impl Cx<'_> {
                 metadata: metadata.clone(),
                 restore: None,
                 iso: None,
+                second_iso: None,
             },
             from_top: false,
         })?;

@@ -150,7 +150,9 @@ impl Cx<'_> {
             taken.add(heading.claims.entry(c.to).or_default());
             let claim = claim_of(&vm.spec);
             feasible(self.state, to, &vm)
-                .and_then(|()| capacity(to, &taken, &claim).map_err(|refusal| ("Capacity", refusal)))
+                .and_then(|()| {
+                    capacity(to, &taken, &claim, &vm.spec).map_err(|refusal| ("Capacity", refusal))
+                })
                 .map_err(|(by, message)| Reason::Infeasible { by: by.to_owned(), message })?;
             heading.add(&vm, c.to);
             heading.count(&vm);

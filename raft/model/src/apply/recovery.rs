@@ -16,6 +16,7 @@ use crate::values::codes;
 use crate::values::limits;
 use crate::values::message::Message;
 use crate::values::reply::{Kind, Outcome, Reason};
+use crate::values::version::Feature;
 
 impl Cx<'_> {
     pub(super) fn check_policies(&self, spec: &VmSpec) -> Result<(), Reason> {
@@ -69,6 +70,9 @@ impl Cx<'_> {
         if let Some(check) = &c.readiness {
             self.set_readiness(&mut vm, check)?;
         }
+        let screen =
+            c.has_screen.filter(|wanted| *wanted != vm.spec.has_screen && self.supports(Feature::Screen));
+        let claim = if screen.is_some() { self.switch_screen(&mut vm)? } else { None };
         let former_spec = vm.spec.clone();
         let is_freed = c.any_node && vm.spec.node.take().is_some();
         let before = vm.spec.availability;
@@ -91,10 +95,13 @@ impl Cx<'_> {
         }
         let is_changed = vm.spec.availability != before;
         // A VM that was bound to its node and waited for it may now take room elsewhere.
-        let takes_room = is_freed && vm.waits();
+        let takes_room = is_freed && vm.waits() || screen == Some(true);
         if is_changed && vm.spec.availability == Availability::Failover || takes_room || copies == Some(true)
         {
             self.admit(c.admitted)?;
+        }
+        if let Some(claim) = claim {
+            self.replace_claim(&mut vm, claim);
         }
         if is_changed {
             vm.recovery.availability_revision = self.revision;

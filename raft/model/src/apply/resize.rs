@@ -132,7 +132,7 @@ impl Cx<'_> {
         let changed = needed.0.iter().filter(|(class, amount)| before.get(class) != **amount);
         let changed = changed.map(|(class, amount)| (class.clone(), *amount)).collect();
         let others = more.0.keys().map(|class| (class.clone(), node.allocated.get(class))).collect();
-        capacity(&node, &others, &changed).map_err(lacks)?;
+        capacity(&node, &others, &changed, spec).map_err(lacks)?;
 
         let mut resized = claim.clone();
         resized.resources.add(&more);

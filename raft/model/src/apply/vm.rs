@@ -21,6 +21,7 @@ use crate::values::id::{FlavorId, Revision};
 use crate::values::limits;
 use crate::values::reply::{Kind, Outcome, Reason};
 use crate::values::shared::Scoped;
+use crate::values::version::Feature;
 
 impl Cx<'_> {
     pub(super) fn create_vm(&mut self, c: &CreateVm) -> Result<Outcome, Reason> {
@@ -53,6 +54,10 @@ impl Cx<'_> {
         metadata.check()?;
         let iso = guest.iso.filter(|_| self.knows(8));
         iso.map(|iso| self.image(iso)).transpose()?;
+        let second_iso = guest.second_iso.filter(|_| self.supports(Feature::Screen));
+        if second_iso.map(|iso| self.image(iso)).transpose()?.is_some() && !spec.has_screen {
+            return Err(invalid("second_iso", codes::cd_needs_screen()));
+        }
         if !guest.off && restore.is_none() {
             self.check_not_shut_down()?;
         }
@@ -95,6 +100,8 @@ impl Cx<'_> {
             handed_over: None,
             rescue: None,
             iso,
+            second_iso,
+            screen: None,
             mirror: None,
             unconfirmed: None,
             has_failed_rebuild: false,
@@ -175,6 +182,7 @@ impl Cx<'_> {
             kernel: c.kernel,
             initramfs,
             has_no_seed: c.has_no_seed && self.knows(9),
+            has_screen: c.has_screen && self.supports(Feature::Screen),
             cmdline: c.cmdline.clone(),
             node: c.node,
             availability: c.availability,

@@ -176,6 +176,8 @@ impl Command {
             Self::ChangeTopLink(_) => "ChangeTopLink",
             Self::ChangeUpgrade(_) => "ChangeUpgrade",
             Self::ReportReadiness(_) => "ReportReadiness",
+            Self::SetCd(_) => "SetCd",
+            Self::ReportScreen(_) => "ReportScreen",
             Self::ChangeRisks(_) => "ChangeRisks",
             Self::ChangeAdoption(_) => "ChangeAdoption",
             Self::ChangeWorkflow(_) => "ChangeWorkflow",

@@ -81,6 +81,9 @@ pub struct NewGuest {
     /// An installer that the VM boots while its root disk has no system.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub iso: Option<crate::values::id::ImageId>,
+    /// The CD in the second drive of a VM with a screen.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub second_iso: Option<crate::values::id::ImageId>,
 }
 
 impl NewGuest {

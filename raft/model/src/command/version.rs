@@ -21,6 +21,8 @@ impl Command {
             return feature.version();
         }
         match self {
+            Self::SetCd(_) | Self::ReportScreen(_) => Feature::Screen.version(),
+            _ if self.has_screen_fields() => Feature::Screen.version(),
             Self::ReportReadiness(_) => Feature::Readiness.version(),
             _ if self.needs_readiness() => Feature::Readiness.version(),
             Self::ChangeBackups(change) if change.sets_off_site() => Feature::OffSite.version(),

@@ -32,6 +32,8 @@ pub struct CreateVm {
     pub initramfs: Option<ImageId>,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_no_seed: bool,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_screen: bool,
     #[serde(default)]
     pub cmdline: Option<String>,
     #[serde(default)]
@@ -245,6 +247,9 @@ pub struct SetVmPolicies {
     pub any_node: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub metadata: Option<Box<MetadataChange>>,
+    /// Applies from the next start.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub has_screen: Option<bool>,
     /// Replaces the readiness check. An empty one removes it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub readiness: Option<Box<Readiness>>,

@@ -79,6 +79,9 @@ pub struct OrphanBoot {
     pub initramfs_sha256: Option<String>,
     pub cmdline: Option<String>,
     pub has_no_seed: bool,
+    /// It needs `Feature::Screen`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_screen: bool,
 }
 
 /// A disk file.

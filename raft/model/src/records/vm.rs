@@ -26,6 +26,7 @@ mod recovery;
 mod rescue;
 mod restore;
 mod root;
+pub(crate) mod screen;
 mod spec;
 mod unconfirmed;
 
@@ -131,9 +132,13 @@ pub struct Vm {
     pub clone_of: Option<VmId>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rescue: Option<Rescue>,
-    /// The installer that the VM has until it is ejected. Always `None` before cluster version 7.
+    /// The CD in the first drive, or without a screen the installer. Always `None` before cluster version 7.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub iso: Option<ImageId>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub second_iso: Option<ImageId>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub screen: Option<Box<screen::ScreenRecord>>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub mirror: Option<Box<Mirror>>,
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -12,6 +12,7 @@ use crate::rules::disk_faults::{obstacle_to_copy, obstacle_to_start, unrecognise
 use crate::rules::hypervisors::stranded;
 use crate::rules::lost_disks::{is_empty, needs_node};
 use crate::rules::names::qualified_name;
+use crate::rules::screen::{Drive, eject_first, has_iso_disk};
 use crate::state::replicated::State;
 use crate::values::codes;
 use crate::values::message::Message;
@@ -54,8 +55,10 @@ pub enum Requirement {
     NodeDown,
     InCell,
     InRescue,
-    /// The VM has no installer.
+    /// The VM has neither an installer nor a CD.
     NoIso,
+    /// The VM has no ISO outside a CD drive.
+    NoIsoDisk,
     /// Every volume that is made from an image has its data.
     VolumesFilled,
     /// No clone is copying the VM's disks.
@@ -114,7 +117,8 @@ impl Requirement {
             Self::StorageRecognised => unrecognised_storage(state, vm).is_none(),
             Self::DisksMatch => obstacle_to_copy(state, vm).is_none(),
             Self::InCell => state.top.is_some(),
-            Self::NoIso => vm.iso.is_none(),
+            Self::NoIso => vm.isos().next().is_none(),
+            Self::NoIsoDisk => !has_iso_disk(vm),
             Self::InRescue => VmPhase::additional(state, vm).any(|phase| phase == VmPhase::Rescued),
         }
     }
@@ -138,7 +142,9 @@ impl Requirement {
             Self::DisksMatch => obstacle_to_copy(state, vm).unwrap_or_default(),
             Self::InCell => codes::vm_not_in_a_cell(&name),
             Self::InRescue => codes::vm_not_rescued(&name),
-            Self::NoIso => codes::vm_has_iso(&name),
+            Self::NoIso if vm.iso.is_none() => eject_first(vm, Drive::Second),
+            Self::NoIso if !has_iso_disk(vm) => eject_first(vm, Drive::First),
+            Self::NoIso | Self::NoIsoDisk => codes::vm_has_iso(&name),
         }
     }
 }

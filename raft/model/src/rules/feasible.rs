@@ -11,6 +11,7 @@ use crate::records::host_devices::HeldDevices;
 use crate::records::node::Node;
 pub use crate::records::node_status::{compute_status, has_status};
 use crate::records::shutdown::ShutdownPhase;
+use crate::records::vm::screen::SCREEN_OVERHEAD_MIB;
 use crate::records::vm::{MAX_BUILD_HOSTS, VMM_OVERHEAD_MIB, Vm, VmSpec, VmStatus};
 use crate::rules::device_choice::{all_of, choose_cpus, choose_devices};
 use crate::rules::required_node::required_node;
@@ -53,8 +54,13 @@ pub fn claim_of(spec: &VmSpec) -> Resources {
     if spec.policies.is_replicated {
         claim.0.remove(&ResourceClass::DiskGb);
     }
-    claim.add(&Resources::from_iter([(ResourceClass::MemoryMb, VMM_OVERHEAD_MIB)]));
+    claim.add(&Resources::from_iter([(ResourceClass::MemoryMb, overhead_mib(spec))]));
     claim
+}
+
+/// The memory of the VMM and of the screen.
+fn overhead_mib(spec: &VmSpec) -> u64 {
+    VMM_OVERHEAD_MIB + if spec.has_screen { SCREEN_OVERHEAD_MIB } else { 0 }
 }
 
 /// Resources that a node needs to take `vm`: its claim, and the space of its disks that have no node yet.
@@ -73,9 +79,9 @@ pub fn needs_of(state: &State, vm: &Vm) -> Resources {
 
 /// The guest's part of a claim of `amount`. Units apply to the guest's part: a host that gives memory in steps of 1024
 /// MiB runs guests of 1024 MiB, whatever the VMM needs beside them.
-pub fn asked_for(class: &ResourceClass, amount: u64) -> u64 {
+pub fn asked_for(class: &ResourceClass, amount: u64, spec: &VmSpec) -> u64 {
     match class {
-        ResourceClass::MemoryMb => amount.saturating_sub(VMM_OVERHEAD_MIB),
+        ResourceClass::MemoryMb => amount.saturating_sub(overhead_mib(spec)),
         _ => amount,
     }
 }
@@ -108,14 +114,14 @@ pub fn may_be_fenced(state: &State, node: &Node) -> Result<(), Refusal> {
 }
 
 /// `Capacity`: the node's claims and the new one stay within `(total - reserved) × ratio` for every class, and the
-/// inventory accepts the amount that the guest asks for. `wanted` is a claim, including the VMM's own memory.
-pub fn capacity(node: &Node, claimed: &Resources, wanted: &Resources) -> Result<(), Refusal> {
-    all_of(shortages(node, claimed, wanted).map(refusal_of).collect())
+/// inventory accepts the amount that the guest asks for. `wanted` is a claim, including the overhead of `spec`.
+pub fn capacity(node: &Node, claimed: &Resources, wanted: &Resources, spec: &VmSpec) -> Result<(), Refusal> {
+    all_of(shortages(node, claimed, wanted, spec).map(refusal_of).collect())
 }
 
 /// [`capacity`] without the text of a refusal, for questions about many hosts.
-pub fn has_capacity(node: &Node, claimed: &Resources, wanted: &Resources) -> bool {
-    shortages(node, claimed, wanted).next().is_none()
+pub fn has_capacity(node: &Node, claimed: &Resources, wanted: &Resources, spec: &VmSpec) -> bool {
+    shortages(node, claimed, wanted, spec).next().is_none()
 }
 
 /// The unallocated disk space of `node` in GiB, if that is less than `gib`.
@@ -157,11 +163,12 @@ pub fn shortages<'a>(
     node: &'a Node,
     claimed: &'a Resources,
     wanted: &'a Resources,
+    spec: &'a VmSpec,
 ) -> impl Iterator<Item = Shortage<'a>> {
     wanted.0.iter().filter(|(_, amount)| **amount > 0).filter_map(move |(class, amount)| {
         let amount = *amount;
         let Some(inventory) = node.inventory.get(class) else { return Some(Shortage::Absent { class }) };
-        let asked = asked_for(class, amount);
+        let asked = asked_for(class, amount, spec);
         let (capacity, used) = (inventory.capacity(), claimed.get(class));
         let free = capacity.saturating_sub(used);
         // A VM that asks for none of the class takes what the VMM needs, which no unit limits. VMs always ask for
@@ -304,7 +311,8 @@ pub fn feasible(state: &State, node: &Node, vm: &Vm) -> Result<(), (&'static str
     if let Some((group, members)) = group_members(state, node.id, vm) {
         server_group(group, members).map_err(|refusal| ("ServerGroup", refusal))?;
     }
-    capacity(node, &node.allocated, &needs_of(state, vm)).map_err(|refusal| ("Capacity", refusal))?;
+    capacity(node, &node.allocated, &needs_of(state, vm), &vm.spec)
+        .map_err(|refusal| ("Capacity", refusal))?;
     if device_request::asks(&vm.spec) {
         devices_for(node, &node.free.devices, vm)?;
     }

@@ -41,8 +41,9 @@ pub fn needed_on(state: &State, node: NodeId) -> BTreeSet<ImageId> {
             && (vm.spec.policies.disk_loss == DiskLoss::Recreate || vm.spec.size.disk_gib == 0);
         if is_here || may_fail_over {
             needed.insert(vm.spec.image);
-            needed.extend(vm.iso);
+            needed.extend(vm.installer());
         }
+        needed.extend(vm.isos().filter(|_| is_here));
         if is_here && (vm.rescue.is_some() || vm.operation.is_some()) {
             needed.extend(state.images.keys().filter(|id| state.needs_other_image(vm, **id)));
         }
@@ -60,8 +61,10 @@ pub fn may_evict(state: &State, image: &Image, node: NodeId) -> bool {
 
 /// The images that VMs, their snapshots, volumes and site files refer to, and the releases in use.
 pub fn in_use(state: &State) -> BTreeSet<ImageId> {
-    let of_vms =
-        state.vms.values().flat_map(|vm| vm.spec.images().chain(vm.iso).chain(vm.rescue.map(|it| it.image)));
+    let of_vms = state
+        .vms
+        .values()
+        .flat_map(|vm| vm.spec.images().chain(vm.isos()).chain(vm.rescue.map(|it| it.image)));
     let of_snapshots = state.snapshots.values().map(|snapshot| snapshot.image);
     let of_volumes = state.volumes.values().filter_map(|volume| volume.file.image);
     let of_trash = state.trash.values().filter_map(|item| item.vm.as_ref()).flat_map(|vm| vm.spec.images());

@@ -10,6 +10,7 @@ use crate::rules::feasible::{capacity, claim_of, compute_status, devices_for, gr
 use crate::rules::firewall;
 use crate::rules::names::qualified_name;
 use crate::rules::replication::check_migration;
+use crate::rules::screen::prevents_live_migration;
 use crate::state::replicated::State;
 use crate::values::codes;
 use crate::values::message::Message;
@@ -45,6 +46,9 @@ pub fn check_source(state: &State, vm: &Vm, cold: bool) -> Result<(), Message> {
     }
     if !claim.parts.devices.is_empty() {
         return Err(codes::live_migration_with_device(&name));
+    }
+    if prevents_live_migration(vm) {
+        return Err(codes::live_migration_with_screen(&name));
     }
     if vm.pending.is_some() || claim.availability != vm.spec.availability {
         return Err(codes::live_migration_with_pending_change(&name));
@@ -93,7 +97,8 @@ pub fn check_destination(state: &State, vm: &Vm, node: &Node) -> Result<(), (&'s
     if let Some((group, members)) = group_members(state, node.id, vm) {
         server_group(group, members).map_err(|refusal| ("ServerGroup", refusal))?;
     }
-    capacity(node, &node.allocated, &reservation_of(state, vm)).map_err(|refusal| ("Capacity", refusal))?;
+    capacity(node, &node.allocated, &reservation_of(state, vm), &vm.spec)
+        .map_err(|refusal| ("Capacity", refusal))?;
     devices_for(node, &node.free.devices, vm).map(drop)
 }
 

@@ -9,6 +9,7 @@ use crate::records::vm::{Vm, VmStatus};
 use crate::rules::actions::{self, VmAction, VmPhase};
 use crate::rules::fitness;
 use crate::rules::names::qualified_name;
+use crate::rules::screen::has_iso_disk;
 use crate::state::replicated::State;
 use crate::values::codes;
 use crate::values::id::Timestamp;
@@ -60,7 +61,7 @@ pub fn may_reboot(state: &State, now: Timestamp, vm: &Vm) -> bool {
     active_check(state, vm).is_some_and(|it| recent_reboots(vm, now).count() < it.max_reboots as usize)
         && node.is_some_and(|node| node.up && fitness::fault(state, vm, node).is_none())
         && actions::check(state, VmAction::Reboot, vm).is_ok()
-        && vm.iso.is_none()
+        && !has_iso_disk(vm)
         && state.holding_shutdown().is_none()
         && state.switching_upgrade().is_none()
         && !applied.any(|site| site.unverified.contains(&vm.name))

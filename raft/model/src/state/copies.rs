@@ -31,10 +31,10 @@ impl State {
         })
     }
 
-    /// Whether `vm` needs `image` as its installer, for its rescue, for a running rebuild, or after the restore of a snapshot.
+    /// Whether `vm` needs `image` as an ISO, for its rescue, for a running rebuild, or after the restore of a snapshot.
     pub(crate) fn needs_other_image(&self, vm: &Vm, image: ImageId) -> bool {
         let job = self.operation_on(vm).and_then(Operation::job);
-        vm.iso == Some(image)
+        vm.isos().any(|iso| iso == image)
             || vm.rescue.is_some_and(|rescue| rescue.image == image)
             || matches!(job, Some(Job::Rebuild(job)) if job.image == image)
             || self.snapshots_of(vm).any(|snapshot| snapshot.image == image)

@@ -25,6 +25,8 @@ impl State {
             observed: _,
             rescue: _,
             iso: _,
+            second_iso: _,
+            screen: _,
             has_failed_rebuild: _,
             kept_width: _,
             readiness: _,

@@ -75,6 +75,8 @@ pub enum Feature {
     CellWarnings,
     /// A backup or a drill that is dated in the future does not count as recent.
     BackupDates,
+    /// A VM has a screen and CD drives.
+    Screen,
 }
 
 impl Feature {
@@ -97,7 +99,8 @@ impl Feature {
             | Self::Readiness
             | Self::FullStores
             | Self::CellWarnings
-            | Self::BackupDates => 9,
+            | Self::BackupDates
+            | Self::Screen => 9,
         }
     }
 }

@@ -33,6 +33,7 @@ mod risks;
 mod rolling_reboot;
 mod rotation;
 mod samples;
+mod screens;
 mod security_groups;
 mod shutdown;
 mod site_orders;
@@ -200,6 +201,7 @@ fn snapshots_are_read_and_written_unchanged() {
         fleet::commands(),
         shutdown::commands(),
         iso::commands(),
+        screens::commands(),
         downloads::commands(),
         risks::commands(),
         top_link::commands(),

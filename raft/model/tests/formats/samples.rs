@@ -146,6 +146,7 @@ pub fn samples() -> Vec<Command> {
     samples.extend(super::upgrade::commands());
     samples.extend(super::risks::commands());
     samples.extend(super::readiness::commands());
+    samples.extend(super::screens::commands());
     samples.extend(super::workflows::commands());
     samples.extend(copies::commands());
     samples.extend(super::migrations::commands());
@@ -167,6 +168,8 @@ pub fn samples() -> Vec<Command> {
             | Command::ChangeUpgrade(_)
             | Command::ChangeRisks(_)
             | Command::ReportReadiness(_)
+            | Command::SetCd(_)
+            | Command::ReportScreen(_)
             | Command::ChangeWorkflow(_)
             | Command::ChangeAdoption(_)
             | Command::PurgeVm(_)

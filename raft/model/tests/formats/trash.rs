@@ -251,6 +251,7 @@ fn boot_options_of_an_orphan_need_version_8_and_are_written_unchanged() {
         initramfs_sha256: Some("b".repeat(64)),
         cmdline,
         has_no_seed: true,
+        has_screen: false,
     });
     let (boot_id, seen) = (BootId(uuid(9)), Revision(3));
     let report = ReportFiles { node: NODE, boot_id, seen, present: Vec::new(), missing: Vec::new(), files };
@@ -258,6 +259,16 @@ fn boot_options_of_an_orphan_need_version_8_and_are_written_unchanged() {
     assert_eq!(entry.proposal.command.needs_version(), 8);
     let committed = committed("entry-ReportFiles-boot.mp", &entry.encode());
     assert_eq!((Entry::decode(&committed).unwrap(), entry.encode()), (entry, committed));
+}
+
+#[test]
+fn screen_of_an_orphan_needs_version_9_and_is_written_unchanged() {
+    let mut files = files();
+    let OrphanKind::Vm(found) = &mut files.orphans[0].kind else { unreachable!() };
+    found.boot = Some(node_files::OrphanBoot { has_screen: true, ..Default::default() });
+    let (boot_id, seen) = (BootId(uuid(9)), Revision(3));
+    let report = ReportFiles { node: NODE, boot_id, seen, present: Vec::new(), missing: Vec::new(), files };
+    super::screens::check("screen", Command::ReportFiles(report));
 }
 
 #[test]

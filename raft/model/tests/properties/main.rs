@@ -159,7 +159,7 @@ fn claims_fit(before: &State, after: &State) -> Result<(), String> {
                 return Err(format!("VM {}: {class} on node {}, which has none", vm.name, node.id));
             };
             let (held, capacity) = (node.allocated.get(class), inventory.capacity());
-            if held > capacity || !inventory.takes(asked_for(class, *amount)) {
+            if held > capacity || !inventory.takes(asked_for(class, *amount, &vm.spec)) {
                 return Err(format!("VM {}: {class} {held} of {capacity} on node {}", vm.name, node.id));
             }
         }

@@ -461,6 +461,7 @@ fn guest(vm: u8) -> NewGuest {
         restore,
         metadata: Default::default(),
         iso: None,
+        second_iso: None,
     }
 }
 pub fn restore_request(has_disk: bool) -> vm::RestoreRequest {

@@ -5,7 +5,7 @@ use holm_model::fitness::lost_network;
 use holm_model::migration_facts::missing_cpu_features;
 use holm_model::node::{HypervisorKind, Node, version_number};
 use holm_model::vm::Vm;
-use holm_model::{Message, NodeId, State, codes};
+use holm_model::{Message, NodeId, State, codes, screen};
 
 /// Cloud Hypervisor accepts a guest from its own release and from this many earlier ones.
 const RELEASES_AHEAD_MAX: i64 = 2;
@@ -29,6 +29,7 @@ pub enum ObstacleKind {
     VmmVersion,
     Hypervisor,
     Network,
+    Screen,
 }
 
 impl ObstacleKind {
@@ -40,12 +41,16 @@ impl ObstacleKind {
             Self::VmmVersion => "VmmVersion",
             Self::Hypervisor => "Hypervisor",
             Self::Network => "Network",
+            Self::Screen => "Screen",
         }
     }
 }
 
 /// The obstacle that `vm` has with every destination.
 pub fn of_vm(vm: &Vm) -> Option<Obstacle> {
+    if screen::prevents_live_migration(vm) {
+        return Some(Obstacle { node: None, kind: ObstacleKind::Screen, message: codes::obstacle_screen() });
+    }
     let devices: Vec<&String> = vm.claim.as_ref()?.parts.devices.iter().collect();
     let message = (!devices.is_empty()).then(|| codes::obstacle_device(&devices))?;
     Some(Obstacle { node: None, kind: ObstacleKind::Device, message })

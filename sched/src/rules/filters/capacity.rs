@@ -20,11 +20,12 @@ impl Filter for Capacity {
     }
 
     fn check(&self, request: &Request<'_>, host: &Host<'_>) -> Result<(), Refusal> {
-        feasible::capacity(host.node, host.claimed(), &request.claim)
+        feasible::capacity(host.node, host.claimed(), &request.claim, &request.vm.spec)
     }
 
     fn fix(&self, request: &Request<'_>, host: &Host<'_>) -> String {
-        let shortages: Vec<_> = feasible::shortages(host.node, host.claimed(), &request.claim).collect();
+        let shortages: Vec<_> =
+            feasible::shortages(host.node, host.claimed(), &request.claim, &request.vm.spec).collect();
         // A shortage that free room does not end goes first.
         if let Some(fix) = shortages.iter().find_map(beyond_room) {
             return fix;
@@ -49,13 +50,16 @@ impl Filter for Capacity {
 
     #[inline]
     fn passes(&self, request: &Request<'_>, host: &Host<'_>) -> bool {
-        let told = request.wanted.fits(host);
-        told.unwrap_or_else(|| feasible::has_capacity(host.node, host.claimed(), &request.claim))
+        // A summary's limit for one VM does not allow for the memory of a screen.
+        let told = request.wanted.fits(host).filter(|fits| *fits || !request.vm.spec.has_screen);
+        told.unwrap_or_else(|| {
+            feasible::has_capacity(host.node, host.claimed(), &request.claim, &request.vm.spec)
+        })
     }
 
     fn passes_under_any_load(&self, request: &Request<'_>, host: &Host<'_>) -> bool {
         let nothing = Resources::default();
-        feasible::has_capacity(host.node, &nothing, &request.claim)
+        feasible::has_capacity(host.node, &nothing, &request.claim, &request.vm.spec)
     }
 }
 

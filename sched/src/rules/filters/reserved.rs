@@ -51,7 +51,7 @@ fn has_room_beside(reservation: &Reservation<'_>, host: &Host<'_>, request: &Req
     !reservation.in_force
         || rank(request.vm) <= rank(reservation.holder)
         || !reservation.is_being_emptied
-            && feasible::has_capacity(host.node, &reservation.needed, &request.claim)
+            && feasible::has_capacity(host.node, &reservation.needed, &request.claim, &request.vm.spec)
             && leaves_parts(reservation, host, request.vm).is_ok()
 }
 
@@ -80,6 +80,8 @@ fn refusal(reservation: &Reservation<'_>, host: &Host<'_>, request: &Request<'_>
     if let Err(short) = leaves_parts(reservation, host, request.vm) {
         return codes::reserved_devices(&name, &short);
     }
-    let short = feasible::capacity(host.node, &reservation.needed, &request.claim).err().unwrap_or_default();
+    let short = feasible::capacity(host.node, &reservation.needed, &request.claim, &request.vm.spec)
+        .err()
+        .unwrap_or_default();
     codes::reserved_capacity(&name, &short)
 }

@@ -27,6 +27,9 @@ pub struct VmSpec {
     /// Whether the guest gets no data for cloud-init, and so keeps its identity. From cluster version 8.
     #[serde(default, skip_serializing_if = "is_default")]
     pub has_no_seed: bool,
+    /// Whether the next run gets a display, a keyboard, a tablet and two CD drives.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_screen: bool,
     /// Kernel command line.
     #[serde(default)]
     pub cmdline: Option<String>,

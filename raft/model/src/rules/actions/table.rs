@@ -5,8 +5,8 @@ use super::Condition::{
     StartsAfterJob, StartsAfterMigration,
 };
 use super::Requirement::{
-    self, DiskUnprotected, DisksMatch, DisksPresent, InCell, InRescue, NoIso, NoUnfinishedClone, NodeDown,
-    StorageRecognised, Unprotected, UnprotectedOrEmpty, VolumesFilled,
+    self, DiskUnprotected, DisksMatch, DisksPresent, InCell, InRescue, NoIso, NoIsoDisk, NoUnfinishedClone,
+    NodeDown, StorageRecognised, Unprotected, UnprotectedOrEmpty, VolumesFilled,
 };
 use super::VmPhase::{
     self, Building, Copying, Deleting, Failed, Leaving, Migrating, Paused, Replacing, Rescued, Restoring,
@@ -264,6 +264,6 @@ pub const TABLE: &[Row] = &[
         name: "migrate",
         phases: &[Running, Paused, Stopped],
         conditional: &[(Failed, OffOrStranded)],
-        requires: &[VolumesFilled, NoIso, NoUnfinishedClone, DisksMatch],
+        requires: &[VolumesFilled, NoIsoDisk, NoUnfinishedClone, DisksMatch],
     },
 ];
