@@ -11,6 +11,8 @@ use crate::Timestamp;
 
 /// The name of the check with the notes of a cell about its top.
 pub const TOP_CHECK: &str = "top";
+/// The capability of a node with its kernel's setting `shmem_enabled`, such as `never`.
+pub const SHMEM_HUGE_PAGES: &str = "shmem_huge_pages";
 
 /// Response of `GET /v1/check`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]

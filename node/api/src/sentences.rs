@@ -67,6 +67,13 @@ pub fn guest_limits(node: &Node) -> Vec<String> {
     firmware.into_iter().chain(root).chain(landlock).collect()
 }
 
+/// Why the VMs of a node cannot have a screen, with the remedy. None for a node that is not meant to provide screens.
+pub fn screen_limit(node: &Node) -> Option<String> {
+    let is_meant = !node.witness && node.capabilities.get("arch").is_none_or(|arch| arch == "x86_64");
+    let why = node.capabilities.get("screen").filter(|screen| is_meant && *screen != "yes")?;
+    Some(format!("VMs cannot have a screen: {why}"))
+}
+
 /// Describes the failure of the schedule of the VM that is shown as `vm`.
 pub fn schedule_failure(vm: &str, schedule: &SnapshotSchedule) -> Option<String> {
     let (reason, since) = schedule.failure.as_ref().zip(schedule.failing_since.as_ref())?;

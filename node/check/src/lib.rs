@@ -14,6 +14,7 @@ mod problems;
 mod recovery;
 mod replication;
 mod restores;
+mod screens;
 mod vms;
 
 pub use self::evaluate::all as evaluate;

@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 
+use holm_api::check::SHMEM_HUGE_PAGES;
 use holm_model::condition::{BOOT_HELPER_MISSING, KVM_MISSING};
 use holm_model::hypervisors::expects_real_guests;
 use holm_model::migration_facts::{ADDRESS_BITS, NESTED_STATE};
@@ -38,10 +39,17 @@ impl HypervisorProbe {
         let found = [
             (ADDRESS_BITS, Some(host::guest_address_bits().to_string())),
             (NESTED_STATE, kvm.map(nested)),
+            (SHMEM_HUGE_PAGES, shmem_huge_pages().filter(|_| holm_vmm::option_rom::IS_SUPPORTED)),
             (HYPERVISOR_SHA256, self.known.as_ref().map(|(_, sha256)| sha256.clone())),
         ];
         found.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?))).collect()
     }
+}
+
+/// The memory of a VM with a screen is shared, and has its own setting for huge pages. The selected value is in brackets.
+fn shmem_huge_pages() -> Option<String> {
+    let values = std::fs::read_to_string("/sys/kernel/mm/transparent_hugepage/shmem_enabled").ok()?;
+    values.split(['[', ']']).nth(1).map(str::to_owned)
 }
 
 /// The condition of a node that cannot run the kinds of guests that its cluster has.

@@ -15,6 +15,7 @@ pub struct Needs {
     pub listen: Vec<std::net::SocketAddr>,
     pub runs_guests: bool,
     pub needs_firmware: bool,
+    pub has_screens: bool,
     /// The version of Cloud Hypervisor on the old node. Empty if it is unknown.
     pub hypervisor: String,
     /// The memory and the disk space that the host must have for VMs, after its own reserves.

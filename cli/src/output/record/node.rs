@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use holm_api::sentences::guest_limits;
+use holm_api::sentences::{guest_limits, screen_limit};
 use holm_api::{DrainPinned, Fence, Inventory, Maintenance, Node, NodeDrain, Orphan, PciDevice};
 
 use super::{Record, field, hypervisor, hypervisor_in_full, optional, overrides, pairs, simulated};
@@ -55,7 +55,10 @@ impl Record for Node {
             field("Orphans", orphans(self)),
             optional("Disk differences", disk_differences(self)),
             field("Conditions", conditions.join("\n")),
-            field("Limits", guest_limits(self).join("\n")),
+            field(
+                "Limits",
+                Vec::from_iter(guest_limits(self).into_iter().chain(screen_limit(self))).join("\n"),
+            ),
             field("Role", self.role),
             optional("Witness", self.witness.then_some("yes (votes, but runs no VMs)")),
             field("VMs", self.vms),

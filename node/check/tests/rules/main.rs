@@ -7,6 +7,7 @@ mod fixtures;
 mod observations;
 mod problems;
 mod replication;
+mod screens;
 
 use holm_api::check::*;
 use holm_api::{AccessMode, AccessStatus, Availability, Checkpoint, Cluster, Health, Member, Role, Upgrade};

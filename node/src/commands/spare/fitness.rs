@@ -5,7 +5,7 @@ use std::path::Path;
 
 use anyhow::{Context, Result};
 use holm_api::text::bytes;
-use holm_vmm::cloud_hypervisor::firmware;
+use holm_vmm::cloud_hypervisor::{firmware, screen_rom};
 
 use super::storage;
 use crate::agent::node_report::{DISK_RESERVE_GIB, memory_reserve_mib};
@@ -71,6 +71,11 @@ pub fn run(data_dir: &Path) -> Result<()> {
     }
     if needs.erase_disk.is_none() && matches!(needs.storage, Storage::Device(_) | Storage::EmptyDisk) {
         fitness.warnings.push("only both ends of the device were checked so far. The join reads all of it, and stops if it finds data".into());
+    }
+    if needs.has_screens
+        && let Err(why) = screen_rom::find(None)
+    {
+        fitness.warnings.push(format!("the spare cannot give VMs their screens: {why}"));
     }
     check_settings(&needs, &mut fitness);
     let is_missing = |device: &&String| nix::net::if_::if_nametoindex(device.as_str()).is_err();

@@ -142,6 +142,7 @@ impl<'a> Place<'a> {
             listen: vec![self.peer, self.api],
             runs_guests,
             needs_firmware: runs_guests && self.vms().any(boots_from_disk),
+            has_screens: runs_guests && self.vms().any(|vm| vm.spec.has_screen),
             hypervisor: self
                 .old
                 .report
