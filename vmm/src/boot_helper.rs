@@ -1,6 +1,8 @@
 //! The boot helper is a small read-only disk with GRUB. The firmware starts it if the root disk has no `EFI/BOOT/BOOTX64.EFI`, and it
 //! then runs the guest's own loader or configuration. It is built from the host's GRUB at each start, so Holm ships none.
 
+mod fall_through;
+
 use std::io;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -36,10 +38,11 @@ impl Grub {
         )
     }
 
-    /// Replaces the helper disk at `path`. Blocks.
-    pub fn write_disk(&self, path: &Path) -> io::Result<()> {
+    /// Replaces the helper disk at `path`. If it finds no system in a guest with CD drives, the firmware tries those. Blocks.
+    pub fn write_disk(&self, path: &Path, has_cd_drives: bool) -> io::Result<()> {
         let (memdisk, program) = (path.with_extension("tar"), path.with_extension("efi"));
-        std::fs::write(&memdisk, memdisk_archive()?)?;
+        let ending = if has_cd_drives { fall_through::CONFIGURATION } else { "" };
+        std::fs::write(&memdisk, memdisk_archive(&[CONFIGURATION, ending].concat())?)?;
         let modules =
             MODULES.split_whitespace().filter(|name| self.modules.join(format!("{name}.mod")).is_file());
         let mut command = Command::new(&self.program);
@@ -53,15 +56,16 @@ impl Grub {
             let reason = String::from_utf8_lossy(&output.stderr);
             return Err(io::Error::other(format!("{} failed: {}", self.program.display(), reason.trim())));
         }
-        write_fat(path, LABEL, &[("EFI/BOOT/BOOTX64.EFI", &built?)])
+        let built = if has_cd_drives { fall_through::wrap(&built?) } else { built? };
+        write_fat(path, LABEL, &[("EFI/BOOT/BOOTX64.EFI", &built)])
     }
 }
 
 /// With the option `-m`, GRUB reads its configuration from this path in the archive.
-fn memdisk_archive() -> io::Result<Vec<u8>> {
+fn memdisk_archive(configuration: &str) -> io::Result<Vec<u8>> {
     let (mut archive, mut header) = (tar::Builder::new(Vec::new()), tar::Header::new_gnu());
-    header.set_size(CONFIGURATION.len() as u64);
+    header.set_size(configuration.len() as u64);
     header.set_mode(0o444);
-    archive.append_data(&mut header, "boot/grub/grub.cfg", CONFIGURATION.as_bytes())?;
+    archive.append_data(&mut header, "boot/grub/grub.cfg", configuration.as_bytes())?;
     archive.into_inner()
 }

@@ -82,7 +82,9 @@ fn provide_boot_helper(dir: &VmDir, spec: &StartSpec) -> Result<(), Error> {
         return Ok(());
     }
     match Grub::find() {
-        Ok(grub) => grub.write_disk(&path).map_err(io_error("cannot write the boot helper", &path)),
+        Ok(grub) => grub
+            .write_disk(&path, spec.extras.has_screen)
+            .map_err(io_error("cannot write the boot helper", &path)),
         // The VM has brought it from another node, or the host's GRUB was removed.
         Err(_) if path.is_file() => Ok(()),
         Err(missing) => Err(Error::BuildFailed(missing.to_owned())),

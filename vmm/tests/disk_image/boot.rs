@@ -123,12 +123,18 @@ fn boot_helper_is_a_disk_with_the_default_loader() {
         return;
     };
     let dir = tempfile::tempdir().unwrap();
-    grub.write_disk(&dir.path().join("boot.img")).unwrap();
-    let disk = std::io::Cursor::new(fs::read(dir.path().join("boot.img")).unwrap());
-    let files = fatfs::FileSystem::new(disk, fatfs::FsOptions::new()).unwrap();
-    let mut program = Vec::new();
-    std::io::copy(&mut files.root_dir().open_file("EFI/BOOT/BOOTX64.EFI").unwrap(), &mut program).unwrap();
-    assert!(program.starts_with(b"MZ") && String::from_utf8_lossy(&program).contains("Holm's boot helper"));
+    for has_cd_drives in [false, true] {
+        grub.write_disk(&dir.path().join("boot.img"), has_cd_drives).unwrap();
+        let disk = std::io::Cursor::new(fs::read(dir.path().join("boot.img")).unwrap());
+        let files = fatfs::FileSystem::new(disk, fatfs::FsOptions::new()).unwrap();
+        let mut program = Vec::new();
+        std::io::copy(&mut files.root_dir().open_file("EFI/BOOT/BOOTX64.EFI").unwrap(), &mut program)
+            .unwrap();
+        assert!(
+            program.starts_with(b"MZ") && String::from_utf8_lossy(&program).contains("Holm's boot helper")
+        );
+        assert_eq!(String::from_utf8_lossy(&program).contains("Starting the CD"), has_cd_drives);
+    }
     assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 1);
 }
 
