@@ -35,8 +35,12 @@ use crate::web::EmbeddedFiles;
 
 /// Runs the program and returns its exit code.
 pub fn main(page: EmbeddedFiles, version: &'static str) -> ExitCode {
-    // A shim and a guard belong to the daemon that starts them. A newer release can have commands that this one lacks.
     let words = Vec::from_iter(std::env::args_os().skip(1));
+    // The process of a screen belongs to its shim, and confines itself before it does anything else.
+    if words.first().is_some_and(|word| word == holm_vmm::screen::MODE) {
+        return holm_vmm::screen::main(&words[1..]);
+    }
+    // A shim and a guard belong to the daemon that starts them. A newer release can have commands that this one lacks.
     if words.first().is_none_or(|word| word != "shim" && word != "guard") {
         let is_question =
             words.iter().any(|word| ["-h", "--help", "-V", "--version"].iter().any(|it| word == it));

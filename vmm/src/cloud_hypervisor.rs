@@ -21,6 +21,7 @@ mod receive;
 mod reconfigure;
 mod relay_socket;
 mod reminder;
+mod screen;
 pub mod screen_rom;
 mod send;
 pub mod settings;
@@ -46,8 +47,8 @@ use crate::durable;
 use crate::guest_agent::GuestInterface;
 use crate::host;
 use crate::hypervisor::{
-    Error, Hypervisor, Lease, NewRootDisk, Observation, Outgoing, Pause, Reconfigured, SendOptions,
-    StartSpec, WantedHardware,
+    Error, Hypervisor, Lease, NewRootDisk, Observation, Outgoing, Pause, Reconfigured, ScreenStatus,
+    SendOptions, StartSpec, WantedHardware,
 };
 use crate::link::Link;
 use crate::seal;
@@ -377,6 +378,26 @@ impl Hypervisor for CloudHypervisor {
                 Err(source) => Err(Error::Io { what: "cannot connect to", path, source }),
             }
         })
+    }
+
+    fn check_screens(&self) -> Result<(), String> {
+        screen_rom::find(self.settings.screen_rom.as_deref()).map(drop)
+    }
+
+    fn screen(&self, vm: VmId) -> BoxFuture<'_, Result<UnixStream, Error>> {
+        Box::pin(async move { crate::screen::view(&self.screen_dir(vm).await?).await })
+    }
+
+    fn screenshot(&self, vm: VmId) -> BoxFuture<'_, Result<Vec<u8>, Error>> {
+        Box::pin(async move { crate::screen::screenshot(&self.screen_dir(vm).await?).await })
+    }
+
+    fn screen_status(&self, vm: VmId) -> BoxFuture<'_, Result<Option<ScreenStatus>, Error>> {
+        Box::pin(self.status_of_screen(vm))
+    }
+
+    fn set_cd(&self, vm: VmId, drive: usize, iso: Option<PathBuf>) -> BoxFuture<'_, Result<(), Error>> {
+        Box::pin(self.change_cd(vm, drive, iso))
     }
 
     fn log(&self, vm: VmId, max_bytes: u64) -> BoxFuture<'_, Result<Vec<u8>, Error>> {

@@ -17,6 +17,6 @@ mod users;
 
 pub use self::access::{close_to_others, reclaim_unclaimed};
 pub(crate) use self::access::{grant, grant_run, link_volume, revoke};
-pub(crate) use self::jail::Jail;
+pub(crate) use self::jail::{Jail, enter_empty_jail};
 pub(crate) use self::taps::give_tap;
 pub use self::users::{HostLimit, UserRange, check};

@@ -3,7 +3,6 @@
 //! without harm. A call that fails or times out leaves the VM *unknown*, never *absent*.
 
 mod outgoing;
-mod screen;
 
 use std::os::fd::AsRawFd;
 use std::path::{Path, PathBuf};
@@ -20,13 +19,13 @@ use tokio::net::UnixStream;
 use tokio::sync::mpsc;
 
 pub use self::outgoing::{Outgoing, SendOptions};
-pub use self::screen::{CD_DRIVES, Cd, ScreenStatus};
 use crate::guest_agent::GuestInterface;
 pub use crate::hardware::{HostSize, LocalVolume, Reconfigured, WantedHardware};
 pub use crate::lease::{Lease, LeaseId};
 use crate::link::Link;
 pub use crate::nic::{Nic, StaticAddress};
 pub use crate::pci::PciAddress;
+pub use crate::screen_status::{CD_DRIVES, Cd, ScreenStatus};
 pub use crate::seed::Seed;
 pub use crate::vm_state::ExitCause;
 pub use crate::volume::SharedVolume;
@@ -319,6 +318,13 @@ pub struct Extras {
     pub has_guest_agent: bool,
 }
 
+impl Extras {
+    /// The ISOs, in the order of the drives.
+    pub fn isos(&self) -> [Option<PathBuf>; CD_DRIVES] {
+        [self.iso.clone(), self.second_iso.clone()]
+    }
+}
+
 fn is_zero(n: &i32) -> bool {
     *n == 0
 }
@@ -331,9 +337,11 @@ impl StartSpec {
             .filter(|seed| seed.user_data.is_some() || matches!(self.booted(), Boot::Disk { .. }))
     }
 
-    /// Whether this run has the boot helper. The firmware would not try an installer after it.
+    /// Whether this run has the boot helper. Without a screen, the firmware would not try an installer after it.
     pub fn has_boot_helper(&self) -> bool {
-        self.extras.needs_boot_helper && self.extras.iso.is_none() && self.booted().kernel().is_none()
+        self.extras.needs_boot_helper
+            && (self.extras.has_screen || self.extras.iso.is_none())
+            && self.booted().kernel().is_none()
     }
 
     /// The time that the guest gets to shut down with its host.

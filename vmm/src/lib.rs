@@ -30,6 +30,8 @@ pub mod option_rom;
 pub mod packed_disk;
 pub mod pci;
 mod progress;
+pub mod screen;
+mod screen_status;
 mod seal;
 pub mod seed;
 pub mod shim;

@@ -26,6 +26,7 @@ mod poll;
 pub mod protocol;
 mod reset_counter;
 mod run;
+mod screen;
 pub mod setup;
 mod step_down;
 mod surroundings;

@@ -8,6 +8,7 @@ mod console;
 mod hardware;
 mod leases;
 mod migration;
+mod screen;
 
 use std::collections::{HashMap, HashSet};
 use std::path::{Path, PathBuf};
@@ -26,8 +27,8 @@ use crate::durable::FORMAT;
 use crate::hardware::Headroom;
 use crate::host;
 use crate::hypervisor::{
-    Error, ExitCause, Hypervisor, Instance, InstanceState, Lease, NewRootDisk, Observation, Outgoing, Pause,
-    Reconfigured, SendOptions, StartSpec, WantedHardware,
+    Cd, Error, ExitCause, Hypervisor, Instance, InstanceState, Lease, NewRootDisk, Observation, Outgoing,
+    Pause, Reconfigured, ScreenStatus, SendOptions, StartSpec, WantedHardware,
 };
 use crate::link::Link;
 use crate::storage::Storage;
@@ -55,6 +56,7 @@ struct Shared {
     /// The epochs for which a `receive` call is in progress.
     receiving: Mutex<HashSet<(VmId, Epoch)>>,
     consoles: Mutex<HashMap<VmId, broadcast::Sender<Vec<u8>>>>,
+    screens: Mutex<HashMap<VmId, screen::Screen>>,
     changes: mpsc::UnboundedSender<VmId>,
     receiver: Mutex<Option<mpsc::UnboundedReceiver<VmId>>>,
 }
@@ -74,6 +76,7 @@ impl Simulated {
             changing: Mutex::default(),
             receiving: Mutex::default(),
             consoles: Mutex::default(),
+            screens: Mutex::default(),
             changes,
             receiver: Mutex::new(Some(receiver)),
         };
@@ -191,7 +194,13 @@ impl Simulated {
             self.storage().provide(spec.vm, &spec.hardware())?;
         }
         self.print(spec.vm, format!("Holm simulated guest {}\r\n", spec.name).as_bytes());
-        self.record_start(spec.vm, &self.new_run(spec))
+        let cds = spec.extras.has_screen.then(|| spec.extras.isos().map(|iso| iso.map(Cd::inserted)));
+        self.record_start(spec.vm, &SimulatedRecord { cds, ..self.new_run(spec) })?;
+        if spec.extras.has_screen {
+            // The VM runs in any case. Each use of the screen tries again, and reports the error.
+            let _ = self.update_screen(spec.vm, None);
+        }
+        Ok(())
     }
 
     /// Checks that the run may begin, and begins its epoch if that is new.
@@ -234,6 +243,7 @@ impl Simulated {
             migration: None,
             is_replicated: spec.is_replicated,
             has_disks: true,
+            cds: None,
         }
     }
 
@@ -260,6 +270,10 @@ impl Simulated {
         self.shared.armed.remove(vm);
         // Dropping the sender ends the consoles.
         self.consoles().remove(&vm);
+        if run.cds.is_some() {
+            self.shared.screens.lock().remove(&vm);
+            crate::screen::remove_sockets(self.dir(vm).path());
+        }
         Ok(())
     }
 
@@ -453,6 +467,29 @@ impl Hypervisor for Simulated {
 
     fn console(&self, vm: VmId) -> BoxFuture<'_, Result<UnixStream, Error>> {
         Box::pin(async move { self.connect(vm) })
+    }
+
+    fn check_screens(&self) -> Result<(), String> {
+        Ok(())
+    }
+
+    fn screen(&self, vm: VmId) -> BoxFuture<'_, Result<UnixStream, Error>> {
+        Box::pin(async move { crate::screen::view(&self.use_screen(vm, None)?).await })
+    }
+
+    fn screenshot(&self, vm: VmId) -> BoxFuture<'_, Result<Vec<u8>, Error>> {
+        Box::pin(async move { crate::screen::screenshot(&self.use_screen(vm, None)?).await })
+    }
+
+    fn screen_status(&self, vm: VmId) -> BoxFuture<'_, Result<Option<ScreenStatus>, Error>> {
+        Box::pin(async move { self.update_screen(vm, None) })
+    }
+
+    fn set_cd(&self, vm: VmId, drive: usize, iso: Option<PathBuf>) -> BoxFuture<'_, Result<(), Error>> {
+        Box::pin(async move {
+            crate::screen::check_drive(drive)?;
+            self.use_screen(vm, Some((drive, iso.map(Cd::inserted)))).map(drop)
+        })
     }
 
     fn log(&self, vm: VmId, max_bytes: u64) -> BoxFuture<'_, Result<Vec<u8>, Error>> {

@@ -66,13 +66,15 @@ pub struct Reader {
 
 struct Run {
     vmm: ProcessId,
+    /// The shim of a run with a screen.
+    screen_parent: Option<u32>,
     /// The taps, with the numbers of their interfaces.
     taps: Vec<(u8, String)>,
     /// The time of `spec.json`, which is written again when the interfaces change.
     written_at: Option<SystemTime>,
 }
 
-/// The part of `spec.json` that names the taps.
+/// The part of `spec.json` that names the taps and the screen.
 #[derive(Deserialize)]
 struct Spec {
     start: Start,
@@ -82,6 +84,8 @@ struct Spec {
 struct Start {
     #[serde(default)]
     nics: Vec<crate::nic::Nic>,
+    #[serde(default)]
+    extras: crate::hypervisor::Extras,
 }
 
 impl Reader {
@@ -106,6 +110,9 @@ impl Reader {
             let mut reading = Reading::default();
             if let Some((of_process, run)) = running {
                 reading = Reading { interfaces: take_taps(&run.taps, &mut interfaces), ..of_process };
+                if let Some(shim) = run.screen_parent {
+                    reading.memory_bytes = reading.memory_bytes.map(|bytes| bytes + self.screen_bytes(shim));
+                }
                 self.runs.insert(*vm, run);
             }
             let volumes = volumes.iter().map(|disk| disposal::volume_path(&self.vm_root, *disk));
@@ -117,13 +124,16 @@ impl Reader {
     }
 
     fn find_run(&self, dir: &VmDir) -> Option<(Reading, Run)> {
-        let vmm = dir.shim().ok()?.filter(|record| record.boot_id == self.boot_id)?.vmm?;
+        let record = dir.shim().ok()?.filter(|record| record.boot_id == self.boot_id)?;
+        let vmm = record.vmm?;
         let reading = self.process(vmm)?;
         let written_at = spec_time(dir);
         let spec = durable::read_json::<Spec>(&dir.file("spec.json")).ok().flatten();
+        let screen_parent =
+            spec.as_ref().is_some_and(|spec| spec.start.extras.has_screen).then_some(record.shim.pid);
         let nics = (0..).zip(spec.into_iter().flat_map(|spec| spec.start.nics));
         let taps = nics.map(|(position, nic)| (nic.index.unwrap_or(position), nic.tap)).collect();
-        Some((reading, Run { vmm, taps, written_at }))
+        Some((reading, Run { vmm, screen_parent, taps, written_at }))
     }
 
     /// The reading of a VMM, unless it has ended. Its CPU time includes the guest's.
@@ -138,6 +148,13 @@ impl Reader {
             disks: disks.into_iter().collect(),
             ..Reading::default()
         })
+    }
+
+    /// The private memory of a screen's process. The guest's memory and the pixels are shared, and count for the VMM.
+    fn screen_bytes(&self, shim: u32) -> u64 {
+        let children = self.proc_file(&format!("{shim}/task/{shim}/children"));
+        let bytes = |pid: &str| parse::screen_bytes(&self.proc_file(&format!("{pid}/status")));
+        children.split_ascii_whitespace().filter_map(bytes).sum()
     }
 
     fn host(&self, interfaces: BTreeMap<&str, (u64, u64)>) -> (Reading, Size) {

@@ -27,6 +27,7 @@
 //!   console.log   what the guest printed (+ console.log.1)
 //!   vmm.log       stderr of the VMM;   shim.log  of the shim
 //!   simulated.json  the latest run of the simulated driver
+//!   *.sock        the screen of a simulated run
 //!
 //! <vm_dir>/copies/<vm-id>/   this node's copy of a replicated VM. It belongs to no epoch, and can exist alone
 //!   root.img, snapshots/, staged/, committed/   take the place of those above
@@ -48,6 +49,7 @@ use crate::durable::{self, FORMAT, Sync};
 use crate::hardware::Headroom;
 use crate::host::ProcessId;
 use crate::lease::Lease;
+use crate::screen_status::{CD_DRIVES, Cd};
 use crate::vm_state::ExitCause;
 
 /// Room for the record of an exit and its directory entry.
@@ -139,6 +141,9 @@ pub struct SimulatedRecord {
     /// Whether the run has files for all its disks. The simulated driver of earlier releases created no root disk.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_disks: bool,
+    /// The CD drives of a run with a screen.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cds: Option<[Option<Cd>; CD_DRIVES]>,
 }
 
 /// Why a migration keeps a simulated guest from running.

@@ -7,7 +7,8 @@ use holm_model::node::HypervisorKind;
 use holm_model::vm::{GuestProfile, Obstacle, StopMode};
 use holm_model::{Epoch, Revision, VmId, VolumeId};
 use holm_vmm::hypervisor::{
-    Boot, Error, ExitCause, HostSize, InstanceState, LocalVolume, Observation, StartSpec, WantedHardware,
+    Boot, Cd, Error, ExitCause, HostSize, InstanceState, LocalVolume, Observation, SendOptions, StartSpec,
+    WantedHardware,
 };
 use holm_vmm::lease::{Lease, LeaseFile, LeaseId};
 use holm_vmm::{Hypervisor, Simulated, host};
@@ -267,4 +268,30 @@ async fn users_pause_outlasts_the_daemon_and_ends_with_the_run() {
 /// The permission to delete any file, which a cluster without a trash gives.
 fn any_disposal() -> holm_model::Disposal {
     holm_model::State::default().disposal_before_trash().unwrap()
+}
+
+#[tokio::test]
+async fn screen_keeps_its_cds_across_a_restart_and_prevents_live_migration() {
+    let (dir, mut spec) = (tempfile::tempdir().unwrap(), spec(1));
+    let (vm, iso, first) = (spec.vm, dir.path().join("a.iso"), driver(&dir));
+    std::fs::write(&iso, [7; 8192]).unwrap();
+    (spec.extras.has_screen, spec.extras.iso) = (true, Some(iso.clone()));
+    first.start(spec).await.unwrap();
+    first.set_cd(vm, 0, None).await.unwrap();
+    first.set_cd(vm, 1, Some(iso.clone())).await.unwrap();
+    let picture = first.screenshot(vm).await.unwrap();
+    drop(first);
+
+    let driver = driver(&dir);
+    assert_eq!(driver.screen_status(vm).await.unwrap().unwrap().cds, [None, Some(Cd::inserted(iso))]);
+    assert_eq!(driver.screenshot(vm).await.unwrap(), picture);
+    let (link, _far) = tokio::io::duplex(4096);
+    let sent = driver.send(vm, SendOptions { downtime_ms: 300 }, Box::new(link)).await;
+    assert!(sent.err().unwrap().to_string().contains("has a screen"));
+
+    let mut viewer = driver.screen(vm).await.unwrap();
+    viewer.read_exact(&mut [0; 12]).await.unwrap();
+    driver.stop(vm, StopMode::Force).await.unwrap();
+    assert_eq!(viewer.read(&mut [0]).await.unwrap(), 0);
+    assert!(matches!(driver.screen(vm).await, Err(Error::Refused(_))));
 }

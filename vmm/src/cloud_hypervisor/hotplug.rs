@@ -26,6 +26,8 @@ const CALL_PATIENCE: Duration = Duration::from_secs(20);
 const RELEASE_PATIENCE: Duration = Duration::from_secs(10);
 /// How long a guest has to react to a reminder.
 const REMINDER_PATIENCE: Duration = Duration::from_secs(3);
+const DEAD_SCREEN_DEVICE: &str =
+    "memory cannot be added while the screen recovers from a failure. If this lasts, reboot the VM";
 
 /// Why a change was not made.
 pub enum Setback {
@@ -179,7 +181,8 @@ impl Guest {
                 Err(Obstacle::Failed { reason: format!("Cloud Hypervisor refused {name}: {why}") }.into())
             }
             Some(Reply::NotRunning) => Err(not_running().into()),
-            Some(Reply::Lost | Reply::Busy) | None => {
+            Some(Reply::Busy) => Err(Error::NotYet(DEAD_SCREEN_DEVICE.to_owned()).into()),
+            Some(Reply::Lost) | None => {
                 Err(Error::Unknown(format!("Cloud Hypervisor did not respond to {name}")).into())
             }
         }

@@ -174,6 +174,7 @@ mod tests {
                 unanswered,
                 armed: None,
                 recovers_pause: true,
+                screen: None,
                 pause_failure: None,
                 paused_by_user: false,
                 awaits_thaw: false,

@@ -123,7 +123,8 @@ fn check_sendable(run: &RunSpec, status: &Status) -> Result<(), Error> {
     let obstacle = match status.phase {
         _ if !run.start.pci_devices.is_empty() => "the guest has a passed-through device. Use --cold",
         _ if run.start.rescue.is_some() => "the VM runs a rescue system. End the rescue first",
-        _ if run.start.extras.iso.is_some() => "the guest has an ISO. Eject it first",
+        _ if status.screen.is_some() => crate::screen::NO_LIVE_MIGRATION,
+        _ if run.start.extras.isos().iter().any(Option::is_some) => "the guest has an ISO. Eject it first",
         _ if status.awaits_thaw => {
             "the guest's file systems are frozen for a backup or snapshot. Try again later"
         }

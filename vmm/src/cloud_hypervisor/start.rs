@@ -8,7 +8,7 @@ use holm_model::{ClusterId, Epoch};
 
 use super::boot_files::{self, Payload};
 use super::relay_socket::RelaySocket;
-use super::{CloudHypervisor, firmware, give_up_volumes, host_devices, landlock};
+use super::{CloudHypervisor, firmware, give_up_volumes, host_devices, landlock, screen_rom};
 use crate::durable::{self, Sync};
 use crate::host::{self, VmmUser};
 use crate::hypervisor::{Error, ExitCause, NewRootDisk, StartSpec};
@@ -69,9 +69,11 @@ impl CloudHypervisor {
     /// Starts a shim whose VMM waits for a guest on the returned socket. The disks are not touched.
     pub(super) async fn start_receiver(
         &self,
-        spec: StartSpec,
+        mut spec: StartSpec,
         offer: Offer,
     ) -> Result<(RunSpec, RelaySocket), Error> {
+        // A screen that was turned on during the run is for the next start.
+        spec.extras.has_screen = false;
         let (vm, dir) = (spec.vm, self.dir(spec.vm));
         let (hardware, headroom) = offer.hardware.ok_or_else(|| failure("the source sent no hardware"))?;
         if self.refuse_or_join(&dir, &spec)? {
@@ -216,7 +218,13 @@ impl CloudHypervisor {
         if user.is_some() {
             vm_config.use_private_devices(&spec, &self.run_dir(spec.vm));
         }
-        RunSpec { vfio_groups: host.vfio_groups, ..RunSpec::new(spec, vm_config, host.binary.path, user) }
+        let screen_rom =
+            spec.extras.has_screen.then(|| screen_rom::find(self.settings.screen_rom.as_deref()));
+        RunSpec {
+            vfio_groups: host.vfio_groups,
+            screen_rom,
+            ..RunSpec::new(spec, vm_config, host.binary.path, user)
+        }
     }
 
     /// Writes `spec.json` and starts the shim, which has detached from this process when the call returns.

@@ -66,29 +66,18 @@ impl Jail {
 
     /// Moves this process into the jail, and gives up its privileges. The process must have one thread.
     pub fn enter(&self) -> Result<(), String> {
-        let failed = |what: &'static str| move |error: Errno| format!("cannot {what}: {error}");
-        unshare(CloneFlags::CLONE_NEWNS | CloneFlags::CLONE_NEWIPC)
-            .map_err(failed("create a mount namespace"))?;
-        mount(NONE, "/", NONE, MsFlags::MS_REC | MsFlags::MS_PRIVATE, NONE)
-            .map_err(failed("make the mounts private"))?;
-        mount(Some("holm"), &self.root, Some("tmpfs"), MsFlags::MS_NOSUID, Some("mode=755"))
-            .map_err(failed("mount a tmpfs"))?;
+        mount_root(&self.root, MsFlags::MS_NOSUID)?;
         let mask = umask(Mode::from_bits_truncate(0o022));
         self.fill()?;
         umask(mask);
-        self.change_root().map_err(failed("change the root directory"))?;
+        change_root(&self.root).map_err(failed("change the root directory"))?;
         if !self.vfio_groups.is_empty() {
             // VFIO pins all of the guest's memory.
             setrlimit(Resource::RLIMIT_MEMLOCK, RLIM_INFINITY, RLIM_INFINITY).map_err(failed(
                 "lift the limit on locked memory for a PCI device. Set LimitMEMLOCK=infinity",
             ))?;
         }
-        setgroups(&[])
-            .and_then(|()| setgid(Gid::from_raw(self.user.gid)))
-            .and_then(|()| setuid(Uid::from_raw(self.user.uid)))
-            .and_then(|()| nix::sys::prctl::set_no_new_privs())
-            .map_err(failed("change the user"))?;
-        drop_ambient_capabilities().map_err(failed("drop the capabilities"))?;
+        change_user(self.user)?;
         ioctl_filter::install().map_err(|error| format!("cannot install the seccomp filter: {error}"))
     }
 
@@ -156,19 +145,58 @@ impl Jail {
         std::fs::copy(file, &copy)?;
         std::fs::set_permissions(&copy, Permissions::from_mode(0o555)).map(|()| copy)
     }
+}
 
-    fn change_root(&self) -> nix::Result<()> {
-        chdir(&self.root)?;
-        match pivot_root(".", ".") {
-            Ok(()) => umount2(".", MntFlags::MNT_DETACH)?,
-            // The root of a host that runs from its initramfs cannot be unmounted.
-            Err(Errno::EINVAL) => {
-                mount(Some("."), "/", NONE, MsFlags::MS_MOVE, NONE).and_then(|()| chroot("."))?
-            }
-            Err(error) => return Err(error),
-        }
-        chdir("/")
+/// Gives this process an empty root directory, which is mounted over `place`, no network, and `user`. It must have one thread.
+pub fn enter_empty_jail(place: &Path, user: VmmUser) -> Result<(), String> {
+    unshare(CloneFlags::CLONE_NEWNET).map_err(failed("create a network namespace"))?;
+    mount_root(place, MsFlags::MS_NOSUID | MsFlags::MS_RDONLY)?;
+    change_root(place).map_err(failed("change the root directory"))?;
+    // No `exec` follows, so the change of user itself must drop the capabilities, which a secure bit can prevent.
+    // SAFETY: plain system calls.
+    if unsafe {
+        libc::prctl(libc::PR_GET_SECUREBITS) & libc::SECBIT_NO_SETUID_FIXUP != 0
+            && libc::prctl(libc::PR_SET_SECUREBITS, 0_u64) < 0
+    } {
+        return Err(failed("clear the secure bits")(Errno::last()));
     }
+    change_user(user)?;
+    // The VMM has the same user, and must not reach this process's descriptors through `/proc`.
+    nix::sys::prctl::set_dumpable(false).map_err(failed("make the process private"))
+}
+
+fn failed(what: &'static str) -> impl Fn(Errno) -> String {
+    move |error| format!("cannot {what}: {error}")
+}
+
+fn mount_root(root: &Path, flags: MsFlags) -> Result<(), String> {
+    unshare(CloneFlags::CLONE_NEWNS | CloneFlags::CLONE_NEWIPC)
+        .map_err(failed("create a mount namespace"))?;
+    mount(NONE, "/", NONE, MsFlags::MS_REC | MsFlags::MS_PRIVATE, NONE)
+        .map_err(failed("make the mounts private"))?;
+    mount(Some("holm"), root, Some("tmpfs"), flags, Some("mode=755")).map_err(failed("mount a tmpfs"))
+}
+
+fn change_root(root: &Path) -> nix::Result<()> {
+    chdir(root)?;
+    match pivot_root(".", ".") {
+        Ok(()) => umount2(".", MntFlags::MNT_DETACH)?,
+        // The root of a host that runs from its initramfs cannot be unmounted.
+        Err(Errno::EINVAL) => {
+            mount(Some("."), "/", NONE, MsFlags::MS_MOVE, NONE).and_then(|()| chroot("."))?
+        }
+        Err(error) => return Err(error),
+    }
+    chdir("/")
+}
+
+fn change_user(user: VmmUser) -> Result<(), String> {
+    setgroups(&[])
+        .and_then(|()| setgid(Gid::from_raw(user.gid)))
+        .and_then(|()| setuid(Uid::from_raw(user.uid)))
+        .and_then(|()| nix::sys::prctl::set_no_new_privs())
+        .map_err(failed("change the user"))?;
+    drop_ambient_capabilities().map_err(failed("drop the capabilities"))
 }
 
 /// `flags` replace those of the source's mount.

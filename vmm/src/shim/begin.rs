@@ -17,6 +17,7 @@ use super::migration::Migration;
 use super::pause_state::PauseState;
 use super::reset_counter::ResetCounter;
 use super::run::{LOCK_MEMORY_DELAY, Run};
+use super::screen::Screen;
 use super::setup::{self, note};
 use super::surroundings;
 use super::vmm_log::VmmLog;
@@ -39,7 +40,7 @@ use crate::vmm_process::process::{Launch, Vmm};
 impl Run {
     /// Writes the run down, forks the VMM and sends it the first call. Called in the forked child.
     pub(super) fn begin(prepared: ShimResources, cgroup: Result<PathBuf, String>) -> Result<Self, Refusal> {
-        let ShimResources { dir, spec, lock, api, control, console, run_dir } = prepared;
+        let ShimResources { dir, mut spec, lock, api, control, console, run_dir } = prepared;
         setup::detach(&dir.file("shim.log")).map_err(|e| format!("the shim cannot detach: {e}"))?;
         let signals =
             setup::catch_signals().map_err(|e| format!("cannot create a signal descriptor: {e}"))?;
@@ -60,8 +61,8 @@ impl Run {
             can_arm: true,
         };
         let mut lease = LeaseGuard::new().map_err(|e| format!("cannot create a timer: {e}"))?;
-        let needed = spec.start.lease.as_ref();
-        if let Some(needed) = needed {
+        let needed = spec.start.lease.clone();
+        if let Some(needed) = &needed {
             // The lease is armed before `shim.json` is written, so the run has not begun yet.
             lease.arm(needed).map_err(|why| {
                 clean_up(&run_dir, &record);
@@ -74,13 +75,14 @@ impl Run {
         // From here on the run counts as begun.
         dir.set_shim(&record).map_err(|e| format!("cannot write shim.json: {e}"))?;
 
+        let mut screen = Screen::start(&mut spec, &run_dir);
         let listeners = Listeners { api, console };
         let prepared = surroundings::prepare(&dir, &spec, &run_dir).map_err(Refusal::Other);
         let launched = prepared
             .and_then(|jail| launch(&dir, &spec, jail, listeners, &lock, &mut lease))
             .and_then(|launched| {
                 record.vmm = Some(process_id(launched.vmm.pid()));
-                tell_of_vmm(&dir, &run_dir, &record, needed).map_err(|why| {
+                tell_of_vmm(&dir, &run_dir, &record, needed.as_ref()).map_err(|why| {
                     // No guest runs in this VMM yet.
                     launched.vmm.signal(libc::SIGKILL);
                     Refusal::Other(why)
@@ -88,6 +90,7 @@ impl Run {
                 Ok(launched)
             });
         let LaunchedVmm { log_writer, vmm, console, events, vmm_log } = launched.inspect_err(|refusal| {
+            screen.end();
             record_exit(&dir, &exit_of(&record, refusal.as_exit()));
             clean_up(&run_dir, &record);
         })?;
@@ -130,6 +133,7 @@ impl Run {
             slow_pause_at: None,
             has_asked_for_device: false,
             migration,
+            screen,
             replicated_vm: spec.start.is_replicated.then_some(spec.start.vm),
             step_down_at: None,
             lock_memory_at: needed.is_none().then(|| now + LOCK_MEMORY_DELAY),

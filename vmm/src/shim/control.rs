@@ -11,7 +11,7 @@ use nix::sys::socket::{ControlMessageOwned, MsgFlags, recvmsg};
 use super::agent::AgentRequest;
 use super::migration;
 use super::poll::{PollSet, Token};
-use super::protocol::{Endpoint, Op, Request, Status, TAG_NOT_UNDERSTOOD, VERSION};
+use super::protocol::{Endpoint, Iso, Op, Request, Status, TAG_NOT_UNDERSTOOD, VERSION};
 use crate::lease::Lease;
 use crate::vm_state::Phase;
 
@@ -87,6 +87,13 @@ pub enum ShimRequest {
     Migration {
         client: u64,
         request: migration::Request,
+    },
+    PingScreen,
+    SetCd {
+        client: u64,
+        drive: usize,
+        iso: Option<Iso>,
+        file: Option<OwnedFd>,
     },
 }
 
@@ -243,6 +250,14 @@ impl Client {
             Op::Freeze { limit_ms } => {
                 let request = AgentRequest::Freeze { limit: Duration::from_millis(limit_ms) };
                 demands.push(ShimRequest::Agent { client, request });
+                true
+            }
+            Op::PingScreen => {
+                demands.push(ShimRequest::PingScreen);
+                self.send(status)
+            }
+            Op::SetCd { drive, iso } => {
+                demands.push(ShimRequest::SetCd { client, drive, iso, file: self.descriptor.take() });
                 true
             }
             Op::GuestInterfaces => {

@@ -19,6 +19,9 @@ impl Run {
         if !is_allowed {
             return self.reply(client, Reply::NotRunning, now);
         }
+        if self.screen.delays(endpoint, &body) {
+            return self.reply(client, Reply::Busy, now);
+        }
         self.has_asked_for_device |= endpoint == Endpoint::RemoveDevice;
         self.api.submit(Call::Forward { client, endpoint, body }, now);
     }
@@ -32,7 +35,7 @@ impl Run {
         self.reply(client, reply, now);
     }
 
-    fn reply(&mut self, client: u64, reply: Reply, now: Instant) {
+    pub(super) fn reply(&mut self, client: u64, reply: Reply, now: Instant) {
         let status = Status { reply: Some(reply), ..self.status(now) };
         self.control.answer(client, &status);
     }

@@ -209,7 +209,7 @@ fn pidfd_of(process: Pid) -> io::Result<OwnedFd> {
 
 /// Closes every descriptor above standard error but these: sockets and pipes held open here would look like a
 /// shim that lives.
-fn close_all_but<const N: usize>(mut kept: [RawFd; N]) {
+pub(super) fn close_all_but<const N: usize>(mut kept: [RawFd; N]) {
     kept.sort_unstable();
     let mut from = libc::STDERR_FILENO + 1;
     for fd in kept {

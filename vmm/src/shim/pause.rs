@@ -45,6 +45,7 @@ impl Run {
     pub(super) fn pause_answered(&mut self, call: Call, error: Option<CallError>, now: Instant) {
         let earlier = self.pause.failure().map(str::to_owned);
         let effects = self.pause.answered(call, error.map(|error| error.to_string()), now);
+        self.probe_screen(now);
         if self.pause.failure() != earlier.as_deref() {
             note(self.pause.failure().unwrap_or("the guest is no longer frozen"));
         }

@@ -17,6 +17,7 @@ pub enum Token {
     Events,
     Api,
     Agent,
+    Screen,
     Terminal,
     ConsoleListener,
     ConsoleClient(u64),

@@ -8,6 +8,7 @@ use std::path::PathBuf;
 use holm_model::Epoch;
 use serde::{Deserialize, Serialize};
 
+use crate::hypervisor::ScreenStatus;
 use crate::lease::LeaseId;
 use crate::vm_state::Phase;
 pub use crate::vmm_process::client::Endpoint;
@@ -69,6 +70,17 @@ pub enum Op {
     Freeze { limit_ms: u64 },
     /// Responds with the agent's list of network interfaces in [`Status::reply`].
     GuestInterfaces,
+    /// Has the screen's process replaced if it hangs. Responds at once.
+    PingScreen,
+    /// Changes a CD, and comes with the open file. Responds with [`Status::reply`] when the screen's process has confirmed it.
+    SetCd { drive: usize, iso: Option<Iso> },
+}
+
+/// The file of a CD. The shim must not ask a disk for its size.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Iso {
+    pub path: PathBuf,
+    pub size_bytes: u64,
 }
 
 /// The state of a run.
@@ -100,6 +112,8 @@ pub struct Status {
     pub awaits_thaw: bool,
     #[serde(default)]
     pub migration: MigrationTimes,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub screen: Option<ScreenStatus>,
     /// The outcome of [`Op::Forward`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reply: Option<Reply>,
@@ -129,7 +143,7 @@ pub enum Reply {
     NotRunning,
     /// The connection to the VMM broke, so the call may have taken effect.
     Lost,
-    /// The guest's agent is serving another request.
+    /// The guest's agent is serving another request, or memory cannot be added while a device of the screen is dead.
     Busy,
 }
 
@@ -195,6 +209,11 @@ mod tests {
             (r#"{"v":1,"op":"resume-incoming","paused":false}"#, Op::ResumeIncoming { paused: false }),
             (r#"{"v":1,"op":"hold-source"}"#, Op::HoldSource),
             (r#"{"v":1,"op":"release-source"}"#, Op::ReleaseSource),
+            (r#"{"v":1,"op":"ping-screen"}"#, Op::PingScreen),
+            (
+                r#"{"v":1,"op":"set-cd","drive":1,"iso":{"path":"/a","size_bytes":2048}}"#,
+                Op::SetCd { drive: 1, iso: Some(Iso { path: "/a".into(), size_bytes: 2048 }) },
+            ),
         ];
         for (line, op) in cases {
             assert_eq!(serde_json::from_str::<Request>(line).expect(line), Request { v: 1, op });

@@ -20,6 +20,7 @@ use super::pause_state::PauseState;
 use super::poll::{PollSet, Token};
 use super::protocol::{PendingCall, Status, VERSION};
 use super::reset_counter::ResetCounter;
+use super::screen::{REPLUG_CLIENT, Screen};
 use super::setup::{self, note};
 use super::vmm_log::VmmLog;
 use crate::vm_dir::{SharedLock, ShimRecord, VmDir};
@@ -68,6 +69,7 @@ pub struct Run {
     /// How long the guest may take to power off when the host goes down.
     pub(super) host_stop_grace: Duration,
     pub(super) agent: Agent,
+    pub(super) screen: Screen,
     pub(super) grace_until: Option<Instant>,
     /// When the power button is pressed again.
     pub(super) press_at: Option<Instant>,
@@ -128,6 +130,10 @@ impl Run {
         if let Some((connection, write)) = self.api.interest() {
             set.add(Token::Api, connection, true, write);
         }
+        // This follows the events, so that an earlier reboot does not count as the repair of a death.
+        if let Some(screen) = &self.screen.supervisor {
+            screen.register(&mut set);
+        }
         self.console.register(&mut set);
         self.control.register(&mut set);
         self.agent.register(&mut set);
@@ -140,6 +146,7 @@ impl Run {
             self.lock_memory_at,
             self.pause.deadline(),
             self.agent.deadline(),
+            self.screen_deadline(),
             self.slow_pause_at,
             self.migration.deadline,
             self.control.deadline(),
@@ -163,6 +170,7 @@ impl Run {
                     self.step(Input::HostStopping);
                 }
             }
+            Token::Screen => self.screen.serve(Instant::now()),
             Token::VmmExit => self.vmm_exited(),
             Token::Events => self.read_events(),
             Token::Api => self.pump_api(),
@@ -204,6 +212,7 @@ impl Run {
         }
         self.continue_pause(now);
         self.continue_agent(now);
+        self.continue_screen(now);
         self.end_abandoned_receiver(now);
         if self.step_down_at.is_some_and(|at| now >= at) {
             self.step_down();
@@ -263,6 +272,8 @@ impl Run {
         for demand in self.control.serve_client(id, &status, now) {
             match demand {
                 ShimRequest::Probe => self.probe(now),
+                ShimRequest::PingScreen => self.screen.ping(now),
+                ShimRequest::SetCd { client, drive, iso, file } => self.set_cd(client, drive, iso, file, now),
                 ShimRequest::Kill => self.step(Input::Kill),
                 ShimRequest::Stop { timeout } => self.stop(timeout, now),
                 ShimRequest::Arm { client, lease } => {
@@ -301,6 +312,7 @@ impl Run {
             // The client gets its answer by the end of this process, or when its patience is over.
             return;
         }
+        self.probe_screen(now);
         let fresh = self.last_word.is_some_and(|at| now.saturating_duration_since(at) < FRESH);
         let overdue = self.api.unanswered(now).is_some_and(|(_, waited)| waited >= PROBE_PATIENCE);
         let asks = matches!(self.phase, Phase::Running | Phase::Paused | Phase::Stopping(_));
@@ -350,6 +362,7 @@ impl Run {
                 }
                 // The daemon reports when the guest has arrived, and the VMM's exit explains a broken connection.
                 (Call::PowerButton | Call::ReceiveMigration(_) | Call::SendMigration(_), _) => {}
+                (Call::Forward { client: REPLUG_CLIENT, .. }, result) => self.replug_answered(result, now),
                 (Call::Forward { client, .. }, result) => self.forward_answered(client, result, now),
             }
         }
@@ -386,6 +399,7 @@ impl Run {
         for event in self.event_parser.push(&buffer[..read]) {
             if event.source == "vm" {
                 self.follow_migration(&event.event);
+                self.screen.follow(&event.event, now);
             }
             match (event.source.as_str(), event.event.as_str()) {
                 ("vm", "rebooting") => {
@@ -454,6 +468,7 @@ impl Run {
             paused_by_user: self.pause.is_wanted_by_user(),
             awaits_thaw: self.agent.awaits_thaw(now),
             migration: self.migration.times,
+            screen: self.screen.status(),
             reply: None,
             error: None,
         }
@@ -461,6 +476,7 @@ impl Run {
 
     /// Has the log writer record the exit, and answers clients meanwhile: the disk may hang.
     fn finish(&mut self) {
+        self.screen.end();
         self.console.drain(&mut self.log_writer);
         self.lease.disarm();
         // An earlier attempt may have failed because the VMM still had the devices open.

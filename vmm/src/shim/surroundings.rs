@@ -7,7 +7,7 @@ use crate::confinement::{Jail, grant, shared_devices, sockets};
 use crate::device_nodes::device_dir;
 use crate::vm_dir::VmDir;
 use crate::vmm_process::config::RunSpec;
-use crate::{guest_agent, volume};
+use crate::{guest_agent, screen, volume};
 
 const JAIL: &str = "root";
 
@@ -31,12 +31,17 @@ pub fn prepare(dir: &VmDir, spec: &RunSpec, run_dir: &Path) -> Result<Option<Jai
         shared_devices::create(run_dir, volume, user, false)
             .map_err(|error| volume::told(&volume.name, &error))?;
     }
+    // The sockets of viewers are in the same directory, so these are mounted one by one.
+    let screen_sockets = spec.vm_config.screen_sockets();
+    let files =
+        spec.start.extras.isos().into_iter().flatten().filter(|_| screen_sockets.is_empty()).collect();
+    dirs.extend(screen_sockets);
     Ok(Some(Jail {
         user,
         root: create(run_dir.join(JAIL), false)?,
         dirs,
         device_dirs,
-        files: Vec::from_iter(spec.start.extras.iso.clone()),
+        files,
         firmware: spec.vm_config.firmware().map(Path::to_owned),
         vfio_groups: spec.vfio_groups.clone(),
         optional: Vec::new(),
@@ -49,6 +54,7 @@ pub fn remove(run_dir: &Path) {
         Ok(()) => drop(std::fs::remove_dir(shared_devices::directory(run_dir))),
         Err(error) => super::setup::note(&format!("cannot release the shared volumes: {error}")),
     }
+    screen::remove_sockets(run_dir);
     let _ = std::fs::remove_dir(run_dir.join(JAIL));
     for dir in [agent_dir(run_dir), sockets::relay_dir(run_dir)] {
         let _ = std::fs::remove_dir_all(dir);

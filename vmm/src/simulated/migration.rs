@@ -21,6 +21,9 @@ impl Simulated {
     pub(super) async fn send_guest(&self, vm: VmId, link: Link) -> Result<Box<dyn Outgoing>, Error> {
         let run = self.running(vm)?.filter(|run| run.migration.is_none());
         let run = run.ok_or_else(|| Error::Refused("the VM is not running".to_owned()))?;
+        if run.cds.is_some() {
+            return Err(failure(crate::screen::NO_LIVE_MIGRATION));
+        }
         let (hardware, profile) = (run.hardware, GuestProfile::default());
         let offer = Offer { vm, run: run.run, is_simulated: true, hardware, profile };
         let destination = ToDestination::open(link, offer).await?;

@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use super::Traffic;
+use crate::screen::PROCESS_NAME;
 
 pub struct ProcessStat {
     pub cpu_ticks: u64,
@@ -29,6 +30,12 @@ pub fn process_stat(text: &str) -> Option<ProcessStat> {
 pub fn process_io(text: &str) -> Option<Traffic> {
     let (in_bytes, out_bytes) = (named(text, "read_bytes:")?, named(text, "write_bytes:")?);
     Some(Traffic { device: String::new(), in_bytes, out_bytes })
+}
+
+/// The private memory in `/proc/PID/status`, if that is the process of a screen.
+pub fn screen_bytes(text: &str) -> Option<u64> {
+    let is_screen = text.split_ascii_whitespace().nth(1)?.as_bytes() == PROCESS_NAME.to_bytes();
+    named(text, "RssAnon:").filter(|_| is_screen).map(|kib| kib << 10)
 }
 
 /// The busy ticks and the number of CPUs in `/proc/stat`. The user time includes the time of guests.

@@ -64,6 +64,16 @@ fn traffic(device: &str, in_bytes: u64, out_bytes: u64) -> Vec<Traffic> {
 }
 
 #[test]
+fn screen_adds_only_its_private_memory() {
+    let mut host = Host::new();
+    host.write(&format!("vms/{VM}/spec.json"), r#"{"start":{"extras":{"has_screen":true}}}"#);
+    host.write("proc/10/task/10/children", "39 40 ");
+    host.write("proc/39/status", "Name:\tholm-screen\nRssAnon:\t 2 kB\nRssShmem:\t 900 kB\n");
+    host.write("proc/40/status", "Name:\tcloud-hyperviso\nRssAnon:\t 100 kB\n");
+    assert_eq!(host.vm().memory_bytes, Some(256 * procfs::page_size() + 2048));
+}
+
+#[test]
 fn vm_is_read_from_the_view_of_its_guest() {
     let expected = Reading {
         process: Some(ProcessId { pid: 40, start_ticks: 900 }),

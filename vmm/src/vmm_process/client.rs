@@ -46,6 +46,7 @@ pub enum Endpoint {
     AddDisk,
     RemoveDevice,
     AddNet,
+    AddUserDevice,
 }
 
 impl Endpoint {
@@ -58,6 +59,7 @@ impl Endpoint {
             Self::AddDisk => "vm.add-disk",
             Self::RemoveDevice => "vm.remove-device",
             Self::AddNet => "vm.add-net",
+            Self::AddUserDevice => "vm.add-user-device",
         }
     }
 }

@@ -1,5 +1,7 @@
 //! Makes from a [`StartSpec`] the JSON of `vm.create`, and the other data that the shim needs.
 
+pub mod screen;
+
 use std::path::{Path, PathBuf};
 
 use holm_model::VolumeId;
@@ -39,6 +41,9 @@ pub struct RunSpec {
     /// Present if the guest arrives by live migration instead of booting.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub incoming: Option<Incoming>,
+    /// For a run with a screen, its option ROM or the reason why there is none. The shim adds the devices to `vm_config`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub screen_rom: Option<Result<PathBuf, String>>,
 }
 
 /// A run that continues a guest from another node. Its `vm_config` supplies only the parts that refer to this host.
@@ -68,6 +73,7 @@ impl RunSpec {
             vmm_cpus,
             changed: None,
             incoming: None,
+            screen_rom: None,
         }
     }
 
@@ -97,6 +103,8 @@ pub struct VmConfig {
     /// Devices of the host, through VFIO.
     #[serde(skip_serializing_if = "Vec::is_empty", default)]
     devices: Vec<Device>,
+    #[serde(skip_serializing_if = "Vec::is_empty", default)]
+    user_devices: Vec<screen::UserDevice>,
     rng: Rng,
     #[serde(skip_serializing_if = "Option::is_none", default)]
     balloon: Option<Balloon>,
@@ -129,6 +137,9 @@ struct Memory {
     size: u64,
     /// Transparent huge pages: off for a tiny guest, where one for each region would be most of its memory.
     thp: bool,
+    /// Whether the process of a screen can map it.
+    #[serde(skip_serializing_if = "std::ops::Not::not", default)]
+    shared: bool,
     /// Guest addresses for memory that is added later, in bytes.
     #[serde(skip_serializing_if = "Option::is_none", default)]
     hotplug_size: Option<u64>,
@@ -260,6 +271,7 @@ pub fn vm_config(
         memory: Memory {
             size: spec.memory_mib << 20,
             thp: spec.memory_mib >= THP_FROM_MIB,
+            shared: false,
             hotplug_size: headroom.hotplug_bytes(spec.memory_mib),
         },
         payload: Payload {
@@ -273,6 +285,7 @@ pub fn vm_config(
         disks: disks::at_boot(spec, &VmDir::at(dir.to_owned())),
         net: spec.nics.iter().enumerate().map(|(number, nic)| Net::new(number, nic, spec.vcpus)).collect(),
         devices: spec.pci_devices.iter().map(device).collect(),
+        user_devices: Vec::new(),
         rng: Rng { src: "/dev/urandom".into() },
         // A passed-through device keeps using the host pages that it was given, so they must never be discarded.
         balloon: (is_current && spec.pci_devices.is_empty())

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::confinement::shared_devices;
 use crate::device_nodes::device_path;
-use crate::hypervisor::{Boot, DiskFormat, LocalVolume, SharedVolume, StartSpec};
+use crate::hypervisor::{Boot, CD_DRIVES, DiskFormat, LocalVolume, SharedVolume, StartSpec};
 use crate::vm_dir::VmDir;
 use crate::volume_links;
 
@@ -18,7 +18,7 @@ pub const ROOT: &str = "root";
 /// The device id of the disk for cloud-init.
 pub const SEED: &str = "seed";
 pub const BOOT_HELPER: &str = "boot-helper";
-const ISO: &str = "iso";
+pub const ISOS: [&str; CD_DRIVES] = ["iso", "second-iso"];
 /// The most queues of a disk, and the most queue pairs of a network interface. Each one is a thread of the VMM.
 pub const MAX_QUEUES: u32 = 8;
 /// The serial number by which a rescue system finds the VM's root disk.
@@ -118,7 +118,9 @@ pub fn at_boot(spec: &StartSpec, dir: &VmDir) -> Vec<Disk> {
         let serial = spec.rescue.as_ref().map(|_| RESCUED_SERIAL.to_owned());
         disks.push(Disk { serial, ..Disk::root(spec, dir) });
     }
-    disks.extend(spec.extras.iso.clone().map(|path| Disk::read_only(path, ISO.to_owned())));
+    for (iso, id) in spec.extras.isos().into_iter().zip(ISOS) {
+        disks.extend(iso.map(|path| Disk::read_only(path, id.to_owned())));
+    }
     disks.extend(spec.volumes.iter().map(Disk::shared));
     let scaled = |disk: Disk| disk.with_queues(spec.profile, spec.vcpus);
     let seed =

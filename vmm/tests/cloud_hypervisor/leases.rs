@@ -16,6 +16,7 @@ use holm_vmm::test_guest::Variant;
 use holm_vmm::{Hypervisor, host, watchdog};
 
 use crate::rig::{Death, PATIENCE, Rig, random_vm, signal, until_made};
+use crate::screen::{interrupt, provide_rom};
 
 const SECOND: u64 = 1_000_000_000;
 /// Time enough to renew a lease on a busy host, and soon over.
@@ -421,18 +422,25 @@ async fn a_shim_that_is_killed_takes_a_vmm_of_another_user_with_it() {
 
 #[tokio::test]
 async fn a_disk_that_hangs_does_not_hold_up_the_kill_and_the_exit_is_recorded_once_the_disk_is_back() {
-    let Some(mut rig) = Rig::real("disk hangs").await else { return };
+    let Some(mut rig) = Rig::real_with("disk hangs", provide_rom).await else { return };
     if let Err(why) = rig.put_vms_on_a_disk() {
         skip("disk hangs", why);
         return;
     }
     // One guest prints all the time, so the log is written to all the time; the other echoes its input.
     let flood = StartSpec { boot: rig.spec(Variant::Flood).boot, ..rig.leased_spec(1) };
-    let quiet = rig.leased_spec(1);
+    let mut quiet = rig.leased_spec(1);
+    let iso = rig.path().join("vms/deleted.iso");
+    std::fs::write(&iso, [7; 8192]).expect("ISO");
+    (quiet.extras.has_screen, quiet.extras.iso) = (true, Some(iso.clone()));
     let renewing = rig.start_renewing(&[flood.clone(), quiet.clone()]).await;
     let deaths = [&flood, &quiet].map(|spec| Death::of(rig.processes(spec.vm).1));
+    std::fs::remove_file(iso).expect("deleted");
     // The file of the lease is on another disk, so it is renewed until this one hangs.
     let thaw = rig.freeze_disk();
+    // The last close of a deleted file waits for the disk.
+    rig.driver.set_cd(quiet.vm, 0, None).await.expect("ejected");
+    interrupt(&rig, quiet.vm, libc::SIGSTOP).await;
     let deadline = renewing.end();
     for (death, what) in deaths.into_iter().zip(["disk hangs, guest prints", "disk hangs, guest is quiet"]) {
         assert_dies_with(death, deadline, what).await;

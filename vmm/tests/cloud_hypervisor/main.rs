@@ -16,6 +16,7 @@ mod nics;
 mod replicated;
 mod rescue;
 mod rig;
+mod screen;
 mod snapshots;
 mod user_pause;
 

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 /// The CD drives of a guest with a screen.
 pub const CD_DRIVES: usize = 2;
 
-/// The screen of a run that was started with [`has_screen`](super::Extras::has_screen).
+/// The screen of a run that was started with [`has_screen`](crate::hypervisor::Extras::has_screen).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct ScreenStatus {

@@ -1,0 +1,179 @@
+//! Replaces the USB controller of a dead process, without I/O. Each step is chosen from a new `vm.info`, because the guest can
+//! reboot at any moment.
+//!
+//! `vm.remove-device` deletes the controller from the configuration at once, but its slot stays taken until the guest releases it,
+//! which firmware never does. The new controller therefore gets any free slot. Without one, the dead controller stays configured.
+//! Either way, the next boot connects exactly one.
+
+use std::time::{Duration, Instant};
+
+use serde_json::Value;
+
+use crate::vmm_process::config::screen::{USB_PREFIX, USB_SLOTS};
+
+const RETRY_PERIOD: Duration = Duration::from_secs(1);
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Step {
+    Info,
+    Remove(String),
+    Add(u8),
+}
+
+#[derive(Default)]
+pub struct Replug {
+    /// Whether the configured controller is connected to a dead process.
+    is_stale: bool,
+    /// Whether the guest may lack a working controller, or may still have a dead one.
+    is_unsettled: bool,
+    lacks_slot: bool,
+    /// A failed addition keeps its slot until the next boot.
+    spoiled_slots: Vec<u8>,
+    pending: Option<Step>,
+    due_at: Option<Instant>,
+}
+
+impl Replug {
+    pub fn process_died(&mut self) {
+        (self.is_stale, self.is_unsettled) = (true, true);
+    }
+
+    /// The VMM has connected to the present process.
+    pub fn connected(&mut self) {
+        self.is_stale = false;
+    }
+
+    pub fn guest_reboots(&mut self, now: Instant) {
+        self.is_stale = false;
+        self.spoiled_slots.clear();
+        self.check_at(now);
+    }
+
+    pub fn check_at(&mut self, at: Instant) {
+        self.due_at = self.is_unsettled.then_some(at);
+    }
+
+    pub fn is_settled(&self) -> bool {
+        !self.is_unsettled
+    }
+
+    pub fn lacks_slot(&self) -> bool {
+        self.lacks_slot
+    }
+
+    pub fn deadline(&self) -> Option<Instant> {
+        self.due_at.filter(|_| self.pending.is_none())
+    }
+
+    pub fn tick(&mut self, now: Instant) -> Option<Step> {
+        self.deadline().filter(|at| now >= *at)?;
+        (self.due_at, self.pending) = (None, Some(Step::Info));
+        self.pending.clone()
+    }
+
+    /// Takes the response to the pending step, which is `None` after an error, and returns the next step.
+    pub fn answered(&mut self, body: Option<&[u8]>, now: Instant) -> Option<Step> {
+        match (self.pending.take()?, body) {
+            (Step::Info, Some(body)) => match Controllers::parse(body) {
+                Some(controllers) => self.pending = self.choose(controllers),
+                None => self.check_at(now + RETRY_PERIOD),
+            },
+            (Step::Remove(_) | Step::Add(_), Some(_)) => self.check_at(now),
+            (Step::Add(slot), None) => {
+                self.spoiled_slots.push(slot);
+                self.check_at(now);
+            }
+            (Step::Info | Step::Remove(_), None) => self.check_at(now + RETRY_PERIOD),
+        }
+        self.pending.clone()
+    }
+
+    fn choose(&mut self, controllers: Controllers) -> Option<Step> {
+        if controllers.configured.is_some() && !self.is_stale {
+            (self.is_unsettled, self.lacks_slot) = (controllers.plugged > 1, false);
+            return None;
+        }
+        let is_free =
+            |slot: &u8| !controllers.taken_slots.contains(slot) && !self.spoiled_slots.contains(slot);
+        let slot = USB_SLOTS.into_iter().find(is_free);
+        self.lacks_slot = slot.is_none();
+        let slot = slot?;
+        self.is_stale = controllers.configured.is_some();
+        Some(controllers.configured.map_or(Step::Add(slot), Step::Remove))
+    }
+}
+
+struct Controllers {
+    /// The id of the controller that the next boot gets.
+    configured: Option<String>,
+    plugged: usize,
+    /// The slots of all devices.
+    taken_slots: Vec<u8>,
+}
+
+impl Controllers {
+    fn parse(info: &[u8]) -> Option<Self> {
+        let info: Value = serde_json::from_slice(info).ok()?;
+        let tree = info["device_tree"].as_object()?;
+        let configured = info["config"]["user_devices"].as_array()?.iter();
+        // An address has the form 0000:00:1f.0.
+        let slot = |device: &Value| {
+            u8::from_str_radix(device["pci_bdf"].as_str()?.split([':', '.']).nth(2)?, 16).ok()
+        };
+        Some(Self {
+            configured: configured
+                .filter_map(|it| it["id"].as_str())
+                .find(|id| id.starts_with(USB_PREFIX))
+                .map(str::to_owned),
+            plugged: tree.keys().filter(|id| id.starts_with(USB_PREFIX)).count(),
+            taken_slots: tree.values().filter_map(slot).collect(),
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Map, json};
+
+    use super::*;
+
+    fn decide(replug: &mut Replug, configured: &[u8], plugged: &[u8]) -> Option<Step> {
+        let device = |slot: &u8| (format!("usb-{slot}"), json!({"pci_bdf": format!("0000:00:{slot:02x}.0")}));
+        let devices = Vec::from_iter(configured.iter().map(|slot| json!({"id": device(slot).0})));
+        let tree: Map<String, Value> = plugged.iter().map(device).collect();
+        let info = json!({"config": {"user_devices": devices}, "device_tree": tree});
+        assert_eq!(replug.tick(Instant::now()), Some(Step::Info));
+        replug.answered(Some(info.to_string().as_bytes()), Instant::now())
+    }
+
+    fn after_death() -> Replug {
+        let mut replug = Replug::default();
+        replug.process_died();
+        replug.check_at(Instant::now());
+        replug
+    }
+
+    #[test]
+    fn removed_controller_returns_despite_a_reboot_and_a_failure() {
+        let mut replug = after_death();
+        assert_eq!(decide(&mut replug, &[31], &[31]), Some(Step::Remove("usb-31".into())));
+        replug.guest_reboots(Instant::now());
+        replug.answered(Some(&[]), Instant::now());
+        assert_eq!(decide(&mut replug, &[], &[]), Some(Step::Add(31)));
+        replug.answered(None, Instant::now());
+        assert_eq!(decide(&mut replug, &[], &[]), Some(Step::Add(29)));
+        replug.answered(Some(&[]), Instant::now());
+        assert_eq!(decide(&mut replug, &[29], &[29]), None);
+        assert_eq!((replug.is_settled(), replug.deadline()), (true, None));
+    }
+
+    #[test]
+    fn controller_without_a_free_slot_stays_for_the_next_boot() {
+        let mut replug = after_death();
+        assert_eq!(decide(&mut replug, &[27], &USB_SLOTS), None);
+        assert_eq!((replug.lacks_slot(), replug.deadline()), (true, None));
+        replug.guest_reboots(Instant::now());
+        assert_eq!(decide(&mut replug, &[27], &[27]), None);
+        assert!(replug.is_settled() && !replug.lacks_slot());
+    }
+}

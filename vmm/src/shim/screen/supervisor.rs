@@ -1,0 +1,255 @@
+//! Keeps one process of the screen running, and owns everything that must outlive it: the sockets, the pixels and the CDs.
+
+use std::fs::File;
+use std::io;
+use std::os::fd::AsFd;
+use std::path::Path;
+use std::time::{Duration, Instant};
+
+use holm_screen::process::{Control, DISPLAY_SOCKET, Resources, Status, USB_SOCKET};
+
+use super::children::Children;
+use super::replug::Replug;
+use crate::confinement::grant;
+use crate::hypervisor::{CD_DRIVES, Cd, ScreenStatus};
+use crate::screen::{self, Confinement};
+use crate::shim::poll::{PollSet, Token};
+use crate::shim::setup::note;
+use crate::vmm_process::config::RunSpec;
+
+const START_PATIENCE: Duration = Duration::from_secs(15);
+const REPLY_PATIENCE: Duration = Duration::from_secs(4);
+/// The delay doubles with each death. It stays short, because a guest that accesses its display meanwhile is blocked.
+const FIRST_DELAY: Duration = Duration::from_millis(50);
+const LONGEST_DELAY: Duration = Duration::from_secs(2);
+/// A process that has lived this long resets the delay.
+const STABLE_AGE: Duration = Duration::from_secs(60);
+/// After this time without a process, the guest continues without its display, and starts are tried rarely.
+const OUTAGE_LIMIT: Duration = Duration::from_secs(4);
+const OUTAGE_DELAY: Duration = Duration::from_secs(30);
+/// The time in which a new process reports a VMM that was waiting for it.
+const CONNECT_DELAY: Duration = Duration::from_millis(300);
+
+pub struct Medium {
+    pub cd: Cd,
+    pub file: File,
+    pub size_bytes: u64,
+}
+
+pub struct Supervisor {
+    children: Children,
+    resources: Resources,
+    /// `None` between two processes.
+    control: Option<Control>,
+    /// When a process that owes a reply is killed, or when the next one starts.
+    deadline: Option<Instant>,
+    started_at: Instant,
+    down_since: Option<Instant>,
+    delay: Duration,
+    has_lost_display: bool,
+    media: [Option<Medium>; CD_DRIVES],
+    /// Contains only the CDs that a process has confirmed.
+    status: ScreenStatus,
+    pub replug: Replug,
+}
+
+impl Supervisor {
+    /// Blocks until the first process is confined and has its CDs.
+    pub fn start(spec: &RunSpec, rom: &Path, run_dir: &Path) -> Result<Self, String> {
+        let rom = std::fs::read(rom).map_err(|error| format!("cannot read {}: {error}", rom.display()))?;
+        let mut screen =
+            Self::new(spec, &rom, run_dir).map_err(|error| format!("cannot prepare the screen: {error}"))?;
+        for (medium, path) in screen.media.iter_mut().zip(spec.start.extras.isos()) {
+            let Some(path) = path else { continue };
+            let (file, size_bytes) = screen::open_iso(&path)
+                .map_err(|error| format!("cannot open {}: {error}", path.display()))?;
+            *medium = Some(Medium { cd: Cd::inserted(path), file, size_bytes });
+        }
+        screen.spawn(Instant::now());
+        while let (Some(deadline), None) = (screen.deadline, &screen.status.failure) {
+            let mut set = PollSet::default();
+            screen.register(&mut set);
+            set.wait(Some(deadline.saturating_duration_since(Instant::now())));
+            let now = Instant::now();
+            screen.serve(now);
+            screen.tick(now);
+        }
+        screen.status.failure.take().map_or(Ok(screen), Err)
+    }
+
+    fn new(spec: &RunSpec, rom: &[u8], run_dir: &Path) -> io::Result<Self> {
+        let resources = Resources::new(rom, |name| screen::bind(run_dir, name))?;
+        for name in [DISPLAY_SOCKET, USB_SOCKET] {
+            grant(&run_dir.join(name), spec.vmm_user, true)?;
+        }
+        let confinement = Confinement { run_dir: run_dir.to_owned(), user: spec.vmm_user };
+        Ok(Self {
+            children: Children::new(confinement, spec.vmm_cpus.clone())?,
+            resources,
+            control: None,
+            deadline: None,
+            started_at: Instant::now(),
+            down_since: None,
+            delay: FIRST_DELAY,
+            has_lost_display: false,
+            media: Default::default(),
+            status: ScreenStatus::default(),
+            replug: Replug::default(),
+        })
+    }
+
+    pub fn status(&self) -> ScreenStatus {
+        let lost = (self.has_lost_display || self.replug.lacks_slot()).then(|| {
+            "the screen's process was restarted, and its devices cannot be connected again. Reboot the VM"
+                .to_owned()
+        });
+        ScreenStatus { failure: self.status.failure.clone().or(lost), ..self.status.clone() }
+    }
+
+    /// Whether a process runs, and has confirmed all requests.
+    pub fn is_ready(&self) -> bool {
+        self.deadline.is_none()
+    }
+
+    /// Whether the VMM has a device whose connection is broken.
+    pub fn has_dead_device(&self) -> bool {
+        self.has_lost_display || !self.replug.is_settled()
+    }
+
+    pub fn deadline(&self) -> Option<Instant> {
+        self.deadline
+    }
+
+    pub fn register<'a>(&'a self, set: &mut PollSet<'a>) {
+        set.add(Token::Screen, self.children.signals(), true, false);
+        if let Some(control) = &self.control {
+            set.add(Token::Screen, control.as_fd(), true, false);
+        }
+    }
+
+    /// Reads one status only, so that a flood cannot delay the lease.
+    pub fn serve(&mut self, now: Instant) {
+        self.children.reap();
+        match self.control.as_ref().map(Control::receive) {
+            Some(Ok(Some(status))) => self.take(status, now),
+            Some(Err(_)) => self.fail("has ended", now),
+            Some(Ok(None)) | None => {}
+        }
+    }
+
+    pub fn tick(&mut self, now: Instant) {
+        if self.deadline.is_none_or(|at| now < at) {
+            return;
+        }
+        if self.control.is_some() {
+            return self.fail("did not respond", now);
+        }
+        self.status.restarts += 1;
+        self.spawn(now);
+    }
+
+    /// Has the process killed unless it responds.
+    pub fn ping(&mut self, now: Instant) {
+        if self.is_ready() {
+            let sent = self.control.as_mut().map(Control::ping);
+            self.await_reply(sent, now);
+        }
+    }
+
+    pub fn is_asleep(&self) -> bool {
+        self.children.is_asleep()
+    }
+
+    /// The change is complete when the supervisor [is ready](Self::is_ready) again.
+    pub fn set_cd(&mut self, drive: usize, medium: Option<Medium>, now: Instant) {
+        let sent = self.control.as_mut().map(|control| load(control, drive, medium.as_ref()));
+        if let Some(old) = std::mem::replace(&mut self.media[drive], medium) {
+            self.children.close(old.file);
+        }
+        self.await_reply(sent, now);
+    }
+
+    pub fn guest_reboots(&mut self, now: Instant) {
+        self.has_lost_display = false;
+        self.replug.guest_reboots(now);
+        if self.control.is_none() {
+            // The VMM waits for a process.
+            self.deadline = Some(now);
+        }
+    }
+
+    /// The files stay open until the shim exits, because closing one can wait for a disk.
+    pub fn end(self) {
+        std::mem::forget(self.media);
+    }
+
+    fn await_reply(&mut self, sent: Option<io::Result<u64>>, now: Instant) {
+        match sent {
+            Some(Ok(_)) => self.deadline = self.deadline.or(Some(now + REPLY_PATIENCE)),
+            Some(Err(error)) => self.fail(&format!("did not take a request: {error}"), now),
+            None => {}
+        }
+    }
+
+    fn spawn(&mut self, now: Instant) {
+        self.started_at = now;
+        let spawned = self.resources.prepare().and_then(|(mut control, child_end)| {
+            for (drive, medium) in self.media.iter().enumerate() {
+                load(&mut control, drive, medium.as_ref())?;
+            }
+            self.children.spawn(&child_end).map(|()| control)
+        });
+        match spawned {
+            Ok(control) => (self.control, self.deadline) = (Some(control), Some(now + START_PATIENCE)),
+            Err(error) => self.fail(&format!("cannot start: {error}"), now),
+        }
+    }
+
+    fn take(&mut self, status: Status, now: Instant) {
+        self.status.has_usb_driver = status.has_driver;
+        if status.is_usb_connected {
+            self.replug.connected();
+        }
+        if !self.control.as_ref().is_some_and(|control| control.is_current(&status)) {
+            return;
+        }
+        (self.deadline, self.status.failure) = (None, None);
+        if self.down_since.take().is_some() {
+            self.replug.check_at(now + CONNECT_DELAY);
+        }
+        for (drive, medium) in self.media.iter_mut().enumerate() {
+            self.status.cds[drive] = medium.as_mut().map(|medium| {
+                medium.cd.is_ejected_by_guest = !status.has_cd[drive];
+                medium.cd.clone()
+            });
+        }
+    }
+
+    fn fail(&mut self, how: &str, now: Instant) {
+        let failure = match self.children.kill().as_str() {
+            "" => format!("the screen's process {how}"),
+            words => format!("the screen's process {how}. Its last output was: {words}"),
+        };
+        if self.status.failure.as_ref() != Some(&failure) {
+            note(&failure);
+        }
+        (self.control, self.status.failure, self.status.has_usb_driver) = (None, Some(failure), false);
+        self.replug.process_died();
+        if now >= self.started_at + STABLE_AGE {
+            self.delay = FIRST_DELAY;
+        }
+        if now >= *self.down_since.get_or_insert(now) + OUTAGE_LIMIT {
+            self.resources.disconnect_display();
+            (self.has_lost_display, self.delay) = (true, OUTAGE_DELAY);
+        }
+        self.deadline = Some(now + self.delay);
+        self.delay = (2 * self.delay).min(LONGEST_DELAY);
+    }
+}
+
+fn load(control: &mut Control, drive: usize, medium: Option<&Medium>) -> io::Result<u64> {
+    match medium.filter(|medium| !medium.cd.is_ejected_by_guest) {
+        Some(medium) => control.insert(drive, medium.file.as_fd(), medium.size_bytes),
+        None => control.eject(drive),
+    }
+}
