@@ -7,6 +7,7 @@ use std::path::PathBuf;
 use holm_model::VmId;
 
 use super::CloudHypervisor;
+use super::reconfigure::present_run;
 use crate::hypervisor::{Error, ScreenStatus};
 use crate::screen;
 use crate::shim::CONTROL_SOCKET;
@@ -17,6 +18,9 @@ use crate::vm_state::Phase;
 
 impl CloudHypervisor {
     pub(super) async fn status_of_screen(&self, vm: VmId) -> Result<Option<ScreenStatus>, Error> {
+        if present_run(&self.dir(vm))?.is_none_or(|run| !run.start.extras.has_screen) {
+            return Ok(None);
+        }
         // The first line of a watch wakes neither the VMM nor the screen's process.
         Ok(self.call_if_running(vm, Op::Watch, None).await?.and_then(|status| status.screen))
     }
