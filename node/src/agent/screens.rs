@@ -132,7 +132,7 @@ impl Drives<'_> {
             return Some(devices);
         }
         let report = ReportScreen { vm: vm.id, found: ScreenRun { epoch, run, devices: devices.clone() } };
-        let reply = propose(&self.app.raft, Command::ReportScreen(report)).await;
+        let reply = Box::pin(propose(&self.app.raft, Command::ReportScreen(report))).await;
         matches!(reply, Some(Reply::Done(_))).then_some(devices)
     }
 

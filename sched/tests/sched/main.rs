@@ -43,6 +43,7 @@ mod rest;
 mod restart;
 mod retry;
 mod risk;
+mod screens;
 mod shutdown;
 mod steps;
 mod upgrade;

@@ -283,3 +283,15 @@ fn restarted_guest_is_remembered_until_the_drain_ends() {
     drain(&mut cluster, false, None);
     assert_eq!(blamed(&cluster), None);
 }
+
+#[test]
+fn drain_offers_a_cold_migration_for_a_screen() {
+    let mut cluster = Cluster::of(&[MEDIUM; 2]);
+    let vm = cluster.running_on(1, |cluster| cluster.create(SMALL_VM, |vm| vm.has_screen = true));
+    drain(&mut cluster, false, None);
+    let blocker = blocker(&cluster);
+    assert_eq!(blocker.reason, holm_model::codes::obstacle_screen());
+    assert!(blocker.choices.iter().any(|choice| choice.contains("--allow-cold")), "{blocker:?}");
+    drain(&mut cluster, true, None);
+    assert_eq!(is_live(&cluster, vm), Some(false));
+}

@@ -7,5 +7,6 @@ mod failover;
 mod healthy;
 mod members;
 mod readiness;
+mod screens;
 mod site;
 mod switch_off;

@@ -1,4 +1,4 @@
-//! Pauses, renames and protection in generated histories, and the table of actions compared with the released rules.
+//! Pauses, renames, screens and protection in generated histories, and the table of actions compared with the released rules.
 
 use holm_model::actions::{self, VmAction};
 use holm_model::command::*;
@@ -7,17 +7,26 @@ use holm_model::*;
 use proptest::prelude::*;
 
 use crate::commands::command_of;
-use crate::steps::{actor_of, step, vm_id};
+use crate::steps::{actor_of, image_id, step, vm_id};
 use crate::{begin, entry};
 
 pub fn command() -> impl Strategy<Value = Command> {
-    (0..8u8, 0..12u8, any::<bool>()).prop_map(|(vm, kind, flag)| {
+    (0..8u8, 0..15u8, any::<bool>()).prop_map(|(vm, kind, flag)| {
         let (vm, expected) = (vm_id(vm), None);
         let name = format!("{}{kind}", if flag { "vm" } else { "Vm_" });
         match kind {
             0..4 => Command::RenameVm(RenameVm { vm, name, expected }),
             4..9 => Command::SetVmPaused(SetVmPaused { vm, paused: flag, expected }),
             9 => Command::DiscardVm(DeleteVm { vm, expected }),
+            12 => Command::SetVmPolicies(SetVmPolicies {
+                vm,
+                has_screen: Some(flag),
+                ..SetVmPolicies::default()
+            }),
+            13..15 => {
+                let drive = screen::Drive::ALL[usize::from(kind % 2)];
+                Command::SetCd(SetCd { vm, drive, image: flag.then(|| image_id(0)), expected })
+            }
             _ => Command::SetVmPolicies(SetVmPolicies {
                 vm,
                 metadata: Some(Box::new(MetadataChange {

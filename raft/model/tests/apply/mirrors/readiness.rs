@@ -7,6 +7,7 @@ use holm_model::node::Condition;
 use holm_model::readiness::{self, Attempt, Readiness, ReadinessState, Tracker};
 use holm_model::vm::{StopMode, WantPower};
 
+use super::screens::{set_cd, switch};
 use super::site::*;
 
 struct Guest {
@@ -125,4 +126,12 @@ fn report_that_another_event_has_overtaken_reboots_nothing() {
         guest.site.done(report);
         assert_eq!(guest.site.vm().power.run, 1, "event {number}");
     }
+}
+
+#[test]
+fn hung_guest_is_rebooted_although_it_has_a_cd() {
+    let mut guest = Guest::ready();
+    guest.site.done(switch(true));
+    guest.site.done(set_cd(holm_model::screen::Drive::First, Some(IMAGE)));
+    assert_eq!(guest.spend(61, "a", hung()), (ReadinessState::Waiting, 2));
 }
