@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use holm_model::screen;
+
 use crate::replication::state;
 use crate::text::{self, Now};
 use crate::{Freeze, Node, Replication, SnapshotSchedule, Upgrade, Vm};
@@ -70,7 +72,7 @@ pub fn guest_limits(node: &Node) -> Vec<String> {
 /// Why the VMs of a node cannot have a screen, with the remedy. None for a node that is not meant to provide screens.
 pub fn screen_limit(node: &Node) -> Option<String> {
     let is_meant = !node.witness && node.capabilities.get("arch").is_none_or(|arch| arch == "x86_64");
-    let why = node.capabilities.get("screen").filter(|screen| is_meant && *screen != "yes")?;
+    let why = node.capabilities.get(screen::CAPABILITY).filter(|it| is_meant && *it != screen::AVAILABLE)?;
     Some(format!("VMs cannot have a screen: {why}"))
 }
 

@@ -8,8 +8,9 @@ use holm_api::sentences::screen_limit;
 use crate::lists::listed;
 use crate::observations::Observations;
 
-const HUGE_PAGES: &str = "VMs with a screen run slower, because their shared memory gets no huge pages. Write `advise` to \
-    /sys/kernel/mm/transparent_hugepage/shmem_enabled at each boot";
+const HUGE_PAGES: &str = "VMs with a screen run slower, because their shared memory gets no huge pages. On each of these hosts, run \
+    `echo w /sys/kernel/mm/transparent_hugepage/shmem_enabled - - - - advise >/etc/tmpfiles.d/holm-screens.conf && \
+    systemd-tmpfiles --create holm-screens.conf`";
 
 pub fn all(observed: &Observations) -> Vec<Finding> {
     if !observed.vms.iter().any(|vm| vm.screen) {
@@ -20,8 +21,7 @@ pub fn all(observed: &Observations) -> Vec<Finding> {
     for node in observed.nodes.iter().filter(|node| !node.witness) {
         if let Some(limit) = screen_limit(node) {
             by_limit.entry(limit).or_default().push(&node.name);
-        }
-        if node.capabilities.get(SHMEM_HUGE_PAGES).is_some_and(|it| it == "never" || it == "deny") {
+        } else if node.capabilities.get(SHMEM_HUGE_PAGES).is_some_and(|it| it == "never" || it == "deny") {
             slow.push(&node.name);
         }
     }

@@ -33,11 +33,6 @@ pub const TEXTS: &[(&str, &str)] = &[
     ("node_without_screens", "the node cannot provide a screen: {reason}"),
     ("screen_unavailable_on", "the VM gets no screen on node {node}: {reason}"),
     (
-        "screens_without_huge_pages",
-        "VMs with a screen run more slowly on node {node}, because shared memory gets no huge pages there. Write `advise` to \
-         /sys/kernel/mm/transparent_hugepage/shmem_enabled on its host",
-    ),
-    (
         "live_migration_with_screen",
         "VM `{vm}` cannot migrate while it runs, because it was started with the screen turned on. Run \
          `holm vm migrate {vm} --cold`",

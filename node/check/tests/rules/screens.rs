@@ -8,6 +8,7 @@ fn missing_rom_is_noted_only_where_screens_could_run() {
     for node in &mut observed.nodes {
         node.capabilities.insert("screen".into(), "the ROM is missing".into());
     }
+    observed.nodes[0].capabilities.insert("shmem_huge_pages".into(), "never".into());
     observed.nodes[1].witness = true;
     observed.nodes[2].capabilities.insert("arch".into(), "aarch64".into());
     assert!(of(&observed, "screens").is_empty());
@@ -26,7 +27,7 @@ fn huge_pages_are_advised_where_they_are_off() {
     observed.vms[0].screen = true;
     let found = of(&observed, "screens");
     assert!(
-        matches!(&found[..], [(Level::Note, text)] if text.starts_with("n2: ") && text.contains("shmem_enabled")),
+        matches!(&found[..], [(Level::Note, text)] if text.starts_with("n2: ") && text.contains("advise >/etc/tmpfiles.d/")),
         "{found:?}"
     );
 }

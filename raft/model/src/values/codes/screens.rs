@@ -12,7 +12,6 @@ codes! {
     screen_lacks_memory(vm, node, mib);
     node_without_screens(reason);
     screen_unavailable_on(node, reason);
-    screens_without_huge_pages(node);
     live_migration_with_screen(vm);
     obstacle_screen();
     move_target_without_screens();
