@@ -74,6 +74,7 @@ impl Screen {
     pub fn follow(&mut self, event: &str, now: Instant) {
         match (&mut self.supervisor, event) {
             (Some(screen), "rebooting") => screen.guest_reboots(now),
+            (Some(screen), "rebooted") => screen.guest_rebooted(),
             (Some(screen), "device-removed") => screen.replug.check_at(now),
             _ => {}
         }
@@ -96,7 +97,8 @@ impl Screen {
 impl Run {
     pub(super) fn screen_deadline(&self) -> Option<Instant> {
         let screen = self.screen.supervisor.as_ref()?;
-        screen.deadline().or(screen.replug.deadline().filter(|_| self.can_replug()))
+        let replug_at = screen.replug.deadline().filter(|_| screen.is_ready() && self.can_replug());
+        replug_at.into_iter().chain([screen.deadline()]).min()
     }
 
     pub(super) fn continue_screen(&mut self, now: Instant) {
@@ -118,7 +120,7 @@ impl Run {
     pub(super) fn probe_screen(&mut self, now: Instant) {
         let Some(screen) = &mut self.screen.supervisor else { return };
         let is_vmm_slow = self.api.unanswered(now).is_some_and(|(_, waited)| waited >= SLOW_CALL);
-        if is_vmm_slow || self.pause.failure().is_some() || !screen.is_asleep() {
+        if is_vmm_slow || self.pause.failure().is_some() {
             screen.ping(now);
         }
     }

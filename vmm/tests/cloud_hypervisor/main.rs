@@ -17,6 +17,7 @@ mod replicated;
 mod rescue;
 mod rig;
 mod screen;
+mod screen_failures;
 mod snapshots;
 mod user_pause;
 

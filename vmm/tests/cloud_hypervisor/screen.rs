@@ -9,7 +9,7 @@ use holm_model::vm::{GuestProfile, StopMode};
 use holm_testing::{Wait, skip};
 use holm_vmm::cloud_hypervisor::Settings;
 use holm_vmm::hypervisor::{
-    Cd, Error, Extras, InstanceState, ScreenStatus, SendOptions, StartSpec, WantedHardware,
+    Boot, Cd, DiskFormat, Error, Extras, InstanceState, ScreenStatus, SendOptions, StartSpec, WantedHardware,
 };
 use holm_vmm::test_guest::{BANNER, Variant};
 use holm_vmm::{Hypervisor, confinement, option_rom};
@@ -29,7 +29,7 @@ fn iso(rig: &Rig, name: &str) -> PathBuf {
     rig.path().join(name)
 }
 
-async fn start(rig: &Rig, variant: Variant) -> StartSpec {
+pub async fn start(rig: &Rig, variant: Variant) -> StartSpec {
     let extras = Extras { has_screen: true, iso: Some(iso(rig, "first.iso")), ..Extras::default() };
     let spec = StartSpec { extras, memory_mib: 128, profile: GuestProfile::Current, ..rig.spec(variant) };
     rig.driver.start(spec.clone()).await.unwrap();
@@ -37,11 +37,11 @@ async fn start(rig: &Rig, variant: Variant) -> StartSpec {
     spec
 }
 
-async fn status(rig: &Rig, vm: VmId) -> ScreenStatus {
+pub async fn status(rig: &Rig, vm: VmId) -> ScreenStatus {
     rig.driver.screen_status(vm).await.unwrap().expect("a screen")
 }
 
-fn process_of(rig: &Rig, vm: VmId) -> u32 {
+pub fn process_of(rig: &Rig, vm: VmId) -> u32 {
     let shim = rig.processes(vm).0;
     let children = std::fs::read_to_string(format!("/proc/{shim}/task/{shim}/children")).unwrap();
     let is_screen =
@@ -66,7 +66,7 @@ pub async fn interrupt(rig: &Rig, vm: VmId, number: i32) {
     }
 }
 
-async fn until_controllers(rig: &Rig, vm: VmId, configured: &str, plugged: usize) {
+pub async fn until_controllers(rig: &Rig, vm: VmId, configured: &str, plugged: usize) {
     let mut wait = Wait::up_to(PATIENCE);
     loop {
         let info = info(rig, vm).await;
@@ -188,4 +188,21 @@ async fn vm_starts_without_its_screen_if_the_rom_is_missing() {
     assert_eq!(status(&rig, vm).await.missing, Some(reason));
     assert_eq!(of_disks(&rig, vm, "id").await, json!(["iso"]));
     assert_eq!(info(&rig, vm).await["config"]["memory"]["shared"], false);
+}
+
+#[tokio::test]
+async fn rescue_system_gets_the_screen_and_the_cd() {
+    let Some(rig) = Rig::real_with("rescue with a screen", provide_rom).await else { return };
+    let (cd, kernel) = (iso(&rig, "first.iso"), Some(rig.image(Variant::Banner)));
+    let rescue = Some(Boot::Disk { source: iso(&rig, "rescue.img"), format: DiskFormat::Raw, kernel });
+    let extras = Extras { has_screen: true, iso: Some(cd.clone()), ..Extras::default() };
+    // The VM's own kernel prints nothing.
+    let spec = StartSpec { rescue, extras, disk_gib: 1, ..rig.spec(Variant::Poweroff) };
+    let vm = spec.vm;
+    rig.driver.start(spec).await.unwrap();
+    rig.until_printed(vm, BANNER).await;
+    assert_eq!(of_disks(&rig, vm, "id").await, json!(["rescue", "root"]));
+    until_controllers(&rig, vm, "usb-31", 1).await;
+    assert_eq!(status(&rig, vm).await.cds, [Some(Cd::inserted(cd)), None]);
+    assert!(rig.driver.screenshot(vm).await.unwrap().starts_with(b"\x89PNG"));
 }

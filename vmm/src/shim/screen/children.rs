@@ -21,6 +21,8 @@ use crate::shim::setup::note;
 const LAST_WORDS_BYTES: usize = 512;
 /// Long enough for the screen's process to close an ejected file, or to be killed.
 const HOLD_TIME: Duration = Duration::from_secs(10);
+/// A frozen process looks asleep, but waits in one of these, depending on how the kernel was compiled.
+const FREEZER_FUNCTIONS: [&str; 2] = ["do_freezer_trap", "get_signal"];
 
 pub struct Children {
     confinement: Confinement,
@@ -138,13 +140,12 @@ impl Children {
         });
     }
 
-    /// Whether the screen's process waits for work, unlike one that a debugger holds.
-    pub fn is_asleep(&self) -> bool {
-        // Unlike `stat`, this file does not wait for an `exec`.
-        let status = |pid: Pid| std::fs::read_to_string(format!("/proc/{pid}/status"));
-        self.current
-            .as_ref()
-            .is_some_and(|(pid, _)| status(*pid).is_ok_and(|text| text.contains("\nState:\tS")))
+    /// Whether a debugger or a frozen cgroup holds the screen's process. Neither is reported to its parent.
+    pub fn is_held(&self) -> bool {
+        let Some((pid, _)) = &self.current else { return false };
+        // Unlike `stat` and `cgroup`, these files wait for no lock.
+        let read = |name: &str| std::fs::read_to_string(format!("/proc/{pid}/{name}")).unwrap_or_default();
+        read("status").contains("\nState:\tt") || FREEZER_FUNCTIONS.contains(&read("wchan").as_str())
     }
 }
 

@@ -30,12 +30,14 @@ pub struct Replug {
     /// A failed addition keeps its slot until the next boot.
     spoiled_slots: Vec<u8>,
     pending: Option<Step>,
+    /// The step during which a process died. Until the next process runs, an addition would block the VMM.
+    interrupted: Option<Step>,
     due_at: Option<Instant>,
 }
 
 impl Replug {
     pub fn process_died(&mut self) {
-        (self.is_stale, self.is_unsettled) = (true, true);
+        (self.is_stale, self.is_unsettled, self.interrupted) = (true, true, self.pending.clone());
     }
 
     /// The VMM has connected to the present process.
@@ -67,14 +69,15 @@ impl Replug {
 
     pub fn tick(&mut self, now: Instant) -> Option<Step> {
         self.deadline().filter(|at| now >= *at)?;
-        (self.due_at, self.pending) = (None, Some(Step::Info));
+        (self.due_at, self.pending, self.interrupted) = (None, Some(Step::Info), None);
         self.pending.clone()
     }
 
     /// Takes the response to the pending step, which is `None` after an error, and returns the next step.
     pub fn answered(&mut self, body: Option<&[u8]>, now: Instant) -> Option<Step> {
         match (self.pending.take()?, body) {
-            (Step::Info, Some(body)) => match Controllers::parse(body) {
+            (Step::Info, Some(body)) => match Controllers::parse(body).filter(|_| self.interrupted.is_none())
+            {
                 Some(controllers) => self.pending = self.choose(controllers),
                 None => self.check_at(now + RETRY_PERIOD),
             },
@@ -165,6 +168,17 @@ mod tests {
         replug.answered(Some(&[]), Instant::now());
         assert_eq!(decide(&mut replug, &[29], &[29]), None);
         assert_eq!((replug.is_settled(), replug.deadline()), (true, None));
+    }
+
+    #[test]
+    fn nothing_is_added_for_a_process_that_died_meanwhile() {
+        let (mut replug, now) = (after_death(), Instant::now());
+        let info = json!({"config": {"user_devices": []}, "device_tree": {}}).to_string();
+        assert_eq!(replug.tick(now), Some(Step::Info));
+        replug.process_died();
+        assert_eq!(replug.answered(Some(info.as_bytes()), now), None);
+        assert_eq!(replug.tick(now + RETRY_PERIOD), Some(Step::Info));
+        assert_eq!(replug.answered(Some(info.as_bytes()), now), Some(Step::Add(31)));
     }
 
     #[test]

@@ -19,6 +19,9 @@ use crate::vmm_process::config::RunSpec;
 
 const START_PATIENCE: Duration = Duration::from_secs(15);
 const REPLY_PATIENCE: Duration = Duration::from_secs(4);
+/// A process that [is held](Children::is_held) blocks its guest for at most the sum of these. An inspection does not wake it.
+const INSPECTION_PERIOD: Duration = Duration::from_secs(3);
+const HELD_PATIENCE: Duration = Duration::from_secs(1);
 /// The delay doubles with each death. It stays short, because a guest that accesses its display meanwhile is blocked.
 const FIRST_DELAY: Duration = Duration::from_millis(50);
 const LONGEST_DELAY: Duration = Duration::from_secs(2);
@@ -43,6 +46,7 @@ pub struct Supervisor {
     control: Option<Control>,
     /// When a process that owes a reply is killed, or when the next one starts.
     deadline: Option<Instant>,
+    inspect_at: Instant,
     started_at: Instant,
     down_since: Option<Instant>,
     delay: Duration,
@@ -88,6 +92,7 @@ impl Supervisor {
             resources,
             control: None,
             deadline: None,
+            inspect_at: Instant::now() + INSPECTION_PERIOD,
             started_at: Instant::now(),
             down_since: None,
             delay: FIRST_DELAY,
@@ -116,8 +121,8 @@ impl Supervisor {
         self.has_lost_display || !self.replug.is_settled()
     }
 
-    pub fn deadline(&self) -> Option<Instant> {
-        self.deadline
+    pub fn deadline(&self) -> Instant {
+        self.deadline.map_or(self.inspect_at, |at| at.min(self.inspect_at))
     }
 
     pub fn register<'a>(&'a self, set: &mut PollSet<'a>) {
@@ -138,6 +143,7 @@ impl Supervisor {
     }
 
     pub fn tick(&mut self, now: Instant) {
+        self.inspect(now);
         if self.deadline.is_none_or(|at| now < at) {
             return;
         }
@@ -156,8 +162,16 @@ impl Supervisor {
         }
     }
 
-    pub fn is_asleep(&self) -> bool {
-        self.children.is_asleep()
+    fn inspect(&mut self, now: Instant) {
+        if now < self.inspect_at {
+            return;
+        }
+        self.inspect_at = now + INSPECTION_PERIOD;
+        if self.children.is_held() {
+            // Under a tracer of system calls, it still responds.
+            self.ping(now);
+            self.deadline = self.deadline.map(|at| at.min(now + HELD_PATIENCE));
+        }
     }
 
     /// The change is complete when the supervisor [is ready](Self::is_ready) again.
@@ -170,12 +184,19 @@ impl Supervisor {
     }
 
     pub fn guest_reboots(&mut self, now: Instant) {
-        self.has_lost_display = false;
         self.replug.guest_reboots(now);
-        if self.control.is_none() {
+        if self.down_since.is_some() {
             // The VMM waits for a process.
-            self.deadline = Some(now);
+            (self.down_since, self.delay) = (Some(now), FIRST_DELAY);
+            if self.control.is_none() {
+                self.deadline = Some(now);
+            }
         }
+    }
+
+    /// A reboot completes only with a connected display.
+    pub fn guest_rebooted(&mut self) {
+        self.has_lost_display = false;
     }
 
     /// The files stay open until the shim exits, because closing one can wait for a disk.
@@ -239,6 +260,9 @@ impl Supervisor {
             self.delay = FIRST_DELAY;
         }
         if now >= *self.down_since.get_or_insert(now) + OUTAGE_LIMIT {
+            if !self.has_lost_display {
+                note("the guest continues without its display");
+            }
             self.resources.disconnect_display();
             (self.has_lost_display, self.delay) = (true, OUTAGE_DELAY);
         }
