@@ -23,6 +23,7 @@ mod openstack;
 mod placement;
 mod report;
 mod repository;
+mod screen;
 mod site_files;
 mod sites;
 mod storage_file;
@@ -58,6 +59,9 @@ pub struct Arguments {
     /// Measure `holm` and `holmd` of this folder, such as those of an earlier release, instead of building them.
     #[arg(long, value_name = "FOLDER")]
     programs: Option<PathBuf>,
+    /// Measure the screen with this PNG file, instead of the installer in the manual.
+    #[arg(long, value_name = "FILE")]
+    picture: Option<PathBuf>,
 }
 
 /// Parts that may be measured alone.
@@ -101,6 +105,8 @@ enum Part {
     Tls,
     /// VMs with a disk, a seed and a network, compared with Cloud Hypervisor alone.
     Devices,
+    /// Wake-ups, memory, processor time and traffic of a guest's screen.
+    Screen,
     /// Snapshots and clones on XFS and ext4, compared with `cp`. Needs root.
     Disks,
     /// Disk I/O on XFS in the file of `holmd init --storage-file`, compared with the file system below it. Needs root.
@@ -214,6 +220,9 @@ fn run_as_release(arguments: &Arguments) -> anyhow::Result<()> {
     }
     if let Some(folder) = &arguments.programs {
         again.arg("--programs").arg(std::path::absolute(folder)?);
+    }
+    if let Some(file) = &arguments.picture {
+        again.arg("--picture").arg(std::path::absolute(file)?);
     }
     process::show(&mut again)
 }
@@ -333,6 +342,10 @@ fn measure(programs: &Programs, arguments: &Arguments, report: &mut Report) -> a
     if arguments.wants(Part::Groups) {
         eprintln!("one node in a network namespace, security groups");
         groups::measure(arguments.programs.as_deref(), arguments.quick, report)?;
+    }
+    if arguments.wants(Part::Screen) {
+        eprintln!("the process of one screen, with and without a viewer");
+        screen::measure(programs, arguments.picture.as_deref(), extent.idle_time / 4, report)?;
     }
     if arguments.wants(Part::Migration) {
         migration::measure(programs, parent, arguments.quick, report)?;

@@ -63,7 +63,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "holm-store",
         ],
     ),
-    ("xtask", &[HARNESS, "holm-release"]),
+    ("xtask", &[HARNESS, "holm-release", "holm-screen"]),
     ("xtask-launcher", &[]),
 ];
 const BELOW_NODE: &[&str] = &[
