@@ -4,8 +4,8 @@ import '@xterm/xterm/css/xterm.css';
 import { FitAddon } from '@xterm/addon-fit';
 import { Terminal } from '@xterm/xterm';
 import { asProblem, type Problem } from '../api/problem';
-import { apiUrl } from '../api/remote';
-import { pause, send, sessionSecret } from '../api/transport';
+import { openSocket, refusalOf } from '../api/socket';
+import { pause, send } from '../api/transport';
 import { withoutOverlap } from './backlog';
 
 const MESSAGE_LIMIT_BYTES = 32 * 1024;
@@ -68,10 +68,7 @@ async function connect(
   events: ConsoleEvents,
   signal: AbortSignal,
 ): Promise<Problem | undefined> {
-  const secret = sessionSecret();
-  const protocols = secret ? ['holm-console', `holm-session.${secret}`] : ['holm-console'];
-  const socket = new WebSocket(location.origin.replace(/^http/, 'ws') + apiUrl(`${base}/console`), protocols);
-  socket.binaryType = 'arraybuffer';
+  const socket = openSocket(`${base}/console`, 'holm-console');
   const close = (): void => socket.close();
   signal.addEventListener('abort', close);
   const early: Uint8Array[] = [];
@@ -79,11 +76,7 @@ async function connect(
   const closed = new Promise<false>((resolve) => socket.addEventListener('close', () => resolve(false)));
   const opened = new Promise<true>((resolve) => socket.addEventListener('open', () => resolve(true)));
   try {
-    if (!(await Promise.race([opened, closed]))) {
-      // A browser hides why a handshake was refused, but an ordinary request for the same URL gets the reason.
-      await send(`${base}/console`, { signal });
-      return undefined;
-    }
+    if (!(await Promise.race([opened, closed]))) return await refusalOf(`${base}/console`, signal);
     const log = new Uint8Array(await (await send(`${base}/log`, { signal })).arrayBuffer());
     terminal.reset();
     // Input starts afterwards. Otherwise the terminal would answer old queries in the log, and the guest would get that as typing.
@@ -96,8 +89,7 @@ async function connect(
     typing.dispose();
     return undefined;
   } catch (error) {
-    const problem = asProblem(error);
-    return problem.code === 'upgrade_required' ? undefined : problem;
+    return asProblem(error);
   } finally {
     signal.removeEventListener('abort', close);
     close();
