@@ -1,4 +1,5 @@
 import { defineConfig } from 'vite';
+import { novncNotices } from './scripts/novnc-notices.ts';
 
 /** The node that `npm run dev` forwards API requests to. */
 const endpoint = process.env.HOLM_ENDPOINTS?.split(',')[0] ?? '127.0.0.1:7460';
@@ -6,6 +7,7 @@ const target = endpoint.includes('://') ? endpoint : `http://${endpoint}`;
 
 export default defineConfig({
   base: '/ui/',
+  plugins: [novncNotices()],
   oxc: { jsx: { runtime: 'automatic', importSource: 'preact' } },
   build: {
     // The first releases with `light-dark()`.

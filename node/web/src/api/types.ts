@@ -59,6 +59,7 @@ export type VmRisk = Schemas['VmRisk'];
 export type Rollout = Schemas['Rollout'];
 export type RolloutPlan = Schemas['RolloutPlan'];
 export type S3Settings = Schemas['S3Settings'];
+export type ScreenStatus = Schemas['ScreenStatus'];
 export type SecurityGroup = Schemas['SecurityGroup'];
 export type SecurityRule = Schemas['SecurityRule'];
 export type SiteLink = Schemas['SiteLink'];

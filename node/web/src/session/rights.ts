@@ -22,6 +22,7 @@ export const RIGHTS = {
   'GET /v1/spares': ['administrator', 'cluster'],
   'GET /v1/vms/{vm}/console': ['operator', 'project'],
   'GET /v1/vms/{vm}/guest': ['operator', 'project'],
+  'GET /v1/vms/{vm}/screen': ['operator', 'project'],
   'GET /v1/what-if': ['reader', 'cluster'],
   'PATCH /v1/alert-policy': ['administrator', 'cluster'],
   'PATCH /v1/cells/{cell}': ['administrator', 'cluster'],

@@ -3,6 +3,7 @@
 import type { VNode } from 'preact';
 import type { Vm } from '../api/types';
 import { LostDisks } from '../backups/lost-vms';
+import { hasDrives } from '../screen/state';
 import { may } from '../session/session';
 import { href, panelHref } from '../shell/router';
 import { isUnreachable, isWaiting } from '../vms/vm-state';
@@ -52,11 +53,18 @@ export function Attention({ vm }: { vm: Vm }): VNode {
           )}
         </Callout>
       )}
+      {vm.run_screen?.message && <Callout tone="warn" text={vm.run_screen.message} />}
       {vm.iso && (
         <Callout
           tone="info"
-          title={`This VM boots from the ISO ${vm.iso.name}`}
-          text="Install the system on the Console tab, and then eject the ISO."
+          title={
+            hasDrives(vm) ? `The ISO ${vm.iso.name} is in CD drive 1` : `This VM boots from the ISO ${vm.iso.name}`
+          }
+          text={
+            hasDrives(vm)
+              ? 'Use it on the Screen tab, and eject it when you have finished.'
+              : 'Install the system on the Console tab, and then eject the ISO.'
+          }
         >
           {action('eject', 'Eject the ISO')}
         </Callout>

@@ -4,6 +4,8 @@ import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import { write } from '../api/client';
 import type { Vm } from '../api/types';
+import { EjectCdPanel } from '../screen/cd-drives';
+import { hasDrives } from '../screen/state';
 import { trashText, useTrashMs } from '../trash/retention';
 import { vmCommand } from '../vms/vm-state';
 import { Callout } from '../widgets/callout';
@@ -88,6 +90,7 @@ export function UnrescuePanel({ vm }: { vm: Vm }): VNode {
 
 export function EjectPanel({ vm }: { vm: Vm }): VNode {
   const [hard, setHard] = useState(false);
+  if (hasDrives(vm)) return <EjectCdPanel vm={vm} drive={1} />;
   return (
     <ConfirmPanel
       action="Eject ISO"
@@ -96,8 +99,8 @@ export function EjectPanel({ vm }: { vm: Vm }): VNode {
       request={() => write('post', '/v1/vms/{vm}/eject', { path: { vm: vm.id }, body: { hard } })}
     >
       <p>
-        Do this when the installation has finished. {vm.name} then boots from its root disk, and you cannot insert the
-        ISO again.
+        Do this when the installation has finished. {vm.name} then boots from its root disk. Only a VM with a screen can
+        get an ISO again.
       </p>
       {vm.power === 'on' && (
         <CheckField

@@ -2,6 +2,7 @@ import type { VNode } from 'preact';
 import type { Vm } from '../api/types';
 import { useLoginUser } from '../images/login-user';
 import { NodeLink } from '../nodes/node-link';
+import { screenSummary } from '../screen/state';
 import { href } from '../shell/router';
 import { Facts, Section } from '../widgets/page';
 import { Time } from '../widgets/prose';
@@ -37,6 +38,7 @@ export function SummaryTab({ vm }: { vm: Vm }): VNode {
               Image: vm.image.name,
               Kernel: vm.kernel?.name,
               Initramfs: vm.initramfs?.name,
+              Screen: screenSummary(vm),
               'Data for cloud-init': vm.no_seed && 'None',
               'Login user': user,
               Network:

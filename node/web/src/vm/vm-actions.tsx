@@ -6,6 +6,7 @@ import { asProblem } from '../api/problem';
 import type { Vm } from '../api/types';
 import { BackUpPanel } from '../backups/backup-panels';
 import { AcceptLossPanel } from '../backups/lost-vms';
+import { ScreenPanel } from '../screen/setting-panel';
 import { notify, notifyProblem } from '../shell/notices';
 import { href, navigate, panelHref, param } from '../shell/router';
 import { isPowerAction, request } from '../vms/bulk';
@@ -40,6 +41,7 @@ const MORE: Action[] = [
   { name: 'set', label: 'Edit details', Panel: EditPanel },
   { name: 'recovery', label: 'Failures and restarts', Panel: RecoveryPanel, isOffered: (vm) => allows(vm, 'set') },
   { name: 'readiness', label: 'Readiness check', Panel: ReadinessPanel, isOffered: (vm) => allows(vm, 'set') },
+  { name: 'screen', label: 'Screen setting', Panel: ScreenPanel, isOffered: (vm) => allows(vm, 'set') },
   { name: 'back-up', label: 'Back up now', Panel: BackUpPanel, isOffered: (vm) => !vm.cell && allows(vm, 'backup') },
   { name: 'snapshot', label: 'Take snapshot', Panel: SnapshotPanel },
   { name: 'clone', label: 'Clone', Panel: ClonePanel },

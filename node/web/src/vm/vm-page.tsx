@@ -4,6 +4,7 @@ import type { Vm } from '../api/types';
 import { BackupsTab } from '../backups/vm-backups';
 import { ConsoleTab } from '../console/console-tab';
 import { useQuery } from '../live/query';
+import { ScreenTab } from '../screen/screen-tab';
 import { may } from '../session/session';
 import { href } from '../shell/router';
 import { UsageCharts } from '../usage/usage-charts';
@@ -22,6 +23,7 @@ import { VmActions, VmPanel } from './vm-actions';
 const TABS: { path: string; label: string; View: (props: { vm: Vm }) => VNode }[] = [
   { path: '', label: 'Summary', View: SummaryTab },
   { path: 'console', label: 'Console', View: ConsoleTab },
+  { path: 'screen', label: 'Screen', View: ScreenTab },
   { path: 'usage', label: 'Usage', View: ({ vm }) => <UsageCharts of="vm" id={vm.id} /> },
   { path: 'disks', label: 'Disks', View: DisksTab },
   { path: 'network', label: 'Network', View: NetworkTab },
