@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import type { Image, Network } from '../src/api/types';
-import { diskImage } from './fixtures/cluster';
+import { diskImage, installer } from './fixtures/cluster';
 import {
   button,
   chooseAction,
@@ -18,22 +18,6 @@ import { expect, test } from './fixtures/test';
 import { SLOW_PATH, withWebServer } from './fixtures/web-server';
 
 const PASSWORD = 'correct "horse" ö';
-
-/** The volume descriptors and the boot catalogue of an ISO that boots with UEFI. */
-function installer(): Buffer {
-  const iso = Buffer.alloc(2 ** 20);
-  iso.write('\x01CD001\x01', 16 * 2048, 'latin1');
-  iso.writeUInt32LE(iso.length / 2048, 16 * 2048 + 80);
-  iso.writeUInt32BE(iso.length / 2048, 16 * 2048 + 84);
-  iso.writeUInt16LE(2048, 16 * 2048 + 128);
-  iso.write('\x00CD001\x01EL TORITO SPECIFICATION', 17 * 2048, 'latin1');
-  iso.writeUInt32LE(19, 17 * 2048 + 71);
-  iso.write('\xffCD001\x01', 18 * 2048, 'latin1');
-  iso.write('\x01\xef', 19 * 2048, 'latin1');
-  iso.writeUInt16LE((0x20000 - 0xef01 - 0xaa55) % 0x10000, 19 * 2048 + 28);
-  iso.write('\x55\xaa\x88', 19 * 2048 + 30, 'latin1');
-  return iso;
-}
 
 test('one form puts a VM on the LAN with an address, a password and user data @sample', async ({ page, cluster }) => {
   const sent: string[] = [];
@@ -91,7 +75,7 @@ test('ports are published at creation and later', async ({ page, cluster }) => {
   expect((await cluster.vm('vm-1')).ports?.[0]?.publish?.sort()).toEqual(['5353:53/udp', '8443:8443']);
 });
 
-test('an ISO is uploaded, booted and ejected', async ({ page, cluster }) => {
+test('an ISO is uploaded, booted without a screen, and ejected', async ({ page, cluster }) => {
   await page.goto(cluster.url('vms?do=create'));
   await field(page, 'Image').selectOption({ label: 'Upload an image or ISO…' });
   await field(page, 'File').setInputFiles({
@@ -100,6 +84,8 @@ test('an ISO is uploaded, booted and ejected', async ({ page, cluster }) => {
     buffer: installer(),
   });
   await expect(field(page, 'Console password')).toHaveCount(0);
+  await expect(field(page, 'Screen, keyboard and mouse')).toBeChecked();
+  await field(page, 'Screen, keyboard and mouse').uncheck();
   await field(page, 'Disk (GiB)').fill('2G');
   await submit(page, 'Create VM');
   await expect(page.getByText('This VM boots from the ISO Setup-DVD')).toBeVisible();

@@ -7,6 +7,7 @@ import { AddressFields } from '../images/downloads';
 import { lastCluster } from '../live/members';
 import { LanFields } from '../networks/lan-fields';
 import { PORTS_HELP, portsError } from '../networks/published-ports';
+import { SCREEN_HELP, SCREEN_LABEL } from '../screen/state';
 import { GroupFields } from '../security/group-fields';
 import { currentUser } from '../session/session';
 import { count, gibibytes, mebibytes } from '../text/units';
@@ -88,17 +89,38 @@ export function SystemFields({ draft: { values, edit, bind }, offers, resolved }
           help="Keep this form open until the upload has finished."
         />
       )}
-      {resolved.isIso && (
-        <Callout
-          tone="info"
-          text="You install the system on the Console tab, and then eject the ISO. VMs have no display, so the installer must support a serial console."
-        />
-      )}
       {isImported(values, offers) && <SeedField edit={edit} resolved={resolved} />}
       {flavors.length > 0 && (
         <SelectField label="Flavor" {...bind('flavor')} choices={[['', 'None: enter the sizes'], ...flavors]} />
       )}
       {!values.flavor && <SizeFields sizes={values} onChange={edit} isDiskRequired={resolved.isIso} />}
+    </>
+  );
+}
+
+export function ScreenFields({ draft: { edit, bind }, offers, resolved }: FieldsProps): VNode {
+  const isos = offers.images.filter(isIso).map(({ name }) => name);
+  const steps = resolved.hasScreen
+    ? 'You install the system on the Screen tab, and then eject the ISO.'
+    : 'You install the system on the Console tab, and then eject the ISO. Without a screen, the installer must support a serial console.';
+  return (
+    <>
+      <CheckField
+        label={SCREEN_LABEL}
+        value={resolved.hasScreen}
+        onChange={(screen) => edit({ screen })}
+        help={SCREEN_HELP}
+      />
+      {resolved.screenWarning && <Callout tone="warn" text={resolved.screenWarning} />}
+      {resolved.hasScreen && isos.length > 0 && (
+        <SelectField
+          label="Second CD"
+          {...bind('secondIso')}
+          choices={[['', 'None'], ...choicesOf(isos)]}
+          help="For example, an ISO with drivers."
+        />
+      )}
+      {resolved.isIso && <Callout tone="info" text={steps} />}
     </>
   );
 }

@@ -17,7 +17,7 @@ import { Loaded } from '../widgets/page';
 import { FormPanel } from '../widgets/panel';
 import { ProjectField } from '../widgets/project-field';
 import { useAbortOnClose, useLeaveWarning } from '../widgets/unfinished-work';
-import { LoginFields, NetworkFields, PlacementFields, SystemFields } from './create-fields';
+import { LoginFields, NetworkFields, PlacementFields, ScreenFields, SystemFields } from './create-fields';
 import { createCommands, createRequest, freeName, NEW_LAN_NETWORK, resolve, type VmDraft } from './create-request';
 import { createVm } from './create-steps';
 import { NO_OFFERS, type Offers, readOffers } from './offers';
@@ -51,6 +51,8 @@ function defaults(name: string, project: string, { images, catalog, keypairs }: 
     node: '',
     userData: '',
     noSeed: null,
+    screen: null,
+    secondIso: '',
     description: '',
   };
 }
@@ -88,7 +90,13 @@ export function CreateVmPanel(): VNode {
 
   function changeProject(name: string): void {
     setProject(name);
-    draft.edit({ source: undefined, keypair: undefined, network: undefined, securityGroups: undefined });
+    draft.edit({
+      source: undefined,
+      secondIso: undefined,
+      keypair: undefined,
+      network: undefined,
+      securityGroups: undefined,
+    });
   }
 
   async function submit(): Promise<undefined> {
@@ -119,6 +127,7 @@ export function CreateVmPanel(): VNode {
         {() => (
           <>
             <SystemFields {...fields} />
+            <ScreenFields {...fields} />
             {resolved.hasSeed && <LoginFields {...fields} />}
             <NetworkFields {...fields} />
             <PlacementFields {...fields} />

@@ -9,6 +9,7 @@ import { holm } from '../text/command';
 import { parseGibibytes, parseMemory } from '../text/sizes';
 import { sizeArgument } from '../text/units';
 import { isExistingSystem, isIso, type Offers } from './offers';
+import { screenObstacle } from './screen-choice';
 
 /** What happens to the VM when its node fails. */
 export type Protection = 'pinned' | 'stateless' | 'replicated';
@@ -46,6 +47,9 @@ export interface VmDraft {
   userData: string;
   /** Null leaves it to the image. */
   noSeed: boolean | null;
+  /** Null leaves it to the image and to the nodes. */
+  screen: boolean | null;
+  secondIso: string;
   description: string;
 }
 
@@ -57,6 +61,9 @@ export interface Resolved {
   isIso: boolean;
   /** Whether cloud-init gets the password, the key and the user data. */
   hasSeed: boolean;
+  hasScreen: boolean;
+  /** Why the VM may not get a screen that it wants. */
+  screenWarning?: string;
   networkName: string;
   /** Only a private network has published ports, and a LAN with its own DHCP server has no fixed addresses. */
   canPublish: boolean;
@@ -71,7 +78,7 @@ function unusedName(stem: string, records: { name: string }[]): string {
   }
 }
 
-export function resolve(draft: VmDraft, { images, catalog, networks }: Offers): Resolved {
+export function resolve(draft: VmDraft, { images, catalog, networks, screens }: Offers): Resolved {
   const stored = images.find(({ name }) => name === draft.source);
   const fileName =
     draft.source === FROM_URL
@@ -84,11 +91,16 @@ export function resolve(draft: VmDraft, { images, catalog, networks }: Offers): 
   const isInstaller = isIso(stored) || /\.iso$/i.test(fileName ?? '');
   const isNewLan = draft.network === NEW_LAN_NETWORK;
   const network: Network | undefined = networks.find(({ name }) => name === (draft.network || 'default'));
+  const wantsScreen = isInstaller || stored?.properties?.os_type?.toLowerCase() === 'windows';
+  const staysHere = Boolean(isInstaller || draft.node || draft.network || draft.ip || draft.securityGroups.length);
+  const obstacle = screenObstacle(screens, { ...draft, staysHere });
   return {
     imageName: newName ?? catalog.find(({ name }) => name === draft.source)?.image_name ?? draft.source,
     isImageStored: !/^\+|:/.test(draft.source),
     isIso: isInstaller,
     hasSeed: !isInstaller && !(draft.noSeed ?? isExistingSystem(stored)),
+    hasScreen: draft.screen ?? (wantsScreen && !obstacle),
+    screenWarning: (draft.screen ?? wantsScreen) ? obstacle : undefined,
     networkName: isNewLan ? unusedName('lan', networks) : draft.network,
     canPublish: !isNewLan && network?.kind !== 'bridge',
     canFixAddress: isNewLan ? draft.lan.hasOwnAddresses : !network || Boolean(network.subnet),
@@ -115,6 +127,8 @@ export function createRequest(draft: VmDraft, resolved: Resolved): CreateVm {
   return {
     name: draft.name,
     ...(isIso ? { iso: imageName } : { image: imageName, no_seed: !hasSeed || undefined }),
+    screen: resolved.hasScreen || undefined,
+    second_iso: (resolved.hasScreen && draft.secondIso) || undefined,
     keypairs: hasSeed && draft.keypair ? [draft.keypair] : undefined,
     user_data: hasSeed && draft.userData.trim() ? draft.userData : undefined,
     ...(draft.flavor ? { flavor: draft.flavor } : sizes),
@@ -141,6 +155,8 @@ export function createCommands(draft: VmDraft, resolved: Resolved): string {
   const create = holm('vm create', [draft.name || 'NAME'], {
     image: !request.iso && ((imported ? name : source) || 'IMAGE'),
     iso: request.iso,
+    screen: request.screen,
+    'second-iso': request.second_iso,
     flavor: request.flavor,
     vcpus: !request.flavor && draft.vcpus,
     memory: !request.flavor && (request.memory_mib ? sizeArgument(request.memory_mib) : 'SIZE'),

@@ -4,6 +4,7 @@ import { list, read } from '../api/client';
 import type { CatalogImage, Flavor, Image, Network } from '../api/types';
 import { isRelease } from '../images/kinds';
 import { may } from '../session/session';
+import { type ScreenSupport, screenSupport } from './screen-choice';
 
 export interface Offers {
   /** The preferred image comes first: the newest disk, then ISOs and kernels. */
@@ -15,6 +16,7 @@ export interface Offers {
   keypairs: string[];
   nodes: string[];
   cells: string[];
+  screens: ScreenSupport;
 }
 
 /** Holm's own empty disk for VMs that are installed from an ISO. */
@@ -28,6 +30,7 @@ export const NO_OFFERS: Offers = {
   keypairs: [],
   nodes: [],
   cells: [],
+  screens: { nodes: [], cells: [] },
 };
 
 export function isIso(image: Image | undefined): boolean {
@@ -47,7 +50,7 @@ function usable<T extends { name: string; project: string }>(records: T[], proje
 }
 
 export async function readOffers(project: string, signal: AbortSignal): Promise<Offers> {
-  const [images, catalog, flavors, keypairs, networks, nodes, cells] = await Promise.all([
+  const [images, catalog, flavors, keypairs, networks, nodes, cells, cluster] = await Promise.all([
     list('/v1/images', { project, signal }),
     read('/v1/image-catalog', { signal }),
     list('/v1/flavors', { project, signal }),
@@ -55,6 +58,7 @@ export async function readOffers(project: string, signal: AbortSignal): Promise<
     list('/v1/networks', { project, signal }),
     may('GET /v1/nodes') ? list('/v1/nodes', { signal }) : [],
     may('GET /v1/cells') ? list('/v1/cells', { signal }) : [],
+    read('/v1/cluster', { signal }),
   ]);
   const rank = (image: Image): number => (image.kind === 'kernel' ? 2 : Number(isIso(image)));
   return {
@@ -69,5 +73,6 @@ export async function readOffers(project: string, signal: AbortSignal): Promise<
     keypairs: [...new Set(keypairs.map(({ name }) => name))],
     nodes: nodes.filter((node) => !node.witness).map(({ name }) => name),
     cells: cells.map(({ name }) => name),
+    screens: screenSupport(cluster, nodes, cells),
   };
 }
