@@ -48,6 +48,9 @@ test('each role is offered only its own actions @sample', async ({ page, newClus
   await signIn(page, await cluster.sh('holm access token create ruth --role reader'));
   await expect(page.getByText('Holm simulated guest web')).toBeVisible();
   await expect(page.getByText("Your role can read the console's output, but cannot type.")).toBeVisible();
+  await link(page, 'Screen').click();
+  await expect(page.getByText('Your role cannot see screens.')).toBeVisible();
+  await page.goBack();
   await expect(pageHead(page).getByRole('link')).toHaveText(['VMs']);
   await link(page, 'Disks').click();
   await expect(page.getByText('No second copy')).toBeVisible();

@@ -11,6 +11,7 @@ import {
   notices,
   row,
   screenshot,
+  setHidden,
   submit,
 } from './fixtures/page';
 import { expect, test } from './fixtures/test';
@@ -26,14 +27,6 @@ function openStreams(page: Page): Set<Request> {
   page.on('requestfailed', (request) => open.delete(request));
   page.on('requestfinished', (request) => open.delete(request));
   return open;
-}
-
-/** A headless browser never hides a tab, so this sends the page what a real browser would. */
-async function setHidden(page: Page, isHidden: boolean): Promise<void> {
-  await page.evaluate((value) => {
-    Object.defineProperty(document, 'hidden', { value, configurable: true });
-    document.dispatchEvent(new Event('visibilitychange'));
-  }, isHidden);
 }
 
 test('the first view needs less than 150 KiB and no inline script @sample', async ({ page, cluster }) => {
@@ -60,7 +53,9 @@ test('the first view needs less than 150 KiB and no inline script @sample', asyn
   expect(kib).toBeGreaterThan(50);
   expect(kib).toBeLessThan(150);
   expect(
-    [...firstOfEach.keys()].filter((name) => /terminal|plot|sha512|create-panel|(?<!vms|overview)-page/.test(name)),
+    [...firstOfEach.keys()].filter((name) =>
+      /terminal|viewer|plot|sha512|create-panel|(?<!vms|overview)-page/.test(name),
+    ),
   ).toEqual([]);
   await screenshot(page, 'overview');
 });

@@ -1,4 +1,4 @@
-import { button, command, expectAccessible, goTo, link, row } from './fixtures/page';
+import { button, command, expectAccessible, field, goTo, link, row } from './fixtures/page';
 import { expect, test } from './fixtures/test';
 
 test('a cell is managed from the page of its top @sample', async ({ page, newCluster }) => {
@@ -14,9 +14,12 @@ test('a cell is managed from the page of its top @sample', async ({ page, newClu
   await expectAccessible(page);
   await link(page, 'Create VM').click();
   await expect(command(page)).toContainText('holm --in-cell harbour vm create');
+  await field(page, 'Screen, keyboard and mouse').check();
   await button(page, 'Create VM').click();
   await link(page, 'Console').click();
   await expect(page.getByText('connected', { exact: true })).toBeVisible();
+  await link(page, 'Screen').click();
+  await expect(page.getByRole('application')).toHaveAttribute('width', '640');
   expect(await cell.items('/v1/vms')).toHaveLength(1);
   await expect(page).toHaveURL(/\/ui\/in\/harbour\/vms\//);
 
