@@ -108,7 +108,7 @@ impl Drives<'_> {
     /// Changes the drives and reports the result. None if the run cannot be observed, or the report was not accepted.
     async fn examine(&self, state: &State, vm: &Vm, Goal { epoch, run, .. }: Goal) -> Option<ScreenDevices> {
         let status = self.app.hypervisor.screen_status(vm.id).await.ok()?;
-        if status.is_none() && screen::devices(vm) == Some(&ScreenDevices::Off) {
+        if status.is_none() && !vm.spec.has_screen && screen::devices(vm) == Some(&ScreenDevices::Off) {
             return Some(ScreenDevices::Off);
         }
         // A run that has ended has no status either.

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use holm_model::feasible::{claim_of, devices_for, needs_of};
+use holm_model::feasible::{devices_for, first_claim_of, needs_of};
 use holm_model::host_devices::HeldDevices;
 use holm_model::hypervisors::is_real;
 use holm_model::mirror::record::{CopyState, Record};
@@ -87,7 +87,7 @@ pub fn fulfil<'v>(state: &mut State, vms: impl IntoIterator<Item = &'v VmId>) {
 /// Gives the VM a host.
 pub fn place(state: &mut State, vm: VmId, node: NodeId) {
     let Some(mut vm) = state.vms.get(&vm).cloned() else { return };
-    let resources = claim_of(&vm.spec);
+    let resources = first_claim_of(&vm);
     let needs = needs_of(state, &vm);
     let mut parts = HeldDevices::default();
     if let Some(mut record) = state.nodes.get_mut(&node) {

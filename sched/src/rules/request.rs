@@ -277,6 +277,7 @@ pub fn same_shape(one: &Vm, other: &Vm) -> bool {
         && one.operation == other.operation
         && one.recovery.tried_before == other.recovery.tried_before
         && one.recovery.was_real == other.recovery.was_real
+        && (!one.spec.has_screen || one.recovery.failing_over == other.recovery.failing_over)
         && one.project == other.project
 }
 

@@ -480,3 +480,12 @@ fn a_request_is_repeated_after_its_command_failed() {
     assert_eq!((site.turn().step, site.turn().has_command_failed), (RebootStep::Checking, false));
     site.finish();
 }
+
+#[test]
+fn running_vm_with_a_screen_is_named_before_any_node_reboots() {
+    let mut site = Site::of(3);
+    site.cluster.running_on(3, |cluster| cluster.create(SMALL_VM, |vm| vm.has_screen = true));
+    let found = obstacles(&site.cluster.state, &[1, 2, 3].map(NodeId), OPTIONS);
+    assert_eq!(found.iter().map(code).collect::<Vec<_>>(), ["reboot_vm_blocked"]);
+    assert!(found[0].worded().contains("screen"), "{found:?}");
+}

@@ -1,6 +1,6 @@
 //! VMs with a screen prefer the nodes that can provide it, and need its memory.
 
-use holm_model::command::{FenceNode, SetVmPolicies};
+use holm_model::command::{FenceNode, ReportScreen, SetVmPolicies};
 use holm_model::flavor::Size;
 use holm_model::vm::{Availability, DiskLoss};
 use holm_model::{Command, NodeId, Reason, Reply, ResourceClass, screen};
@@ -74,4 +74,36 @@ fn units_of_an_inventory_apply_only_to_the_memory_of_the_guest() {
         let vm = cluster.create(SMALL_VM, |vm| vm.has_screen = true);
         assert_eq!(cluster.placed_on(vm), Some(1));
     }
+}
+
+#[test]
+fn failovers_need_no_memory_for_screens() {
+    let mut cluster = site(&[]);
+    let vms = [(); 2].map(|()| {
+        cluster.running_on(1, |cluster| {
+            cluster.create(SMALL_VM, |vm| {
+                (vm.availability, vm.policies.disk_loss) = (Availability::Failover, DiskLoss::Recreate);
+                vm.has_screen = true;
+            })
+        })
+    });
+    let room_mib = 2 * (SMALL_VM.memory_mib + holm_model::vm::VMM_OVERHEAD_MIB);
+    for (n, total) in [(2, room_mib), (3, SMALL_VM.memory_mib)] {
+        cluster.report_with(n, |report| {
+            let memory = report.inventory.get_mut(&ResourceClass::MemoryMb).unwrap();
+            (memory.total, memory.reserved, memory.step_size) = (total, 0, 512);
+        });
+    }
+    cluster.done(Command::FenceNode(FenceNode { leadership: cluster.leadership(), node: NodeId(1) }));
+    for vm in vms {
+        assert_eq!(cluster.placed_on(vm), Some(2));
+        let record = cluster.record(vm);
+        let (epoch, run) = (record.claim.as_ref().unwrap().epoch, record.power.run);
+        let devices = screen::ScreenDevices::Present { drives: [None, None] };
+        cluster.done(Command::ReportScreen(ReportScreen {
+            vm,
+            found: screen::ScreenRun { epoch, run, devices },
+        }));
+    }
+    assert_eq!(cluster.state.nodes[&NodeId(2)].allocated.get(&ResourceClass::MemoryMb), room_mib);
 }

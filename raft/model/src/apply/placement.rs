@@ -9,7 +9,9 @@ use crate::records::host_devices::HeldDevices;
 use crate::records::vm::{
     Claim, Decision, Fault, HostReason, RUNNERS_UP_MAX, Reservation, TaskState, Vm, VmStatus,
 };
-use crate::rules::feasible::{claim_of, devices_for, feasible, has_tries_left, no_batch_fits, no_node_fits};
+use crate::rules::feasible::{
+    devices_for, feasible, first_claim_of, has_tries_left, no_batch_fits, no_node_fits,
+};
 use crate::rules::replication::waiting_reason;
 use crate::values::codes;
 use crate::values::id::{Epoch, VmId};
@@ -67,7 +69,7 @@ impl Cx<'_> {
         if vm.spec.availability.is_pinned() && !vm.refusals.is_empty() {
             self.admit(placement.choice.as_ref().map(|choice| choice.seen))?;
         }
-        let resources = claim_of(&vm.spec);
+        let resources = first_claim_of(&vm);
         node.add_claim(&resources, &parts);
         let epoch = Epoch(self.revision);
         let availability = vm.spec.availability;

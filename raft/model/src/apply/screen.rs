@@ -2,9 +2,12 @@
 
 use crate::apply::context::{Cx, check_expected, wrong_state};
 use crate::command::{ReportScreen, SetCd};
+use crate::records::node::Node;
 use crate::records::vm::{Claim, Vm, VmStatus};
+use crate::rules::feasible::claim_of;
 use crate::rules::names::qualified_name;
 use crate::rules::screen::{self, Drive, SCREEN_OVERHEAD_MIB, ScreenDevices};
+use crate::values::id::VmId;
 use crate::values::reply::{Kind, Outcome, Reason};
 use crate::values::resources::{Inventory, ResourceClass};
 use crate::values::{codes, limits};
@@ -27,19 +30,34 @@ impl Cx<'_> {
 
         let Some(mut claim) = vm.claim.clone() else { return Ok(None) };
         let (node, class) = (&self.state.nodes[&claim.node], ResourceClass::MemoryMb);
-        let capacity_mib = node.inventory.get(&class).map_or(0, Inventory::capacity);
-        if vm.spec.has_screen && node.allocated.get(&class) + SCREEN_OVERHEAD_MIB > capacity_mib {
+        if vm.spec.has_screen && !has_memory_for_screen(node) {
             let name = qualified_name(&vm.project, &vm.name);
             return Err(Reason::Limit {
                 message: codes::screen_lacks_memory(&name, &node.name, &SCREEN_OVERHEAD_MIB),
             });
         }
+        let least_mib = claim_of(&vm.spec).get(&class);
         let held_mib = claim.resources.0.entry(class).or_default();
         *held_mib = match vm.spec.has_screen {
             true => *held_mib + SCREEN_OVERHEAD_MIB,
-            false => held_mib.saturating_sub(SCREEN_OVERHEAD_MIB),
+            false => held_mib.saturating_sub(SCREEN_OVERHEAD_MIB).max(least_mib),
         };
         Ok(Some(claim))
+    }
+
+    /// Adds the memory that a failover has left out. On a full node, the host's reserve covers it until a later report.
+    fn claim_screen(&mut self, vm: &mut Vm) {
+        let Some(mut claim) = vm.claim.clone().filter(|_| vm.destination.is_none()) else { return };
+        let class = ResourceClass::MemoryMb;
+        let needed_mib = claim_of(&vm.spec).get(&class);
+        let fails_over = |id: &VmId| self.state.vms.get(id).is_some_and(|other| other.recovery.failing_over);
+        if claim.resources.get(&class) < needed_mib
+            && has_memory_for_screen(&self.state.nodes[&claim.node])
+            && !self.state.waiting.iter().any(fails_over)
+        {
+            claim.resources.0.insert(class, needed_mib);
+            self.replace_claim(vm, claim);
+        }
     }
 
     pub(super) fn set_cd(&mut self, c: &SetCd) -> Result<Outcome, Reason> {
@@ -64,7 +82,10 @@ impl Cx<'_> {
             Drive::First => vm.iso = c.image,
             Drive::Second => vm.second_iso = c.image,
         }
-        vm.screen.get_or_insert_default().cd_changes[c.drive.index()] = self.revision;
+        // A record would make the next run of a VM without a screen wait for a report before it can migrate live.
+        if vm.spec.has_screen || screen::has_run(&vm) {
+            vm.screen.get_or_insert_default().cd_changes[c.drive.index()] = self.revision;
+        }
         self.event(Kind::Vm, vm.id, &vm.name, what, message);
         self.put_vm(vm);
         Ok(Outcome::Vm(c.vm))
@@ -92,8 +113,15 @@ impl Cx<'_> {
             vm.screen = None;
         } else {
             vm.screen.get_or_insert_default().reported = Some(found);
+            self.claim_screen(&mut vm);
         }
         self.put_vm(vm);
         Ok(Outcome::Vm(c.vm))
     }
+}
+
+fn has_memory_for_screen(node: &Node) -> bool {
+    let class = ResourceClass::MemoryMb;
+    node.allocated.get(&class) + SCREEN_OVERHEAD_MIB
+        <= node.inventory.get(&class).map_or(0, Inventory::capacity)
 }

@@ -58,6 +58,15 @@ pub fn claim_of(spec: &VmSpec) -> Resources {
     claim
 }
 
+/// The claim that a placement gives `vm`. A failover claims the memory of a screen later, when the node reports the screen, so
+/// that it keeps neither this VM nor another one from starting.
+pub fn first_claim_of(vm: &Vm) -> Resources {
+    if vm.spec.has_screen && vm.recovery.failing_over {
+        return claim_of(&VmSpec { has_screen: false, ..vm.spec.clone() });
+    }
+    claim_of(&vm.spec)
+}
+
 /// The memory of the VMM and of the screen.
 fn overhead_mib(spec: &VmSpec) -> u64 {
     VMM_OVERHEAD_MIB + if spec.has_screen { SCREEN_OVERHEAD_MIB } else { 0 }
@@ -65,7 +74,7 @@ fn overhead_mib(spec: &VmSpec) -> u64 {
 
 /// Resources that a node needs to take `vm`: its claim, and the space of its disks that have no node yet.
 pub fn needs_of(state: &State, vm: &Vm) -> Resources {
-    let mut needs = claim_of(&vm.spec);
+    let mut needs = first_claim_of(vm);
     if vm.mirror.is_some() {
         needs.0.remove(&ResourceClass::DiskGb);
     } else if vm.spec.policies.is_replicated {
@@ -81,6 +90,12 @@ pub fn needs_of(state: &State, vm: &Vm) -> Resources {
 /// MiB runs guests of 1024 MiB, whatever the VMM needs beside them.
 pub fn asked_for(class: &ResourceClass, amount: u64, spec: &VmSpec) -> u64 {
     match class {
+        // The claim of a failover can lack the screen's part.
+        ResourceClass::MemoryMb
+            if spec.has_screen && amount == requested(spec).get(class) + VMM_OVERHEAD_MIB =>
+        {
+            amount - VMM_OVERHEAD_MIB
+        }
         ResourceClass::MemoryMb => amount.saturating_sub(overhead_mib(spec)),
         _ => amount,
     }

@@ -123,6 +123,8 @@ impl Demands {
             ..vm.clone()
         };
         lost.forget_failed_builds();
+        // The reserve includes the memory of screens, although a failover can do without it.
+        lost.recovery.failing_over &= !lost.spec.has_screen;
         self.shapes.insert(self.last_shape, Shape { vm: lost, vms: 0 });
         self.last_shape
     }

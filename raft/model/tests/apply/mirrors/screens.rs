@@ -123,3 +123,27 @@ fn vm_without_a_screen_keeps_only_its_installer() {
     assert!(screen::has_iso_disk(site.vm()));
     assert_eq!(site.refusal(set_cd(Drive::First, Some(TOOLS))), "vm_has_no_screen");
 }
+
+#[test]
+fn failover_claims_the_memory_of_the_screen_when_the_node_reports_it() {
+    for (is_on, memory_mib) in [(true, 296), (false, 272)] {
+        let held_mib = |site: &Site| site.state.nodes[&B].allocated.get(&ResourceClass::MemoryMb);
+        let mut site = with_screen(None);
+        site.fence(A);
+        site.settle();
+        site.done(switch(is_on));
+        assert_eq!(held_mib(&site), 272);
+        site.done(response(&site, None));
+        assert_eq!(held_mib(&site), memory_mib);
+    }
+}
+
+#[test]
+fn ejection_from_a_vm_without_a_screen_delays_no_live_migration() {
+    let mut site = with_screen(Some(TOOLS));
+    site.settle_after(power(WantPower::Off));
+    site.done(switch(false));
+    site.done(set_cd(Drive::First, None));
+    site.settle_after(power(WantPower::On));
+    assert_eq!(live_refusal(&site), None);
+}
