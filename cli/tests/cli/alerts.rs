@@ -41,7 +41,7 @@ fn cluster(nodes: usize) -> Option<Dev> {
     Some(dev)
 }
 
-fn kill_node(dev: &Dev, name: &str) {
+pub fn kill_node(dev: &Dev, name: &str) {
     let node = dev.nodes().iter().position(|node| node["name"] == name).unwrap();
     send_signal(dev.pid(node), Signal::SIGKILL);
 }

@@ -6,6 +6,7 @@ use std::process::Command;
 use holm_testing::skips_without;
 use serde_json::{Value, json};
 
+use crate::alerts::kill_node;
 use crate::boot_options::site;
 use crate::cluster::Cluster;
 use crate::lost_disks::until;
@@ -17,6 +18,14 @@ fn run_screen(site: &Cluster) -> Value {
 fn until_settled(site: &Cluster) {
     let settled = json!({"present": true, "message": null, "pending_cds": []});
     until("the guest has its screen and its CDs", || run_screen(site) == settled);
+}
+
+fn make_iso(site: &Cluster) {
+    let made = Command::new("xorriso")
+        .args(["-as", "mkisofs", "-o", "tools.iso", "disk"])
+        .current_dir(site.dir.path())
+        .output();
+    assert!(made.unwrap().status.success());
 }
 
 #[test]
@@ -48,11 +57,7 @@ fn cd_follows_its_vm_and_its_lost_image_prevents_no_start() {
         return;
     }
     let Some(site) = site() else { return };
-    let made = Command::new("xorriso")
-        .args(["-as", "mkisofs", "-o", "tools.iso", "disk"])
-        .current_dir(site.dir.path())
-        .output();
-    assert!(made.unwrap().status.success());
+    make_iso(&site);
     let create = "vm create till --image disk --memory 64M --screen --second-iso";
     site.bad(&format!("{create} disk"), &["not known to be an ISO"]);
     site.good(&format!("{create} @/tools.iso"));
@@ -73,4 +78,36 @@ fn cd_follows_its_vm_and_its_lost_image_prevents_no_start() {
     until_settled(&site);
     site.good("vm eject till --drive 2");
     site.good("image delete tools");
+}
+
+#[test]
+fn vm_fails_over_without_the_image_of_its_cd() {
+    if skips_without("CDs of a VM", &["xorriso"]) {
+        return;
+    }
+    let Some(site) = Cluster::down() else { return };
+    site.good("dev up --nodes 3 --hypervisor simulated");
+    site.good("cluster policy set --lease-ttl 9s --margin 2s");
+    site.good("dev guest @/disk");
+    site.good("image import @/disk");
+    make_iso(&site);
+    site.good(
+        "vm create till --image disk --memory 64M --availability failover --screen --second-iso @/tools.iso",
+    );
+    until_settled(&site);
+    let (first, image) = (site.json("vm show till")["node"].clone(), site.json("image show tools"));
+    for node in site.dev.nodes() {
+        let file = site.data_dir(&node["name"]).join("images").join(image["sha256"].as_str().unwrap());
+        if file.exists() {
+            fs::remove_file(file).unwrap();
+        }
+    }
+    kill_node(&site.dev, first.as_str().unwrap());
+    until("it runs elsewhere with an empty drive", || {
+        // The request can fail during an election.
+        let vm: Value = serde_json::from_slice(&site.run("vm show till -o json").stdout).unwrap_or_default();
+        vm["node"] != first
+            && vm["status"] == "ACTIVE"
+            && vm["run_screen"]["pending_cds"][0]["failure"].is_string()
+    });
 }

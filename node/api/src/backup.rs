@@ -26,7 +26,9 @@ pub const FORMAT_WITH_VOLUMES: u32 = 2;
 pub const FORMAT_WITH_INTERFACE_OPTIONS: u32 = 3;
 /// The format of a backup of a VM with an initramfs or without a seed. It can have everything of the earlier formats too.
 pub const FORMAT_WITH_BOOT_OPTIONS: u32 = 4;
-pub const LATEST_FORMAT: u32 = FORMAT_WITH_BOOT_OPTIONS;
+/// A client that requests this format stores [`VmBackup::screen`]. No backup is marked with it.
+pub const FORMAT_WITH_SCREEN: u32 = 5;
+pub const LATEST_FORMAT: u32 = FORMAT_WITH_SCREEN;
 /// A longer part is damage.
 const PART_MAX: usize = 16 << 20;
 
@@ -96,7 +98,7 @@ pub struct VmBackup {
     pub snapshot_schedule: Option<SetSnapshotSchedule>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub readiness: Option<Readiness>,
-    /// It has no format of its own, so that earlier releases can still restore the VM, without its screen.
+    /// It does not raise `format`, so that earlier releases can still restore the VM, without its screen.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub screen: bool,
     /// The extra specs that the VM took from its flavor. Earlier releases did not record them.

@@ -141,6 +141,7 @@ pub struct BackupQuery {
     pub max_pause_s: Option<u32>,
     /// The latest format that the client can store. The default is 1. A VM with local volumes needs 2, and one
     /// with security groups, bandwidth limits or extra addresses needs 3. One with an initramfs or without a seed needs 4.
+    /// Below 5, the setting `screen` is left out.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub format: Option<u32>,
 }

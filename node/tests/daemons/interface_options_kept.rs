@@ -138,3 +138,17 @@ async fn vm_reaches_a_cell_only_with_its_security_groups() {
     ];
     assert_eq!(moved["move_changes"], json!(changes));
 }
+
+#[tokio::test]
+async fn earlier_client_is_told_that_its_backup_lacks_the_screen() {
+    let node = Daemon::first().await;
+    node.make_guest().await;
+    let body = json!({"name": "till", "flavor": "tiny", "image": "guest", "screen": true});
+    node.post("/v1/vms", body).await.expect(202);
+    node.until_status("till", "ACTIVE").await;
+    for (format, expected) in [(4, (1, false, 1)), (5, (1, true, 0))] {
+        let (saved, _) =
+            whole(&node.get(&format!("/v1/vms/till/backup?format={format}")).await.expect(200).bytes);
+        assert_eq!((saved.format, saved.screen, saved.left_out.len()), expected);
+    }
+}

@@ -123,6 +123,21 @@ fn drill_boots_a_copy_with_its_volumes_and_leaves_nothing() {
 }
 
 #[test]
+fn drill_gets_no_screen() {
+    let Some(site) = Site::new(1) else { return };
+    site.use_directory();
+    site.good("vm set db --screen true --metadata drill-expect=READY");
+    site.good("backup create --all");
+    let mut drill = site.command("backup drill db").spawn().unwrap();
+    let copy = until_some("the drill's VM exists", || {
+        site.list("vm list").into_iter().find(|vm| vm["name"] != "db")
+    });
+    drill.kill().unwrap();
+    drill.wait().unwrap();
+    assert!(copy["screen"].is_null(), "{copy}");
+}
+
+#[test]
 fn scheduled_drill_stays_in_the_project_of_its_vm() {
     let Some(site) = Site::new(1) else { return };
     site.use_directory();

@@ -119,7 +119,8 @@ impl Request {
         record.description = format!("Temporary VM of a drill of VM {}", record.vm.name);
         record.tags = vec![NO_BACKUP_TAG.to_owned()];
         record.metadata.clear();
-        record.readiness = None;
+        // Either would let a scheduled drill raise the cluster's version.
+        (record.readiness, record.screen) = (None, false);
         (record.was_on, record.protected, record.copies, record.snapshot_schedule) =
             (true, false, None, None);
         record.vm = CreateVm {

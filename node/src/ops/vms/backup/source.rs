@@ -65,7 +65,12 @@ impl Source {
         let mut disks = vec![SourceDisk { id: vm.into(), if_missing }];
         check_settings(state, record, format)?;
         disks.extend(volumes(state, record, format)?);
-        Ok(Self { record: recipe(state, &project, record, app.raft.now()), epoch: claim.epoch, disks })
+        let mut record = recipe(state, &project, record, app.raft.now());
+        // An earlier client would drop the setting without a warning. A refusal would cost the whole backup.
+        if format < backup::FORMAT_WITH_SCREEN && std::mem::take(&mut record.screen) {
+            record.left_out.push("its setting `screen`, which needs a later release of `holm`".to_owned());
+        }
+        Ok(Self { record, epoch: claim.epoch, disks })
     }
 
     /// Captures the root disk and the volumes, in this order. Dropping the future cancels the copy.
