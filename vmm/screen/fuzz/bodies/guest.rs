@@ -5,6 +5,7 @@
 use std::time::Duration;
 
 use holm_screen::display::{self, Mode};
+use holm_screen::pci::ConfigSpace;
 use holm_screen::usb::Input;
 
 use super::driver::*;
@@ -59,6 +60,7 @@ impl Choices<'_> {
 }
 
 pub fn run(data: &[u8]) {
+    configure_pci(&mut Choices(data));
     program_display(&mut Choices(data));
     let mut choices = Choices(data);
     let mut driver = Machine::start();
@@ -100,6 +102,21 @@ fn program_display(choices: &mut Choices) {
                     .contains(&(usize::from(size.width) * usize::from(size.height)))
             );
         }
+    }
+}
+
+/// No write changes a device's identity.
+fn configure_pci(choices: &mut Choices) {
+    for mut space in [ConfigSpace::usb(), ConfigSpace::display(1 << 18)] {
+        let (mut before, mut after) = ([0; 4], [0; 4]);
+        space.read(0, &mut before);
+        let usual = choices.number(1);
+        let offset = choices.address(usual);
+        let bytes = &mut choices.number(8).to_le_bytes()[..usize::from(choices.byte() % 9)];
+        space.write(offset, bytes);
+        space.read(offset, bytes);
+        space.read(0, &mut after);
+        assert_eq!(before, after);
     }
 }
 
