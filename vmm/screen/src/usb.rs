@@ -9,6 +9,7 @@ mod device;
 mod hid;
 
 pub(crate) use device::{Device, Reply};
+pub(crate) use hid::Pipe;
 
 /// One action of a user.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -1,7 +1,8 @@
 //! The reports of the keyboard and of the tablet, and their pace.
 //!
 //! Every change of a key or button is a report of its own. Input is accepted only while a driver polls, so that a
-//! password typed at a dead screen never appears in a later shell.
+//! password typed at a dead screen never appears in a later shell. Only an action of the guest ends the polling.
+//! A silent guest may be paused or slow, so its input waits until it reads or resets the device.
 
 use std::collections::VecDeque;
 use std::ops::RangeInclusive;
@@ -18,8 +19,8 @@ const RESERVED_REPORTS: usize = 256;
 const REPORT_GAP: Duration = Duration::from_millis(8);
 /// edk2 uses the boot protocol. It handles one key, which is two reports, every 20 ms and buffers only 16 keys.
 const BOOT_REPORT_GAP: Duration = Duration::from_millis(16);
-/// A driver that leaves a report waiting for this long has crashed or was unloaded.
-const DRIVER_TIMEOUT: Duration = Duration::from_secs(5);
+/// A driver stops its endpoint briefly to cancel one transfer. After this time, it has closed the device.
+const STOP_LIMIT: Duration = Duration::from_secs(5);
 const IDLE_UNIT: Duration = Duration::from_millis(4);
 
 const KEYS: RangeInclusive<u8> = 4..=0xe7;
@@ -30,6 +31,14 @@ const BUTTONS: u8 = 0x1f;
 const WHEEL_BYTE: usize = 5;
 
 type Report = [u8; 8];
+
+/// The state in which the guest has left the endpoint for reports.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Pipe {
+    Running,
+    Stopped,
+    Closed,
+}
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(crate) struct Hid {
@@ -47,7 +56,9 @@ pub(crate) struct Hid {
     ends_with_motion: bool,
     sent: Report,
     sent_at: Option<Duration>,
-    waiting_since: Option<Duration>,
+    /// Input was dropped while the guest saw a key or button as pressed.
+    owes_release: bool,
+    stopped_at: Option<Duration>,
 }
 
 impl Hid {
@@ -56,7 +67,21 @@ impl Hid {
     }
 
     pub(super) fn reset(&mut self) {
-        *self = Self::new(self.is_tablet);
+        self.drop_input();
+        let Self { is_tablet, owes_release, .. } = *self;
+        let sent = if owes_release { self.sent } else { Report::default() };
+        *self = Self { current: sent, sent, owes_release, ..Self::new(is_tablet) };
+    }
+
+    fn drop_input(&mut self) {
+        self.is_polled = false;
+        self.queue = VecDeque::new();
+        self.held_keys.clear();
+        // The pointer stays in its place, with the buttons released.
+        self.current = if self.is_tablet { self.sent } else { Report::default() };
+        self.current[0] = 0;
+        self.owes_release |= self.current != self.sent;
+        self.sent = self.current;
     }
 
     pub fn has_room(&self) -> bool {
@@ -122,7 +147,7 @@ impl Hid {
     }
 
     fn has_changes(&self) -> bool {
-        !self.queue.is_empty() || self.current != self.sent
+        self.owes_release || !self.queue.is_empty() || self.current != self.sent
     }
 
     fn next_report_at(&self) -> Option<Duration> {
@@ -135,28 +160,26 @@ impl Hid {
 
     pub(super) fn poll(&mut self, now: Duration) -> Option<Vec<u8>> {
         self.is_polled = true;
-        self.waiting_since = None;
         if self.next_report_at()? > now {
             return None;
         }
-        let report = self.queue.pop_front().unwrap_or(self.current);
+        let report = if std::mem::take(&mut self.owes_release) {
+            self.sent
+        } else {
+            self.queue.pop_front().unwrap_or(self.current)
+        };
         self.sent = self.without_wheel(report);
         self.sent_at = Some(now);
         Some(self.bytes(report))
     }
 
     /// Drops the input if the driver is gone. Returns the time at which the device next needs attention.
-    pub fn supervise(&mut self, is_endpoint_running: bool, now: Duration) -> Option<Duration> {
-        let deadline = self.has_changes().then(|| *self.waiting_since.get_or_insert(now) + DRIVER_TIMEOUT);
-        if self.is_polled && is_endpoint_running && deadline.is_none_or(|at| now < at) {
-            return self.next_report_at().filter(|at| *at > now).or(deadline);
+    pub fn supervise(&mut self, pipe: Pipe, now: Duration) -> Option<Duration> {
+        self.stopped_at = (pipe == Pipe::Stopped).then(|| self.stopped_at.unwrap_or(now));
+        let deadline = self.stopped_at.map(|at| at + STOP_LIMIT);
+        if pipe == Pipe::Closed || deadline.is_some_and(|at| at <= now) {
+            self.drop_input();
         }
-        self.is_polled = false;
-        self.queue = VecDeque::new();
-        self.held_keys.clear();
-        // The pointer stays in its place, with the buttons released.
-        self.current = if self.is_tablet { self.sent } else { Report::default() };
-        self.current[0] = 0;
-        None
+        deadline.or(self.next_report_at()).filter(|at| self.is_polled && *at > now)
     }
 }

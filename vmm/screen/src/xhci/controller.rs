@@ -12,7 +12,7 @@ use super::port::Port;
 use super::transfer::Connection;
 use super::{Fatal, Memory, PORTS, USB2_PORTS};
 use crate::cd::Drive;
-use crate::usb::{Device, IN_ENDPOINT, Input};
+use crate::usb::{Device, IN_ENDPOINT, Input, Pipe};
 
 const KEYBOARD: usize = 0;
 const TABLET: usize = 1;
@@ -58,12 +58,17 @@ impl Host {
         Self { ports, interrupter: Interrupter::new(), ..Self::default() }
     }
 
-    fn can_poll(&self, port: usize) -> bool {
+    fn pipe(&self, port: usize) -> Pipe {
+        if !self.is_running() || !self.ports[port].is_active() {
+            return Pipe::Closed;
+        }
         let slots = self.slots.values().flatten().filter(|slot| slot.port == port);
         let mut endpoints = slots.flat_map(|slot| slot.endpoints.values());
-        self.is_running()
-            && self.ports[port].is_active()
-            && endpoints.any(|each| each.usb_address() == IN_ENDPOINT && each.state == EndpointState::Running)
+        match endpoints.find(|each| each.usb_address() == IN_ENDPOINT).map(|each| each.state) {
+            Some(EndpointState::Running) => Pipe::Running,
+            Some(_) => Pipe::Stopped,
+            None => Pipe::Closed,
+        }
     }
 }
 
@@ -92,12 +97,12 @@ impl Controller {
         }
     }
 
-    /// Whether at least 256 more inputs fit. A guest that has stopped reading makes this false for at most five seconds.
+    /// Whether at least 256 more inputs fit. A full queue stays full until the guest reads it or gives up the device.
     pub fn has_room_for_input(&self) -> bool {
         self.devices.iter().filter_map(Device::hid).all(|hid| hid.has_room())
     }
 
-    /// Whether the guest currently polls the keyboard.
+    /// Whether the guest has polled the keyboard and has not given it up. A paused guest keeps its driver.
     pub fn has_driver(&self) -> bool {
         self.devices[KEYBOARD].hid().is_some_and(|hid| hid.is_polled)
     }
@@ -139,8 +144,8 @@ impl Controller {
             }
             self.host.update_interrupt();
         }
-        let [keyboard, tablet] = [KEYBOARD, TABLET]
-            .map(|port| self.devices[port].hid_mut()?.supervise(self.host.can_poll(port), now));
+        let [keyboard, tablet] =
+            [KEYBOARD, TABLET].map(|port| self.devices[port].hid_mut()?.supervise(self.host.pipe(port), now));
         self.host.next_run = [next_wrap, end_of_rest, keyboard, tablet].into_iter().flatten().min();
     }
 

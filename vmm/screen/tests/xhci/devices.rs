@@ -103,14 +103,56 @@ fn keys_without_a_driver_are_not_replayed() {
 }
 
 #[test]
-fn crashed_guest_does_not_block_input() {
+fn reboot_discards_the_input_of_a_crashed_guest() {
     let mut driver = polling(KEYBOARD);
     while driver.bus.controller.has_room_for_input() {
         tap(&mut driver, 4);
     }
-    while driver.bus.advance() {}
-    assert_eq!(driver.bus.now, Duration::from_secs(5));
+    driver.bus.controller.reset();
     assert!(driver.bus.controller.has_room_for_input() && !driver.bus.controller.has_driver());
+}
+
+#[test]
+fn paused_guest_keeps_its_driver_and_every_key() {
+    let mut driver = polling(KEYBOARD);
+    for usage in 4..8 {
+        tap(&mut driver, usage);
+        driver.bus.pass(Duration::from_secs(1000));
+        assert!(driver.bus.controller.has_driver());
+        assert_eq!(driver.bus.controller.next_run(), None);
+    }
+    assert_eq!([(); 8].map(|()| driver.report(1)[2]), [4, 0, 5, 0, 6, 0, 7, 0]);
+}
+
+#[test]
+fn only_a_lasting_stop_ends_the_driver() {
+    for (seconds, has_driver, keys) in [(1, true, [4, 0]), (5, false, [5, 0])] {
+        let mut driver = polling(KEYBOARD);
+        assert_eq!(driver.order(STOP_ENDPOINT, 1, IN), SUCCESS);
+        assert_eq!(driver.transfer_event(1, IN).code(), STOPPED);
+        tap(&mut driver, 4);
+        driver.bus.pass(Duration::from_secs(seconds));
+        assert_eq!(driver.bus.controller.has_driver(), has_driver);
+        driver.submit(1, IN, &[]);
+        tap(&mut driver, 5);
+        assert_eq!([(); 2].map(|()| driver.report(1)[2]), keys);
+    }
+}
+
+#[test]
+fn reset_releases_keys_and_buttons() {
+    let key = (KEYBOARD, Input::Key { usage: 4, is_down: true }, vec![0; 8]);
+    let button = (TABLET, Input::Pointer { x: 7, y: 9, buttons: 1, wheel: 0 }, vec![0, 7, 0, 9, 0, 0]);
+    for (port, input, released) in [key, button] {
+        let mut driver = polling(port);
+        driver.bus.input(input);
+        assert_ne!(driver.report(1), released);
+        let mut driver = Driver::start(driver.bus, BASE);
+        driver.enumerate(port);
+        assert_eq!(driver.control(1, setup(0xa101, 0x100, 0, 8)).unwrap(), released);
+        driver.poll(1);
+        assert_eq!((driver.report(1), driver.bus.controller.next_run()), (released, None));
+    }
 }
 
 #[test]
