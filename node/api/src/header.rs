@@ -32,10 +32,12 @@ pub const FORWARDED_BY: &str = "holm-forwarded-by";
 /// Between nodes, request: role, project and name of the caller of a forwarded request. Ignored unless the sender proves by
 /// its certificate that it is a node.
 pub const CALLER: &str = "holm-caller";
-/// Request and response: a console, tunnel or followed log is sent in frames (see [`crate::frame`]). Earlier releases ignore it.
+/// Request and response: a console, screen, tunnel or followed log is sent in frames (see [`crate::frame`]). Earlier releases ignore it.
 pub const FRAMING: &str = "holm-framing";
 /// The protocol of the console's HTTP upgrade.
 pub const CONSOLE_PROTOCOL: &str = "holm-console";
+/// The protocol of the screen's HTTP upgrade. It carries RFB.
+pub const SCREEN_PROTOCOL: &str = "holm-screen";
 /// The protocol of the HTTP upgrade that leads to a port of a guest.
 pub const TUNNEL_PROTOCOL: &str = "holm-tunnel";
 /// Request: the id of the restore operation that an uploaded disk belongs to.

@@ -11,7 +11,7 @@ use utoipa::ToSchema;
 use uuid::Uuid;
 
 pub use self::create::{CreateVm, CreatedVms, RefusedVm};
-pub use self::screen::{PendingCd, RunScreen};
+pub use self::screen::{InsertCd, PendingCd, RunScreen, ScreenStatus};
 use crate::cell::CellMove;
 use crate::explain::{Advice, Decision};
 pub use crate::keep::{

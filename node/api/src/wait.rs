@@ -44,6 +44,8 @@ pub enum VmGoal {
     Booted(System),
     /// As `Settled`, and a VM with two copies would survive the failure of a node. Releases up to 0.5.0 lack this goal.
     Protected,
+    /// As `Settled`, and the node has confirmed this drive of a running guest. Releases up to 0.5.0 lack this goal.
+    Cd(u8),
 }
 
 /// The system that a VM boots.
@@ -61,7 +63,7 @@ pub fn of_vm(vm: &Vm, goal: VmGoal) -> Option<WaitStatus> {
         (VmGoal::Gone, ..) => "deleting".to_owned(),
         (_, VmStatus::Deleting, _) => return None,
         // No node has to confirm the change.
-        (VmGoal::Reconfigured, VmStatus::Build, _) if vm.node.is_none() => return None,
+        (VmGoal::Reconfigured | VmGoal::Cd(_), VmStatus::Build, _) if vm.node.is_none() => return None,
         (_, _, Some(task)) => task.to_string(),
         (_, VmStatus::Build | VmStatus::Migrating, _) => vm.status.to_string(),
         // The status is the last one that the node reported.
@@ -86,6 +88,10 @@ pub fn of_vm(vm: &Vm, goal: VmGoal) -> Option<WaitStatus> {
                 );
             }
             format!("changing the hardware ({})", change.changes.join(", "))
+        }
+        (VmGoal::Cd(drive), VmStatus::Active | VmStatus::Paused, _) => {
+            vm.pending_cd(drive).filter(|change| change.failure.is_none())?;
+            format!("changing the CD in drive {drive}")
         }
         (VmGoal::Protected, status, _) if status != VmStatus::Error => return of_copies(vm),
         _ => return None,

@@ -1,8 +1,9 @@
-//! VMs with their flavors and key pairs, consoles and ports.
+//! VMs with their flavors and key pairs, consoles, screens and ports.
 
 mod actions;
 mod attachments;
 pub mod backup;
+mod cds;
 pub mod console;
 pub mod convert;
 mod copies;
@@ -20,9 +21,11 @@ pub mod records;
 pub mod recovery;
 mod resize;
 pub mod restore;
+mod screen;
 mod snapshot_schedules;
 mod snapshots;
 pub mod tunnel;
+mod viewer;
 
 use crate::http::server::Route;
 
@@ -37,6 +40,8 @@ pub fn routes() -> Vec<Route> {
         recovery::routes(),
         resize::routes(),
         console::routes(),
+        screen::routes(),
+        cds::routes(),
         guest::routes(),
         tunnel::routes(),
         networks::routes(),

@@ -27,6 +27,7 @@ pub mod recipe;
 pub mod reimage;
 pub mod resize;
 pub mod restore;
+pub mod screen;
 pub mod screen_setting;
 mod seed_warnings;
 pub mod settings;

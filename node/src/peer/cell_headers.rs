@@ -23,10 +23,11 @@ const PASSED: [&str; 12] = [
 ];
 
 /// The page may load any script of its own origin, so other media types are replaced.
-const MEDIA_TYPES: [&str; 8] = [
+const MEDIA_TYPES: [&str; 9] = [
     "application/json",
     "application/problem+json",
     "application/x-tar",
+    "image/png",
     "text/event-stream",
     "text/plain",
     "text/plain; charset=utf-8",

@@ -66,6 +66,7 @@ mod repair;
 mod resize;
 mod rolling_reboot;
 mod rotation;
+mod screen;
 mod screen_rom;
 mod security_groups;
 mod shutdown;

@@ -6,11 +6,11 @@ use serde_json::{Value, json};
 use crate::cells::{import_guest, listed, top_with_cells, until_listed};
 use crate::daemon::{Daemon, HttpResponse};
 
-fn path(response: HttpResponse) -> String {
+pub fn path(response: HttpResponse) -> String {
     response.expect(202).header("holm-wait").to_owned()
 }
 
-async fn end(daemon: &Daemon, path: &str) -> Value {
+pub async fn end(daemon: &Daemon, path: &str) -> Value {
     let ended = async |daemon: &Daemon| {
         let status = daemon.get(path).await.expect(200).json;
         (status["state"] != "running").then_some(status)

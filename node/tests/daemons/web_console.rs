@@ -19,8 +19,16 @@ pub async fn open<S: AsyncRead + AsyncWrite + Unpin>(
     protocols: &[&str],
     headers: &[(&str, &str)],
 ) -> Result<WebSocketStream<S>, u16> {
-    let mut request =
-        ClientRequestBuilder::new("ws://a/v1/vms/default%2Fweb/console".parse().expect("a URI"));
+    open_at("/v1/vms/default%2Fweb/console", stream, protocols, headers).await
+}
+
+pub async fn open_at<S: AsyncRead + AsyncWrite + Unpin>(
+    path: &str,
+    stream: S,
+    protocols: &[&str],
+    headers: &[(&str, &str)],
+) -> Result<WebSocketStream<S>, u16> {
+    let mut request = ClientRequestBuilder::new(format!("ws://a{path}").parse().expect("a URI"));
     for protocol in protocols {
         request = request.with_sub_protocol(*protocol);
     }
@@ -61,11 +69,11 @@ pub async fn start_vm(through: &Daemon, node: &str) {
     through.until_status("web", "ACTIVE").await;
 }
 
-async fn connect(node: &Daemon) -> TcpStream {
+pub async fn connect(node: &Daemon) -> TcpStream {
     TcpStream::connect(&node.api).await.expect("the daemon listens")
 }
 
-async fn close_code(socket: &mut WebSocketStream<TcpStream>) -> Option<u16> {
+pub async fn close_code(socket: &mut WebSocketStream<TcpStream>) -> Option<u16> {
     loop {
         if let Message::Close(frame) = next(socket).await? {
             return frame.map(|frame| frame.code.into());

@@ -40,24 +40,24 @@ pub async fn bearer(node: &Daemon, name: &str, role: &str) -> String {
     format!("Bearer {}", created.json["token"].as_str().expect("a token"))
 }
 
-struct Browser {
+pub struct Browser {
     api: String,
     fingerprint: String,
 }
 
-struct Session {
+pub struct Session {
     cookie: String,
     secret: String,
 }
 
 impl Session {
-    fn headers(&self) -> [(&str, &str); 2] {
+    pub fn headers(&self) -> [(&str, &str); 2] {
         [("cookie", &self.cookie), ("holm-session", &self.secret)]
     }
 }
 
 impl Browser {
-    async fn after_closing(nodes: &mut [Daemon]) -> Self {
+    pub async fn after_closing(nodes: &mut [Daemon]) -> Self {
         Self { fingerprint: close(nodes).await, api: nodes[0].api.clone() }
     }
 
@@ -67,11 +67,11 @@ impl Browser {
         connect_pinned(stream, fingerprint, &NodeKey::generate()).await.expect("it is a member")
     }
 
-    async fn send(&self, line: &str, headers: &[(&str, &str)]) -> HttpResponse {
+    pub async fn send(&self, line: &str, headers: &[(&str, &str)]) -> HttpResponse {
         send_over(self.connect().await, line, headers).await
     }
 
-    async fn sign_in(&self, authorization: &str) -> Session {
+    pub async fn sign_in(&self, authorization: &str) -> Session {
         let response = self.send("POST /v1/sessions", &[("authorization", authorization)]).await.expect(201);
         let (cookie, attributes) = response.header("set-cookie").split_once("; ").expect("a cookie");
         assert_eq!(attributes, "Path=/; Secure; HttpOnly; SameSite=Strict");
@@ -80,8 +80,17 @@ impl Browser {
     }
 
     async fn console(&self, session: &Session) -> Result<WebSocketStream<Stream<TcpStream>>, u16> {
-        let protocols = ["holm-console", &format!("holm-session.{}", session.secret)];
-        web_console::open(self.connect().await, &protocols, &[("cookie", &session.cookie)]).await
+        self.websocket(session, "/v1/vms/default%2Fweb/console", "holm-console").await
+    }
+
+    pub async fn websocket(
+        &self,
+        session: &Session,
+        path: &str,
+        protocol: &str,
+    ) -> Result<WebSocketStream<Stream<TcpStream>>, u16> {
+        let protocols = [protocol, &format!("holm-session.{}", session.secret)];
+        web_console::open_at(path, self.connect().await, &protocols, &[("cookie", &session.cookie)]).await
     }
 }
 

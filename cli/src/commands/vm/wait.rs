@@ -99,6 +99,7 @@ pub fn fallback<'a>(vm: &Vm, goal: Goal) -> Fallback<'a> {
         Goal::Off => Fallback::new(path).expecting("/status", VmStatus::Shutoff),
         Goal::Paused => Fallback::new(path).expecting("/status", VmStatus::Paused),
         Goal::Reconfigured => Fallback::new(path).expecting("/pending", ()),
+        Goal::Cd(_) => Fallback::new(path).expecting("/run_screen/pending_cds", serde_json::json!([])),
         Goal::Settled | Goal::Reported | Goal::Protected => Fallback::new(path).expecting("/task_state", ()),
     };
     record.beginning_with(vm).described_by(move |vm: &Vm| of_vm(vm, goal))
@@ -108,7 +109,8 @@ pub fn fallback<'a>(vm: &Vm, goal: Goal) -> Fallback<'a> {
 fn cause(vm: &Vm, goal: Goal, verdict: &WaitStatus) -> String {
     let failed_change =
         vm.pending.as_ref().filter(|change| goal == Goal::Reconfigured && change.has_failed());
-    let is_about_status = verdict.state == OperationState::Failed && goal != Goal::Reconfigured;
+    let is_about_status =
+        verdict.state == OperationState::Failed && !matches!(goal, Goal::Reconfigured | Goal::Cd(_));
     match (vm.status, failed_change) {
         (VmStatus::Deleting, _) => "is being deleted".to_owned(),
         (_, Some(change)) => {

@@ -3,6 +3,8 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use super::Vm;
+
 /// The devices that the running guest has. They can differ from the VM's settings.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct RunScreen {
@@ -21,4 +23,35 @@ pub struct PendingCd {
     pub drive: u8,
     /// Why the change has failed. Null while the node is working on it.
     pub failure: Option<String>,
+}
+
+impl Vm {
+    pub fn pending_cd(&self, drive: u8) -> Option<&PendingCd> {
+        self.run_screen.as_ref()?.pending_cds.iter().find(|it| it.drive == drive)
+    }
+}
+
+/// Body of `PUT /v1/vms/{vm}/cds/{drive}`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct InsertCd {
+    /// The name or id of an imported ISO. For a VM in a cell, it must be an image of that cell.
+    pub image: String,
+}
+
+/// Response of `GET /v1/vms/{vm}/screen/status`, from the VM's node.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct ScreenStatus {
+    /// Whether a viewer can connect now.
+    pub available: bool,
+    /// Why the screen is not available, and the next step.
+    pub reason: Option<String>,
+    /// Whether the guest reads its keyboard. This is also false for a part of each boot.
+    pub has_usb_driver: bool,
+    /// The advice for an available screen without a USB driver.
+    pub warning: Option<String>,
+    /// The numbers of the drives whose CD the guest itself has ejected.
+    pub ejected_by_guest: Vec<u32>,
+    /// How often the screen's process was replaced in this run.
+    pub restarts: u64,
 }

@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use axum::body::{Body, Bytes};
 use axum::extract::Request;
-use axum::http::{HeaderValue, Method, header};
+use axum::http::{HeaderValue, Method, StatusCode, header};
 use axum::response::Response;
-use holm_api::{Code, header as holm};
+use holm_api::{Code, Problem, header as holm};
 use holm_model::cell::Cell;
 use holm_model::cell_vm::CellVm;
 use holm_model::{Revision, State as Model};
@@ -98,7 +98,8 @@ pub async fn pass_on(
     };
     let ours = hyper::upgrade::on(&mut request);
     let session = Session::of(&request);
-    let is_record = !matches!(rest, "/log" | "/console" | "/tunnel" | "/backup" | "/disk");
+    let is_record =
+        !matches!(rest, "/log" | "/console" | "/screen" | "/screenshot" | "/tunnel" | "/backup" | "/disk");
     let query = request.uri().query().map(|query| format!("?{query}")).unwrap_or_default();
     let mut request = readdressed(request, &format!("/v1/vms/{}{rest}{query}", vm.id), "cell")?;
     let headers = request.headers_mut();
@@ -122,6 +123,9 @@ pub async fn pass_on(
     response.headers_mut().remove(holm::REVISION);
     if let Ok(revision) = HeaderValue::from_str(&Revision(state.revision.0).to_string()) {
         response.headers_mut().insert(holm::REVISION, revision);
+    }
+    if response.status() == StatusCode::NOT_FOUND {
+        return explain_unknown_route(response, &cell.name).await;
     }
     if !is_record {
         return Ok(response);
@@ -147,6 +151,25 @@ pub async fn pass_on(
     .await
 }
 
+/// The top has the route, so a cell without it runs an older release. Other refusals pass unchanged.
+async fn explain_unknown_route(response: Response, cell: &str) -> Result<Response> {
+    let (parts, body) = response.into_parts();
+    let bytes = whole(body, cell).await?;
+    if serde_json::from_slice::<Problem>(&bytes).is_ok_and(|problem| problem.code == Code::NoSuchRoute) {
+        let detail = format!("cell `{cell}` runs an older release, which does not support this request");
+        return Err(Failure::new(Code::NoSuchRoute, detail).hint("upgrade the nodes of that cell"));
+    }
+    Ok(Response::from_parts(parts, Body::from(bytes)))
+}
+
+async fn whole(body: Body, cell: &str) -> Result<Bytes> {
+    let lost = |error: Box<dyn std::error::Error + Send + Sync>| {
+        Failure::new(Code::OutcomeUnknown, format!("the response of cell `{cell}` is incomplete: {error}"))
+            .hint("check the outcome with `holm vm show NAME`")
+    };
+    Ok(Limited::new(body, RECORD_MAX).collect().await.map_err(lost)?.to_bytes())
+}
+
 type Object = serde_json::Map<String, serde_json::Value>;
 
 /// Lets `edit` add to a record what the cell cannot know; other answers pass.
@@ -156,11 +179,7 @@ pub async fn edited(response: Response, cell: &str, edit: impl FnOnce(&mut Objec
         return Ok(response);
     }
     let (mut parts, body) = response.into_parts();
-    let lost = |error: Box<dyn std::error::Error + Send + Sync>| {
-        Failure::new(Code::OutcomeUnknown, format!("the response of cell `{cell}` is incomplete: {error}"))
-            .hint("check the outcome with `holm vm show NAME`")
-    };
-    let bytes = Limited::new(body, RECORD_MAX).collect().await.map_err(lost)?.to_bytes();
+    let bytes = whole(body, cell).await?;
     let mut record: serde_json::Value = serde_json::from_slice(&bytes).unwrap_or_default();
     let bytes = match record.as_object_mut() {
         Some(record) => {
@@ -171,4 +190,21 @@ pub async fn edited(response: Response, cell: &str, edit: impl FnOnce(&mut Objec
     };
     parts.headers.remove(header::CONTENT_LENGTH);
     Ok(Response::from_parts(parts, Body::from(bytes)))
+}
+
+#[cfg(test)]
+mod tests {
+    use axum::response::IntoResponse;
+
+    use super::*;
+    use crate::http::server::problem::render;
+
+    #[tokio::test]
+    async fn only_an_unknown_route_is_blamed_on_the_release() {
+        for (code, is_blamed) in [(Code::NoSuchRoute, true), (Code::NotFound, false)] {
+            let theirs = render(Failure::new(code, "missing").into_response(), "1", "GET", "/");
+            let ours = explain_unknown_route(theirs, "berlin").await;
+            assert_eq!(ours.is_err_and(|it| it.detail.contains("`berlin` runs an older release")), is_blamed);
+        }
+    }
 }

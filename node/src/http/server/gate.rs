@@ -196,7 +196,7 @@ async fn state_and_time(app: &App, credential: Credential) -> (Arc<Published>, T
     (published, if has_expired { now.max(expiry.at) } else { now })
 }
 
-/// Whether the request can change something. Consoles and tunnels are opened by GET, and lead into a guest.
+/// Whether the request can change something. Consoles, screens and tunnels are opened by GET, and lead into a guest.
 fn changes_something(method: &Method, rights: Option<Rights>) -> bool {
     !matches!(*method, Method::GET | Method::HEAD | Method::OPTIONS)
         || rights.is_some_and(|rights| rights.role == AccessRole::Operator)

@@ -64,7 +64,12 @@ pub fn render(mut response: Response<Body>, request_id: &str, method: &str, path
         headers.insert(header::WWW_AUTHENTICATE, HeaderValue::from_static("Bearer"));
     }
     if failure.code == Code::UpgradeRequired {
-        headers.insert(header::UPGRADE, HeaderValue::from_static(holm::CONSOLE_PROTOCOL));
+        let protocol = match path.rsplit('/').next() {
+            Some("screen") => holm::SCREEN_PROTOCOL,
+            Some("tunnel") => holm::TUNNEL_PROTOCOL,
+            _ => holm::CONSOLE_PROTOCOL,
+        };
+        headers.insert(header::UPGRADE, HeaderValue::from_static(protocol));
     }
     if failure.duplicate {
         headers.insert(holm::DUPLICATE, HeaderValue::from_static("true"));

@@ -91,7 +91,7 @@ pub fn rule(method: &str, route: &str) -> Option<Rule> {
         ("POST", ["trash", "restore"]) => Rule::FromTrash,
         ("POST", ["volumes", "resize"] | ["nodes", "accept-storage"]) => Rule::Ready,
         // The handler names the goal.
-        ("POST", ["images", "pushes"]) => Rule::Fixed(Goal::Unknown),
+        ("POST", ["images", "pushes"]) | (_, ["vms", "cds"]) => Rule::Fixed(Goal::Unknown),
         ("POST", ["nodes", "drain"]) | ("PUT", ["nodes", "maintenance"]) => Rule::Drain,
         ("POST", ["rebalance"]) => Rule::Fixed(Goal::Batch),
         ("POST", ["cluster", "reboot"]) => Rule::Reboot,

@@ -1,4 +1,4 @@
-//! A guest's console over WebSocket (RFC 6455), for browsers. Messages carry raw bytes. Nodes that forward a request pass the
+//! A guest's console or screen over WebSocket (RFC 6455), for browsers. Messages carry raw bytes. Nodes that forward a request pass the
 //! WebSocket on unchanged.
 
 use std::time::Duration;
@@ -8,7 +8,6 @@ use axum::http::{HeaderMap, HeaderValue, header};
 use axum::response::Response;
 use bytes::Bytes;
 use futures::{SinkExt, StreamExt};
-use holm_api::header::CONSOLE_PROTOCOL;
 use holm_api::{Code, frame};
 use hyper_util::rt::TokioIo;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, copy, sink, split};
@@ -33,8 +32,8 @@ const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 /// A valid request for a WebSocket.
 pub struct Handshake {
     accept: HeaderValue,
-    /// Whether the client offers the subprotocol. A browser that offers any requires the server to select one.
-    offers_console: bool,
+    /// The subprotocol, if the client offers it. A browser that offers any requires the server to select one.
+    subprotocol: Option<&'static str>,
 }
 
 impl Handshake {
@@ -42,7 +41,7 @@ impl Handshake {
     ///
     /// # Errors
     /// `invalid_header`.
-    pub fn of(headers: &HeaderMap) -> Result<Option<Self>> {
+    pub fn of(headers: &HeaderMap, subprotocol: &'static str) -> Result<Option<Self>> {
         if !upgrade::asks_for(headers, PROTOCOL) {
             return Ok(None);
         }
@@ -58,7 +57,8 @@ impl Handshake {
         let key = key.ok_or_else(|| invalid("Sec-WebSocket-Key", "must be 16 bytes in base64"))?;
         Ok(Some(Self {
             accept: derive_accept_key(key.as_bytes()).parse().expect("base64 is a valid header value"),
-            offers_console: upgrade::lists(headers, header::SEC_WEBSOCKET_PROTOCOL, CONSOLE_PROTOCOL),
+            subprotocol: upgrade::lists(headers, header::SEC_WEBSOCKET_PROTOCOL, subprotocol)
+                .then_some(subprotocol),
         }))
     }
 
@@ -77,8 +77,8 @@ impl Handshake {
         let mut response = upgrade::switch_to(PROTOCOL);
         let headers = response.headers_mut();
         headers.insert(header::SEC_WEBSOCKET_ACCEPT, self.accept);
-        if self.offers_console {
-            headers.insert(header::SEC_WEBSOCKET_PROTOCOL, HeaderValue::from_static(CONSOLE_PROTOCOL));
+        if let Some(subprotocol) = self.subprotocol {
+            headers.insert(header::SEC_WEBSOCKET_PROTOCOL, HeaderValue::from_static(subprotocol));
         }
         response
     }
@@ -100,8 +100,8 @@ async fn relay(client: impl AsyncRead + AsyncWrite + Unpin, guest: impl AsyncRea
             let message = match timeout(frame::KEEP_ALIVE_AFTER, from_guest.read(&mut buffer)).await {
                 // Reverse proxies close idle connections.
                 Err(_) => Message::Ping(Bytes::new()),
-                // The console's socket is reset when the VM stops with unread input.
-                Ok(Ok(0) | Err(_)) => return Some((CloseCode::Normal, "the console has ended")),
+                // The guest's socket is reset when the VM stops with unread input.
+                Ok(Ok(0) | Err(_)) => return Some((CloseCode::Normal, "the guest's output has ended")),
                 Ok(Ok(length)) => Message::binary(buffer[..length].to_vec()),
             };
             to_client.send(message).await.ok()?;

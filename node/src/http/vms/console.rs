@@ -13,11 +13,11 @@ use holm_vmm::hypervisor;
 use tokio::io::AsyncReadExt;
 use tokio::net::UnixStream;
 
+use super::viewer::Viewer;
 use crate::app::Shared;
-use crate::http::server::framing::{self, GuestError};
+use crate::http::server::framing;
 use crate::http::server::proxy::forward;
-use crate::http::server::websocket::Handshake;
-use crate::http::server::{Named, ProjectHeader, Query, Route, route, upgrade};
+use crate::http::server::{Named, ProjectHeader, Query, Route, route};
 use crate::ops::vms::location::{Place, place};
 use crate::ops::{Failure, Project, Result};
 
@@ -147,10 +147,7 @@ async fn console(
     Named(name): Named,
     request: Request,
 ) -> Result<Response> {
-    let websocket = Handshake::of(request.headers())?;
-    if websocket.is_none() {
-        upgrade::require(request.headers(), CONSOLE_PROTOCOL, &format!("holm vm console {name}"))?;
-    }
+    let viewer = Viewer::of(&request, CONSOLE_PROTOCOL, &format!("holm vm console {name}"))?;
     let vm = match place(&app, &project, &name).await? {
         Place::Here(vm) => vm,
         Place::There(node) => return forward(&app, &node, request).await,
@@ -161,10 +158,7 @@ async fn console(
         let refusal = state.vms.get(&vm).and_then(|vm| actions::check(state, VmAction::Console, vm).err());
         refusal.map_or_else(|| refused(error), Failure::from)
     })?;
-    Ok(match websocket {
-        Some(handshake) => handshake.join(request, guest),
-        None => upgrade::join(request, CONSOLE_PROTOCOL, guest, GuestError::Ends),
-    })
+    Ok(viewer.join(request, guest))
 }
 
 #[cfg(test)]

@@ -1,8 +1,9 @@
-//! The hardware or rescue image that one request gives a VM. A later request can undo it before the node has acted.
+//! The hardware, CD or rescue image that one request gives a VM. A later request can undo it before the node has acted.
 
 use holm_api::wait::{System, VmGoal};
+use holm_model::screen::Drive;
 use holm_model::vm::Vm;
-use holm_model::{ImageId, NetworkId, State, VolumeId};
+use holm_model::{ImageId, NetworkId, Revision, State, VolumeId};
 use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -21,6 +22,12 @@ pub enum Setting {
         is_attached: bool,
     },
     Rescue(ImageId),
+    /// Only from cluster version 9.
+    Cd {
+        drive: Drive,
+        change: Revision,
+        is_inserted: bool,
+    },
 }
 
 impl Setting {
@@ -29,6 +36,7 @@ impl Setting {
         match self {
             Self::Size { .. } | Self::Volume { .. } | Self::Interface { .. } => VmGoal::Reconfigured,
             Self::Rescue(_) => VmGoal::Booted(System::Rescue),
+            Self::Cd { drive, .. } => VmGoal::Cd(drive.number()),
         }
     }
 
@@ -39,6 +47,9 @@ impl Setting {
                     && memory_mib.is_none_or(|mib| mib == vm.spec.size.memory_mib)
             }
             Self::Rescue(image) => vm.rescue.as_ref().is_some_and(|it| it.image == image),
+            Self::Cd { drive, change, is_inserted } => {
+                vm.cd_change(drive) == change && vm.cd(drive).is_some() == is_inserted
+            }
             Self::Volume { id, is_attached } => vm.spec.volumes.contains(&id) == is_attached,
             Self::Interface { id, is_attached } => {
                 state.ports_of(vm.id).iter().any(|port| port.network == id) == is_attached

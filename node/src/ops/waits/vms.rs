@@ -102,7 +102,10 @@ fn compare(state: &State, id: VmId, vm: Option<&Vm>, goal: VmGoal) -> WaitStatus
             system: if vm.rescue.is_some() { System::Rescue } else { System::Own },
             wants_pause: vm.pause_requested,
             lacks_node: vm.node.is_none(),
-            failed_change: vm.pending.as_ref().and_then(|change| change.reason.clone()),
+            failed_change: match goal {
+                VmGoal::Cd(drive) => vm.pending_cd(drive).and_then(|change| change.failure.clone()),
+                _ => vm.pending.as_ref().and_then(|change| change.reason.clone()),
+            },
             missing_disk: state.vms.get(&id).and_then(|own| missing_disk(state, own)).map(|it| it.worded()),
         };
         judge(id, &facts, goal)
@@ -124,6 +127,9 @@ fn judge(id: VmId, vm: &Facts, goal: VmGoal) -> WaitStatus {
     };
     let fault = vm.fault.as_ref().map(|fault| format!(": {fault}")).unwrap_or_default();
     match (goal, status) {
+        (VmGoal::Cd(_), _) if vm.failed_change.is_some() => {
+            failed(format!("The change is recorded, but {}", vm.failed_change.as_deref().unwrap_or_default()))
+        }
         (VmGoal::Reconfigured, _) if vm.failed_change.is_some() => {
             let reason = vm.failed_change.as_deref().unwrap_or_default();
             failed(format!("The VM could not be changed: {reason}. Its node keeps trying"))
@@ -132,8 +138,8 @@ fn judge(id: VmId, vm: &Facts, goal: VmGoal) -> WaitStatus {
             failed(format!("The change is recorded, but {}", vm.missing_disk.as_deref().unwrap_or_default()))
         }
         // A VM that fits no node is in ERROR, and a change is the remedy.
-        (VmGoal::Reconfigured, _) if vm.lacks_node => WaitStatus::recorded(),
-        (VmGoal::Reconfigured, VmStatus::Error) => {
+        (VmGoal::Reconfigured | VmGoal::Cd(_), _) if vm.lacks_node => WaitStatus::recorded(),
+        (VmGoal::Reconfigured | VmGoal::Cd(_), VmStatus::Error) => {
             failed(format!("The change is recorded, but the VM is {status}{fault}"))
         }
         // A full disk also pauses a guest.
@@ -149,7 +155,7 @@ fn judge(id: VmId, vm: &Facts, goal: VmGoal) -> WaitStatus {
         | (VmGoal::Booted(_), VmStatus::Active | VmStatus::Paused)
         | (VmGoal::Off, VmStatus::Shutoff)
         | (
-            VmGoal::Settled | VmGoal::Reconfigured | VmGoal::Reported | VmGoal::Protected,
+            VmGoal::Settled | VmGoal::Reconfigured | VmGoal::Reported | VmGoal::Protected | VmGoal::Cd(_),
             VmStatus::Active | VmStatus::Paused | VmStatus::Shutoff,
         ) => WaitStatus::succeeded(format!("The VM is {status}")),
         _ => failed(format!("The VM is {status}{fault}")),
@@ -159,6 +165,14 @@ fn judge(id: VmId, vm: &Facts, goal: VmGoal) -> WaitStatus {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn failed_change_of_a_cd_is_no_success() {
+        for (failure, expected) in [(None, "succeeded"), (Some("the disk is full".to_owned()), "failed")] {
+            let facts = Facts { status: Some(VmStatus::Active), failed_change: failure, ..Facts::default() };
+            assert_eq!(judge(VmId::default(), &facts, VmGoal::Cd(2)).state.as_str(), expected);
+        }
+    }
 
     #[test]
     fn change_of_a_vm_without_its_disk_is_no_success() {
