@@ -52,6 +52,7 @@ pub mod vm_create;
 pub mod vm_interface;
 pub mod vm_metadata;
 pub mod vm_migrate;
+pub mod vm_screen;
 pub mod vm_settings;
 pub mod volume;
 

@@ -20,6 +20,7 @@ const TIPS: &[(&[&str], &[&str], &str)] = &[
     ),
     (&["vm", "rollback"], &["rollback"], "to return to a snapshot, run `holm snapshot restore VM SNAPSHOT`"),
     (&["vm", "restart"], &["restart"], "to restart a VM, run `holm vm reboot VM`"),
+    (&["vm", "vnc"], &["vnc"], "to use a VNC viewer, run `holm vm screen VM --listen`"),
     (&["vm", "shutdown"], &["shutdown"], "to shut a VM down, run `holm vm stop VM`"),
 ];
 

@@ -80,6 +80,7 @@ const REQUESTS: &[(&str, &str, &str)] = &[
     ("backup schedule set", "patch /v1/backup-schedules/{}", ""),
     ("vm detach", "post /v1/vms/{}/detach", ""),
     ("vm evacuate", "post /v1/vms/{}/evacuate", ""),
+    ("vm insert", "put /v1/vms/{}/cds/{}", ""),
     ("vm interface attach", "post /v1/vms/{}/interfaces", ""),
     ("vm interface set", "patch /v1/vms/{}/interfaces/{}", ""),
     ("vm list", "get /v1/vms", "limit name"),

@@ -11,6 +11,7 @@ use super::vm_backup as backup;
 use super::vm_copy;
 use super::vm_create::Create;
 use super::vm_metadata::Rename;
+use super::vm_screen;
 use super::vm_settings::Set;
 
 #[derive(Debug, Subcommand)]
@@ -41,7 +42,11 @@ pub enum Verb {
     Rescue(vm_copy::WithImage),
     /// End a rescue, and boot the VM from its root disk.
     Unrescue(vm_copy::Unrescue),
-    /// Eject a VM's ISO after the installation. A running VM is restarted, and boots from its root disk.
+    /// Insert or replace a CD of a VM with a screen, also while the VM is running.
+    Insert(vm_screen::Insert),
+    /// Eject a VM's ISO, for example after the installation.
+    ///
+    /// A guest with a screen keeps running. Any other running guest is restarted, and boots from its root disk.
     Eject(Eject),
     /// Show the network interfaces and addresses that a VM's guest agent reports.
     Guest {
@@ -84,6 +89,12 @@ pub enum Verb {
     ///
     /// To detach, press Ctrl-] once or Ctrl-Q twice.
     Console(Target),
+    /// Open a VM's screen in the browser, or serve it to VNC viewers.
+    ///
+    /// The command prints the address, and runs until you press Ctrl-C. To give a VM a screen, use `holm vm set --screen true`.
+    Screen(vm_screen::Screen),
+    /// Save a picture of a VM's screen.
+    Screenshot(vm_screen::Screenshot),
     /// Log in to a guest with ssh.
     ///
     /// The connection passes through a node's API, so this machine does not need a route to the guest.
@@ -257,7 +268,10 @@ pub struct Reboot {
 pub struct Eject {
     /// The name or id of the VM.
     pub vm: String,
-    /// Restart the VM immediately, without a shutdown. Many installers ignore the power button.
+    /// The CD drive of a VM with a screen.
+    #[arg(long, value_name = "1|2", default_value = "1", value_parser = vm_screen::drive)]
+    pub drive: u8,
+    /// Restart the VM immediately, without a shutdown, even if it has a screen. Many installers ignore the power button.
     #[arg(long, visible_alias = "force")]
     pub hard: bool,
     #[command(flatten)]

@@ -27,8 +27,14 @@ use crate::output::{json, note, print, yaml};
 const DISCOVERY_TIMEOUT: Duration = Duration::from_secs(3);
 
 pub async fn run(cx: &Context, typed: &Ui) -> Result<(), Error> {
+    open(cx, typed, "").await
+}
+
+/// Opens `view`, which is a path within the page.
+pub async fn open(cx: &Context, typed: &Ui, view: &str) -> Result<(), Error> {
     // The top serves the page of a cell, and holds the session.
-    let page = cx.client.cell().map_or_else(|| "/ui/#".to_owned(), |cell| format!("/ui/in/{cell}/#"));
+    let page =
+        cx.client.cell().map_or_else(|| format!("/ui/{view}#"), |cell| format!("/ui/in/{cell}/{view}#"));
     let top = cx.client.cell().map(|_| Context {
         client: Client::new(cx.client.endpoints().to_vec()),
         project: cx.project.clone(),

@@ -11,20 +11,18 @@ use crate::error::Error;
 use crate::output::record::usage::WithUsage;
 use crate::output::warn;
 
-/// Longest time by which the usage delays the output of a record.
-const TIMEOUT: Duration = Duration::from_secs(2);
+/// Longest time by which the usage or other live data delays the output of a record.
+pub const TIMEOUT: Duration = Duration::from_secs(2);
 const OLDER_RELEASE: &str = "the node that responded runs an older release, which does not measure usage";
 
-/// Prints `vm` with its usage.
-pub async fn show_vm(cx: &Context, vm: Vm) -> Result<(), Error> {
-    let usage = match (&vm.cell, &vm.node) {
+pub async fn of_vm(cx: &Context, vm: &Vm) -> Usage {
+    match (&vm.cell, &vm.node) {
         (Some(cell), _) if vm.cell_up == Some(false) => {
             Usage::missing(UsageState::Unreachable, format!("cell `{cell}` is disconnected"))
         }
         (_, None) => Usage::missing(UsageState::Unplaced, "the VM is not placed on a node"),
         _ => current(cx, &format!("/v1/vms/{}/usage", vm.id)).await,
-    };
-    cx.output.one(&WithUsage { record: vm, usage })
+    }
 }
 
 /// Prints `node` with its usage.

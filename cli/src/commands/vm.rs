@@ -3,6 +3,7 @@
 mod accept_loss;
 mod attach;
 pub mod backup;
+mod cd;
 mod console;
 mod copies;
 pub(super) mod copy;
@@ -28,6 +29,9 @@ mod replay;
 mod rescue;
 mod resize;
 pub mod restore;
+mod screen;
+mod screen_advice;
+mod screenshot;
 mod set;
 mod show;
 mod ssh;
@@ -57,7 +61,8 @@ pub async fn run(cx: &Context, verb: Verb) -> Result<(), Error> {
         Verb::Clone(typed) => copy::clone(cx, &typed).boxed_local().await,
         Verb::Rebuild(typed) => copy::rebuild(cx, &typed).boxed_local().await,
         Verb::Rescue(typed) => rescue::rescue(cx, &typed).boxed_local().await,
-        Verb::Eject(typed) => iso::eject(cx, &typed).boxed_local().await,
+        Verb::Insert(typed) => cd::insert(cx, &typed).boxed_local().await,
+        Verb::Eject(typed) => cd::eject(cx, &typed).boxed_local().await,
         Verb::Guest { vm } => guest::run(cx, &vm).boxed_local().await,
         Verb::Unrescue(typed) => rescue::unrescue(cx, &typed).boxed_local().await,
         Verb::Delete(typed) => delete::run(cx, &typed).boxed_local().await,
@@ -70,6 +75,8 @@ pub async fn run(cx: &Context, verb: Verb) -> Result<(), Error> {
         Verb::Interface(verb) => interface::run(cx, verb).boxed_local().await,
         Verb::Log(typed) => log::run(cx, &typed).boxed_local().await,
         Verb::Console(typed) => console::run(cx, &typed).boxed_local().await,
+        Verb::Screen(typed) => screen::run(cx, &typed).boxed_local().await,
+        Verb::Screenshot(typed) => screenshot::run(cx, &typed).boxed_local().await,
         Verb::Ssh(typed) => ssh::run(cx, &typed).boxed_local().await,
         Verb::PortForward(typed) => port_forward::run(cx, &typed).boxed_local().await,
         Verb::Tunnel(typed) => tunnel::run(cx, &typed).boxed_local().await,

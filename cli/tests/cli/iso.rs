@@ -7,12 +7,8 @@ use holm_testing::skips_without;
 
 use crate::cluster::Cluster;
 
-#[test]
-fn vm_has_an_empty_disk_and_its_iso_until_the_ejection() {
-    if skips_without("vm create --iso", &["xorriso"]) {
-        return;
-    }
-    let Some(site) = Cluster::down() else { return };
+/// Makes the bootable `installer.iso` and `data.iso` with xorriso.
+pub fn make_isos(site: &Cluster) {
     fs::create_dir(site.path("root")).unwrap();
     fs::write(site.path("root/efi.img"), [0; 8192]).unwrap();
     for options in ["-o installer.iso -e efi.img -no-emul-boot", "-o data.iso"] {
@@ -20,6 +16,15 @@ fn vm_has_an_empty_disk_and_its_iso_until_the_ejection() {
         let made = Command::new("xorriso").args(arguments.split(' ')).current_dir(site.dir.path()).output();
         assert!(made.unwrap().status.success());
     }
+}
+
+#[test]
+fn vm_has_an_empty_disk_and_its_iso_until_the_ejection() {
+    if skips_without("vm create --iso", &["xorriso"]) {
+        return;
+    }
+    let Some(site) = Cluster::down() else { return };
+    make_isos(&site);
     site.good("dev up --nodes 2 --hypervisor simulated");
     let iso = fs::read(site.path("installer.iso")).unwrap();
     fs::write(site.path("short.iso"), &iso[..iso.len() - 4096]).unwrap();

@@ -45,6 +45,7 @@ mod resize;
 mod risks;
 mod rolling_reboot;
 mod s3;
+mod screen;
 mod screen_setting;
 mod secrets;
 mod shutdown;

@@ -44,6 +44,10 @@ pub struct Image {
 }
 
 impl Image {
+    pub fn is_windows(&self) -> bool {
+        self.properties.get(holm_model::image::OS_TYPE).is_some_and(|os| os.eq_ignore_ascii_case("windows"))
+    }
+
     /// The kind for people. An initramfs or a release is a `kernel` with a property, because earlier clients know no further kind.
     pub fn kind_name(&self) -> &'static str {
         let is_marked = self.properties.get(INITRAMFS).is_some_and(|value| value == "true");

@@ -10,8 +10,9 @@ use hyper::Method;
 use serde::de::DeserializeOwned;
 
 use super::wait::{self, Goal};
-use super::{download, iso, networks, password, set, user_data};
+use super::{download, iso, networks, password, screen_advice, set, user_data};
 use crate::args::vm_create::{Create, OnNoHost as Typed};
+use crate::args::vm_settings::Recovery;
 use crate::client::{Ticket, path};
 use crate::commands::{Context, image, ssh_keys};
 use crate::error::Error;
@@ -27,7 +28,6 @@ pub async fn run(cx: &Context, typed: Create) -> Result<(), Error> {
     let goal = if typed.off { Goal::Off } else { Goal::Running };
     path::of("vms", &typed.name, "")?;
     let (mirror, keep) = (typed.mirror.clone(), typed.keep.clone());
-    let advise = |vms: &[Vm]| vms.iter().take(1).for_each(|vm| set::advise_restart(&keep, vm));
     let mut body = request(typed)?;
     if let Some(source) = body.second_iso.take() {
         body.second_iso = Some(Box::pin(iso::imported(cx, source, dry_run)).await?);
@@ -36,7 +36,7 @@ pub async fn run(cx: &Context, typed: Create) -> Result<(), Error> {
         && image::catalog::is_for_cluster(cx, &body.image, &mirror).await?
         && let Some((mut vms, failed)) = Box::pin(download::create(cx, &body)).await?
     {
-        advise(&vms);
+        advise(cx, &keep, &body, vms.first()).await;
         return match body.count {
             Some(_) => Box::pin(many(cx, vms, failed, goal, Instant::now(), limit)).await,
             None => Box::pin(one(cx, vms.remove(0), None, goal, Instant::now(), limit)).await,
@@ -58,14 +58,21 @@ pub async fn run(cx: &Context, typed: Create) -> Result<(), Error> {
         // Each VM gets a wait of its own, because the command reports each failure.
         let (created, _) = send::<CreatedVms>(cx, TARGET, &body, "holm vm list").await?;
         crate::output::warn(&created.warnings);
-        advise(&created.items);
+        advise(cx, &keep, &body, created.items.first()).await;
         let failed = refusals(&created);
         return Box::pin(many(cx, created.items, failed, goal, start, limit)).await;
     }
     let (vm, ticket) = send::<Vm>(cx, TARGET, &body, &look).await?;
     crate::output::warn(&vm.warnings);
-    set::advise_restart(&keep, &vm);
+    advise(cx, &keep, &body, Some(&vm)).await;
     Box::pin(one(cx, vm, Some(ticket), goal, start, limit)).await
+}
+
+/// The VMs of a batch are alike, so the advice names only the first.
+async fn advise(cx: &Context, keep: &Recovery, request: &CreateVm, first: Option<&Vm>) {
+    let Some(vm) = first else { return };
+    set::advise_restart(keep, vm);
+    Box::pin(screen_advice::after_creation(cx, request, vm)).await;
 }
 
 async fn one(
@@ -196,7 +203,7 @@ fn sentence(vm: &Vm, took: Duration) -> String {
     let copies =
         vm.replication.as_ref().map(|of| format!(". It is protected by copies on {}", copy_nodes(of)));
     let copies = copies.unwrap_or_default();
-    let next = iso::next_steps(vm);
+    let next = screen_advice::next_steps(vm);
     format!(
         "VM {} is {} on {node}{note} after {}{sizes}{copies}{next}",
         vm.name,

@@ -14,6 +14,8 @@ use crate::commands::Context;
 use crate::error::Error;
 use crate::output::note;
 
+type Opened = Result<(FromGuest, ToGuest), Error>;
+
 pub async fn run(cx: &Context, typed: &PortForward) -> Result<(), Error> {
     let mut forwards = Vec::new();
     for Ports { local, guest } in &typed.ports {
@@ -24,7 +26,8 @@ pub async fn run(cx: &Context, typed: &PortForward) -> Result<(), Error> {
             listener.local_addr()?,
             typed.vm
         ));
-        forwards.push(Box::pin(accept(cx, &typed.vm, *guest, listener)));
+        let open = move || tunnel::open(cx, &typed.vm, *guest);
+        forwards.push(Box::pin(accept(listener, format!("port {guest} of {}", typed.vm), open)));
     }
     tokio::select! {
         (error, ..) = select_all(forwards) => Err(error.into()),
@@ -44,13 +47,16 @@ fn cannot_listen(address: SocketAddr, error: &io::Error) -> Error {
     Error::Failed { detail: format!("cannot listen on {address}: {error}"), hint: Some(hint.into()) }
 }
 
-/// Serves connections until the listener fails. An error of one connection is printed, and the others go on.
-async fn accept(cx: &Context, vm: &str, port: u16, listener: TcpListener) -> io::Error {
+/// Serves connections until the listener fails. An error of one connection is printed after `subject`, and the others continue.
+pub async fn accept<F>(listener: TcpListener, subject: String, open: impl Fn() -> F) -> io::Error
+where
+    F: Future<Output = Opened>,
+{
     let mut connections = futures::stream::FuturesUnordered::new();
     loop {
         tokio::select! {
             accepted = listener.accept() => match accepted {
-                Ok((stream, _)) => connections.push(connect(cx, vm, port, stream)),
+                Ok((stream, _)) => connections.push(connect(stream, &subject, Box::pin(open()))),
                 Err(error) => return error,
             },
             Some(()) = futures::StreamExt::next(&mut connections) => {}
@@ -58,17 +64,17 @@ async fn accept(cx: &Context, vm: &str, port: u16, listener: TcpListener) -> io:
     }
 }
 
-async fn connect(cx: &Context, vm: &str, port: u16, mut local: TcpStream) {
+async fn connect(mut local: TcpStream, subject: &str, opening: impl Future<Output = Opened>) {
     let _ = local.set_nodelay(true);
-    match tunnel::open(cx, vm, port).await {
+    match opening.await {
         Ok(guest) => {
             if let Err(Some(cut)) = relay(&mut local, guest).await {
-                note(&format!("port {port} of {vm}: {cut}"));
+                note(&format!("{subject}: {cut}"));
                 // A reset tells the local program that the data is incomplete.
                 let _ = local.set_zero_linger();
             }
         }
-        Err(error) => note(&format!("port {port} of {vm}: {error}")),
+        Err(error) => note(&format!("{subject}: {error}")),
     }
 }
 

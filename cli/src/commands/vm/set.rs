@@ -6,6 +6,7 @@ use hyper::Method;
 
 use super::networks;
 use super::power::seconds;
+use super::screen_advice::NO_LIVE_MIGRATION;
 use crate::args::value::once;
 use crate::args::vm_settings::{self as typed, Recovery, Set};
 use crate::client::path;
@@ -51,6 +52,9 @@ pub async fn run(cx: &Context, typed: &Set) -> Result<(), Error> {
     let vm = Vm { closed_ports, ..vm };
     output::warn(&vm.warnings);
     advise_restart(&typed.keep, &vm);
+    if typed.screen == Some(true) {
+        output::note(NO_LIVE_MIGRATION);
+    }
     match (before.filter(|before| before.copies > Some(1)), body.copies) {
         (Some(before), _) => {
             cx.output.done_with_losses(&vm, &with_one_copy(&vm), &deleted_copies(&before, &vm))

@@ -8,6 +8,7 @@ use holm_api::sentences::unprotected_notice;
 use holm_api::vm::{HostReason, ObservedState, Power};
 use holm_api::{Advice, Decision, Vm, VmStatus};
 
+pub use self::screen::WithScreen;
 use super::{
     Record, amounts, field, hypervisor, hypervisor_in_full, migration, network, optional, project, simulated,
 };

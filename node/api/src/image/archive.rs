@@ -82,6 +82,10 @@ pub fn next_steps(image: &Image) -> Vec<NextStep> {
         let text = "It looks like a template, so cloud-init will configure it. If it has already been in use, add --no-seed.";
         steps.push(step(text.to_owned(), None));
     }
+    if image.is_windows() {
+        let text = "To see the desktop of Windows, add --screen. The VM then cannot migrate live.";
+        steps.push(step(text.to_owned(), None));
+    }
     let mut networks = std::collections::BTreeSet::new();
     for (at, (network, mac)) in interfaces.unwrap_or_default().into_iter().enumerate() {
         let mac = option("mac", mac.map(str::to_owned));

@@ -1,7 +1,47 @@
 //! The lines about a VM's screen and its ISOs.
 
 use holm_api::Vm;
-use holm_api::vm::RunScreen;
+use holm_api::vm::{RunScreen, ScreenStatus};
+use serde::Serialize;
+
+use crate::output::record::{Record, field, optional};
+use crate::output::table;
+use crate::output::text::Now;
+
+/// A VM with the state that only its node has.
+#[derive(Serialize)]
+pub struct WithScreen {
+    #[serde(flatten)]
+    pub vm: Vm,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub screen_status: Option<ScreenStatus>,
+}
+
+impl Record for WithScreen {
+    const COLUMNS: &'static [&'static str] = Vm::COLUMNS;
+
+    fn name(&self) -> String {
+        self.vm.name()
+    }
+
+    fn row(&self, now: Now) -> Vec<String> {
+        self.vm.row(now)
+    }
+
+    fn detail(&self, now: Now) -> String {
+        let record = self.vm.detail(now);
+        let Some(status) = &self.screen_status else { return record };
+        let mut fields = vec![
+            field("Screen now", status.reason.as_deref().unwrap_or("available")),
+            optional("Keyboard", status.warning.as_ref()),
+            optional("Screen restarts", (status.restarts > 0).then_some(status.restarts)),
+        ];
+        for drive in &status.ejected_by_guest {
+            fields.push(field(&format!("Drive {drive}"), "empty, because the guest has ejected its CD"));
+        }
+        format!("{record}\n{}", table::fields(&fields))
+    }
+}
 
 /// The setting, and how the running guest differs from it.
 pub fn summary(vm: &Vm) -> Option<String> {

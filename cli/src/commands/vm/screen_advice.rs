@@ -1,0 +1,70 @@
+//! The advice about screens and installers that several commands give.
+
+use std::time::Duration;
+
+use holm_api::{Code, CreateVm, Image, Vm};
+
+use crate::client::path;
+use crate::commands::Context;
+use crate::error::Error;
+use crate::output::note;
+use crate::output::record::name_among_all;
+
+pub const NO_LIVE_MIGRATION: &str =
+    "note: a VM with a screen cannot migrate live. A cold migration, also in a drain, restarts its guest";
+/// Longest time by which a suggestion delays a command.
+const LOOKUP_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Names the cost of a screen, or suggests one to a guest that usually needs it.
+pub async fn after_creation(cx: &Context, request: &CreateVm, vm: &Vm) {
+    let (guest, option) = if request.screen {
+        return note(NO_LIVE_MIGRATION);
+    } else if request.iso.is_some() {
+        ("a graphical installer", " --hard")
+    } else if vm.flavor.disk_gib > 0 && is_windows(cx, &request.image).await {
+        ("the desktop of Windows", "")
+    } else {
+        return;
+    };
+    let name = name_among_all(&vm.project, &vm.name);
+    let reboot = if request.off { String::new() } else { format!(" and `holm vm reboot {name}{option}`") };
+    note(&format!(
+        "note: to see {guest}, the VM needs --screen, which rules out live migration. To add it, run \
+         `holm vm set {name} --screen true`{reboot}"
+    ));
+}
+
+/// The VM already exists, so a failed lookup must cost only the suggestion.
+async fn is_windows(cx: &Context, image: &str) -> bool {
+    let target = path::stale(&format!("/v1/images/{}", path::encode(image)));
+    let found = tokio::time::timeout(LOOKUP_TIMEOUT, cx.client.get::<Image>(&target)).await;
+    matches!(found, Ok(Ok(image)) if image.is_windows())
+}
+
+/// The lines that follow the result of a creation.
+pub fn next_steps(vm: &Vm) -> String {
+    let name = name_among_all(&vm.project, &vm.name);
+    let eject = format!("When the installation is complete, run `holm vm eject {name}`.");
+    match (vm.screen, vm.iso.is_some()) {
+        (true, true) => format!("\nRun `holm vm screen {name}` to install the system.\n{eject}"),
+        (true, false) => format!("\nRun `holm vm screen {name}` to open its screen."),
+        (false, true) => format!(
+            "\nRun `holm vm console {name}` to install the system. A Linux installer usually needs `console=ttyS0` in its \
+             boot entry.\n{eject}"
+        ),
+        (false, false) => String::new(),
+    }
+}
+
+/// Rewords the refusal of a node, a top or a cell that has no routes for screens.
+pub fn explain_older_release(error: Error) -> Error {
+    match error {
+        Error::Problem(problem) if problem.code == Code::NoSuchRoute => Error::Failed {
+            detail: format!("screens and CD drives need Holm 0.6.0 or later: {}", problem.detail),
+            hint: Some(
+                "upgrade the VM's cluster, and its top if you connect through one. `holm check` compares the versions".into(),
+            ),
+        },
+        error => error,
+    }
+}
