@@ -45,8 +45,7 @@ const RESOURCES: [(&str, &str); 20] = [
         "Holm cannot deactivate an image. Hide it with `openstack image set --hidden`, or delete it",
     ),
 ];
-const CONSOLE: &str =
-    "Holm has only a serial console. Open it with `holm vm console VM`, or in Holm's web page";
+const CONSOLE: &str = "Holm offers no remote consoles through this API. Use `holm vm screen VM`, `holm vm console VM` or Holm's web page";
 
 /// The reason why `path` has no route, if it is a known part of OpenStack.
 pub fn sentence(path: &str) -> Option<&'static str> {
