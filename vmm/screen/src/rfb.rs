@@ -88,6 +88,7 @@ impl Session {
                 Message::Format(format) => self.updates.set_format(format),
                 Message::Encodings(encodings) => self.updates.set_encodings(encodings),
                 Message::Request { lost } => self.updates.request(lost),
+                Message::Resize => self.updates.refuse_resize(),
                 Message::Key { keysym, scancode, is_down } => {
                     self.controls.key(keysym, scancode, is_down, held, inputs);
                     self.updates.expect_change();

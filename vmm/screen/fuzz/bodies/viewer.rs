@@ -14,7 +14,8 @@ use super::client::{
 };
 
 const MAX_STEPS: usize = 200;
-const ENCODINGS: [i32; 5] = [RAW, ZRLE, DESKTOP_SIZE, EXTENDED_KEYS, 7];
+const EXTENDED_DESKTOP_SIZE: i32 = -308;
+const ENCODINGS: [i32; 6] = [RAW, ZRLE, DESKTOP_SIZE, EXTENDED_DESKTOP_SIZE, EXTENDED_KEYS, 7];
 
 struct Script<'a>(&'a [u8]);
 

@@ -10,6 +10,7 @@ pub const RAW: i32 = 0;
 pub const ZRLE: i32 = 16;
 pub const DESKTOP_SIZE: i32 = -223;
 pub const EXTENDED_KEYS: i32 = -258;
+pub const EXTENDED_DESKTOP_SIZE: i32 = -308;
 
 const SET_PIXEL_FORMAT: u8 = 0;
 const SET_ENCODINGS: u8 = 2;
@@ -17,10 +18,12 @@ const UPDATE_REQUEST: u8 = 3;
 const KEY: u8 = 4;
 const POINTER: u8 = 5;
 const CLIPBOARD: u8 = 6;
+const SET_DESKTOP_SIZE: u8 = 251;
 const QEMU: u8 = 255;
 const QEMU_KEY: u8 = 0;
 
 const LONGEST_BYTES: usize = 20;
+const MONITOR_BYTES: usize = 16;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Version {
@@ -35,6 +38,7 @@ pub struct Encodings {
     /// The encoding of pixels that the viewer listed first.
     pub preferred: Option<i32>,
     pub has_desktop_size: bool,
+    pub has_extended_desktop_size: bool,
     pub has_extended_keys: bool,
 }
 
@@ -43,6 +47,7 @@ impl Encodings {
         match encoding {
             RAW | ZRLE => Self { preferred: self.preferred.or(Some(encoding)), ..self },
             DESKTOP_SIZE => Self { has_desktop_size: true, ..self },
+            EXTENDED_DESKTOP_SIZE => Self { has_extended_desktop_size: true, ..self },
             EXTENDED_KEYS => Self { has_extended_keys: true, ..self },
             _ => self,
         }
@@ -56,6 +61,7 @@ pub enum Message {
     Format(Format),
     Encodings(Encodings),
     Request { lost: Option<Rectangle> },
+    Resize,
     Key { keysym: u32, scancode: Option<u32>, is_down: bool },
     Pointer { x: u16, y: u16, mask: u8 },
 }
@@ -118,7 +124,7 @@ impl Parser {
                 SET_PIXEL_FORMAT => LONGEST_BYTES,
                 SET_ENCODINGS => 4,
                 UPDATE_REQUEST => 10,
-                KEY | CLIPBOARD => 8,
+                KEY | CLIPBOARD | SET_DESKTOP_SIZE => 8,
                 POINTER => 6,
                 QEMU => 12,
                 unknown => return Err(Error::Message(unknown)),
@@ -162,6 +168,10 @@ impl Parser {
                 // The extended clipboard negates its length.
                 self.bytes_to_skip = long(4).cast_signed().unsigned_abs() as usize;
                 None
+            }
+            [SET_DESKTOP_SIZE, _] => {
+                self.bytes_to_skip = usize::from(self.buffer[6]) * MONITOR_BYTES;
+                Some(Message::Resize)
             }
             [unknown, _] => return Err(Error::Message(unknown)),
         })

@@ -8,12 +8,15 @@ use std::time::Duration;
 
 use super::Error;
 use super::format::{Format, write_colour_map};
-use super::parser::{DESKTOP_SIZE, EXTENDED_KEYS, Encodings, RAW, ZRLE};
+use super::parser::{DESKTOP_SIZE, EXTENDED_DESKTOP_SIZE, EXTENDED_KEYS, Encodings, RAW, ZRLE};
 use super::tiles::{Rectangle, Tiles};
 use super::zrle::Zrle;
 use crate::display::{DEFAULT_SIZE, Picture, Size};
 
 const FRAMEBUFFER_UPDATE: u8 = 0;
+/// The reason and the result in a layout.
+const RESIZED_BY_GUEST: (u16, u16) = (0, 0);
+const RESIZE_PROHIBITED: (u16, u16) = (1, 1);
 /// Limits both the size of a piece and the time to encode it.
 const TILES_PER_PIECE: usize = 5;
 
@@ -41,6 +44,7 @@ pub struct Updates {
     is_requested: bool,
     needs_colour_map: bool,
     needs_key_confirmation: bool,
+    refusal: Option<(u16, u16)>,
     last_scan: Option<Duration>,
     quick_scans: u32,
 }
@@ -57,6 +61,7 @@ impl Updates {
             is_requested: false,
             needs_colour_map: false,
             needs_key_confirmation: false,
+            refusal: None,
             last_scan: None,
             quick_scans: 0,
         }
@@ -90,6 +95,11 @@ impl Updates {
             self.tiles.forget(area);
             self.expect_change();
         }
+    }
+
+    /// Only the guest chooses the size. A viewer that has asked for another one waits for the response.
+    pub fn refuse_resize(&mut self) {
+        self.refusal = self.encodings.has_extended_desktop_size.then_some(RESIZE_PROHIBITED);
     }
 
     pub fn expect_change(&mut self) {
@@ -136,6 +146,14 @@ impl Updates {
             Rectangle::covering(self.adopt_size(picture)).write_header(DESKTOP_SIZE, out);
             return;
         }
+        // A layout makes viewers ask for the size of their window, so they get one only if they need it.
+        if self.encodings.has_extended_desktop_size && self.guest_size != self.tiles.size() {
+            self.adopt_size(picture);
+            return self.write_layout(RESIZED_BY_GUEST, out);
+        }
+        if let Some(refusal) = self.refusal.take() {
+            return self.write_layout(refusal, out);
+        }
         if self.format != self.unsent.format {
             self.tiles = Tiles::new(self.tiles.size());
         }
@@ -145,6 +163,19 @@ impl Updates {
             let prefers_zrle = self.encodings.preferred == Some(ZRLE);
             self.unsent = Unsent { tiles: changed.into_iter(), format: self.format, prefers_zrle };
         }
+    }
+
+    /// A whole update that describes one monitor.
+    fn write_layout(&mut self, (reason, result): (u16, u16), out: &mut Vec<u8>) {
+        const NO_FLAGS: i32 = 0;
+        // libvncclient ignores a layout with the id 0.
+        const MONITOR_ID: u32 = 1;
+        let monitor = Rectangle::covering(self.tiles.size());
+        self.announce(1, out);
+        Rectangle { x: reason, y: result, ..monitor }.write_header(EXTENDED_DESKTOP_SIZE, out);
+        out.extend([1, 0, 0, 0]);
+        out.extend(MONITOR_ID.to_be_bytes());
+        monitor.write_header(NO_FLAGS, out);
     }
 
     fn announce(&mut self, rectangles: u16, out: &mut Vec<u8>) {

@@ -6,13 +6,8 @@ paths of files with RGB pixels from its input, and prints each path as soon as i
 
 import ctypes
 import signal
-import struct
 import sys
 from pathlib import Path
-
-SET_ENCODINGS = 2
-ENCODINGS = {"raw": 0, "zrle": 16}
-DESKTOP_SIZE = -223
 
 
 class Client(ctypes.Structure):
@@ -35,9 +30,6 @@ def main(socket: str, encoding: str) -> None:
     client = library.rfbGetClient(8, 3, 4)
     arguments = (ctypes.c_char_p * 5)(b"viewer", b"-encodings", encoding.encode(), socket.encode())
     assert library.rfbInitClient(client, ctypes.byref(ctypes.c_int(4)), arguments)
-    # The library offers DesktopSize only if a field is set whose place depends on its build.
-    offer = struct.pack(">BxHii", SET_ENCODINGS, 2, ENCODINGS[encoding], DESKTOP_SIZE)
-    library.WriteToRFBServer(client, offer, len(offer))
     for is_down in (1, 0):
         library.SendKeyEvent(client, ord("a"), is_down)
         library.SendPointerEvent(client, 0, 0, is_down)
@@ -45,6 +37,8 @@ def main(socket: str, encoding: str) -> None:
         expected = Path(line.strip()).read_bytes()
         while client.contents.rgb() != expected:
             assert library.HandleRFBServerMessage(client)
+        # As Remmina does for its window. The library then requests no updates until it has the response.
+        library.SendExtDesktopSize(client, 500, 400)
         print(line, end="", flush=True)
 
 

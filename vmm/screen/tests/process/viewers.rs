@@ -31,7 +31,7 @@ fn independent_client_gets_exact_pixels_and_types() {
         python.args(["-c", include_str!("libvncclient.py")]).arg(rig.dir().join(VIEWER_SOCKET)).arg(encoding);
         let mut client = python.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
         let mut confirmations = BufReader::new(client.stdout.take().unwrap()).lines();
-        for (width, height, shift) in [(800, 600, 0), (800, 600, 1), (328, 201, 2)] {
+        for (width, height, shift) in [(800, 600, 0), (800, 600, 1), (328, 201, 2), (640, 480, 3)] {
             let expected = rig.dir().join("expected");
             std::fs::write(&expected, display.draw(width, height, shift)).unwrap();
             writeln!(client.stdin.as_ref().unwrap(), "{}", expected.display()).unwrap();
