@@ -39,7 +39,7 @@ impl Script<'_> {
     /// Most messages are valid, so that random scripts reach the code behind the parser.
     fn message(&mut self) -> Vec<u8> {
         let (kind, value) = (self.byte(), self.byte());
-        match kind % 11 {
+        match kind % 12 {
             0 => self.bytes_after(&[], value % 32),
             1 => {
                 let bits = self.pick(&[8, 16, 32]);
@@ -59,6 +59,7 @@ impl Script<'_> {
                 let bits = self.pick(&[8, 16, 32]);
                 self.bytes_after(&[0, 0, 0, 0, bits], 15)
             }
+            10 => self.bytes_after(&[251, 0, 0, value, 0, value, value % 3, 0], value % 3 * 16),
             _ => self.bytes_after(&[255, 0, 0, value & 1, 0, 0, 0, 0, 0, 0, 0], 1),
         }
     }

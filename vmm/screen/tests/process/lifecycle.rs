@@ -186,5 +186,5 @@ fn threads_of_a_simulated_screen_end_with_their_control() {
     let watcher = viewer(dir.path());
     drop(control);
     assert_eq!(read_all(watcher), [0_u8; 0]);
-    assert!(UnixStream::connect(dir.path().join(USB_SOCKET)).is_err());
+    until("the listener is shut down", LIMIT, || UnixStream::connect(dir.path().join(USB_SOCKET)).is_err());
 }
