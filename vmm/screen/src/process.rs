@@ -23,7 +23,7 @@ mod viewers;
 mod wait;
 
 pub use confinement::MEMORY_LIMIT_BYTES;
-pub use control::{Control, Status};
+pub use control::{Control, INSPECTION_PERIOD, Status};
 pub use resources::{DISPLAY_SOCKET, Resources, SCREENSHOT_SOCKET, USB_SOCKET, VIEWER_SOCKET};
 pub use threads::main;
 pub use viewers::MAX_VIEWERS;

@@ -10,14 +10,16 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, bail, ensure};
 use holm_screen::display::{Mode, registers_for};
-use holm_screen::process::{Resources, VIEWER_SOCKET};
-use procfs::process::Process;
+use holm_screen::process::{INSPECTION_PERIOD, Resources, VIEWER_SOCKET};
+use procfs::process::{MMPermissions, Process};
 
 use super::load;
 use super::report::{Measurement, Report};
 use crate::workspace::{self, Programs};
 
 const INSTALLER: &str = "docs/images/screen-installer.png";
+/// The exit code of a release that has no screens.
+const UNKNOWN_COMMAND: i32 = 2;
 const START_LIMIT: Duration = Duration::from_secs(30);
 /// A process that has sent no data for this long has completed its response.
 const QUIET: Duration = Duration::from_secs(2);
@@ -40,16 +42,24 @@ pub fn measure(
     let dir = tempfile::tempdir()?;
     let resources = Resources::new(&[], |name| UnixListener::bind(dir.path().join(name)))?;
     resources.show(width, height, &pixels)?;
-    let (control, input) = resources.prepare()?;
+    let (mut control, input) = resources.prepare()?;
     let mut child = Command::new(&programs.holmd).arg("screen").arg(dir.path()).stdin(input).spawn()?;
-    if let Err(error) = control.wait(0, START_LIMIT) {
-        report.note(format!("the screen is not measured, because `holmd screen` did not start: {error}"));
-    } else {
-        report.add(observe(&Process::new(child.id().try_into()?)?, dir.path(), [width, height], time)?);
-        ensure!(child.try_wait()?.is_none(), "`holmd screen` ended during the measurement");
-    }
+    let observed = control
+        .wait(0, START_LIMIT)
+        .context("it did not start")
+        .and_then(|_| observe(&Process::new(child.id().try_into()?)?, dir.path(), [width, height], time));
+    // An ended process has no wake-ups either.
+    let responded = control.ping().and_then(|request| control.wait(request, START_LIMIT));
     child.kill()?;
-    child.wait()?;
+    let status = child.wait()?;
+    if status.code() == Some(UNKNOWN_COMMAND) {
+        report.note("the screen is not measured, because this holmd has no screens".to_owned());
+        return Ok(());
+    }
+    let failure = || format!("cannot measure `holmd screen` ({status})");
+    let measurements = observed.with_context(failure)?;
+    responded.with_context(failure)?;
+    report.add(measurements);
     Ok(())
 }
 
@@ -58,7 +68,7 @@ fn observe(
     dir: &Path,
     size: [u16; 2],
     time: Duration,
-) -> anyhow::Result<[Measurement; 5]> {
+) -> anyhow::Result<Vec<Measurement>> {
     let request = |is_incremental: bool| {
         [[3, u8::from(is_incremental)], [0, 0], [0, 0], size[0].to_be_bytes(), size[1].to_be_bytes()].concat()
     };
@@ -71,6 +81,11 @@ fn observe(
     let still_bytes = response_bytes(&mut viewer, &request(true), time)?;
     let share = (load::cpu_s(process.pid)? - cpu_s) / start.elapsed().as_secs_f64();
     let private_kib = process.status()?.rssanon.context("the kernel does not report private memory")?;
+    let relocated = relocated_bytes(process).map(|bytes| {
+        let (mib, note) =
+            (bytes as f64 / f64::from(1 << 20), "part of its memory; much larger in a debug build");
+        Measurement::number("screen: relocated data of holmd", "MiB private", mib, note)
+    });
 
     drop(viewer);
     thread::sleep(QUIET);
@@ -78,8 +93,19 @@ fn observe(
     thread::sleep(time);
     let wake_ups = (context_switches(process)? - before) as f64 * 60.0 / time.as_secs_f64();
     let picture = format!("target ≤ 100; {} × {}", size[0], size[1]);
-    Ok([
-        Measurement::number("screen: wake-ups without a viewer", "/min", wake_ups, "target 0"),
+    let mut measurements = vec![
+        Measurement::number(
+            "screen: wake-ups without a viewer",
+            "/min",
+            wake_ups,
+            "target 0; its process, without a guest",
+        ),
+        Measurement::number(
+            "screen: added wake-ups of the shim",
+            "/min",
+            60.0 / INSPECTION_PERIOD.as_secs_f64(),
+            "calculated, not measured; checks for a frozen process",
+        ),
         Measurement::number(
             "screen: memory with a viewer",
             "MiB private",
@@ -94,7 +120,16 @@ fn observe(
             "target ≤ 2",
         ),
         Measurement::number("screen: full picture", "kB", full_bytes as f64 / 1e3, &picture),
-    ])
+    ];
+    measurements.extend(relocated);
+    Ok(measurements)
+}
+
+/// The pages that the loader has changed and then made read-only. Only root may read the mappings of this process.
+fn relocated_bytes(process: &Process) -> Option<u64> {
+    let maps = process.smaps().ok()?.0;
+    let constant = maps.iter().filter(|map| map.inode != 0 && !map.perms.contains(MMPermissions::WRITE));
+    Some(constant.filter_map(|map| map.extension.map.get("Anonymous")).sum())
 }
 
 /// Counts the bytes that arrive before a pause of `quiet`.

@@ -10,6 +10,8 @@ use serde::{Deserialize, Serialize};
 use super::{descriptors, wait};
 use crate::xhci::DRIVES;
 
+/// How often the supervisor checks in `/proc` whether the process is traced or frozen. This wakes only the supervisor.
+pub const INSPECTION_PERIOD: Duration = Duration::from_secs(3);
 pub(super) const MAX_MESSAGE_BYTES: usize = 256;
 
 #[derive(Debug, Serialize, Deserialize)]

@@ -6,7 +6,7 @@ use std::os::fd::AsFd;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use holm_screen::process::{Control, DISPLAY_SOCKET, Resources, Status, USB_SOCKET};
+use holm_screen::process::{Control, DISPLAY_SOCKET, INSPECTION_PERIOD, Resources, Status, USB_SOCKET};
 
 use super::children::Children;
 use super::replug::Replug;
@@ -19,8 +19,7 @@ use crate::vmm_process::config::RunSpec;
 
 const START_PATIENCE: Duration = Duration::from_secs(15);
 const REPLY_PATIENCE: Duration = Duration::from_secs(4);
-/// A process that [is held](Children::is_held) blocks its guest for at most the sum of these. An inspection does not wake it.
-const INSPECTION_PERIOD: Duration = Duration::from_secs(3);
+/// A process that [is held](Children::is_held) blocks its guest for at most [`INSPECTION_PERIOD`] plus this time.
 const HELD_PATIENCE: Duration = Duration::from_secs(1);
 /// The delay doubles with each death. It stays short, because a guest that accesses its display meanwhile is blocked.
 const FIRST_DELAY: Duration = Duration::from_millis(50);
