@@ -138,4 +138,11 @@ async fn screen_in_a_cell_needs_an_operator_is_audited_and_ends_with_the_session
     assert_rfb(&mut socket).await;
     top.delete("/v1/access-tokens/boss").await.expect(202);
     assert_eq!(next(&mut socket).await, None);
+
+    cells[0].kill();
+    for (target, advises_deletion) in [("/v1/vms/web/cds/1", false), ("/v1/vms/web", true)] {
+        let refused = top.delete(target).await.json;
+        assert_eq!(refused["code"], "cell_unreachable");
+        assert_eq!(refused.to_string().contains("holm vm delete"), advises_deletion, "{refused}");
+    }
 }

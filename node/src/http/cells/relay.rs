@@ -68,7 +68,7 @@ pub async fn pass_on(
     let Some(cell) = vm.cell.and_then(|cell| state.cells.cells.get(&cell)) else {
         return Err(Failure::not_found(holm_model::Kind::Vm, vm.name()));
     };
-    let is_delete = request.method() == Method::DELETE;
+    let deletes_vm = request.method() == Method::DELETE && rest.is_empty();
     let unreachable = |why: String| {
         let since = match cell.up {
             true => String::new(),
@@ -79,7 +79,7 @@ pub async fn pass_on(
             Code::CellUnreachable,
             format!("VM `{name}` is in cell `{cell}`, which is unreachable{since}: {why}"),
         );
-        match is_delete {
+        match deletes_vm {
             true => failure.hint(format!(
                 "run `holm vm delete {name} --when-back` to delete the VM when the cell returns. `holm cell \
                  list` shows which cells are down"
