@@ -124,3 +124,26 @@ async fn older_release_is_named_as_the_cause() {
         assert!(code == 1 && errors.contains("need Holm 0.6.0"), "{command}: {errors}");
     }
 }
+
+#[tokio::test]
+async fn ejection_restarts_only_a_guest_that_is_known_to_have_no_drives() {
+    for (present, route) in [(None, "/cds/1"), (Some(true), "/cds/1"), (Some(false), "/eject")] {
+        let mut record = vm("ACTIVE", None);
+        record["run_screen"] = json!({"present": present, "message": null, "pending_cds": []});
+        let (_server, endpoint) = cluster(move |got| match got.target.as_str() {
+            "/v1/vms/web" => Act::json(200, &record),
+            target => Act::problem(409, "wrong_state", target),
+        })
+        .await;
+        let (_, _, errors) = outcome(&["vm", "eject", "web", "--endpoint", &endpoint]).await;
+        assert!(errors.contains(route), "{present:?}: {errors}");
+    }
+}
+
+#[tokio::test]
+async fn reader_is_refused_before_a_viewer_connects() {
+    let (_server, endpoint) =
+        cluster(|_| Act::json(200, &json!({"name": "monitor", "role": "reader", "project": null}))).await;
+    let (code, _, errors) = outcome(&["vm", "screen", "web", "--listen", "0", "--endpoint", &endpoint]).await;
+    assert!(code == 1 && errors.contains("requires the role operator"), "{errors}");
+}

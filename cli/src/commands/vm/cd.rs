@@ -60,8 +60,8 @@ pub async fn eject(cx: &Context, typed: &Eject) -> Result<(), Error> {
         return Err(Error::usage("--hard applies only to drive 1", hint));
     }
     let vm = current(cx, &typed.vm).await?;
-    // A run keeps the devices with which it began, whatever the setting is now.
-    let has_drives = vm.run_screen.as_ref().and_then(|run| run.present).unwrap_or(vm.screen);
+    // A run keeps the devices with which it began, whatever the setting is now. A guest that may have drives is not restarted.
+    let has_drives = vm.run_screen.as_ref().map_or(vm.screen, |run| run.present != Some(false));
     if typed.drive == 1 && (typed.hard || !has_drives) {
         return Box::pin(eject_and_restart(cx, typed)).await;
     }
