@@ -67,7 +67,7 @@ function InsertCdPanel({ vm, drive }: DriveProps): VNode {
       notice={`Inserting ${image} into drive ${drive} of ${vm.name}.`}
       request={() =>
         write('put', '/v1/vms/{vm}/cds/{drive}', {
-          path: { vm: vm.id, drive: String(drive) },
+          path: { vm: vm.id, drive },
           project: vm.project,
           body: { image },
         })
@@ -95,7 +95,7 @@ export function EjectCdPanel({ vm, drive }: DriveProps): VNode {
       action={`Eject CD ${drive}`}
       command={vmCommand('vm eject', vm, { drive })}
       notice={`Ejecting the CD from drive ${drive} of ${vm.name}.`}
-      request={() => write('delete', '/v1/vms/{vm}/cds/{drive}', { path: { vm: vm.id, drive: String(drive) } })}
+      request={() => write('delete', '/v1/vms/{vm}/cds/{drive}', { path: { vm: vm.id, drive } })}
     >
       <p>The VM does not restart. An installer that still reads this CD will fail.</p>
     </ConfirmPanel>

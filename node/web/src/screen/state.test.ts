@@ -13,6 +13,7 @@ test.each<[Partial<Vm>, string | undefined, boolean]>([
   [{ screen: true, ...run(null) }, undefined, true],
   [{ screen: true, ...run(false) }, 'This VM was started without a screen', false],
   [run(true), undefined, true],
+  [run(null), undefined, true],
 ])('the run takes precedence over the setting: %j', (fields, title, drives) => {
   const vm = { status: 'SHUTOFF', ...fields } as Vm;
   expect([absenceOf(vm)?.title, hasDrives(vm)]).toEqual([title, drives]);

@@ -38,9 +38,9 @@ export function absenceOf(vm: Vm): Absence | undefined {
   };
 }
 
-/** Without CD drives, an ISO is a disk, and its ejection restarts the guest. */
+/** Without CD drives, an ISO is a disk, and its ejection restarts the guest. An unreported run may have them. */
 export function hasDrives({ screen, run_screen }: Vm): boolean {
-  return run_screen?.present ?? Boolean(screen);
+  return run_screen ? run_screen.present !== false : Boolean(screen);
 }
 
 export function screenSummary(vm: Vm): string {
