@@ -10,11 +10,11 @@ done
 # This also runs after a command that fails without `fail`.
 save_evidence() {
     local status=$?
-    set +e
+    set +eu
     if [ $status != 0 ]; then
         screenshot failure
         screen_status .
-        timeout 30 holm vm show "${vm:?}"
+        timeout 30 holm vm show "$vm"
         tail -v -n 15 /var/lib/holm*/vms/*/*.log /lab/out/*.log
     fi
     ps -eo pid,ppid,uid,stat,time,rss,args >/lab/out/processes
@@ -94,6 +94,11 @@ with_pixels() {
 
 light_pixels() {
     with_pixels "$1" 'print tr/1//'
+}
+
+# has_light_pixels NAME COUNT: a new screenshot has at least this many.
+has_light_pixels() {
+    screenshot "$1" && (($(light_pixels "$1") >= $2))
 }
 
 # Prints the text in a screenshot. A character counts only if all its 8 by 16 pixels match the kernel's font.

@@ -23,6 +23,7 @@ process_is_confined() {
     done
     same NoNewPrivs "$(of_threads "$pid" NoNewPrivs)" 1
     same Seccomp "$(of_threads "$pid" Seccomp)" 2
+    [ ! "/proc/$pid/ns/net" -ef /proc/self/ns/net ] || fail "the process has the host's network"
     for path in /etc/shadow /var/lib/holm/{holmd.toml,wal,images} /run/holm/api.sock; do
         [ ! -e "/proc/$pid/root$path" ] || fail "the process sees $path"
     done
@@ -33,8 +34,7 @@ step_install() {
     local vmm
     create_with_screen fw --iso /images/installer.iso --memory 384M --no-network
     until_so 120 "the boot menu is shown" has_logged 'Install the small system'
-    screenshot menu
-    (($(light_pixels menu) > 0)) || fail "the boot menu is not on the screen"
+    until_so 30 "it is on the screen" has_light_pixels menu 1
     type_keys ''
     process_is_confined
     until_so 300 "the installer has mounted the CD" has_logged 'Which disk.*/dev/sr'
@@ -55,16 +55,17 @@ step_install() {
     type_keys ''
     until_so 60 "the kernel has panicked" has_logged 'end Kernel panic'
     until_so 30 "a screenshot shows the panic" shows panic 'Kernel panic - not syncing: sysrq triggered crash'
-    run holm vm stop fw --hard
+    run holm vm stop fw --force
 }
 
 step_cloud() {
     boot_directly cloud cloud --no-network
     process_is_confined
     same "has a USB driver" "$(screen_status .has_usb_driver)" false
+    until_so 60 "the CLI explains that" sh -c 'holm vm show cloud | grep "no USB driver"'
     screenshot cloud
     same "light pixels" "$(light_pixels cloud)" 0
-    run holm vm stop cloud --hard
+    run holm vm stop cloud --force
 }
 
 start_node

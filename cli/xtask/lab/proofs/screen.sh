@@ -120,10 +120,10 @@ write_disk() {
 
 step_snapshot() {
     write_disk before
-    run holm snapshot create "$vm" first
+    run holm snapshot create "$vm" first --timeout 5m
     works snapshot
     write_disk after
-    run holm snapshot restore "$vm" first
+    run holm snapshot restore "$vm" first --timeout 5m
     boots_again
     same "disk" "$(inside 'head -n 1 /dev/vda')" before
     works restored
@@ -146,12 +146,12 @@ add_host2() {
 step_migrate() {
     local refusal
     add_host2
-    ! refusal=$(holm vm migrate "$vm" --node host2 2>&1) || fail "the live migration was not refused"
+    ! refusal=$(holm vm migrate "$vm" --node host2 --timeout 1m 2>&1) || fail "the live migration was not refused"
     echo "$refusal"
     [[ $refusal == *screen* && $refusal == *--cold* ]] || fail "the refusal lacks its cause or the next step"
     same "boot after the refusal" "$(boot_id)" "$boot"
     write_disk moved
-    run holm vm migrate "$vm" --node host2 --cold
+    run holm vm migrate "$vm" --node host2 --cold --timeout 5m
     same "node" "$(get '' .node)" host2
     # Viewers still connect to host1, which now has to relay them.
     export HOLMD_DATA_DIR=/var/lib/holm2
@@ -161,6 +161,8 @@ step_migrate() {
     works migrated
 }
 
+# The emulated host was seen to stop getting timer interrupts while one vCPU waited for the other. RTC_UIE_ON adds a second source.
+perl -e 'open RTC, "/dev/rtc0" and ioctl RTC, 0x7003, 0 or die "the RTC has no interrupts: $!\n"; sleep' &
 ip netns add host2
 ip link add lan up type veth peer name lan netns host2
 ip address add 192.0.2.1/24 dev lan

@@ -43,7 +43,8 @@ test("Debian's installer takes keys and a click", async ({ page }): Promise<void
   await page.goto(new URL('/ui/vms/till/screen', link).href);
   const screen = page.locator('main canvas');
   const english = await nextList(screen);
-  await page.screenshot({ path: join(out, 'web-screen.png') });
+  await expect(page.getByRole('button', { name: 'Ctrl-Alt-Del' })).toBeEnabled();
+  await page.screenshot({ path: join(out, 'screen.png') });
 
   await screen.focus();
   for (let row = 0; row < ROWS_FROM_ENGLISH_TO_FRENCH; row++) await page.keyboard.press('ArrowDown');
