@@ -1,6 +1,7 @@
 //! The node's side of a stream in frames ([`holm_api::frame`]). Nodes that forward a request pass the frames on unchanged.
 
 use std::io;
+use std::time::Duration;
 
 use axum::body::Bytes;
 use axum::http::{HeaderMap, HeaderValue};
@@ -50,7 +51,12 @@ pub fn frames(
 }
 
 /// Joins a client that speaks frames to a guest that speaks raw bytes, until both directions have ended or one is cut.
-pub async fn join<C, G>(client: C, guest: G, on_error: GuestError) -> io::Result<()>
+pub async fn join<C, G>(
+    client: C,
+    guest: G,
+    on_error: GuestError,
+    silence_limit: Option<Duration>,
+) -> io::Result<()>
 where
     C: AsyncRead + AsyncWrite + Send,
     G: AsyncRead + AsyncWrite + Send,
@@ -75,7 +81,8 @@ where
     let upward = async {
         let (mut decoder, mut buffer) = (Decoder::default(), vec![0; READ_BYTES]);
         while !decoder.has_ended() {
-            let length = from_client.read(&mut buffer).await?;
+            let length =
+                timeout(silence_limit.unwrap_or(Duration::MAX), from_client.read(&mut buffer)).await??;
             if length == 0 {
                 return Err(io::ErrorKind::UnexpectedEof.into());
             }
@@ -101,7 +108,7 @@ mod tests {
     #[tokio::test]
     async fn each_direction_ends_separately() {
         let ((mut client, client_end), (mut guest, guest_end)) = (duplex(64), duplex(64));
-        let joined = tokio::spawn(join(client_end, guest_end, GuestError::Cuts));
+        let joined = tokio::spawn(join(client_end, guest_end, GuestError::Cuts, None));
         client
             .write_all(&[&frame::KEEP_ALIVE[..], &frame::encode(b"ping"), &frame::END].concat())
             .await
@@ -115,5 +122,12 @@ mod tests {
         client.read_to_end(&mut response).await.unwrap();
         assert_eq!((decoder.push(&response).as_slice(), decoder.has_ended()), (&b"pong"[..], true));
         joined.await.unwrap().unwrap();
+    }
+
+    #[tokio::test]
+    async fn silent_client_is_disconnected() {
+        let ((_client, client_end), (_guest, guest_end)) = (duplex(64), duplex(64));
+        let ended = join(client_end, guest_end, GuestError::Ends, Some(Duration::from_millis(10))).await;
+        assert_eq!(ended.unwrap_err().kind(), io::ErrorKind::TimedOut);
     }
 }

@@ -1,15 +1,25 @@
 //! Turns the connection of a request into a stream of raw bytes or of frames, both ways.
 
+use std::time::Duration;
+
 use axum::extract::Request;
 use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use holm_api::Code;
+use holm_api::header::SCREEN_PROTOCOL;
 use hyper_util::rt::TokioIo;
 use tokio::io::{AsyncRead, AsyncWrite};
 
 use super::framing::{self, GuestError};
 use super::session::Session;
 use crate::ops::{Failure, Result};
+
+const VIEWER_SILENCE_LIMIT: Duration = Duration::from_secs(30);
+
+/// How long a client may send nothing, not even a keep-alive or a pong. A vanished viewer must release its place and its keys.
+pub(super) fn silence_limit(protocol: &str) -> Option<Duration> {
+    (protocol == SCREEN_PROTOCOL).then_some(VIEWER_SILENCE_LIMIT)
+}
 
 /// Refuses a request that does not ask for `protocol`; `command` is the CLI's command for it, which the hint names.
 pub fn require(headers: &HeaderMap, protocol: &'static str, command: &str) -> Result<()> {
@@ -44,7 +54,10 @@ where
     holm_vmm::task::spawn(async move {
         let Ok(client) = client.await.map(TokioIo::new) else { return };
         match is_framed {
-            true => Session::during(session, framing::join(client, guest, on_error)).await,
+            true => {
+                Session::during(session, framing::join(client, guest, on_error, silence_limit(protocol)))
+                    .await
+            }
             false => Session::join(session, client, guest).await,
         }
     });

@@ -34,6 +34,7 @@ pub struct Handshake {
     accept: HeaderValue,
     /// The subprotocol, if the client offers it. A browser that offers any requires the server to select one.
     subprotocol: Option<&'static str>,
+    silence_limit: Option<Duration>,
 }
 
 impl Handshake {
@@ -59,6 +60,7 @@ impl Handshake {
             accept: derive_accept_key(key.as_bytes()).parse().expect("base64 is a valid header value"),
             subprotocol: upgrade::lists(headers, header::SEC_WEBSOCKET_PROTOCOL, subprotocol)
                 .then_some(subprotocol),
+            silence_limit: upgrade::silence_limit(subprotocol),
         }))
     }
 
@@ -71,7 +73,8 @@ impl Handshake {
         let session = Session::of(&request);
         holm_vmm::task::spawn(async move {
             if let Ok(client) = client.await {
-                Session::during(session, Box::pin(relay(TokioIo::new(client), guest))).await;
+                Session::during(session, Box::pin(relay(TokioIo::new(client), guest, self.silence_limit)))
+                    .await;
             }
         });
         let mut response = upgrade::switch_to(PROTOCOL);
@@ -85,7 +88,11 @@ impl Handshake {
 }
 
 /// Copies both directions until one ends. Each direction waits for its receiver, so the buffers stay small.
-async fn relay(client: impl AsyncRead + AsyncWrite + Unpin, guest: impl AsyncRead + AsyncWrite) {
+async fn relay(
+    client: impl AsyncRead + AsyncWrite + Unpin,
+    guest: impl AsyncRead + AsyncWrite,
+    silence_limit: Option<Duration>,
+) {
     let config = WebSocketConfig::default()
         .read_buffer_size(READ_BYTES)
         .write_buffer_size(0)
@@ -104,12 +111,16 @@ async fn relay(client: impl AsyncRead + AsyncWrite + Unpin, guest: impl AsyncRea
                 Ok(Ok(0) | Err(_)) => return Some((CloseCode::Normal, "the guest's output has ended")),
                 Ok(Ok(length)) => Message::binary(buffer[..length].to_vec()),
             };
+            if silence_limit.is_some() && message.is_binary() {
+                // On a slow link, the pongs then continue while a large picture arrives.
+                to_client.send(Message::Ping(Bytes::new())).await.ok()?;
+            }
             to_client.send(message).await.ok()?;
         }
     };
     let upward = async {
         loop {
-            match from_client.next().await? {
+            match timeout(silence_limit.unwrap_or(Duration::MAX), from_client.next()).await.ok()?? {
                 Ok(message @ (Message::Binary(_) | Message::Text(_))) => {
                     // The other direction reports a guest that has stopped.
                     let _ = to_guest.write_all(&message.into_data()).await;
@@ -135,4 +146,22 @@ async fn relay(client: impl AsyncRead + AsyncWrite + Unpin, guest: impl AsyncRea
         copy(socket.get_mut(), &mut sink()).await.ok()
     };
     let _ = timeout(CLOSE_TIMEOUT, close).await;
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::io::duplex;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn silent_viewer_is_pinged_and_disconnected() {
+        let ((mut client, client_end), (mut guest, guest_end)) = (duplex(64), duplex(64));
+        guest.write_all(b"x").await.unwrap();
+        Box::pin(relay(client_end, guest_end, Some(Duration::from_millis(200)))).await;
+        let mut received = Vec::new();
+        client.read_to_end(&mut received).await.unwrap();
+        assert_eq!(received, b"\x89\0\x82\x01x");
+        assert_eq!(upgrade::silence_limit(holm_api::header::CONSOLE_PROTOCOL), None);
+    }
 }
