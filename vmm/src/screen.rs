@@ -24,7 +24,7 @@ pub(crate) const NO_LIVE_MIGRATION: &str = "the guest has a screen. Use --cold";
 /// Long enough for a hung process to be replaced.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(10);
 /// Twice the pixels. The guest may have taken over the process that sends them.
-const SCREENSHOT_MAX_BYTES: u64 = 32 << 20;
+pub const SCREENSHOT_MAX_BYTES: u32 = 32 << 20;
 const PNG_START: &[u8] = b"\x89PNG\r\n\x1a\n";
 const PNG_END: &[u8] = b"IEND\xae\x42\x60\x82";
 
@@ -85,7 +85,7 @@ pub(crate) async fn view(dir: &Path) -> Result<UnixStream, Error> {
 
 pub(crate) async fn screenshot(dir: &Path) -> Result<Vec<u8>, Error> {
     let (path, mut png) = (dir.join(SCREENSHOT_SOCKET), Vec::new());
-    let read = async { connect(&path).await?.take(SCREENSHOT_MAX_BYTES).read_to_end(&mut png).await };
+    let read = async { connect(&path).await?.take(SCREENSHOT_MAX_BYTES.into()).read_to_end(&mut png).await };
     let read = tokio::time::timeout(PATIENCE, read).await;
     match read {
         Ok(Ok(_)) if png.starts_with(PNG_START) && png.ends_with(PNG_END) => Ok(png),

@@ -1,18 +1,28 @@
 //! Reaches the screen of a VM on this node. The driver decides, because this node's copy of the state may be outdated. The record
 //! only explains a refusal.
 
+use std::time::Duration;
+
+use bytes::Bytes;
 use holm_api::Code;
 use holm_api::vm::ScreenStatus;
 use holm_model::names::qualified_name;
 use holm_model::version::Feature;
 use holm_model::{Message, Reason, VmId, codes, screen};
 use holm_vmm::hypervisor;
+use holm_vmm::screen::SCREENSHOT_MAX_BYTES;
 use holm_wording::Worded;
 use tokio::net::UnixStream;
+use tokio::sync::{Semaphore, SemaphorePermit};
+use tokio::time::timeout;
 
 use super::location::{self, Place};
 use crate::app::{App, chain};
 use crate::ops::{Failure, Project, Result};
+
+/// One permit for each byte of the screenshots that are being read or sent.
+static SCREENSHOT_MEMORY: Semaphore = Semaphore::const_new(4 * SCREENSHOT_MAX_BYTES as usize);
+const MEMORY_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// As [`location::place`], but never names a node that may lack the routes for screens.
 pub async fn place(app: &App, project: &Project, name: &str) -> Result<Place> {
@@ -30,8 +40,33 @@ pub async fn connect(app: &App, vm: VmId) -> Result<UnixStream> {
 }
 
 /// The driver limits the size of the file, and the time for reading it.
-pub async fn screenshot(app: &App, vm: VmId) -> Result<Vec<u8>> {
-    app.hypervisor.screenshot(vm).await.map_err(|error| failure(app, vm, &error))
+pub async fn screenshot(app: &App, vm: VmId) -> Result<Bytes> {
+    let Ok(Ok(memory)) = timeout(MEMORY_TIMEOUT, SCREENSHOT_MEMORY.acquire_many(SCREENSHOT_MAX_BYTES)).await
+    else {
+        return Err(
+            Failure::new(Code::Unavailable, "the node is busy with other screenshots").hint("try again")
+        );
+    };
+    let png = app.hypervisor.screenshot(vm).await.map_err(|error| failure(app, vm, &error))?;
+    Ok(Bytes::from_owner(Screenshot::new(png, memory)))
+}
+
+/// Keeps only the permits for its own size, so that a few slow clients do not block the others.
+struct Screenshot {
+    png: Box<[u8]>,
+    _memory: SemaphorePermit<'static>,
+}
+
+impl Screenshot {
+    fn new(png: Vec<u8>, mut memory: SemaphorePermit<'static>) -> Self {
+        Self { _memory: memory.split(png.len()).unwrap_or(memory), png: png.into() }
+    }
+}
+
+impl AsRef<[u8]> for Screenshot {
+    fn as_ref(&self) -> &[u8] {
+        &self.png
+    }
 }
 
 pub async fn status(app: &App, vm: VmId) -> Result<ScreenStatus> {
@@ -97,5 +132,15 @@ mod tests {
         let status = described("till", &found);
         assert_eq!((status.available, status.warning), (false, None));
         assert!(status.reason.unwrap().contains("its process was killed"));
+    }
+
+    #[test]
+    fn screenshot_counts_until_its_last_byte_is_sent() {
+        static MEMORY: Semaphore = Semaphore::const_new(10);
+        let rest =
+            Bytes::from_owner(Screenshot::new(vec![0; 3], MEMORY.try_acquire_many(8).unwrap())).slice(2..);
+        assert_eq!(MEMORY.available_permits(), 7);
+        drop(rest);
+        assert_eq!(MEMORY.available_permits(), 10);
     }
 }
