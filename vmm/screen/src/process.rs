@@ -3,6 +3,7 @@
 //! Each source of delays has its own thread, so that a disk or a viewer delays nothing else. All threads start before the
 //! seccomp filter is installed, and handle input only afterwards.
 
+mod backlog;
 mod boot_prompt;
 mod confinement;
 mod control;

@@ -1,6 +1,5 @@
 //! The sockets of viewers and screenshots. One thread serves all viewers in turns, and never waits for a single one.
 
-use std::collections::VecDeque;
 use std::io;
 use std::os::fd::AsFd;
 use std::os::unix::net::{UnixListener, UnixStream};
@@ -9,6 +8,7 @@ use std::time::Duration;
 use nix::poll::{PollFd, PollFlags};
 use nix::sys::socket::MsgFlags;
 
+use super::backlog::Backlog;
 use super::descriptors::{self, if_ready};
 use super::devices::Devices;
 use super::framebuffer::Framebuffer;
@@ -53,7 +53,7 @@ impl io::Write for Abortable {
 }
 
 pub fn serve(listener: &UnixListener, framebuffer: &Framebuffer, devices: &Devices) -> io::Result<()> {
-    let (mut viewers, mut held, mut queue) = (Vec::<Viewer>::new(), Held::default(), VecDeque::new());
+    let (mut viewers, mut held, mut backlog) = (Vec::<Viewer>::new(), Held::default(), Backlog::default());
     loop {
         devices.check_running()?;
         let mut inputs = Vec::new();
@@ -64,11 +64,9 @@ pub fn serve(listener: &UnixListener, framebuffer: &Framebuffer, devices: &Devic
                 viewer.session.leave(&mut held, &mut inputs);
             }
         }
-        queue.extend(inputs);
-        if !queue.is_empty() {
-            devices.deliver(&mut queue);
-        }
-        let accepts = queue.len() < MAX_QUEUED_INPUTS;
+        backlog.inputs.extend(inputs);
+        let waits_until = backlog.deliver(devices.now(), |inputs| devices.deliver(inputs));
+        let accepts = backlog.inputs.len() < MAX_QUEUED_INPUTS;
         if accepts && let Some((socket, _)) = if_ready(listener.accept())? {
             if viewers.len() < MAX_VIEWERS {
                 viewers.push(Viewer::new(socket, devices.now()));
@@ -77,10 +75,10 @@ pub fn serve(listener: &UnixListener, framebuffer: &Framebuffer, devices: &Devic
             }
         }
         for viewer in &mut viewers {
-            viewer.has_queued_inputs &= !queue.is_empty();
+            viewer.has_queued_inputs &= waits_until.is_some();
             viewer.write(framebuffer, devices.now());
         }
-        let wake_at = viewers.iter().filter_map(Viewer::wake_at).min();
+        let wake_at = viewers.iter().filter_map(Viewer::wake_at).chain(waits_until).min();
         let sockets =
             viewers.iter().filter_map(Viewer::interest).chain(accepts.then(|| wait::readable(listener)));
         devices.viewers.sleep(sockets.collect(), wake_at.map(|time| time.saturating_sub(devices.now())))?;
