@@ -39,9 +39,14 @@ impl Grub {
     }
 
     /// Replaces the helper disk at `path`. If it finds no system in a guest with CD drives, the firmware tries those. Blocks.
-    pub fn write_disk(&self, path: &Path, has_cd_drives: bool) -> io::Result<()> {
+    pub fn write_disk(&self, path: &Path, has_cd_drives: bool, has_iso: bool) -> io::Result<()> {
         let (memdisk, program) = (path.with_extension("tar"), path.with_extension("efi"));
-        let ending = if has_cd_drives { fall_through::CONFIGURATION } else { "" };
+        let ending = match (has_cd_drives, has_iso) {
+            (false, _) => "",
+            (true, false) => fall_through::CONFIGURATION,
+            // If the screen is missing, the ISO is a disk, which GRUB does not list as a CD.
+            (true, true) => "\necho \"Starting the CD.\"\nexit\n",
+        };
         std::fs::write(&memdisk, memdisk_archive(&[CONFIGURATION, ending].concat())?)?;
         let modules =
             MODULES.split_whitespace().filter(|name| self.modules.join(format!("{name}.mod")).is_file());

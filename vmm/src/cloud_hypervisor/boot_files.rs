@@ -83,7 +83,7 @@ fn provide_boot_helper(dir: &VmDir, spec: &StartSpec) -> Result<(), Error> {
     }
     match Grub::find() {
         Ok(grub) => grub
-            .write_disk(&path, spec.extras.has_screen)
+            .write_disk(&path, spec.extras.has_screen, spec.extras.isos().iter().any(Option::is_some))
             .map_err(io_error("cannot write the boot helper", &path)),
         // The VM has brought it from another node, or the host's GRUB was removed.
         Err(_) if path.is_file() => Ok(()),

@@ -127,7 +127,10 @@ pub fn at_boot(spec: &StartSpec, dir: &VmDir) -> Vec<Disk> {
         spec.seed_disk().map(|_| Disk { readonly: true, ..Disk::raw(dir.seed_disk(), SEED.to_owned()) });
     let local = spec.local_volumes.iter().map(|volume| scaled(Disk::local(spec, dir, volume)));
     let helper = spec.has_boot_helper().then(|| Disk::read_only(dir.boot_helper(), BOOT_HELPER.to_owned()));
-    disks.into_iter().map(scaled).chain(helper).chain(seed).chain(local).collect()
+    let mut disks: Vec<_> = disks.into_iter().map(scaled).chain(helper).chain(seed).chain(local).collect();
+    // If the screen is missing, its CDs must neither boot before the helper nor rename the other disks.
+    disks.sort_by_key(|disk| spec.extras.has_screen && ISOS.contains(&disk.id.as_str()));
+    disks
 }
 
 /// The device id of a volume.

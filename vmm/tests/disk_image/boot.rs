@@ -123,8 +123,8 @@ fn boot_helper_is_a_disk_with_the_default_loader() {
         return;
     };
     let dir = tempfile::tempdir().unwrap();
-    for has_cd_drives in [false, true] {
-        grub.write_disk(&dir.path().join("boot.img"), has_cd_drives).unwrap();
+    for (has_cd_drives, has_iso) in [(false, false), (true, false), (true, true)] {
+        grub.write_disk(&dir.path().join("boot.img"), has_cd_drives, has_iso).unwrap();
         let disk = std::io::Cursor::new(fs::read(dir.path().join("boot.img")).unwrap());
         let files = fatfs::FileSystem::new(disk, fatfs::FsOptions::new()).unwrap();
         let mut program = Vec::new();
@@ -133,6 +133,7 @@ fn boot_helper_is_a_disk_with_the_default_loader() {
         assert!(
             program.starts_with(b"MZ") && String::from_utf8_lossy(&program).contains("Holm's boot helper")
         );
+        assert_eq!(String::from_utf8_lossy(&program).contains("CD.\"\nexit\n"), has_iso);
         assert_eq!(String::from_utf8_lossy(&program).contains("Starting the CD"), has_cd_drives);
     }
     assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 1);

@@ -72,7 +72,7 @@ mod tests {
         let ids = |config: &VmConfig| Vec::from_iter(config.disks.iter().map(|disk| disk.id.clone()));
         let dir = Path::new("/vm");
         let plain = vm_config(&spec, dir, None, None, false);
-        assert_eq!(ids(&plain), ["root", "iso", "second-iso", "boot-helper"]);
+        assert_eq!(ids(&plain), ["root", "boot-helper", "iso", "second-iso"]);
         let text = serde_json::to_string(&plain).unwrap();
         assert!(!text.contains("shared") && !text.contains("user_devices"), "{text}");
         assert_eq!(ids(&plain.with_screen(dir).unwrap()), ["root", "boot-helper"]);
