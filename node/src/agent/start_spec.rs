@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use holm_model::image::{Image, ImageKind};
 use holm_model::vm::{GuestProfile, Vm};
 use holm_model::{Epoch, State, guests};
+use holm_vmm::boot_helper::Grub;
 use holm_vmm::hypervisor::{Boot, DiskFormat, Error, Extras, Nic, Seed, StartSpec};
 use holm_vmm::lease::Lease;
 use holm_vmm::pci::PciAddress;
@@ -34,6 +35,7 @@ pub fn build(
     let (vm, run, size) = (record.id, record.power.run, record.spec.size);
     let hardware = guest_hardware::wanted(state, record, Vec::new())?;
     let [iso, second_iso] = boots.isos;
+    let installs_without_grub = begins_installation(record) && Grub::find().is_err();
     Ok(StartSpec {
         vm,
         name: record.name.clone(),
@@ -66,7 +68,7 @@ pub fn build(
             has_screen: record.spec.has_screen,
             initramfs: boots.initramfs,
             has_no_seed: record.spec.has_no_seed,
-            needs_boot_helper: guests::needs_boot_helper(state, record),
+            needs_boot_helper: guests::needs_boot_helper(state, record) && !installs_without_grub,
             has_guest_agent: guests::has_guest_agent(state, record),
         },
     })
@@ -111,4 +113,25 @@ fn seed(state: &State, vm: &Vm) -> Option<Seed> {
 fn pci_devices(record: &Vm) -> Result<Vec<PciAddress>, Error> {
     let devices = record.claim.iter().flat_map(|claim| &claim.parts.devices);
     devices.map(|device| device.parse().map_err(|error| Error::Refused(format!("{error}")))).collect()
+}
+
+/// A blank disk needs no helper. Later starts require it, or the installer could boot instead of the installed system.
+fn begins_installation(record: &Vm) -> bool {
+    record.spec.has_screen && record.installer().is_some() && record.rescue.is_none() && !record.root.exists
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_blank_disk_can_start_without_the_helper() {
+        let mut vm = crate::agent::plan::tests::record(holm_model::NodeId(1));
+        vm.spec.has_screen = true;
+        assert!(!begins_installation(&vm));
+        vm.iso = Some(vm.spec.image);
+        assert!(begins_installation(&vm));
+        vm.root.exists = true;
+        assert!(!begins_installation(&vm));
+    }
 }
