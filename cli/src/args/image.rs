@@ -46,6 +46,9 @@ pub struct Target {
 
 #[derive(Clone, Debug, Default, Args)]
 pub struct Import {
+    /// Whether the image is for a CD drive, so that it need not boot.
+    #[arg(skip)]
+    pub is_cd: bool,
     /// A file, an `http://` or `https://` URL, `-` for standard input, or a name from `holm image catalog`.
     pub source: String,
     /// The name of the image. Use 1 to 63 letters, digits, `-`, `_` and `.` [default: the file name without its

@@ -88,7 +88,9 @@ async fn run_once(cx: &Context, typed: &Import, source: &mut Source) -> Result<I
         }
         other => other,
     })?;
-    output::warn(&image.warnings);
+    let mut warnings = image.warnings.clone();
+    warnings.retain(|it| !(typed.is_cd && it.starts_with("the disk may not boot")));
+    output::warn(&warnings);
     Ok(image)
 }
 

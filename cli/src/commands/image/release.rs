@@ -53,6 +53,7 @@ impl Archive {
             return Ok(Self { image: image.clone(), is_new: false });
         }
         let typed = Import {
+            is_cd: false,
             source: std::path::absolute(file).map_err(Error::file("read", file))?.display().to_string(),
             name: None,
             sha256: None,

@@ -27,7 +27,7 @@ pub async fn complete(cx: &Context, body: &mut CreateVm, is_dry_run: bool) -> Re
         body.memory_mib.get_or_insert(DEFAULT_MEMORY_MIB);
     }
     if let Some(source) = body.iso.take() {
-        body.iso = Some(imported(cx, source, is_dry_run).await?);
+        body.iso = Some(image_for(cx, source, is_dry_run, false).await?);
     }
     Ok(())
 }
@@ -36,8 +36,12 @@ pub fn is_file_or_url(source: &str) -> bool {
     source.contains('/') || Path::new(source).is_file()
 }
 
-/// The name of the image for `source`. A file or a URL is imported first.
+/// The name of the image for the CD `source`. A file or a URL is imported first.
 pub async fn imported(cx: &Context, source: String, is_dry_run: bool) -> Result<String, Error> {
+    image_for(cx, source, is_dry_run, true).await
+}
+
+async fn image_for(cx: &Context, source: String, is_dry_run: bool, is_cd: bool) -> Result<String, Error> {
     if !is_file_or_url(&source) {
         return Ok(source);
     }
@@ -63,7 +67,7 @@ pub async fn imported(cx: &Context, source: String, is_dry_run: bool) -> Result<
         None => {
             let image = import::download_and_import(
                 cx,
-                &Import { source, name: Some(name.clone()), ..Import::default() },
+                &Import { source, name: Some(name.clone()), is_cd, ..Import::default() },
             )
             .await?;
             output::note(&format!("image {name} imported ({})", text::bytes(image.size_bytes)));
