@@ -43,12 +43,28 @@ fn setting_applies_from_the_next_start() {
     until_settled(&site);
     let exported = site.good("export");
     assert!(exported.contains("screen: true"), "{exported}");
-    fs::write(site.path("site.yaml"), exported.replace("screen: true", "screen: false")).unwrap();
-    site.good("apply -f @/site.yaml");
+    site.good("vm set till --screen false");
     assert!(site.good("vm show till").contains("keeps its screen"));
     site.bad("vm migrate till", &["screen", "--cold"]);
     site.good("vm migrate till --cold");
     until("the screen is gone", || run_screen(&site).is_null());
+}
+
+#[test]
+fn site_file_restarts_a_vm_to_change_its_screen() {
+    let Some(site) = site() else { return };
+    let write = |has_screen: bool| {
+        let vm = format!("{{name: till, image: disk, memory: 64M, screen: {has_screen}}}");
+        fs::write(site.path("site.yaml"), format!("version: 1\nname: shop\nvms: [{vm}]\n")).unwrap();
+    };
+    write(false);
+    site.good("apply -f @/site.yaml");
+    for has_screen in [true, false] {
+        write(has_screen);
+        site.bad("apply -f @/site.yaml", &["--allow-restart"]);
+        site.good("apply -f @/site.yaml --allow-restart");
+        assert_eq!(run_screen(&site)["present"] == true, has_screen);
+    }
 }
 
 #[test]
@@ -60,7 +76,8 @@ fn cd_follows_its_vm_and_its_lost_image_prevents_no_start() {
     make_iso(&site);
     let create = "vm create till --image disk --memory 64M --screen --second-iso";
     site.bad(&format!("{create} disk"), &["not known to be an ISO"]);
-    site.good(&format!("{create} @/tools.iso"));
+    let warnings = site.warnings(&format!("{create} @/tools.iso"));
+    assert!(!warnings.contains("may not boot"), "{warnings}");
     site.bad("image delete tools", &["till"]);
     site.bad("vm set till --screen false", &["holm vm eject till --drive 2"]);
     site.good("vm migrate till --cold");
@@ -68,8 +85,8 @@ fn cd_follows_its_vm_and_its_lost_image_prevents_no_start() {
 
     site.good("vm stop till --force");
     let image = site.json("image show tools");
-    for node in ["node1", "node2"] {
-        fs::remove_file(site.data_dir(&json!(node)).join("images").join(image["sha256"].as_str().unwrap()))
+    for node in site.dev.nodes() {
+        fs::remove_file(site.data_dir(&node["name"]).join("images").join(image["sha256"].as_str().unwrap()))
             .unwrap();
     }
     site.good("vm start till");

@@ -233,6 +233,7 @@ fn needs_restart(setting: &str, new: &SiteVm, old: &SiteVm) -> bool {
             new < old || new > old.saturating_mul(8).max(16 << 10) || !(new - old).is_multiple_of(128)
         }),
         "copies" => new.copies > old.copies,
+        "screen" => true,
         _ => old.networks.iter().flatten().any(|port| steps::is_address_of(setting, &port.network)),
     }
 }

@@ -7,6 +7,7 @@ use holm_api::{Code, RebootVm};
 use holm_model::State;
 use holm_model::command::SiteReport;
 use holm_model::replication::{ProtectionState, protection};
+use holm_model::screen::{self, ScreenDevices};
 use holm_model::site::Stage;
 use holm_model::vm::{Vm, VmStatus, WantPower};
 use holm_site_file::Site;
@@ -140,6 +141,17 @@ fn verdict(state: &State, vm: &Vm) -> Verdict {
                 Verdict::Unprotected(why)
             }
         }
-        (None, _) => Verdict::Works,
+        (None, _) => screen_verdict(vm),
+    }
+}
+
+/// Compares the setting with that of the present run. A restart would not help on a node without screens.
+fn screen_verdict(vm: &Vm) -> Verdict {
+    match (screen::devices(vm), vm.spec.has_screen) {
+        (None, _) if vm.is_on() && vm.status == VmStatus::Active => Verdict::Busy,
+        (Some(ScreenDevices::Off), true) | (Some(ScreenDevices::Present { .. }), false) => {
+            Verdict::NeedsRestart("a running guest cannot gain or lose a screen".to_owned())
+        }
+        _ => Verdict::Works,
     }
 }
