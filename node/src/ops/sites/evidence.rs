@@ -20,7 +20,9 @@ pub fn affects_guest(step: &Step) -> bool {
     match &step.work {
         Work::Vm(VmStep::Protect(_) | VmStep::Delete | VmStep::SetSnapshotSchedule(_)) => false,
         Work::Vm(VmStep::Patch(patch)) => {
-            patch.copies.is_some() || patch.readiness.as_ref().is_some_and(|it| *it != Readiness::default())
+            patch.copies.is_some()
+                || patch.screen.is_some()
+                || patch.readiness.as_ref().is_some_and(|it| *it != Readiness::default())
         }
         work => matches!(work, Work::Vm(_)),
     }
