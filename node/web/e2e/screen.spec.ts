@@ -138,6 +138,34 @@ test('the full screen returns after a reboot and a migration', async ({ page, cl
   await expect(button(page, 'Full screen')).toBeVisible();
 });
 
+test("the top shows the change of a cell's CD, and forms return the keyboard", async ({ page, newCluster }) => {
+  const [top, cell] = [await newCluster(1), await newCluster(1)];
+  await top.close();
+  writeFileSync(join(cell.folder, 'setup.iso'), installer());
+  await cell.sh('holm vm create till --iso ./setup.iso --screen --disk 1G --memory 256M');
+  await cell.sh(`holm cell join ${await top.sh('holm cell token create')} --name harbour`);
+  await page.goto((await top.proxy()).replace('/ui/', '/ui/vms/till/screen'));
+  await expect(page.getByRole('application')).toBeFocused();
+  await link(page, 'Reboot').click();
+  await submit(page, 'Reboot till');
+  await expect.poll(() => cell.vm('till')).toMatchObject({ observed: { run: 2, state: 'running' } });
+  const guest = await Guest.start(cell, 'till');
+  await guest.expectPicture(page);
+  await page.keyboard.press('Enter');
+  await guest.expectKeys('0+40');
+
+  await link(page, 'Eject CD 1').click();
+  await submit(page, 'Eject CD 1');
+  await expect(link(page, 'Insert CD 1')).toBeVisible();
+  await expect(page.getByRole('application')).toBeFocused();
+
+  await link(page, 'Insert CD 1').click();
+  await link(page, "Choose from the cell's ISOs").click();
+  await field(page, 'Image').selectOption('setup');
+  await submit(page, 'Insert CD 1');
+  await expect(link(page, 'Eject CD 1')).toBeVisible();
+});
+
 test('the tab explains why a screen is missing or takes no keys', async ({ page, cluster }) => {
   await cluster.createVms({ name: 'till' });
   await page.goto(cluster.url('vms/till/screen'));

@@ -74,7 +74,7 @@ export function CreateVmPanel(): VNode {
     ...createRequest(values, resolved),
     password_hash: values.password && resolved.hasSeed ? SAMPLE_HASH : undefined,
   };
-  const hasSize = body.flavor || (body.memory_mib && body.vcpus);
+  const hasSize = body.flavor || (body.memory_mib && body.vcpus && (body.disk_gib || !resolved.isIso));
   const isComplete =
     values.source &&
     resolved.isImageStored &&

@@ -1,9 +1,10 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import { write } from '../api/client';
+import { cellHref } from '../api/remote';
 import type { ScreenStatus, Vm } from '../api/types';
 import { isIso } from '../create/offers';
-import { may } from '../session/session';
+import { currentUser, may } from '../session/session';
 import { panelHref, param } from '../shell/router';
 import { vmCommand } from '../vms/vm-state';
 import { Badge } from '../widgets/badge';
@@ -81,10 +82,15 @@ function InsertCdPanel({ vm, drive }: DriveProps): VNode {
         none="Choose an ISO"
         help={
           vm.cell
-            ? `Cell ${vm.cell} must have this ISO. For the cell's own ISOs, open it under Cells.`
+            ? `These are the top's ISOs. Cell ${vm.cell} must have one with the same name.`
             : 'To use another ISO, first add it under Images.'
         }
       />
+      {vm.cell && currentUser().role === 'administrator' && (
+        <a href={`${cellHref(vm.cell)}vms/${vm.id}/screen?do=insert-cd&on=${drive}`} target="_self">
+          Choose from the cell's ISOs
+        </a>
+      )}
     </ConfirmPanel>
   );
 }

@@ -1,13 +1,13 @@
 import './screen.css';
 import type { VNode } from 'preact';
-import { useLayoutEffect, useRef, useState } from 'preact/hooks';
+import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { read, routeUrl } from '../api/client';
 import { asProblem } from '../api/problem';
 import { send } from '../api/transport';
 import type { ScreenStatus, Vm } from '../api/types';
 import { useQuery } from '../live/query';
 import { may } from '../session/session';
-import { panelHref } from '../shell/router';
+import { panelHref, param } from '../shell/router';
 import { saveFile } from '../text/files';
 import { isSimulated } from '../vms/vm-state';
 import { Badge } from '../widgets/badge';
@@ -82,6 +82,18 @@ function Screen({ vm, status }: { vm: Vm; status?: ScreenStatus }): VNode {
     // Keys that are meant for another control must not reach the guest.
     if ([opener, document.body].includes(document.activeElement)) connection?.focus();
   }, [connection]);
+
+  // A form returns the focus to its link, so an Enter for the boot menu would open Reboot again.
+  const panel = param('do');
+  const hadPanel = useRef(false);
+  useEffect(() => {
+    if (hadPanel.current && !panel && !absence) {
+      if (document.activeElement instanceof HTMLElement) document.activeElement.blur();
+      connection?.focus();
+    }
+    // While a text is typed, the focus stays on the button that stops it.
+    hadPanel.current = Boolean(panel) && panel !== 'paste';
+  }, [panel]);
 
   /** The focus returns to the guest. Otherwise its next Enter would press the button again. */
   const tool = (action: () => unknown) => async (): Promise<void> => {

@@ -20,6 +20,9 @@ import { SnapshotsTab } from './snapshots-tab';
 import { SummaryTab } from './summary-tab';
 import { VmActions, VmPanel } from './vm-actions';
 
+/** The top stores only a summary of a cell's VM. Other changes, such as that of a CD, cause no event there. */
+const CELL_REFRESH_MS = 3000;
+
 const TABS: { path: string; label: string; View: (props: { vm: Vm }) => VNode }[] = [
   { path: '', label: 'Summary', View: SummaryTab },
   { path: 'console', label: 'Console', View: ConsoleTab },
@@ -34,7 +37,9 @@ const TABS: { path: string; label: string; View: (props: { vm: Vm }) => VNode }[
 ];
 
 export function VmPage({ nameOrId, tab }: { nameOrId: string; tab: string }): VNode {
-  const query = useQuery(nameOrId, (signal) => read('/v1/vms/{vm}', { path: { vm: nameOrId }, signal }));
+  const query = useQuery(nameOrId, (signal) => read('/v1/vms/{vm}', { path: { vm: nameOrId }, signal }), {
+    refreshMs: ({ cell }) => (cell ? CELL_REFRESH_MS : undefined),
+  });
   const parent = { label: 'VMs', href: href(['vms']) };
   const vm = query.data;
   if (!vm) {
