@@ -10,6 +10,7 @@ use std::process::Command;
 use crate::seed::disk::write_fat;
 
 const CONFIGURATION: &str = include_str!("boot_helper.cfg");
+const SKIP_DRIVES: &str = include_str!("boot_helper/skip_drives.cfg");
 const LABEL: [u8; 11] = *b"HOLMBOOT   ";
 const PROGRAMS: [&str; 2] = ["grub-mkimage", "grub2-mkimage"];
 const MODULE_DIRS: [&str; 2] = ["/usr/lib/grub/x86_64-efi", "/usr/share/grub2/x86_64-efi"];
@@ -47,7 +48,9 @@ impl Grub {
             // If the screen is missing, the ISO is a disk, which GRUB does not list as a CD.
             (true, true) => "\necho \"Starting the CD.\"\nexit\n",
         };
-        std::fs::write(&memdisk, memdisk_archive(&[CONFIGURATION, ending].concat())?)?;
+        let search = if has_cd_drives { SKIP_DRIVES } else { "" };
+        let configuration = ["set disk=hd0\n", search, CONFIGURATION, ending].concat();
+        std::fs::write(&memdisk, memdisk_archive(&configuration)?)?;
         let modules =
             MODULES.split_whitespace().filter(|name| self.modules.join(format!("{name}.mod")).is_file());
         let mut command = Command::new(&self.program);
