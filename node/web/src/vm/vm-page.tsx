@@ -20,8 +20,12 @@ import { SnapshotsTab } from './snapshots-tab';
 import { SummaryTab } from './summary-tab';
 import { VmActions, VmPanel } from './vm-actions';
 
-/** The top stores only a summary of a cell's VM. Other changes, such as that of a CD, cause no event there. */
-const CELL_REFRESH_MS = 3000;
+const REFRESH_MS = 2000;
+
+/** A top has events only for the summary of a cell's VM, and a node's report of a screen or a CD causes none. */
+function changesWithoutEvent({ cell, run_screen: run }: Vm): boolean {
+  return Boolean(cell || (run && (run.present === null || run.pending_cds.length > 0)));
+}
 
 const TABS: { path: string; label: string; View: (props: { vm: Vm }) => VNode }[] = [
   { path: '', label: 'Summary', View: SummaryTab },
@@ -38,7 +42,7 @@ const TABS: { path: string; label: string; View: (props: { vm: Vm }) => VNode }[
 
 export function VmPage({ nameOrId, tab }: { nameOrId: string; tab: string }): VNode {
   const query = useQuery(nameOrId, (signal) => read('/v1/vms/{vm}', { path: { vm: nameOrId }, signal }), {
-    refreshMs: ({ cell }) => (cell ? CELL_REFRESH_MS : undefined),
+    refreshMs: (vm) => (changesWithoutEvent(vm) ? REFRESH_MS : undefined),
   });
   const parent = { label: 'VMs', href: href(['vms']) };
   const vm = query.data;
