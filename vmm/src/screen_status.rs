@@ -15,6 +15,10 @@ pub struct ScreenStatus {
     pub missing: Option<String>,
     /// Why the screen does not work at present. The driver keeps trying to restore it.
     pub failure: Option<String>,
+    /// Whether the display is disconnected until the guest reboots.
+    pub has_lost_display: bool,
+    /// Whether the keyboard, the tablet and the drives are disconnected until the guest reboots. The picture is not affected.
+    pub has_lost_usb: bool,
     /// Whether the guest polls the keyboard.
     pub has_usb_driver: bool,
     pub cds: [Option<Cd>; CD_DRIVES],

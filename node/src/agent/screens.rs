@@ -25,6 +25,7 @@ use crate::consensus::propose::propose;
 use crate::diagnostics::error_chain::chain;
 
 const RETRY: Duration = Duration::from_secs(5);
+const LOST_DRIVES: &str = "the guest has lost its CD drives, and gets the CD only after a reboot";
 
 /// Runs until cancelled.
 pub async fn run(app: Shared, images: Images, stop: CancellationToken) {
@@ -121,10 +122,10 @@ impl Drives<'_> {
             Some(ScreenStatus { missing: Some(reason), .. }) => {
                 ScreenDevices::Missing { reason: clip(&reason) }
             }
-            Some(ScreenStatus { cds: [first, second], .. }) => {
-                let first = self.change(state, vm, Drive::First, first).await;
+            Some(ScreenStatus { cds: [first, second], has_lost_usb, .. }) => {
+                let first = self.change(state, vm, Drive::First, first, has_lost_usb).await;
                 ScreenDevices::Present {
-                    drives: [first, self.change(state, vm, Drive::Second, second).await],
+                    drives: [first, self.change(state, vm, Drive::Second, second, has_lost_usb).await],
                 }
             }
         };
@@ -137,7 +138,14 @@ impl Drives<'_> {
     }
 
     /// A drive stays empty until its image is here. It has no result before the first attempt to fetch that has ended.
-    async fn change(&self, state: &State, vm: &Vm, drive: Drive, has: Option<Cd>) -> Option<CdResult> {
+    async fn change(
+        &self,
+        state: &State,
+        vm: &Vm,
+        drive: Drive,
+        has: Option<Cd>,
+        is_lost: bool,
+    ) -> Option<CdResult> {
         let (change, file) =
             (vm.cd_change(drive), image_in(state, vm, drive).and_then(|it| self.images.stored(it)));
         let lacks_image = vm.cd(drive).is_some() && file.is_none();
@@ -149,7 +157,8 @@ impl Drives<'_> {
             return Some(CdResult { change, failure: Some(clip(&chain(&error))) });
         }
         let failure = if lacks_image { Some(self.fetch_failures[drive.index()].clone()?) } else { None };
-        Some(CdResult { change, failure })
+        let is_unseen = is_lost && is_new && vm.cd(drive).is_some();
+        Some(CdResult { change, failure: failure.or_else(|| is_unseen.then(|| LOST_DRIVES.to_owned())) })
     }
 
     /// Fetches the image of a drive that waits for one. Otherwise it pauses, and repeats the failed transfers.

@@ -14,7 +14,7 @@ use serde_json::json;
 
 use crate::hotplug::{info, of_disks, reset_guest};
 use crate::rig::{Death, PATIENCE, Rig, script, signal};
-use crate::screen::{process_of, provide_rom, start, status, until_controllers};
+use crate::screen::{interrupt, process_of, provide_rom, start, status, until_controllers};
 
 /// The shim reads the ROM from a pipe, which ends when its program is no longer executable.
 const FORBID_EXECUTION: &str =
@@ -69,6 +69,9 @@ async fn guest_outlives_an_outage_and_gets_its_screen_back_at_a_reboot() {
     while let Some(failure) = status(&rig, vm).await.failure {
         assert!(wait.pause_async().await, "{failure}");
     }
+    while status(&rig, vm).await.has_lost_display {
+        assert!(wait.pause_async().await, "the display is still lost");
+    }
 }
 
 #[tokio::test]
@@ -87,4 +90,25 @@ async fn process_that_a_debugger_holds_is_killed_without_a_request() {
     death.seen().await;
     assert!(begun.elapsed() < Duration::from_secs(5));
     until_controllers(&rig, vm, "usb-29", 2).await;
+}
+
+#[tokio::test]
+async fn guest_without_a_free_slot_loses_only_its_usb_devices_until_it_reboots() {
+    let Some(rig) = Rig::real_with("no slot for USB", provide_rom).await else { return };
+    let vm = start(&rig, Variant::ResetOnInput).await.vm;
+    for (configured, plugged) in [("usb-31", 1), ("usb-29", 2), ("usb-28", 3), ("usb-27", 4)] {
+        until_controllers(&rig, vm, configured, plugged).await;
+        interrupt(&rig, vm, libc::SIGKILL).await;
+    }
+    let mut wait = Wait::up_to(PATIENCE);
+    while !status(&rig, vm).await.has_lost_usb {
+        assert!(wait.pause_async().await, "the loss is not reported");
+    }
+    let found = status(&rig, vm).await;
+    assert_eq!((found.failure, found.has_lost_display), (None, false));
+    assert!(rig.driver.screenshot(vm).await.unwrap().starts_with(b"\x89PNG"));
+    reset_guest(&rig, vm).await;
+    while status(&rig, vm).await.has_lost_usb {
+        assert!(wait.pause_async().await, "the devices are still lost");
+    }
 }

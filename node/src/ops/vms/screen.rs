@@ -79,15 +79,25 @@ pub async fn status(app: &App, vm: VmId) -> Result<ScreenStatus> {
 fn described(name: &str, found: &hypervisor::ScreenStatus) -> ScreenStatus {
     let missing = found.missing.as_ref().map(|reason| codes::vm_runs_without_screen(&name, reason));
     let reason = missing.or_else(|| found.failure.as_ref().map(|cause| codes::screen_failed(&name, cause)));
+    let lost = |devices: &str| {
+        format!(
+            "VM `{name}` lost its {devices} when the screen's process failed. Run `holm vm reboot {name}`"
+        )
+    };
+    let reason = reason.map(|it| it.worded()).or_else(|| found.has_lost_display.then(|| lost("display")));
+    let warning = if found.has_lost_usb {
+        Some(lost("keyboard, mouse and CD drives"))
+    } else {
+        (!found.has_usb_driver).then(|| codes::screen_without_usb_driver(&name).worded())
+    };
     let available = reason.is_none();
     let ejected =
         (1..).zip(&found.cds).filter(|(_, cd)| cd.as_ref().is_some_and(|cd| cd.is_ejected_by_guest));
     ScreenStatus {
         available,
-        reason: reason.map(|it| it.worded()),
+        reason,
         has_usb_driver: found.has_usb_driver,
-        warning: (available && !found.has_usb_driver)
-            .then(|| codes::screen_without_usb_driver(&name).worded()),
+        warning: warning.filter(|_| available),
         ejected_by_guest: ejected.map(|(drive, _)| drive).collect(),
         restarts: found.restarts,
     }
@@ -119,6 +129,18 @@ fn name_of(app: &App, id: VmId) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn lost_devices_need_a_reboot_and_only_the_display_ends_the_picture() {
+        for has_lost_display in [false, true] {
+            let found =
+                hypervisor::ScreenStatus { has_lost_display, has_lost_usb: true, ..Default::default() };
+            let status = described("till", &found);
+            assert_eq!(status.available, !has_lost_display);
+            let text = status.reason.xor(status.warning).unwrap();
+            assert!(text.contains("holm vm reboot till") && !text.contains("keeps trying"), "{text}");
+        }
+    }
 
     #[test]
     fn guest_is_blamed_only_while_its_screen_works() {

@@ -103,11 +103,11 @@ impl Supervisor {
     }
 
     pub fn status(&self) -> ScreenStatus {
-        let lost = (self.has_lost_display || self.replug.lacks_slot()).then(|| {
-            "the screen's process was restarted, and its devices cannot be connected again. Reboot the VM"
-                .to_owned()
-        });
-        ScreenStatus { failure: self.status.failure.clone().or(lost), ..self.status.clone() }
+        ScreenStatus {
+            has_lost_display: self.has_lost_display,
+            has_lost_usb: self.replug.lacks_slot(),
+            ..self.status.clone()
+        }
     }
 
     /// Whether a process runs, and has confirmed all requests.
