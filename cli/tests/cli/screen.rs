@@ -147,3 +147,21 @@ async fn reader_is_refused_before_a_viewer_connects() {
     let (code, _, errors) = outcome(&["vm", "screen", "web", "--listen", "0", "--endpoint", &endpoint]).await;
     assert!(code == 1 && errors.contains("requires the role operator"), "{errors}");
 }
+
+#[tokio::test]
+async fn start_without_the_screen_warns_even_before_the_node_has_reported_it() {
+    for (verb, present) in [("start", None), ("reboot", Some(false))] {
+        let mut record = vm("ACTIVE", None);
+        record["screen"] = json!(true);
+        record["run_screen"] =
+            json!({"present": present, "message": present.map(|_| "no ROM"), "pending_cds": []});
+        let status =
+            json!(holm_api::vm::ScreenStatus { reason: Some("no ROM".into()), ..Default::default() });
+        let (_server, endpoint) = cluster(move |got| {
+            Act::json(200, if got.target.ends_with("/screen/status") { &status } else { &record })
+        })
+        .await;
+        let (code, _, errors) = outcome(&["vm", verb, "web", "--endpoint", &endpoint]).await;
+        assert!(code == 0 && errors.contains("warning: no ROM"), "{verb}: {errors}");
+    }
+}

@@ -2,13 +2,14 @@
 
 use std::time::Duration;
 
+use holm_api::vm::ScreenStatus;
 use holm_api::{Code, CreateVm, Image, Vm};
 
 use crate::client::path;
 use crate::commands::Context;
 use crate::error::Error;
-use crate::output::note;
 use crate::output::record::name_among_all;
+use crate::output::{note, warn};
 
 pub const NO_LIVE_MIGRATION: &str =
     "note: a VM with a screen cannot migrate live. A cold migration, also in a drain, restarts its guest";
@@ -39,6 +40,19 @@ async fn is_windows(cx: &Context, image: &str) -> bool {
     let target = path::stale(&format!("/v1/images/{}", path::encode(image)));
     let found = tokio::time::timeout(LOOKUP_TIMEOUT, cx.client.get::<Image>(&target)).await;
     matches!(found, Ok(Ok(image)) if image.is_windows())
+}
+
+/// Warns if the guest runs without its screen. The record shows that only a moment after the start, so the node may be asked.
+pub async fn after_start(cx: &Context, vm: &Vm) {
+    let Some(run) = vm.run_screen.as_ref().filter(|_| vm.screen) else { return };
+    if run.present.is_some() {
+        return warn(run.message.as_slice());
+    }
+    let target = format!("/v1/vms/{}/screen/status", vm.id);
+    if let Ok(Ok(status)) = tokio::time::timeout(LOOKUP_TIMEOUT, cx.client.get::<ScreenStatus>(&target)).await
+    {
+        warn(status.reason.as_slice());
+    }
 }
 
 /// The lines that follow the result of a creation.

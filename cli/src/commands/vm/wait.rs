@@ -59,6 +59,9 @@ pub async fn follow(
         (Ok(_), Some(now)) => {
             // The VM may have reached a node that lacks its network.
             warn(&now.warnings);
+            if matches!(goal, Goal::Running | Goal::Booted(_) | Goal::Protected) {
+                Box::pin(super::screen_advice::after_start(cx, &now)).await;
+            }
             Ok(now)
         }
         (Err(Error::Failed { .. }), Some(now)) => Err(missed(&now, goal, &cause(&now, goal, &wait.last))),

@@ -12,7 +12,10 @@ use crate::ops::{Failure, Intent, Result};
 /// Starts a VM that is off, or schedules a VM again that found no node.
 pub async fn start(app: &Shared, intent: &Intent, name: &str) -> Result<Admitted> {
     let stop = StopMode::Graceful { timeout_s: DEFAULT_STOP_TIMEOUT_S };
-    set_power(app, intent, name, WantPower::On, false, stop).await.map(super::lost::with_warnings)
+    set_power(app, intent, name, WantPower::On, false, stop)
+        .await
+        .map(super::lost::with_warnings)
+        .map(with_screen_warning)
 }
 
 pub async fn stop(app: &Shared, intent: &Intent, name: &str, body: &StopVm) -> Result<Admitted> {
@@ -23,7 +26,15 @@ pub async fn stop(app: &Shared, intent: &Intent, name: &str, body: &StopVm) -> R
 
 pub async fn reboot(app: &Shared, intent: &Intent, name: &str, body: &RebootVm) -> Result<Admitted> {
     let stop = stop_mode("a hard reboot", body.hard, body.timeout_s, usual_timeout_s(app, intent, name))?;
-    set_power(app, intent, name, WantPower::On, true, stop).await
+    set_power(app, intent, name, WantPower::On, true, stop).await.map(with_screen_warning)
+}
+
+fn with_screen_warning(mut admitted: Admitted) -> Admitted {
+    let state = &admitted.accepted.published.state;
+    let warning =
+        super::metadata::changed_vm(&admitted).and_then(|vm| super::screen_setting::node_warning(state, vm));
+    admitted.warnings.extend(warning);
+    admitted
 }
 
 /// Pauses the guest of a running VM, or resumes it.
