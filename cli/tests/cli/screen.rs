@@ -92,7 +92,10 @@ fn cds_change_without_a_restart_unless_it_is_requested() {
         let vm = site.json(line);
         assert_eq!(json!([vm["iso"]["name"], vm["second_iso"]["name"], vm["run"]]), expected, "{line}");
     }
-    site.bad("vm eject till", &["no ISO in drive 1"]);
+    for line in ["vm eject till", "vm eject till --drive 2"] {
+        assert!(site.good(line).contains("is already empty"), "{line}");
+    }
+    site.bad("vm eject text --drive 2", &["no ISO in drive 2"]);
     site.bad("vm insert till data --drive 3", &["must be 1 or 2"]);
     site.good("vm stop till --force");
     assert_eq!(site.json("vm insert till installer")["iso"]["name"], "installer");
@@ -129,6 +132,7 @@ async fn older_release_is_named_as_the_cause() {
 async fn ejection_restarts_only_a_guest_that_is_known_to_have_no_drives() {
     for (present, route) in [(None, "/cds/1"), (Some(true), "/cds/1"), (Some(false), "/eject")] {
         let mut record = vm("ACTIVE", None);
+        record["iso"] = json!({"id": record["id"], "name": "installer"});
         record["run_screen"] = json!({"present": present, "message": null, "pending_cds": []});
         let (_server, endpoint) = cluster(move |got| match got.target.as_str() {
             "/v1/vms/web" => Act::json(200, &record),

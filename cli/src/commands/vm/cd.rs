@@ -62,10 +62,26 @@ pub async fn eject(cx: &Context, typed: &Eject) -> Result<(), Error> {
     let vm = current(cx, &typed.vm).await?;
     // A run keeps the devices with which it began, whatever the setting is now. A guest that may have drives is not restarted.
     let has_drives = vm.run_screen.as_ref().map_or(vm.screen, |run| run.present != Some(false));
+    let iso = if typed.drive == 1 { &vm.iso } else { &vm.second_iso };
+    if iso.is_none() && !typed.hard && (vm.screen || has_drives) {
+        return Box::pin(confirm_empty(cx, vm, typed, has_drives)).await;
+    }
     if typed.drive == 1 && (typed.hard || !has_drives) {
         return Box::pin(eject_and_restart(cx, typed)).await;
     }
     Box::pin(change(cx, &vm, typed.drive, None, typed.wait.up_to(EJECT_LIMIT))).await
+}
+
+/// An earlier ejection may still be waiting for the VM's node.
+async fn confirm_empty(cx: &Context, mut vm: Vm, typed: &Eject, has_drives: bool) -> Result<(), Error> {
+    let drive = format!("drive {} of VM {}", typed.drive, name_among_all(&vm.project, &vm.name));
+    if has_drives && vm.pending_cd(typed.drive).is_some() {
+        let Some(limit) = typed.wait.up_to(EJECT_LIMIT) else {
+            return cx.output.done(&vm, &format!("the change of {drive} is accepted"));
+        };
+        vm = Box::pin(wait::until(cx, vm, Goal::Cd(typed.drive), limit)).await?;
+    }
+    cx.output.done(&vm, &format!("{drive} is already empty"))
 }
 
 /// Refuses the top's summary of a VM, which omits the screen. An ejection would otherwise restart a guest that has one.
