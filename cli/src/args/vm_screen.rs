@@ -7,17 +7,35 @@ use clap::Args;
 
 use super::ui::Ui;
 use super::value::BoundedWait;
+use crate::error::Error;
+
+const VNC_PORT: &str = "5900";
 
 #[derive(Debug, Args)]
 pub struct Screen {
     /// The name or id of the VM.
-    pub vm: String,
+    #[arg(required_unless_present = "listen")]
+    vm: Option<String>,
     /// Serve VNC viewers on this port or loopback address instead, without a password [default: 127.0.0.1:5900].
-    #[arg(long, value_name = "ADDRESS", num_args = 0..=1, default_missing_value = "5900", value_parser = loopback)]
+    #[arg(long, value_name = "ADDRESS", num_args = 0..=1, default_missing_value = VNC_PORT)]
     #[arg(conflicts_with_all = ["port", "no_browser", "link"])]
-    pub listen: Option<SocketAddr>,
+    listen: Option<String>,
     #[command(flatten)]
     pub page: Ui,
+}
+
+impl Screen {
+    /// The VM and the address for viewers. In `--listen till`, clap takes the VM for the option's value.
+    pub fn target(&self) -> Result<(&str, Option<SocketAddr>), Error> {
+        let hint = "for example, run `holm vm screen VM --listen 5901`";
+        let (vm, address) = match (self.vm.as_deref(), self.listen.as_deref()) {
+            (Some(vm), address) => (vm, address),
+            (None, Some(vm)) if !vm.contains(':') && loopback(vm).is_err() => (vm, Some(VNC_PORT)),
+            (None, _) => return Err(Error::usage("the name of the VM is missing", hint)),
+        };
+        let address = address.map(loopback).transpose();
+        Ok((vm, address.map_err(|why| Error::usage(format!("--listen {why}"), hint))?))
+    }
 }
 
 #[derive(Debug, Args)]
@@ -62,7 +80,27 @@ fn loopback(text: &str) -> Result<SocketAddr, &'static str> {
 
 #[cfg(test)]
 mod tests {
+    use clap::Parser;
+
     use super::*;
+    use crate::args::{Cli, Noun, vm};
+
+    #[test]
+    fn vm_can_follow_listen() {
+        for (line, port) in [
+            ("--listen till", Some(5900)),
+            ("till --listen", Some(5900)),
+            ("--listen 1 till", Some(1)),
+            ("--listen", None),
+            ("--listen 1", None),
+            ("till --listen 0.0.0.0:1", None),
+        ] {
+            let cli = Cli::try_parse_from(format!("holm vm screen {line}").split(' ')).unwrap();
+            let Noun::Vm(vm::Verb::Screen(typed)) = cli.noun else { panic!("{line}") };
+            let found = typed.target().ok().map(|(name, address)| (name, address.unwrap().port()));
+            assert_eq!(found, port.map(|port| ("till", port)), "{line}");
+        }
+    }
 
     #[test]
     fn viewers_are_served_only_on_loopback() {

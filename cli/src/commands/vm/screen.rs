@@ -16,17 +16,18 @@ use crate::error::Error;
 use crate::output::{note, print, warn};
 
 pub async fn run(cx: &Context, typed: &Screen) -> Result<(), Error> {
+    let (name, address) = typed.target()?;
     require_operator(cx).await?;
-    let target = path::of("vms", &typed.vm, "/screen/status")?;
+    let target = path::of("vms", name, "/screen/status")?;
     let status: ScreenStatus = cx.client.get(&target).await.map_err(explain_older_release)?;
     // Like the console, the screen must work without a leader.
-    let vm: Vm = cx.client.get(&path::stale(&path::of("vms", &typed.vm, "")?)).await?;
+    let vm: Vm = cx.client.get(&path::stale(&path::of("vms", name, "")?)).await?;
     match status.reason {
         Some(reason) if !vm.screen => return Err(Error::failed(reason)),
         // The user may want to watch the next boot from its beginning.
         reason => warn(reason.as_slice()),
     }
-    if let Some(address) = typed.listen {
+    if let Some(address) = address {
         warn(status.warning.as_slice());
         return Box::pin(listen(cx, &vm, address)).await;
     }
