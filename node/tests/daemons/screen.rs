@@ -31,7 +31,7 @@ async fn import_iso(node: &Daemon) {
     primary[80..88].copy_from_slice(&[32, 0, 0, 0, 0, 0, 0, 32]);
     primary[128..130].copy_from_slice(&2048_u16.to_le_bytes());
     iso[17 * 2048..][..7].copy_from_slice(b"\xffCD001\x01");
-    node.send(Method::POST, "/v1/images?name=tools&kind=disk", &[], iso.into()).await.expect(201);
+    node.send(Method::POST, "/v1/images?name=tools&kind=raw-disk", &[], iso.into()).await.expect(201);
 }
 
 /// Exchanges the versions. The screen then offers the one security type None.
@@ -71,6 +71,8 @@ async fn screen_works_through_another_node_until_the_vm_stops() {
     assert_eq!(first.get(SCREEN).await.expect(426).header("upgrade"), PROTOCOL);
     let mut socket = open_at(SCREEN, connect(&first).await, &[PROTOCOL], &[]).await.unwrap();
     assert_rfb(&mut socket).await;
+    let log = first.get("/v1/audit").await.json.to_string();
+    assert!(log.contains("\"status\":101"), "the screen is audited while it is open: {log}");
     assert_png(first.get("/v1/vms/web/screenshot").await);
     Box::pin(assert_cds_change(&first)).await;
     let refused = first.put("/v1/vms/web/cds/1", json!({"image": "guest"})).await.json;
@@ -123,14 +125,14 @@ async fn screen_in_a_cell_needs_an_operator_is_audited_and_ends_with_the_session
     assert_png(browser.send("GET /v1/vms/web/screenshot", &anna.headers()).await);
     let mut socket = browser.websocket(&anna, SCREEN, PROTOCOL).await.unwrap();
     assert_rfb(&mut socket).await;
-    browser.send("DELETE /v1/sessions/current", &anna.headers()).await.expect(204);
-    assert_eq!(next(&mut socket).await, None);
     let recorded = async |node: &Daemon| {
         let log = node.get("/v1/audit?actor=anna").await.json.to_string();
         (log.contains("web/screen\"") && log.contains("web/screenshot")).then_some(log)
     };
-    let log = top.until("the screen and the screenshot are audited", recorded).await;
+    let log = top.until("the open screen and the screenshot are audited", recorded).await;
     assert!(!log.contains("screen/status"), "{log}");
+    browser.send("DELETE /v1/sessions/current", &anna.headers()).await.expect(204);
+    assert_eq!(next(&mut socket).await, None);
 
     let boss = browser.sign_in(&bearer(top, "boss", "administrator").await).await;
     let mut socket =
