@@ -1,6 +1,7 @@
 //! The commands of `holmd`. All of them except `run` and `watchdog --enable` work on this host's files, without the REST API.
 
 mod check_release;
+mod download;
 mod fallback;
 mod guests;
 mod hypervisor_release;

@@ -5,12 +5,12 @@
 use std::fs::{self, File, Permissions};
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
-use std::process::Command;
 
 use anyhow::{Context, Result, anyhow, ensure};
 use holm_raft::ClusterHypervisor;
 use holm_vmm::cloud_hypervisor::{RELEASE_DIR, file_sha256, find_program, firmware};
 
+use super::download::download;
 use super::hypervisor_release::{self, Wanted, tag_of};
 use super::output::print;
 use super::screen_rom;
@@ -226,20 +226,6 @@ impl ReleaseFile {
             anyhow!("{error}. Try again, or download the file on another machine and run `holmd install-hypervisor --from DIR`")
         })
     }
-}
-
-pub fn download(url: &str, to: &Path) -> Result<()> {
-    print(&format!("Downloading {url}"));
-    let status = Command::new("curl")
-        .args(["--fail", "--location", "--proto", "=https", "--progress-bar", "--retry", "3"])
-        // Fails a download that has stalled, but not one that is only slow.
-        .args(["--connect-timeout", "30", "--speed-limit", "1", "--speed-time", "60", "--output"])
-        .arg(to)
-        .arg(url)
-        .status()
-        .map_err(|error| anyhow!("cannot run curl: {error}. Install curl"))?;
-    ensure!(status.success(), "the download of {url} failed ({status})");
-    Ok(())
 }
 
 /// The version of the program at `path`, if Holm can use it.

@@ -12,7 +12,7 @@ use holm_vmm::durable::{self, Sync};
 use holm_vmm::option_rom::source::{self, Rom};
 use holm_vmm::option_rom::{FILE, IS_SUPPORTED, LICENSE_FILE};
 
-use super::install_hypervisor::download;
+use super::download::download;
 use super::output::print;
 
 const POOL: &str = "https://deb.debian.org/debian/pool/main/e/edk2/";
