@@ -77,6 +77,12 @@ pub fn limit_process() -> io::Result<()> {
     // A core dump would contain the guest's memory, and block the guest while it is written.
     // This also keeps the VMM, which has the same user, from tracing the process.
     nix::sys::prctl::set_dumpable(false)?;
+    // By default, glibc raises this threshold. The compressors of past viewers then fragment the heap.
+    #[cfg(target_env = "gnu")]
+    // SAFETY: the process has only one thread so far.
+    unsafe {
+        libc::mallopt(libc::M_MMAP_THRESHOLD, 128 << 10);
+    }
     Ok(setrlimit(Resource::RLIMIT_DATA, MEMORY_LIMIT_BYTES, MEMORY_LIMIT_BYTES)?)
 }
 

@@ -59,6 +59,23 @@ fn every_thread_is_filtered_and_sleeps_without_a_viewer() {
 }
 
 #[test]
+fn past_viewers_and_screenshots_leave_no_memory() {
+    let rig = Rig::start();
+    let display = Display::connect(rig.dir());
+    display.draw(64, 64, 0);
+    let private_kib = || of_threads(&rig, "RssAnon:")[0];
+    let before = private_kib();
+    for _ in 0..50 {
+        let mut watcher = viewer(rig.dir());
+        let use_zrle = [2, 0, 0, 1, 0, 0, 0, 16];
+        watcher.write_all(&[&use_zrle, &FULL_UPDATE[..]].concat()).unwrap();
+        watcher.read_exact(&mut [0; 20]).unwrap();
+        screenshot(rig.dir());
+    }
+    until("the memory is returned", LIMIT, || private_kib() < before + 1024);
+}
+
+#[test]
 fn reboot_resets_the_devices_and_unmaps_the_memory() {
     let rig = Rig::start();
     for _ in 0..3 {
