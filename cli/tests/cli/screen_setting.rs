@@ -62,7 +62,8 @@ fn site_file_restarts_a_vm_to_change_its_screen() {
     for has_screen in [true, false] {
         write(has_screen);
         site.bad("apply -f @/site.yaml", &["--allow-restart"]);
-        site.good("apply -f @/site.yaml --allow-restart");
+        let warnings = site.warnings("apply -f @/site.yaml --allow-restart");
+        assert!(!warnings.contains("holm vm reboot"), "{warnings}");
         assert_eq!(run_screen(&site)["present"] == true, has_screen);
     }
 }
@@ -78,7 +79,7 @@ fn cd_follows_its_vm_and_its_lost_image_prevents_no_start() {
     site.bad(&format!("{create} disk"), &["not known to be an ISO"]);
     let warnings = site.warnings(&format!("{create} @/tools.iso"));
     assert!(!warnings.contains("may not boot"), "{warnings}");
-    site.bad("image delete tools", &["till"]);
+    site.bad("image delete tools", &["till", "holm vm eject"]);
     site.bad("vm set till --screen false", &["holm vm eject till --drive 2"]);
     site.good("vm migrate till --cold");
     until_settled(&site);

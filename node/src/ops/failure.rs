@@ -191,6 +191,10 @@ impl From<Reason> for Failure {
             ),
             Reason::InUse { kind: Kind::Network, name, .. } => new(Code::InUse)
                 .hint(format!("first disconnect its VMs with `holm vm interface detach VM {name}`")),
+            Reason::InUse { kind: Kind::Image, .. } => new(Code::InUse).hint(
+                "if it is a VM's ISO, eject it with `holm vm eject VM`, and add `--drive 2` for a second ISO. \
+                 Otherwise, first delete the records that use it",
+            ),
             Reason::InUse { .. } => new(Code::InUse).hint("first delete the records that use it"),
             Reason::WrongState { .. } | Reason::Infeasible { .. } => new(Code::WrongState),
             Reason::KeyReused => {

@@ -4,10 +4,13 @@ use std::time::Instant;
 
 use holm_api::StopVm;
 use holm_api::site::label;
+use holm_model::codes;
 use holm_model::command::SiteReport;
+use holm_model::names::qualified_name;
 use holm_model::site::Stage;
 use holm_model::vm::WantPower;
 use holm_site_file::{Site, Step, VmStep, Work};
+use holm_wording::Worded;
 
 use super::application::start_stopped_vm;
 use super::handle::PAUSE;
@@ -66,8 +69,13 @@ impl Application<'_> {
             let published = app.raft.state();
             match Box::pin(step::make(app, &self.order.intent(project), &published.state, step)).await {
                 Ok(warnings) => {
+                    // The verification makes this restart, or reports that it is missing.
+                    let name = qualified_name(project.name(), step.name());
+                    let restart = [codes::screen_at_next_start(&name), codes::screen_until_next_start(&name)]
+                        .map(|it| it.worded());
                     warnings
                         .into_iter()
+                        .filter(|warning| !restart.contains(warning))
                         .for_each(|warning| self.note(format!("{}: {warning}", label(&step.record))));
                     return Ok(());
                 }

@@ -151,11 +151,14 @@ fn judge(id: VmId, vm: &Facts, goal: VmGoal) -> WaitStatus {
             };
             WaitStatus::ended(OperationState::Cancelled, "superseded", message)
         }
+        (VmGoal::Cd(drive), VmStatus::Active | VmStatus::Paused | VmStatus::Shutoff) => {
+            WaitStatus::succeeded(format!("The change of CD drive {drive} is complete"))
+        }
         (VmGoal::Running, VmStatus::Active)
         | (VmGoal::Booted(_), VmStatus::Active | VmStatus::Paused)
         | (VmGoal::Off, VmStatus::Shutoff)
         | (
-            VmGoal::Settled | VmGoal::Reconfigured | VmGoal::Reported | VmGoal::Protected | VmGoal::Cd(_),
+            VmGoal::Settled | VmGoal::Reconfigured | VmGoal::Reported | VmGoal::Protected,
             VmStatus::Active | VmStatus::Paused | VmStatus::Shutoff,
         ) => WaitStatus::succeeded(format!("The VM is {status}")),
         _ => failed(format!("The VM is {status}{fault}")),
@@ -165,6 +168,13 @@ fn judge(id: VmId, vm: &Facts, goal: VmGoal) -> WaitStatus {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn completed_change_of_a_cd_names_the_drive() {
+        let facts = Facts { status: Some(VmStatus::Active), ..Facts::default() };
+        let result = judge(VmId::default(), &facts, VmGoal::Cd(2)).result.unwrap();
+        assert!(result.message.contains("CD drive 2"), "{}", result.message);
+    }
 
     #[test]
     fn failed_change_of_a_cd_is_no_success() {
