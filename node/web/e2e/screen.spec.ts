@@ -75,6 +75,9 @@ test('the screen shows exact pixels, and takes German keys and a click @sample',
 test('pasted text is checked, typed in the layout of the guest, and can be stopped', async ({ page, cluster }) => {
   const guest = await openScreen(page, cluster);
   await button(page, 'Paste text').click();
+  await button(page, 'Cancel').click();
+  await expect(page.getByRole('application')).toBeFocused();
+  await button(page, 'Paste text').click();
   await field(page, 'Text').fill('zzÄ@^é\n');
   await expect(page.getByRole('dialog')).toContainText('cannot type Ä (U+00C4), é (U+00E9)');
   await expect(button(page, 'Type text')).toBeDisabled();
@@ -193,6 +196,8 @@ test('an ISO gets a screen, and its CDs change without a restart', async ({ page
   await page.goto(cluster.url('vms?do=create'));
   await expect(field(page, SETTING)).not.toBeChecked();
   await field(page, 'Image').selectOption('setup');
+  await expect(field(page, 'Memory')).toHaveValue('2G');
+  await field(page, 'Memory').fill('1G');
   await field(page, 'Second CD').selectOption('drivers');
   await field(page, 'Disk (GiB)').fill('2');
   await expect(command(page)).toContainText('--iso setup --screen --second-iso drivers');

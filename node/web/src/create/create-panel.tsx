@@ -62,7 +62,9 @@ export function CreateVmPanel(): VNode {
   const [project, setProject] = useState(param('project') || homeProject());
   const query = useQuery(project, (signal) => readOffers(project, signal));
   const offers = query.data ?? NO_OFFERS;
-  const draft = useDraft(defaults(suggestedName, project, offers));
+  const draft = useDraft<VmDraft>(defaults(suggestedName, project, offers), (chosen) =>
+    resolve(chosen, offers).isIso ? { memory: '2G' } : {},
+  );
   const { values } = draft;
   const resolved = resolve(values, offers);
   const fields = { draft, offers, resolved };

@@ -1,5 +1,5 @@
 import type { VNode } from 'preact';
-import { useState } from 'preact/hooks';
+import { useEffect, useRef, useState } from 'preact/hooks';
 import { navigate, panelHref, param } from '../shell/router';
 import { count } from '../text/units';
 import type { Chord } from './layouts';
@@ -19,8 +19,17 @@ export function TypeButton({ vmId, keyboard, onWarning }: TypeButtonProps): VNod
   const [typing, setTyping] = useState<{ left: number; cancel: AbortController }>();
   if (!keyboard) typing?.cancel.abort();
 
+  // After a cancelled form, an Enter for the guest would open it again.
+  const isOpen = param('do') === 'paste';
+  const owesFocus = useRef(false);
+  useEffect(() => {
+    if (owesFocus.current && !param('do')) keyboard?.focus();
+    owesFocus.current = isOpen;
+  }, [isOpen]);
+
   async function start(to: Connection, characters: Chord[][]): Promise<void> {
     const [cancel, total] = [new AbortController(), characters.length];
+    owesFocus.current = false;
     onWarning([]);
     const sent = await typeCharacters(
       to,
@@ -44,7 +53,7 @@ export function TypeButton({ vmId, keyboard, onWarning }: TypeButtonProps): VNod
       >
         {typing ? `Stop typing (${typing.left} left)` : 'Paste text'}
       </button>
-      {param('do') === 'paste' && (
+      {isOpen && (
         <TypePanel vmId={vmId} onType={keyboard && !typing ? (characters) => start(keyboard, characters) : undefined} />
       )}
     </>
