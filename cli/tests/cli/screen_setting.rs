@@ -66,6 +66,10 @@ fn site_file_restarts_a_vm_to_change_its_screen() {
         assert!(!warnings.contains("holm vm reboot"), "{warnings}");
         assert_eq!(run_screen(&site)["present"] == true, has_screen);
     }
+    site.good("vm set till --screen true");
+    write(true);
+    let warnings = site.warnings("apply -f @/site.yaml");
+    assert!(warnings.contains("holm vm reboot till"), "{warnings}");
 }
 
 #[test]
@@ -92,6 +96,7 @@ fn cd_follows_its_vm_and_its_lost_image_prevents_no_start() {
     }
     site.good("vm start till");
     until("the failure is shown", || run_screen(&site)["pending_cds"][0]["failure"].is_string());
+    until("both nodes have noticed the loss", || site.json("image show tools")["holders"] == json!([]));
     site.good("image import @/tools.iso");
     until_settled(&site);
     site.good("vm eject till --drive 2");

@@ -106,6 +106,7 @@ pub async fn assess(
     warnings.extend(changes.iter().filter(|it| it.action == Action::Keep).map(kept_edit));
     warnings.extend(Box::pin(config::passphrase_warnings(state, &site)).await);
     warnings.extend(cautions::blank_disks(state, project.name(), &changes, order.is_from_top));
+    warnings.extend(cautions::screens(state, project.name(), &site));
     warnings.extend(cautions::adoptions(&site, &adopted, order.is_from_top, expects_imports));
     let project = project.name().to_owned();
     Ok(SitePlan {

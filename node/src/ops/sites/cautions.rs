@@ -1,4 +1,4 @@
-//! The warnings of a plan about data that already exists.
+//! The warnings of a plan about data and guests that already exist.
 
 use std::collections::BTreeSet;
 
@@ -8,6 +8,7 @@ use holm_model::trash::Stage;
 use holm_site_file::{Record, Site};
 
 use super::succession::listed;
+use crate::ops::vms::screen_setting;
 
 /// Images with a source are named only before the imports, because the application itself may have imported them later.
 /// They have their own warning, so that the other one keeps its text and clients print it once.
@@ -60,6 +61,16 @@ pub fn blank_disks(state: &State, project: &str, changes: &[SiteChange], is_from
                  If you need its data, find it with `{holm} trash list` and restore it"
             )
         }).collect()
+}
+
+/// Names the VMs whose setting already matches the file, but whose guests still lack or have a screen.
+pub fn screens(state: &State, project: &str, site: &Site) -> Vec<String> {
+    let difference = |record: &Record| {
+        let Record::Vm(wanted) = record else { return None };
+        let vm = state.find_vm(project, &wanted.request.name)?;
+        screen_setting::of_run(vm)?.message.filter(|_| vm.spec.has_screen == wanted.request.screen)
+    };
+    site.records.iter().filter_map(|it| difference(&it.record)).collect()
 }
 
 #[cfg(test)]
