@@ -74,5 +74,5 @@ async fn arrived(cx: &Context, done: &Operation, limit: Duration) -> Result<Vm, 
             false => Ok(vm),
         }
     };
-    arrival.await.map_err(|error| error.about(&format!("VM {} was migrated", done.target.name)))
+    Box::pin(arrival).await.map_err(|error| error.about(&format!("VM {} was migrated", done.target.name)))
 }
