@@ -40,6 +40,9 @@ pub enum Act {
     Answer(u16, &'static str, String),
     /// Answer with this as the beginning of a stream that stays open.
     Stream(&'static str, String),
+    /// Respond with 202, this path in `Holm-Wait`, and this body.
+    #[allow(dead_code, reason = "only the tests of the program use it")]
+    Accept(&'static str, Value),
     /// End the connection without a word.
     Close,
     /// Never answer.
@@ -153,6 +156,11 @@ async fn serve<A: Fn(usize, &Got) -> Act>(
                 .header("content-type", media_type)
                 .body(body)
                 .expect("tests answer well-formed"))
+        }
+        Act::Accept(wait, body) => {
+            let response = Response::builder().status(202).header("content-type", "application/json");
+            let body = Full::new(Bytes::from(body.to_string())).boxed_unsync();
+            Ok(response.header("holm-wait", wait).body(body).expect("tests answer well-formed"))
         }
         Act::Close => Err(std::io::Error::other("closed on purpose")),
         Act::Hang => std::future::pending().await,

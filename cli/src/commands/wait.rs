@@ -249,6 +249,9 @@ impl<'a> Wait<'a> {
         if may_end || is_vague {
             self.record = self.client.find(&fallback.path).await?.unwrap_or_default();
         }
+        if status.state == OperationState::Succeeded && fallback.delays_success {
+            return Ok(fallback.progress(&self.record).unwrap_or(status));
+        }
         // 0.5.0 judges a goal by the last report of a node that is down.
         if status.state == OperationState::Succeeded
             && status.confirms.is_none()

@@ -119,6 +119,25 @@ async fn drain_waits_until_the_last_vm_has_left() {
 }
 
 #[tokio::test]
+async fn drain_waits_for_a_vm_that_is_still_arriving_after_its_operation() {
+    let (_server, endpoint) = cluster(|before, got| {
+        let arriving = drain(json!([left("web", "leaving", json!([]))]), false);
+        match got.method {
+            Method::POST => Act::Accept("/v1/operations/7", arriving),
+            _ if got.target.starts_with("/v1/operations/7") => {
+                Act::json(200, &json!(holm_api::operation::WaitStatus::succeeded("drained")))
+            }
+            _ if before < 5 => Act::json(200, &arriving),
+            _ => Act::json(200, &drain(json!([]), true)),
+        }
+    })
+    .await;
+    let (code, stdout, stderr) = run(&["--endpoint", &endpoint, "node", "drain", "n1"]).await;
+    assert_eq!(code, 0, "{stderr}");
+    assert!(stdout.contains("No VMs are running on it"), "{stdout}");
+}
+
+#[tokio::test]
 async fn drain_stops_waiting_with_the_reasons_when_a_vm_fits_nowhere() {
     let refusals = json!([
         {"node": "n2", "node_id": 2, "by": "Capacity", "message": "MEMORY_MB: 80 wanted, 0 free of 64"},

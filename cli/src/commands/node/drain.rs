@@ -156,6 +156,8 @@ pub async fn wait(cx: &Context, begun: DrainProgress, ticket: Ticket, limit: Dur
     );
     let fallback = Fallback::new(path::of("nodes", &begun.node_id.to_string(), "/drain")?)
         .beginning_with(&begun)
+        // The operation succeeds when the last VM is handed over, before its migration is complete.
+        .delaying_success()
         .described_by(|now: &DrainProgress| {
             drain_step(now).map(|step| WaitStatus::running(step, left_in_words(now)))
         });

@@ -15,6 +15,7 @@ type Describe<'a> = Box<dyn Fn(&Value) -> Option<WaitStatus> + 'a>;
 pub struct Fallback<'a> {
     pub(super) path: String,
     pub(super) first: Option<Value>,
+    pub(super) delays_success: bool,
     busy: Vec<(&'static str, Value)>,
     describe: Option<Describe<'a>>,
     expected: Vec<(&'static str, Value)>,
@@ -27,6 +28,7 @@ impl<'a> Fallback<'a> {
         Self {
             path: path.into(),
             first: None,
+            delays_success: false,
             busy,
             describe: None,
             expected: Vec::new(),
@@ -59,6 +61,11 @@ impl<'a> Fallback<'a> {
             Err(error) => Some(WaitStatus::failed("unknown", format!("The record cannot be read: {error}"))),
         });
         Self { describe: Some(describe), ..self }
+    }
+
+    /// The daemon's success counts only when the record describes no progress either.
+    pub fn delaying_success(self) -> Self {
+        Self { delays_success: true, ..self }
     }
 
     pub fn expecting(mut self, field: &'static str, value: impl Serialize) -> Self {
