@@ -49,6 +49,10 @@ async fn screen_is_suggested_and_then_serves_screenshots_and_several_viewers() {
     let png = fs::read(site.path("till.png")).unwrap();
     assert!(png.starts_with(b"\x89PNG"));
     assert_eq!(site.run("vm screenshot till -").stdout, png);
+    let mut permissions = fs::metadata(site.path("till.png")).unwrap().permissions();
+    permissions.set_readonly(true);
+    fs::set_permissions(site.path("till.png"), permissions).unwrap();
+    site.bad("vm screenshot till @/till.png", &["write-protected"]);
 
     let (_page, link) = serve(&site, "vm screen till").await;
     let id = site.json("vm show till")["id"].as_str().unwrap().to_owned();

@@ -41,9 +41,14 @@ fn replace(file: &Path, png: &[u8]) -> io::Result<()> {
     if fs::symlink_metadata(file).is_ok_and(|found| !found.is_file()) {
         return fs::write(file, png);
     }
+    let permissions = fs::metadata(file).ok().map(|found| found.permissions());
+    if permissions.as_ref().is_some_and(fs::Permissions::readonly) {
+        return Err(io::Error::other("the file is write-protected"));
+    }
     let dir = file.parent().filter(|dir| !dir.as_os_str().is_empty()).unwrap_or(Path::new("."));
     let mut partial = tempfile::NamedTempFile::new_in(dir)?;
     partial.write_all(png)?;
+    permissions.map_or(Ok(()), |kept| partial.as_file().set_permissions(kept))?;
     partial.as_file().sync_all()?;
     partial.persist(file)?;
     Ok(())
