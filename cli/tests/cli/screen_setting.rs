@@ -70,6 +70,7 @@ fn site_file_restarts_a_vm_to_change_its_screen() {
     write(true);
     let warnings = site.warnings("apply -f @/site.yaml");
     assert!(warnings.contains("holm vm reboot till"), "{warnings}");
+    assert!(site.good("apply -f @/site.yaml").contains("except for the screens of running VMs"));
 }
 
 #[test]

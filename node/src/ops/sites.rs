@@ -2,7 +2,7 @@
 
 pub mod assess;
 mod canonical;
-mod cautions;
+pub mod cautions;
 mod config;
 pub mod decision;
 pub mod evidence;

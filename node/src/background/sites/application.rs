@@ -24,7 +24,7 @@ use super::verification;
 use crate::host::time_window::{HOST_ZONE, is_known_zone};
 use crate::ops::backups::calendar;
 use crate::ops::sites::order::{pack, unpack};
-use crate::ops::sites::{self, assess, evidence, late_changes, live, step};
+use crate::ops::sites::{self, assess, cautions, evidence, late_changes, live, step};
 use crate::ops::vms::power;
 use crate::ops::{Failure, READ_TIMEOUT, Result};
 
@@ -129,10 +129,15 @@ impl Application<'_> {
                     .for_each(|it| self.note(assess::kept_edit(it)));
                 Box::pin(self.verify_and_watch(file, &canonical)).await?;
                 let has_edits = plan.changes.iter().any(|change| change.action == Action::Keep);
-                return Ok(format!(
-                    "the cluster matches the file{}",
-                    if has_edits { ", except for its local edits" } else { "" }
-                ));
+                let screens = cautions::screens(&self.state(), self.site.project.name(), &canonical);
+                let exception = match (has_edits, screens.is_empty()) {
+                    (false, true) => "",
+                    (true, true) => ", except for its local edits",
+                    (false, false) => ", except for the screens of running VMs",
+                    (true, false) => ", except for its local edits and the screens of running VMs",
+                };
+                screens.into_iter().for_each(|it| self.note(it));
+                return Ok(format!("the cluster matches the file{exception}"));
             }
             for (at, step) in plan.steps.iter().enumerate() {
                 // The update can end the application, so the records that were created must have their ids by then.
