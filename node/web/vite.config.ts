@@ -15,6 +15,8 @@ export default defineConfig({
     // The content security policy does not allow fonts in `data:` URLs.
     assetsInlineLimit: 0,
     license: { fileName: 'licenses.txt' },
+    // noVNC has a top-level `await`, with which the bundler would split the first view into many small files.
+    rolldownOptions: { output: { codeSplitting: { groups: [{ name: 'first-view', tags: ['$initial'] }] } } },
   },
   server: {
     // A node refuses requests from the pages of other origins.
