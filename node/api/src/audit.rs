@@ -14,6 +14,26 @@ pub struct AuditLog {
     pub revision: u64,
     /// Nodes whose records are missing from this page.
     pub unanswered: Vec<UnreachableNode>,
+    /// Records that are missing, or may be missing, in the requested period. Every page has the same gaps.
+    #[serde(default)]
+    pub gaps: Vec<AuditGap>,
+}
+
+/// A part of the audit log that is missing, or that may be missing.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct AuditGap {
+    /// The cell that wrote the records. Null for this cluster.
+    pub cell: Option<String>,
+    /// The node that wrote the records. Null if the gap concerns a whole cell.
+    pub node: Option<String>,
+    /// Start of the gap. Null if it is unknown.
+    pub since: Option<Timestamp>,
+    /// End of the gap. Null if it is unknown, or if the gap is still open.
+    pub until: Option<Timestamp>,
+    /// Number of missing records. Null if it is unknown.
+    pub records: Option<u64>,
+    /// A complete description for people, with the node, the cell and the cause.
+    pub message: String,
 }
 
 /// The record of a write, a node join or a refused request.

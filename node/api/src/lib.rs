@@ -88,7 +88,7 @@ pub use alert::{
     Alert, AlertListQuery, AlertNotice, AlertPolicy, AlertState, AlertTarget, AlertTest, CreateAlertTarget,
     PatchAlertPolicy, TestAlertTargetQuery,
 };
-pub use audit::{AuditLog, AuditQuery, AuditRecord, UnreachableNode};
+pub use audit::{AuditGap, AuditLog, AuditQuery, AuditRecord, UnreachableNode};
 pub use backup::{BackupImage, BackupPart, BackupParts, BackupProgress, BackupVolume, VmBackup};
 pub use candidates::{AllocationCandidates, Candidate, ClassSummary, ProviderSummary};
 pub use cell::{Cell, CellMove, CellVerdict, JoinTop, MoveVm, PatchCell, Top, ZoneCapacity};

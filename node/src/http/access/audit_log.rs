@@ -76,7 +76,7 @@ async fn list(
     items.truncate(most);
     let marker = |last: &AuditRecord| Key { at: last.at.0.clone(), id: last.id.clone() }.to_string();
     let next = items.last().filter(|_| has_more).map(marker);
-    Ok(Json(AuditLog { items, next, revision: state.revision.0, unanswered }))
+    Ok(Json(AuditLog { items, next, revision: state.revision.0, unanswered, gaps: Vec::new() }))
 }
 
 fn unknown_node(name: &str) -> Failure {
