@@ -87,6 +87,7 @@ mod vm;
 mod vm_actions;
 mod vm_image;
 mod volume;
+mod web_name;
 mod workflow;
 
 pub use self::availability::{Available, PortSetting};
@@ -329,6 +330,7 @@ impl Cx<'_> {
             Command::DeleteSecurityGroup(c) => self.delete_security_group(c),
             Command::UpdateNetwork(c) => self.update_network(c),
             Command::SetOpenStack(c) => self.set_openstack(c),
+            Command::SetWebName(c) => self.set_web_name(c),
             Command::RevokeSession(c) => self.revoke_session(c),
             Command::CreateCredential(c) => self.create_credential(c),
             Command::UpdateFlavor(c) => self.update_flavor(c),

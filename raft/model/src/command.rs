@@ -40,6 +40,7 @@ mod version;
 mod vm;
 mod vm_actions;
 mod volume;
+mod web_name;
 mod workflow;
 
 use serde::{Deserialize, Serialize};
@@ -117,6 +118,7 @@ pub use self::volume::{
     AttachVolume, CreateLocalVolume, CreateVolume, CreateVolumeFromImage, DeleteVolume, DetachVolume,
     ReportVolume, ResizeVolume, VolumeReport,
 };
+pub use self::web_name::SetWebName;
 pub use self::workflow::{AdoptionChange, WorkflowChange};
 use crate::records::flavor::Size;
 use crate::values::id::{ClusterId, FlavorId, ImageId, Incarnation, NodeId, Revision, Timestamp};
@@ -368,6 +370,7 @@ pub enum Command {
     ChangeAdoption(AdoptionChange),
     SetCd(SetCd),
     ReportScreen(ReportScreen),
+    SetWebName(SetWebName),
 }
 
 /// Names the cluster and its first node. Refused when the cluster already has a name.

@@ -19,6 +19,7 @@ pub use records::download;
 pub use records::node_profile;
 pub use records::top_link;
 pub use records::upgrade;
+pub use records::web_name;
 pub use records::{
     access, aggregate, cell, cell_vm, cluster_policy, condition, device_request, disk, flavor, free_capacity,
     group, guest, host_devices, image, migration_facts, network, node, openstack, operation, policy, port,

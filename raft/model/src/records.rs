@@ -48,4 +48,5 @@ pub mod trash;
 pub mod upgrade;
 pub mod vm;
 pub mod volume;
+pub mod web_name;
 pub mod workflow;

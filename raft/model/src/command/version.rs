@@ -22,6 +22,7 @@ impl Command {
         }
         match self {
             Self::SetCd(_) | Self::ReportScreen(_) => Feature::Screen.version(),
+            Self::SetWebName(_) => Feature::WebName.version(),
             _ if self.has_screen_fields() => Feature::Screen.version(),
             Self::ReportReadiness(_) => Feature::Readiness.version(),
             _ if self.needs_readiness() => Feature::Readiness.version(),

@@ -7,6 +7,7 @@ use imbl::OrdMap;
 use serde::{Deserialize, Serialize};
 
 use crate::records::token_expiry::Expiry;
+use crate::records::web_name::WebName;
 use crate::values::id::{JoinTokenId, NodeId, Revision, Timestamp};
 use crate::values::secret::{Certificate, Digest, Secret};
 
@@ -26,6 +27,9 @@ pub struct Access {
     /// The replacement of the authority and of the nodes' keys, while it is under way.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rotation: Option<Rotation>,
+    /// The name and the certificate of the web page.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub web: Option<WebName>,
     /// The original dates of tokens whose `expires_at` has moved with the clock, by the digest of their secret.
     #[serde(default, skip_serializing_if = "OrdMap::is_empty")]
     pub token_dates: OrdMap<Digest, Timestamp>,

@@ -73,6 +73,8 @@ pub enum Feature {
     FullStores,
     /// A cell reports its warnings to its top.
     CellWarnings,
+    /// The cluster has one name and certificate for its web page.
+    WebName,
     /// A backup or a drill that is dated in the future does not count as recent.
     BackupDates,
     /// A VM has a screen and CD drives.
@@ -98,6 +100,7 @@ impl Feature {
             | Self::TrashHolds
             | Self::Readiness
             | Self::FullStores
+            | Self::WebName
             | Self::CellWarnings
             | Self::BackupDates
             | Self::Screen => 9,

@@ -45,6 +45,7 @@ mod version;
 mod vm_actions;
 mod volumes;
 mod wanted;
+mod web_name;
 mod workflows;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -206,6 +207,7 @@ fn snapshots_are_read_and_written_unchanged() {
         risks::commands(),
         top_link::commands(),
         upgrade::commands(),
+        web_name::commands(),
         workflows::commands(),
     ]
     .concat();

@@ -148,6 +148,7 @@ pub fn samples() -> Vec<Command> {
     samples.extend(super::readiness::commands());
     samples.extend(super::screens::commands());
     samples.extend(super::workflows::commands());
+    samples.extend(super::web_name::commands());
     samples.extend(copies::commands());
     samples.extend(super::migrations::commands());
     samples.extend(disk_snapshots::commands());
@@ -172,6 +173,7 @@ pub fn samples() -> Vec<Command> {
             | Command::ReportScreen(_)
             | Command::ChangeWorkflow(_)
             | Command::ChangeAdoption(_)
+            | Command::SetWebName(_)
             | Command::PurgeVm(_)
             | Command::PurgeVolume(_)
             | Command::RestoreTrash(_)

@@ -1,0 +1,11 @@
+//! The command that sets the cluster's web name.
+
+use serde::{Deserialize, Serialize};
+
+use crate::records::web_name::WebName;
+
+/// Replaces or removes the web name. The proposer has validated the certificate.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SetWebName {
+    pub web: Option<WebName>,
+}

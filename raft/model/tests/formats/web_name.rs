@@ -1,0 +1,28 @@
+//! The command and the record of the web name.
+
+use holm_model::command::SetWebName;
+use holm_model::secret::{Certificate, Secret};
+use holm_model::web_name::{Validity, WebName};
+use holm_model::{Command, State, Timestamp};
+
+fn web() -> WebName {
+    WebName {
+        name: "holm.example.com".into(),
+        port: 443,
+        chain: vec![Certificate::new(vec![1])],
+        key: Secret::new(vec![2]),
+        validity: Validity { from: Timestamp(3), until: Timestamp(4) },
+    }
+}
+
+pub fn commands() -> Vec<Command> {
+    vec![Command::SetWebName(SetWebName { web: Some(web()) })]
+}
+
+#[test]
+fn removal_and_record_are_read_and_written_unchanged() {
+    super::screens::check("remove", Command::SetWebName(SetWebName { web: None }));
+    let mut state = State::default();
+    state.access.web = Some(web());
+    super::cells::check("snapshot-web-name.mp", &state);
+}
