@@ -2,6 +2,7 @@
 //! `refusals.log` for refused requests. A flood of refusals drives out no record of a write, since it has a file of its own, and
 //! is recorded in part only (`crate::access::rate_limit`). The log never holds a body or a secret. No request waits for it.
 
+mod filter;
 pub mod notes;
 mod read;
 mod record;
@@ -20,6 +21,7 @@ use tokio::sync::broadcast::error::RecvError;
 use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
 
+pub use self::filter::Filter;
 pub use self::read::{Key, Page, Selection};
 pub use self::record::Record;
 use self::record::line;

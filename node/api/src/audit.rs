@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
+use uuid::Uuid;
 
 use crate::time::Timestamp;
 
@@ -46,7 +47,7 @@ pub struct AuditRecord {
     pub node: String,
     /// Name of the caller, as events show it. Null without a valid credential.
     pub actor: Option<String>,
-    /// The project that the request specified, or the project that the caller is limited to.
+    /// The project of the object. If the object is unknown, the project of the request or of its caller.
     pub project: Option<String>,
     /// Address of the client. It is `local` for root on the node.
     pub from: String,
@@ -66,6 +67,17 @@ pub struct AuditRecord {
     /// Whether the request was a dry run, which changes no record.
     #[serde(default)]
     pub dry_run: bool,
+    /// The action in words, such as `Reboot VM till@berlin`. `status` shows whether it was accepted. Null for refused
+    /// reads and in records from releases before 0.6.0.
+    pub summary: Option<String>,
+    /// Name of the object's cell at that time. Null for an object of a cluster that is not a cell.
+    pub cell: Option<String>,
+    pub cell_id: Option<Uuid>,
+    /// Id of the person, if the caller used single sign-on.
+    pub person: Option<Uuid>,
+    /// Ids of the VMs that the request concerns. At most 32.
+    #[serde(default)]
+    pub vms: Vec<Uuid>,
 }
 
 /// A node that did not send its records.
@@ -88,7 +100,7 @@ pub struct AuditQuery {
     /// The value of `next` from the previous page.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub marker: Option<String>,
-    /// Returns only requests from this caller.
+    /// Returns only requests from this caller (a name, or the id of a person).
     #[serde(skip_serializing_if = "Option::is_none")]
     pub actor: Option<String>,
     /// Returns only requests for this project.
@@ -103,4 +115,16 @@ pub struct AuditQuery {
     /// Returns only refused requests.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub refused: bool,
+    /// Returns only requests at or before this time, in RFC 3339 format.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub until: Option<String>,
+    /// Returns only requests for this VM, even if it was deleted: an id or `[PROJECT/]NAME[@CELL]`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub vm: Option<String>,
+    /// Returns only requests for this cell (name or id), even if it was removed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub cell: Option<String>,
+    /// Omits connections that failed before their first request.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub hide_handshakes: bool,
 }

@@ -9,6 +9,7 @@ use std::str::FromStr;
 
 use holm_vmm::bounded_log::previous;
 
+use super::filter::Filter;
 use super::record::Record;
 
 /// Length of a time as the log has it.
@@ -44,25 +45,16 @@ pub struct Selection {
     pub most: usize,
     /// Only records before this one.
     pub before: Option<Key>,
-    /// Only records from this time on, in the format of the log.
-    pub since: Option<String>,
-    pub caller: Option<String>,
-    pub project: Option<String>,
-    pub only_refusals: bool,
+    pub filter: Filter,
 }
 
 impl Selection {
     fn may_have(&self, at: &str) -> bool {
-        self.before.as_ref().is_none_or(|before| at <= before.at.as_str())
-            && self.since.as_ref().is_none_or(|since| at >= since.as_str())
+        self.before.as_ref().is_none_or(|before| at <= before.at.as_str()) && self.filter.has_time(at)
     }
 
     fn has(&self, key: &Key, record: &Record) -> bool {
-        let fits = |wanted: &Option<String>, found: &Option<String>| wanted.is_none() || wanted == found;
-        self.before.as_ref().is_none_or(|before| key < before)
-            && fits(&self.caller, &record.caller)
-            && fits(&self.project, &record.project)
-            && (record.is_refusal() || !self.only_refusals)
+        self.before.as_ref().is_none_or(|before| key < before) && self.filter.has(record)
     }
 }
 
@@ -192,11 +184,11 @@ mod tests {
         assert_eq!(page(Some("2026-12-23T19:00:20.000Z_20")), (owned(&["12", "11"]), true));
         assert_eq!(page(Some("2026-12-23T19:00:11.000Z_11")), (owned(&["10"]), false));
 
-        let all_of = Selection { most: 9, ..Selection::default() };
-        let eve = Selection { caller: Some("eve".to_owned()), ..all_of.clone() };
+        let all = |filter| all(Selection { most: 9, filter, ..Selection::default() });
+        let eve = Filter { caller: Some("eve".to_owned()), ..Filter::default() };
         assert_eq!(all(eve.clone()), (owned(&["20", "10"]), false));
-        assert_eq!(all(Selection { only_refusals: true, ..eve }), (owned(&["20"]), false));
+        assert_eq!(all(Filter { only_refusals: true, ..eve }), (owned(&["20"]), false));
         let since = Some("2026-12-23T19:00:12.000Z".to_owned());
-        assert_eq!(all(Selection { since, ..all_of }), (owned(&["30", "20", "12"]), false));
+        assert_eq!(all(Filter { since, ..Filter::default() }), (owned(&["30", "20", "12"]), false));
     }
 }

@@ -2,13 +2,22 @@
 
 use std::net::SocketAddr;
 
+use holm_api::{AuditRecord, Timestamp};
 use holm_model::limits;
 use serde::{Deserialize, Serialize};
+use uuid::Uuid;
 
 /// Longest recorded path, in bytes. No path of the API is longer.
 pub(super) const PATH_MAX: usize = 512;
 /// Longest recorded method, in bytes; clients may send any word.
 const METHOD_MAX: usize = 16;
+/// Longest name of a caller, project, cell or object, in bytes.
+const NAME_MAX: usize = 320;
+/// Longest summary or reason, in bytes.
+const TEXT_MAX: usize = 1024;
+/// One request, such as a drain, can change many records.
+pub(super) const NAMES_MAX: usize = 8;
+pub(super) const VMS_MAX: usize = 32;
 /// Beginnings of secrets, which people may paste where a name belongs.
 const SECRETS: [&str; 4] = ["holm_", "holm-join-", "holm-cell-", "holm-login-"];
 
@@ -25,7 +34,7 @@ pub struct Record {
     pub method: String,
     /// Path without the query; for what is not an HTTP request, its description.
     pub path: String,
-    /// The project that the request names, or the only project of its caller.
+    /// The project of the object, or else of the request or its caller.
     pub project: Option<String>,
     /// HTTP status; none if the client disconnected before the answer. A write may then have taken effect.
     pub status: Option<u16>,
@@ -42,6 +51,19 @@ pub struct Record {
     /// Number of further records that were left out.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub left_out: u64,
+    /// The action in words.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub summary: Option<String>,
+    /// The cell of the object.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cell: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cell_id: Option<Uuid>,
+    /// The person behind `caller`, after single sign-on.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub person: Option<Uuid>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub vms: Vec<Uuid>,
 }
 
 fn is_zero(number: &u64) -> bool {
@@ -59,15 +81,60 @@ impl Record {
         self.status.is_some_and(|status| (400..500).contains(&status))
     }
 
+    /// Whether a connection failed before its first request.
+    pub fn is_handshake(&self) -> bool {
+        self.method.is_empty() && self.path == "connect"
+    }
+
+    /// The record as the API shows it. `node` has written it.
+    pub fn shown(self, node: &str) -> AuditRecord {
+        AuditRecord {
+            id: self.request_id,
+            at: Timestamp(self.at),
+            node: node.to_owned(),
+            actor: self.caller,
+            project: self.project,
+            from: self.from,
+            what: format!("{} {}", self.method, self.path).trim().to_owned(),
+            status: self.status,
+            reason: self.reason,
+            left_out: self.left_out,
+            names: self.names,
+            dry_run: self.dry_run,
+            summary: self.summary,
+            cell: self.cell,
+            cell_id: self.cell_id,
+            person: self.person,
+            vms: self.vms,
+        }
+    }
+
+    /// Limits every field, so it also suits a record that a cell has sent.
     pub(super) fn bounded(mut self) -> Self {
-        self.method.truncate(self.method.floor_char_boundary(METHOD_MAX));
+        cut(&mut self.method, METHOD_MAX);
         // Clients choose how long a path is, so it is cut before it is searched.
-        self.path.truncate(self.path.floor_char_boundary(PATH_MAX));
+        cut(&mut self.path, PATH_MAX);
         self.path = without_secrets(&self.path);
-        self.path.truncate(self.path.floor_char_boundary(PATH_MAX));
+        cut(&mut self.path, PATH_MAX);
         self.reason = self.reason.map(|reason| without_secrets(&limits::clip(&reason)));
+        for text in self.reason.iter_mut().chain(&mut self.summary) {
+            cut(text, TEXT_MAX);
+        }
+        self.names.truncate(NAMES_MAX);
+        self.vms.truncate(VMS_MAX);
+        let optional = [&mut self.caller, &mut self.project, &mut self.cell].into_iter().flatten();
+        for name in
+            optional.chain(&mut self.names).chain([&mut self.at, &mut self.from, &mut self.request_id])
+        {
+            cut(name, NAME_MAX);
+        }
         self
     }
+}
+
+/// Also replaces control characters, which could forge lines in a terminal.
+fn cut(text: &mut String, bytes: usize) {
+    *text = text[..text.floor_char_boundary(bytes)].replace(char::is_control, " ");
 }
 
 fn without_secrets(text: &str) -> String {

@@ -15,7 +15,7 @@ pub async fn run(cx: &Context, typed: Audit) -> Result<(), Error> {
     let begin = |since| SystemTime::now().checked_sub(since).unwrap_or(SystemTime::UNIX_EPOCH);
     let since = typed.since.map(|since| humantime::format_rfc3339_millis(begin(since)).to_string());
     let Audit { actor, project, node, refused, .. } = typed;
-    let mut query = AuditQuery { limit: None, marker: None, actor, project, node, since, refused };
+    let mut query = AuditQuery { actor, project, node, since, refused, ..AuditQuery::default() };
     let (mut records, mut unanswered) = (Vec::new(), Vec::new());
     let mut left = typed.limit;
     while left > 0 {

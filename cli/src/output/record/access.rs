@@ -210,6 +210,11 @@ mod tests {
             left_out: 0,
             names: vec!["VM web".into()],
             dry_run: false,
+            summary: Some("Create VM web@berlin".into()),
+            cell: Some("berlin".into()),
+            cell_id: Some(id(8)),
+            person: None,
+            vms: vec![id(9)],
         };
         let reason = Some("this cluster requires an access token".into());
         let refused = AuditRecord {
@@ -220,6 +225,7 @@ mod tests {
             reason,
             left_out: 812,
             names: Vec::new(),
+            summary: None,
             ..write.clone()
         };
         insta::assert_snapshot!(all_formats(&[write, refused]));

@@ -6,16 +6,16 @@ use axum::Json;
 use axum::extract::State;
 use axum::http::{HeaderMap, Uri};
 use futures::future::join_all;
-use holm_api::{AuditLog, AuditQuery, AuditRecord, Code, Timestamp, UnreachableNode, header as holm};
+use holm_api::{AuditLog, AuditQuery, AuditRecord, Code, UnreachableNode, header as holm};
 use holm_macros::documented;
 use holm_model::node::Node;
 use holm_model::reply::Kind;
 
 use crate::app::{App, Shared};
-use crate::audit::{Key, Page, Record, Selection};
+use crate::audit::{Filter, Key, Page, Selection};
 use crate::http::server::proxy::was_forwarded;
 use crate::http::server::{Query, Route, checked_limit, route};
-use crate::ops::{Caller, Failure, Result, node_name, timestamp};
+use crate::ops::{Caller, Failure, Result, node_name};
 use crate::peer;
 
 /// Time limit for the records of another node.
@@ -39,7 +39,7 @@ async fn list(
     uri: Uri,
     Query(query): Query<AuditQuery>,
 ) -> Result<Json<AuditLog>> {
-    let selection = selection(&query)?;
+    let selection = selection(&query, &app.raft.state().state)?;
     let most = selection.most;
     let published = app.raft.state();
     let state = &published.state;
@@ -59,7 +59,7 @@ async fn list(
     };
     let (Page { records: own, mut has_more, failure }, others) = tokio::join!(own, others);
     let name = node_name(state, me);
-    let mut items: Vec<_> = own.into_iter().map(|record| shown(record, &name)).collect();
+    let mut items: Vec<_> = own.into_iter().map(|record| record.shown(&name)).collect();
     let mut unanswered = Vec::from_iter(failure.map(|reason| UnreachableNode { node: name, reason }));
     for answer in others {
         match answer {
@@ -83,29 +83,16 @@ fn unknown_node(name: &str) -> Failure {
     Failure { code: Code::InvalidQuery, ..Failure::unknown_reference("node", Kind::Node, name) }
 }
 
-fn selection(query: &AuditQuery) -> Result<Selection> {
+fn selection(query: &AuditQuery, state: &holm_model::State) -> Result<Selection> {
     let before = query.marker.as_deref().map(|marker| {
         let hint = "use the `next` value of the previous page";
         marker.parse::<Key>().map_err(|()| {
             Failure::invalid_query("marker", format!("{marker:?} is not a valid marker")).hint(hint)
         })
     });
-    let since = query.since.as_deref().map(|since| {
-        let time = humantime::parse_rfc3339_weak(since).ok();
-        let since_1970 = time.and_then(|time| time.duration_since(std::time::UNIX_EPOCH).ok());
-        let ms = since_1970.and_then(|since| u64::try_from(since.as_millis()).ok());
-        let message = format!("{since:?} is not a valid time. Write it as 2026-11-30T12:35:44Z");
-        ms.map(|ms| timestamp(holm_model::Timestamp(ms)).0)
-            .ok_or_else(|| Failure::invalid_query("since", message))
-    });
-    Ok(Selection {
-        most: checked_limit(query.limit)?,
-        before: before.transpose()?,
-        since: since.transpose()?,
-        caller: query.actor.clone(),
-        project: query.project.clone(),
-        only_refusals: query.refused,
-    })
+    let filter =
+        Filter::of(query, state).map_err(|(parameter, why)| Failure::invalid_query(parameter, why))?;
+    Ok(Selection { most: checked_limit(query.limit)?, before: before.transpose()?, filter })
 }
 
 /// The records of another node, for the same query.
@@ -125,21 +112,4 @@ async fn fetch(
     let answer = tokio::time::timeout(RESPONSE_TIMEOUT, answer).await;
     let answer = answer.unwrap_or_else(|_| Err(std::io::ErrorKind::TimedOut.into()));
     answer.map_err(|error| UnreachableNode { node: node.name.clone(), reason: error.to_string() })
-}
-
-fn shown(record: Record, node: &str) -> AuditRecord {
-    AuditRecord {
-        id: record.request_id,
-        at: Timestamp(record.at),
-        node: node.to_owned(),
-        actor: record.caller,
-        project: record.project,
-        from: record.from,
-        what: format!("{} {}", record.method, record.path).trim().to_owned(),
-        status: record.status,
-        reason: record.reason,
-        left_out: record.left_out,
-        names: record.names,
-        dry_run: record.dry_run,
-    }
 }

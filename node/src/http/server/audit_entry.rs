@@ -155,7 +155,7 @@ impl Drop for Entry {
             reason: self.reason.take(),
             names,
             dry_run: is_dry_run && !self.is_preview,
-            left_out: 0,
+            ..Record::default()
         });
     }
 }
