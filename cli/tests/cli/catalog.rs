@@ -86,6 +86,15 @@ async fn catalogue_images_are_verified_and_imported_on_first_use() {
         assert_eq!(image["name"], name.replace(':', "-"));
     }
 
+    let is_warned = |source: &str, name: &str| {
+        let output = dev.holm(&["image", "import", source, "--name", name, "--mirror", mirror]);
+        assert!(output.status.success(), "{}", stderr(&output));
+        stderr(&output).contains("all projects can use image")
+    };
+    fs::write(directory.path().join("server.img"), DISK).unwrap();
+    assert!(is_warned(&format!("{mirror}/server.img"), "server"));
+    assert!(!is_warned("ubuntu:22.04", "base"));
+
     let server = serve(directory.path().join("debian")).await;
     let debian = format!("debian=http://{}/", server.address);
     let create = |name, more: &[&str]| {

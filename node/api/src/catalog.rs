@@ -3,6 +3,7 @@
 //! Every image is for x86-64, boots with UEFI and runs cloud-init. Fedora and Alpine have no address for their latest build, so
 //! their entries name one build.
 
+use holm_model::image::FROM_VM;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -23,6 +24,11 @@ pub struct CatalogImage {
 }
 
 impl CatalogImage {
+    /// The property that lets readers download the image when it is stored as `name`. Nodes recognise it under its usual name.
+    pub fn property_for(&self, name: &str) -> Option<(String, String)> {
+        (name != self.image_name).then(|| (FROM_VM.to_owned(), false.to_string()))
+    }
+
     /// Replaces the official address. A mirror of one distribution takes precedence over a mirror of all.
     ///
     /// # Errors

@@ -35,7 +35,7 @@ pub struct Image {
     pub holders: Vec<NodeRef>,
     pub created_at: Timestamp,
     pub revision: u64,
-    /// Reasons why VMs might not boot from the image. They are returned only when it is imported.
+    /// Warnings, such as reasons why VMs might not boot from the image. They are returned only when it is imported.
     #[serde(default)]
     pub warnings: Vec<String>,
     /// The commands that create the VM of an OVA or a backup from Proxmox. They are returned only when it is imported.

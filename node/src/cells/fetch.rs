@@ -8,7 +8,7 @@ use futures::FutureExt;
 use holm_model::backup::DAY_MS;
 use holm_model::cell::Top;
 use holm_model::command::{CreateImage, FleetChange, ReportImage, UpdateImage};
-use holm_model::image::Image;
+use holm_model::image::{FROM_VM, Image};
 use holm_model::{Actor, Command, ImageId, Proposal, Reply, link, site};
 use holm_vmm::image_store::Error;
 use holm_wording::Worded;
@@ -55,10 +55,17 @@ pub async fn ensure_named(app: &Shared, wanted: &WantedImage) -> Result<ImageSta
 /// Why the last transfer failed. The next call begins another.
 pub async fn ensure(app: &Shared, wanted: &WantedImage) -> Result<ImageState, String> {
     let state = &app.raft.state().state;
+    // Two imports of one file can differ in this property, for example if an earlier release made one.
+    let is_compared = |(key, _): &(&String, &String)| *key != FROM_VM;
     let is_it = |image: &&Image| {
         image.sha256 == wanted.sha256
             && image.is_usable_by(&wanted.project)
-            && (image.id == wanted.id || image.properties == wanted.properties)
+            && (image.id == wanted.id
+                || image
+                    .properties
+                    .iter()
+                    .filter(is_compared)
+                    .eq(wanted.properties.iter().filter(is_compared)))
     };
     if let Some(image) = state.images.values().filter(is_it).find(|image| !is_lost(image)) {
         if image.properties != wanted.properties {

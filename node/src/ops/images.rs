@@ -8,6 +8,7 @@ pub mod downloads;
 pub mod import;
 mod inspect;
 pub mod lost;
+pub mod privacy;
 mod release;
 pub mod uploads;
 

@@ -12,7 +12,7 @@ async fn until_top(cell: &Daemon, field: &str, expected: Value) {
     cell.until(field, async |cell| (cell.get("/v1/top").await.json[field] == expected).then_some(())).await;
 }
 
-async fn authorization_of(cell: &Daemon) -> String {
+pub async fn authorization_of(cell: &Daemon) -> String {
     let bytes = cell.get("/v1/cluster/backup").await.expect(200).bytes;
     let top = holm_model::snapshot::decode(&bytes).unwrap().top.unwrap();
     format!("Bearer holm_{}", String::from_utf8_lossy(top.secret.reveal()))

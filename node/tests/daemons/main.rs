@@ -36,6 +36,7 @@ mod identity_cloned;
 mod identity_copied;
 mod image_deletions;
 mod image_downloads;
+mod image_rights;
 mod images;
 mod imports_checked;
 mod interface_options_kept;

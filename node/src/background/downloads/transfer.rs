@@ -20,6 +20,7 @@ use super::worker::{Fault, Worker};
 use crate::ops::backups::store::on_thread;
 use crate::ops::images::downloads::Order;
 use crate::ops::images::import::{self, NewImage, Prepared};
+use crate::ops::images::privacy;
 use crate::ops::{ByteStream, Failure};
 
 const PART_BYTES: usize = 256 << 10;
@@ -73,13 +74,10 @@ pub async fn run(worker: &Worker, order: &Order, end: &mut DownloadEnd) -> Resul
     let Outcome::Image(id) = &accepted.done.outcome else {
         return Err(Failure::unexpected(&accepted).into());
     };
-    accepted
-        .published
-        .state
-        .images
-        .get(id)
-        .cloned()
-        .ok_or_else(|| Failure::gone(Kind::Image, &accepted).into())
+    let image =
+        accepted.published.state.images.get(id).ok_or_else(|| Failure::gone(Kind::Image, &accepted))?;
+    end.warnings.extend(privacy::warning(image));
+    Ok(image.clone())
 }
 
 /// Passes the file on to the import, and returns its size. If the import ends first, it has the failure.

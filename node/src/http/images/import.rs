@@ -14,6 +14,7 @@ use crate::app::{App, Shared};
 use crate::http::server::extract::{byte_stream, drain};
 use crate::http::server::{Answer, Repeated, Route, WriteHeaders, route};
 use crate::ops::images::import::{self, NewImage, Prepared};
+use crate::ops::images::privacy;
 use crate::ops::{Failure, Intent, Result};
 
 const WARNINGS_LOST: &str = "the request was repeated, so the warnings that name the VM's omitted items are lost. To see them, \
@@ -54,11 +55,13 @@ async fn create(
     let state = &accepted.published.state;
     let image = state.images.get(&id).ok_or_else(|| Failure::gone(Kind::Image, &accepted))?;
     crate::audit::notes::name(Kind::Image, &image.name);
+    let shared = privacy::warning(image);
     let image = convert::image(state, image);
     let next_steps = holm_api::image::next_steps(&image);
     if accepted.duplicate && warnings.is_empty() && !next_steps.is_empty() {
         warnings.push(WARNINGS_LOST.to_owned());
     }
+    warnings.extend(shared);
     let image = Image { warnings, next_steps, ..image };
     let (location, revision) = (format!("/v1/images/{}", image.id), image.revision);
     Ok(Answer::accepted(StatusCode::CREATED, &accepted, image).location(location).etag(revision))

@@ -74,8 +74,8 @@ async fn delete(request: DeleteRequest) -> Result<Answer<Deleted>> {
 
 /// Download an image's file.
 ///
-/// The file comes from this node or from another node that holds it. `Range` is supported. An image that was made from a VM
-/// requires the role operator.
+/// The file comes from this node or from another node that holds it. `Range` is supported. A disk requires the role operator
+/// in the image's project, unless it is an ISO, comes from the catalogue or has the property `holm:from_vm=false`.
 #[documented(get, path = "/v1/images/{image}/data", tag = "images",
     params(("image" = String, Path, description = "Name or id"), ReadQuery, ProjectHeader,
         ("Range" = Option<String>, Header, description = "One range of bytes")),
@@ -99,7 +99,7 @@ async fn data(
         .is_some_and(|accept| accept.as_bytes().starts_with(SPARSE.as_bytes()));
     let is_node = request.extensions().get::<Origin>().is_some_and(|origin| may_be_open_node(&app, origin));
     if !(is_fetched && is_node && caller == Caller::root()) {
-        ops::images::download::admit(&caller, image)?;
+        ops::images::download::admit(state, &caller, image, &name)?;
     }
     if let Some(path) = app.images.path(&image.sha256) {
         return serve(&path, &image.sha256, request.headers()).await;

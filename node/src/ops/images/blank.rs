@@ -15,10 +15,14 @@ use crate::ops::{Failure, Intent, READ_TIMEOUT, Result};
 const NAME: &str = "blank-disk";
 const SIZE_BYTES: usize = 4096;
 
+pub(super) fn sha256() -> String {
+    Digest::of(&[0; SIZE_BYTES]).to_string()
+}
+
 /// Finds the image for the project of the request, and imports it if it is missing.
 pub async fn ensure(app: &Shared, intent: &Intent) -> Result<ImageId> {
     let content = Bytes::from(vec![0; SIZE_BYTES]);
-    let sha256 = Digest::of(&content).to_string();
+    let sha256 = sha256();
     if let Some(id) = find(app, intent, &sha256).await? {
         return Ok(id);
     }

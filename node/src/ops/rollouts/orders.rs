@@ -6,6 +6,7 @@ use holm_api::Code;
 use holm_api::rollout::{RolloutRow, StartRollout};
 use holm_api::site::{ApplyOptions, ApplySite, LocalEdits, SiteSource};
 use holm_model::backup::TimeWindow;
+use holm_model::image::Image;
 use holm_model::rollout::{Rollout, TARGETS_MAX};
 use holm_model::{ClusterId, Revision, State};
 use holm_site_file::{Parsed, Record, Site};
@@ -59,6 +60,18 @@ pub(super) fn seen_revisions(state: &State, cells: &[ClusterId]) -> BTreeMap<Clu
 pub(super) fn host_work(rollout: &Rollout) -> HostOrder {
     let stored = rollout.is_for_hosts().then(|| unpack::<Stored>(&rollout.order).ok()).flatten();
     stored.and_then(|stored| stored.hosts).unwrap_or_default()
+}
+
+/// Whether the rollout's file gives this image of the top to the cell. A file that cannot be read gives none.
+pub fn declares_image(state: &State, rollout: &Rollout, cell: ClusterId, image: &Image) -> bool {
+    let Some(target) = rollout.targets.get(&cell).filter(|_| !rollout.is_for_hosts()) else { return false };
+    let is_it =
+        |name: &str| state.find_usable_image(&rollout.project, name).is_some_and(|it| it.id == image.id);
+    let Ok(stored) = unpack::<Stored>(&rollout.order) else { return false };
+    let read = Orders::new(&stored).and_then(|orders| orders.read(cell, &target.name));
+    read.is_ok_and(|(site, _)| {
+        site.records.iter().any(|it| matches!(&it.record, Record::Image(wanted) if is_it(&wanted.name)))
+    })
 }
 
 impl Stored {

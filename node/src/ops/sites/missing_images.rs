@@ -26,7 +26,7 @@ pub fn download_of(order: &Order, image: &SiteImage) -> Result<Option<downloads:
         vm: None,
     };
     let mut download = downloads::Order::new(&order.caller(), &body)?;
-    download.properties.clone_from(&image.properties);
+    download.properties.extend(image.properties.clone());
     Ok(Some(download))
 }
 

@@ -17,7 +17,7 @@ pub const MIN_MEMORY_MIB: &str = "holm:min_memory_mib";
 pub const MIN_DISK_GIB: &str = "holm:min_disk_gib";
 /// The property that refuses the deletion of the image while it is `true`.
 pub const PROTECTED: &str = "holm:protected";
-/// The property that is `true` if the image contains the disk of a VM. Only operators may download such an image.
+/// The property that is `true` if the image contains the disk of a VM. With `false`, readers may download a disk.
 pub const FROM_VM: &str = "holm:from_vm";
 
 /// The property that is `true` if the VMs of the image get the boot helper.

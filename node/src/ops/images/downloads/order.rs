@@ -46,6 +46,7 @@ impl Order {
         }
         let (name, address, checksum_file) = locate(caller, body)?;
         checked_name(&name)?;
+        let published = catalog::find(&body.source).and_then(|listed| listed.property_for(&name));
         Ok(Self {
             name,
             source: body.source.clone(),
@@ -53,7 +54,7 @@ impl Order {
             accepts_present: body.vm.is_some() && body.name.is_none() && checksum.is_none(),
             checksum,
             checksum_file,
-            properties: BTreeMap::new(),
+            properties: published.into_iter().collect(),
             vm: body.vm.clone(),
             caller: caller.name.clone(),
             role: caller.role,
