@@ -171,7 +171,7 @@ impl std::fmt::Debug for JoinTop {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct CellVerdict {
     pub cell: String,
-    /// Whether the VM is in this cell or is being handed over to it.
+    /// Whether the VM is in this cell or is being handed over to it. In a dry run, whether it would be.
     pub chosen: bool,
     /// Name of the rule that refuses the VM. Null if the cell can accept it.
     pub by: Option<String>,

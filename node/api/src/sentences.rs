@@ -98,7 +98,7 @@ pub fn unprotected_notice(vm: &Vm) -> Option<String> {
         vm.replication.as_deref().filter(|of| !of.survives_failure && of.state != state::REMOVING)?;
     Some(format!(
         "VM {} would not survive the failure of a node: {}",
-        vm.name,
+        vm.full_name(),
         unprotected_reason(replication)
     ))
 }

@@ -5,6 +5,7 @@ mod screen;
 
 use std::collections::BTreeMap;
 
+pub use holm_model::names::{split_cell, with_cell};
 pub use holm_model::vm::{OnNoHost, TaskState, VmStatus, WantPower as Power};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -257,6 +258,11 @@ pub struct Vm {
 }
 
 impl Vm {
+    /// The name for messages and commands: `till@berlin` for a VM in a cell.
+    pub fn full_name(&self) -> String {
+        with_cell(&self.name, self.cell.as_deref())
+    }
+
     /// The VM's image, its kernel and its initramfs, in the order in which backups list them.
     pub fn images(&self) -> impl Iterator<Item = &ImageRef> {
         [&self.image].into_iter().chain(&self.kernel).chain(&self.initramfs)

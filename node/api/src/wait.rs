@@ -107,8 +107,8 @@ pub fn of_vm(vm: &Vm, goal: VmGoal) -> Option<WaitStatus> {
 /// The name of `vm` in a command.
 fn typed_name(vm: &Vm) -> String {
     match vm.project.as_str() {
-        "default" => vm.name.clone(),
-        project => format!("{} --project {project}", vm.name),
+        "default" => vm.full_name(),
+        project => format!("{} --project {project}", vm.full_name()),
     }
 }
 

@@ -1,5 +1,6 @@
 //! Cells: the clusters that have joined this one, the calls between a top and its cells, and requests about VMs that a cell has.
 
+mod advice;
 mod attachments;
 mod convert;
 mod copy;

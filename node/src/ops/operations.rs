@@ -147,7 +147,7 @@ pub fn list(state: &State, project: &Project, query: &OperationListQuery) -> Res
             && (operation.project == name || query.all_projects || has_no_project)
             && query.state.is_none_or(|state| operation.state == state)
             && query.kind.as_deref().is_none_or(|kind| operation.kind == kind)
-            && query.vm.as_deref().is_none_or(|vm| is_on(operation, vm))
+            && query.vm.as_deref().is_none_or(|vm| is_on(operation, state.local_name(vm)))
             && node.is_none_or(|node| operation.node.as_deref() == Some(node))
     });
     Ok(matches)

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::{Availability, DiskLoss, OnNoHost, Readiness, RestartPolicy, Vm};
+use super::{Availability, DiskLoss, OnNoHost, Readiness, RestartPolicy, Vm, split_cell};
 use crate::network::PortRequest;
 use crate::restore::BeginRestore;
 use crate::scheduling::{Requirement, Term, Toleration};
@@ -14,7 +14,8 @@ use crate::scheduling::{Requirement, Term, Toleration};
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct CreateVm {
-    /// A name of 1 to 63 letters, digits, `-`, `_` and `.` that is unique within the project.
+    /// A name of 1 to 63 letters, digits, `-`, `_` and `.` that is unique within the project and the cell.
+    /// `POST /v1/vms` also accepts `NAME@CELL` in place of `cell`.
     pub name: String,
     /// Name or id of a flavor. If you omit it, `memory_mib` is required.
     #[serde(default, skip_serializing_if = "String::is_empty")]
@@ -192,6 +193,29 @@ pub struct CreatedVms {
     #[serde(default)]
     pub warnings: Vec<String>,
     pub revision: u64,
+}
+
+impl CreateVm {
+    /// Moves the cell of `NAME@CELL` into `cell`, and removes it from the names of other VMs in that cell.
+    ///
+    /// # Errors
+    /// The reason, if the request names two cells.
+    pub fn take_cell_from_name(&mut self) -> Result<(), String> {
+        if let (name, Some(cell)) = split_cell(&self.name) {
+            if let Some(other) = self.cell.as_deref().filter(|other| *other != cell) {
+                return Err(format!("is `{other}`, but the VM's name has the cell `{cell}`"));
+            }
+            (self.name, self.cell) = (name.to_owned(), Some(cell.to_owned()));
+        }
+        for other in self.same_host.iter_mut().chain(&mut self.different_host) {
+            let (name, cell) = split_cell(other);
+            if cell == self.cell.as_deref() {
+                let length = name.len();
+                other.truncate(length);
+            }
+        }
+        Ok(())
+    }
 }
 
 /// A VM of a batch that was not created.

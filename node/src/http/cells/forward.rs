@@ -8,9 +8,10 @@ use axum::response::{IntoResponse, Response};
 use holm_api::{Code, DeleteVmQuery, Explanation, Vm};
 use holm_model::cell_vm::{CellVm, MovePhase};
 use holm_model::{Kind, State as Model, VmId};
+use percent_encoding::percent_decode_str;
 
 use super::relay::{check_link, pass_on};
-use super::{attachments, copy, metadata, operations, resize};
+use super::{advice, attachments, copy, metadata, operations, resize};
 use crate::app::Shared;
 use crate::http::server::{Answer, Change, NoBody};
 use crate::http::vms::convert;
@@ -39,7 +40,8 @@ pub async fn to_cells(app: Shared, request: Request, next: Next) -> Response {
     };
     match find(&app, &project, &name).await {
         Ok(Some((state, vm))) => {
-            answer(app, &state, vm, &rest, request).await.unwrap_or_else(IntoResponse::into_response)
+            let answered = answer(app, &state, vm.clone(), &rest, request).await;
+            advice::name_the_cell(&state, &vm, answered).await.unwrap_or_else(IntoResponse::into_response)
         }
         Ok(None) => next.run(request).await,
         Err(failure) => failure.into_response(),
@@ -50,8 +52,7 @@ pub async fn to_cells(app: Shared, request: Request, next: Next) -> Response {
 fn subject(request: &Request) -> Result<(Project, String)> {
     let project = Project::of(request.headers(), &Caller::of(request.extensions())?)?;
     let name = request.uri().path().split('/').nth(3).unwrap_or_default();
-    // The slash of `PROJECT/NAME` is the only character of a valid name that must be encoded.
-    Ok((project, name.replace("%2F", "/").replace("%2f", "/")))
+    Ok((project, percent_decode_str(name).decode_utf8_lossy().into_owned()))
 }
 
 async fn answer(app: Shared, state: &Model, vm: CellVm, rest: &str, request: Request) -> Result<Response> {

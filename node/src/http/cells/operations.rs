@@ -13,6 +13,7 @@ use futures::future::join_all;
 use holm_api::{Code, header as holm};
 use holm_model::State;
 use holm_model::cell::Cell;
+use holm_model::names::split_cell;
 use http_body_util::{BodyExt, Limited};
 use serde::Deserialize;
 use serde_json::Value;
@@ -50,7 +51,8 @@ async fn choose(app: &Shared, parts: &mut Parts) -> Result<Option<Cell>> {
     let project = Project::from_request_parts(parts, app).await?;
     let choice = Query::<Choice>::try_from_uri(&parts.uri).map(|query| query.0).unwrap_or_default();
     let local = app.raft.state();
-    if let Some(name) = choice.cell {
+    let cell_of_vm = choice.vm.as_deref().and_then(|vm| split_cell(vm).1).map(str::to_owned);
+    if let Some(name) = choice.cell.or(cell_of_vm) {
         return Ok(local.state.cells.find(&name).cloned());
     }
     if !parts.uri.path().starts_with(PATH) {
@@ -128,6 +130,14 @@ async fn look_up(app: &Shared, cell: &Cell, parts: &Parts, prefix: &str) -> Look
     tokio::time::timeout(SEARCH_TIMEOUT, exchange).await.ok().flatten().unwrap_or(Lookup::NoResponse)
 }
 
+/// Turns the parameter `vm=NAME@CELL` into `vm=NAME`, which cells of all releases understand.
+fn without_cell<'a>(pair: &'a str, cell: &Cell) -> &'a str {
+    match pair.split_once("%40").or_else(|| pair.split_once('@')) {
+        Some((local, named)) if local.starts_with("vm=") && named == cell.name => local,
+        _ => pair,
+    }
+}
+
 async fn pass_on(app: &Shared, cell: &Cell, request: Request) -> Result<Response> {
     let is_read = matches!(*request.method(), Method::GET | Method::HEAD);
     let failed = |code: Code, reason: String| {
@@ -136,7 +146,8 @@ async fn pass_on(app: &Shared, cell: &Cell, request: Request) -> Result<Response
     };
     check_link(app, cell).await.map_err(|reason| failed(Code::CellUnreachable, reason))?;
     let pairs = request.uri().query().unwrap_or_default().split('&');
-    let query: Vec<_> = pairs.filter(|pair| !pair.starts_with("cell=")).collect();
+    let query: Vec<_> =
+        pairs.filter(|pair| !pair.starts_with("cell=")).map(|pair| without_cell(pair, cell)).collect();
     let target = format!("{}?{}", request.uri().path(), query.join("&"));
     let mut request = readdressed(request, &target, "cell")?;
     // The revisions of the top and of the cell are unrelated.

@@ -162,7 +162,7 @@ async fn explain_unknown_route(response: Response, cell: &str) -> Result<Respons
     Ok(Response::from_parts(parts, Body::from(bytes)))
 }
 
-async fn whole(body: Body, cell: &str) -> Result<Bytes> {
+pub async fn whole(body: Body, cell: &str) -> Result<Bytes> {
     let lost = |error: Box<dyn std::error::Error + Send + Sync>| {
         Failure::new(Code::OutcomeUnknown, format!("the response of cell `{cell}` is incomplete: {error}"))
             .hint("check the outcome with `holm vm show NAME`")

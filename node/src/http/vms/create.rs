@@ -28,7 +28,8 @@ async fn create(
     Query(query): Query<CreateVmQuery>,
     change: Change<CreateVm>,
 ) -> Result<Response> {
-    let Change { body, intent } = change;
+    let Change { mut body, intent } = change;
+    body.take_cell_from_name().map_err(|why| Failure::invalid("cell", why))?;
     if query.dry_run {
         crate::audit::notes::dry_run();
         crate::audit::notes::name(holm_model::reply::Kind::Vm, &body.name);

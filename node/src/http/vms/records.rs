@@ -5,6 +5,7 @@ use axum::http::{StatusCode, Uri};
 use holm_api::{DeleteVmQuery, Deleted, List, ReadQuery, RebootVm, StopVm, Vm, VmListQuery};
 use holm_macros::documented;
 use holm_model::cell_vm::CellVm;
+use holm_model::names::split_cell;
 use holm_model::reply::{Kind, Outcome};
 use holm_model::vm::{self, VmStatus};
 use holm_model::{State as Model, VmId};
@@ -180,7 +181,7 @@ impl Listed for Vm {
                 && query.status.is_none_or(|status| {
                     vm.status == status || status == VmStatus::Migrating && state.migration_of(vm).is_some()
                 })
-                && query.name.as_ref().is_none_or(|name| vm.name == *name)
+                && query.name.as_ref().is_none_or(|name| vm.name == state.local_name(name))
                 && filter.accepts(&vm.metadata, || {
                     state.ports_of(vm.id).iter().map(|port| (port.mac, port.ip)).collect()
                 })
@@ -198,7 +199,9 @@ impl Listed for Vm {
                 && node.is_none()
                 && cell.is_none_or(|cell| vm.cell == Some(cell))
                 && query.status.is_none_or(|wanted| status == wanted)
-                && query.name.as_ref().is_none_or(|name| vm.name() == *name)
+                && query.name.as_deref().map(split_cell).is_none_or(|(name, site)| {
+                    vm.name() == name && site.is_none_or(|site| state.cells.is_site_of(site, vm))
+                })
                 && filter.accepts(&vm.metadata, || vm.ports.iter().map(|port| (port.mac, port.ip)).collect())
         };
         let here = state.vms.range(keys).filter(move |(_, vm)| cell.is_none() && wanted(vm));

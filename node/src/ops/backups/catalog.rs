@@ -5,7 +5,9 @@ use holm_api::backups::{BackupListQuery, CreateBackup};
 use holm_model::access::AccessRole;
 use holm_model::backup::{Backup, SavedVm};
 use holm_model::backups::lineage;
+use holm_model::cells::FoundInCells;
 use holm_model::command::{BackupChange, BackupRequest};
+use holm_model::names::split_cell;
 use holm_model::reply::Kind;
 use holm_model::secret::Digest;
 use holm_model::{RepositoryId, State, VmId};
@@ -100,6 +102,11 @@ pub fn list<'a>(state: &'a State, project: &Project, query: &BackupListQuery) ->
         .as_deref()
         .map(|name| state.vault.find_repository(name).ok_or_else(|| unknown(name)))
         .transpose()?;
+    if let Some(vm) = &query.vm
+        && split_cell(vm).1.is_some_and(|cell| state.cells.find(cell).is_some())
+    {
+        return Err(belongs_to_cell(vm));
+    }
     let existing = query.vm.as_deref().and_then(|vm| project.find_vm(state, vm).ok());
     let ids: Vec<VmId> = existing
         .iter()
@@ -111,7 +118,10 @@ pub fn list<'a>(state: &'a State, project: &Project, query: &BackupListQuery) ->
         let is_named = |wanted: &str| {
             is_in_scope && wanted == vm.name || wanted.split_once('/') == Some((&vm.project, &vm.name))
         };
-        query.vm.as_deref().map_or(is_in_scope, |wanted| ids.contains(&vm.id) || is_named(wanted))
+        query
+            .vm
+            .as_deref()
+            .map_or(is_in_scope, |wanted| ids.contains(&vm.id) || is_named(state.local_name(wanted)))
     };
     let all: Vec<_> = if query.deleted {
         removed(state, project).collect()
@@ -203,15 +213,22 @@ pub async fn drill(app: &App, intent: &Intent, reference: &str) -> Result<Accept
 
 pub(super) fn find_local_vm(state: &State, project: &Project, name: &str) -> Result<VmId> {
     project.find_vm(state, name).map(|vm| vm.id).map_err(|_| {
-        match state.cells.vms_of(project.name()).any(|vm| vm.name() == name || name.parse() == Ok(vm.id)) {
-            true => Failure::new(
-                Code::WrongState,
-                format!("VM `{name}` is in a cell, and each cell makes its own backups"),
-            )
-            .hint("send this command to a node of that cell"),
-            false => Failure::unknown_reference("vms", Kind::Vm, name),
+        let in_cell = match state.cells.find_vm(project.name(), name) {
+            FoundInCells::Nothing => None,
+            FoundInCells::One(vm) => Some(vm),
+            FoundInCells::Several(vms) => vms.first().copied(),
+        };
+        match project.visible(in_cell, |vm| vm.project()) {
+            Some(_) => belongs_to_cell(name),
+            None => Failure::unknown_reference("vms", Kind::Vm, name),
         }
     })
+}
+
+fn belongs_to_cell(name: &str) -> Failure {
+    let cell = split_cell(name).1.unwrap_or("CELL");
+    Failure::new(Code::WrongState, format!("VM `{name}` is in a cell, and each cell makes its own backups"))
+        .hint(format!("add `--in-cell {cell}`, or send this command to a node of that cell"))
 }
 
 pub(super) fn max_pause_s(requested: Option<u32>) -> Result<u32> {

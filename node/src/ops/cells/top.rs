@@ -114,7 +114,7 @@ async fn refuse_clashes(state: &Model, endpoint: TopEndpoint<'_>) -> Result<()> 
     let detail =
         format!("this cluster did not join, because the top has VMs with the same names: {shown}{more}");
     Err(Failure::new(Code::NameTaken, detail).field("accept_equal_names").hint(
-        "to join anyway, add `--accept-equal-names`. At the top, you must then refer to these VMs by id",
+        "to join anyway, add `--accept-equal-names`. At the top, you then refer to these VMs as NAME@CELL",
     ))
 }
 

@@ -6,11 +6,15 @@ use holm_model::access::AccessRole;
 use holm_model::cell_vm::CellVm;
 use holm_model::cells::FoundInCells;
 use holm_model::command::{DeleteCellVm, MoveCellVm, RetryCellVm};
+use holm_model::names::{split_cell, with_cell};
 use holm_model::reply::Kind;
 use holm_model::{Command, State as Model, VmId};
 
 use crate::app::App;
 use crate::ops::{Accepted, Basis, Failure, Intent, Project, READ_TIMEOUT, Result, perform};
+
+/// Most VMs in the refusal of an ambiguous name.
+const CHOICES_MAX: usize = 10;
 
 /// Finds the VM of a cell that a request names. Returns none if the VM is in this cluster or does not exist.
 pub async fn find(app: &App, project: &Project, name: &str) -> Result<Option<(Model, CellVm)>> {
@@ -32,17 +36,28 @@ fn look_up(state: &Model, project: &Project, name: &str) -> Result<Option<Option
     match state.cells.find_vm(known, name) {
         FoundInCells::Nothing => Ok(None),
         FoundInCells::One(vm) => Ok(project.visible(Some(vm), |vm| vm.project()).map(|vm| Some(vm.clone()))),
-        FoundInCells::Several(vms) => {
-            let each = vms.iter().map(|vm| format!("{} in {}", vm.id, cell_name(state, vm)));
-            Err(Failure::new(Code::WrongState, format!("`{name}` is the name of {} VMs", vms.len()))
-                .hint(format!("use an id: {}", each.collect::<Vec<_>>().join(", "))))
+        FoundInCells::Several(mut vms) => {
+            vms.retain(|vm| project.visible(Some(*vm), |vm| vm.project()).is_some());
+            match vms[..] {
+                [] => Ok(None),
+                [vm] => Ok(Some(Some(vm.clone()))),
+                _ => Err(ambiguous(state, name, &vms)),
+            }
         }
     }
 }
 
-fn cell_name(state: &Model, vm: &CellVm) -> String {
-    let cell = vm.cell.and_then(|cell| state.cells.cells.get(&cell));
-    cell.map_or_else(|| "no cell yet".to_owned(), |cell| cell.name.clone())
+fn ambiguous(state: &Model, name: &str, vms: &[&CellVm]) -> Failure {
+    let choice = |vm: &&CellVm| match state.cells.site_name(vm) {
+        Some(cell) if split_cell(name).1.is_none() => with_cell(name, Some(cell)),
+        _ => vm.id.to_string(),
+    };
+    let mut choices: Vec<String> = vms.iter().map(choice).collect();
+    choices.sort();
+    let more = if choices.len() > CHOICES_MAX { ". `holm vm list` shows the others" } else { "" };
+    choices.truncate(CHOICES_MAX);
+    Failure::new(Code::WrongState, format!("`{name}` is the name of {} VMs", vms.len()))
+        .hint(format!("use one of these: {}{more}", choices.join(", ")))
 }
 
 /// Looks for a cell again, for a VM that no cell has accepted.

@@ -1,5 +1,7 @@
 //! Explains the placement of a VM in a cell.
 
+use std::cmp::Reverse;
+
 use holm_api as api;
 use holm_model::cell_vm::CellVm;
 use holm_model::vm::VmStatus;
@@ -24,6 +26,24 @@ pub fn steps(state: &State, vm: &CellVm, decision: Option<&api::Decision>) -> Ve
         steps.push(step(vm.updated_at, vm.status.to_string()));
     }
     steps
+}
+
+/// Explains a dry run, whose VM exists only in `state`. The cell that would get it counts as chosen.
+pub fn preview(state: &State, vm: &CellVm, now: model::Timestamp) -> api::Explanation {
+    let scores =
+        holm_sched::cells::judge(state, vm, now).filter_map(|(cell, score)| Some((cell, score.ok()?)));
+    let best = scores.max_by_key(|(cell, score)| (*score, Reverse(cell.id))).map(|(cell, _)| &cell.name);
+    let fails = vm.request.as_ref().is_some_and(|request| request.demands.fail);
+    let summary = match best {
+        Some(cell) => format!("would be sent to cell {cell}"),
+        None if fails => "would end in ERROR, because no cell fits".to_owned(),
+        None => "would wait, because no cell fits".to_owned(),
+    };
+    let mut explanation = api::Explanation { summary, dry_run: true, ..explain_cell_vm(state, vm, now) };
+    for verdict in &mut explanation.cells {
+        verdict.chosen = best == Some(&verdict.cell);
+    }
+    explanation
 }
 
 /// Explains where a VM that no cell has built yet can go.

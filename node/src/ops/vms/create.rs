@@ -14,7 +14,7 @@ use super::{create_here, guest, iso, metadata, publish, seed_warnings};
 use crate::app::{App, Shared};
 use crate::ops::admission::{Admitted, perform_admitted};
 use crate::ops::placement::dry_run;
-use crate::ops::placement::explain_cells::explain_cell_vm;
+use crate::ops::placement::explain_cells::preview;
 use crate::ops::placement::refusals::{none_created, refused_vm};
 use crate::ops::{
     Accepted, Basis, Build, Failure, Intent, Project, READ_TIMEOUT, Result, Snapshot, checked_name, images,
@@ -105,7 +105,7 @@ pub async fn explain(app: &App, intent: &Intent, body: &CreateVm) -> Result<(Sna
         let (after, _) = dry_run::state_after(snapshot.state(), actor, command)?;
         let first = ids.iter().find_map(|id| after.cells.vms().get(id));
         let first = first.ok_or_else(|| Failure::new(Code::Internal, "the request would not create a VM"))?;
-        Explanation { dry_run: true, ..explain_cell_vm(&after, first, app.raft.now()) }
+        preview(&after, first, app.raft.now())
     };
     Ok((snapshot, explanation))
 }

@@ -41,9 +41,7 @@ pub fn destination(state: &State, body: &CreateVm) -> Result<Destination> {
     if let Some(cell) = state.cells.find(name) {
         return Ok(Destination::Cell(cell.id));
     }
-    let is_own =
-        |cluster: &holm_model::state::Cluster| cluster.name == *name || cluster.id.to_string() == *name;
-    match state.cluster.as_ref().is_some_and(is_own) {
+    match state.is_own_site(name) || state.cluster.as_ref().is_some_and(|cluster| cluster.name == *name) {
         true => Ok(Destination::Here),
         false => Err(Failure::unknown_reference("cell", Kind::Cell, name)),
     }

@@ -13,6 +13,7 @@ use crate::values::id::{Revision, VmId};
 use crate::values::limits;
 use crate::values::reply::{Kind, Outcome, Reason};
 use crate::values::shared::{Scoped, Shared};
+use crate::values::version::Feature;
 
 impl Cx<'_> {
     pub(super) fn create_cell_vms(&mut self, c: &CreateCellVms) -> Result<Outcome, Reason> {
@@ -42,8 +43,14 @@ impl Cx<'_> {
         let project = self.actor.project.clone();
         self.check_project(&project)?;
         let name = Scoped::of(&project, &c.name);
-        let in_cells = self.state.cells.named(&project, &c.name).next().is_some();
-        if in_cells || self.state.vm_names.contains_key(&name) {
+        let cells = &self.state.cells;
+        let is_taken = match c.demands.cell.filter(|_| self.supports(Feature::NamesPerCell)) {
+            Some(cell) => cells.has_name_in(cell, &project, &c.name),
+            None => {
+                cells.named(&project, &c.name).next().is_some() || self.state.vm_names.contains_key(&name)
+            }
+        };
+        if is_taken {
             return Err(Reason::NameTaken { kind: Kind::Vm, name: c.name.clone() });
         }
         if self.state.vms.contains_key(&c.id) || self.state.cells.vms().contains_key(&c.id) {

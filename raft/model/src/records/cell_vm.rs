@@ -212,6 +212,11 @@ impl CellVm {
         &self.name.1
     }
 
+    /// The cell that has the VM, or else the one that its request names.
+    pub fn site(&self) -> Option<ClusterId> {
+        self.cell.or_else(|| self.request.as_ref()?.demands.cell)
+    }
+
     /// Whether the VM waits for a cell.
     pub fn waits(&self) -> bool {
         self.cell.is_none() && self.status == VmStatus::Build

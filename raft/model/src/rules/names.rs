@@ -3,6 +3,7 @@
 
 use crate::records::project::DEFAULT;
 use crate::records::vm::Vm;
+pub use crate::state::cells::split_cell;
 pub use crate::state::host_names::host_name;
 use crate::state::replicated::State;
 use crate::values::limits;
@@ -10,6 +11,11 @@ use crate::values::limits;
 /// The name of a VM that commands accept without `--project`: `PROJECT/NAME` outside the project `default`.
 pub fn qualified_name(project: &str, name: &str) -> String {
     if project == DEFAULT { name.to_owned() } else { format!("{project}/{name}") }
+}
+
+/// `NAME@CELL`, or only the name for a VM that is in no cell.
+pub fn with_cell(name: &str, cell: Option<&str>) -> String {
+    cell.map_or_else(|| name.to_owned(), |cell| format!("{name}@{cell}"))
 }
 
 /// A warning about the host name that the guest of `vm` gets: it differs from the VM's name, or another VM's guest has

@@ -96,6 +96,11 @@ impl Tally {
     }
 }
 
+/// Splits `NAME@CELL`. Neither part can contain an `@`.
+pub fn split_cell(name: &str) -> (&str, Option<&str>) {
+    name.split_once('@').map_or((name, None), |(name, cell)| (name, Some(cell)))
+}
+
 /// The VMs of cells that a name stands for.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum FoundInCells<'a> {
@@ -175,13 +180,15 @@ impl Cells {
         of_project.filter_map(|(_, id)| self.vms.get(id))
     }
 
-    /// VMs of this name in `project`, or VMs of any project by id or by `PROJECT/NAME`.
+    /// VMs of this name in `project`, or VMs of any project by id or by `PROJECT/NAME`. `@CELL` can follow.
     pub fn find_vm(&self, project: &str, name_or_id: &str) -> FoundInCells<'_> {
+        let (name_or_id, cell) = split_cell(name_or_id);
+        let is_there = |vm: &&CellVm| cell.is_none_or(|cell| self.is_site_of(cell, vm));
         if let Ok(id) = name_or_id.parse::<VmId>() {
-            return self.vms.get(&id).map_or(FoundInCells::Nothing, FoundInCells::One);
+            return self.vms.get(&id).filter(is_there).map_or(FoundInCells::Nothing, FoundInCells::One);
         }
         let (project, name) = name_or_id.split_once('/').unwrap_or((project, name_or_id));
-        let mut found = self.named(project, name);
+        let mut found = self.named(project, name).filter(is_there);
         match (found.next(), found.next()) {
             (None, _) => FoundInCells::Nothing,
             (Some(one), None) => FoundInCells::One(one),
@@ -189,6 +196,24 @@ impl Cells {
                 FoundInCells::Several([one, other].into_iter().chain(found).collect())
             }
         }
+    }
+
+    /// Whether the cell with this name or id is the [site](CellVm::site) of `vm`.
+    pub fn is_site_of(&self, cell: &str, vm: &CellVm) -> bool {
+        self.find(cell).is_some_and(|cell| vm.site() == Some(cell.id))
+    }
+
+    /// The name of the [site](CellVm::site) of `vm`.
+    pub fn site_name(&self, vm: &CellVm) -> Option<&str> {
+        Some(self.cells.get(&vm.site()?)?.name.as_str())
+    }
+
+    /// Whether a VM of this name is in `cell`, or may arrive there.
+    pub fn has_name_in(&self, cell: ClusterId, project: &str, name: &str) -> bool {
+        self.named(project, name).any(|vm| {
+            vm.site().is_none_or(|site| site == cell)
+                || vm.move_under_way().is_some_and(|moving| moving.to == cell)
+        })
     }
 
     /// VMs of this name.

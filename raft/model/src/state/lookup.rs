@@ -12,6 +12,7 @@ use crate::records::port::Port;
 use crate::records::project::DEFAULT;
 use crate::records::vm::{Vm, VmStatus};
 use crate::records::volume::Volume;
+use crate::state::cells::split_cell;
 use crate::state::replicated::State;
 use crate::values::id::{
     AggregateId, FlavorId, GroupId, ImageId, NetworkId, NodeId, OperationId, VmId, VolumeId,
@@ -20,8 +21,25 @@ use crate::values::reply::Kind;
 use crate::values::resources::{Inventory, ResourceClass};
 
 impl State {
-    /// A VM of any project by id or by `PROJECT/NAME`, or a VM of `project` by name.
+    /// Whether `@CELL` means this cluster. A cell has the name that its top uses, because its own may equal that of another site.
+    pub fn is_own_site(&self, name_or_id: &str) -> bool {
+        self.cluster.as_ref().is_some_and(|cluster| {
+            let name = self.top.as_ref().map_or(&cluster.name, |top| &top.cell);
+            name == name_or_id || cluster.id.to_string() == name_or_id
+        })
+    }
+
+    /// Removes an `@CELL` that means this cluster. Any other stays, so that the name matches no local record.
+    pub fn local_name<'a>(&self, name: &'a str) -> &'a str {
+        match split_cell(name) {
+            (local, Some(cell)) if self.is_own_site(cell) => local,
+            _ => name,
+        }
+    }
+
+    /// A VM of any project by id or by `PROJECT/NAME`, or a VM of `project` by name. `@CELL` can follow.
     pub fn find_vm(&self, project: &str, name_or_id: &str) -> Option<&Vm> {
+        let name_or_id = self.local_name(name_or_id);
         let (project, name) = name_or_id.split_once('/').unwrap_or((project, name_or_id));
         let id = match name_or_id.parse::<VmId>() {
             Ok(id) => id,

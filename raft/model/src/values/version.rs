@@ -67,6 +67,8 @@ pub enum Feature {
     RolloutResults,
     /// An open rollout holds its disks in the trash.
     TrashHolds,
+    /// A top can create VMs of the same name in different cells.
+    NamesPerCell,
     /// A VM has a readiness check.
     Readiness,
     /// A backup that does not fit into its store releases its upload, and ends no grace period.
@@ -98,6 +100,7 @@ impl Feature {
             | Self::Retries
             | Self::RolloutResults
             | Self::TrashHolds
+            | Self::NamesPerCell
             | Self::Readiness
             | Self::FullStores
             | Self::WebName
