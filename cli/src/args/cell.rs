@@ -86,7 +86,7 @@ pub struct Join {
     /// The name of this cell on the top [default: the name of this cluster].
     #[arg(long)]
     pub name: Option<String>,
-    /// Join even if the top has VMs with the same names. On the top, you then refer to those VMs by id.
+    /// Join even if the top has VMs with the same names. On the top, you then refer to those VMs as NAME@CELL.
     #[arg(long)]
     pub accept_equal_names: bool,
 }

@@ -1,6 +1,7 @@
 //! Commands with several names look up all of them first: if one is mistyped, nothing changes. Later requests use the
 //! ids that were found, because the names may belong to other records by then.
 
+use holm_api::vm::split_cell;
 use holm_api::{Code, Deleted, Problem};
 use hyper::Method;
 use serde::Deserialize;
@@ -34,7 +35,9 @@ impl ResolvedName {
     /// Whether the record belongs to `project`, or was typed by its id or with its project. A name also finds records that project
     /// `default` shares with all, but a command changes them only by their id.
     fn is_of(&self, project: &str, typed: &str) -> bool {
-        typed == self.id || typed.contains('/') || self.project.as_deref().is_none_or(|of| of == project)
+        split_cell(typed).0 == self.id
+            || typed.contains('/')
+            || self.project.as_deref().is_none_or(|of| of == project)
     }
 
     fn of_another_project(&self, project: &str) -> Problem {

@@ -7,6 +7,7 @@ mod inputs;
 mod links;
 mod local_changes;
 mod lost_images;
+mod names;
 mod planning;
 mod remote;
 mod results;

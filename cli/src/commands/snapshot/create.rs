@@ -3,6 +3,7 @@
 use std::time::{Duration, Instant};
 
 use holm_api::snapshot::DEFAULT_MAX_PAUSE_S;
+use holm_api::vm::with_cell;
 use holm_api::{CreateSnapshot, Operation, Snapshot, SnapshotCost};
 use hyper::Method;
 
@@ -46,7 +47,7 @@ pub async fn run(cx: &Context, typed: &Create) -> Result<(), Error> {
     let mut sentence = format!(
         "snapshot {} of VM {} created after {}. It has {}, and counts as {} GiB",
         snapshot.name,
-        snapshot.vm,
+        with_cell(&snapshot.vm, done.cell.as_deref()),
         text::short(start.elapsed()),
         text::count(snapshot.disks.len(), "disk"),
         snapshot.space_gib

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use holm_api::vm::{split_cell, with_cell};
 use holm_api::wait::step;
 use holm_api::{Deleted, Snapshot};
 use hyper::Method;
@@ -27,7 +28,7 @@ pub async fn run(cx: &Context, typed: &Delete) -> Result<(), Error> {
     // A refusal does not stop the other deletions. The last one is the command's error.
     let mut refused = None;
     for snapshot in &found {
-        match delete(cx, snapshot, typed.wait.limit()).await {
+        match delete(cx, snapshot, split_cell(&typed.vm).1, typed.wait.limit()).await {
             Err(error) if !typed.missing.ignores(&error) => {
                 if let Some(earlier) = refused.replace(error) {
                     Error::print(&earlier, cx.output.format);
@@ -39,8 +40,13 @@ pub async fn run(cx: &Context, typed: &Delete) -> Result<(), Error> {
     refused.map_or(Ok(()), Err)
 }
 
-async fn delete(cx: &Context, snapshot: &Snapshot, limit: Option<Duration>) -> Result<(), Error> {
-    let Snapshot { name, vm, .. } = snapshot;
+async fn delete(
+    cx: &Context,
+    snapshot: &Snapshot,
+    cell: Option<&str>,
+    limit: Option<Duration>,
+) -> Result<(), Error> {
+    let (name, vm) = (&snapshot.name, with_cell(&snapshot.vm, cell));
     let path = target(&snapshot.vm_id.to_string(), &snapshot.id.to_string(), "")?;
     let look = format!("holm snapshot list {vm}");
     let (deleted, ticket) = cx.client.begin::<Deleted>(Method::DELETE, &path, &(), &look).await?;

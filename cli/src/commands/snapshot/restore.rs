@@ -27,7 +27,7 @@ pub async fn run(cx: &Context, typed: &Restore) -> Result<(), Error> {
     let start = Instant::now();
     let Target { vm, snapshot } = &typed.target;
     let before: Vm = cx.client.get(&path::of("vms", vm, "")?).await?;
-    let (id, name) = (before.id.to_string(), &before.name);
+    let (id, name) = (before.id.to_string(), before.full_name());
     let body = RestoreSnapshot { skip_missing_volumes: typed.skip_missing_volumes };
     let look = format!("holm operation list --vm {vm}");
     let begun: Operation =

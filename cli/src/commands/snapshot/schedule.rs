@@ -1,5 +1,6 @@
 //! `holm snapshot schedule`: lists, shows, sets or removes schedules.
 
+use holm_api::vm::{split_cell, with_cell};
 use holm_api::{Deleted, ProjectListQuery, SetSnapshotSchedule, SnapshotSchedule, Vm};
 use hyper::Method;
 
@@ -23,7 +24,7 @@ pub async fn run(cx: &Context, typed: &Schedule) -> Result<(), Error> {
         let schedule: SnapshotSchedule = cx.client.write(Method::PUT, &path, &body, &look).await?;
         let sentence = format!(
             "VM {} gets a snapshot every {}, and keeps the latest {keep}. The next one is due at {}",
-            schedule.vm,
+            with_cell(&schedule.vm, split_cell(vm).1),
             seconds(every_s),
             schedule.next_at
         );
@@ -31,11 +32,13 @@ pub async fn run(cx: &Context, typed: &Schedule) -> Result<(), Error> {
     }
     let record: Vm = cx.client.get(&path::of("vms", vm, "")?).await?;
     match &record.snapshot_schedule {
-        None => cx.output.nothing(&format!("VM {} has no snapshot schedule", record.name)),
+        None => cx.output.nothing(&format!("VM {} has no snapshot schedule", record.full_name())),
         Some(_) if typed.remove => {
             let deleted: Deleted = cx.client.write(Method::DELETE, &path, &(), &look).await?;
-            let sentence =
-                format!("the snapshot schedule of VM {} was removed. Its snapshots were kept", record.name);
+            let sentence = format!(
+                "the snapshot schedule of VM {} was removed. Its snapshots were kept",
+                record.full_name()
+            );
             cx.output.done(&deleted, &sentence)
         }
         Some(schedule) => cx.output.one(schedule),

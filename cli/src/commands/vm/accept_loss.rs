@@ -17,5 +17,5 @@ pub async fn run(cx: &Context, typed: &Target) -> Result<(), Error> {
     } else {
         "has no lost data to give up"
     };
-    cx.output.done(&vm, &format!("VM {} {result}. No backup was deleted", vm.name))
+    cx.output.done(&vm, &format!("VM {} {result}. No backup was deleted", vm.full_name()))
 }

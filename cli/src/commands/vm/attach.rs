@@ -16,12 +16,12 @@ pub async fn attach(cx: &Context, typed: &Attachment) -> Result<(), Error> {
     let disk = volumes.find(|disk| disk.owner == typed.volume || disk.id.to_string() == typed.volume);
     let path =
         disk.and_then(|disk| disk.guest_path.as_ref()).map(|path| format!(" as {path}")).unwrap_or_default();
-    pending::done(cx, &vm, &format!("volume {} is attached to VM {}{path}", typed.volume, vm.name))
+    pending::done(cx, &vm, &format!("volume {} is attached to VM {}{path}", typed.volume, vm.full_name()))
 }
 
 pub async fn detach(cx: &Context, typed: &Attachment) -> Result<(), Error> {
     let vm = send(cx, typed, "/detach").await?;
-    pending::done(cx, &vm, &format!("volume {} is detached from VM {}", typed.volume, vm.name))
+    pending::done(cx, &vm, &format!("volume {} is detached from VM {}", typed.volume, vm.full_name()))
 }
 
 /// Sends the request, and waits for the VM's node.

@@ -95,7 +95,7 @@ async fn all(cx: &Context, all_projects: bool) -> Result<Vec<SelectedVm>, Error>
     vms.retain(|vm| vm.node.is_some() && vm.status != VmStatus::Deleting);
     let chosen = |vm: Vm| SelectedVm {
         key: vm.id.to_string(),
-        shown: if all_projects { name_among_all(&vm.project, &vm.name) } else { vm.name },
+        shown: if all_projects { name_among_all(&vm.project, &vm.full_name()) } else { vm.full_name() },
     };
     Ok(vms.into_iter().map(chosen).collect())
 }

@@ -39,7 +39,7 @@ pub async fn insert(cx: &Context, typed: &Insert) -> Result<(), Error> {
 
 /// An import can take hours, so it must not begin if the VM could not use the image.
 fn check_before_import(vm: &Vm) -> Result<(), Error> {
-    let name = name_among_all(&vm.project, &vm.name);
+    let name = name_among_all(&vm.project, &vm.full_name());
     let (detail, hint) = match (vm.screen, &vm.cell) {
         (true, None) => return Ok(()),
         (true, Some(cell)) => (
@@ -74,7 +74,7 @@ pub async fn eject(cx: &Context, typed: &Eject) -> Result<(), Error> {
 
 /// An earlier ejection may still be waiting for the VM's node.
 async fn confirm_empty(cx: &Context, mut vm: Vm, typed: &Eject, has_drives: bool) -> Result<(), Error> {
-    let drive = format!("drive {} of VM {}", typed.drive, name_among_all(&vm.project, &vm.name));
+    let drive = format!("drive {} of VM {}", typed.drive, name_among_all(&vm.project, &vm.full_name()));
     if has_drives && vm.pending_cd(typed.drive).is_some() {
         let Some(limit) = typed.wait.up_to(EJECT_LIMIT) else {
             return cx.output.done(&vm, &format!("the change of {drive} is accepted"));
@@ -104,7 +104,7 @@ async fn change(
     image: Option<&str>,
     limit: Option<Duration>,
 ) -> Result<(), Error> {
-    let name = name_among_all(&vm.project, &vm.name);
+    let name = name_among_all(&vm.project, &vm.full_name());
     let (target, look) = (format!("/v1/vms/{}/cds/{drive}", vm.id), format!("holm vm show {name}"));
     let method = if image.is_some() { Method::PUT } else { Method::DELETE };
     let body = image.map(|image| InsertCd { image: image.to_owned() });
@@ -126,7 +126,7 @@ async fn eject_and_restart(cx: &Context, typed: &Eject) -> Result<(), Error> {
     let (target, look) = (path::of("vms", &typed.vm, "/eject")?, format!("holm vm show {}", typed.vm));
     let body = RebootVm { hard: typed.hard, timeout_s: None };
     let (vm, ticket) = cx.client.begin::<Vm>(Method::POST, &target, &body, &look).await?;
-    let ejected = format!("the ISO of VM {} is ejected", vm.name);
+    let ejected = format!("the ISO of VM {} is ejected", vm.full_name());
     let Some(limit) = typed.wait.up_to(EJECT_LIMIT).filter(|_| vm.power == Power::On) else {
         return cx.output.done(&vm, &ejected);
     };

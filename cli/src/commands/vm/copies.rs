@@ -37,11 +37,11 @@ async fn show(cx: &Context, name: &str) -> Result<(), Error> {
             cx.output.one(&Report { vm: vm.name.clone(), replication: replication.clone(), work })
         }
         (None, None) if vm.cell_up.is_none() && vm.node.is_none() => {
-            cx.output.nothing(&format!("VM {} has no copies yet, because it has no node", vm.name))
+            cx.output.nothing(&format!("VM {} has no copies yet, because it has no node", vm.full_name()))
         }
         (None, _) => cx.output.nothing(&format!(
             "VM {} has one copy of its disks. To add a second one, run `holm vm set {name} --copies 2`",
-            vm.name
+            vm.full_name()
         )),
     }
 }
@@ -61,7 +61,7 @@ async fn verify(cx: &Context, typed: &Verify) -> Result<(), Error> {
     };
     let done = operation::wait::until_succeeded(cx, begun, limit).await?;
     let vm: Vm = cx.client.get(&path::of("vms", &done.target.id.to_string(), "")?).await?;
-    let (name, replication) = (vm.name, vm.replication);
+    let (name, replication) = (vm.full_name(), vm.replication);
     let found = replication.and_then(|of| Some((of.verification.as_ref()?.differing_bytes, *of)));
     let Some((differing_bytes, replication)) = found else {
         return Err(Error::failed(format!(
@@ -80,7 +80,7 @@ async fn verify(cx: &Context, typed: &Verify) -> Result<(), Error> {
         });
     }
     let sentence = format!("the copies of VM {name} are equal");
-    cx.output.done(&Report { vm: name, replication, work: None }, &sentence)
+    cx.output.done(&Report { vm: vm.name, replication, work: None }, &sentence)
 }
 
 async fn keep(cx: &Context, typed: &Keep) -> Result<(), Error> {
@@ -89,7 +89,7 @@ async fn keep(cx: &Context, typed: &Keep) -> Result<(), Error> {
         (path::of("vms", &typed.vm, "/copies/keep")?, format!("holm vm copies show {}", typed.vm));
     let (vm, ticket) = cx.client.begin::<Vm>(Method::POST, &target, &body, &look).await?;
     warn(&vm.warnings);
-    let kept = format!("VM {} continues with its copy on node {}", vm.name, typed.node);
+    let kept = format!("VM {} continues with its copy on node {}", vm.full_name(), typed.node);
     let Some(limit) = typed.wait.limit().filter(|_| vm.power == Power::On) else {
         return cx.output.done(&vm, &format!("{kept} ({})", vm.status));
     };

@@ -4,6 +4,7 @@ use std::time::{Duration, Instant};
 
 use holm_api::sentences::unprotected_notice;
 use holm_api::vm::Power;
+use holm_api::vm::with_cell;
 use holm_api::{CloneVm, ImageChoice, Operation, Vm};
 use hyper::Method;
 
@@ -63,13 +64,14 @@ pub async fn rebuild(cx: &Context, typed: &typed::WithImage) -> Result<(), Error
     let Some(limit) = typed.wait.limit() else { return cx.output.done(&begun, &accepted(&begun)) };
     let rebuilt = operation::wait::until_succeeded(cx, begun, limit).await?;
     let image = rebuilt.details.get("image").map_or("", String::as_str);
-    let done = format!("the root disk of VM {} was replaced with image {image}", rebuilt.target.name);
+    let name = with_cell(&rebuilt.target.name, rebuilt.cell.as_deref());
+    let done = format!("the root disk of VM {name} was replaced with image {image}");
     let vm = path::of("vms", &rebuilt.target.id.to_string(), "")?;
     let vm = started(cx, &vm, limit.saturating_sub(start.elapsed()), &done).await?;
     if vm.no_seed && typed.image.is_some() {
         warn(&[format!(
             "VM {} has no seed, so cloud-init gives the new system no SSH keys and no network settings",
-            vm.name
+            vm.full_name()
         )]);
     }
     cx.output.done(&vm, &format!("{done}. The VM {}", state(&vm, start)))

@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
+use holm_api::vm::with_cell;
 use holm_api::vm::{OnNoHost, Readiness};
 use holm_api::{Code, CreateVm, CreateVmQuery, CreatedVms, Explanation, Vm};
 use hyper::Method;
@@ -29,6 +30,7 @@ pub async fn run(cx: &Context, typed: Create) -> Result<(), Error> {
     path::of("vms", &typed.name, "")?;
     let (mirror, keep) = (typed.mirror.clone(), typed.keep.clone());
     let mut body = request(typed)?;
+    body.take_cell_from_name().map_err(|why| Error::usage(format!("--cell {why}"), "name only one cell"))?;
     if let Some(source) = body.second_iso.take() {
         body.second_iso = Some(Box::pin(iso::imported(cx, source, dry_run)).await?);
     }
@@ -48,7 +50,7 @@ pub async fn run(cx: &Context, typed: Create) -> Result<(), Error> {
         body.image = Box::pin(image::catalog::ensure(cx, &body.image, &mirror, dry_run)).await?;
     }
     let start = Instant::now();
-    let look = format!("holm vm show {}", body.name);
+    let look = format!("holm vm show {}", with_cell(&body.name, body.cell.as_deref()));
     if dry_run {
         let target = path::with_query(TARGET, &CreateVmQuery { dry_run }, &[]);
         let (explanation, _) = send::<Explanation>(cx, &target, &body, &look).await?;
@@ -84,7 +86,7 @@ async fn one(
     limit: Option<Duration>,
 ) -> Result<(), Error> {
     let Some(limit) = limit else {
-        return cx.output.done(&vm, &format!("VM {} accepted ({})", vm.name, vm.status));
+        return cx.output.done(&vm, &format!("VM {} accepted ({})", vm.full_name(), vm.status));
     };
     let vm = Box::pin(until_ready(cx, vm, ticket, goal, limit)).await?;
     cx.output.done(&vm, &sentence(&vm, start.elapsed()))
@@ -206,7 +208,7 @@ fn sentence(vm: &Vm, took: Duration) -> String {
     let next = screen_advice::next_steps(vm);
     format!(
         "VM {} is {} on {node}{note} after {}{sizes}{copies}{next}",
-        vm.name,
+        vm.full_name(),
         vm.status,
         text::short(took)
     )

@@ -2,6 +2,7 @@
 
 use std::time::Instant;
 
+use holm_api::vm::with_cell;
 use holm_api::{DeleteVmQuery, Deleted, Vm};
 use hyper::Method;
 
@@ -18,7 +19,7 @@ pub async fn run(cx: &Context, typed: &Delete) -> Result<(), Error> {
     let start = Instant::now();
     let limit = typed.wait.limit();
     let vms = named::all(cx, "vms", &typed.vms, typed.missing, "no VMs were deleted").await?;
-    let mut accepted: Vec<(&str, Deleted, Ticket)> = Vec::new();
+    let mut accepted: Vec<(String, Deleted, Ticket)> = Vec::new();
     let mut refused = None;
     // A refusal does not stop the other deletions: each error is printed, the last one at the end.
     let mut refuse = |error: Error| {
@@ -26,14 +27,15 @@ pub async fn run(cx: &Context, typed: &Delete) -> Result<(), Error> {
             Error::print(&earlier, cx.output.format);
         }
     };
-    for ResolvedName { id, name, snapshots, cell, .. } in &vms {
-        let sent = send(cx, id, name, typed).await;
+    for ResolvedName { id, name: local_name, snapshots, cell, .. } in &vms {
+        let name = with_cell(local_name, cell.as_deref());
+        let sent = send(cx, id, &name, typed).await;
         if sent.is_ok() && !snapshots.is_empty() {
             warn(&[format!("the snapshots of VM {name} are deleted with it: {}", snapshots.join(", "))]);
         }
         if let Ok((deleted, _)) = &sent {
             warn(&deleted.warnings);
-            note_trash(deleted, name, cx.is_project_chosen.then_some(&cx.project), cell.as_deref());
+            note_trash(deleted, local_name, cx.is_project_chosen.then_some(&cx.project), cell.as_deref());
         }
         match sent {
             Ok((deleted, _)) if limit.is_none() => {

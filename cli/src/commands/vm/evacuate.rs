@@ -45,13 +45,13 @@ pub async fn run(cx: &Context, typed: &Evacuate) -> Result<(), Error> {
     accepted.iter().for_each(|(_, vm)| warn(&vm.warnings));
     for (ticket, vm) in accepted {
         let Some(limit) = limit.filter(|_| vm.status == VmStatus::Build) else {
-            cx.output.done(&vm, &format!("VM {} is evacuated ({})", vm.name, vm.status))?;
+            cx.output.done(&vm, &format!("VM {} is evacuated ({})", vm.full_name(), vm.status))?;
             continue;
         };
         match wait::follow(cx, (vm, ticket), Goal::Running, limit.saturating_sub(start.elapsed())).await {
             Ok(vm) => {
                 let node = vm.node.as_deref().unwrap_or("?");
-                cx.output.done(&vm, &format!("VM {} is {} on {node}", vm.name, vm.status))?;
+                cx.output.done(&vm, &format!("VM {} is {} on {node}", vm.full_name(), vm.status))?;
             }
             Err(error) => refuse(error),
         }
@@ -110,5 +110,6 @@ pub async fn reset_state(cx: &Context, typed: &Target) -> Result<(), Error> {
     let target = path::of("vms", &typed.vm, "/reset-state")?;
     let look = format!("holm vm show {}", typed.vm);
     let vm: Vm = cx.client.write(Method::POST, &target, &(), &look).await?;
-    cx.output.done(&vm, &format!("VM {} is {} until its node sends the next report", vm.name, vm.status))
+    cx.output
+        .done(&vm, &format!("VM {} is {} until its node sends the next report", vm.full_name(), vm.status))
 }

@@ -39,7 +39,7 @@ async fn attach(cx: &Context, typed: &Attach) -> Result<(), Error> {
     pending::done(
         cx,
         &vm,
-        &format!("VM {} is attached to network {}", vm.name, described(&vm, &typed.target)),
+        &format!("VM {} is attached to network {}", vm.full_name(), described(&vm, &typed.target)),
     )
 }
 
@@ -48,7 +48,8 @@ async fn set(cx: &Context, typed: &Set) -> Result<(), Error> {
     body.extra_addresses = body.extra_addresses.or(typed.no_extra_addresses.then(Vec::new));
     let vm: Vm =
         cx.client.write(Method::PATCH, &path_of(&typed.target)?, &body, &look(&typed.target)).await?;
-    cx.output.done(&vm, &format!("VM {} changed on network {}", vm.name, described(&vm, &typed.target)))
+    cx.output
+        .done(&vm, &format!("VM {} changed on network {}", vm.full_name(), described(&vm, &typed.target)))
 }
 
 async fn detach(cx: &Context, typed: &Detach) -> Result<(), Error> {
@@ -60,7 +61,11 @@ async fn detach(cx: &Context, typed: &Detach) -> Result<(), Error> {
         output::warn(&[format!("closed published ports: {}", closed_ports.join(", "))]);
     }
     let vm = Vm { closed_ports, ..pending::wait(cx, accepted, ticket, typed.wait.limit()).await? };
-    pending::done(cx, &vm, &format!("VM {} is detached from network {}", vm.name, typed.target.network))
+    pending::done(
+        cx,
+        &vm,
+        &format!("VM {} is detached from network {}", vm.full_name(), typed.target.network),
+    )
 }
 
 fn request(typed: &Options) -> InterfaceOptions {

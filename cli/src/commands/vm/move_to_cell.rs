@@ -17,14 +17,17 @@ use crate::output::{self, text};
 
 pub async fn run(cx: &Context, typed: &Move) -> Result<(), Error> {
     let begin = Instant::now();
-    let (target, look) = (path::of("vms", &typed.vm, "/move")?, format!("holm vm show {}", typed.vm));
     let body = MoveVm { cell: typed.cell.clone() };
     let before: Vm = cx.client.get(&path::of("vms", &typed.vm, "")?).await?;
+    // `NAME@CELL` no longer finds the VM once it has moved.
+    let (target, look) = (format!("/v1/vms/{}/move", before.id), format!("holm vm show {}", before.id));
     let (vm, ticket) = cx.client.begin::<Vm>(Method::POST, &target, &body, &look).await?;
     let Some(limit) = typed.wait.limit() else {
         let next =
             format!("`{look}` shows the progress, and any address or port that the VM could not keep.");
-        return cx.output.done(&vm, &format!("VM {} is moving to cell {}\n{next}", vm.name, typed.cell));
+        return cx
+            .output
+            .done(&vm, &format!("VM {} is moving to cell {}\n{next}", vm.full_name(), typed.cell));
     };
     let record = path::of("vms", &vm.id.to_string(), "")?;
     let fallback = Fallback::new(&record).described_by(progress).expecting("/cell_move", ());

@@ -82,9 +82,9 @@ impl Action {
         let [name] = names else { return Box::pin(self.run_for_several(cx, names)).await };
         let start = Instant::now();
         let Requested { vm, ticket, accepted } = self.request(cx, name).await?;
-        let (limit, name) = match self.sentence_without_wait(&vm, &vm.name, ticket.is_none()) {
+        let (limit, name) = match self.sentence_without_wait(&vm, &vm.full_name(), ticket.is_none()) {
             Some(sentence) => return cx.output.done(&vm, &sentence),
-            None => (self.limit.unwrap_or_default(), vm.name.clone()),
+            None => (self.limit.unwrap_or_default(), vm.full_name()),
         };
         let vm = wait::follow(cx, (vm, ticket.unwrap_or_default()), self.goal, limit).await?;
         self.note_power_off(cx, &name, accepted.map(|accepted| accepted.elapsed()));
@@ -132,7 +132,7 @@ impl Action {
         left: Duration,
     ) -> Result<(Vm, String), Error> {
         let Requested { vm: before, ticket, accepted } = requested;
-        let name = name_among_all(&before.project, &before.name);
+        let name = name_among_all(&before.project, &before.full_name());
         if let Some(sentence) = self.sentence_without_wait(&before, &name, ticket.is_none()) {
             return Ok((before, sentence));
         }

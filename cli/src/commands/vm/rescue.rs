@@ -34,9 +34,11 @@ async fn finish(
     limit: Option<Duration>,
 ) -> Result<(), Error> {
     warn(&vm.warnings);
-    let Some(limit) = limit else { return cx.output.done(&vm, &format!("VM {}: {verb} accepted", vm.name)) };
+    let Some(limit) = limit else {
+        return cx.output.done(&vm, &format!("VM {}: {verb} accepted", vm.full_name()));
+    };
     let vm = wait::follow(cx, (vm, ticket), Goal::Running, limit).await?;
-    let (name, node) = (name_among_all(&vm.project, &vm.name), place(&vm));
+    let (name, node) = (name_among_all(&vm.project, &vm.full_name()), place(&vm));
     let sentence = match &vm.rescue {
         Some(image) => format!(
             "VM {name} is running the rescue image {} on {node}. Its root disk is /dev/disk/by-id/virtio-holm-root. When you \

@@ -26,7 +26,7 @@ pub async fn run(cx: &Context, typed: &Resize) -> Result<(), Error> {
     let vm = pending::wait(cx, accepted, ticket, typed.wait.limit()).await?;
     let was_restarted = typed.restart && vm.run != run;
     let restarted = if was_restarted { " was restarted and" } else { "" };
-    let mut sentence = format!("VM {}{restarted} has {}", vm.name, sizes(&vm));
+    let mut sentence = format!("VM {}{restarted} has {}", vm.full_name(), sizes(&vm));
     if disk_before.is_some_and(|gib| gib < vm.flavor.disk_gib) {
         sentence += "\nTo use the new disk space, grow the partition and the file system in the guest. Most cloud images \
                      do this when they boot";

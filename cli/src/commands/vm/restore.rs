@@ -72,12 +72,16 @@ async fn from_files(
     cx: &Context,
     typed: &Restore,
     source: &Source,
-    options: RestoreBackup,
+    mut options: RestoreBackup,
 ) -> Result<(), Error> {
     let (started, here) = (Instant::now(), Destination::read(cx).await?);
     let name = typed.name.as_ref().unwrap_or(&source.newest().vm.name);
     let present: Option<Box<Vm>> = cx.client.find(&path::of("vms", name, "")?).await?;
     let entry = choose::entry(source, &here, typed, present.as_deref())?;
+    // The VM's cluster knows it without `@CELL`.
+    if let Some(vm) = present.as_ref().filter(|_| typed.replace_disk && name.contains('@')) {
+        options.name = Some(vm.name.clone());
+    }
     let (record, body) = (&entry.kept.backup, request(source, entry, options));
     let in_cell = present.as_ref().is_some_and(|vm| vm.cell.is_some()) && typed.replace_disk;
     let target = if in_cell { path::of("vms", name, "/restore")? } else { "/v1/restores".to_owned() };

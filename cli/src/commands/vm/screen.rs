@@ -70,7 +70,8 @@ async fn listen(cx: &Context, vm: &Vm, address: SocketAddr) -> Result<(), Error>
         detail: format!("cannot listen on {address}: {error}"),
         hint: Some("choose another port, or write `--listen 0` for any free port".into()),
     })?;
-    let (subject, target) = (format!("the screen of VM {}", vm.name), format!("/v1/vms/{}/screen", vm.id));
+    let (subject, target) =
+        (format!("the screen of VM {}", vm.full_name()), format!("/v1/vms/{}/screen", vm.id));
     note(&format!(
         "connect a VNC viewer to this address. It has no password, so every user of this machine can control {subject}. \
          Press Ctrl-C to stop"

@@ -27,7 +27,7 @@ pub async fn after_creation(cx: &Context, request: &CreateVm, vm: &Vm) {
     } else {
         return;
     };
-    let name = name_among_all(&vm.project, &vm.name);
+    let name = name_among_all(&vm.project, &vm.full_name());
     let reboot = if request.off { String::new() } else { format!(" and `holm vm reboot {name}{option}`") };
     note(&format!(
         "note: to see {guest}, the VM needs --screen, which rules out live migration. To add it, run \
@@ -57,7 +57,7 @@ pub async fn after_start(cx: &Context, vm: &Vm) {
 
 /// The lines that follow the result of a creation.
 pub fn next_steps(vm: &Vm) -> String {
-    let name = name_among_all(&vm.project, &vm.name);
+    let name = name_among_all(&vm.project, &vm.full_name());
     let eject = format!("When the installation is complete, run `holm vm eject {name}`.");
     match (vm.screen, vm.iso.is_some()) {
         (true, true) => format!("\nRun `holm vm screen {name}` to install the system.\n{eject}"),

@@ -33,7 +33,7 @@ pub async fn run(cx: &Context, typed: &Set) -> Result<(), Error> {
         if body == PatchVm::default() {
             return cx.output.done_with_losses(
                 &changed.vm,
-                &format!("VM {} changed", changed.vm.name),
+                &format!("VM {} changed", changed.vm.full_name()),
                 &losses,
             );
         }
@@ -95,7 +95,7 @@ pub fn advise_restart(keep: &Recovery, vm: &Vm) {
     if asks_for_failover && keep.restart_policy.is_none() && vm.restart_policy == RestartPolicy::Never {
         output::warn(&[format!(
             "VM {0} fails over, but stays off after a crash of Cloud Hypervisor. To change that, run `holm vm set {0} --restart on-failure`",
-            vm.name
+            vm.full_name()
         )]);
     }
 }
@@ -104,12 +104,12 @@ fn sentence(vm: &Vm) -> String {
     match vm.availability_in_force {
         Some(now) if now != vm.availability => format!(
             "VM {} changed. It stays {} until its node has applied the new availability to the running VM",
-            vm.name,
+            vm.full_name(),
             now.as_str()
         ),
         _ => match start_order(vm) {
-            Some(order) => format!("VM {} changed. Its start order is {order}", vm.name),
-            None => format!("VM {} changed", vm.name),
+            Some(order) => format!("VM {} changed. Its start order is {order}", vm.full_name()),
+            None => format!("VM {} changed", vm.full_name()),
         },
     }
 }

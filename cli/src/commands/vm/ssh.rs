@@ -22,14 +22,14 @@ pub async fn run(cx: &Context, typed: &Ssh) -> Result<(), Error> {
     let vm: Vm = cx.client.get(&path::of("vms", &typed.vm, "")?).await?;
     if matches!(vm.status, VmStatus::Shutoff | VmStatus::Error | VmStatus::Paused | VmStatus::Deleting) {
         let hint = match vm.status {
-            VmStatus::Shutoff => format!("to start it, run `holm vm start {}`", vm.name),
+            VmStatus::Shutoff => format!("to start it, run `holm vm start {}`", vm.full_name()),
             VmStatus::Paused if vm.pause_requested => {
-                format!("to resume it, run `holm vm resume {}`", vm.name)
+                format!("to resume it, run `holm vm resume {}`", vm.full_name())
             }
-            _ => format!("run `holm vm show {}` for details", vm.name),
+            _ => format!("run `holm vm show {}` for details", vm.full_name()),
         };
         return Err(Error::Failed {
-            detail: format!("cannot log in to VM `{}`, because it is {}", vm.name, vm.status),
+            detail: format!("cannot log in to VM `{}`, because it is {}", vm.full_name(), vm.status),
             hint: Some(hint),
         });
     }

@@ -53,7 +53,7 @@ pub async fn follow(
     goal: Goal,
     limit: Duration,
 ) -> Result<Vm, Error> {
-    let (mut wait, name) = (of(cx, &vm, ticket, goal).limit(limit), &vm.name);
+    let (mut wait, name) = (of(cx, &vm, ticket, goal).limit(limit), vm.full_name());
     let waited = Box::pin(wait.succeed()).await;
     match (waited, wait.record::<Vm>()) {
         (Ok(_), Some(now)) => {
@@ -84,9 +84,11 @@ pub async fn follow(
 
 pub fn of<'a>(cx: &'a Context, vm: &Vm, ticket: Ticket, goal: Goal) -> Wait<'a> {
     let verb = if vm.status == VmStatus::Build { "explain" } else { "show" };
-    let look =
-        format!("the cluster is still working on the request. Run `holm vm {verb} {}` to check", vm.name);
-    Wait::new(cx, ticket, &format!("VM `{}`", vm.name), &look)
+    let look = format!(
+        "the cluster is still working on the request. Run `holm vm {verb} {}` to check",
+        vm.full_name()
+    );
+    Wait::new(cx, ticket, &format!("VM `{}`", vm.full_name()), &look)
         // The revision of a cell's VM is not one of this cluster.
         .woken_by(vm.id, Some(vm.revision).filter(|_| vm.cell.is_none()))
         .stop_at(step::NODE_DOWN, DOWN)
@@ -130,7 +132,7 @@ fn cause(vm: &Vm, goal: Goal, verdict: &WaitStatus) -> String {
 }
 
 fn missed(vm: &Vm, goal: Goal, why: &str) -> Error {
-    let mut detail = format!("VM `{}` {why}", vm.name);
+    let mut detail = format!("VM `{}` {why}", vm.full_name());
     for (label, reasons) in [("failed on", hosts(&vm.excluded)), ("refused by", hosts(&vm.refusals))] {
         for reason in reasons.lines() {
             detail += &format!("\n  {label} {reason}");
@@ -140,15 +142,18 @@ fn missed(vm: &Vm, goal: Goal, why: &str) -> Error {
         detail += &format!("\n  advice: {step}");
     }
     let look = match vm.node {
-        Some(_) => format!("run `holm vm show {0}` and `holm vm log {0}` for details", vm.name),
+        Some(_) => format!("run `holm vm show {0}` and `holm vm log {0}` for details", vm.full_name()),
         None if goal == Goal::Off => {
             format!(
                 "the VM has no node, so there is nothing to stop. `holm vm explain {}` shows why",
-                vm.name
+                vm.full_name()
             )
         }
         None => {
-            format!("run `holm vm explain {0}` for details. To try again, run `holm vm start {0}`", vm.name)
+            format!(
+                "run `holm vm explain {0}` for details. To try again, run `holm vm start {0}`",
+                vm.full_name()
+            )
         }
     };
     Error::Failed { detail, hint: Some(look) }

@@ -94,7 +94,7 @@ pub fn migrated(done: &Operation, vm: &Vm, took: Duration) -> String {
     let is_simulated = vm.hypervisor.as_ref().is_some_and(|found| found.kind == HypervisorKind::Simulated);
     format!(
         "VM {} is {} on {} after a {} migration of {} from {}{pause}{}",
-        vm.name,
+        vm.full_name(),
         vm.status,
         place(vm),
         detail("mode"),

@@ -33,7 +33,7 @@ pub fn detail(vm: &Vm) -> Option<String> {
 /// The same in sentences that name the VM.
 pub fn notice(vm: &Vm) -> Option<String> {
     let pending = vm.pending.as_ref()?;
-    let (name, changes) = (&vm.name, changes(pending));
+    let (name, changes) = (vm.full_name(), changes(pending));
     Some(match (&pending.reason, pending.needs_restart) {
         (Some(reason), true) => format!(
             "VM {name} needs a restart, because {reason}. Pending: {changes}. To apply this, run `{}`",
@@ -53,7 +53,7 @@ pub fn notice(vm: &Vm) -> Option<String> {
 
 fn reboot(vm: &Vm) -> String {
     match vm.project.as_str() {
-        "default" => format!("holm vm reboot {}", vm.name),
-        project => format!("holm vm reboot {} --project {project}", vm.name),
+        "default" => format!("holm vm reboot {}", vm.full_name()),
+        project => format!("holm vm reboot {} --project {project}", vm.full_name()),
     }
 }

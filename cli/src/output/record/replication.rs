@@ -123,7 +123,7 @@ pub fn of_node(node: &NodeReplication) -> String {
 
 /// The result of `holm vm set --copies 2`.
 pub fn with_two_copies(vm: &Vm) -> String {
-    let name = &vm.name;
+    let name = vm.full_name();
     match vm.replication.as_deref() {
         Some(of) if of.survives_failure => format!("VM {name} is protected by copies on {}", copy_nodes(of)),
         Some(of) if of.state == state::RESTART_NEEDED => format!(
@@ -143,13 +143,13 @@ pub fn with_one_copy(vm: &Vm) -> String {
         holm_api::Availability::Pinned => {
             format!(
                 "VM {} has one copy and is now pinned. If its node fails, the VM waits for that node",
-                vm.name
+                vm.full_name()
             )
         }
         holm_api::Availability::Failover => {
             format!(
                 "VM {} has one copy. If its node fails, the VM restarts without the data of its root disk",
-                vm.name
+                vm.full_name()
             )
         }
     }

@@ -54,7 +54,7 @@ impl Record for Vm {
             Power::Off => "off",
         };
         table::fields(&[
-            field("Name", &self.name),
+            field("Name", self.full_name()),
             field("Id", self.id),
             project(&self.project),
             field("Description", verbatim(&self.description)),
@@ -73,7 +73,11 @@ impl Record for Vm {
             optional(
                 "Rescue",
                 self.rescue.as_ref().map(|image| {
-                    format!("boots image {}. To end this, run `holm vm unrescue {}`", image.name, self.name)
+                    format!(
+                        "boots image {}. To end this, run `holm vm unrescue {}`",
+                        image.name,
+                        self.full_name()
+                    )
                 }),
             ),
             optional("Screen", screen::summary(self)),
@@ -172,17 +176,17 @@ impl Record for Vm {
             places.iter().zip(records).map(|(place, vm)| (place.as_deref(), vm.hypervisor.as_ref())),
         );
         let frozen = records.iter().filter(|vm| vm.status == VmStatus::Paused && vm.fault.is_some());
-        lines.extend(frozen.map(|vm| format!("{} is paused: {}", vm.name, reason(vm))));
+        lines.extend(frozen.map(|vm| format!("{} is paused: {}", vm.full_name(), reason(vm))));
         let stuck =
             records.iter().filter(|vm| vm.pending.as_ref().is_some_and(|pending| pending.obstacle.is_some()));
         lines.extend(stuck.filter_map(super::pending::notice));
         lines.extend(records.iter().filter_map(|vm| Some(vm.lost_disks.as_ref()?.message.clone())));
         lines.extend(records.iter().filter_map(|vm| {
             let next_step = vm.awaited_restore()?.next_step.as_ref()?;
-            Some(format!("The restore of VM {} is unfinished. {next_step}", vm.name))
+            Some(format!("The restore of VM {} is unfinished. {next_step}", vm.full_name()))
         }));
         lines.extend(records.iter().filter_map(|vm| {
-            Some(format!("VM {} is migrating {}", vm.name, migration::running(vm.migration.as_ref()?)))
+            Some(format!("VM {} is migrating {}", vm.full_name(), migration::running(vm.migration.as_ref()?)))
         }));
         lines.extend(records.iter().filter_map(unprotected_notice));
         lines

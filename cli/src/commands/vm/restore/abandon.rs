@@ -17,7 +17,7 @@ const DELETION_LIMIT: Duration = Duration::from_secs(30);
 
 pub async fn run(cx: &Context, name: &str) -> Result<(), Error> {
     let vm: Vm = cx.client.get(&path::of("vms", name, "")?).await?;
-    let name = &vm.name;
+    let name = vm.full_name();
     let Some(restore) = vm.awaited_restore() else {
         let (detail, hint) = match vm.restore {
             Some(_) => (
@@ -37,7 +37,7 @@ pub async fn run(cx: &Context, name: &str) -> Result<(), Error> {
         let deleted = Deleted {
             trash_ms: None,
             id: vm.id.to_string(),
-            name: Some(name.clone()),
+            name: Some(vm.name.clone()),
             revision,
             warnings: Vec::new(),
             kept_volumes: Vec::new(),
@@ -84,7 +84,7 @@ async fn cancel(cx: &Context, vm: &Vm, restore: &Restore, damaged_input: bool) -
 
 /// Ends the restore of a VM that no node takes, or whose files are damaged.
 pub async fn after_failure(cx: &Context, vm: &Vm, is_damaged: bool) {
-    let (name, Some(restore)) = (&vm.name, vm.awaited_restore()) else { return };
+    let (name, Some(restore)) = (vm.full_name(), vm.awaited_restore()) else { return };
     output::note(&match Box::pin(cancel(cx, vm, restore, is_damaged)).await {
         Ok(()) if restore.created_vm => format!("VM {name} did not get its disk, and was deleted again"),
         Ok(()) => format!("the disks of VM {name} were not changed"),
@@ -97,6 +97,6 @@ pub async fn after_failure(cx: &Context, vm: &Vm, is_damaged: bool) {
 
 pub fn note_unfinished(vm: &Vm) {
     if let Some(next_step) = vm.awaited_restore().and_then(|restore| restore.next_step.as_ref()) {
-        output::note(&format!("VM {} stays off until its restore is finished. {next_step}", vm.name));
+        output::note(&format!("VM {} stays off until its restore is finished. {next_step}", vm.full_name()));
     }
 }

@@ -102,7 +102,7 @@ pub async fn until_done(cx: &Context, begun: &Operation, limit: Duration) -> Res
     Wait::new(cx, Ticket::default(), &subject, &look).fallback(fallback).limit(limit).follow().await?;
     let vm = vm_of(cx, begun).await?;
     if ended.state != OperationState::Succeeded {
-        let (name, status, at, id) = (&vm.name, vm.status, taken_at(begun), begun.id);
+        let (name, status, at, id) = (vm.full_name(), vm.status, taken_at(begun), begun.id);
         return Err(Error::Failed {
             detail: format!(
                 "VM {name} was restored as of {at}, but some of its data is lost. It is {status}"
@@ -158,7 +158,7 @@ pub async fn report_begun(cx: &Context, begun: &Operation) -> Result<(), Error> 
 }
 
 pub fn report(cx: &Context, vm: &Vm, taken_at: &str, started: Instant) -> Result<(), Error> {
-    let (name, status, node) = (&vm.name, vm.status, vm.node.as_deref().unwrap_or("?"));
+    let (name, status, node) = (vm.full_name(), vm.status, vm.node.as_deref().unwrap_or("?"));
     let took = text::short(started.elapsed());
     cx.output.done(vm, &format!("VM {name} restored as of {taken_at}; it is {status} on {node} after {took}"))
 }

@@ -64,6 +64,6 @@ pub fn drive(vm: &Vm, number: u8) -> Option<String> {
             Some(format!("{}, but {why}", name.unwrap_or("none")))
         }
         None if vm.screen => name.map(str::to_owned),
-        None => Some(format!("{}. After the installation, run `holm vm eject {}`", name?, vm.name)),
+        None => Some(format!("{}. After the installation, run `holm vm eject {}`", name?, vm.full_name())),
     }
 }
