@@ -93,9 +93,10 @@ test('a cell joins, gets a rollout, and shows its health, backups and revision @
   await expect(pageHead(page)).toContainText('undone');
 
   await goTo(page, 'VMs');
-  await expect(row(page, 'till')).toContainText('harbour/n1');
-  await expect(row(page, 'cashier')).toHaveCount(0);
-  await link(page, 'till').click();
+  await expect(row(page, 'till@harbour')).toContainText('harbour/n1');
+  await expect(row(page, 'cashier@harbour')).toHaveCount(0);
+  await link(page, 'till@harbour').click();
+  await expect(pageHead(page)).toContainText('till@harbour');
   await expect(page.getByRole('region', { name: 'In the cluster' })).toContainText('harbour');
   await link(page.getByRole('navigation', { name: 'VM' }), 'Backups').click();
   await expect(page.getByText('Cell harbour makes its own backups')).toBeVisible();

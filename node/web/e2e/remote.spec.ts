@@ -31,3 +31,24 @@ test('a cell is managed from the page of its top @sample', async ({ page, newClu
   await page.goto(new URL('/ui/in/nowhere/', page.url()).href);
   await expect(page.getByRole('alert')).toContainText('has no cell nowhere');
 });
+
+test('the form asks for the site, and a confirmation names it', async ({ page, newCluster }) => {
+  const [top, cell] = [await newCluster(1), await newCluster(1)];
+  await top.close();
+  await cell.sh(`holm cell join ${await top.sh('holm cell token create')} --name harbour`);
+  await page.goto(await top.proxy());
+  await link(page, 'Create VM').click();
+  const dialog = page.getByRole('dialog');
+  await field(page, 'Name').fill('till');
+  await button(page, 'Create VM').click();
+  await expect(field(page, 'Site')).toBeFocused();
+
+  await field(page, 'Site').selectOption({ index: 1 });
+  await expect(dialog).toContainText('The VM fits on 1 of 1 node in');
+  await field(page, 'Site').selectOption('harbour');
+  await expect(dialog).toContainText('The VM would be sent to cell harbour');
+  await button(page, 'Create VM').click();
+  await link(page, 'Reboot').click();
+  await expect(dialog.getByRole('heading')).toHaveText('Reboot till@harbour?');
+  await expect(command(page)).toContainText('holm vm reboot till@harbour');
+});

@@ -7,7 +7,7 @@ import type { Vm } from '../api/types';
 import { may } from '../session/session';
 import { href, panelHref } from '../shell/router';
 import { holm } from '../text/command';
-import { vmCommand } from '../vms/vm-state';
+import { fullName, vmCommand } from '../vms/vm-state';
 import { Callout } from '../widgets/callout';
 import { ConfirmPanel } from '../widgets/confirm-panel';
 import { CheckField, choicesOf, SelectField } from '../widgets/fields';
@@ -37,10 +37,10 @@ export function AcceptLossPanel({ vm }: { vm: Vm }): VNode {
       action="Give up the lost data"
       isDestructive
       command={vmCommand('vm accept-loss', vm)}
-      notice={`${vm.name} no longer awaits a restore.`}
+      notice={`${fullName(vm)} no longer awaits a restore.`}
       request={() => write('post', '/v1/vms/{vm}/accept-loss', { path: { vm: vm.id } })}
     >
-      <p>Holm stops reporting the loss, and a restore of all lost VMs skips {vm.name}. No backup is deleted.</p>
+      <p>Holm stops reporting the loss, and a restore of all lost VMs skips {fullName(vm)}. No backup is deleted.</p>
     </ConfirmPanel>
   );
 }

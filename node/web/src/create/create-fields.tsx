@@ -4,7 +4,6 @@ import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import { catalogLabel } from '../images/download';
 import { AddressFields } from '../images/downloads';
-import { lastCluster } from '../live/members';
 import { LanFields } from '../networks/lan-fields';
 import { PORTS_HELP, portsError } from '../networks/published-ports';
 import { SCREEN_HELP, SCREEN_LABEL } from '../screen/state';
@@ -17,7 +16,15 @@ import { Callout } from '../widgets/callout';
 import type { Draft } from '../widgets/draft';
 import { CheckField, type Choice, choicesOf, SelectField, TextField } from '../widgets/fields';
 import { FileField, TextFileField } from '../widgets/file-fields';
-import { FROM_FILE, FROM_URL, NEW_LAN_NETWORK, type Protection, type Resolved, type VmDraft } from './create-request';
+import {
+  ANY_CELL,
+  FROM_FILE,
+  FROM_URL,
+  NEW_LAN_NETWORK,
+  type Protection,
+  type Resolved,
+  type VmDraft,
+} from './create-request';
 import { isExistingSystem, isIso, type Offers } from './offers';
 import { passwordError } from './password';
 
@@ -51,6 +58,29 @@ function SeedField({ edit, resolved }: { edit: Draft<VmDraft>['edit']; resolved:
       label="Keep the system's own host name, logins and network settings"
       value={!resolved.hasSeed}
       onChange={(noSeed) => edit({ noSeed })}
+    />
+  );
+}
+
+function isForCell({ cell }: VmDraft, { cells }: Offers): boolean {
+  return cell === ANY_CELL || cells.includes(cell);
+}
+
+/** There is no default, because a VM in the wrong site is easily overlooked. */
+export function SiteField({ draft: { values, edit }, offers: { cells, clusterName } }: FieldsProps): VNode {
+  const own: Choice<string>[] = currentUser().cells?.length ? [] : [[clusterName, `${clusterName} (this cluster)`]];
+  const network = values.network === NEW_LAN_NETWORK ? '' : values.network;
+  const help = cells.includes(values.cell)
+    ? 'A network or security group that you choose must also exist in the cell.'
+    : undefined;
+  return (
+    <SelectField
+      label="Site"
+      required
+      value={values.cell}
+      onChange={(cell) => edit({ cell, network, node: '' })}
+      choices={[['', 'Choose a site'], ...own, ...choicesOf(cells), [ANY_CELL, 'Any cell with capacity']]}
+      help={values.cell === ANY_CELL ? `A VM with an ISO or with network settings stays in ${clusterName}.` : help}
     />
   );
 }
@@ -158,7 +188,7 @@ export function NetworkFields({ draft: { values, edit, bind }, offers, resolved 
   if (!choices.some(([value]) => value === '')) choices.unshift(['', 'The default network']);
   const { subnet, range } = offers.networks.find(({ name }) => name === (values.network || 'default')) ?? values.lan;
   const hasLan = offers.networks.some(({ kind }) => kind !== 'nat');
-  const mayConnect = currentUser().role === 'administrator';
+  const mayConnect = currentUser().role === 'administrator' && !isForCell(values, offers);
   const privateHelp = `Other machines reach the VM only through its published ports.${mayConnect || hasLan ? '' : ' An administrator can add a network on your LAN.'}`;
   const lanHelp = resolved.canFixAddress
     ? 'The VM is a machine on your LAN.'
@@ -203,7 +233,6 @@ export function NetworkFields({ draft: { values, edit, bind }, offers, resolved 
 }
 
 export function PlacementFields({ draft: { values, edit, bind }, offers, resolved }: FieldsProps): VNode {
-  const own = lastCluster.value?.name;
   return (
     <>
       <SelectField
@@ -214,14 +243,6 @@ export function PlacementFields({ draft: { values, edit, bind }, offers, resolve
         onChange={(protection) => edit({ protection, node: '' })}
       />
       <SelectField label="If the guest stops by itself" {...bind('restart')} choices={RESTART_POLICIES} />
-      {offers.cells.length > 0 && (
-        <SelectField
-          label="Cell"
-          value={values.cell}
-          onChange={(cell) => edit({ cell, node: '' })}
-          choices={[['', 'Let the scheduler choose'], ...choicesOf([...(own ? [own] : []), ...offers.cells])]}
-        />
-      )}
       <details class="more">
         <summary>More settings</summary>
         <div class="stack">
@@ -236,7 +257,7 @@ export function PlacementFields({ draft: { values, edit, bind }, offers, resolve
             />
           )}
           <GroupFields project={values.project} {...bind('securityGroups')} />
-          {offers.nodes.length > 0 && values.protection === 'pinned' && !offers.cells.includes(values.cell) && (
+          {offers.nodes.length > 0 && values.protection === 'pinned' && !isForCell(values, offers) && (
             <SelectField
               label="Node"
               {...bind('node')}

@@ -9,7 +9,6 @@ import { vmStore } from '../live/vm-store';
 import { NEW_LAN } from '../networks/lan';
 import { homeProject } from '../session/session';
 import { href, navigate, param } from '../shell/router';
-import { count } from '../text/units';
 import { Callout } from '../widgets/callout';
 import { useDraft } from '../widgets/draft';
 import { NameField, nameError } from '../widgets/fields';
@@ -17,10 +16,11 @@ import { Loaded } from '../widgets/page';
 import { FormPanel } from '../widgets/panel';
 import { ProjectField } from '../widgets/project-field';
 import { useAbortOnClose, useLeaveWarning } from '../widgets/unfinished-work';
-import { LoginFields, NetworkFields, PlacementFields, ScreenFields, SystemFields } from './create-fields';
+import { LoginFields, NetworkFields, PlacementFields, ScreenFields, SiteField, SystemFields } from './create-fields';
 import { createCommands, createRequest, freeName, NEW_LAN_NETWORK, resolve, type VmDraft } from './create-request';
 import { createVm } from './create-steps';
 import { NO_OFFERS, type Offers, readOffers } from './offers';
+import { describePlacement } from './preview';
 
 /** The API accepts any valid hash in a dry run. With one, it does not warn that nobody can log in. */
 const SAMPLE_HASH = `$6$salt$${'a'.repeat(86)}`;
@@ -77,7 +77,9 @@ export function CreateVmPanel(): VNode {
     password_hash: values.password && resolved.hasSeed ? SAMPLE_HASH : undefined,
   };
   const hasSize = body.flavor || (body.memory_mib && body.vcpus && (body.disk_gib || !resolved.isIso));
+  const isTop = offers.cells.length > 0;
   const isComplete =
+    (values.cell || !isTop) &&
     values.source &&
     resolved.isImageStored &&
     values.network !== NEW_LAN_NETWORK &&
@@ -128,6 +130,7 @@ export function CreateVmPanel(): VNode {
       <Loaded query={query}>
         {() => (
           <>
+            {isTop && <SiteField {...fields} />}
             <SystemFields {...fields} />
             <ScreenFields {...fields} />
             {resolved.hasSeed && <LoginFields {...fields} />}
@@ -137,24 +140,13 @@ export function CreateVmPanel(): VNode {
         )}
       </Loaded>
       <div aria-live="polite">
-        <PlacementPreview plan={plan} />
+        <PlacementPreview plan={plan} top={isTop ? offers.clusterName : undefined} />
       </div>
     </FormPanel>
   );
 }
 
-function PlacementPreview({ plan: { data, problem } }: { plan: Query<Explanation> }): VNode | null {
+function PlacementPreview({ plan: { data, problem }, top }: { plan: Query<Explanation>; top?: string }): VNode | null {
   if (problem) return <Callout tone="warn" text={[problem.message, problem.hint]} actions={problem.actions} />;
-  if (!data) return null;
-  const warnings = data.warnings ?? [];
-  const fitting = data.hosts.filter((host) => host.verdict !== 'refuses');
-  const best = data.cells?.find((cell) => cell.chosen)?.cell ?? fitting[0]?.node;
-  if (!best) {
-    const refusals = data.hosts.slice(0, 3).map((host) => `${host.node}: ${host.message}`);
-    return <Callout tone="warn" title="No node fits, so the VM would wait" text={[...refusals, ...warnings]} />;
-  }
-  const text = data.cells?.length
-    ? `The VM would run in cell ${best}.`
-    : `The VM fits on ${fitting.length} of ${count(data.hosts.length, 'node')}, and ${best} has the best score.`;
-  return <Callout tone={warnings.length > 0 ? 'warn' : 'info'} text={[text, ...warnings]} />;
+  return data ? <Callout {...describePlacement(data, top)} /> : null;
 }

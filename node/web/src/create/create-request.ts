@@ -18,6 +18,7 @@ export type Protection = 'pinned' | 'stateless' | 'replicated';
 export const FROM_URL = '+url';
 export const FROM_FILE = '+file';
 export const NEW_LAN_NETWORK = '+lan';
+export const ANY_CELL = '+any';
 
 /** Empty texts leave the choice to the cluster. */
 export interface VmDraft {
@@ -42,6 +43,7 @@ export interface VmDraft {
   ip: string;
   ports: string;
   securityGroups: string[];
+  /** The name of a cell or of the top, or `ANY_CELL`. On a top, the user must choose. */
   cell: string;
   node: string;
   userData: string;
@@ -78,6 +80,10 @@ function unusedName(stem: string, records: { name: string }[]): string {
   }
 }
 
+function namedCell({ cell }: VmDraft): string {
+  return cell === ANY_CELL ? '' : cell;
+}
+
 export function resolve(draft: VmDraft, { images, catalog, networks, screens }: Offers): Resolved {
   const stored = images.find(({ name }) => name === draft.source);
   const fileName =
@@ -93,7 +99,7 @@ export function resolve(draft: VmDraft, { images, catalog, networks, screens }: 
   const network: Network | undefined = networks.find(({ name }) => name === (draft.network || 'default'));
   const wantsScreen = isInstaller || stored?.properties?.os_type?.toLowerCase() === 'windows';
   const staysHere = Boolean(isInstaller || draft.node || draft.network || draft.ip || draft.securityGroups.length);
-  const obstacle = screenObstacle(screens, { ...draft, staysHere });
+  const obstacle = screenObstacle(screens, { cell: namedCell(draft), node: draft.node, staysHere });
   return {
     imageName: newName ?? catalog.find(({ name }) => name === draft.source)?.image_name ?? draft.source,
     isImageStored: !/^\+|:/.test(draft.source),
@@ -135,7 +141,7 @@ export function createRequest(draft: VmDraft, resolved: Resolved): CreateVm {
     networks:
       networkName || groups || ip ? [{ network: networkName || 'default', security_groups: groups, ip }] : undefined,
     publish: publish.length > 0 ? publish : undefined,
-    cell: draft.cell || undefined,
+    cell: namedCell(draft) || undefined,
     node: draft.node || undefined,
     description: draft.description || undefined,
     restart_policy: draft.restart,
@@ -172,7 +178,7 @@ export function createCommands(draft: VmDraft, resolved: Resolved): string {
     ip: port?.ip,
     publish: request.publish,
     'security-group': draft.securityGroups,
-    cell: draft.cell,
+    cell: request.cell,
     node: draft.node,
     description: draft.description,
     restart: draft.restart,

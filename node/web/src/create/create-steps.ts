@@ -81,6 +81,6 @@ export async function createVm(draft: VmDraft, resolved: Resolved, listener: Lis
     }
   }
   const created = await write('post', '/v1/vms', { project, body });
-  notify(`Creating ${draft.name}.`, created.warnings);
+  notify(`Creating ${draft.name}${body.cell ? `@${body.cell}` : ''}.`, created.warnings);
   return ('items' in created ? created.items[0] : created)?.id;
 }

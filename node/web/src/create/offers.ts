@@ -16,6 +16,7 @@ export interface Offers {
   keypairs: string[];
   nodes: string[];
   cells: string[];
+  clusterName: string;
   screens: ScreenSupport;
 }
 
@@ -30,6 +31,7 @@ export const NO_OFFERS: Offers = {
   keypairs: [],
   nodes: [],
   cells: [],
+  clusterName: '',
   screens: { nodes: [], cells: [] },
 };
 
@@ -72,7 +74,8 @@ export async function readOffers(project: string, signal: AbortSignal): Promise<
     networks: usable(networks, project),
     keypairs: [...new Set(keypairs.map(({ name }) => name))],
     nodes: nodes.filter((node) => !node.witness).map(({ name }) => name),
-    cells: cells.map(({ name }) => name),
+    cells: cells.map(({ name }) => name).sort(),
+    clusterName: cluster.name,
     screens: screenSupport(cluster, nodes, cells),
   };
 }

@@ -6,7 +6,7 @@ import type { ScreenStatus, Vm } from '../api/types';
 import { isIso } from '../create/offers';
 import { currentUser, may } from '../session/session';
 import { panelHref, param } from '../shell/router';
-import { vmCommand } from '../vms/vm-state';
+import { fullName, vmCommand } from '../vms/vm-state';
 import { Badge } from '../widgets/badge';
 import { Callout } from '../widgets/callout';
 import { ConfirmPanel } from '../widgets/confirm-panel';
@@ -65,7 +65,7 @@ function InsertCdPanel({ vm, drive }: DriveProps): VNode {
       action={`Insert CD ${drive}`}
       command={vmCommand('vm insert', vm, { drive }, [image || 'ISO'])}
       isBlocked={!image}
-      notice={`Inserting ${image} into drive ${drive} of ${vm.name}.`}
+      notice={`Inserting ${image} into drive ${drive} of ${fullName(vm)}.`}
       request={() =>
         write('put', '/v1/vms/{vm}/cds/{drive}', {
           path: { vm: vm.id, drive },
@@ -100,7 +100,7 @@ export function EjectCdPanel({ vm, drive }: DriveProps): VNode {
     <ConfirmPanel
       action={`Eject CD ${drive}`}
       command={vmCommand('vm eject', vm, { drive })}
-      notice={`Ejecting the CD from drive ${drive} of ${vm.name}.`}
+      notice={`Ejecting the CD from drive ${drive} of ${fullName(vm)}.`}
       request={() => write('delete', '/v1/vms/{vm}/cds/{drive}', { path: { vm: vm.id, drive } })}
     >
       <p>The VM does not restart. An installer that still reads this CD will fail.</p>

@@ -7,7 +7,7 @@ import type { Vm } from '../api/types';
 import { EjectCdPanel } from '../screen/cd-drives';
 import { hasDrives } from '../screen/state';
 import { trashText, useTrashMs } from '../trash/retention';
-import { vmCommand } from '../vms/vm-state';
+import { fullName, vmCommand } from '../vms/vm-state';
 import { Callout } from '../widgets/callout';
 import { ConfirmPanel } from '../widgets/confirm-panel';
 import { CheckField } from '../widgets/fields';
@@ -25,7 +25,7 @@ export function RebuildPanel({ vm }: { vm: Vm }): VNode {
   }
   return (
     <ConfirmPanel
-      action={`Rebuild ${vm.name}`}
+      action={`Rebuild ${fullName(vm)}`}
       command={vmCommand('vm rebuild', vm, { image })}
       isDestructive
       request={request}
@@ -52,9 +52,9 @@ export function RescuePanel({ vm }: { vm: Vm }): VNode {
   const [image, setImage] = useState('');
   return (
     <ConfirmPanel
-      action={`Rescue ${vm.name}`}
+      action={`Rescue ${fullName(vm)}`}
       command={vmCommand('vm rescue', vm, { image })}
-      notice={`Starting ${vm.name} from a temporary disk.`}
+      notice={`Starting ${fullName(vm)} from a temporary disk.`}
       request={() =>
         write('post', '/v1/vms/{vm}/rescue', {
           path: { vm: vm.id },
@@ -80,10 +80,10 @@ export function UnrescuePanel({ vm }: { vm: Vm }): VNode {
     <ConfirmPanel
       action="End rescue"
       command={vmCommand('vm unrescue', vm)}
-      notice={`Ending the rescue of ${vm.name}.`}
+      notice={`Ending the rescue of ${fullName(vm)}.`}
       request={() => write('post', '/v1/vms/{vm}/unrescue', { path: { vm: vm.id } })}
     >
-      <p>Holm deletes the temporary disk with everything on it, and {vm.name} boots from its root disk again.</p>
+      <p>Holm deletes the temporary disk with everything on it, and {fullName(vm)} boots from its root disk again.</p>
     </ConfirmPanel>
   );
 }
@@ -95,12 +95,12 @@ export function EjectPanel({ vm }: { vm: Vm }): VNode {
     <ConfirmPanel
       action="Eject ISO"
       command={vmCommand('vm eject', vm, { hard })}
-      notice={`Ejecting the ISO of ${vm.name}.`}
+      notice={`Ejecting the ISO of ${fullName(vm)}.`}
       request={() => write('post', '/v1/vms/{vm}/eject', { path: { vm: vm.id }, body: { hard } })}
     >
       <p>
-        Do this when the installation has finished. {vm.name} then boots from its root disk. Only a VM with a screen can
-        get an ISO again.
+        Do this when the installation has finished. {fullName(vm)} then boots from its root disk. Only a VM with a
+        screen can get an ISO again.
       </p>
       {vm.power === 'on' && (
         <CheckField

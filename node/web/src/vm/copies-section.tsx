@@ -5,6 +5,7 @@ import { may } from '../session/session';
 import { notify } from '../shell/notices';
 import { panelHref, param } from '../shell/router';
 import { bytes, moment } from '../text/units';
+import { fullName } from '../vms/vm-state';
 import { Badge } from '../widgets/badge';
 import { Callout } from '../widgets/callout';
 import { Empty, Section } from '../widgets/page';
@@ -117,19 +118,19 @@ function CopyPanel({ action, vm, node }: { action: CopyAction; vm: Vm; node: str
     if (action === 'verify-copies') {
       await verifyCopies(vm);
     } else if (action === 'keep-copy') {
-      notify(`Continuing ${vm.name} with its copy on ${node}.`, (await keepCopy(vm, node)).warnings);
+      notify(`Continuing ${fullName(vm)} with its copy on ${node}.`, (await keepCopy(vm, node)).warnings);
     } else if (action === 'remove-copy') {
-      notify(`Removing the second copy of ${vm.name}.`, (await setCopies(vm, 1)).warnings);
+      notify(`Removing the second copy of ${fullName(vm)}.`, (await setCopies(vm, 1)).warnings);
     } else {
       const { warnings = [], replication } = await setCopies(vm, 2);
       const restart = replication?.state === 'restart_needed' ? ['Reboot the VM to begin the copy.'] : [];
-      notify(`Adding a second copy of ${vm.name}.`, [...restart, ...warnings]);
+      notify(`Adding a second copy of ${fullName(vm)}.`, [...restart, ...warnings]);
     }
   }
 
   return (
     <FormPanel
-      title={isKeep ? `Keep the copy of ${vm.name} on ${node}?` : `${COPY_ACTIONS[action]} of ${vm.name}?`}
+      title={isKeep ? `Keep the copy of ${fullName(vm)} on ${node}?` : `${COPY_ACTIONS[action]} of ${fullName(vm)}?`}
       isConfirmation
       isDestructive={isDestructive}
       isBlocked={isKeep && !node}

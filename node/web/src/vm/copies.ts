@@ -3,7 +3,7 @@
 import { write } from '../api/client';
 import type { Operation, Vm } from '../api/types';
 import { gibibytes } from '../text/units';
-import { allows, vmCommand } from '../vms/vm-state';
+import { allows, fullName, vmCommand } from '../vms/vm-state';
 
 /** The keys are the names of the forms in the URL. */
 export const COPY_ACTIONS = {
@@ -46,7 +46,7 @@ export function copyCost(action: CopyAction, vm: Vm, node: string): string[] {
       const volumesGib = (vm.disks ?? []).reduce((sum, disk) => sum + (disk.kind === 'root' ? 0 : disk.size_gib), 0);
       return [
         `The copy takes ${gibibytes(vm.flavor.disk_gib + volumesGib)} on another node, and more for snapshots. Writes become slower, because each must reach both nodes.`,
-        `${vm.name} becomes a failover VM, but is not protected until the copy is complete.`,
+        `${fullName(vm)} becomes a failover VM, but is not protected until the copy is complete.`,
         ...(vm.power === 'on'
           ? ['The copy begins only after you reboot the VM with Holm. A reboot from inside the guest is not enough.']
           : []),
@@ -58,7 +58,7 @@ export function copyCost(action: CopyAction, vm: Vm, node: string): string[] {
         deleted.length > 0
           ? `This immediately and permanently deletes the copy on ${deleted.join(' and ')}.`
           : 'Holm stops building a second copy.',
-        `${vm.name} becomes a pinned VM. It stays down if its node fails, and loses its data if that node's disk fails.`,
+        `${fullName(vm)} becomes a pinned VM. It stays down if its node fails, and loses its data if that node's disk fails.`,
       ];
     }
     case 'verify-copies':

@@ -4,7 +4,7 @@ import type { VNode } from 'preact';
 import { write } from '../api/client';
 import type { Vm } from '../api/types';
 import { holm } from '../text/command';
-import { operandOf, vmCommand } from '../vms/vm-state';
+import { fullName, operandOf, vmCommand } from '../vms/vm-state';
 import { Callout } from '../widgets/callout';
 import { useDraft } from '../widgets/draft';
 import { CheckField, choicesOf, NameField, SelectField } from '../widgets/fields';
@@ -36,7 +36,7 @@ export function ClonePanel({ vm }: { vm: Vm }): VNode {
   }
   return (
     <FormPanel
-      title={`Clone ${vm.name}`}
+      title={`Clone ${fullName(vm)}`}
       command={vmCommand('vm clone', vm, { snapshot, stopped }, [name || 'NAME'])}
       submitLabel="Clone"
       onSubmit={submit}
@@ -62,7 +62,7 @@ export function ImagePanel({ vm }: { vm: Vm }): VNode {
   }
   return (
     <FormPanel
-      title={`Create an image from ${vm.name}`}
+      title={`Create an image from ${fullName(vm)}`}
       command={holm('image create', [name || 'NAME'], { vm: operandOf(vm), snapshot, project: vm.project })}
       submitLabel="Create image"
       onSubmit={submit}

@@ -7,7 +7,7 @@ import { may } from '../session/session';
 import { notify } from '../shell/notices';
 import { href, panelHref, param } from '../shell/router';
 import { gibibytes } from '../text/units';
-import { allows, vmCommand } from '../vms/vm-state';
+import { allows, fullName, vmCommand } from '../vms/vm-state';
 import { Callout } from '../widgets/callout';
 import { choicesOf, SelectField } from '../widgets/fields';
 import { Empty, Loaded, Section } from '../widgets/page';
@@ -93,12 +93,12 @@ function AttachPanel({ vm }: { vm: Vm }): VNode {
 
   async function submit(): Promise<undefined> {
     const { warnings } = await write('post', '/v1/vms/{vm}/attach', { path: { vm: vm.id }, project, body: { volume } });
-    notify(`Attaching ${volume} to ${vm.name}.`, warnings);
+    notify(`Attaching ${volume} to ${fullName(vm)}.`, warnings);
   }
 
   return (
     <FormPanel
-      title={`Attach a volume to ${vm.name}`}
+      title={`Attach a volume to ${fullName(vm)}`}
       command={vmCommand('vm attach', vm, {}, [volume || 'VOLUME'])}
       submitLabel="Attach volume"
       isBlocked={!volume}
@@ -138,7 +138,7 @@ function DetachPanel({ vm, volume }: { vm: Vm; volume: string }): VNode {
       project: vm.project,
       body: { volume },
     });
-    notify(`Detaching ${volume} from ${vm.name}.`, warnings);
+    notify(`Detaching ${volume} from ${fullName(vm)}.`, warnings);
   }
   return (
     <FormPanel

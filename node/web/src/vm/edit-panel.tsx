@@ -4,7 +4,7 @@ import { write } from '../api/client';
 import type { Vm } from '../api/types';
 import { notify } from '../shell/notices';
 import { changesOf, changeWords, type Pair } from '../text/pairs';
-import { vmCommand } from '../vms/vm-state';
+import { fullName, vmCommand } from '../vms/vm-state';
 import { CheckField, TextField } from '../widgets/fields';
 import { PairsField } from '../widgets/pairs-field';
 import { FormPanel } from '../widgets/panel';
@@ -43,12 +43,12 @@ export function EditPanel({ vm }: { vm: Vm }): VNode {
   const command = vmCommand('vm set', vm, options);
 
   async function submit(): Promise<undefined> {
-    notify(`Saved ${vm.name}.`, (await write('patch', '/v1/vms/{vm}', { path: { vm: vm.id }, body })).warnings);
+    notify(`Saved ${fullName(vm)}.`, (await write('patch', '/v1/vms/{vm}', { path: { vm: vm.id }, body })).warnings);
   }
 
   return (
     <FormPanel
-      title={`Edit ${vm.name}`}
+      title={`Edit ${fullName(vm)}`}
       command={command}
       submitLabel="Save"
       isBlocked={command === vmCommand('vm set', vm)}

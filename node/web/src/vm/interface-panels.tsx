@@ -7,7 +7,7 @@ import { GroupFields } from '../security/group-fields';
 import { currentUser } from '../session/session';
 import { notify } from '../shell/notices';
 import { words } from '../text/words';
-import { vmCommand } from '../vms/vm-state';
+import { fullName, vmCommand } from '../vms/vm-state';
 import { Callout } from '../widgets/callout';
 import { choicesOf, SelectField, TextField } from '../widgets/fields';
 import { Empty, Loaded } from '../widgets/page';
@@ -28,12 +28,12 @@ export function AttachInterfacePanel({ vm }: { vm: Vm }): VNode {
 
   async function submit(): Promise<undefined> {
     await write('post', '/v1/vms/{vm}/interfaces', { path: { vm: vm.id }, project, body: { network } });
-    notify(`Attaching ${vm.name} to ${network}.`);
+    notify(`Attaching ${fullName(vm)} to ${network}.`);
   }
 
   return (
     <FormPanel
-      title={`Attach ${vm.name} to a network`}
+      title={`Attach ${fullName(vm)} to a network`}
       command={vmCommand('vm interface attach', vm, {}, [network || 'NETWORK'])}
       submitLabel="Attach interface"
       isBlocked={!network}
@@ -94,7 +94,7 @@ export function EditInterfacePanel({ vm, port }: { vm: Vm; port: Port }): VNode 
         extra_addresses: extra,
       },
     });
-    notify(`Changed the interface of ${vm.name} on ${port.network}.`);
+    notify(`Changed the interface of ${fullName(vm)} on ${port.network}.`);
   }
 
   const options = {
@@ -157,12 +157,12 @@ export function DetachInterfacePanel({ vm, port }: { vm: Vm; port: Port }): VNod
   async function submit(): Promise<undefined> {
     const path = { vm: vm.id, network: port.network_id };
     const { warnings } = await write('delete', '/v1/vms/{vm}/interfaces/{network}', { path, project: vm.project });
-    notify(`Detaching ${vm.name} from ${port.network}.`, warnings);
+    notify(`Detaching ${fullName(vm)} from ${port.network}.`, warnings);
   }
   const published = port.publish?.join(', ');
   return (
     <FormPanel
-      title={`Detach ${vm.name} from ${port.network}?`}
+      title={`Detach ${fullName(vm)} from ${port.network}?`}
       isConfirmation
       isDestructive
       command={vmCommand('vm interface detach', vm, {}, [port.network])}

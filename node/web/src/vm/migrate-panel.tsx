@@ -5,7 +5,7 @@ import type { Vm } from '../api/types';
 import { useQuery } from '../live/query';
 import { useNodes } from '../nodes/node-state';
 import { bytes, duration } from '../text/units';
-import { vmCommand } from '../vms/vm-state';
+import { fullName, vmCommand } from '../vms/vm-state';
 import { Callout } from '../widgets/callout';
 import { CheckField, choicesOf, SelectField } from '../widgets/fields';
 import { Facts, Loaded } from '../widgets/page';
@@ -29,7 +29,7 @@ export function MigratePanel({ vm }: { vm: Vm }): VNode {
 
   return (
     <FormPanel
-      title={`Migrate ${vm.name}`}
+      title={`Migrate ${fullName(vm)}`}
       command={vmCommand('vm migrate', vm, { node, cold })}
       submitLabel="Migrate"
       isBlocked={!plan.data?.to}

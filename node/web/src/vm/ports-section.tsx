@@ -7,7 +7,7 @@ import { PORTS_HELP, portsError, publishedPorts } from '../networks/published-po
 import { may } from '../session/session';
 import { notify } from '../shell/notices';
 import { panelHref, param } from '../shell/router';
-import { vmCommand } from '../vms/vm-state';
+import { fullName, vmCommand } from '../vms/vm-state';
 import { ConfirmPanel } from '../widgets/confirm-panel';
 import { TextField } from '../widgets/fields';
 import { ButtonLink, Section } from '../widgets/page';
@@ -64,7 +64,7 @@ export function PortsSection({ vm }: { vm: Vm }): VNode {
           }
         >
           <p>
-            Other machines can no longer reach {vm.name} through port {part(closed, 0)}.
+            Other machines can no longer reach {fullName(vm)} through port {part(closed, 0)}.
           </p>
         </ConfirmPanel>
       )}
@@ -84,7 +84,7 @@ function PublishPanel({ vm }: { vm: Vm }): VNode {
   }
   return (
     <FormPanel
-      title={`Publish a port of ${vm.name}`}
+      title={`Publish a port of ${fullName(vm)}`}
       command={vmCommand('vm set', vm, { 'publish-add': ports.length > 0 ? ports : 'NODE:GUEST' })}
       submitLabel="Publish"
       onSubmit={submit}

@@ -2,7 +2,7 @@ import type { VNode } from 'preact';
 import { write } from '../api/client';
 import type { Vm } from '../api/types';
 import { notify } from '../shell/notices';
-import { vmCommand } from '../vms/vm-state';
+import { fullName, vmCommand } from '../vms/vm-state';
 import { useDraft } from '../widgets/draft';
 import { CheckField, type Choice, SelectField, TextField } from '../widgets/fields';
 import { FormPanel } from '../widgets/panel';
@@ -64,12 +64,12 @@ export function ReadinessPanel({ vm }: { vm: Vm }): VNode {
 
   async function submit(): Promise<undefined> {
     const saved = await write('patch', '/v1/vms/{vm}', { path: { vm: vm.id }, body: { readiness } });
-    notify(`Saved ${vm.name}.`, saved.warnings);
+    notify(`Saved ${fullName(vm)}.`, saved.warnings);
   }
 
   return (
     <FormPanel
-      title={`Readiness check of ${vm.name}`}
+      title={`Readiness check of ${fullName(vm)}`}
       command={vmCommand('vm set', vm, { readiness: argument(readiness) })}
       submitLabel="Save"
       isBlocked={argument(readiness) === argument(old)}

@@ -4,7 +4,7 @@ import { write } from '../api/client';
 import type { Vm } from '../api/types';
 import { notify } from '../shell/notices';
 import { href } from '../shell/router';
-import { vmCommand } from '../vms/vm-state';
+import { fullName, vmCommand } from '../vms/vm-state';
 import { Callout } from '../widgets/callout';
 import { useDraft } from '../widgets/draft';
 import { CheckField, type Choice, SelectField, TextField } from '../widgets/fields';
@@ -51,12 +51,12 @@ export function RecoveryPanel({ vm }: { vm: Vm }): VNode {
   });
 
   async function submit(): Promise<undefined> {
-    notify(`Saved ${vm.name}.`, (await write('patch', '/v1/vms/{vm}', { path: { vm: vm.id }, body })).warnings);
+    notify(`Saved ${fullName(vm)}.`, (await write('patch', '/v1/vms/{vm}', { path: { vm: vm.id }, body })).warnings);
   }
 
   return (
     <FormPanel
-      title={`Failures and restarts of ${vm.name}`}
+      title={`Failures and restarts of ${fullName(vm)}`}
       command={command}
       submitLabel="Save"
       isDestructive={body.disk_loss === 'recreate'}

@@ -6,7 +6,7 @@ import { notify } from '../shell/notices';
 import { parseGibibytes, parseMemory } from '../text/sizes';
 import { sizeArgument } from '../text/units';
 import { SizeFields, type Sizes } from '../vms/size-fields';
-import { sizeOf, vmCommand } from '../vms/vm-state';
+import { fullName, sizeOf, vmCommand } from '../vms/vm-state';
 import { Callout } from '../widgets/callout';
 import { CheckField } from '../widgets/fields';
 import { FormPanel } from '../widgets/panel';
@@ -34,12 +34,12 @@ export function ResizePanel({ vm }: { vm: Vm }): VNode {
   async function submit(): Promise<undefined> {
     const body = { vcpus, memory_mib: memoryMib, disk_gib: diskGib, restart };
     const { warnings } = await write('post', '/v1/vms/{vm}/resize', { path: { vm: vm.id }, body });
-    notify(`Resizing ${vm.name}.`, warnings);
+    notify(`Resizing ${fullName(vm)}.`, warnings);
   }
 
   return (
     <FormPanel
-      title={`Resize ${vm.name}`}
+      title={`Resize ${fullName(vm)}`}
       command={command}
       submitLabel="Resize"
       isBlocked={!(vcpus || memoryMib || diskGib)}

@@ -3,7 +3,7 @@ import { write } from '../api/client';
 import type { Vm } from '../api/types';
 import { notify } from '../shell/notices';
 import { exactDuration, parseSeconds } from '../text/durations';
-import { vmCommand } from '../vms/vm-state';
+import { fullName, vmCommand } from '../vms/vm-state';
 import { Callout } from '../widgets/callout';
 import { useDraft } from '../widgets/draft';
 import { CheckField, TextField } from '../widgets/fields';
@@ -31,12 +31,12 @@ export function SnapshotSchedulePanel({ vm }: { vm: Vm }): VNode {
         body: { every_s: everyS ?? 0, keep, max_pause_s: present?.max_pause_s },
       });
     else await write('delete', '/v1/vms/{vm}/snapshot-schedule', { path });
-    notify(`${values.isOn ? 'Saved' : 'Removed'} the snapshot schedule of ${vm.name}.`);
+    notify(`${values.isOn ? 'Saved' : 'Removed'} the snapshot schedule of ${fullName(vm)}.`);
   }
 
   return (
     <FormPanel
-      title={`Snapshot schedule of ${vm.name}`}
+      title={`Snapshot schedule of ${fullName(vm)}`}
       command={vmCommand('snapshot schedule', vm, values.isOn ? options : { remove: true })}
       submitLabel="Save"
       onSubmit={submit}

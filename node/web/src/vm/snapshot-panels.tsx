@@ -6,7 +6,7 @@ import { useQuery } from '../live/query';
 import { notify } from '../shell/notices';
 import { bytes, duration, gibibytes, moment } from '../text/units';
 import { trashText, useTrashMs } from '../trash/retention';
-import { vmCommand } from '../vms/vm-state';
+import { fullName, vmCommand } from '../vms/vm-state';
 import { Callout } from '../widgets/callout';
 import { nameError, TextField } from '../widgets/fields';
 import { Facts, Loaded } from '../widgets/page';
@@ -25,7 +25,7 @@ export function SnapshotPanel({ vm }: { vm: Vm }): VNode {
 
   return (
     <FormPanel
-      title={`Take a snapshot of ${vm.name}`}
+      title={`Take a snapshot of ${fullName(vm)}`}
       command={vmCommand('snapshot create', vm, {}, name ? [name] : [])}
       submitLabel="Take snapshot"
       onSubmit={submit}
@@ -70,7 +70,7 @@ export function RestorePanel({ vm, snapshot }: { vm: Vm; snapshot: Snapshot }): 
       <Callout
         tone="bad"
         text={[
-          `Everything that ${vm.name} has written since ${moment(snapshot.created_at)} is removed from: ${disks}.`,
+          `Everything that ${fullName(vm)} has written since ${moment(snapshot.created_at)} is removed from: ${disks}.`,
           trashText('the present disks', vm.cell ? undefined : trashMs),
           vm.power === 'on' && 'The VM is shut down for the restore, and then starts again.',
         ]}
@@ -97,7 +97,7 @@ export function DeleteSnapshotPanel({ vm, snapshot }: { vm: Vm; snapshot: Snapsh
     >
       <Callout
         tone="bad"
-        text={`You can no longer return ${vm.name} to ${moment(snapshot.created_at)}. The snapshot does not go to the trash. This frees ${gibibytes(snapshot.space_gib)}. The current disks do not change.`}
+        text={`You can no longer return ${fullName(vm)} to ${moment(snapshot.created_at)}. The snapshot does not go to the trash. This frees ${gibibytes(snapshot.space_gib)}. The current disks do not change.`}
       />
     </FormPanel>
   );

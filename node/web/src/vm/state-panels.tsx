@@ -7,7 +7,7 @@ import type { Vm } from '../api/types';
 import { useCells } from '../cells/cell-state';
 import { notify } from '../shell/notices';
 import { href, navigate, segments } from '../shell/router';
-import { vmCommand } from '../vms/vm-state';
+import { fullName, vmCommand } from '../vms/vm-state';
 import { ConfirmPanel } from '../widgets/confirm-panel';
 import { choicesOf, NameField, SelectField, TextField } from '../widgets/fields';
 import { FormPanel } from '../widgets/panel';
@@ -15,9 +15,9 @@ import { FormPanel } from '../widgets/panel';
 export function PausePanel({ vm }: { vm: Vm }): VNode {
   return (
     <ConfirmPanel
-      action={`Pause ${vm.name}`}
+      action={`Pause ${fullName(vm)}`}
       command={vmCommand('vm pause', vm)}
-      notice={`Pausing ${vm.name}.`}
+      notice={`Pausing ${fullName(vm)}.`}
       request={() => write('post', '/v1/vms/{vm}/pause', { path: { vm: vm.id } })}
     >
       <p>The guest keeps its memory, but does not run or respond until you resume it.</p>
@@ -30,12 +30,12 @@ export function ResetStatePanel({ vm }: { vm: Vm }): VNode {
     <ConfirmPanel
       action="Reset state"
       command={vmCommand('vm reset-state', vm)}
-      notice={`Reset the state of ${vm.name}.`}
+      notice={`Reset the state of ${fullName(vm)}.`}
       request={() => write('post', '/v1/vms/{vm}/reset-state', { path: { vm: vm.id } })}
     >
       <p>
-        Use this only if {vm.name} is stuck in a step. The next report of its node sets its status again. Its disks do
-        not change.
+        Use this only if {fullName(vm)} is stuck in a step. The next report of its node sets its status again. Its disks
+        do not change.
       </p>
     </ConfirmPanel>
   );
@@ -47,11 +47,11 @@ export function RenamePanel({ vm }: { vm: Vm }): VNode {
   useEffect(() => navigate(href(['vms', vm.id, ...segments().slice(2)], { do: 'rename' }), { replace: true }), []);
   async function submit(): Promise<undefined> {
     const { warnings } = await write('post', '/v1/vms/{vm}/rename', { path: { vm: vm.id }, body: { name } });
-    notify(`Renamed ${vm.name} to ${name}.`, warnings);
+    notify(`Renamed ${fullName(vm)} to ${name}.`, warnings);
   }
   return (
     <FormPanel
-      title={`Rename ${vm.name}`}
+      title={`Rename ${fullName(vm)}`}
       isConfirmation
       command={vmCommand('vm rename', vm, {}, [name || 'NAME'])}
       submitLabel="Rename"
@@ -73,10 +73,10 @@ export function MovePanel({ vm }: { vm: Vm }): VNode {
   const field = { label: 'Cell', value: cell, onChange: setChosen };
   return (
     <ConfirmPanel
-      action={`Move ${vm.name}`}
+      action={`Move ${fullName(vm)}`}
       command={vmCommand('vm move', vm, { cell: cell || 'CELL' })}
       isBlocked={!cell}
-      notice={`Moving ${vm.name} to ${cell}.`}
+      notice={`Moving ${fullName(vm)} to ${cell}.`}
       request={() => write('post', '/v1/vms/{vm}/move', { path: { vm: vm.id }, body: { cell } })}
     >
       <p>The VM is off while its disk travels to the other cell. Its addresses may change.</p>

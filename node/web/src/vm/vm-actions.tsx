@@ -12,7 +12,7 @@ import { href, navigate, panelHref, param } from '../shell/router';
 import { isPowerAction, request } from '../vms/bulk';
 import { BulkPanel } from '../vms/bulk-panel';
 import { EvacuatePanel } from '../vms/evacuate-panel';
-import { allows } from '../vms/vm-state';
+import { allows, fullName } from '../vms/vm-state';
 import { Menu } from '../widgets/menu';
 import { ButtonLink } from '../widgets/page';
 import { EjectPanel, RebuildPanel, RescuePanel, UnrescuePanel } from './boot-panels';
@@ -81,8 +81,8 @@ const MORE: Action[] = [
 export function VmActions({ vm }: { vm: Vm }): VNode {
   const perform = (verb: string, progressive: string, sent: Promise<{ warnings?: string[] }>): Promise<void> =>
     sent.then(
-      ({ warnings }) => notify(`${progressive} ${vm.name}.`, warnings),
-      (error) => notifyProblem(`Cannot ${verb} ${vm.name}.`, asProblem(error)),
+      ({ warnings }) => notify(`${progressive} ${fullName(vm)}.`, warnings),
+      (error) => notifyProblem(`Cannot ${verb} ${fullName(vm)}.`, asProblem(error)),
     );
   const resume = (): Promise<Vm> => write('post', '/v1/vms/{vm}/resume', { path: { vm: vm.id } });
   const offered = MORE.filter(({ name, isOffered }) => isOffered?.(vm) ?? allows(vm, name));

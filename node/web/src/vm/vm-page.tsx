@@ -8,10 +8,11 @@ import { ScreenTab } from '../screen/screen-tab';
 import { may } from '../session/session';
 import { href } from '../shell/router';
 import { UsageCharts } from '../usage/usage-charts';
-import { isSimulated, needsRestart, statusOf } from '../vms/vm-state';
+import { fullName, isSimulated, needsRestart, statusOf } from '../vms/vm-state';
 import { Badge, SimulatedBadge } from '../widgets/badge';
 import { BACKUPS, IsInCell, NextActions, TRASH } from '../widgets/next-actions';
 import { Empty, Loaded, Page, Tabs } from '../widgets/page';
+import { PanelSubject } from '../widgets/panel';
 import { DisksTab } from './disks-tab';
 import { HistoryTab } from './history-tab';
 import { NetworkTab } from './network-tab';
@@ -80,7 +81,7 @@ export function VmPage({ nameOrId, tab }: { nameOrId: string; tab: string }): VN
   );
   return (
     <Page
-      title={vm.name}
+      title={fullName(vm)}
       parent={parent}
       badges={badges}
       summary={vm.description}
@@ -95,8 +96,10 @@ export function VmPage({ nameOrId, tab }: { nameOrId: string; tab: string }): VN
         }))}
       />
       <IsInCell.Provider value={Boolean(vm.cell)}>
-        <Loaded query={query}>{() => <View vm={vm} />}</Loaded>
-        {canChange && <VmPanel vm={vm} />}
+        <PanelSubject.Provider value={fullName(vm) === vm.name ? undefined : fullName(vm)}>
+          <Loaded query={query}>{() => <View vm={vm} />}</Loaded>
+          {canChange && <VmPanel vm={vm} />}
+        </PanelSubject.Provider>
       </IsInCell.Provider>
     </Page>
   );

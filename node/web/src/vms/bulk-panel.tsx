@@ -19,6 +19,7 @@ import {
   requestAll,
   skipReason,
 } from './bulk';
+import { fullName } from './vm-state';
 
 interface BulkPanelProps {
   action: PowerAction;
@@ -28,7 +29,7 @@ interface BulkPanelProps {
 
 function skippedLines(action: PowerAction, vms: Vm[]): string[] {
   const byReason = Map.groupBy(vms, (vm) => skipReason(action, vm));
-  return [...byReason].flatMap(([reason, some]) => (reason ? `${listed(some.map((vm) => vm.name))}: ${reason}.` : []));
+  return [...byReason].flatMap(([reason, some]) => (reason ? `${listed(some.map(fullName))}: ${reason}.` : []));
 }
 
 export function BulkPanel({ action, vms: selected, onDone }: BulkPanelProps): VNode | null {
@@ -43,8 +44,8 @@ export function BulkPanel({ action, vms: selected, onDone }: BulkPanelProps): VN
   const { label, progressive } = POWER_ACTIONS[action];
   const targets = vms.filter((vm) => !skipReason(action, vm));
   const skipped = skippedLines(action, vms);
-  const restarting = targets.filter((vm) => vm.starts_again).map((vm) => vm.name);
-  const subject = vms.length === 1 ? vms[0]?.name : count(targets.length, 'VM');
+  const restarting = targets.filter((vm) => vm.starts_again).map(fullName);
+  const subject = vms.length === 1 ? vms[0] && fullName(vms[0]) : count(targets.length, 'VM');
 
   async function submit(): Promise<undefined> {
     const url = location.href;
@@ -60,9 +61,11 @@ export function BulkPanel({ action, vms: selected, onDone }: BulkPanelProps): VN
       notifyFailure(
         `${progressive} only ${number(accepted.length)} of ${count(vms.length, 'selected VM')}.`,
         ...skipped.map((line) => `Skipped ${line}`),
-        ...failed.map(({ vm, problem }) => `${vm.name}: ${problem.message}${problem.hint ? ` (${problem.hint})` : ''}`),
+        ...failed.map(
+          ({ vm, problem }) => `${fullName(vm)}: ${problem.message}${problem.hint ? ` (${problem.hint})` : ''}`,
+        ),
         unsent.length > 0
-          ? `No request was sent for ${listed(unsent.map((vm) => vm.name))}, because the cluster is unavailable. Try again later.`
+          ? `No request was sent for ${listed(unsent.map(fullName))}, because the cluster is unavailable. Try again later.`
           : null,
         ...warnings,
       );
@@ -81,14 +84,7 @@ export function BulkPanel({ action, vms: selected, onDone }: BulkPanelProps): VN
       isBlocked={targets.length === 0}
       onSubmit={submit}
     >
-      {vms.length > 1 && targets.length > 0 && (
-        <p class="strong">
-          {listed(
-            targets.map((vm) => vm.name),
-            20,
-          )}
-        </p>
-      )}
+      {vms.length > 1 && targets.length > 0 && <p class="strong">{listed(targets.map(fullName), 20)}</p>}
       {action === 'delete' && targets.length > 0 && <Deletion vms={targets} isPurged={isForced} onChange={setForced} />}
       {action === 'start' && <p>Each VM boots on its node.</p>}
       {action === 'stop' && restarting.length > 0 && (

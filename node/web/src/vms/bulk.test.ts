@@ -28,9 +28,9 @@ test('each project gets its own command', () => {
   );
 });
 
-test('a VM in a cell is named by its id', () => {
+test('a VM in a cell is named with its cell', () => {
   const till = { id: '0a1b', name: 'till', project: 'default', cell: 'harbour' } as Vm;
-  expect(bulkCommand('delete', [till], false)).toBe('holm vm delete 0a1b');
+  expect(bulkCommand('delete', [till], false)).toBe('holm vm delete till@harbour');
 });
 
 const web = { name: 'web', node: 'n1', flavor: { disk_gib: 2 } } as Vm;

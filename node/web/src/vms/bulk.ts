@@ -6,7 +6,7 @@ import type { Vm } from '../api/types';
 import { holm } from '../text/command';
 import { count, gibibytes, listed } from '../text/units';
 import { deletionText } from '../trash/retention';
-import { allows, operandOf, statusOf } from './vm-state';
+import { allows, fullName, operandOf, statusOf } from './vm-state';
 
 const PARALLEL_REQUESTS = 3;
 
@@ -47,9 +47,9 @@ export function hasRootDisk(vm: Vm): boolean {
 
 /** `trashMs` is the time of this cluster's trash, if it is known. */
 export function deletionCost(vms: Vm[], trashMs: number | undefined, isPurged: boolean): string[] {
-  const diskless = vms.filter((vm) => !hasRootDisk(vm)).map((vm) => vm.name);
+  const diskless = vms.filter((vm) => !hasRootDisk(vm)).map(fullName);
   const isPermanent = isPurged || diskless.length === vms.length;
-  const unstarted = vms.filter((vm) => hasRootDisk(vm) && vm.run === 0).map((vm) => vm.name);
+  const unstarted = vms.filter((vm) => hasRootDisk(vm) && vm.run === 0).map(fullName);
   const hasCells = vms.some((vm) => vm.cell);
   const disks = vms.map((vm) => vm.flavor.disk_gib).filter((sizeGib) => sizeGib > 0);
   const snapshots = vms.flatMap((vm) => vm.snapshots ?? []).length;

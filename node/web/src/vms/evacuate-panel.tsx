@@ -9,18 +9,14 @@ import { CheckField } from '../widgets/fields';
 import { BACKUPS } from '../widgets/next-actions';
 import { FormPanel } from '../widgets/panel';
 import { hasRootDisk } from './bulk';
-import { vmCommand } from './vm-state';
+import { fullName, vmCommand } from './vm-state';
 
 /** Places the VMs of a dead node again. */
 export function EvacuatePanel({ node, vms: listedVms }: { node: string; vms: Vm[] }): VNode {
   // The user confirms exactly what is on the screen.
   const [vms] = useState(listedVms);
   const [isOff, setOff] = useState(false);
-  const names = (some: Vm[]): string =>
-    listed(
-      some.map(({ name }) => name),
-      20,
-    );
+  const names = (some: Vm[]): string => listed(some.map(fullName), 20);
   const losing = vms.filter((vm) => hasRootDisk(vm) && !vm.replication);
   const subject = vms.length === 1 ? names(vms) : count(vms.length, 'VM');
 

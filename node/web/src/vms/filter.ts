@@ -1,7 +1,7 @@
 // Sorts and filters the list of VMs. Both work on short entries, because reading thousands of records is too slow for typing.
 
 import type { Vm } from '../api/types';
-import { addressesOf, presentSize, statusOf } from './vm-state';
+import { addressesOf, fullName, presentSize, statusOf } from './vm-state';
 
 export interface VmFilter {
   /** Words that must all occur in the name, description, tags, addresses, image or node. */
@@ -42,14 +42,14 @@ export function entryOf(vm: Vm): Entry {
   let entry = entries.get(vm);
   if (!entry) {
     const node = locationOf(vm);
-    const searched = [vm.name, vm.description, ...(vm.tags ?? []), ...addressesOf(vm), vm.image.name, node];
+    const searched = [fullName(vm), vm.description, ...(vm.tags ?? []), ...addressesOf(vm), vm.image.name, node];
     entry = {
       vm,
       status: statusOf(vm).label,
       node,
       project: vm.project,
       memoryMib: presentSize(vm).memory_mib,
-      nameKey: sortKey(vm.name),
+      nameKey: sortKey(fullName(vm)),
       nodeKey: sortKey(node),
       searchText: searched.join('\n').toLowerCase(),
     };

@@ -1,5 +1,6 @@
 // Interprets a VM's record for people.
 
+import { remoteCell } from '../api/remote';
 import type { Vm } from '../api/types';
 import { holm } from '../text/command';
 import { count, gibibytes, mebibytes } from '../text/units';
@@ -72,9 +73,14 @@ export function addressesOf(vm: Vm): string[] {
   return (vm.ports ?? []).flatMap((port) => port.ip ?? []);
 }
 
-/** How a command names the VM. The name of a VM in a cell can also belong to a VM of the top, which takes precedence. */
+/** The name for headings, confirmations and notices, such as `till@berlin`. */
+export function fullName(vm: Vm): string {
+  return remoteCell ? `${vm.name}@${remoteCell}` : operandOf(vm);
+}
+
+/** How a command names the VM. In a managed cell, `--in-cell` names the cell. */
 export function operandOf(vm: Vm): string {
-  return vm.cell ? vm.id : vm.name;
+  return vm.cell ? `${vm.name}@${vm.cell}` : vm.name;
 }
 
 /** A `holm` command whose first operand is this VM. */

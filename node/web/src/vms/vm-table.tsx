@@ -11,7 +11,7 @@ import { Bar } from '../widgets/meter';
 import { locationOf } from './filter';
 import { RowKeys } from './row-keys';
 import { useRowUsage } from './row-usage';
-import { addressesOf, isSimulated, needsRestart, presentSize, statusOf } from './vm-state';
+import { addressesOf, fullName, isSimulated, needsRestart, presentSize, statusOf } from './vm-state';
 
 const ROW_PX = 48;
 /** Rows beyond the viewport, so that Tab always finds the next one. */
@@ -145,7 +145,7 @@ function Row({ vm, index, usage, selection }: RowProps): VNode {
           <label>
             <input
               type="checkbox"
-              aria-label={`Select ${vm.name}`}
+              aria-label={`Select ${fullName(vm)}`}
               checked={selection.ids.has(vm.id)}
               onChange={toggle}
             />
@@ -155,7 +155,7 @@ function Row({ vm, index, usage, selection }: RowProps): VNode {
       <td>
         <a class="name" href={href(['vms', vm.id])}>
           {vm.project !== 'default' && <span class="muted">{vm.project}/</span>}
-          {vm.name}
+          {fullName(vm)}
         </a>
         {vm.tags?.map((tag) => (
           <span key={tag} class="tag">

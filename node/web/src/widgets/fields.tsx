@@ -109,12 +109,14 @@ export function SelectField<T extends string>({
   onChange,
   help,
   choices,
-}: FieldProps<T> & { choices: Choice<T>[] }): VNode {
+  required,
+}: FieldProps<T> & { choices: Choice<T>[]; required?: boolean }): VNode {
   const id = useId();
   return (
     <Field id={id} label={label} help={help}>
       <select
         id={id}
+        required={required}
         value={value}
         aria-describedby={`${id}-help`}
         onChange={(event) => onChange(event.currentTarget.value as T)}

@@ -1,13 +1,17 @@
 // Forms open in a panel at the side of the page. Confirmations open in its middle.
 
-import type { ComponentChildren, VNode } from 'preact';
-import { useId, useLayoutEffect, useRef, useState } from 'preact/hooks';
+import { type ComponentChildren, createContext, type VNode } from 'preact';
+import { useContext, useId, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { asProblem, type Problem } from '../api/problem';
+import { remoteCell } from '../api/remote';
 import { notifyProblem } from '../shell/notices';
 import { closePanel } from '../shell/router';
 import { ProblemCallout } from './callout';
 import { Copyable } from './copyable';
 import { Icon } from './icon';
+
+/** The VM of a cell, or the cell, that panels act on. A panel covers the heading of its page, so it repeats this. */
+export const PanelSubject = createContext(remoteCell);
 
 interface DialogProps {
   title: string;
@@ -23,6 +27,7 @@ function mayClose(question?: string): boolean {
 
 function Dialog({ title, isConfirmation, closeQuestion, children }: DialogProps): VNode {
   const id = useId();
+  const subject = useContext(PanelSubject);
   const dialog = useRef<HTMLDialogElement>(null);
   useLayoutEffect(() => {
     const opener = document.activeElement;
@@ -40,6 +45,7 @@ function Dialog({ title, isConfirmation, closeQuestion, children }: DialogProps)
       <div class="panel-head">
         <h2 id={id} class="grow">
           {title}
+          {subject && !title.includes(subject) && <span class="muted"> ({subject})</span>}
         </h2>
         <button
           type="button"
