@@ -150,7 +150,7 @@ test("the top shows the change of a cell's CD, and forms return the keyboard", a
   await page.goto((await top.proxy()).replace('/ui/', '/ui/vms/till/screen'));
   await expect(page.getByRole('application')).toBeFocused();
   await link(page, 'Reboot').click();
-  await submit(page, 'Reboot till');
+  await submit(page, 'Reboot till@harbour');
   await expect.poll(() => cell.vm('till')).toMatchObject({ observed: { run: 2, state: 'running' } });
   const guest = await Guest.start(cell, 'till');
   await guest.expectPicture(page);
