@@ -42,6 +42,7 @@ impl Core {
         let is_about_token = matches!(
             command,
             Command::CreateAccessToken(_)
+                | Command::ChangePeople(_)
                 | Command::CreateJoinToken(_)
                 | Command::AdmitNode(_)
                 | Command::AddMember(_)

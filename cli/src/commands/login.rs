@@ -54,7 +54,7 @@ pub async fn run(global: &Global, typed: &args::login::Login) -> Result<(), Erro
         "logged in to cluster {} as {} ({}). The current context is `{context}`{}",
         cluster.name,
         who.name,
-        who.role.as_str(),
+        who.effective_role().as_str(),
         kept.unwrap_or_default()
     );
     Output::new(global.output).done(&who, &sentence)?;

@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use uuid::Uuid;
 
+use crate::scheduling::{Requirement, Term};
 use crate::time::Timestamp;
 
 /// The credentials that the cluster requires, and whether it is ready to require them.
@@ -92,7 +93,11 @@ pub struct AccessToken {
     pub id: String,
     /// The name that events show as their actor.
     pub name: String,
+    /// Never `support`, which older clients cannot read. It is `reader` in that case.
     pub role: AccessRole,
+    /// The actual role. Releases up to 0.5.0 omit it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub effective_role: Option<AccessRole>,
     /// The only project that the token gives access to. Null for all projects.
     pub project: Option<String>,
     pub created_at: Timestamp,
@@ -105,13 +110,27 @@ pub struct AccessToken {
     /// For an application credential, the name of the token that created it. It is deleted with that token.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub owner: Option<String>,
+    /// The requirements for the labels of the cells that the token is limited to. Empty for no limit.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub cells: Vec<Requirement>,
+    /// The name of the creator. It is unknown for tokens from before cluster version 9.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub created_by: Option<String>,
+}
+
+impl AccessToken {
+    /// The actual role, also in the response of an older node.
+    pub fn effective_role(&self) -> AccessRole {
+        self.effective_role.unwrap_or(self.role)
+    }
 }
 
 /// Body of `POST /v1/access-tokens`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct CreateAccessToken {
-    /// A unique name of 1 to 63 letters, digits, `-`, `_` and `.`. You can reuse the name of an expired token.
+    /// A unique name of 1 to 63 letters, digits, `-`, `_` and `.`, or an email address. You can reuse the name of an
+    /// expired token.
     pub name: String,
     pub role: AccessRole,
     /// Limits the token to one project. Omit it to allow all projects. Administrators always have access to all
@@ -125,16 +144,37 @@ pub struct CreateAccessToken {
     /// Holm checks only the certificate's key, not its names, dates or issuer.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub certificate: Option<String>,
+    /// Limits the token to the cells whose labels meet all these requirements. It then has no access to the top's own VMs.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schema(value_type = Vec<Term>)]
+    pub cells: Vec<Requirement>,
 }
 
 /// The caller of a request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct WhoAmI {
-    /// Name of the access token. It is `admin` for root on a node, and for requests without a token to an open cluster.
+    /// Name of the token or person. It is `admin` for root on a node, and for requests without a token to an open cluster.
     pub name: String,
+    /// Never `support`, which older clients cannot read. It is `reader` in that case.
     pub role: AccessRole,
+    /// The actual role. Releases up to 0.5.0 omit it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub effective_role: Option<AccessRole>,
     /// The only project that the caller has access to. Null for all projects.
     pub project: Option<String>,
+    /// The requirements for the labels of the cells that the caller is limited to. Empty for no limit.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub cells: Vec<Requirement>,
+    /// The id of the person, after single sign-on.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub person: Option<Uuid>,
+}
+
+impl WhoAmI {
+    /// The actual role, also in the response of an older node.
+    pub fn effective_role(&self) -> AccessRole {
+        self.effective_role.unwrap_or(self.role)
+    }
 }
 
 /// Hides the secret from logs.

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use holm_model::access::AccessToken;
 use holm_model::command::CopyCommon;
 use holm_model::{ClusterId, ResourceClass, Resources, State};
 
@@ -18,8 +19,8 @@ pub fn for_cell(state: &State, cell: ClusterId) -> CopyCommon {
             .access
             .access_tokens
             .values()
-            .filter(|it| it.delegation.is_none())
-            .cloned()
+            .filter(|it| it.delegation.is_none() && !it.needs_people())
+            .map(|it| AccessToken { creator: None, ..it.clone() })
             .collect(),
         lent: state
             .quotas

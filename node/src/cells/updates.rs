@@ -10,6 +10,7 @@ use holm_model::cells::{Cells, Tally};
 use holm_model::command::{CellVmReport, ReportCell};
 use holm_model::event::Since;
 use holm_model::shared::Shared;
+use holm_model::version::Feature;
 use holm_model::vm::Vm;
 use holm_model::{ClusterId, Kind, Revision, State, Timestamp, VmId};
 use holm_wording::Worded;
@@ -152,6 +153,7 @@ impl UpdateTracker {
                 backups,
                 problems: problems.map(CellProblems::bounded),
                 hosts: hosts.map(holm_model::cell::HostSummary::bounded),
+                version: update.summary.version.filter(|_| state.supports(Feature::People)),
                 ..update.summary.clone()
             }),
             vms: vms.filter(|vm| has_changes(state, self.cell, vm)).collect(),

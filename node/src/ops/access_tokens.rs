@@ -1,13 +1,14 @@
 //! Access tokens for people and programs.
 
 use holm_api::CreateAccessToken;
-use holm_model::access::AccessRole;
+use holm_model::access::{AccessRole, Grant};
 use holm_model::reply::Kind;
 use holm_model::secret::Digest;
-use holm_model::{Command, State as Model, command};
+use holm_model::{Command, State as Model, command, limits};
 use holm_trust::holder_of;
 use holm_trust::token::new_secret;
 
+use super::placement::convert::to_requirement;
 use super::{Accepted, Basis, Failure, Intent, Result, checked_name, perform};
 use crate::access::access_token::TOKEN_PREFIX;
 use crate::app::App;
@@ -20,7 +21,14 @@ pub async fn create(
 ) -> Result<(Accepted, Option<String>)> {
     intent.require(AccessRole::Administrator)?;
     intent.refuse_if_match()?;
-    checked_name(&body.name)?;
+    if body.name.contains('@') {
+        limits::token_name("name", &body.name)?;
+    } else {
+        checked_name(&body.name)?;
+    }
+    let cells = body.cells.iter().map(to_requirement).collect();
+    let grant = Grant { role: body.role, project: body.project.clone(), cells };
+    intent.caller.require_grant(&grant, "this token")?;
     let secret = new_secret();
     let digest = match &body.certificate {
         Some(pem) => holder_of(pem).ok_or_else(|| {
@@ -33,8 +41,9 @@ pub async fn create(
     let create = command::CreateAccessToken {
         name: body.name.clone(),
         secret: digest,
-        role: body.role,
-        project: body.project.clone(),
+        role: grant.role,
+        project: grant.project,
+        cells: grant.cells,
         ttl_ms: body.ttl_s.map(|ttl| ttl.saturating_mul(1_000)),
     };
     let accepted =

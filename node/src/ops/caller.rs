@@ -1,9 +1,13 @@
-//! The caller of an operation: its name, its role and the project that it is limited to.
+//! The caller of an operation: its name, its role and its limits.
 
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use holm_api::Code;
-use holm_model::access::{Access, AccessRole, AccessToken};
+use holm_model::access::{Access, AccessRole, AccessToken, Grant};
+use holm_model::scheduling::Requirement;
 use holm_model::secret::Digest;
-use holm_model::{ClusterId, JoinTokenId, State, Timestamp};
+use holm_model::{ClusterId, JoinTokenId, State, Timestamp, limits};
+use uuid::Uuid;
 
 use super::failure::{Failure, Result};
 
@@ -23,17 +27,26 @@ pub struct Caller {
     pub role: AccessRole,
     /// The only project that the caller has access to; none for all projects.
     pub project: Option<String>,
+    /// The requirements for the labels of the cells that the caller is limited to. Empty for no limit.
+    pub cells: Vec<Requirement>,
+    /// Set for a sign-in through the provider, and for its application credentials.
+    pub person: Option<Uuid>,
 }
 
 impl Caller {
+    /// A caller that is not limited to cells and has not signed in through the provider.
+    pub fn new(name: String, role: AccessRole, project: Option<String>) -> Self {
+        Self { name, role, project, cells: Vec::new(), person: None }
+    }
+
     /// The caller that may do everything.
     pub fn root() -> Self {
-        Self { name: ROOT.to_owned(), role: AccessRole::Administrator, project: None }
+        Self::new(ROOT.to_owned(), AccessRole::Administrator, None)
     }
 
     /// The caller of a route that needs no credential.
     pub fn anonymous() -> Self {
-        Self { name: "anybody".to_owned(), role: AccessRole::Reader, project: None }
+        Self::new("anybody".to_owned(), AccessRole::Reader, None)
     }
 
     /// The owner of the access token with this secret. Returns none for an unknown token, which this node may not have received
@@ -44,6 +57,11 @@ impl Caller {
     pub fn of_token(secret: Digest, access: &Access, now: Timestamp) -> Result<Option<Self>> {
         let Some(token) = access.token_of(secret) else { return Ok(None) };
         if token.has_expired(now) {
+            if access.sign_ins.contains_key(&secret) {
+                let detail = format!("the sign-in of `{}` has expired", token.name);
+                return Err(Self::unauthenticated(detail)
+                    .hint("sign in again, on the web page or with `holm login --sso`"));
+            }
             return Err(Self::unauthenticated(format!("the access token `{}` has expired", token.name)));
         }
         Ok(Some(Self::of_record(token)))
@@ -51,7 +69,13 @@ impl Caller {
 
     /// The holder of a token that has been checked.
     pub fn of_record(token: &AccessToken) -> Self {
-        Self { name: token.name.clone(), role: token.role, project: token.project.clone() }
+        Self {
+            name: token.name.clone(),
+            role: token.role,
+            project: token.project.clone(),
+            cells: token.cells.clone(),
+            person: token.person,
+        }
     }
 
     /// The cell, or the cluster that is about to become one, whose secret came with a request. It may make the calls of cells only.
@@ -64,7 +88,7 @@ impl Caller {
                 format!("{CELL_TOKEN}{}", token.id)
             }
         };
-        Some(Self { name, role: AccessRole::Reader, project: None })
+        Some(Self::new(name, AccessRole::Reader, None))
     }
 
     /// Whether the caller is a node of this cluster that acts for itself. The name of a token cannot contain a slash.
@@ -94,9 +118,68 @@ impl Caller {
         Self::unauthenticated(detail)
     }
 
-    /// The text that identifies the caller to another node.
+    /// The text that identifies the caller to another node. A person or a limit to cells adds a fourth word, so that releases
+    /// up to 0.5.0 refuse the caller instead of ignoring the limit.
     pub fn encode(&self) -> String {
-        format!("{} {} {}", self.role.as_str(), self.project.as_deref().unwrap_or("*"), self.name)
+        let text = format!("{} {} {}", self.role.as_str(), self.project.as_deref().unwrap_or("*"), self.name);
+        if self.cells.is_empty() && self.person.is_none() {
+            return text;
+        }
+        let more = serde_json::to_vec(&(&self.cells, self.person)).expect("limits are plain data");
+        format!("{text} {}", URL_SAFE_NO_PAD.encode(more))
+    }
+
+    /// Reads the result of [`Self::encode`].
+    pub fn decode(text: &str) -> Option<Self> {
+        let mut words = text.splitn(4, ' ');
+        let (role, project, name) = (words.next()?, words.next()?, words.next()?);
+        let role = AccessRole::ALL.into_iter().find(|known| known.as_str() == role)?;
+        let project = (project != "*").then(|| project.to_owned());
+        if project.as_ref().is_some_and(|project| limits::name("project", project).is_err()) {
+            return None;
+        }
+        let (cells, person) = match words.next() {
+            Some(more) => serde_json::from_slice(&URL_SAFE_NO_PAD.decode(more).ok()?).ok()?,
+            None => (Vec::new(), None),
+        };
+        Some(Self { name: name.to_owned(), role, project, cells, person })
+    }
+
+    pub fn grant(&self) -> Grant {
+        Grant { role: self.role, project: self.project.clone(), cells: self.cells.clone() }
+    }
+
+    /// Whether the caller has access to `cell`. None stands for the VMs and nodes of this cluster itself.
+    pub fn covers(&self, state: &State, cell: Option<ClusterId>) -> bool {
+        cell.map_or(self.cells.is_empty(), |cell| state.cell_is_within(cell, &self.cells))
+    }
+
+    /// Checks that the caller is not limited to cells.
+    ///
+    /// # Errors
+    /// `forbidden`.
+    pub fn require_all_cells(&self, what: &str) -> Result<()> {
+        if self.cells.is_empty() {
+            return Ok(());
+        }
+        let name = &self.name;
+        let detail =
+            format!("{what} requires access to the whole cluster, but `{name}` is limited to some cells");
+        let hint = "`holm cell list` lists your cells. To work in one of them, add `--in-cell CELL`";
+        Err(Failure::new(Code::Forbidden, detail).hint(hint))
+    }
+
+    /// Checks that the caller has all the rights of `grant`.
+    ///
+    /// # Errors
+    /// `forbidden`.
+    pub fn require_grant(&self, grant: &Grant, what: &str) -> Result<()> {
+        if self.grant().includes(grant) {
+            return Ok(());
+        }
+        let detail = format!("{what} exceeds the rights of `{}`", self.name);
+        let hint = "use at most your own role, project and cells. `holm whoami` shows them";
+        Err(Failure::new(Code::Forbidden, detail).hint(hint))
     }
 
     /// Checks that the caller has at least `role`; `what` is the subject of the refusal.

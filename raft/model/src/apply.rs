@@ -51,6 +51,7 @@ mod node_files;
 mod openstack;
 mod operation;
 mod orphan;
+mod people;
 mod placement;
 mod policy;
 mod port;
@@ -75,6 +76,7 @@ mod scheduling;
 mod screen;
 mod security_group;
 mod shutdown;
+mod sign_in;
 mod snapshot_restore;
 mod snapshot_schedule;
 mod storage;
@@ -358,6 +360,7 @@ impl Cx<'_> {
             Command::ChangeTopLink(c) => self.change_top_link(c),
             Command::ChangeUpgrade(c) => self.change_upgrade(c),
             Command::ReportReadiness(c) => self.report_readiness(c),
+            Command::ChangePeople(c) => self.change_people(c),
             Command::SetCd(c) => self.set_cd(c),
             Command::ReportScreen(c) => self.report_screen(c),
             Command::ChangeRisks(c) => self.change_risks(c),

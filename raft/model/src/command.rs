@@ -23,6 +23,7 @@ mod network;
 mod node;
 mod openstack;
 mod operation;
+mod people;
 mod project;
 mod readiness;
 mod resize;
@@ -90,6 +91,7 @@ pub use self::node::{
 };
 pub use self::openstack::{CreateCredential, RevokeSession, SetOpenStack};
 pub use self::operation::{AdvanceOperation, CancelOperation, FinishJob, Milestone};
+pub use self::people::{PeopleChange, SignIn};
 pub use self::project::{CreateProject, DeleteProject, UpdateProject};
 pub use self::readiness::{ReadinessResult, ReportReadiness};
 pub use self::resize::{ConfirmVm, ReportHardware, ResizeCellVm, ResizeVm};
@@ -370,6 +372,7 @@ pub enum Command {
     ChangeAdoption(AdoptionChange),
     SetCd(SetCd),
     ReportScreen(ReportScreen),
+    ChangePeople(Box<PeopleChange>),
     SetWebName(SetWebName),
 }
 

@@ -7,6 +7,7 @@ mod disks;
 mod migrations;
 mod mirrors;
 mod operations;
+mod people;
 mod rolling_reboot;
 mod snapshots;
 mod volumes;
@@ -194,6 +195,7 @@ fn check_access(state: &State) -> Result<(), String> {
             return Err(format!("node {} has no key, and the cluster is closed", node.name));
         }
     }
+    people::check(state)?;
     let mut projects = state.access.access_tokens.values().filter_map(|token| token.project.as_deref());
     match projects.find(|project| !state.has_project(project)) {
         Some(project) => Err(format!("an access token of project {project}, which does not exist")),

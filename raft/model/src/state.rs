@@ -25,6 +25,7 @@ mod mirrors;
 pub mod node_summary;
 pub mod nodes;
 mod operations;
+mod people;
 pub mod port_index;
 mod ports;
 mod projects;

@@ -29,7 +29,12 @@ impl UrgentUntil {
         use Command::*;
         let is_of_access = matches!(
             command,
-            DeleteAccessToken(_) | SetAccessMode(_) | SetAuthority(_) | ReplaceAuthority(_) | SetNodeKey(_)
+            DeleteAccessToken(_)
+                | ChangePeople(_)
+                | SetAccessMode(_)
+                | SetAuthority(_)
+                | ReplaceAuthority(_)
+                | SetNodeKey(_)
         );
         let is_of_cells =
             matches!(command, AddCell(_) | RemoveCell(_) | SetTop(_) | CopyCommon(_) | CreateCellVms(_));

@@ -23,6 +23,7 @@ mod networks;
 mod nodes;
 mod openstack;
 mod operations;
+mod people;
 mod problems;
 mod reachability;
 mod reason;
@@ -79,6 +80,7 @@ const TEMPLATES: Templates = Templates {
         resources::TEXTS,
         rolling_reboot::TEXTS,
         scheduling::TEXTS,
+        people::TEXTS,
         screens::TEXTS,
         security::TEXTS,
         openstack::TEXTS,

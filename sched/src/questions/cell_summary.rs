@@ -33,6 +33,7 @@ pub fn cell_summary(state: &State) -> CellSummary {
         backups: holm_model::backups::age(state),
         problems: None,
         hosts: None,
+        version: Some(state.version()),
     }
 }
 

@@ -39,6 +39,7 @@ pub fn report(cluster: &Cluster, cell: ClusterId, free: u64, largest: u64) -> Re
             backups: None,
             problems: None,
             hosts: None,
+            version: None,
             nodes: 2,
             nodes_up: 2,
             zones: BTreeMap::from([("bow".into(), zone)]),

@@ -141,6 +141,7 @@ async fn own_token(client: &Client) -> Result<Secret, Error> {
             project: None,
             ttl_s: None,
             certificate: None,
+            cells: Vec::new(),
         };
         match token::create_token(client, &body).await {
             Err(Error::Problem(problem)) if problem.code == Code::NameTaken => number += 1,

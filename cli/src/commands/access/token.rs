@@ -37,14 +37,15 @@ pub async fn create(cx: &Context, typed: CreateToken) -> Result<(), Error> {
         project: typed.project,
         ttl_s: typed.ttl.map(|ttl| ttl.as_secs()),
         certificate: None,
+        cells: Vec::new(),
     };
     let (token, secret) = create_token(&cx.client, &body).await?;
     let created = Created { login: address.login(secret, token.project.clone()).to_text(), token };
     cx.output.done(&created, &created.login)?;
     if cx.output.format == Format::Table {
         let what = match &created.token.project {
-            Some(project) => format!("{} of project {project}", created.token.role.as_str()),
-            None => created.token.role.as_str().to_owned(),
+            Some(project) => format!("{} of project {project}", created.token.effective_role().as_str()),
+            None => created.token.effective_role().as_str().to_owned(),
         };
         note(&format!(
             "To log in as {} ({what}), run `holm login` and paste this login. It will not be shown again.",
@@ -72,12 +73,13 @@ async fn admit_holder(cx: &Context, typed: &CreateToken, file: &Path) -> Result<
         project: typed.project.clone(),
         ttl_s: typed.ttl.map(|ttl| ttl.as_secs()),
         certificate: Some(certificate.to_owned()),
+        cells: Vec::new(),
     };
     let token: AccessToken = cx.client.write(Method::POST, "/v1/access-tokens", &body, LOOK).await?;
     let sentence = format!(
         "a client with this certificate is now authenticated as `{}` ({})",
         token.name,
-        token.role.as_str()
+        token.effective_role().as_str()
     );
     cx.output.done(&token, &sentence)
 }

@@ -40,6 +40,7 @@ pub async fn run(cx: &Context, typed: Config) -> Result<(), Error> {
         project: (role != AccessRole::Administrator).then(|| cx.project.clone()),
         ttl_s: typed.ttl.map(|ttl| ttl.as_secs()),
         certificate: None,
+        cells: Vec::new(),
     };
     let (token, _) =
         create_token(&cx.client, &body).await.map_err(|error| explain_taken(error, &body.name))?;

@@ -38,7 +38,7 @@ pub async fn run(cx: &Context, typed: &Screen) -> Result<(), Error> {
 /// The node would refuse a reader only when a viewer connects.
 async fn require_operator(cx: &Context) -> Result<(), Error> {
     let caller: WhoAmI = cx.client.get("/v1/whoami").await?;
-    if caller.role != AccessRole::Reader {
+    if caller.effective_role() != AccessRole::Reader {
         return Ok(());
     }
     Err(Error::Failed {

@@ -55,7 +55,7 @@ impl Record for AccessToken {
     fn row(&self, now: Now) -> Vec<String> {
         vec![
             self.name.clone(),
-            self.role.as_str().into(),
+            self.effective_role().as_str().into(),
             self.project.clone().unwrap_or_else(|| "all".into()),
             self.expires_at.as_ref().map_or_else(|| "never".into(), |at| now.until(at)),
             now.age(&self.created_at),
@@ -140,7 +140,7 @@ impl Record for WhoAmI {
 
     fn row(&self, _now: Now) -> Vec<String> {
         let project = self.project.clone().unwrap_or_else(|| "all".into());
-        vec![self.name.clone(), self.role.as_str().into(), project]
+        vec![self.name.clone(), self.effective_role().as_str().into(), project]
     }
 
     fn detail(&self, now: Now) -> String {
@@ -186,12 +186,22 @@ mod tests {
             expires_at,
             token: None,
             revision: 9,
+            effective_role: None,
+            cells: Vec::new(),
+            created_by: None,
         };
         let tokens = [
             token("ci", AccessRole::Operator, Some("shop"), Some(at("14:30:00"))),
             token("anna", AccessRole::Administrator, None, None),
         ];
-        let who = WhoAmI { name: "ci".into(), role: AccessRole::Operator, project: Some("shop".into()) };
+        let who = WhoAmI {
+            name: "ci".into(),
+            role: AccessRole::Operator,
+            project: Some("shop".into()),
+            effective_role: None,
+            cells: Vec::new(),
+            person: None,
+        };
         insta::assert_snapshot!(all_formats(&tokens) + &all_formats(&[who]));
     }
 

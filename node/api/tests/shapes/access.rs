@@ -33,6 +33,9 @@ fn access_token() -> AccessToken {
         token: Some("holm_secret".to_owned()),
         revision: 8,
         owner: None,
+        effective_role: None,
+        cells: Vec::new(),
+        created_by: None,
     }
 }
 
@@ -50,7 +53,7 @@ fn access_tokens_and_callers() {
         },
         "join_token": join_token(),
         "access_token": access_token(),
-        "who_am_i": WhoAmI { name: "admin".to_owned(), role: AccessRole::Administrator, project: None },
+        "who_am_i": WhoAmI { name: "admin".to_owned(), role: AccessRole::Administrator, project: None, effective_role: None, cells: Vec::new(), person: None},
     }));
 }
 

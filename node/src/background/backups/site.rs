@@ -60,7 +60,7 @@ async fn advance(app: &Shared, site: &SiteRestore, next: Next) -> Attempt {
 async fn restore(app: &Shared, site: &SiteRestore, mut vm: SiteVm) -> Result<SiteVm> {
     let Some((repository, backup)) = vm.backup else { return Ok(survey::failed(vm, "it has no backup")) };
     let role = if site.operator.is_some() { AccessRole::Operator } else { AccessRole::Administrator };
-    let caller = Caller { name: site.actor.clone(), role, project: site.project().map(str::to_owned) };
+    let caller = Caller::new(site.actor.clone(), role, site.project().map(str::to_owned));
     let project = Project::new(&caller, Some(vm.project.clone()))?;
     let intent = Intent::new(caller, project, &[]);
     let options = RestoreBackup {

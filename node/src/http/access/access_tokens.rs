@@ -13,6 +13,7 @@ use crate::http::server::{
     Answer, Change, DeleteRequest, Keys, ListRequest, Listed, MatchHeader, Record, Route, ShowRequest, View,
     WriteHeaders, created, route,
 };
+use crate::ops::placement::convert::requirement;
 use crate::ops::{self, Project, Result, timestamp};
 
 pub fn routes() -> Vec<Route> {
@@ -68,7 +69,10 @@ fn shown(state: &Model, token: &access::AccessToken) -> AccessToken {
     AccessToken {
         id: token.name.clone(),
         name: token.name.clone(),
-        role: token.role,
+        role: token.role.released(),
+        effective_role: Some(token.role),
+        cells: token.cells.iter().map(requirement).collect(),
+        created_by: token.creator.as_ref().map(|it| it.name.clone()),
         project: token.project.clone(),
         created_at: timestamp(token.created_at),
         expires_at: token.expires_at.map(timestamp),

@@ -8,6 +8,7 @@ use holm_model::State as Model;
 
 use crate::app::Shared;
 use crate::http::server::{Answer, Change, NoBody, Query, Route, WriteHeaders, route};
+use crate::ops::placement::convert::requirement;
 use crate::ops::{self, Caller, Result, Snapshot};
 
 pub fn routes() -> Vec<Route> {
@@ -76,6 +77,7 @@ pub fn shown(state: &Model) -> AccessStatus {
 /// Show the name, role and project of the caller.
 #[documented(get, path = "/v1/whoami", tag = "access", responses((status = 200, body = WhoAmI)))]
 async fn whoami(caller: Caller) -> axum::Json<WhoAmI> {
-    let Caller { name, role, project } = caller;
-    axum::Json(WhoAmI { name, role, project })
+    let Caller { name, role, project, cells, person } = caller;
+    let cells = cells.iter().map(requirement).collect();
+    axum::Json(WhoAmI { name, role: role.released(), effective_role: Some(role), project, cells, person })
 }

@@ -7,7 +7,7 @@ use axum::http::{Extensions, HeaderMap, HeaderValue, header};
 use holm_api::{Code, header as holm};
 use holm_model::access::{Access, AccessMode, AccessRole};
 use holm_model::secret::Digest;
-use holm_model::{NodeId, Timestamp, limits};
+use holm_model::{NodeId, Timestamp};
 
 use crate::access::access_token::TOKEN_PREFIX;
 use crate::listen::Origin;
@@ -81,9 +81,7 @@ impl Caller {
             },
             Credential::Node(node) => match headers.get(holm::CALLER) {
                 Some(caller) => Self::from_header(caller).map(Some),
-                None => {
-                    Ok(Some(Self { name: format!("node/{node}"), role: AccessRole::Reader, project: None }))
-                }
+                None => Ok(Some(Self::new(format!("node/{node}"), AccessRole::Reader, None))),
             },
             // Browsers may show a certificate that is meant for somebody else.
             Credential::Certificate(holder)
@@ -99,7 +97,7 @@ impl Caller {
 
     /// The value of the header [`holm::CALLER`], by which another node learns of the caller.
     pub fn to_header(&self) -> HeaderValue {
-        HeaderValue::from_str(&self.encode()).expect("names are letters, digits, `-`, `_`, `.` and `/`")
+        HeaderValue::from_str(&self.encode()).expect("names are visible ASCII")
     }
 
     fn from_header(value: &HeaderValue) -> Result<Self> {
@@ -107,15 +105,7 @@ impl Caller {
             Failure::new(Code::InvalidHeader, "`Holm-Caller` is not a valid description of a caller")
                 .field("Holm-Caller")
         };
-        let parts: Vec<&str> = value.to_str().map_err(|_| bad())?.split(' ').collect();
-        let [role, project, name] = parts[..] else { return Err(bad()) };
-        let roles = [AccessRole::Reader, AccessRole::Operator, AccessRole::Administrator];
-        let role = roles.into_iter().find(|known| known.as_str() == role).ok_or_else(bad)?;
-        let project = Some(project.to_owned()).filter(|project| project != "*");
-        if project.as_ref().is_some_and(|project| limits::name("project", project).is_err()) {
-            return Err(bad());
-        }
-        Ok(Self { name: name.to_owned(), role, project })
+        value.to_str().ok().and_then(Self::decode).ok_or_else(bad)
     }
 }
 
@@ -150,6 +140,9 @@ mod tests {
             expires_at: expires_at.map(Timestamp),
             revision: Default::default(),
             delegation: None,
+            cells: Vec::new(),
+            creator: None,
+            person: None,
         };
         let tokens = [token("till", Some(1_001)), token("old", Some(1_000))];
         let access_tokens = tokens.into_iter().map(|token| (token.name.clone(), token)).collect();
@@ -193,9 +186,13 @@ mod tests {
 
     #[test]
     fn the_caller_that_a_header_names_is_believed_from_nodes_only() {
-        let till =
-            Caller { name: "till".to_owned(), role: AccessRole::Operator, project: Some("shop".to_owned()) };
-        for caller in [till, Caller::root()] {
+        let till = Caller::new("till".to_owned(), AccessRole::Operator, Some("shop".to_owned()));
+        assert_eq!(till.encode(), "operator shop till");
+        let limit = crate::ops::placement::convert::to_requirement(&"city = Bad Tölz".parse().unwrap());
+        let limited = Caller { cells: vec![limit], role: AccessRole::Support, ..till.clone() };
+        let person = Caller { person: Some(uuid::Uuid::from_u128(1)), ..till.clone() };
+        assert_eq!(limited.encode().split(' ').count(), 4, "older releases accept only three words");
+        for caller in [till, limited, person, Caller::root()] {
             let header = caller.to_header();
             let headers = [("holm-caller", header.to_str().unwrap())];
             assert_eq!(ask(AccessMode::Closed, remote(Some(2)), &headers), Ok(Some(caller)));

@@ -89,7 +89,7 @@ mod tests {
     use super::*;
 
     fn caller(role: AccessRole, project: Option<&str>) -> Caller {
-        Caller { name: "ci".to_owned(), role, project: project.map(str::to_owned) }
+        Caller::new("ci".to_owned(), role, project.map(str::to_owned))
     }
 
     fn may(caller: &Caller, rights: Rights, target: &'static str) -> bool {

@@ -37,6 +37,7 @@ pub async fn report_changes(app: &Shared, query: UpdateQuery) -> Result<CellUpda
             && state.nodes.ptr_eq(&before.nodes)
             && state.images.ptr_eq(&before.images)
             && copied(state) == copied(&before)
+            && state.version() == before.version()
     };
     if query.since.0 > 0 && !before.vms.values().any(|vm| vm.revision > query.since) {
         let wait = Duration::from_millis(query.wait_ms).min(WAIT_MAX);

@@ -32,7 +32,7 @@ pub async fn create(app: &App, intent: &Intent, login: &Login, new: &NewCredenti
         return Err(Failure::invalid("secret", format!("must have at least {SECRET_CHARS_MIN} characters"))
             .hint("leave it out to get a random one"));
     }
-    let owner: String = login.user.chars().take(OWNER_CHARS).collect();
+    let owner: String = login.user.replace(['@', '+'], "-").chars().take(OWNER_CHARS).collect();
     let create = command::CreateCredential {
         name: format!("{owner}-app-{:012x}", new.id.as_u128() & 0xffff_ffff_ffff),
         secret: Digest::of(token_secret(new.id, &new.secret).as_bytes()),

@@ -82,16 +82,24 @@ pub fn log_in(state: &State, now: Timestamp, proof: &Proof, project: Option<&str
     let (secret, method) = match proof {
         Proof::Password { name, secret } => (of_token(name, secret), Method::Password),
         Proof::Credential { id, secret } => {
-            let (name, named) = id.split_once(PROJECT_SEPARATOR).map_or((&**id, None), |(a, b)| (a, Some(b)));
+            // The name of the token can be an email address, which contains the separator.
+            let parts = id.rsplit_once(PROJECT_SEPARATOR).filter(|_| of_token(id, secret).is_none());
+            let (name, named) = parts.map_or((&**id, None), |(a, b)| (a, Some(b)));
             own_project = named.map(str::to_owned);
             let own = id.parse().ok().map(|id| token_secret(id, secret));
             (own.or_else(|| of_token(name, secret)), Method::ApplicationCredential)
         }
         Proof::NamedCredential { owner, name, secret } => {
-            let owner = state.access.access_tokens.get(owner);
-            let mut all = owner.into_iter().flat_map(|owner| state.access.credentials_of(owner.secret));
-            let found = all.find(|(_, credential)| credential.label == *name);
-            (found.map(|(_, it)| token_secret(it.id, secret)), Method::ApplicationCredential)
+            let access = &state.access;
+            let sign_ins = access.sign_ins.values().filter(|it| it.name == *owner);
+            let owners = sign_ins.chain(access.access_tokens.get(owner));
+            let named =
+                owners.flat_map(|it| access.credentials_of(it.secret)).filter(|(_, it)| it.label == *name);
+            let mut secrets = named.map(|(_, it)| token_secret(it.id, secret));
+            (
+                secrets.find(|it| access.token_of(Digest::of(it.as_bytes())).is_some()),
+                Method::ApplicationCredential,
+            )
         }
         Proof::Session(text) => {
             let Login { session, project, .. } = open(state, now, text)?;
@@ -230,6 +238,9 @@ mod tests {
             expires_at: None,
             revision: state.revision,
             delegation: None,
+            cells: Vec::new(),
+            creator: None,
+            person: None,
         };
         state.access.access_tokens.insert(token.name.clone(), token);
         state

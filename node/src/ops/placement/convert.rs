@@ -43,7 +43,7 @@ pub fn scheduling(
     }
 }
 
-fn requirement(requirement: &model::scheduling::Requirement) -> api::Requirement {
+pub fn requirement(requirement: &model::scheduling::Requirement) -> api::Requirement {
     api::Requirement {
         key: requirement.key.clone(),
         operator: requirement.operator,

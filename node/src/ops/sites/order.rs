@@ -62,7 +62,7 @@ pub struct UndoOrder {
 
 impl Order {
     pub fn of(intent: &Intent, request: &ApplySite) -> Self {
-        let Caller { name, role, project } = intent.caller.clone();
+        let Caller { name, role, project, .. } = intent.caller.clone();
         Self {
             request: request.clone(),
             caller: name,
@@ -92,7 +92,7 @@ impl Order {
     }
 
     pub fn caller(&self) -> Caller {
-        Caller { name: self.caller.clone(), role: self.role, project: self.only_project.clone() }
+        Caller::new(self.caller.clone(), self.role, self.only_project.clone())
     }
 
     /// A new write in the name of the caller.

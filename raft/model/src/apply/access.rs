@@ -6,7 +6,7 @@ use crate::command::{
     SetAccessMode, SetAuthority, SetNodeKey,
 };
 use crate::records::access::{
-    AccessMode, AccessRole, AccessToken, Authority, FormerAuthority, JoinToken, Rotation,
+    AccessMode, AccessToken, Authority, FormerAuthority, Grant, JoinToken, Rotation,
 };
 use crate::records::node::Node;
 use crate::values::codes;
@@ -15,6 +15,7 @@ use crate::values::limits;
 use crate::values::message::Message;
 use crate::values::reply::{Kind, Outcome, Reason};
 use crate::values::secret::{Certificate, Digest, Secret};
+use crate::values::version::Feature;
 
 /// Longest certificate and longest private key, in bytes; those of an elliptic curve have a few hundred.
 const DER_MAX: usize = 4096;
@@ -199,6 +200,7 @@ impl Cx<'_> {
             expires_at: self.at.after_ms(c.ttl_ms),
             replaces: c.replaces,
             for_cells: c.for_cells,
+            creator: self.token_creator(),
             revision: self.revision,
         };
         let expired = self.state.access.join_tokens.values().filter(|token| !is_live(token));
@@ -248,16 +250,18 @@ impl Cx<'_> {
     }
 
     pub(super) fn create_access_token(&mut self, c: &CreateAccessToken) -> Result<Outcome, Reason> {
-        limits::name("name", &c.name)?;
+        if self.supports(Feature::People) {
+            limits::token_name("name", &c.name)?;
+        } else {
+            limits::name("name", &c.name)?;
+        }
         if c.name == ROOT {
             return Err(invalid("name", codes::token_name_reserved(&ROOT)));
         }
-        if let Some(project) = &c.project {
-            self.check_project(project)?;
-            if c.role == AccessRole::Administrator {
-                return Err(invalid("project", codes::administrator_with_project()));
-            }
+        if let Some(person) = self.state.access.person_named(&c.name).filter(|it| it.removed_at.is_some()) {
+            return Err(wrong_state(codes::person_removed(&person.name)));
         }
+        self.check_grant(&Grant { role: c.role, project: c.project.clone(), cells: c.cells.clone() })?;
         if c.ttl_ms.is_some_and(|ttl| !(1..=limits::ACCESS_TOKEN_TTL_MS_MAX).contains(&ttl)) {
             let most = limits::ACCESS_TOKEN_TTL_MS_MAX / 1_000;
             return Err(invalid("ttl_s", codes::access_token_ttl(&most)));
@@ -286,6 +290,9 @@ impl Cx<'_> {
             expires_at: c.ttl_ms.map(|ttl| self.at.after_ms(ttl)),
             revision: self.revision,
             delegation: None,
+            cells: c.cells.clone(),
+            creator: self.token_creator(),
+            person: None,
         };
         let message = match &c.project {
             Some(project) => codes::role_in_project(&c.role.as_str(), &project),

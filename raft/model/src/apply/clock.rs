@@ -119,6 +119,12 @@ impl Cx<'_> {
                 access.access_tokens.insert(name.clone(), token);
             }
         }
+        for (secret, sign_in) in &before.sign_ins {
+            let mut sign_in = sign_in.clone();
+            sign_in.created_at = sign_in.created_at.min(step.to);
+            sign_in.expires_at = sign_in.expires_at.map(|at| stepped(*secret, at));
+            access.sign_ins.insert(*secret, sign_in);
+        }
         access.token_dates = dates;
     }
 

@@ -92,6 +92,9 @@ impl Cx<'_> {
             expires_at: c.expires_at.into_iter().chain(owner.expires_at).min(),
             revision: self.revision,
             delegation: Some(Box::new(wanted.clone())),
+            cells: owner.cells.clone(),
+            creator: self.token_creator(),
+            person: owner.person,
         };
         let message = codes::credential_of(&wanted.label, &owner.name);
         // If a step of the clock has postponed the owner's expiry, its correction must also apply to the credential.

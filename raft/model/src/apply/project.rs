@@ -114,9 +114,11 @@ impl Cx<'_> {
                 || token.delegation.as_ref().is_some_and(|it| it.project == name)
         });
         let tokens = tokens.map(|token| codes::user_access_token(&token.name));
+        let mapped = self.state.access.groups.iter().filter(|(_, it)| it.project.as_deref() == Some(name));
+        let mapped = mapped.map(|(group, _)| codes::user_mapped_group(group));
         let quota = self.state.quotas.contains_key(name).then(codes::user_quota);
         let records =
             vms.chain(groups).chain(images).chain(volumes).chain(networks).chain(keypairs).chain(tokens);
-        first_ten(&mut records.chain(security).chain(quota))
+        first_ten(&mut records.chain(mapped).chain(security).chain(quota))
     }
 }

@@ -33,7 +33,7 @@ impl Cx<'_> {
             }
         }
         limits::count("node_selector", node_selector.len())?;
-        node_selector.iter().try_for_each(check_requirement)?;
+        node_selector.iter().try_for_each(|it| check_requirement("node_selector", it))?;
         limits::count("tolerations", tolerations.len())?;
         tolerations.iter().try_for_each(check_toleration)?;
         if let Some(group) = group {
@@ -163,14 +163,13 @@ impl Cx<'_> {
     }
 }
 
-fn check_requirement(requirement: &Requirement) -> Result<(), Reason> {
-    const FIELD: &str = "node_selector";
+pub(super) fn check_requirement(field: &str, requirement: &Requirement) -> Result<(), Reason> {
     let Requirement { key, operator, values } = requirement;
-    limits::key(FIELD, key)?;
-    limits::count(FIELD, values.len())?;
-    values.iter().try_for_each(|value| limits::text(FIELD, value, limits::KEY_BYTES_MAX))?;
+    limits::key(field, key)?;
+    limits::count(field, values.len())?;
+    values.iter().try_for_each(|value| limits::text(field, value, limits::KEY_BYTES_MAX))?;
     let wrong =
-        |rule: Message| Err(invalid(FIELD, codes::invalid_requirement(key, &format!("{operator:?}"), &rule)));
+        |rule: Message| Err(invalid(field, codes::invalid_requirement(key, &format!("{operator:?}"), &rule)));
     match operator {
         Operator::In | Operator::NotIn if values.is_empty() => wrong(codes::needs_values()),
         Operator::In | Operator::NotIn => Ok(()),

@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::command::node::AddNode;
 use crate::records::access::{AccessMode, AccessRole, Replacement};
+use crate::records::scheduling::Requirement;
 use crate::values::id::{JoinTokenId, NodeId, Revision};
 use crate::values::secret::{Certificate, Digest, Secret};
 
@@ -82,6 +83,9 @@ pub struct CreateAccessToken {
     /// None if the token does not expire.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ttl_ms: Option<u64>,
+    /// The requirements for the labels of the cells that the token is limited to. Empty for no limit.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub cells: Vec<Requirement>,
 }
 
 /// Deletes an access token: requests with it are refused from then on.

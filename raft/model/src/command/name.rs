@@ -177,6 +177,7 @@ impl Command {
             Self::ChangeTopLink(_) => "ChangeTopLink",
             Self::ChangeUpgrade(_) => "ChangeUpgrade",
             Self::ReportReadiness(_) => "ReportReadiness",
+            Self::ChangePeople(_) => "ChangePeople",
             Self::SetCd(_) => "SetCd",
             Self::ReportScreen(_) => "ReportScreen",
             Self::ChangeRisks(_) => "ChangeRisks",

@@ -24,6 +24,8 @@ impl Command {
             Self::SetCd(_) | Self::ReportScreen(_) => Feature::Screen.version(),
             Self::SetWebName(_) => Feature::WebName.version(),
             _ if self.has_screen_fields() => Feature::Screen.version(),
+            Self::ChangePeople(_) => Feature::People.version(),
+            _ if self.has_people_fields() => Feature::People.version(),
             Self::ReportReadiness(_) => Feature::Readiness.version(),
             _ if self.needs_readiness() => Feature::Readiness.version(),
             Self::ChangeBackups(change) if change.sets_off_site() => Feature::OffSite.version(),

@@ -1,15 +1,23 @@
 //! Access to the cluster: its certificate authority, the tokens that admit nodes, and the tokens of people and programs.
 //! The state holds the SHA-256 of a token's secret, never the secret.
 
+mod grant;
+mod people;
+
 use std::collections::BTreeSet;
 
 use imbl::OrdMap;
 use serde::{Deserialize, Serialize};
 
+pub use self::grant::Grant;
+pub use self::people::{Creator, Identity, Person, SessionLimits, Sso, is_same_name};
+use crate::records::scheduling::Requirement;
 use crate::records::token_expiry::Expiry;
 use crate::records::web_name::WebName;
+use crate::values::defaults::is_default;
 use crate::values::id::{JoinTokenId, NodeId, Revision, Timestamp};
 use crate::values::secret::{Certificate, Digest, Secret};
+use crate::values::shared::Shared;
 
 /// The cluster's authority, its tokens, and whether it requires credentials.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -33,6 +41,21 @@ pub struct Access {
     /// The original dates of tokens whose `expires_at` has moved with the clock, by the digest of their secret.
     #[serde(default, skip_serializing_if = "OrdMap::is_empty")]
     pub token_dates: OrdMap<Digest, Timestamp>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sso: Option<Shared<Sso>>,
+    /// The rights of the provider's groups.
+    #[serde(default, skip_serializing_if = "OrdMap::is_empty")]
+    pub groups: OrdMap<String, Grant>,
+    #[serde(default, skip_serializing_if = "OrdMap::is_empty")]
+    pub people: OrdMap<uuid::Uuid, Person>,
+    /// By the digest of their secret. They are separate from `access_tokens`, which are listed and copied to cells.
+    #[serde(default, skip_serializing_if = "OrdMap::is_empty")]
+    pub sign_ins: OrdMap<Digest, AccessToken>,
+    /// The latest attempts that led to a sign-in.
+    #[serde(default, skip_serializing_if = "OrdMap::is_empty")]
+    pub used_attempts: OrdMap<Digest, Revision>,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub session_limits: SessionLimits,
 }
 
 impl Access {
@@ -41,9 +64,11 @@ impl Access {
         *self == Self::default()
     }
 
-    /// The access token whose secret has this digest, expired or not.
+    /// The access token or sign-in whose secret has this digest, expired or not.
     pub fn token_of(&self, secret: Digest) -> Option<&AccessToken> {
-        self.access_tokens.values().find(|token| token.secret == secret)
+        self.sign_ins
+            .get(&secret)
+            .or_else(|| self.access_tokens.values().find(|token| token.secret == secret))
     }
 
     /// The application credentials of the token with this secret.
@@ -53,9 +78,10 @@ impl Access {
         delegated.filter(move |(_, delegation)| delegation.owner == owner)
     }
 
-    /// The expiry of each access token and join token that has one, with the digest of its secret.
+    /// The expiry of each access token, sign-in and join token that has one, with the digest of its secret.
     pub fn expiries(&self) -> impl Iterator<Item = (Digest, Expiry)> {
-        let access = self.access_tokens.values().filter_map(|token| Some((token.secret, token.expires_at?)));
+        let access = self.access_tokens.values().chain(self.sign_ins.values());
+        let access = access.filter_map(|token| Some((token.secret, token.expires_at?)));
         let join = self.join_tokens.values().map(|token| (token.secret, token.expires_at));
         access.chain(join).map(|(secret, at)| (secret, self.expiry(secret, at)))
     }
@@ -135,6 +161,9 @@ pub struct JoinToken {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub for_cells: bool,
     pub revision: Revision,
+    /// None for a token from before cluster version 9.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub creator: Option<Box<Creator>>,
 }
 
 /// The replacement of a node whose machine is off for good, by a node that joins under its name.
@@ -148,7 +177,7 @@ pub struct Replacement {
 /// A token by which a person or a program calls the REST API.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AccessToken {
-    /// Unique name; events show it as their actor.
+    /// Events show it as their actor. It is unique, except that each sign-in has the name of its person.
     pub name: String,
     pub secret: Digest,
     pub role: AccessRole,
@@ -163,6 +192,15 @@ pub struct AccessToken {
     /// Present if the holder of another token has created this one for a program.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub delegation: Option<Box<Delegation>>,
+    /// The requirements for the labels of the cells that the token is limited to. Empty for no limit.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub cells: Vec<Requirement>,
+    /// None for a token from before cluster version 9.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub creator: Option<Box<Creator>>,
+    /// Set for a sign-in, and for its application credentials.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub person: Option<uuid::Uuid>,
 }
 
 /// Makes a token an application credential. It has at most the rights and the lifetime of its owner, and is deleted with it.
@@ -178,7 +216,20 @@ pub struct Delegation {
     pub project: String,
 }
 
+pub(crate) fn needs_people(name: &str, role: AccessRole, cells: &[Requirement]) -> bool {
+    name.contains('@') || role == AccessRole::Support || !cells.is_empty()
+}
+
 impl AccessToken {
+    pub fn grant(&self) -> Grant {
+        Grant { role: self.role, project: self.project.clone(), cells: self.cells.clone() }
+    }
+
+    /// Whether a cluster before version 9 could not read the token's name or rights, or would ignore its limits.
+    pub fn needs_people(&self) -> bool {
+        self.person.is_some() || needs_people(&self.name, self.role, &self.cells)
+    }
+
     pub fn has_expired(&self, now: Timestamp) -> bool {
         self.expires_at.is_some_and(|expires_at| expires_at <= now)
     }
@@ -191,6 +242,8 @@ impl AccessToken {
 pub enum AccessRole {
     /// Reads records, and changes nothing.
     Reader,
+    /// Controls the power of VMs, uses their consoles and screens, takes snapshots and restores from the trash.
+    Support,
     /// Changes what belongs to projects, such as VMs, images, networks, server groups and key pairs.
     Operator,
     /// Changes everything, such as nodes, flavors, policies and tokens.
@@ -198,10 +251,18 @@ pub enum AccessRole {
 }
 
 impl AccessRole {
+    pub const ALL: [Self; 4] = [Self::Reader, Self::Support, Self::Operator, Self::Administrator];
+
+    /// The highest role within this one that releases up to 0.5.0 can read.
+    pub fn released(self) -> Self {
+        if self == Self::Support { Self::Reader } else { self }
+    }
+
     /// The role as REST and CLI write it.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Reader => "reader",
+            Self::Support => "support",
             Self::Operator => "operator",
             Self::Administrator => "administrator",
         }

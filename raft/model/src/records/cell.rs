@@ -65,6 +65,9 @@ pub struct CellSummary {
     /// None if the cell cannot report them, and before cluster version 8.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub hosts: Option<HostSummary>,
+    /// The cell's cluster version. None if the cell cannot report it, and before the top has version 9.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub version: Option<u32>,
 }
 
 /// The software on the hosts of a cluster, according to the latest report of each.

@@ -53,6 +53,17 @@ pub const STOP_TIMEOUT_S_MAX: u32 = 3600;
 pub const TOKENS_MAX: usize = 1_000;
 /// Most application credentials of one access token.
 pub const CREDENTIALS_OF_TOKEN_MAX: usize = 50;
+/// Most people, and most groups of the provider that have rights.
+pub const PEOPLE_MAX: usize = 10_000;
+pub const MAPPED_GROUPS_MAX: usize = 1_000;
+/// Most sign-ins that have not expired.
+pub const SIGN_INS_MAX: usize = 5_000;
+/// Most sign-ins of one person. Another one ends the oldest.
+pub const SIGN_INS_OF_PERSON_MAX: usize = 20;
+/// The time after which the provider must confirm a person again.
+pub const SIGN_IN_TTL_MS: u64 = 12 * 3_600 * 1_000;
+/// Longest email address, in bytes.
+const EMAIL_MAX: usize = 254;
 /// Longest validity of a join token: 30 days.
 pub const JOIN_TOKEN_TTL_MS_MAX: u64 = 30 * 24 * 3_600 * 1_000;
 /// Longest validity of an access token that expires: ten years.
@@ -93,6 +104,27 @@ pub fn name(field: &str, name: &str) -> Result<(), Reason> {
         return Err(invalid(field, codes::name_like_id()));
     }
     Ok(())
+}
+
+/// The name of an access token, which can also be an email address.
+///
+/// # Errors
+/// [`Reason::Invalid`] naming `field`.
+pub fn token_name(field: &str, text: &str) -> Result<(), Reason> {
+    if !text.contains('@') {
+        return name(field, text);
+    }
+    if is_email(text) { Ok(()) } else { Err(invalid(field, codes::name_not_email())) }
+}
+
+/// Whether `text` is an email address that needs no quoting in a path, a header or a shell.
+pub fn is_email(text: &str) -> bool {
+    let is_part = |part: &str| {
+        part.starts_with(|c: char| c.is_ascii_alphanumeric())
+            && part.chars().all(|c| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.' | '+'))
+    };
+    text.len() <= EMAIL_MAX
+        && text.split_once('@').is_some_and(|(user, domain)| is_part(user) && is_part(domain))
 }
 
 /// The sizes of a flavor.

@@ -79,6 +79,8 @@ pub enum Feature {
     WebName,
     /// A backup or a drill that is dated in the future does not count as recent.
     BackupDates,
+    /// People sign in through a provider. Tokens have a creator, and can have the role `support` and a limit to cells.
+    People,
     /// A VM has a screen and CD drives.
     Screen,
 }
@@ -106,6 +108,7 @@ impl Feature {
             | Self::WebName
             | Self::CellWarnings
             | Self::BackupDates
+            | Self::People
             | Self::Screen => 9,
         }
     }

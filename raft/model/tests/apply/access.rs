@@ -20,7 +20,7 @@ fn key(n: u8) -> Digest {
     Digest([n; 32])
 }
 
-fn tell_at(state: &mut State, at: u64, command: Command) -> Result<Outcome, String> {
+pub fn tell_at(state: &mut State, at: u64, command: Command) -> Result<Outcome, String> {
     let actor = Actor { name: "admin".into(), project: "default".into() };
     let proposal = Proposal { key: None, seen: state.revision, actor, command };
     let applied = apply(state, &Entry::new(Timestamp(at), proposal));
@@ -32,11 +32,11 @@ fn tell_at(state: &mut State, at: u64, command: Command) -> Result<Outcome, Stri
     }
 }
 
-fn tell(state: &mut State, command: Command) -> Result<Outcome, String> {
+pub fn tell(state: &mut State, command: Command) -> Result<Outcome, String> {
     tell_at(state, 1_000, command)
 }
 
-fn refusal(state: &mut State, command: Command) -> String {
+pub fn refusal(state: &mut State, command: Command) -> String {
     tell(state, command).expect_err("it is refused")
 }
 
@@ -70,9 +70,16 @@ fn admit(node: u64, n: u8) -> AdmitNode {
     AdmitNode { add: add(node), key: key(n), token: TOKEN, secret: SECRET }
 }
 
-fn access_token(name: &str) -> CreateAccessToken {
+pub fn access_token(name: &str) -> CreateAccessToken {
     let secret = Digest::of(name.as_bytes());
-    CreateAccessToken { name: name.into(), secret, role: AccessRole::Operator, project: None, ttl_ms: None }
+    CreateAccessToken {
+        name: name.into(),
+        secret,
+        role: AccessRole::Operator,
+        project: None,
+        ttl_ms: None,
+        cells: Vec::new(),
+    }
 }
 
 /// Two nodes, of which neither has a key.

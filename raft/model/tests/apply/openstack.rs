@@ -66,6 +66,7 @@ fn credential_never_exceeds_or_outlives_its_owner() {
         role: AccessRole::Operator,
         project: Some("shop".into()),
         ttl_ms: Some(3_600_000),
+        cells: Vec::new(),
     };
     tell(&mut state, Command::CreateAccessToken(anna)).unwrap();
     tell(&mut state, credential("ci", "anna", AccessRole::Operator, "shop")).unwrap();

@@ -38,6 +38,7 @@ impl Cluster {
             role: AccessRole::Reader,
             project: None,
             ttl_ms: Some(10 * HOUR),
+            cells: Vec::new(),
         }));
         cluster.apply(Command::CreateJoinToken(CreateJoinToken {
             id: JoinTokenId(Uuid::from_u128(7)),

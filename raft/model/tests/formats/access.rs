@@ -40,6 +40,7 @@ pub fn commands() -> Vec<Command> {
             role: AccessRole::Operator,
             project: Some("shop".into()),
             ttl_ms: Some(86_400_000),
+            cells: Vec::new(),
         }),
         Command::DeleteAccessToken(DeleteAccessToken { name: "ci".into(), expected }),
     ]

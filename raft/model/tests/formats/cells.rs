@@ -92,6 +92,7 @@ pub fn commands() -> Vec<Command> {
                 backups: None,
                 problems: None,
                 hosts: None,
+                version: None,
                 nodes: 3,
                 nodes_up: 2,
                 zones: BTreeMap::from([("bow".into(), zone)]),
@@ -174,6 +175,9 @@ fn copied() -> CopyCommon {
             expires_at: None,
             revision,
             delegation: None,
+            cells: Vec::new(),
+            creator: None,
+            person: None,
         }],
         lent: BTreeMap::from([("shop".into(), [(ResourceClass::Vcpu, 4)].into_iter().collect())]),
     }

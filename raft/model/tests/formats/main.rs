@@ -24,6 +24,7 @@ mod migrations;
 mod mirrors;
 mod networks;
 mod openstack;
+mod people;
 mod projects;
 mod readiness;
 mod resizes;
@@ -201,6 +202,7 @@ fn snapshots_are_read_and_written_unchanged() {
         backups::commands(),
         fleet::commands(),
         shutdown::commands(),
+        people::commands(),
         iso::commands(),
         screens::commands(),
         downloads::commands(),

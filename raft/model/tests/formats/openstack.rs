@@ -148,6 +148,7 @@ fn snapshots_with_the_records_of_openstack_are_read_and_written_unchanged() {
         role: AccessRole::Operator,
         project: None,
         ttl_ms: None,
+        cells: Vec::new(),
     };
     let first = [Command::CreateAccessToken(owner), networks::disk_image(), vm_with_pairs()];
     let networks =

@@ -145,6 +145,7 @@ pub fn samples() -> Vec<Command> {
     samples.extend(super::top_link::commands());
     samples.extend(super::upgrade::commands());
     samples.extend(super::risks::commands());
+    samples.extend(super::people::commands());
     samples.extend(super::readiness::commands());
     samples.extend(super::screens::commands());
     samples.extend(super::workflows::commands());
@@ -169,6 +170,7 @@ pub fn samples() -> Vec<Command> {
             | Command::ChangeUpgrade(_)
             | Command::ChangeRisks(_)
             | Command::ReportReadiness(_)
+            | Command::ChangePeople(_)
             | Command::SetCd(_)
             | Command::ReportScreen(_)
             | Command::ChangeWorkflow(_)

@@ -1,6 +1,6 @@
 //! Generated commands about access. Small pools of ids make them concern the same records.
 
-use holm_model::access::{AccessMode, AccessRole, Replacement};
+use holm_model::access::{AccessMode, AccessRole, Grant, Identity, Replacement, Sso};
 use holm_model::command::*;
 use holm_model::secret::{Certificate, Digest, Secret};
 use holm_model::*;
@@ -22,6 +22,7 @@ pub fn command() -> impl Strategy<Value = Command> {
         (node(), node())
             .prop_map(move |(n, k)| { Command::SetNodeKey(SetNodeKey { node: NodeId(n), key: key(k) }) }),
         Just(Command::RotateKeys(RotateKeys {})),
+        (0..12u8, 0..2u8, any::<u8>()).prop_map(|(kind, n, unique)| Command::from(people(kind, n, unique))),
         (1..3u8, 1..3u8).prop_map(|(former, next)| {
             let certificate = |n| Certificate::new(vec![n]);
             Command::ReplaceAuthority(ReplaceAuthority {
@@ -77,10 +78,41 @@ pub fn command() -> impl Strategy<Value = Command> {
                 role: if n == 0 { AccessRole::Administrator } else { AccessRole::Reader },
                 project: (n > 0).then(|| project(p)),
                 ttl_ms,
+                cells: Vec::new(),
             })
         }),
         (0..3u8).prop_map(|n| {
             Command::DeleteAccessToken(DeleteAccessToken { name: format!("t{n}"), expected: None })
         }),
     ]
+}
+
+fn people(kind: u8, n: u8, unique: u8) -> PeopleChange {
+    let (issuer, group, name) = ("issuer".to_owned(), "desk".to_owned(), format!("t{n}"));
+    let (new_id, secret) = (Uuid::from_u128(unique.into()), Digest::of(&[unique]));
+    match kind {
+        0 | 1 => PeopleChange::SetSso(Sso {
+            issuer,
+            client_id: name,
+            client_secret: None,
+            ca_certificate: None,
+            scopes: Vec::new(),
+            groups_claim: "groups".into(),
+            key: Secret::new(vec![n; Sso::KEY_BYTES]),
+        }),
+        2 | 3 => {
+            let grant = Grant { role: AccessRole::Support, project: Some(project(n)), cells: Vec::new() };
+            PeopleChange::MapGroup { group, grant }
+        }
+        4 => PeopleChange::RemoveSso,
+        5 => PeopleChange::UnmapGroup { group },
+        6 => PeopleChange::Remove { name, new_id },
+        7 => PeopleChange::Readmit { name },
+        _ => {
+            let (subject, groups) = (n.to_string(), [group].into());
+            let identity =
+                Identity { issuer, subject, name, email: None, is_email_unverified: false, groups };
+            PeopleChange::SignIn(SignIn { identity, new_id, attempt: secret, secret })
+        }
+    }
 }

@@ -64,8 +64,7 @@ impl Order {
 
     /// A new write with the rights of the caller.
     pub fn intent(&self, project: &str) -> Result<Intent> {
-        let caller =
-            Caller { name: self.caller.clone(), role: self.role, project: self.only_project.clone() };
+        let caller = Caller::new(self.caller.clone(), self.role, self.only_project.clone());
         let project = Project::new(&caller, Some(project.to_owned()))?;
         Ok(Intent::new(caller, project, &[]))
     }

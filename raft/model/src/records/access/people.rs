@@ -1,0 +1,183 @@
+//! People, their identity provider, and the rules that admit and name them.
+
+use std::collections::BTreeSet;
+
+use serde::{Deserialize, Serialize};
+use uuid::Uuid;
+
+use super::{Access, AccessToken, Grant};
+use crate::values::id::{Revision, Timestamp};
+use crate::values::message::Message;
+use crate::values::secret::{Digest, Secret};
+use crate::values::{codes, limits};
+
+/// Names that would suggest that Holm itself, or root on a node, has acted.
+const RESERVED_NAMES: [&str; 9] =
+    ["admin", "administrator", "anybody", "drill", "holm", "recovery", "root", "system", "top"];
+/// The characters of a name before the suffix that makes it unique.
+const STEM_CHARS: usize = 48;
+
+/// The settings of single sign-on with OpenID Connect.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Sso {
+    pub issuer: String,
+    pub client_id: String,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub client_secret: Option<Secret>,
+    /// The authorities of the provider's certificate, in PEM format.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ca_certificate: Option<String>,
+    pub scopes: Vec<String>,
+    pub groups_claim: String,
+    /// Seals unfinished sign-ins, so that nodes need not store them.
+    pub key: Secret,
+}
+
+impl Sso {
+    pub const KEY_BYTES: usize = 32;
+}
+
+/// The limits that an administrator has set for sessions of the web page.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SessionLimits {
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub idle_ms: Option<u64>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub total_ms: Option<u64>,
+}
+
+/// A person who has signed in through the provider, or who was removed.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Person {
+    pub id: Uuid,
+    /// Identifies the person, with `subject`. Both are empty for a removed person who only had a token.
+    pub issuer: String,
+    pub subject: String,
+    /// Unique among people. It never changes, so a new name at the provider cannot hide earlier actions.
+    pub name: String,
+    /// The person's groups that had a mapping at the last sign-in.
+    pub groups: BTreeSet<String>,
+    pub signed_in_at: Option<Timestamp>,
+    /// A removed person cannot sign in.
+    pub removed_at: Option<Timestamp>,
+    pub revision: Revision,
+}
+
+/// The provider's statements about the person who signs in.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Identity {
+    pub issuer: String,
+    pub subject: String,
+    /// Any text, which the person may have chosen.
+    pub name: String,
+    pub email: Option<String>,
+    /// Whether the provider reports that it has not verified `email`.
+    pub is_email_unverified: bool,
+    pub groups: BTreeSet<String>,
+}
+
+/// The creator of a token. `person` and `token` distinguish it from a later holder of the same name.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Creator {
+    pub name: String,
+    /// The person who had the name in this cluster.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub person: Option<Uuid>,
+    /// The digest of the token that had the name in this cluster.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub token: Option<Digest>,
+}
+
+/// Whether two names belong to one person. The case of an email address does not matter.
+pub fn is_same_name(one: &str, other: &str) -> bool {
+    one == other || (one.contains('@') && one.eq_ignore_ascii_case(other))
+}
+
+impl Access {
+    pub fn person_named(&self, name: &str) -> Option<&Person> {
+        self.people.values().find(|person| is_same_name(&person.name, name))
+    }
+
+    pub fn person_of(&self, identity: &Identity) -> Option<&Person> {
+        self.people.values().find(|it| it.issuer == identity.issuer && it.subject == identity.subject)
+    }
+
+    /// The sign-ins of a person, expired or not.
+    pub fn sign_ins_of(&self, person: Uuid) -> impl Iterator<Item = &AccessToken> {
+        self.sign_ins.values().filter(move |it| it.person == Some(person))
+    }
+
+    /// The offline logins of the person with this name.
+    pub fn personal_tokens(&self, name: &str) -> impl Iterator<Item = &AccessToken> {
+        self.access_tokens.values().filter(move |it| it.delegation.is_none() && is_same_name(&it.name, name))
+    }
+
+    /// The rights of a member of `groups`. The groups with the highest role are combined as far as one grant can express them.
+    /// Otherwise the first by name applies.
+    pub fn grant_of(&self, groups: &BTreeSet<String>) -> Option<Grant> {
+        let grants = || groups.iter().filter_map(|group| self.groups.get(group));
+        let role = grants().map(|it| it.role).max()?;
+        grants().filter(|it| it.role == role).cloned().reduce(|all, next| all.union(&next).unwrap_or(all))
+    }
+
+    /// The rights that a sign-in would get. A node checks this first, so that a refusal adds no entry to the log.
+    ///
+    /// # Errors
+    /// The reason why the person cannot sign in.
+    pub fn admit(&self, identity: &Identity, attempt: Digest) -> Result<Grant, Message> {
+        if self.sso.as_ref().is_none_or(|sso| sso.issuer != identity.issuer) {
+            return Err(codes::sso_changed());
+        }
+        if self.used_attempts.contains_key(&attempt) {
+            return Err(codes::sign_in_repeated());
+        }
+        // Only the name connects a new account to a person who had a token, or an account at a former provider.
+        let bars = |person: &&Person| {
+            let mut names = identity.email.iter().chain([&identity.name]);
+            person.issuer != identity.issuer && names.any(|name| name.eq_ignore_ascii_case(&person.name))
+        };
+        let person = self.person_of(identity).or_else(|| self.people.values().find(bars));
+        if let Some(removed) = person.filter(|it| it.removed_at.is_some()) {
+            return Err(codes::person_removed(&removed.name));
+        }
+        self.grant_of(&identity.groups).ok_or_else(codes::person_unmapped)
+    }
+
+    /// The name for a new person. Only a verified email address can be the name of an existing token.
+    pub(crate) fn name_for(&self, identity: &Identity) -> String {
+        let is_person = |name: &str| self.people.values().any(|it| it.name.eq_ignore_ascii_case(name));
+        let is_free = |name: &str| {
+            let mut taken = self.access_tokens.keys().map(String::as_str).chain(RESERVED_NAMES);
+            !is_person(name) && !taken.any(|it| it.eq_ignore_ascii_case(name))
+        };
+        let email =
+            identity.email.as_deref().filter(|it| !identity.is_email_unverified && limits::is_email(it));
+        if let Some(email) = email.filter(|it| !is_person(it)) {
+            return email.to_ascii_lowercase();
+        }
+        let is_kept = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '_');
+        let chosen = email.unwrap_or(&identity.name).chars().skip_while(|c| !c.is_ascii_alphanumeric());
+        let mut stem: String = chosen.take(STEM_CHARS).map(|c| if is_kept(c) { c } else { '-' }).collect();
+        if limits::name("name", &stem).is_err() {
+            stem = format!("person-{stem}").trim_end_matches('-').to_owned();
+        }
+        let (mut name, mut number) = (stem.clone(), 1);
+        while !is_free(&name) {
+            number += 1;
+            name = format!("{stem}-{number}");
+        }
+        name
+    }
+
+    /// The creator of a token that `actor` creates now. An application credential acts for its owner.
+    pub(crate) fn creator(&self, actor: &str) -> Creator {
+        let delegation = self.access_tokens.get(actor).and_then(|it| it.delegation.as_ref());
+        let name =
+            delegation.and_then(|it| self.token_of(it.owner)).map_or(actor, |owner| owner.name.as_str());
+        Creator {
+            name: name.to_owned(),
+            person: self.person_named(name).map(|it| it.id),
+            token: self.access_tokens.get(name).map(|it| it.secret),
+        }
+    }
+}
