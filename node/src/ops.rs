@@ -38,6 +38,7 @@ pub mod restores;
 pub mod risks;
 pub mod rollouts;
 pub mod security_groups;
+pub mod sessions;
 mod setback;
 pub mod shutdown;
 pub mod sites;

@@ -3,20 +3,18 @@
 pub mod certificate;
 mod page;
 mod self_signed;
-mod sessions;
+pub mod sessions;
 
 use std::sync::Arc;
 
-use parking_lot::Mutex;
-
 pub use self::certificate::{Certificate, PemFiles};
 pub use self::page::{EmbeddedFiles, Page};
-pub use self::sessions::{LINK_TTL, Sessions};
+pub use self::sessions::Sessions;
 
 /// The web page of this node.
 pub struct Web {
     pub page: Page,
-    pub sessions: Mutex<Sessions>,
+    pub sessions: Arc<Sessions>,
     /// None unless the node serves `web.listen`.
     pub certificate: Option<Arc<Certificate>>,
 }

@@ -1,10 +1,12 @@
-//! Sessions of the web page, with a node or with `holm ui`. The types do not implement `Debug`, because they hold secrets.
+//! Sessions of the web page, with a node or with `holm ui`. The types that hold secrets do not implement `Debug`.
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 /// Request header with the secret of a session.
 pub const HEADER: &str = "holm-session";
+/// Request header that makes a read count as activity of its session.
+pub const ACTIVE: &str = "holm-active";
 /// The scheme of an `Authorization` header that carries the secret of a sign-in link.
 const LINK_SCHEME: &str = "link";
 /// A browser cannot add headers to a WebSocket. It offers a subprotocol of this prefix and the session's secret instead.
@@ -26,6 +28,34 @@ pub struct SignInLink {
     pub ttl_s: u64,
     /// The SHA-256 of the node's self-signed certificate for browsers. Null if the node does not use one.
     pub fingerprint: Option<String>,
+}
+
+/// How long the sessions of the web page last.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct SessionLimits {
+    /// A session ends after this time without activity. Null if there is no limit.
+    pub idle_s: Option<u64>,
+    /// A session ends this long after it began. Null if there is no limit.
+    pub total_s: Option<u64>,
+}
+
+/// New limits for the sessions of the web page. A limit that is null or absent is removed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct SetSessionLimits {
+    /// The longest time without activity. Writes count as activity, and so do requests with the header `Holm-Active`.
+    pub idle_s: Option<u64>,
+    /// The longest time from the beginning of a session.
+    pub total_s: Option<u64>,
+}
+
+/// A limit in the largest unit that gives a whole number, such as `90 minutes`, or `off`.
+pub fn limit_text(limit_s: Option<u64>) -> String {
+    let Some(limit_s) = limit_s else { return "off".to_owned() };
+    let units = [(86_400, "day"), (3600, "hour"), (60, "minute")];
+    let whole = units.into_iter().find(|(unit_s, _)| limit_s.is_multiple_of(*unit_s));
+    let (unit_s, unit) = whole.unwrap_or((1, "second"));
+    format!("{} {unit}{}", limit_s / unit_s, if limit_s == unit_s { "" } else { "s" })
 }
 
 /// The link that opens the page at `origin`, such as `https://holm.example.com`, and signs in with `secret`.

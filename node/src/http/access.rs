@@ -3,6 +3,7 @@
 mod access_tokens;
 mod audit_log;
 mod join_tokens;
+mod session_limits;
 mod sessions;
 pub mod status;
 
@@ -14,6 +15,7 @@ pub fn routes() -> Vec<Route> {
         join_tokens::routes(),
         access_tokens::routes(),
         sessions::routes(),
+        session_limits::routes(),
         audit_log::routes(),
     ]
     .concat()

@@ -6,7 +6,6 @@ use std::sync::Arc;
 
 use anyhow::{Context, Result};
 use axum::Router;
-use parking_lot::Mutex;
 use tokio::net::TcpListener;
 use tokio_util::task::TaskTracker;
 
@@ -24,7 +23,7 @@ pub fn open(config: &Config, data_dir: &Path, page: Page, lacks_address: bool) -
         None
     });
     let (certificate, listener) = opened.unzip();
-    let sessions = Mutex::new(Sessions::open(&config.run_dir, std::time::Instant::now()));
+    let sessions = Sessions::open(&config.run_dir);
     (Web { page, sessions, certificate }, listener)
 }
 
@@ -49,6 +48,8 @@ fn bind(
 }
 
 pub fn start(app: &Shared, router: &Router, listener: Option<TcpListener>, tasks: &TaskTracker) {
+    let session_limits = Arc::clone(&app.web.sessions).follow_limits(app.raft.clone(), app.watch_caught_up());
+    tasks.spawn(app.stopping.clone().run_until_cancelled_owned(session_limits));
     let (Some(listener), Some(certificate)) = (listener, &app.web.certificate) else { return };
     let browsers = Browsers { listener, tls: certificate.acceptor(), trust: Arc::clone(app.raft.trust()) };
     let api = Limits::of_this_host();

@@ -89,6 +89,7 @@ mod web_certificates;
 mod web_console;
 mod web_origins;
 mod web_page;
+mod web_session_limits;
 mod web_sessions;
 mod webhook;
 mod wrong_clocks;

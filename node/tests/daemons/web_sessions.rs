@@ -61,6 +61,11 @@ impl Browser {
         Self { fingerprint: close(nodes).await, api: nodes[0].api.clone() }
     }
 
+    /// The same browser, when the name of the page leads it to `node`.
+    pub fn at(&self, node: &Daemon) -> Self {
+        Self { api: node.api.clone(), fingerprint: self.fingerprint.clone() }
+    }
+
     async fn connect(&self) -> Stream<TcpStream> {
         let stream = TcpStream::connect(&self.api).await.expect("the daemon listens");
         let fingerprint = self.fingerprint.parse().expect("a fingerprint");
@@ -79,7 +84,7 @@ impl Browser {
         Session { cookie: cookie.to_owned(), secret: secret.to_owned() }
     }
 
-    async fn console(&self, session: &Session) -> Result<WebSocketStream<Stream<TcpStream>>, u16> {
+    pub async fn console(&self, session: &Session) -> Result<WebSocketStream<Stream<TcpStream>>, u16> {
         self.websocket(session, "/v1/vms/default%2Fweb/console", "holm-console").await
     }
 

@@ -1,63 +1,86 @@
-//! `/v1/sessions` and `/v1/sign-in-links`: signing in to the web page. These routes change nothing in the cluster state.
+//! `/v1/sessions` and `/v1/sign-in-links`: signing in to the web page. Signing in changes nothing in the cluster state.
 
-use std::time::Instant;
+use std::time::Duration;
 
 use axum::extract::State;
-use axum::http::{StatusCode, header};
+use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
 use holm_api::Code;
 use holm_api::session::{SignInLink, WebSession, link};
 use holm_macros::documented;
 use holm_model::secret::Digest;
-use parking_lot::MutexGuard;
 
 use crate::app::{App, Shared};
+use crate::http::server::browser::{NO_STORE, begin_session, pruned};
 use crate::http::server::session::Session;
-use crate::http::server::{Route, browser, route};
-use crate::ops::{Failure, Result};
-use crate::web::{LINK_TTL, Sessions};
+use crate::http::server::{Route, route};
+use crate::ops::{self, Caller, Failure, Intent, Project, Result};
+use crate::web::sessions::{ACTION_HEADER, Action, LINK_TTL, Verdict};
 
-const NO_STORE: (header::HeaderName, &str) = (header::CACHE_CONTROL, "no-store");
+/// How long a sign-out waits for a leader.
+const SIGN_OUT_TIMEOUT: Duration = Duration::from_secs(3);
 
 pub fn routes() -> Vec<Route> {
     vec![
         route!(sign_in, Reader, Project),
         route!(sign_out, Reader, Project),
         route!(create_link, Reader, Project),
+        route!(POST, "/v1/from-nodes/{node}/sessions", serve_node, Reader, Cluster),
     ]
 }
 
-/// Sign a browser in to this node.
+/// Sign a browser in.
 ///
 /// Send an access token as usual, or the secret of a sign-in link as `Authorization: Link SECRET`. The response sets a
 /// cookie. Later requests need both that cookie and the header `Holm-Session`. The session has the rights of the token.
-/// It ends when the token does, or when the node's host reboots. Signing in works without a leader.
+/// It works on every node while this one responds. It ends when the token does, at a limit of `/v1/session-limits`, or
+/// when this node's host reboots. Signing in works without a leader.
 #[documented(post, path = "/v1/sessions", tag = "sessions", responses((status = 201, body = WebSession)))]
 async fn sign_in(State(app): State<Shared>, Extension(session): Extension<Session>) -> Result<Response> {
-    let token = token_of(&session)?;
-    let secrets = pruned(&app).begin(token, Instant::now());
-    let cookie = [(header::SET_COOKIE, browser::set_cookie(&app, Some(&secrets.cookie)))];
-    Ok((StatusCode::CREATED, [NO_STORE], cookie, Json(WebSession { secret: secrets.header })).into_response())
+    Ok(begin_session(&app, token_of(&app, &session)?))
 }
 
 /// End the session of this request.
 ///
-/// Its consoles and event streams end within seconds. Its token stays valid.
+/// Its consoles and event streams end within seconds. An access token stays valid. A person's sign-in through the
+/// provider ends too, also if the request carries its secret instead of a session.
 #[documented(delete, path = "/v1/sessions/current", tag = "sessions", responses((status = 204)))]
-async fn sign_out(State(app): State<Shared>, Extension(session): Extension<Session>) -> Response {
-    session.sign_out();
-    pruned(&app).save();
-    (StatusCode::NO_CONTENT, [(header::SET_COOKIE, browser::set_cookie(&app, None))]).into_response()
+async fn sign_out(
+    State(app): State<Shared>,
+    caller: Caller,
+    Extension(session): Extension<Session>,
+) -> Result<Response> {
+    let mut response = StatusCode::NO_CONTENT.into_response();
+    if let Some(browser) = &session.browser {
+        let cookie = browser.end(&app).await?;
+        response.headers_mut().insert(header::SET_COOKIE, cookie);
+    }
+    if let Some(secret) = session.token().filter(|_| caller.person.is_some()) {
+        let project = Project::new(&caller, None)?;
+        let mut intent = Intent::new(caller, project, &[]);
+        intent.timeout = SIGN_OUT_TIMEOUT;
+        if let Err(failure) = ops::sessions::end_sign_in(&app, &intent, secret).await {
+            if session.browser.is_none() {
+                return Err(failure);
+            }
+            // The browser never had the secret of the sign-in, so it is signed out.
+            tracing::warn!(
+                reason = failure.detail,
+                "a session has ended, but its sign-in remains until it expires"
+            );
+        }
+    }
+    Ok(response)
 }
 
 /// Create a link that signs a browser in with the caller's token.
 ///
-/// The link works once, for one minute, and only on this node.
+/// The link works once, and for one minute.
 #[documented(post, path = "/v1/sign-in-links", tag = "sessions", responses((status = 201, body = SignInLink)))]
 async fn create_link(State(app): State<Shared>, Extension(session): Extension<Session>) -> Result<Response> {
-    let token = token_of(&session)?;
-    let secret = pruned(&app).create_link(token, Instant::now());
+    let token = token_of(&app, &session)?;
+    let secret = pruned(&app).create_link(&app.raft, token);
     let url = link(&app.origins.for_links(app.raft.trust().encrypts()), &secret);
     let fingerprint =
         app.web.certificate.as_ref().and_then(|it| Some(it.self_signed_fingerprint()?.to_string()));
@@ -65,19 +88,28 @@ async fn create_link(State(app): State<Shared>, Extension(session): Extension<Se
     Ok((StatusCode::CREATED, [NO_STORE], Json(link)).into_response())
 }
 
-fn token_of(session: &Session) -> Result<Digest> {
+/// Serves a node that has received the secret of one of this node's sessions or links.
+async fn serve_node(State(app): State<Shared>, caller: Caller, headers: HeaderMap) -> Result<Json<Verdict>> {
+    if !caller.is_node() {
+        return Err(Failure::new(Code::Forbidden, "only the nodes of this cluster can use this route"));
+    }
+    let action =
+        headers.get(ACTION_HEADER).and_then(|it| serde_json::from_slice::<Action>(it.as_bytes()).ok());
+    let action =
+        action.ok_or_else(|| Failure::invalid_header("Holm-Session-Action", "must be a known action"))?;
+    Ok(Json(app.web.sessions.perform(&app.raft, app.raft.node_id(), &action).await))
+}
+
+/// The token for a new session or link.
+fn token_of(app: &App, session: &Session) -> Result<Digest> {
+    if session.browser.is_some() && app.raft.state().state.access.session_limits.total_ms.is_some() {
+        let detail = "a session cannot begin another one, because sessions have a total limit";
+        return Err(Failure::new(Code::Forbidden, detail).hint("send an access token instead"));
+    }
     session.token().ok_or_else(|| {
         Failure::new(Code::WrongState, "signing in requires an access token, but this request has none").hint(
             "the page of an open cluster needs no sign-in. In a closed cluster, run `holm access token create NAME --role ROLE`, \
              and paste the login into the page or into `holm login`",
         )
     })
-}
-
-fn pruned(app: &App) -> MutexGuard<'_, Sessions> {
-    let published = app.raft.state();
-    let mut sessions = app.web.sessions.lock();
-    // A daemon that has just started may not have applied the newest tokens yet.
-    sessions.prune(|token| !app.caught_up() || published.state.access.token_of(token).is_some());
-    sessions
 }

@@ -47,7 +47,7 @@ pub async fn gate<F: Future<Output = Response>>(
     let is_public = rights
         .or_else(|| table.get(&Method::GET, route?))
         .is_some_and(|rights| rights.scope == Scope::Public);
-    let (mut credential, mut signed_out) = (Credential::of(&origin, request.headers()), None);
+    let (mut credential, mut signed_in) = (Credential::of(&origin, request.headers()), None);
     // A request for a cell has the effect of the route that serves it there.
     let effect = match holm_api::remote::split(request.uri().path()) {
         Some((_, path)) => table.of_path(request.method(), path),
@@ -75,9 +75,9 @@ pub async fn gate<F: Future<Output = Response>>(
             Err(failure) => Err(failure),
         }
     } else {
-        match browser::credential(app, &origin, &request) {
+        match browser::credential(app, &origin, request.method(), request.uri(), request.headers()).await {
             Ok(found) => {
-                (credential, signed_out) = found;
+                (credential, signed_in) = found;
                 identify(app, credential, &origin, request.headers()).await
             }
             Err(failure) => Err(failure),
@@ -110,7 +110,7 @@ pub async fn gate<F: Future<Output = Response>>(
     let passes_notes_on = allowed.is_ok() && (was_forwarded || matches!(origin, Origin::Top));
     let mut response = match allowed {
         Ok(caller) => {
-            let session = Session::new(app, credential, &origin, signed_out);
+            let session = Session::new(app, credential, &origin, signed_in);
             request.extensions_mut().insert(caller);
             request.extensions_mut().insert(session.clone());
             session.bind(notes::collect(notes.clone(), next(request)).await)

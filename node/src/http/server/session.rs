@@ -13,8 +13,8 @@ use holm_model::secret::Digest;
 use holm_raft::Handle;
 use hyper::body::Body as _;
 use tokio::io::{AsyncRead, AsyncWrite, copy_bidirectional};
-use tokio_util::sync::CancellationToken;
 
+use super::browser::SignedIn;
 use super::caller::Credential;
 use crate::app::App;
 use crate::listen::Origin;
@@ -28,18 +28,13 @@ pub struct Session {
     raft: Handle,
     credential: Credential,
     is_root: bool,
-    /// For a browser that has signed in: cancelled when it signs out.
-    signed_out: Option<CancellationToken>,
+    /// The session of the browser, if the request has one.
+    pub browser: Option<SignedIn>,
 }
 
 impl Session {
-    pub fn new(
-        app: &App,
-        credential: Credential,
-        origin: &Origin,
-        signed_out: Option<CancellationToken>,
-    ) -> Self {
-        Self { raft: app.raft.clone(), credential, is_root: *origin == Origin::Local, signed_out }
+    pub fn new(app: &App, credential: Credential, origin: &Origin, browser: Option<SignedIn>) -> Self {
+        Self { raft: app.raft.clone(), credential, is_root: *origin == Origin::Local, browser }
     }
 
     /// The digest of the access token behind the request, if there is one.
@@ -48,13 +43,6 @@ impl Session {
             return None;
         };
         self.raft.state().state.access.token_of(secret).map(|token| token.secret)
-    }
-
-    /// Ends the browser's session to which the request belongs.
-    pub fn sign_out(&self) {
-        if let Some(signed_out) = &self.signed_out {
-            signed_out.cancel();
-        }
     }
 
     /// The session that the gate put into the request. None if the request did not pass the gate.
@@ -67,7 +55,6 @@ impl Session {
         let state = &published.state;
         match self.credential {
             _ if self.is_root => true,
-            _ if self.signed_out.as_ref().is_some_and(CancellationToken::is_cancelled) => false,
             // An open cluster asks for no credential until it is closed.
             Credential::None => self.raft.trust().mode() != AccessMode::Closed,
             Credential::Certificate(holder)
@@ -90,6 +77,11 @@ impl Session {
     async fn ended(self) {
         while self.is_valid() {
             tokio::time::sleep(PERIOD).await;
+            if let Some(browser) = &self.browser
+                && browser.has_ended(&self.raft).await
+            {
+                break;
+            }
         }
         tracing::info!("closing a stream because its credential is no longer valid");
     }

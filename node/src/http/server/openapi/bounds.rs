@@ -75,7 +75,7 @@ fn bound(name: &str, schema: &mut Object) {
         "reserve_after_s" => within(schema, 0, policy::BUILD_TIMEOUT_S_MAX.into()),
         "max_moves" => within(schema, 1, 100),
         "max_server_per_host" => schema.minimum = Some(Number::UInt(1)),
-        "ttl_s" => within(schema, 1, limits::ACCESS_TOKEN_TTL_MS_MAX / 1_000),
+        "ttl_s" | "idle_s" | "total_s" => within(schema, 1, limits::ACCESS_TOKEN_TTL_MS_MAX / 1_000),
         "uses" => within(schema, 1, limits::NODES_MAX as u64),
         "for_ms" => within(schema, 1, cluster_policy::FREEZE_MS_MAX),
         "lease_ttl_ms" => within(schema, cluster_policy::LEASE_TTL_MS_MIN, cluster_policy::LEASE_TTL_MS_MAX),
