@@ -33,6 +33,7 @@ pub mod risk;
 pub mod rollout;
 pub mod scheduler;
 pub mod security_group;
+pub mod sessions;
 pub mod shutdown;
 pub mod site;
 pub mod snapshot;

@@ -27,6 +27,9 @@ pub enum Verb {
     /// Manage the access tokens of people and programs.
     #[command(subcommand)]
     Token(TokenVerb),
+    /// Limit how long browsers stay signed in to the web page.
+    #[command(subcommand)]
+    Sessions(super::sessions::Verb),
     /// Show the audit log of all nodes, newest first.
     ///
     /// The log records every change, every node that joined and every refused request, with the user, the source

@@ -4,6 +4,7 @@ mod audit;
 mod close;
 pub mod join_token;
 mod rotate;
+mod sessions;
 pub mod token;
 
 use holm_api::{AccessStatus, AccessToken};
@@ -19,6 +20,7 @@ pub async fn run(cx: &Context, verb: Verb) -> Result<(), Error> {
         Verb::Close(typed) => Box::pin(close::run(cx, &typed)).await,
         Verb::Audit(typed) => audit::run(cx, typed).await,
         Verb::Rotate(typed) => Box::pin(rotate::run(cx, &typed)).await,
+        Verb::Sessions(verb) => sessions::run(cx, verb).await,
         Verb::Token(TokenVerb::Create(typed)) => token::create(cx, typed).await,
         Verb::Token(TokenVerb::List) => token::list(cx).await,
         Verb::Token(TokenVerb::Show { token }) => {

@@ -37,6 +37,7 @@ mod risk;
 pub mod rollout;
 mod scheduler;
 pub mod security_group;
+mod sessions;
 mod shutdown;
 pub mod site;
 pub mod snapshot;
