@@ -9,6 +9,7 @@ import { Time } from '../widgets/prose';
 import { Table } from '../widgets/table';
 import { Keypairs } from './keypairs';
 import { OpenStack } from './openstack';
+import { SessionLimits } from './session-limits';
 import { Tokens } from './tokens';
 
 export function AccessPage(): VNode {
@@ -33,6 +34,7 @@ export function AccessPage(): VNode {
           </>
         )}
       </Loaded>
+      {access.data?.mode === 'closed' && <SessionLimits />}
       <Keypairs />
       {access.data && may('PUT /v1/openstack') && <OpenStack isClosed={access.data.mode === 'closed'} />}
       {may('GET /v1/audit') && <AuditLog />}

@@ -52,7 +52,7 @@ export async function resumeSession(): Promise<void> {
     session.value = { state: 'signed-in', user, revision: cluster.revision };
   } catch (error) {
     const problem = asProblem(error);
-    if (problem.response?.status === 401) signedOut(problem, linkProblem);
+    if (problem.response?.status === 401) signedOut(problem, linkProblem ?? (canSignOut() ? problem : undefined));
     else session.value = { state: 'unreachable', problem };
   }
 }

@@ -3,7 +3,7 @@ import { useEffect, useState } from 'preact/hooks';
 import { asProblem, type Problem } from '../api/problem';
 import { remoteCell } from '../api/remote';
 import { Callout, ProblemCallout } from '../widgets/callout';
-import { TextField } from '../widgets/fields';
+import { Field } from '../widgets/fields';
 import { Logo } from '../widgets/icon';
 import { resumeSession, signIn } from './session';
 
@@ -23,12 +23,13 @@ function Entrance({ title, children }: { title: string; children: ComponentChild
 }
 
 export function SignIn({ needsLink, reason }: { needsLink: boolean; reason?: Problem }): VNode {
-  const [login, setLogin] = useState('');
   const [problem, setProblem] = useState<Problem>();
   const [isBusy, setBusy] = useState(false);
 
   async function submit(event: Event): Promise<void> {
     event.preventDefault();
+    // A password manager may fill in a field without an event, so the form holds the values.
+    const login = String(new FormData(event.currentTarget as HTMLFormElement).get('password'));
     setBusy(true);
     setProblem(await signIn(login).then(() => undefined, asProblem));
     setBusy(false);
@@ -40,17 +41,33 @@ export function SignIn({ needsLink, reason }: { needsLink: boolean; reason?: Pro
       {needsLink ? (
         <Callout tone="info" text="Open the link that `holm ui` printed in your terminal." />
       ) : (
-        <form class="stack" onSubmit={submit}>
-          <TextField
+        <form class="stack" method="post" onSubmit={submit}>
+          <Field id="username" label="Name" help="Optional. Your password manager saves the login under this name.">
+            <input
+              id="username"
+              name="username"
+              type="text"
+              autocomplete="username"
+              autocapitalize="off"
+              spellcheck={false}
+              aria-describedby="username-help"
+            />
+          </Field>
+          <Field
+            id="password"
             label="Login"
-            type="password"
-            value={login}
-            onChange={setLogin}
-            placeholder="holm-login-1.…"
-            help="Paste the login that `holm access token create` printed. If you are logged in with `holm`, you can run `holm ui` instead."
-            required
-            isFirst
-          />
+            help="Paste the login that `holm access token create` printed, or its short secret, which begins with `holm_`."
+          >
+            <input
+              id="password"
+              name="password"
+              type="password"
+              autocomplete="current-password"
+              aria-describedby="password-help"
+              required
+              autofocus
+            />
+          </Field>
           {problem && <ProblemCallout problem={problem} />}
           <button type="submit" class="button primary" disabled={isBusy}>
             Sign in

@@ -6,6 +6,7 @@ import { Connection, staleness } from '../live/connection';
 import { VmFollower } from '../live/vm-store';
 import { followWaits } from '../operations/follow';
 import { OperationsTray } from '../operations/tray';
+import { reportActivity } from '../session/activity';
 import { may } from '../session/session';
 import { ProblemCallout } from '../widgets/callout';
 import { Empty, Page } from '../widgets/page';
@@ -21,7 +22,7 @@ export function Shell({ revision }: { revision: number }): VNode {
   const record = segments().slice(0, 2).join('/');
 
   useLayoutEffect(() => {
-    const followers = [new Connection(revision), new VmFollower(), followWaits()];
+    const followers = [new Connection(revision), new VmFollower(), followWaits(), reportActivity()];
     return () => {
       for (const follower of followers) follower.close();
       clearNotices();
