@@ -56,7 +56,8 @@ async fn sign_out(
         let cookie = browser.end(&app).await?;
         response.headers_mut().insert(header::SET_COOKIE, cookie);
     }
-    if let Some(secret) = session.token().filter(|_| caller.person.is_some()) {
+    let sign_in = session.token().filter(|it| app.raft.state().state.access.sign_ins.contains_key(it));
+    if let Some(secret) = sign_in {
         let project = Project::new(&caller, None)?;
         let mut intent = Intent::new(caller, project, &[]);
         intent.timeout = SIGN_OUT_TIMEOUT;
