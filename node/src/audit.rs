@@ -2,8 +2,11 @@
 //! `refusals.log` for refused requests. A flood of refusals drives out no record of a write, since it has a file of its own, and
 //! is recorded in part only (`crate::access::rate_limit`). The log never holds a body or a secret. No request waits for it.
 
+pub mod action;
 mod filter;
 pub mod notes;
+mod object;
+pub mod options;
 mod read;
 mod record;
 

@@ -68,7 +68,7 @@ pub struct AuditRecord {
     #[serde(default)]
     pub dry_run: bool,
     /// The action in words, such as `Reboot VM till@berlin`. `status` shows whether it was accepted. Null for refused
-    /// reads and in records from releases before 0.6.0.
+    /// reads and connections.
     pub summary: Option<String>,
     /// Name of the object's cell at that time. Null for an object of a cluster that is not a cell.
     pub cell: Option<String>,

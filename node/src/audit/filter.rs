@@ -3,9 +3,11 @@
 use std::time::UNIX_EPOCH;
 
 use holm_api::AuditQuery;
+use holm_model::names::split_cell;
 use holm_model::{Kind, State, Timestamp};
 use uuid::Uuid;
 
+use super::notes::backup_name;
 use super::record::Record;
 use crate::host::clock::timestamp;
 
@@ -28,10 +30,12 @@ pub struct Filter {
 /// A VM that need not exist any more.
 #[derive(Clone, Debug)]
 pub struct WantedVm {
-    /// As in [`Record::names`].
-    name: String,
+    /// As in [`Record::names`], for the VM itself, its item in the trash and its backups.
+    names: [String; 3],
     project: Option<String>,
     cell: Option<String>,
+    /// `cell` means this cluster, whose records may have no cell.
+    is_here: bool,
     /// The VMs that have the name now. Their earlier records can have another name or cell.
     ids: Vec<Uuid>,
 }
@@ -39,20 +43,23 @@ pub struct WantedVm {
 impl WantedVm {
     /// `text` is an id or `[PROJECT/]NAME[@CELL]`.
     fn of(text: &str, state: &State) -> Self {
-        let (name, cell) = text.split_once('@').map_or((text, None), |(name, cell)| (name, Some(cell)));
+        let (name, cell) = split_cell(text);
+        let is_here = cell.is_some_and(|cell| state.is_own_site(cell));
         let (project, name) =
             name.split_once('/').map_or((None, name), |(project, name)| (Some(project), name));
         let is_named =
             |own_project: &str, own: &str| own == name && project.is_none_or(|it| it == own_project);
-        let here = state.vms.values().filter(|vm| cell.is_none() && is_named(&vm.project, &vm.name));
+        let here =
+            state.vms.values().filter(|vm| (cell.is_none() || is_here) && is_named(&vm.project, &vm.name));
         let in_cells = state.cells.vms().values().filter(|vm| {
             let own = vm.cell.and_then(|id| state.cells.cells.get(&id)).map(|own| own.name.as_str());
             is_named(vm.project(), vm.name()) && (cell.is_none() || cell == own)
         });
         Self {
-            name: format!("{} {name}", Kind::Vm),
+            names: [format!("{} {name}", Kind::Vm), format!("{} {name}", Kind::Trash), backup_name(name)],
             project: project.map(str::to_owned),
             cell: cell.map(str::to_owned),
+            is_here,
             ids: here
                 .map(|vm| vm.id.0)
                 .chain(in_cells.map(|vm| vm.id.0))
@@ -63,9 +70,10 @@ impl WantedVm {
 
     fn is_in(&self, record: &Record) -> bool {
         record.vms.iter().any(|id| self.ids.contains(id))
-            || record.names.contains(&self.name)
+            || self.names.iter().any(|name| record.names.contains(name))
                 && fits(self.project.as_deref(), record.project.as_deref(), None)
-                && fits(self.cell.as_deref(), record.cell.as_deref(), record.cell_id)
+                && (self.is_here && record.cell.is_none()
+                    || fits(self.cell.as_deref(), record.cell.as_deref(), record.cell_id))
     }
 }
 

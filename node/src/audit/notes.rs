@@ -2,18 +2,20 @@
 
 use std::sync::Arc;
 
+use holm_model::backup::Backup;
+use holm_model::cell_vm::CellVm;
 use holm_model::event::Since;
 use holm_model::operation::Job;
 use holm_model::reply::{Done, Kind};
-use holm_model::{
-    ImageId, NetworkId, Outcome, Revision, SecurityGroupId, SnapshotId, State, VmId, VolumeId, limits,
-};
+use holm_model::{Outcome, Revision, State, limits};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
-/// One request, such as a drain, can change many records.
-const NAMES_MAX: usize = 8;
+use super::object::Object;
+use super::record::{NAMES_MAX, VMS_MAX, without_secrets};
+
+const DETAILS_MAX: usize = 16;
 
 tokio::task_local! {
     static CURRENT: Arc<Mutex<Notes>>;
@@ -27,46 +29,59 @@ pub struct Notes {
     pub is_dry_run: bool,
     /// The request has read an image's file or a file in a backup, so it is recorded although it changes no record.
     pub is_download: bool,
+    /// The project of the changed objects, or else of the object in the path.
+    pub project: Option<String>,
+    /// The id and the name of its cell, which only a top notes.
+    pub cell: Option<(Uuid, String)>,
+    pub vms: Vec<Uuid>,
+    /// The options of the request in words.
+    pub details: Vec<String>,
+}
+
+fn extend<T: PartialEq>(list: &mut Vec<T>, items: impl IntoIterator<Item = T>, most: usize) {
+    for item in items {
+        if list.len() < most && !list.contains(&item) {
+            list.push(item);
+        }
+    }
 }
 
 impl Notes {
     fn name(&mut self, name: String) {
-        if self.names.len() < NAMES_MAX && !self.names.contains(&name) {
-            self.names.push(name);
-        }
+        extend(&mut self.names, [name], NAMES_MAX);
     }
 
-    /// Adds the notes of the node that has served a forwarded request.
+    /// Adds the notes of the node that has served a forwarded request. They replace nothing, because they may come from a cell.
     pub fn merge(&mut self, other: Self) {
-        other.names.into_iter().for_each(|name| self.name(name));
+        extend(&mut self.names, other.names, NAMES_MAX);
+        extend(&mut self.vms, other.vms, VMS_MAX);
+        extend(&mut self.details, other.details, DETAILS_MAX);
+        self.project = self.project.take().or(other.project);
+        self.cell = self.cell.take().or(other.cell);
         self.is_dry_run |= other.is_dry_run;
         self.is_download |= other.is_download;
     }
 
-    /// Names the records whose ids are in `path`.
-    pub fn of_path(state: &State, path: &str) -> Self {
-        let mut notes = Self::default();
-        for id in path.split('/').filter_map(|segment| segment.parse::<Uuid>().ok()) {
-            let found = (state.vms.get(&VmId(id)).map(|it| format!("{} {}", Kind::Vm, it.name)))
-                .or_else(|| state.images.get(&ImageId(id)).map(|it| format!("{} {}", Kind::Image, it.name)))
-                .or_else(|| {
-                    state.volumes.get(&VolumeId(id)).map(|it| format!("{} {}", Kind::Volume, it.name))
-                })
-                .or_else(|| {
-                    state.snapshots.get(&SnapshotId(id)).map(|it| format!("{} {}", Kind::Snapshot, it.name))
-                })
-                .or_else(|| {
-                    state.networks.get(&NetworkId(id)).map(|it| format!("{} {}", Kind::Network, it.name))
-                })
-                .or_else(|| {
-                    state
-                        .security_groups
-                        .get(&SecurityGroupId(id))
-                        .map(|it| format!("{} {}", Kind::SecurityGroup, it.name))
-                });
-            found.into_iter().for_each(|name| notes.name(name));
+    pub(super) fn add(&mut self, state: &State, object: Object) {
+        self.name(format!("{} {}", object.kind, object.name));
+        extend(&mut self.vms, object.vm.map(|vm| vm.0), VMS_MAX);
+        self.project = self.project.take().or(object.project);
+        if let Some(cell) = object.cell {
+            self.locate(state, &cell.to_string());
         }
-        notes
+    }
+
+    pub(super) fn locate(&mut self, state: &State, cell: &str) {
+        self.cell =
+            self.cell.take().or_else(|| state.cells.find(cell).map(|cell| (cell.id.0, cell.name.clone())));
+    }
+
+    /// Lets the filter find a request for a VM that this node has no record of.
+    pub(super) fn unknown_vm(&mut self, name_or_id: &str) {
+        extend(&mut self.vms, Uuid::try_parse(name_or_id).ok(), VMS_MAX);
+        if limits::name("name", name_or_id).is_ok() {
+            self.name(format!("{} {}", Kind::Vm, without_secrets(name_or_id)));
+        }
     }
 }
 
@@ -96,17 +111,50 @@ pub fn download(kind: Kind, record: &str) {
     name(kind, record);
 }
 
+/// Notes the options of a parsed request. See [`super::options`].
+pub fn options(request: &[u8], is_edit: bool) {
+    note(|notes| extend(&mut notes.details, super::options::of_request(request, is_edit), DETAILS_MAX));
+}
+
+/// Notes an option of a request that has no request type.
+pub fn detail(words: &'static str) {
+    note(|notes| extend(&mut notes.details, [words.to_owned()], DETAILS_MAX));
+}
+
+/// Notes the VM that a name means for this caller, although other cells may have the same name.
+pub fn cell_vm(state: &State, vm: &CellVm) {
+    note(|notes| notes.add(state, Object::of_cell_vm(vm)));
+}
+
+/// Notes the VM and the project of a backup.
+pub fn backup(backup: &Backup) {
+    let Some(vm) = &backup.content.vm else { return };
+    let (names, project) = (vec![backup_name(&vm.name)], Some(vm.project.clone()));
+    note(|notes| notes.merge(Notes { names, project, vms: vec![vm.id.0], ..Notes::default() }));
+}
+
+pub(super) fn backup_name(vm: &str) -> String {
+    format!("backup of VM {vm}")
+}
+
+fn is_uniform<T: PartialEq>(mut items: impl Iterator<Item = T>) -> bool {
+    items.next().is_none_or(|first| items.all(|item| item == first))
+}
+
 /// Names the records that a write has changed. `state` contains the write.
 pub fn write(state: &State, done: &Done) {
     note(|notes| {
         if let Since::Events(events) = state.events.since(Revision(done.revision.0.saturating_sub(1))) {
-            let own = events.iter().take_while(|event| event.revision == done.revision).take(4 * NAMES_MAX);
-            for event in own.filter(|event| !event.name.is_empty()) {
-                // The event of an operation has the name of its target.
-                let target = || Some(state.operations.get(&event.id.parse().ok()?)?.target.kind);
-                let kind =
-                    if event.kind == Kind::Operation { target().unwrap_or(Kind::Vm) } else { event.kind };
-                notes.name(format!("{kind} {}", event.name));
+            let own = events.iter().take_while(|event| event.revision == done.revision);
+            let own = own.filter(|event| !event.name.is_empty());
+            let objects: Vec<_> = own.map(|event| Object::of_event(state, event)).collect();
+            let has_one_project = is_uniform(objects.iter().filter_map(|object| object.project.as_ref()));
+            let has_one_cell = is_uniform(objects.iter().filter_map(|object| object.cell));
+            for mut object in objects {
+                // A restore can write to another project than that of its source.
+                notes.project = object.project.take().filter(|_| has_one_project).or(notes.project.take());
+                object.cell = object.cell.filter(|_| has_one_cell);
+                notes.add(state, object);
             }
         }
         let Outcome::Operation(id) = &done.outcome else { return };

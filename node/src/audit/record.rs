@@ -7,6 +7,8 @@ use holm_model::limits;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
+use super::action::Action;
+
 /// Longest recorded path, in bytes. No path of the API is longer.
 pub(super) const PATH_MAX: usize = 512;
 /// Longest recorded method, in bytes; clients may send any word.
@@ -86,8 +88,19 @@ impl Record {
         self.method.is_empty() && self.path == "connect"
     }
 
+    /// For joins of nodes, and for records from releases before 0.6.0, which lack the options of their request.
+    fn summary_of_path(&self) -> Option<String> {
+        if self.method.is_empty() {
+            return self.path.strip_prefix("join ").map(|node| format!("Add node {node}"));
+        }
+        let mut parts = self.path.split('#');
+        let action = Action::of(&self.method, parts.next()?)?.variant(parts.next());
+        action.summary(&self.names, self.cell.as_deref(), &["options not recorded".to_owned()])
+    }
+
     /// The record as the API shows it. `node` has written it.
     pub fn shown(self, node: &str) -> AuditRecord {
+        let summary = self.summary.clone().or_else(|| self.summary_of_path());
         AuditRecord {
             id: self.request_id,
             at: Timestamp(self.at),
@@ -101,7 +114,7 @@ impl Record {
             left_out: self.left_out,
             names: self.names,
             dry_run: self.dry_run,
-            summary: self.summary,
+            summary,
             cell: self.cell,
             cell_id: self.cell_id,
             person: self.person,
@@ -137,7 +150,7 @@ fn cut(text: &mut String, bytes: usize) {
     *text = text[..text.floor_char_boundary(bytes)].replace(char::is_control, " ");
 }
 
-fn without_secrets(text: &str) -> String {
+pub(super) fn without_secrets(text: &str) -> String {
     let (mut clean, mut rest) = (String::with_capacity(text.len()), text);
     while let Some((at, beginning)) =
         SECRETS.iter().filter_map(|secret| Some((rest.find(secret)?, secret.len()))).min()

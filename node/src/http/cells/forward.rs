@@ -40,6 +40,7 @@ pub async fn to_cells(app: Shared, request: Request, next: Next) -> Response {
     };
     match find(&app, &project, &name).await {
         Ok(Some((state, vm))) => {
+            crate::audit::notes::cell_vm(&state, &vm);
             let answered = answer(app, &state, vm.clone(), &rest, request).await;
             advice::name_the_cell(&state, &vm, answered).await.unwrap_or_else(IntoResponse::into_response)
         }
@@ -100,7 +101,7 @@ async fn answer(app: Shared, state: &Model, vm: CellVm, rest: &str, request: Req
         (&Method::POST, "/clone") => copy::refuse_clone(&app, state, &vm, request).await,
         (&Method::POST, "/image") => copy::refuse_image(&app, state, &vm, request).await,
         (&Method::POST, "/rename") => metadata::rename(&app, state, &vm, request).await,
-        (&Method::PATCH, "") => metadata::change(&app, state, &vm, rest, request).await,
+        (&Method::PATCH, "") => metadata::patch(&app, state, &vm, request).await,
         (&Method::POST, resize::PATH) => resize::to_cell(app, state.clone(), vm, request).await,
         (&Method::POST, attachments::PATH) => attachments::to_cell(&app, state, &vm, request).await,
         _ => pass_on(&app, state, &vm, rest, request).await,

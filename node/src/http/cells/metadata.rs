@@ -9,7 +9,7 @@ use axum::body::{Body, to_bytes};
 use axum::extract::Request;
 use axum::response::Response;
 use holm_api::Code;
-use holm_api::vm::RenameVm;
+use holm_api::vm::{PatchVm, RenameVm};
 use holm_model::cell_vm::CellVm;
 use holm_model::command::CellVmReport;
 use holm_model::names::qualified_name;
@@ -18,6 +18,7 @@ use serde_json::json;
 
 use super::relay::{edited, pass_on};
 use crate::app::Shared;
+use crate::http::server::extract::json_bytes;
 use crate::ops::{Failure, Result};
 
 /// Longest wait for the cell's report. The change has succeeded even if the report takes longer.
@@ -49,14 +50,20 @@ pub async fn rename(app: &Shared, state: &Model, vm: &CellVm, request: Request) 
     change(app, state, vm, "/rename", Request::from_parts(parts, Body::from(body))).await
 }
 
+/// Passes a change of settings on. The top notes them for its audit record, because a cell before 0.6.0 does not.
+pub async fn patch(app: &Shared, state: &Model, vm: &CellVm, request: Request) -> Result<Response> {
+    let (parts, body) = request.into_parts();
+    let body = json_bytes(&parts.headers, body).await?;
+    if let Ok(canonical) =
+        serde_json::from_slice::<PatchVm>(&body).and_then(|patch| serde_json::to_vec(&patch))
+    {
+        crate::audit::notes::options(&canonical, true);
+    }
+    change(app, state, vm, "", Request::from_parts(parts, Body::from(body))).await
+}
+
 /// Passes a change on, and waits until the top's record has it.
-pub async fn change(
-    app: &Shared,
-    state: &Model,
-    vm: &CellVm,
-    rest: &str,
-    request: Request,
-) -> Result<Response> {
+async fn change(app: &Shared, state: &Model, vm: &CellVm, rest: &str, request: Request) -> Result<Response> {
     let response = pass_on(app, state, vm, rest, request).await?;
     let mut wanted = None;
     let response = edited(response, "", |record| {

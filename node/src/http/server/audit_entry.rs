@@ -6,20 +6,18 @@ use axum::extract::Request;
 use axum::http::{HeaderValue, Method, StatusCode, Uri};
 use axum::response::Response;
 use holm_api::{Code, header as holm};
+use holm_model::project::DEFAULT;
 use holm_model::{Timestamp, limits};
 use parking_lot::Mutex;
+use uuid::Uuid;
 
 use super::edge::RequestId;
 use crate::app::App;
+use crate::audit::action::Action;
 use crate::audit::notes::Notes;
-use crate::audit::{Audit, Record};
+use crate::audit::{Audit, Record, options};
 use crate::listen::Origin;
 use crate::ops::{Caller, Failure, timestamp};
-
-/// The requests below these paths are steps of an action that another request has begun or will complete.
-const STEPS: [&str; 2] = ["/v1/uploads/", "/v1/from-nodes/"];
-/// The end of the path of a step that a client repeats every second.
-const POLLED: &str = "/restore/fetch";
 
 /// Takes over the notes of the node that has served the request. With `is_forwarded`, passes all notes on to the node that sent it.
 pub fn exchange_notes(notes: &Mutex<Notes>, response: &mut Response, is_forwarded: bool) {
@@ -60,7 +58,10 @@ pub struct Entry {
     notes: Arc<Mutex<Notes>>,
     status: Option<StatusCode>,
     reason: Option<String>,
-    action: Option<&'static str>,
+    action: Option<Action>,
+    variant: Option<&'static str>,
+    /// The id and the name of this cluster, if it is a cell.
+    own_cell: Option<(Uuid, String)>,
 }
 
 impl Entry {
@@ -75,6 +76,14 @@ impl Entry {
         let named = request.headers().get(holm::PROJECT).and_then(|name| name.to_str().ok());
         let named = named.filter(|name| limits::name("project", name).is_ok());
         let request_id = request.extensions().get::<RequestId>();
+        let published = app.raft.state();
+        let state = &published.state;
+        let mut action = Action::of(request.method().as_str(), request.uri().path());
+        if let Some(action) = &mut action {
+            let only = caller.as_ref().and_then(|caller| caller.project.as_deref());
+            action.resolve(state, named.or(only).unwrap_or(DEFAULT), &mut notes.lock());
+        }
+        let own_cell = state.cluster.as_ref().zip(state.top.as_ref());
         Self {
             audit: app.audit.clone(),
             at: app.raft.now(),
@@ -89,7 +98,9 @@ impl Entry {
             notes,
             status: None,
             reason: None,
-            action: None,
+            action,
+            variant: None,
+            own_cell: own_cell.map(|(cluster, top)| (cluster.id.0, top.cell.clone())),
         }
     }
 
@@ -97,7 +108,7 @@ impl Entry {
         self.status = Some(response.status());
         self.reason = response.extensions().get::<Failure>().map(reason);
         if let Some(Audited { caller, action }) = response.extensions().get().cloned() {
-            (self.caller, self.action) = (caller.or(self.caller.take()), action);
+            (self.caller, self.variant) = (caller.or(self.caller.take()), action);
         }
     }
 
@@ -124,19 +135,28 @@ fn reason(failure: &Failure) -> String {
 
 impl Drop for Entry {
     fn drop(&mut self) {
-        let Notes { names, is_dry_run, is_download } = std::mem::take(&mut *self.notes.lock());
-        let path = holm_api::remote::split(self.uri.path()).map_or(self.uri.path(), |(_, in_cell)| in_cell);
-        let is_step = self.is_preview && is_dry_run
-            || STEPS.iter().any(|step| path.starts_with(step))
-            || matches!(path, crate::cells::exchange::SITE_STATES | crate::cells::exchange::UPDATES)
-            || path.ends_with(POLLED);
+        let notes = std::mem::take(&mut *self.notes.lock());
+        let Notes { names, is_dry_run, is_download, project, cell, vms, mut details } = notes;
+        let action = self.action.take().map(|action| action.variant(self.variant));
+        let is_step = self.is_preview && is_dry_run || action.as_ref().is_some_and(Action::is_step);
         let is_action = (self.is_write || is_download) && !is_step;
         if !is_action && !self.is_refused() {
             return;
         }
         let caller = self.caller.take();
         let only = caller.as_ref().and_then(|caller| caller.project.clone());
+        // The names among the options of a refused request have not been validated.
+        if self.status.is_some_and(|status| status.is_client_error()) {
+            details.clear();
+        }
+        details.splice(..0, options::of_query(self.uri.query().unwrap_or_default()));
+        let (cell_id, cell) = cell.or(self.own_cell.take()).unzip();
         self.audit.write(Record {
+            summary: action.and_then(|action| action.summary(&names, cell.as_deref(), &details)),
+            cell,
+            cell_id,
+            vms,
+            person: caller.as_ref().and_then(|caller| caller.person),
             at: timestamp(self.at).0,
             caller: caller.map(|caller| caller.name),
             from: match self.origin {
@@ -145,11 +165,11 @@ impl Drop for Entry {
                 Origin::Remote { address, .. } => address.to_string(),
             },
             method: self.method.to_string(),
-            path: match self.action {
+            path: match self.variant {
                 Some(action) => format!("{}#{action}", self.uri.path()),
                 None => self.uri.path().to_owned(),
             },
-            project: self.project.take().or(only),
+            project: project.or(self.project.take()).or(only),
             status: self.status.map(|status| status.as_u16()),
             request_id: std::mem::take(&mut self.request_id),
             reason: self.reason.take(),

@@ -9,7 +9,7 @@ use axum::body::{Body, Bytes};
 use axum::extract::rejection::PathRejection;
 use axum::extract::{FromRequest, FromRequestParts, Path, Request};
 use axum::http::request::Parts;
-use axum::http::{HeaderMap, header};
+use axum::http::{HeaderMap, Method, header};
 use futures::StreamExt;
 use holm_api::Code;
 use serde::Serialize;
@@ -93,8 +93,15 @@ impl<T: DeserializeOwned + Serialize> Change<T> {
         // The canonical form of the body: the same request has the same digest, however it was spelt.
         let canonical = serde_json::to_vec(&body).expect("request types are plain data");
         let intent = Intent::of(&parts, &canonical)?;
+        note_options(&parts, &canonical);
         Ok(Self { body, intent })
     }
+}
+
+fn note_options(parts: &Parts, canonical: &[u8]) {
+    let is_edit =
+        matches!(parts.method, Method::PATCH | Method::PUT) || parts.uri.path().ends_with("/rename");
+    crate::audit::notes::options(canonical, is_edit);
 }
 
 /// The body of writes that take no fields.

@@ -100,12 +100,7 @@ pub async fn gate<F: Future<Output = Response>>(
     // A forwarded request is recorded by the node that received it first.
     let was_forwarded = is_from_node(app, credential, &origin, request.headers())
         && request.headers().contains_key(holm::CALLER);
-    let notes = if is_write {
-        Notes::of_path(&app.raft.state().state, request.uri().path())
-    } else {
-        Notes::default()
-    };
-    let notes = Arc::new(Mutex::new(notes));
+    let notes = Arc::new(Mutex::new(Notes::default()));
     let entry = (!was_forwarded).then(|| Entry::new(app, &origin, &request, known, is_write, notes.clone()));
     let passes_notes_on = allowed.is_ok() && (was_forwarded || matches!(origin, Origin::Top));
     let mut response = match allowed {

@@ -48,6 +48,7 @@ fn removed<'a>(state: &'a State, project: &Project) -> impl Iterator<Item = &'a 
 
 fn find_with_removed<'a>(state: &'a State, project: &Project, reference: &str) -> Result<&'a Backup> {
     find_among(state, project, reference, &mut state.vault.catalog.values().chain(removed(state, project)))
+        .inspect(|backup| crate::audit::notes::backup(backup))
 }
 
 fn find_among<'a>(
@@ -183,7 +184,8 @@ pub async fn undelete(app: &App, intent: &Intent, reference: &str) -> Result<Acc
     intent.require(AccessRole::Administrator)?;
     intent.refuse_if_match()?;
     perform(&app.raft, intent, Basis::Fresh, |state| {
-        let found = find_among(state, &intent.project, reference, &mut removed(state, &intent.project));
+        let found = find_among(state, &intent.project, reference, &mut removed(state, &intent.project))
+            .inspect(|backup| crate::audit::notes::backup(backup));
         let backup = found.map_err(|failure| match find(state, &intent.project, reference) {
             Ok(listed) => Failure::new(
                 Code::WrongState,

@@ -78,6 +78,7 @@ async fn update_service(call: &Call) -> Reply {
     if wanted != "enabled" && wanted != "disabled" {
         return Err(Failure::invalid("status", "must be enabled or disabled"));
     }
+    crate::audit::notes::detail(if wanted == "enabled" { "enable" } else { "disable" });
     let body = PatchNode {
         enabled: Some(wanted == "enabled"),
         reason: fields.text("disabled_reason")?,
