@@ -479,9 +479,9 @@ pub struct Events {
     /// Keep printing new events until you press Ctrl-C.
     #[arg(short, long)]
     pub follow: bool,
-    /// Show only events after this revision [default: all events that the node still stores].
-    #[arg(long, value_name = "REVISION", value_parser = value::whole::<u64>)]
-    pub since: Option<u64>,
+    /// Show only events after this revision or time, for example `12h` [default: all stored events].
+    #[arg(long, value_name = "REVISION|TIME", value_parser = value::since)]
+    pub since: Option<value::Since>,
 }
 
 #[cfg(test)]

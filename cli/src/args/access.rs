@@ -30,7 +30,7 @@ pub enum Verb {
     /// Limit how long browsers stay signed in to the web page.
     #[command(subcommand)]
     Sessions(super::sessions::Verb),
-    /// Show the audit log of all nodes, newest first.
+    /// Show the audit log of all nodes and cells, newest first.
     ///
     /// The log records every change, every node that joined and every refused request, with the user, the source
     /// address and the result. If many requests are refused in a short time, the log records some of them and counts
@@ -50,9 +50,21 @@ pub struct Audit {
     /// Show only requests that this node received.
     #[arg(long, value_name = "NODE")]
     pub node: Option<String>,
-    /// Show only requests that are newer than this, for example `30m` or `1d`.
-    #[arg(long, value_name = "DURATION", value_parser = duration)]
-    pub since: Option<Duration>,
+    /// Show only requests for this VM, even if it was deleted, for example `till` or `till@berlin`.
+    #[arg(long, value_name = "VM")]
+    pub vm: Option<String>,
+    /// Show only requests for this cell, even if it was removed.
+    #[arg(long, value_name = "CELL")]
+    pub cell: Option<String>,
+    /// Show only requests that are newer than this, for example `30m`, `1d` or `2026-11-30` (UTC).
+    #[arg(long, value_name = "TIME", value_parser = super::value::moment)]
+    pub since: Option<String>,
+    /// Show only requests that are older than this.
+    #[arg(long, value_name = "TIME", value_parser = super::value::moment)]
+    pub until: Option<String>,
+    /// Omit connections that failed before their first request.
+    #[arg(long)]
+    pub hide_handshakes: bool,
     /// Show only requests that were refused.
     #[arg(long)]
     pub refused: bool,

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::num::{IntErrorKind, NonZeroU32, ParseIntError};
 use std::str::FromStr;
-use std::time::Duration;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use clap::Args;
 use holm_api::quantity::{self, GIB, MIB};
@@ -17,6 +17,41 @@ use crate::error::Error;
 /// A sentence that names the accepted forms.
 pub fn duration(text: &str) -> Result<Duration, String> {
     quantity::duration(text).map_err(|error| error.to_string())
+}
+
+/// A time as the API writes it, from an age such as `12h`, or from a date or a time in UTC.
+///
+/// # Errors
+/// A sentence that names the accepted forms.
+pub fn moment(text: &str) -> Result<String, String> {
+    let ago = |age| SystemTime::now().checked_sub(age).unwrap_or(UNIX_EPOCH).max(UNIX_EPOCH);
+    let completed = |rest: &str| humantime::parse_rfc3339_weak(&format!("{text}{rest}")).ok();
+    let time =
+        duration(text).ok().map(ago).or_else(|| ["", ":00", "T00:00:00"].into_iter().find_map(completed));
+    time.map(|time| humantime::format_rfc3339_millis(time).to_string()).ok_or_else(|| {
+        format!(
+            "`{text}` is not a valid duration or time. Write it as 12h, 2026-11-30 or 2026-11-30T12:35:44Z"
+        )
+    })
+}
+
+/// The start of a list of events.
+#[derive(Clone, Debug)]
+pub enum Since {
+    Revision(u64),
+    Time(String),
+}
+
+/// A bare number is a revision.
+///
+/// # Errors
+/// As [`whole`] and [`moment`].
+pub fn since(text: &str) -> Result<Since, String> {
+    if text.trim().parse::<f64>().is_ok() {
+        Ok(Since::Revision(whole(text)?))
+    } else {
+        moment(text).map(Since::Time)
+    }
 }
 
 /// A duration in whole seconds, rounded up.

@@ -3,22 +3,30 @@
 use holm_api::{Event, EventsQuery, List, list};
 
 use super::Context;
+use crate::args::value::Since;
 use crate::args::{Events as Typed, Format};
 use crate::client::events::Events;
 use crate::client::path;
 use crate::error::Error;
 use crate::output::record::event_line;
-use crate::output::{json_line, print, yaml};
+use crate::output::{json_line, print, warn, yaml};
 
 pub async fn run(cx: &Context, typed: &Typed) -> Result<(), Error> {
-    let (kept, revision) = kept(cx, typed.since).await?;
+    let after = if let Some(Since::Revision(revision)) = typed.since { Some(revision) } else { None };
+    let (mut kept, revision) = kept(cx, after).await?;
+    let since = kept.last().map_or(revision, |event| event.revision);
+    if let Some(Since::Time(time)) = &typed.since {
+        if let Some(oldest) = kept.first().filter(|oldest| oldest.at.0 > *time && oldest.revision > 1) {
+            warn(&[format!("events before {} may no longer be stored", oldest.at)]);
+        }
+        kept.retain(|event| event.at.0 >= *time);
+    }
     if !typed.follow {
         return cx.output.list(&kept);
     }
     for event in &kept {
         print(&line(cx, event))?;
     }
-    let since = kept.last().map(|event| event.revision).unwrap_or(revision);
     let mut events = Events::new(&cx.client, Some(since));
     loop {
         tokio::select! {
@@ -39,7 +47,7 @@ async fn kept(cx: &Context, since: Option<u64>) -> Result<(Vec<Event>, u64), Err
         let last = page.items.last().map(|event| event.revision);
         events.extend(page.items);
         match page.next.and_then(|next| next.parse().ok()).or(last) {
-            Some(next) if last.is_some() && Some(next) != since => since = Some(next),
+            Some(next) if Some(next) != since => since = Some(next),
             _ => return Ok((events, page.revision)),
         }
     }

@@ -54,3 +54,31 @@ fn each_action_is_one_record_with_names() {
         ]
     );
 }
+
+#[test]
+fn records_describe_each_change_and_can_be_filtered() {
+    let Some(site) = Site::new() else { return };
+    for line in
+        ["vm set web --protect --description hunter2", "vm set web --unprotect", "vm delete web --purge"]
+    {
+        run(&site, line);
+    }
+    let list =
+        |line: &str| -> Vec<Value> { serde_json::from_str(&run(&site, &format!("{line} -o json"))).unwrap() };
+    let records = list("access audit --vm web --project default --since 1h --hide-handshakes");
+    let summaries: Vec<_> =
+        records.iter().take(3).map(|record| record["summary"].as_str().unwrap()).collect();
+    assert_eq!(
+        summaries,
+        [
+            "Delete VM web: purge without the trash",
+            "Change VM web: protection off",
+            "Change VM web: description, protection on"
+        ]
+    );
+    assert!(!run(&site, "access audit -o json").contains("hunter2"));
+    assert_eq!(list("events --since 12h")[0], list("events --since 0")[0]);
+    for line in ["access audit --vm web@berlin", "access audit --until 1h", "events --since 2999-01-01"] {
+        assert!(list(line).is_empty(), "{line}");
+    }
+}

@@ -1,7 +1,5 @@
 //! `holm access audit`: the audit log of the cluster.
 
-use std::time::SystemTime;
-
 use holm_api::list::MAX_LIMIT;
 use holm_api::{AuditLog, AuditQuery};
 
@@ -12,21 +10,32 @@ use crate::error::Error;
 use crate::output::warn;
 
 pub async fn run(cx: &Context, typed: Audit) -> Result<(), Error> {
-    let begin = |since| SystemTime::now().checked_sub(since).unwrap_or(SystemTime::UNIX_EPOCH);
-    let since = typed.since.map(|since| humantime::format_rfc3339_millis(begin(since)).to_string());
-    let Audit { actor, project, node, refused, .. } = typed;
-    let mut query = AuditQuery { actor, project, node, since, refused, ..AuditQuery::default() };
-    let (mut records, mut unanswered) = (Vec::new(), Vec::new());
-    let mut left = typed.limit;
+    let Audit { actor, project, node, vm, cell, since, until, hide_handshakes, refused, limit: mut left } =
+        typed;
+    let mut query = AuditQuery {
+        actor,
+        project,
+        node,
+        since,
+        refused,
+        until,
+        vm,
+        cell,
+        hide_handshakes,
+        ..AuditQuery::default()
+    };
+    let (mut records, mut warnings) = (Vec::new(), Vec::new());
     while left > 0 {
         query.limit = Some(left.min(MAX_LIMIT));
         let page: AuditLog = cx.client.get(&path::with_query("/v1/audit", &query, &[])).await?;
         left = left.saturating_sub(u32::try_from(page.items.len()).unwrap_or(u32::MAX));
         records.extend(page.items);
-        for node in page.unanswered {
-            let warning = format!("the audit records of node `{}` are missing: {}", node.node, node.reason);
-            if !unanswered.contains(&warning) {
-                unanswered.push(warning);
+        let unanswered = page.unanswered.iter().map(|node| {
+            format!("the audit records of node `{}` may be incomplete: {}", node.node, node.reason)
+        });
+        for warning in unanswered.chain(page.gaps.into_iter().map(|gap| gap.message)) {
+            if !warnings.contains(&warning) {
+                warnings.push(warning);
             }
         }
         query.marker = page.next;
@@ -35,6 +44,6 @@ pub async fn run(cx: &Context, typed: Audit) -> Result<(), Error> {
         }
     }
     cx.output.list(&records)?;
-    warn(&unanswered);
+    warn(&warnings);
     Ok(())
 }

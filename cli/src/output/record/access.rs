@@ -102,8 +102,8 @@ impl Record for JoinToken {
 
 impl Record for AuditRecord {
     const COLUMNS: &'static [&'static str] =
-        &["AT", "NODE", "ACTOR", "FROM", "REQUEST", "PROJECT", "RESULT", "NAMES"];
-    const SPARE: &'static [&'static str] = &["PROJECT", "NODE"];
+        &["AT", "NODE", "ACTOR", "FROM", "REQUEST", "PROJECT", "RESULT", "NAMES", "CELL", "ACTION"];
+    const SPARE: &'static [&'static str] = &["NAMES", "REQUEST", "NODE", "CELL", "PROJECT", "FROM"];
 
     fn name(&self) -> String {
         self.id.clone()
@@ -114,15 +114,18 @@ impl Record for AuditRecord {
         let reason = self.reason.iter().map(|reason| format!(": {reason}"));
         let left_out = Some(self.left_out).filter(|left_out| *left_out > 0);
         let left_out = left_out.map(|left_out| format!(" (and {left_out} similar requests)"));
+        let marked = |text: &str| if self.dry_run { format!("{text} (dry run)") } else { text.to_owned() };
         vec![
             self.at.to_string(),
             self.node.clone(),
             self.actor.clone().unwrap_or_else(|| "-".into()),
             self.from.clone(),
-            if self.dry_run { format!("{} (dry run)", self.what) } else { self.what.clone() },
+            marked(&self.what),
             self.project.clone().unwrap_or_default(),
             [status].into_iter().chain(reason).chain(left_out).collect(),
             self.names.join(", "),
+            self.cell.clone().unwrap_or_default(),
+            marked(self.summary.as_deref().unwrap_or(&self.what)),
         ]
     }
 

@@ -69,6 +69,11 @@ fn commands_act_on_the_cell_and_keep_the_quotas() {
     let deleted = String::from_utf8(top.run("vm delete till").stderr).unwrap();
     assert!(deleted.contains("`holm --in-cell berlin trash restore till`"), "{deleted}");
 
+    let records = top.list("access audit --vm till@berlin --project default");
+    for summary in ["Delete VM till@berlin", "Change VM till@berlin: description"] {
+        assert!(records.iter().any(|it| it["summary"] == summary && it["from"] != "top"), "{records:?}");
+    }
+
     top.variables.push(("HOLM_IN_CELL", "berlin".to_owned()));
     assert_eq!(top.json("cluster status")["id"], cell.json("cluster status")["id"]);
     top.bad("rollout list", &["unset HOLM_IN_CELL"]);
