@@ -19,13 +19,15 @@ export interface QueryOptions<T> {
   gapMs?: number;
   /** For dry runs in forms. The read waits for a pause in typing, and events do not repeat it. */
   isPreview?: boolean;
+  /** For filters. The first read waits for a pause in typing. */
+  isTyped?: boolean;
 }
 
 /** Reads data, and reads it again after events. `key` identifies the arguments of `load`. Null reads nothing. */
 export function useQuery<T>(
   key: string | null,
   load: (signal: AbortSignal) => Promise<T>,
-  { refreshMs, gapMs, isPreview }: QueryOptions<T> = {},
+  { refreshMs, gapMs, isPreview, isTyped }: QueryOptions<T> = {},
 ): Query<T> {
   const [result, setResult] = useState<Query<T> & { key?: string }>({});
   const latestLoad = useRef(load);
@@ -46,7 +48,7 @@ export function useQuery<T>(
         return problem.isTemporary || problem.code.endsWith('_unreachable') ? RETRY_MS : undefined;
       }
     }, gapMs);
-    const timer = setTimeout(() => refresher.request(), isPreview ? TYPING_MS : 0);
+    const timer = setTimeout(() => refresher.request(), isPreview || isTyped ? TYPING_MS : 0);
     const unsubscribe = isPreview ? undefined : onEvents(() => refresher.request());
     return () => {
       clearTimeout(timer);

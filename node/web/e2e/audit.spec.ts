@@ -1,0 +1,38 @@
+import { connect } from 'node:net';
+import { expectAccessible, row, signIn } from './fixtures/page';
+import { expect, test } from './fixtures/test';
+
+test.use({ ignoreHTTPSErrors: true });
+
+test('the audit log is filtered by person, VM and time @sample', async ({ page, newCluster }) => {
+  const cluster = await newCluster(1);
+  await cluster.createVms({ name: 'till' });
+  await cluster.sh('holm vm set till --protect');
+  await cluster.close();
+  const { hostname, port } = new URL(cluster.url('access'));
+  // The start of a TLS record, and no more.
+  const broken = connect(Number(port), hostname).end('\x16\x03\x01\x00\x01\x00').resume();
+  await new Promise((resolve) => broken.on('error', resolve).on('close', resolve));
+  await page.goto(cluster.url('access'));
+  await signIn(page, await cluster.sh('holm access token create anna --role administrator'));
+
+  const log = page.getByRole('region', { name: 'Audit log' });
+  const change = row(page, 'Change VM till: protection on');
+  await expect(change).toBeVisible();
+  await expect(row(page, 'connect')).toHaveCount(0);
+  await expectAccessible(page);
+  await log.getByLabel('Show failed handshakes').check();
+  await expect(row(page, 'connect').first()).toBeVisible();
+
+  for (const [label, other, matching] of [
+    ['VM', 'scale', 'till'],
+    ['Person', 'anna', 'admin'],
+    ['Since', '2999-01-01T00:00', '2020-01-01T00:00'],
+    ['Until', '2020-01-02T00:00', '2999-01-01T00:00'],
+  ] as const) {
+    await log.getByLabel(label, { exact: true }).fill(other);
+    await expect(log.getByText('No records match.')).toBeVisible();
+    await log.getByLabel(label, { exact: true }).fill(matching);
+    await expect(change).toBeVisible();
+  }
+});
