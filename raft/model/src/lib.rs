@@ -29,6 +29,7 @@ pub use rules::lost_disks;
 pub use rules::readiness;
 pub use rules::screen;
 pub use rules::wanted;
+pub use rules::web_service;
 pub use rules::{actions, extra_specs, feasible, migration, names, quota, required_node, resize};
 pub use rules::{fitness, hypervisors, retries};
 pub use rules::{power, power_setup};

@@ -36,4 +36,5 @@ pub mod screen;
 pub mod snapshot_schedule;
 pub mod switch_off;
 pub mod wanted;
+pub mod web_service;
 pub mod workflows;

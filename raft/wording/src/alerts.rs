@@ -121,6 +121,32 @@ pub const TEXTS: &[(&str, &str)] = &[
     ("problem_unnamed", "{count} not listed here"),
     ("problem_condition", "{node}: {condition}: {cause}"),
     (
+        "problem_certificate_expiring",
+        "the certificate for {name} expires within {days|count day}. \
+         Renew it, and run `holm access web set {name} --certificate FILE --key FILE`",
+    ),
+    (
+        "problem_certificate_expired",
+        "the certificate for {name} has expired, so browsers refuse the web page. \
+         Renew it, and run `holm access web set {name} --certificate FILE --key FILE`",
+    ),
+    (
+        "problem_certificate_file_expiring",
+        "the web certificate of node {node} expires within {days|count day}. \
+         Renew the file that `web.certificate` names in its holmd.toml",
+    ),
+    (
+        "problem_certificate_file_expired",
+        "the web certificate of node {node} has expired, so browsers refuse it. \
+         Renew the file that `web.certificate` names in its holmd.toml",
+    ),
+    (
+        "problem_web_name_unserved",
+        "node {node} does not serve {url}: {cause}. \
+         Free the port, or set the web name again with another `--port`",
+    ),
+    ("problem_web_settings", "node {node} cannot use the `[web]` settings in its holmd.toml: {cause}"),
+    (
         "problem_cell_nodes_down",
         "cell {cell} has only {up} of {nodes} nodes up. Run `holm --in-cell {cell} node list`",
     ),

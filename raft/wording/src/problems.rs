@@ -68,6 +68,15 @@ fn describe(kind: AlertKind) -> (&'static str, &'static str, Action) {
             ("has deleted disks of a rollout", "had deleted disks of a rollout", Run("trash list"))
         }
         AlertKind::CellAhead => ("is ahead of its top", "was ahead of its top", Show),
+        AlertKind::CertificateExpiring => (
+            "has a web certificate that expires soon",
+            "had an expiring web certificate",
+            Run("access web show"),
+        ),
+        AlertKind::CertificateExpired => {
+            ("has an expired web certificate", "had an expired web certificate", Run("access web show"))
+        }
+        AlertKind::WebUnavailable => ("cannot serve the web page", "could not serve the web page", Show),
         AlertKind::UpgradeFailed => {
             ("has a failed upgrade", "had a failed upgrade", Run("cluster upgrade --status"))
         }

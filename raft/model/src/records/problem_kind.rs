@@ -100,4 +100,7 @@ kinds! {
     VmImpaired: "vm-impaired", Critical, "vms", 9;
     VmNotReady: "vm-not-ready", Critical, "vms", 9;
     RolloutDiskLost: "rollout-disk-lost", Warning, "rollouts", 9;
+    CertificateExpiring: "certificate-expiring", Warning, "web", 9;
+    CertificateExpired: "certificate-expired", Critical, "web", 9;
+    WebUnavailable: "web-unavailable", Warning, "web", 9;
 }

@@ -8,6 +8,9 @@ use crate::values::secret::{Certificate, Secret};
 pub const HTTPS_PORT: u16 = 443;
 /// Most certificates in a chain.
 pub const CHAIN_MAX: usize = 8;
+const DAY_MS: u64 = 86_400_000;
+const WARNING_MS_MIN: u64 = 14 * DAY_MS;
+const WARNING_MS_MAX: u64 = 30 * DAY_MS;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WebName {
@@ -36,4 +39,53 @@ impl WebName {
 pub struct Validity {
     pub from: Timestamp,
     pub until: Timestamp,
+}
+
+/// How urgently a certificate must be renewed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(rename_all = "kebab-case")]
+pub enum CertificateState {
+    Valid,
+    Expiring,
+    Expired,
+}
+
+impl Validity {
+    /// ACME clients renew when a third of the lifetime remains, so the warning begins at a quarter.
+    pub fn state(self, now: Timestamp) -> CertificateState {
+        let warning_ms = (self.until.since_ms(self.from) / 4).clamp(WARNING_MS_MIN, WARNING_MS_MAX);
+        match self.until.since_ms(now) {
+            0 => CertificateState::Expired,
+            left_ms if left_ms <= warning_ms => CertificateState::Expiring,
+            _ => CertificateState::Valid,
+        }
+    }
+
+    /// Rounded up.
+    pub fn days_left(self, now: Timestamp) -> u64 {
+        self.until.since_ms(now).div_ceil(DAY_MS)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::CertificateState::{Expired, Expiring, Valid};
+    use super::*;
+
+    #[test]
+    fn warning_begins_after_a_missed_renewal() {
+        for (days, day, expected) in [
+            (90, 60, Valid),
+            (90, 68, Expiring),
+            (90, 90, Expired),
+            (45, 30, Valid),
+            (365, 334, Valid),
+            (365, 335, Expiring),
+            (5, 0, Expiring),
+        ] {
+            let validity = Validity { from: Timestamp(0), until: Timestamp(days * DAY_MS) };
+            assert_eq!(validity.state(Timestamp(day * DAY_MS)), expected, "day {day} of {days}");
+        }
+    }
 }

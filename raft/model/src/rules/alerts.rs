@@ -7,6 +7,7 @@ mod recovery;
 mod rollouts;
 mod verdict;
 mod vms;
+mod web;
 
 pub use self::cells::is_renewable;
 pub use self::nodes::{DISK_MARGIN_PERCENT, details};
@@ -36,6 +37,7 @@ enum Rule {
     /// Lists only the subjects that have the problem.
     Listed(fn(&State) -> rollouts::Causes),
     Repository,
+    WebCertificate,
 }
 
 fn rules(kind: AlertKind) -> &'static [Rule] {
@@ -84,6 +86,10 @@ fn rules(kind: AlertKind) -> &'static [Rule] {
         Kind::PowerAtRisk => &[Rule::Cluster(power_setup::risks)],
         Kind::UpgradeFailed => &[Rule::Cluster(failed_upgrade)],
         Kind::AlertsFailing => &[Rule::Cluster(failing_targets)],
+        Kind::CertificateExpiring | Kind::CertificateExpired => {
+            &[Rule::WebCertificate, Rule::Node(web::certificate_file)]
+        }
+        Kind::WebUnavailable => &[Rule::Node(web::unavailable)],
     }
 }
 
@@ -137,6 +143,9 @@ impl Rule {
                 for (subject, causes) in rule(state) {
                     add(subject, Verdict::Problem(codes::problem_causes(&causes)));
                 }
+            }
+            Self::WebCertificate => {
+                add(Subject::Cluster, web::cluster_certificate(state, readings.now, kind))
             }
             Self::Repository => {
                 for &id in state.vault.repositories.keys() {

@@ -1,9 +1,10 @@
 //! The command and the record of the web name.
 
-use holm_model::command::SetWebName;
+use holm_model::alert::{AlertKind, Subject};
+use holm_model::command::{ChangeAlerts, SetWebName};
 use holm_model::secret::{Certificate, Secret};
 use holm_model::web_name::{Validity, WebName};
-use holm_model::{Command, State, Timestamp};
+use holm_model::{Command, Revision, State, Timestamp};
 
 fn web() -> WebName {
     WebName {
@@ -25,4 +26,12 @@ fn removal_and_record_are_read_and_written_unchanged() {
     let mut state = State::default();
     state.access.web = Some(web());
     super::cells::check("snapshot-web-name.mp", &state);
+}
+
+#[test]
+fn alerts_are_read_and_written_unchanged() {
+    let kinds = [AlertKind::CertificateExpiring, AlertKind::CertificateExpired, AlertKind::WebUnavailable];
+    let raise = kinds.map(|kind| ((kind, Subject::Cluster), "cause".into())).to_vec();
+    let change = ChangeAlerts { leadership: Revision(40), raise, resolve: Vec::new() };
+    super::screens::check("web", Command::ChangeAlerts(change));
 }

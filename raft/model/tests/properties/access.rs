@@ -3,6 +3,7 @@
 use holm_model::access::{AccessMode, AccessRole, Grant, Identity, Replacement, Sso};
 use holm_model::command::*;
 use holm_model::secret::{Certificate, Digest, Secret};
+use holm_model::web_name::{Validity, WebName};
 use holm_model::*;
 use proptest::prelude::*;
 use uuid::Uuid;
@@ -23,6 +24,16 @@ pub fn command() -> impl Strategy<Value = Command> {
             .prop_map(move |(n, k)| { Command::SetNodeKey(SetNodeKey { node: NodeId(n), key: key(k) }) }),
         Just(Command::RotateKeys(RotateKeys {})),
         (0..12u8, 0..2u8, any::<u8>()).prop_map(|(kind, n, unique)| Command::from(people(kind, n, unique))),
+        proptest::option::of((0..3u16, 0..3usize)).prop_map(|web| {
+            let web = web.map(|(port, certificates)| WebName {
+                name: "holm.example.com".into(),
+                port,
+                chain: vec![Certificate::new(vec![1]); certificates],
+                key: Secret::new(vec![2]),
+                validity: Validity { from: Timestamp(0), until: Timestamp(9) },
+            });
+            Command::SetWebName(SetWebName { web })
+        }),
         (1..3u8, 1..3u8).prop_map(|(former, next)| {
             let certificate = |n| Certificate::new(vec![n]);
             Command::ReplaceAuthority(ReplaceAuthority {

@@ -8,6 +8,7 @@ use crate::records::node::Node;
 use crate::records::port::{Mac, Port, Protocol};
 use crate::records::security_group::{Family, TCP, UDP};
 use crate::records::vm::Vm;
+use crate::rules::web_service::exposed_listener;
 use crate::state::replicated::State;
 use crate::values::codes;
 use crate::values::id::VmId;
@@ -270,6 +271,8 @@ impl<'a> Finder<'a, '_> {
         let is_daemon = |node: &Node| match self.protocol() {
             Some(Protocol::Tcp) => {
                 listens(node).iter().flatten().any(|at| at.port() == port)
+                    || self.state.access.web.as_ref().is_some_and(|web| web.port == port)
+                    || exposed_listener(node).is_some_and(|at| at.port() == port)
                     || self.state.mirrors_on(node.id).any(|(_, mirror)| mirror.port() == port)
             }
             Some(Protocol::Udp) => port == TUNNEL_PORT,

@@ -60,6 +60,12 @@ codes! {
     problem_condition(node, condition, cause);
     problem_cell_nodes_down(cell, up, nodes);
     problem_rollout_disk_lost(node, rollout, vms);
+    problem_certificate_expiring(name, days);
+    problem_certificate_expired(name);
+    problem_certificate_file_expiring(node, days);
+    problem_certificate_file_expired(node);
+    problem_web_name_unserved(node, url, cause);
+    problem_web_settings(node, cause);
     problem_rollout_failed(rollout, cell, cause);
     problem_cell_ahead(cell, site);
     problem_target_failing(target, cause);
