@@ -63,6 +63,8 @@ pub fn wanted(state: &State, me: NodeId, mut addresses: impl FnMut(&str) -> Vec<
         }
     }
     let mut services: Vec<Service> = known.iter().flat_map(|(id, node)| node.services(*id == me)).collect();
+    let web_port = state.access.web.as_ref().map(|web| web.port);
+    services.extend(known.iter().flat_map(|(id, node)| node.web_services(web_port, *id == me)));
     services.extend(replication_link::services(state, me, &mut address));
     let takes_vms = state.nodes.get(&me).is_some_and(|node| !node.witness);
     let unused = state.networks.values().filter(|record| takes_vms && !networks.contains_key(&record.id));
