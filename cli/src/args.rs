@@ -56,6 +56,7 @@ pub mod vm_migrate;
 pub mod vm_screen;
 pub mod vm_settings;
 pub mod volume;
+pub mod web_name;
 
 use clap::{Args, Command, CommandFactory, FromArgMatches, Parser, Subcommand, ValueEnum};
 

@@ -51,6 +51,7 @@ pub mod usage;
 pub mod vms;
 pub mod volumes;
 pub mod waits;
+pub mod web_name;
 mod write;
 
 pub use self::blocking::{run_blocking, run_detached};

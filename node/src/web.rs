@@ -2,14 +2,21 @@
 
 pub mod certificate;
 mod page;
+pub mod pem;
 mod self_signed;
 pub mod sessions;
+mod tls;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
+
+use holm_model::limits;
+use tokio::sync::watch;
 
 pub use self::certificate::{Certificate, PemFiles};
 pub use self::page::{EmbeddedFiles, Page};
 pub use self::sessions::Sessions;
+pub use self::tls::ClusterCertificate;
 
 /// The web page of this node.
 pub struct Web {
@@ -17,4 +24,15 @@ pub struct Web {
     pub sessions: Arc<Sessions>,
     /// None unless the node serves `web.listen`.
     pub certificate: Option<Arc<Certificate>>,
+    /// The state of the listeners, under the names in [`holm_model::web_service`].
+    pub facts: watch::Sender<BTreeMap<&'static str, String>>,
+}
+
+impl Web {
+    /// The part of the node's report about its listeners and its certificate file.
+    pub fn capabilities(&self) -> Vec<(String, String)> {
+        let listeners = self.facts.borrow().clone();
+        let facts = listeners.into_iter().chain(self.certificate.iter().flat_map(|it| it.facts()));
+        facts.map(|(name, value)| (name.to_owned(), limits::clip(&value))).collect()
+    }
 }

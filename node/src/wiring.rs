@@ -4,6 +4,7 @@
 mod agent;
 mod tasks;
 mod web;
+mod web_name;
 
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};

@@ -24,6 +24,9 @@ pub enum Verb {
     /// logins and access tokens stay valid. Join tokens become invalid. A node that is down replaces its key when it
     /// returns.
     Rotate(Rotate),
+    /// Manage the name and the certificate of the web page.
+    #[command(subcommand)]
+    Web(super::web_name::Verb),
     /// Manage the access tokens of people and programs.
     #[command(subcommand)]
     Token(TokenVerb),

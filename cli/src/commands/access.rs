@@ -6,6 +6,7 @@ pub mod join_token;
 mod rotate;
 mod sessions;
 pub mod token;
+mod web_name;
 
 use holm_api::{AccessStatus, AccessToken};
 
@@ -18,6 +19,7 @@ pub async fn run(cx: &Context, verb: Verb) -> Result<(), Error> {
     match verb {
         Verb::Show => cx.output.one(&cx.client.get::<AccessStatus>("/v1/access").await?),
         Verb::Close(typed) => Box::pin(close::run(cx, &typed)).await,
+        Verb::Web(verb) => web_name::run(cx, verb).await,
         Verb::Audit(typed) => audit::run(cx, typed).await,
         Verb::Rotate(typed) => Box::pin(rotate::run(cx, &typed)).await,
         Verb::Sessions(verb) => sessions::run(cx, verb).await,

@@ -47,6 +47,7 @@ pub mod usage;
 pub mod vm;
 pub mod vm_backup;
 mod volume;
+mod web_name;
 mod what_if;
 mod zone;
 

@@ -4,7 +4,7 @@ mod site;
 
 use std::collections::BTreeSet;
 
-use self::site::Step::{Holm, InCell, Kill, KillInCell, Settings, Shell, Start, Try, Ups};
+use self::site::Step::{Certificate, Holm, InCell, Kill, KillInCell, Settings, Shell, Start, Try, Ups};
 use self::site::{Case, Site};
 
 const HOST: &[Case] = &[
@@ -203,9 +203,33 @@ const POWER: &[Case] = &[
     },
 ];
 
+const SET_WEB_NAME: &str = "access web set localhost --certificate @/web.pem --port 18445";
+const WEB: &[Case] = &[
+    Case {
+        cause: &[Certificate(86_400), Holm(SET_WEB_NAME)],
+        problems: &[("certificate-expiring", "cluster dev has a web certificate that expires soon", false)],
+        cure: &[Certificate(90 * 86_400), Holm(SET_WEB_NAME)],
+    },
+    Case {
+        cause: &[Certificate(5), Holm(SET_WEB_NAME)],
+        problems: &[("certificate-expired", "cluster dev has an expired web certificate", true)],
+        cure: &[Certificate(90 * 86_400), Holm(SET_WEB_NAME)],
+    },
+    Case {
+        cause: &[Try("access web set localhost --certificate @/web.pem --port TAKEN")],
+        problems: &[("web-unavailable", "node n1 cannot serve the web page", false)],
+        cure: &[Holm("access web remove")],
+    },
+];
+
+#[test]
+fn problems_of_the_web_name() {
+    Site::new("problems of the web name", 1).inspect(|site| site.follow(WEB));
+}
+
 #[test]
 fn every_kind_has_a_case() {
-    let cases = [HOST, VMS, CELLS, NODES, POWER].into_iter().flatten();
+    let cases = [HOST, VMS, CELLS, NODES, POWER, WEB].into_iter().flatten();
     let covered: BTreeSet<_> = cases.flat_map(|case| case.problems).map(|problem| problem.0).collect();
     let all = holm_api::check::AlertKind::ALL.iter().map(|kind| kind.as_str());
     // The first needs DRBD, so the lab's proof `no-kvm` has its case. The second needs a restored top. The third needs a

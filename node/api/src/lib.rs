@@ -77,6 +77,7 @@ pub mod user_data;
 pub mod vm;
 pub mod volume;
 pub mod wait;
+pub mod web_name;
 pub mod what_if;
 
 pub use access::{

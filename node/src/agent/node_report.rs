@@ -98,6 +98,7 @@ pub async fn run(app: Shared, here: NodeSettings, drbd: Drbd, found: Arc<Orphans
     let mut address = app.address_conditions.subscribe();
     let mut guest_failure = here.guest_failure.clone();
     let mut tasks = app.tasks.watch();
+    let mut web = app.web.facts.subscribe();
     let mut inputs = app.raft.watch_part(|before, now| {
         before.version() == now.version()
             && hypervisor_facts::has_same_inputs(before, now)
@@ -117,6 +118,7 @@ pub async fn run(app: Shared, here: NodeSettings, drbd: Drbd, found: Arc<Orphans
         let mut report =
             next_report(&app, &here, &mut probe, facts, orphans, found.volumes(), last.as_ref()).await;
         report.capabilities.extend(of_hypervisor);
+        report.capabilities.extend(app.web.capabilities());
         add_disk_health(&app, &mut smart, &mut report, last.as_ref());
         let replication = replication_facts::facts(&app, &drbd).await;
         let report = NodeReport { migration: migration.facts(&app).await, replication, ..report };
@@ -175,6 +177,7 @@ pub async fn run(app: Shared, here: NodeSettings, drbd: Drbd, found: Arc<Orphans
             Ok(()) = address.changed() => {}
             Ok(()) = guest_failure.changed() => {}
             Ok(()) = tasks.changed() => {}
+            Ok(()) = web.changed() => {}
         }
     }
 }

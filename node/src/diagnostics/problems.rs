@@ -92,6 +92,7 @@ fn shown(it: &Problem) -> HealthProblem {
         Subject::Cell(_) => &["cells"],
         Subject::Repository(_) => &["backups"],
         Subject::Cluster if it.kind == AlertKind::AlertsFailing => &["alerts"],
+        Subject::Cluster if it.kind.check() == "web" => &["access"],
         Subject::Cluster => &["nodes"],
     };
     HealthProblem {

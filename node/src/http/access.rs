@@ -6,12 +6,14 @@ mod join_tokens;
 mod session_limits;
 mod sessions;
 pub mod status;
+mod web_name;
 
 use crate::http::server::Route;
 
 pub fn routes() -> Vec<Route> {
     [
         status::routes(),
+        web_name::routes(),
         join_tokens::routes(),
         access_tokens::routes(),
         sessions::routes(),

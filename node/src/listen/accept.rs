@@ -33,7 +33,7 @@ pub struct Remote {
     pub trust: Arc<Trust>,
 }
 
-/// Clients of `web.listen`. They always use TLS with the certificate for browsers, and are never nodes.
+/// Clients of the web name and of `web.listen`. They always use TLS with the certificate for browsers, and are never nodes.
 pub struct Browsers {
     pub listener: TcpListener,
     pub tls: TlsAcceptor,

@@ -45,7 +45,7 @@ const SECTIONS: &[(&[&str], &str, &[&str])] = &[
     (&["check"], "Health", &[]),
     (&["flavor"], "Flavors", &["flavors"]),
     (&["image"], "Images", &["images"]),
-    (&["keypair"], "Access", &["access"]),
+    (&["keypair", "access web"], "Access", &["access"]),
     (&["network list"], "Networks", &["networks"]),
     (&["node list", "cluster upgrade", "cluster reboot", "cluster shutdown"], "Nodes", &["nodes"]),
     (&["operation"], "Operations", &["operations"]),

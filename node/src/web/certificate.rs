@@ -5,17 +5,14 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result, anyhow};
 use holm_model::secret::Digest;
+use holm_model::web_service::{SETTINGS_ERROR, VALID_FROM, VALID_UNTIL};
 use parking_lot::Mutex;
-use rustls::ServerConfig;
-use rustls::pki_types::pem::PemObject;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer};
-use rustls::server::{ClientHello, ResolvesServerCert};
 use rustls::sign::CertifiedKey;
-use tokio_rustls::TlsAcceptor;
 
-use super::self_signed::{SelfSigned, provider};
+use super::pem::{self, Details};
+use super::self_signed::SelfSigned;
 
 /// The folder of the self-signed certificate in the data directory.
 pub const DIR: &str = "web";
@@ -66,13 +63,26 @@ impl Certificate {
         Some(Digest::of(certificate))
     }
 
-    pub fn acceptor(self: &Arc<Self>) -> TlsAcceptor {
-        let config = ServerConfig::builder_with_provider(Arc::new(provider()))
-            .with_protocol_versions(&[&rustls::version::TLS13])
-            .expect("the provider has TLS 1.3")
-            .with_no_client_auth()
-            .with_cert_resolver(self.clone());
-        TlsAcceptor::from(Arc::new(config))
+    pub(super) fn current(&self) -> Arc<CertifiedKey> {
+        let own = self.loaded.lock().valid.clone();
+        own.unwrap_or_else(|| self.self_signed.lock().key.clone())
+    }
+
+    /// The dates of the operator's certificate, and any error in the files.
+    pub(super) fn facts(&self) -> Vec<(&'static str, String)> {
+        let loaded = self.loaded.lock();
+        let mut facts = match loaded.valid.as_ref().map(|valid| Details::of(valid.cert.first()?)) {
+            Some(Some(Details { validity, .. })) => {
+                vec![(VALID_FROM, validity.from.0.to_string()), (VALID_UNTIL, validity.until.0.to_string())]
+            }
+            Some(None) => vec![(
+                SETTINGS_ERROR,
+                "the expiry of `web.certificate` is unreadable. Issue it again".to_owned(),
+            )],
+            None => Vec::new(),
+        };
+        facts.extend(loaded.error.clone().map(|error| (SETTINGS_ERROR, error)));
+        facts
     }
 
     /// Picks up a renewed certificate without a restart. Does not return.
@@ -122,20 +132,15 @@ impl Certificate {
     }
 }
 
-impl ResolvesServerCert for Certificate {
-    fn resolve(&self, _: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
-        let own = self.loaded.lock().valid.clone();
-        Some(own.unwrap_or_else(|| self.self_signed.lock().key.clone()))
-    }
-}
-
 fn read(PemFiles { certificate, key }: &PemFiles) -> Result<CertifiedKey> {
-    let (certificate_name, key_name) = (certificate.display(), key.display());
-    let chain = CertificateDer::pem_file_iter(certificate).and_then(Iterator::collect::<Result<Vec<_>, _>>);
-    let chain = chain.with_context(|| format!("cannot read the certificate {certificate_name}"))?;
-    ensure!(!chain.is_empty(), "{certificate_name} contains no certificate in PEM format");
-    let key = PrivateKeyDer::from_pem_file(key)
-        .with_context(|| format!("cannot read an unencrypted private key in PEM format from {key_name}"))?;
-    CertifiedKey::from_der(chain, key, &provider())
-        .with_context(|| format!("cannot use the key {key_name} with the certificate {certificate_name}"))
+    let text = |file: &Path| -> Result<String> {
+        let mut bytes = std::fs::read(file).with_context(|| format!("cannot read {}", file.display()))?;
+        // PEM is ASCII, so this also decodes UTF-16.
+        bytes.retain(|byte| *byte != 0 && byte.is_ascii());
+        Ok(String::from_utf8(bytes)?)
+    };
+    match pem::read(&text(certificate)?, &text(key)?) {
+        Ok((certified, _)) => Ok(certified),
+        Err(refusal) => Err(anyhow!("`web.{}` {refusal}", refusal.field())),
+    }
 }

@@ -1,30 +1,37 @@
-//! Starts the optional listener for browsers. The daemon runs without it after an error, because VMs must not depend on a
+//! Starts the listeners for browsers. The daemon runs without them after an error, because VMs must not depend on a
 //! certificate or a port of the web page.
 
+use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 
 use anyhow::{Context, Result};
 use axum::Router;
+use holm_model::web_service::{LISTEN, SETTINGS_ERROR};
 use tokio::net::TcpListener;
+use tokio::sync::watch;
 use tokio_util::task::TaskTracker;
 
 use super::tasks::essential;
+use super::web_name::{NameServer, serve};
 use crate::app::Shared;
 use crate::config::Config;
-use crate::listen::{self, Browsers, Limits};
-use crate::web::{Certificate, Page, PemFiles, Sessions, Web};
+use crate::listen;
+use crate::web::{Certificate, ClusterCertificate, Page, PemFiles, Sessions, Web};
 
 /// The state of the web page, and the socket of `web.listen`.
 pub fn open(config: &Config, data_dir: &Path, page: Page, lacks_address: bool) -> (Web, Option<TcpListener>) {
+    let mut facts = BTreeMap::new();
     let opened = bind(config, data_dir, lacks_address).unwrap_or_else(|error| {
         let error = format!("{error:#}");
         tracing::error!(error, "`web.listen` is not served. Correct the cause, and restart holmd");
+        facts.insert(SETTINGS_ERROR, format!("{error}. Correct the cause, and restart holmd"));
         None
     });
+    facts.extend(config.web.listen.filter(|_| opened.is_some()).map(|address| (LISTEN, address.to_string())));
     let (certificate, listener) = opened.unzip();
     let sessions = Sessions::open(&config.run_dir);
-    (Web { page, sessions, certificate }, listener)
+    (Web { page, sessions, certificate, facts: watch::Sender::new(facts) }, listener)
 }
 
 fn bind(
@@ -50,16 +57,18 @@ fn bind(
 pub fn start(app: &Shared, router: &Router, listener: Option<TcpListener>, tasks: &TaskTracker) {
     let session_limits = Arc::clone(&app.web.sessions).follow_limits(app.raft.clone(), app.watch_caught_up());
     tasks.spawn(app.stopping.clone().run_until_cancelled_owned(session_limits));
-    let (Some(listener), Some(certificate)) = (listener, &app.web.certificate) else { return };
-    let browsers = Browsers { listener, tls: certificate.acceptor(), trust: Arc::clone(app.raft.trust()) };
-    let api = Limits::of_this_host();
-    let limits = Limits { connections: api.connections / 4, ..api };
-    let stop = &app.stopping;
-    essential(
-        tasks,
-        stop,
-        "web",
-        listen::serve(browsers, router.clone(), limits, app.audit.clone(), stop.clone()),
-    );
-    tasks.spawn(stop.clone().run_until_cancelled_owned(certificate.clone().follow()));
+    let (stop, certificate) = (&app.stopping, ClusterCertificate::default());
+    let configured = listener.as_ref().and(app.origins.web.as_ref()).map(|service| service.listen);
+    if let (Some(listener), Some(own)) = (listener, &app.web.certificate) {
+        serve(app, router, listener, certificate.acceptor(Some(own.clone())), tasks, stop);
+        tasks.spawn(stop.clone().run_until_cancelled_owned(own.clone().follow()));
+    }
+    let server = NameServer {
+        app: app.clone(),
+        router: router.clone(),
+        tasks: tasks.clone(),
+        certificate,
+        configured,
+    };
+    essential(tasks, stop, "web name", server.run());
 }

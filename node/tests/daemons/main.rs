@@ -87,6 +87,7 @@ mod waits;
 mod watchdog;
 mod web_certificates;
 mod web_console;
+mod web_name;
 mod web_origins;
 mod web_page;
 mod web_session_limits;

@@ -14,10 +14,10 @@ use crate::closed::{ask, close};
 use crate::daemon::Daemon;
 use crate::web_sessions::{bearer, send_over};
 
-const NAME: &str = "holm.example.com";
+pub const NAME: &str = "holm.example.com";
 
 /// Restarts the node with a listener for browsers and further `settings` under `[web]`.
-async fn listen(node: &mut Daemon, settings: &str) -> SocketAddr {
+pub async fn listen(node: &mut Daemon, settings: &str) -> SocketAddr {
     let address = holm_harness::address::pick(1).expect("there are free addresses")[0].api;
     node.stop();
     let file = node.data_dir().join("holmd.toml");
@@ -29,7 +29,7 @@ async fn listen(node: &mut Daemon, settings: &str) -> SocketAddr {
 }
 
 /// Connects as a browser that trusts only `certificate`, and checks that it is valid for `name`.
-async fn connect(address: SocketAddr, name: &str, certificate: &[u8]) -> Option<TlsStream<TcpStream>> {
+pub async fn connect(address: SocketAddr, name: &str, certificate: &[u8]) -> Option<TlsStream<TcpStream>> {
     let mut roots = RootCertStore::empty();
     roots.add(certificate.to_vec().into()).expect("a certificate");
     #[allow(deprecated)]
@@ -55,7 +55,7 @@ fn renew(node: &Daemon) -> Vec<u8> {
     certificate
 }
 
-fn self_signed(node: &Daemon) -> Vec<u8> {
+pub fn self_signed(node: &Daemon) -> Vec<u8> {
     std::fs::read(node.data_dir().join("web/certificate.der")).expect("the node has created it")
 }
 

@@ -2,7 +2,10 @@
 
 use std::fs;
 use std::process::Command;
+use std::time::{Duration, SystemTime};
 
+use base64::Engine;
+use base64::prelude::BASE64_STANDARD;
 use holm_api::AlertState::{Firing, Resolved};
 use holm_api::check::{Finding, HealthProblem, Level};
 use holm_harness::ups::Ups;
@@ -24,8 +27,10 @@ pub struct Case {
 pub enum Step {
     /// `REFUSING` stands for a webhook that accepts nothing.
     Holm(&'static str),
-    /// A command that fails.
+    /// A command that fails. `TAKEN` stands for a port that is in use.
     Try(&'static str),
+    /// Writes `web.pem` with a key and a certificate that expires in this many seconds.
+    Certificate(u64),
     InCell(&'static str),
     /// `n1` is the data directory of that node.
     Shell(&'static str),
@@ -53,6 +58,18 @@ fn cluster(nodes: u8) -> Option<Cluster> {
     fs::write(cluster.path("debian.raw"), vec![7; 1 << 20]).unwrap();
     cluster.good("image import @/debian.raw");
     Some(cluster)
+}
+
+/// In UTF-16, as PowerShell saves it.
+fn certificate(seconds: u64) -> Vec<u8> {
+    let key = rcgen::KeyPair::generate().unwrap();
+    let mut params = rcgen::CertificateParams::new(["localhost".to_owned()]).unwrap();
+    params.not_after = (SystemTime::now() + Duration::from_secs(seconds)).into();
+    let certificate = params.self_signed(&key).unwrap().der().to_vec();
+    let blocks = [("PRIVATE KEY", key.serialize_der()), ("CERTIFICATE", certificate)].map(|(label, der)| {
+        format!("\u{feff}-----BEGIN {label}-----\r\n{}\r\n-----END {label}-----", BASE64_STANDARD.encode(der))
+    });
+    blocks.concat().encode_utf16().flat_map(u16::to_le_bytes).collect()
 }
 
 impl Site {
@@ -132,7 +149,13 @@ impl Site {
         for step in steps {
             match step {
                 Step::Holm(line) => drop(cluster.good(&line.replace("REFUSING", &self.refusing.url()))),
-                Step::Try(line) => cluster.bad(line, &[]),
+                Step::Try(line) => {
+                    let taken = self.hook.address.port().to_string();
+                    cluster.bad(&line.replace("TAKEN", &taken), &[]);
+                }
+                Step::Certificate(seconds) => {
+                    fs::write(cluster.path("web.pem"), certificate(*seconds)).unwrap()
+                }
                 Step::InCell(line) => drop(self.cell.as_ref().unwrap().good(line)),
                 Step::Shell(script) => drop(succeeded(
                     script,

@@ -10,6 +10,7 @@ use holm_api::Code;
 use holm_api::session::{SignInLink, WebSession, link};
 use holm_macros::documented;
 use holm_model::secret::Digest;
+use holm_model::web_name::WebName;
 
 use crate::app::{App, Shared};
 use crate::http::server::browser::{NO_STORE, begin_session, pruned};
@@ -82,9 +83,10 @@ async fn sign_out(
 async fn create_link(State(app): State<Shared>, Extension(session): Extension<Session>) -> Result<Response> {
     let token = token_of(&app, &session)?;
     let secret = pruned(&app).create_link(&app.raft, token);
-    let url = link(&app.origins.for_links(app.raft.trust().encrypts()), &secret);
-    let fingerprint =
-        app.web.certificate.as_ref().and_then(|it| Some(it.self_signed_fingerprint()?.to_string()));
+    let web_name = app.raft.state().state.access.web.as_ref().map(WebName::origin);
+    let own = app.web.certificate.as_ref().filter(|_| web_name.is_none());
+    let fingerprint = own.and_then(|it| Some(it.self_signed_fingerprint()?.to_string()));
+    let url = link(&web_name.unwrap_or_else(|| app.origins.for_links(app.raft.trust().encrypts())), &secret);
     let link = SignInLink { url, ttl_s: LINK_TTL.as_secs(), fingerprint };
     Ok((StatusCode::CREATED, [NO_STORE], Json(link)).into_response())
 }

@@ -4,7 +4,8 @@
 use axum::http::{HeaderMap, HeaderValue, header};
 use holm_api::Code;
 
-use crate::access::web_origin::OwnOrigins;
+use crate::access::web_origin::WebOrigin;
+use crate::app::App;
 use crate::health::host_addresses;
 use crate::listen::Origin;
 use crate::ops::{Failure, Result};
@@ -16,13 +17,17 @@ const QUOTED_MAX: usize = 100;
 ///
 /// # Errors
 /// `forbidden`.
-pub fn check(own: &OwnOrigins, connection: &Origin, headers: &HeaderMap, is_write: bool) -> Result<()> {
+pub fn check(app: &App, connection: &Origin, headers: &HeaderMap, is_write: bool) -> Result<()> {
     let is_https = matches!(connection, Origin::Remote { encrypted: true, .. });
     let is_local =
         |address| host_addresses().is_ok_and(|all| all.iter().any(|carrier| carrier.address == address));
+    let web_name =
+        || -> Option<WebOrigin> { app.raft.state().state.access.web.as_ref()?.origin().parse().ok() };
     let is_own = |value: &HeaderValue| {
-        let origin = value.to_str().ok().and_then(|text| text.parse().ok());
-        origin.is_some_and(|origin| own.contain(&origin, is_https, is_local))
+        let origin: Option<WebOrigin> = value.to_str().ok().and_then(|text| text.parse().ok());
+        origin.is_some_and(|origin| {
+            app.origins.contain(&origin, is_https, is_local) || web_name() == Some(origin)
+        })
     };
     if let Some(foreign) = headers.get_all(header::ORIGIN).iter().find(|value| !is_own(value)) {
         let quoted: String = String::from_utf8_lossy(foreign.as_bytes()).chars().take(QUOTED_MAX).collect();

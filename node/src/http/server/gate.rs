@@ -62,7 +62,7 @@ pub async fn gate<F: Future<Output = Response>>(
         Err(Failure::new(Code::TooManyRequests, detail).hint("wait a second, and try again"))
     } else if is_page {
         Ok(Caller::anonymous())
-    } else if let Err(failure) = cross_site::check(&app.origins, &origin, request.headers(), is_write) {
+    } else if let Err(failure) = cross_site::check(app, &origin, request.headers(), is_write) {
         Err(failure)
     } else if is_public {
         Ok(Caller::anonymous())

@@ -9,6 +9,7 @@ import { Keypairs } from './keypairs';
 import { OpenStack } from './openstack';
 import { SessionLimits } from './session-limits';
 import { Tokens } from './tokens';
+import { WebName } from './web-name';
 
 export function AccessPage(): VNode {
   const access = useQuery('access', (signal) => read('/v1/access', { signal }));
@@ -34,6 +35,7 @@ export function AccessPage(): VNode {
       </Loaded>
       {access.data?.mode === 'closed' && <SessionLimits />}
       <Keypairs />
+      {may('PUT /v1/web') && <WebName />}
       {access.data && may('PUT /v1/openstack') && <OpenStack isClosed={access.data.mode === 'closed'} />}
       {may('GET /v1/audit') && <AuditLog />}
     </Page>

@@ -57,6 +57,7 @@ export const RIGHTS = {
   'POST /v1/vms/{vm}/risk/accept': ['administrator', 'project'],
   'POST /v1/volumes': ['operator', 'project'],
   'PUT /v1/openstack': ['administrator', 'cluster'],
+  'PUT /v1/web': ['administrator', 'cluster'],
   'PUT /v1/session-limits': ['administrator', 'cluster'],
 } as const satisfies Record<string, [AccessRole, Scope]>;
 
