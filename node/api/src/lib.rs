@@ -68,6 +68,7 @@ pub mod site;
 pub mod snapshot;
 pub mod spare;
 pub mod ssh_key;
+pub mod sso;
 pub mod support;
 pub mod text;
 pub mod time;
