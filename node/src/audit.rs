@@ -1,26 +1,34 @@
 //! The audit log of this node: two files in the data directory with a line of JSON for each request, `audit.log` for writes and
 //! `refusals.log` for refused requests. A flood of refusals drives out no record of a write, since it has a file of its own, and
 //! is recorded in part only (`crate::access::rate_limit`). The log never holds a body or a secret. No request waits for it.
+//!
+//! The node also stores copies for other nodes and for cells, which `background/audit_copies.rs` sends.
 
 pub mod action;
+#[cfg(test)]
+mod copy_tests;
+mod files;
 mod filter;
+pub mod gaps;
 pub mod notes;
 mod object;
 pub mod options;
 mod read;
 mod record;
+mod store;
+mod stream;
 
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use holm_model::Timestamp;
 use holm_raft::{AuditedCall, Handle};
-use holm_vmm::bounded_log::BoundedLog;
 use parking_lot::Mutex;
 use tokio::sync::broadcast::error::RecvError;
+use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
 
@@ -28,6 +36,10 @@ pub use self::filter::Filter;
 pub use self::read::{Key, Page, Selection};
 pub use self::record::Record;
 use self::record::line;
+pub use self::store::COPIES_DIR;
+use self::store::{Store, Writer};
+use self::stream::Class;
+pub use self::stream::{Batch, Position, Receipt, Source, Stream};
 use crate::access::rate_limit::RateLimiter;
 use crate::diagnostics::log::{FLUSH_TIMEOUT, Log};
 use crate::host::clock::timestamp;
@@ -35,16 +47,24 @@ use crate::host::clock::timestamp;
 /// Number of refusals from one address that are recorded however fast they come, and of further ones each second.
 const BURST: u32 = 100;
 const PER_SECOND: u32 = 1;
-/// The files, with the size in bytes at which each becomes the older half: about 60,000 writes and 15,000 refusals.
-const WRITES: (&str, u64) = ("audit.log", 16 << 20);
-const REFUSALS: (&str, u64) = ("refusals.log", 4 << 20);
+/// Longest wait for the copies before a node or a cell leaves. `holm` waits five seconds for the whole request.
+pub const HAND_OVER_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// The machines that get copies of this node's records.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Destination {
+    Nodes,
+    Top,
+}
 
 /// The audit log. Clones share its files.
 #[derive(Clone)]
 pub struct Audit(Arc<Parts>);
 
 struct Parts {
-    dir: PathBuf,
+    store: Arc<Store>,
+    copied_to_nodes: watch::Sender<u64>,
+    copied_to_top: watch::Sender<u64>,
     clock: Clock,
     writes: Log,
     refusals: Log,
@@ -60,11 +80,16 @@ impl Audit {
     ///
     /// # Errors
     /// When a thread cannot be started.
-    pub fn start(data_dir: &Path, clock: impl Fn() -> Timestamp + Send + Sync + 'static) -> io::Result<Self> {
-        let audit = Self::unwritten(data_dir, Arc::new(clock));
-        for (log, (file, bytes)) in [(&audit.0.writes, WRITES), (&audit.0.refusals, REFUSALS)] {
+    pub fn start(
+        data_dir: &Path,
+        own: Source,
+        clock: impl Fn() -> Timestamp + Send + Sync + 'static,
+    ) -> io::Result<Self> {
+        let audit = Self::new(Store::new(data_dir, own), Arc::new(clock));
+        audit.0.store.load();
+        for (log, class) in [(&audit.0.writes, Class::Writes), (&audit.0.refusals, Class::Refusals)] {
             let clock = Arc::clone(&audit.0.clock);
-            log.start_with_loss_note(BoundedLog::private(data_dir.join(file), bytes), move |lost| {
+            log.start_with_loss_note(Writer(Arc::clone(&audit.0.store), class), move |lost| {
                 let reason = Some("the disk was full or too slow".to_owned());
                 let record = Record { from: "local".to_owned(), left_out: lost, reason, ..Record::default() };
                 line(&stamped(record, &clock))
@@ -74,9 +99,16 @@ impl Audit {
     }
 
     /// A log that writes nothing.
+    #[cfg(test)]
     pub fn unwritten(dir: &Path, clock: Clock) -> Self {
+        Self::new(Store::new(dir, Source::default()), clock)
+    }
+
+    fn new(store: Store, clock: Clock) -> Self {
         Self(Arc::new(Parts {
-            dir: dir.to_owned(),
+            store: Arc::new(store),
+            copied_to_nodes: watch::channel(0).0,
+            copied_to_top: watch::channel(0).0,
             clock,
             writes: Log::default(),
             refusals: Log::default(),
@@ -122,16 +154,62 @@ impl Audit {
         self.0.refusals.flush(limit);
     }
 
-    /// Reads the newest records of a selection, newest first, and whether there are more.
-    pub async fn read(&self, selection: Selection) -> Page {
+    pub fn store(&self) -> &Store {
+        &self.0.store
+    }
+
+    /// Uses the files on a thread that may block.
+    ///
+    /// # Errors
+    /// When `work` fails.
+    pub async fn on_disk<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&Store) -> io::Result<T> + Send + 'static,
+    ) -> io::Result<T> {
+        let store = Arc::clone(&self.0.store);
+        holm_vmm::task::spawn_blocking(move || work(&store)).await.map_err(io::Error::other)?
+    }
+
+    /// Reads the newest records of a selection. With `only_own`, it omits the copies.
+    pub async fn read(&self, selection: Selection, only_own: bool) -> Page {
         let _turn = self.0.reading.lock().await;
         let audit = self.clone();
-        let read = holm_vmm::task::spawn_blocking(move || {
+        let read = self.on_disk(move |store| {
             audit.flush(FLUSH_TIMEOUT);
-            let files = [WRITES.0, REFUSALS.0].map(|file| audit.0.dir.join(file));
-            read::newest(&files, &selection)
+            Ok(Page::read(store, &selection, only_own))
         });
         read.await.unwrap_or_else(|error| Page { failure: Some(error.to_string()), ..Page::default() })
+    }
+
+    /// The count of the store's changes up to which the destination has all records.
+    pub fn copied(&self, destination: Destination) -> &watch::Sender<u64> {
+        match destination {
+            Destination::Nodes => &self.0.copied_to_nodes,
+            Destination::Top => &self.0.copied_to_top,
+        }
+    }
+
+    /// Waits briefly until the destination has all records so far, and returns whether it has them.
+    pub async fn hand_over(&self, destination: Destination) -> bool {
+        let (audit, mut copied) = (self.clone(), self.copied(destination).subscribe());
+        let flushed = self.on_disk(move |store| {
+            audit.flush(FLUSH_TIMEOUT);
+            store.changes.send_modify(|changes| *changes += 1);
+            Ok(*store.changes.borrow())
+        });
+        let confirmed = async {
+            let Ok(change) = flushed.await else { return false };
+            copied.wait_for(|copied| *copied >= change).await.is_ok()
+        };
+        tokio::time::timeout(HAND_OVER_TIMEOUT, confirmed).await.unwrap_or(false)
+    }
+
+    /// Stores a note that readers get as a gap.
+    pub async fn note_loss(&self, note: Record) {
+        let note = line(&stamped(note, &self.0.clock));
+        if let Err(error) = self.on_disk(move |store| store.write(Class::Losses, &note)).await {
+            tracing::warn!(%error, "cannot record a gap in the audit log");
+        }
     }
 
     /// Records joins of nodes, and calls of hosts that are no members, until `stop` is cancelled.
@@ -179,7 +257,7 @@ mod tests {
     use super::*;
 
     fn started(dir: &Path) -> Audit {
-        Audit::start(dir, || Timestamp(1_700_000_000_000)).expect("there can be threads")
+        Audit::start(dir, Source::default(), || Timestamp(1_700_000_000_000)).expect("there can be threads")
     }
 
     fn record(path: &str, status: u16) -> Record {
@@ -187,8 +265,9 @@ mod tests {
         Record { from, method, path: path.to_owned(), status: Some(status), ..Record::default() }
     }
 
-    async fn all(audit: &Audit) -> Vec<Record> {
-        audit.read(Selection { most: 1000, ..Selection::default() }).await.records
+    async fn all(audit: &Audit) -> Vec<holm_api::AuditRecord> {
+        let page = audit.read(Selection { most: 1000, ..Selection::default() }, false).await;
+        page.records.into_iter().map(|(_, record)| record).collect()
     }
 
     #[tokio::test]
@@ -198,7 +277,7 @@ mod tests {
         audit.write(record("/v1/vms", 202));
         audit.write(record(&format!("/{}", "ä".repeat(60_000)), 202));
         audit.flush(Duration::from_secs(20));
-        let path = dir.path().join(WRITES.0);
+        let path = dir.path().join("audit.log");
         let text = std::fs::read_to_string(&path).expect("the file");
         let records: Vec<Record> =
             text.lines().map(|line| serde_json::from_str(line).expect("a record")).collect();
@@ -222,9 +301,12 @@ mod tests {
         audit.flush(Duration::from_secs(20));
         let records = all(&audit).await;
         assert!(records.len() < 1000, "{}", records.len());
-        assert_eq!(records.iter().filter(|record| !record.is_refusal()).count(), 1);
-        let refused: u64 =
-            records.iter().filter(|record| record.is_refusal()).map(|record| record.left_out + 1).sum();
+        assert_eq!(records.iter().filter(|record| record.status == Some(202)).count(), 1);
+        let refused: u64 = records
+            .iter()
+            .filter(|record| record.status != Some(202))
+            .map(|record| record.left_out + 1)
+            .sum();
         // The last record only says how many were left out.
         assert_eq!(refused, 100_001);
     }

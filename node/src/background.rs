@@ -2,6 +2,7 @@
 
 pub mod adoptions;
 pub mod alerts;
+pub mod audit_copies;
 pub mod backups;
 pub mod downloads;
 pub mod event_log;

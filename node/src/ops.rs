@@ -5,6 +5,7 @@ pub mod access_tokens;
 pub mod admission;
 pub mod aggregates;
 pub mod alerts;
+pub mod audit;
 pub mod backups;
 mod blocking;
 mod caller;

@@ -12,4 +12,4 @@ pub mod links;
 pub use self::client::{Peer, Timeouts, read_body};
 pub use self::health::read_health;
 pub use self::image::{REFUSED, open_distant_image, open_image};
-pub use self::json::{Header, post_for_json, read_json};
+pub use self::json::{Header, exchange_json, post_for_json, read_json};

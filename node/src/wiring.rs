@@ -26,8 +26,8 @@ use tokio_util::task::TaskTracker;
 use self::tasks::{essential, essential_until_done};
 use crate::address::start::Start;
 use crate::app::{App, Shared};
-use crate::audit::Audit;
-use crate::background::{alerts, event_log, leader};
+use crate::audit::{Audit, Destination, Source};
+use crate::background::{alerts, audit_copies, event_log, leader};
 use crate::config::{Config, FILE};
 use crate::diagnostics::log;
 use crate::host::{fault, hypervisor, systemd};
@@ -98,7 +98,8 @@ pub async fn serve(
     let hypervisor = hypervisor::confirm(hypervisor, &config, data_dir, &raft).await?;
     let _ = std::fs::remove_file(config.run_dir.join(LAST_ERROR));
     let clock = raft.clone();
-    let audit = Audit::start(data_dir, move || clock.now()).context("cannot start the audit log")?;
+    let source = Source { cell: None, node: raft.node_id(), name: raft.identity().name.clone() };
+    let audit = Audit::start(data_dir, source, move || clock.now()).context("cannot start the audit log")?;
     let (web, browsers) = web::open(&config, data_dir, page, lacks_address);
     let app: Shared =
         Arc::new(App::new(raft, hypervisor, images, audit, &config.run_dir, config.own_origins(), web));
@@ -129,6 +130,9 @@ pub async fn serve(
     essential(&tasks, &stop, "workflows", crate::background::workflows::run(app.clone(), stop.clone()));
     essential(&tasks, &stop, "alerts", alerts::run(app.clone(), data_dir.to_owned()));
     essential(&tasks, &stop, "audit log", app.audit.clone().follow(app.raft.clone(), stop.clone()));
+    for destination in [Destination::Nodes, Destination::Top] {
+        essential(&tasks, &stop, "copies of the audit log", audit_copies::run(app.clone(), destination));
+    }
     essential(&tasks, &stop, "event log", event_log::run(app.raft.clone(), stop.clone()));
     essential_until_done(&tasks, "removal", log_if_removed(app.clone(), data_dir.to_owned()));
     hypervisor::close_files(app.hypervisor.as_ref(), data_dir).await;

@@ -3,7 +3,6 @@
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, Write};
-use std::os::unix::fs::OpenOptionsExt;
 use std::path::PathBuf;
 
 /// Size at which a guest's log rotates.
@@ -12,9 +11,6 @@ pub const LIMIT_BYTES: u64 = 1 << 20;
 /// An append-only log.
 pub struct BoundedLog {
     path: PathBuf,
-    limit_bytes: u64,
-    /// Permissions of its files.
-    mode: u32,
     file: Option<File>,
     size: u64,
 }
@@ -22,27 +18,18 @@ pub struct BoundedLog {
 impl BoundedLog {
     /// Continues the log at `path`.
     pub fn open(path: PathBuf) -> Self {
-        Self::begin(path, LIMIT_BYTES, 0o666)
-    }
-
-    /// As [`open`](Self::open), but does not touch the file before the first output.
-    pub fn open_later(path: PathBuf) -> Self {
-        Self { path, limit_bytes: LIMIT_BYTES, mode: 0o666, file: None, size: 0 }
-    }
-
-    /// Continues a log that only its owner reads, and that rotates at `limit_bytes`.
-    pub fn private(path: PathBuf, limit_bytes: u64) -> Self {
-        Self::begin(path, limit_bytes, 0o600)
-    }
-
-    fn begin(path: PathBuf, limit_bytes: u64, mode: u32) -> Self {
-        let mut log = Self { path, limit_bytes, mode, file: None, size: 0 };
+        let mut log = Self::open_later(path);
         log.file = log.reopen().ok();
         log
     }
 
+    /// As [`open`](Self::open), but does not touch the file before the first output.
+    pub fn open_later(path: PathBuf) -> Self {
+        Self { path, file: None, size: 0 }
+    }
+
     fn reopen(&mut self) -> io::Result<File> {
-        let file = OpenOptions::new().create(true).append(true).mode(self.mode).open(&self.path)?;
+        let file = OpenOptions::new().create(true).append(true).open(&self.path)?;
         self.size = file.metadata()?.len();
         Ok(file)
     }
@@ -56,7 +43,7 @@ impl BoundedLog {
         // If the rename fails, truncating the file keeps the bound.
         let _ = std::fs::rename(&self.path, previous(&self.path));
         let mut options = OpenOptions::new();
-        options.create(true).write(true).truncate(true).mode(self.mode);
+        options.create(true).write(true).truncate(true);
         self.file = options.open(&self.path).ok();
         self.size = 0;
     }
@@ -64,7 +51,7 @@ impl BoundedLog {
 
 impl Write for BoundedLog {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        if self.size + bytes.len() as u64 > self.limit_bytes {
+        if self.size + bytes.len() as u64 > LIMIT_BYTES {
             self.rotate();
         }
         let mut file = match self.file.take() {

@@ -79,6 +79,7 @@ async fn remove(cx: &Context, typed: &Remove) -> Result<(), Error> {
     let query = RemoveCellQuery { confirm_cell_gone: typed.confirm_cell_gone };
     let target = path::with_query(&path::of("cells", &typed.cell, "")?, &query, &[]);
     let deleted: Deleted = cx.client.write(Method::DELETE, &target, &(), "holm cell list").await?;
+    crate::output::warn(&deleted.warnings);
     let left = match vms {
         0 => String::new(),
         vms => {

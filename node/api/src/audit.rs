@@ -13,9 +13,9 @@ pub struct AuditLog {
     /// Value of `marker` for the next page. Null on the last page.
     pub next: Option<String>,
     pub revision: u64,
-    /// Nodes whose records are missing from this page.
+    /// Nodes that did not send their records. The page has only those of which another node has a copy.
     pub unanswered: Vec<UnreachableNode>,
-    /// Records that are missing, or may be missing, in the requested period. Every page has the same gaps.
+    /// Records that are missing, or may be missing, from the time of this page on. Later pages repeat these gaps.
     #[serde(default)]
     pub gaps: Vec<AuditGap>,
 }
@@ -43,7 +43,7 @@ pub struct AuditRecord {
     /// Id of the request, as in its response.
     pub id: String,
     pub at: Timestamp,
-    /// The node that received the request.
+    /// The node that received the request. A top shows the node of a cell as `NODE@CELL`.
     pub node: String,
     /// Name of the caller, as events show it. Null without a valid credential.
     pub actor: Option<String>,
@@ -106,7 +106,7 @@ pub struct AuditQuery {
     /// Returns only requests for this project.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub project: Option<String>,
-    /// Returns only requests that this node (name or id) received.
+    /// Returns only requests that this node (name, id or `NODE@CELL`) received, even if it was removed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub node: Option<String>,
     /// Returns only requests at or after this time, in RFC 3339 format.

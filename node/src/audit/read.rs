@@ -1,25 +1,46 @@
-//! Reads the newest records of the audit log. Each read goes through the files once, of which the size is bounded, and parses
-//! only lines whose time may fit.
+//! Reads the newest records of the streams on this node, and merges the pages of several nodes. Each read goes through the
+//! files once, and parses only lines whose time may fit.
 
-use std::cmp::Reverse;
-use std::collections::BinaryHeap;
 use std::fmt;
-use std::path::PathBuf;
 use std::str::FromStr;
 
-use holm_vmm::bounded_log::previous;
+use holm_api::{AuditGap, AuditRecord};
+use holm_model::ClusterId;
+use serde::{Deserialize, Serialize};
+use sha2::{Digest, Sha256};
 
+use super::files;
 use super::filter::Filter;
+use super::gaps::{self, Holding};
 use super::record::Record;
+use super::store::Store;
+use super::stream::{Class, Position, Source, TIME_BYTES, time};
 
-/// Length of a time as the log has it.
-const TIME_BYTES: usize = "2026-12-23T19:00:00.000Z".len();
+/// Most notes about losses that one file adds to a page.
+const LOSSES_MAX: usize = 32;
 
-/// The place of a record in the order of all nodes' logs: by time, then by id.
-#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+/// The place of a record in the order of all streams: by time, then by id. All copies of a record have the same key.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Key {
     pub at: String,
     pub id: String,
+}
+
+impl Key {
+    /// The key of a cell's record depends on its content, so a cell cannot hide a record by repeating its time and id.
+    fn of(record: &Record, line: &str, source: &Source) -> Self {
+        let id = source.cell_id().map_or_else(
+            || record.request_id.clone(),
+            |cell| {
+                format!(
+                    "{}.{:x}",
+                    record.request_id,
+                    Sha256::new().chain_update(cell.0.as_bytes()).chain_update(line).finalize()
+                )
+            },
+        );
+        Self { at: record.at.clone(), id }
+    }
 }
 
 impl fmt::Display for Key {
@@ -45,150 +66,122 @@ pub struct Selection {
     pub most: usize,
     /// Only records before this one.
     pub before: Option<Key>,
+    /// The name or id of a node, or `NODE@CELL`.
+    pub node: Option<String>,
+    /// The only cells whose records the reader may see. None for a reader without that limit.
+    pub cells: Option<Vec<ClusterId>>,
     pub filter: Filter,
 }
 
 impl Selection {
+    pub fn has_source(&self, source: &Source) -> bool {
+        let is_node = |node: &String| {
+            *node == source.full_name() || source.cell.is_none() && node.parse().ok() == Some(source.node)
+        };
+        self.node.as_ref().is_none_or(is_node)
+            && source.cell.as_ref().is_none_or(|(id, name)| self.has_cell(*id, name))
+    }
+
+    pub(super) fn has_cell(&self, id: ClusterId, name: &str) -> bool {
+        self.may_see(Some(id))
+            && self.filter.cell.as_ref().is_none_or(|cell| cell == name || cell.parse().ok() == Some(id))
+    }
+
+    pub(super) fn may_see(&self, cell: Option<ClusterId>) -> bool {
+        self.cells.as_ref().is_none_or(|cells| cell.is_some_and(|cell| cells.contains(&cell)))
+    }
+
     fn may_have(&self, at: &str) -> bool {
         self.before.as_ref().is_none_or(|before| at <= before.at.as_str()) && self.filter.has_time(at)
     }
 
-    fn has(&self, key: &Key, record: &Record) -> bool {
-        self.before.as_ref().is_none_or(|before| key < before) && self.filter.has(record)
-    }
-}
-
-struct KeyedRecord(Key, Record);
-
-impl PartialEq for KeyedRecord {
-    fn eq(&self, other: &Self) -> bool {
-        self.0 == other.0
-    }
-}
-
-impl Eq for KeyedRecord {}
-
-impl PartialOrd for KeyedRecord {
-    fn partial_cmp(&self, other: &Self) -> Option<std::cmp::Ordering> {
-        Some(self.cmp(other))
-    }
-}
-
-impl Ord for KeyedRecord {
-    fn cmp(&self, other: &Self) -> std::cmp::Ordering {
-        self.0.cmp(&other.0)
+    pub fn has(&self, record: &Record) -> bool {
+        self.filter.has(record) && self.may_see(record.cell_id.map(ClusterId))
     }
 }
 
 /// The result of a read.
-#[derive(Debug, Default)]
+#[derive(Debug, Default, Serialize, Deserialize)]
 pub struct Page {
-    /// Newest first.
-    pub records: Vec<Record>,
-    pub has_more: bool,
+    /// Newest first. One record more than the selection wants shows that there is another page.
+    pub records: Vec<(Key, AuditRecord)>,
+    pub holdings: Vec<Holding>,
+    /// The gaps that removed nodes and cells have left.
+    pub losses: Vec<AuditGap>,
     /// Why records may be missing.
     pub failure: Option<String>,
 }
 
-/// The newest records of `files` and of their older halves.
-pub fn newest(files: &[PathBuf], selection: &Selection) -> Page {
-    let mut failure = None;
-    // One more than is wanted tells whether there are more.
-    let most = selection.most + 1;
-    let mut found = BinaryHeap::with_capacity(most + 1);
-    for file in files.iter().flat_map(|file| [file.clone(), previous(file)]) {
-        let text = std::fs::read(&file).unwrap_or_else(|error| {
-            if error.kind() != std::io::ErrorKind::NotFound {
-                failure = Some(format!("cannot read {}: {error}", file.display()));
-            }
-            Vec::new()
-        });
-        // From the end, so that most of the older lines need not be parsed.
-        for line in text.rsplit(|byte| *byte == b'\n') {
-            let Some(at) = time(line).filter(|at| selection.may_have(at)) else { continue };
-            let oldest = found.peek().filter(|_| found.len() == most);
-            if oldest.is_some_and(|Reverse(KeyedRecord(key, _))| at < key.at.as_str()) {
+impl Page {
+    /// Reads the streams of `store`. With `only_own`, it omits the copies.
+    pub(super) fn read(store: &Store, selection: &Selection, only_own: bool) -> Self {
+        let mut page = Self::default();
+        for (stream, journal) in store.journals() {
+            let (source, is_losses) = (&stream.source, stream.class == Class::Losses);
+            if only_own && *source != store.own || !is_losses && !selection.has_source(source) {
                 continue;
             }
-            let Ok(record) = serde_json::from_slice::<Record>(line) else { continue };
-            let key = Key { at: record.at.clone(), id: record.request_id.clone() };
-            if selection.has(&key, &record) {
-                found.push(Reverse(KeyedRecord(key, record)));
-                if found.len() > most {
-                    found.pop();
+            let mut holding = Holding::new(stream.clone(), journal.progress.lock().clone());
+            for file in [&journal.files.current, &journal.files.older] {
+                match files::read(file) {
+                    Ok(text) if is_losses => {
+                        let notes = text.lines().rev().filter_map(|line| parse(line, source));
+                        page.losses.extend(
+                            notes.filter_map(|note| gaps::of_loss(note, source, selection)).take(LOSSES_MAX),
+                        );
+                    }
+                    Ok(text) => page.scan(&text, &mut holding, selection),
+                    Err(error) => page.failure = Some(format!("cannot read {}: {error}", file.display())),
                 }
+            }
+            page.holdings.extend((!is_losses).then_some(holding));
+        }
+        page
+    }
+
+    /// Goes from the end, so that most of the older lines need not be parsed.
+    fn scan(&mut self, text: &str, holding: &mut Holding, selection: &Selection) {
+        for line in text.lines().rev() {
+            let Some(at) = time(line) else { continue };
+            if let Some(position) = Position::of(line) {
+                holding.add_earlier(position.number, at);
+            }
+            let is_too_old =
+                self.records.get(selection.most).is_some_and(|(oldest, _)| at < oldest.at.as_str());
+            if is_too_old || !selection.may_have(at) {
+                continue;
+            }
+            let source = &holding.stream.source;
+            if let Some(record) = parse(line, source).filter(|record| selection.has(record)) {
+                self.add(Key::of(&record, line, source), record.shown(&source.full_name()), selection);
             }
         }
     }
-    let mut records: Vec<_> =
-        found.into_sorted_vec().into_iter().map(|Reverse(KeyedRecord(_, record))| record).collect();
-    let has_more = records.len() == most;
-    records.truncate(selection.most);
-    Page { records, has_more, failure }
+
+    /// Adds a record, unless it belongs to another page or this page has a copy of it.
+    pub fn add(&mut self, key: Key, record: AuditRecord, selection: &Selection) {
+        if selection.before.as_ref().is_none_or(|before| key < *before)
+            && let Err(index) = self.records.binary_search_by(|(other, _)| key.cmp(other))
+        {
+            self.records.insert(index, (key, record));
+            self.records.truncate(selection.most + 1);
+        }
+    }
+
+    pub fn merge(&mut self, other: Self, selection: &Selection) {
+        for (key, record) in other.records {
+            self.add(key, record, selection);
+        }
+        self.holdings.extend(other.holdings);
+        self.losses.extend(other.losses);
+    }
 }
 
-/// The time of a record, without parsing its line.
-fn time(line: &[u8]) -> Option<&str> {
-    let line = line.strip_prefix(br#"{"at":""#)?;
-    std::str::from_utf8(line.get(..TIME_BYTES)?).ok()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn line(second: u32, caller: &str, status: u16) -> String {
-        let record = Record {
-            at: format!("2026-12-23T19:00:{second:02}.000Z"),
-            caller: Some(caller.to_owned()),
-            status: Some(status),
-            request_id: format!("{second}"),
-            ..Record::default()
-        };
-        super::super::record::line(&record) + "\n"
+/// A record from a cell always concerns that cell, whatever its line claims.
+fn parse(line: &str, source: &Source) -> Option<Record> {
+    let mut record: Record = serde_json::from_str(line).ok()?;
+    if let Some((id, name)) = &source.cell {
+        (record.cell_id, record.cell) = (Some(id.0), Some(name.clone()));
     }
-
-    fn seconds(files: &[PathBuf], selection: &Selection) -> (Vec<String>, bool) {
-        let Page { records, has_more, failure } = newest(files, selection);
-        assert_eq!(failure, None);
-        (records.into_iter().map(|record| record.request_id).collect(), has_more)
-    }
-
-    #[test]
-    fn unreadable_file_is_reported_with_the_other_records() {
-        let dir = tempfile::tempdir().expect("a directory");
-        let files = ["a", "b"].map(|name| dir.path().join(name));
-        std::fs::create_dir(&files[0]).expect("created");
-        std::fs::write(&files[1], line(20, "eve", 403)).expect("written");
-        let page = newest(&files, &Selection { most: 9, ..Selection::default() });
-        assert_eq!(page.records.len(), 1);
-        assert!(page.failure.expect("a failure").ends_with("/a: Is a directory (os error 21)"));
-    }
-
-    #[test]
-    fn newest_records_of_all_files_come_first_whatever_their_order_in_the_files() {
-        let dir = tempfile::tempdir().expect("a directory");
-        let files = ["a", "b"].map(|name| dir.path().join(name));
-        std::fs::write(previous(&files[0]), line(10, "eve", 202) + &line(12, "ann", 202)).expect("written");
-        // The clock was ahead for a while, and a write was under way for long.
-        std::fs::write(&files[0], line(30, "ann", 202) + &line(11, "ann", 202) + "{\"at\":\"20")
-            .expect("written");
-        std::fs::write(&files[1], line(20, "eve", 403)).expect("written");
-        let all = |selection: Selection| seconds(&files, &selection);
-        let page = |before: Option<&str>| {
-            let before = before.map(|before| before.parse().expect("a marker"));
-            all(Selection { most: 2, before, ..Selection::default() })
-        };
-        let owned = |ids: &[&str]| ids.iter().map(|id| (*id).to_owned()).collect::<Vec<_>>();
-        assert_eq!(page(None), (owned(&["30", "20"]), true));
-        assert_eq!(page(Some("2026-12-23T19:00:20.000Z_20")), (owned(&["12", "11"]), true));
-        assert_eq!(page(Some("2026-12-23T19:00:11.000Z_11")), (owned(&["10"]), false));
-
-        let all = |filter| all(Selection { most: 9, filter, ..Selection::default() });
-        let eve = Filter { caller: Some("eve".to_owned()), ..Filter::default() };
-        assert_eq!(all(eve.clone()), (owned(&["20", "10"]), false));
-        assert_eq!(all(Filter { only_refusals: true, ..eve }), (owned(&["20"]), false));
-        let since = Some("2026-12-23T19:00:12.000Z".to_owned());
-        assert_eq!(all(Filter { since, ..Filter::default() }), (owned(&["30", "20", "12"]), false));
-    }
+    Some(record)
 }

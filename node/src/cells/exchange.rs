@@ -22,6 +22,7 @@ pub const CLASHES: &str = "/v1/from-cells/clashes";
 pub const LINK: &str = "/v1/from-cells/link";
 pub const LEAVE: &str = "/v1/from-cells/leave";
 pub const SECRET: &str = "/v1/from-cells/secret";
+pub const AUDIT: &str = "/v1/from-cells/audit/copy";
 /// Calls that only a top makes.
 pub const UPDATES: &str = "/v1/from-top/news";
 pub const IMAGE: &str = "/v1/from-top/image";

@@ -57,7 +57,7 @@ pub fn run(args: &Reset) -> Result<()> {
     };
     let loss = format!(
         "Resetting node `{name}` in {} deletes its copy of the cluster state, its key, its usage history and its \
-         copies of images. Its settings are kept in {FILE}.before-reset. {fate}",
+         copies of images and of other nodes' audit records. Its settings are kept in {FILE}.before-reset. {fate}",
         data_dir.display()
     );
     if args.confirm.as_ref() != Some(&name) {
@@ -91,6 +91,7 @@ pub fn run(args: &Reset) -> Result<()> {
                 std::fs::remove_file(file)?;
             }
         }
+        remove(&data_dir.join(crate::audit::COPIES_DIR))?;
         remove(&data_dir.join(crate::usage::DIR))?;
         remove(&data_dir.join(crate::web::certificate::DIR))?;
         remove(&disks).and_then(|()| remove(&data_dir.join("images")))

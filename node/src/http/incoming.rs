@@ -91,7 +91,7 @@ async fn accept_snapshot(
 }
 
 /// The member that sent the request. None in an open cluster, whose nodes do not identify themselves.
-fn calling_node(request: &Request) -> Result<Option<NodeId>> {
+pub fn calling_node(request: &Request) -> Result<Option<NodeId>> {
     let origin =
         request.extensions().get::<Origin>().filter(|origin| matches!(origin, Origin::Remote { .. }));
     let is_forwarded = request.headers().contains_key(header::CALLER);

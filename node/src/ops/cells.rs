@@ -15,6 +15,7 @@ use holm_model::{ClusterId, Command, State as Model};
 use super::{Accepted, Basis, Caller, Failure, Intent, READ_TIMEOUT, Result, perform};
 use crate::app::App;
 use crate::cells::exchange::{Join, Joined, Names};
+use crate::ops::audit::removal::prepare_cell;
 
 /// Finds a cell by name or id.
 pub fn find(state: &Model, name: &str) -> Result<ClusterId> {
@@ -36,17 +37,29 @@ pub async fn update(app: &App, intent: &Intent, name: &str, body: &PatchCell) ->
     .await
 }
 
-/// Removes a cell. Its VMs keep running there.
-pub async fn remove(app: &App, intent: &Intent, name: &str, confirm_cell_gone: bool) -> Result<Accepted> {
+/// Removes a cell. Its VMs keep running there. Also returns warnings.
+pub async fn remove(
+    app: &App,
+    intent: &Intent,
+    name: &str,
+    confirm_cell_gone: bool,
+) -> Result<(Accepted, Vec<String>)> {
     intent.require(AccessRole::Administrator)?;
-    perform(&app.raft, intent, Basis::of(Kind::Cell, name), |state| {
+    let cell = find(&app.raft.state().state, name).ok();
+    let loss = prepare_cell(app, cell).await;
+    let accepted = perform(&app.raft, intent, Basis::of(Kind::Cell, name), |state| {
         Ok(Command::RemoveCell(RemoveCell {
             cell: find(state, name)?,
             confirm_cell_gone,
             expected: intent.expected,
         }))
     })
-    .await
+    .await?;
+    let mut warnings = Vec::new();
+    if let Some(loss) = loss {
+        warnings.push(loss.report(app, intent).await);
+    }
+    Ok((accepted, warnings))
 }
 
 /// Admits the calling cluster as a cell.
@@ -78,7 +91,12 @@ pub async fn taken_names(app: &App, caller: &Caller, body: Names) -> Result<Name
 pub async fn remove_caller(app: &App, intent: &Intent) -> Result<Accepted> {
     let cell = calling_cell(&intent.caller)?;
     let remove = RemoveCell { cell, confirm_cell_gone: false, expected: None };
-    perform(&app.raft, intent, Basis::Local, |_| Ok(Command::RemoveCell(remove))).await
+    let loss = prepare_cell(app, Some(cell)).await;
+    let accepted = perform(&app.raft, intent, Basis::Local, |_| Ok(Command::RemoveCell(remove))).await?;
+    if let Some(loss) = loss {
+        loss.report(app, intent).await;
+    }
+    Ok(accepted)
 }
 
 pub fn calling_cell(caller: &Caller) -> Result<ClusterId> {

@@ -13,6 +13,7 @@ use holm_model::reply::Kind;
 use holm_model::{Command, State as Model, command, limits, node, switch_off};
 use holm_wording::Worded;
 
+use super::audit::removal;
 use super::placement::convert::to_taint;
 use super::recovery::await_own_report;
 use super::replication::removal_warnings;
@@ -103,10 +104,19 @@ pub async fn remove(
     let before = app.raft.state();
     let dropped = find(&before.state, name).map(|node| removal_warnings(&before.state, node.id));
     let mut warnings = dropped.unwrap_or_default();
+    let loss = match before.state.find_node(name) {
+        Some(node) => removal::prepare_node(app, intent, node).await,
+        None => None,
+    };
     let outcome = perform(&app.raft, intent, Basis::of(Kind::Node, name), |state| {
         Ok(Command::RemoveNode(command::RemoveNode { node: find(state, name)?.id, confirm_node_off }))
     })
     .await;
+    if outcome.is_ok()
+        && let Some(loss) = loss
+    {
+        warnings.push(loss.report(app, intent).await);
+    }
     // People switch the machine off when they read the response, also the response to a repeated request.
     let is_gone = outcome.as_ref().err().is_none_or(|failure| failure.code == Code::NotFound);
     let still_votes = is_gone && !app.raft.await_removals(LEAVING).await;

@@ -15,7 +15,8 @@ use super::client::{Peer, Timeouts, read_body};
 /// A header of a request to another node.
 pub type Header = (&'static str, HeaderValue);
 
-const JSON_MAX_BYTES: usize = 4 << 20;
+/// A full page of the largest audit records fits.
+const JSON_MAX_BYTES: usize = 24 << 20;
 
 /// Reads `path` of `node`, which is at `address`, as JSON. The caller must limit the time.
 ///
@@ -46,6 +47,23 @@ pub async fn post_for_json<T: serde::de::DeserializeOwned>(
 ) -> io::Result<T> {
     let request = request(Method::POST, path, headers)?;
     let body = read(Peer::Member { trust, node, address }, request).await?;
+    serde_json::from_slice(&body).map_err(io::Error::other)
+}
+
+/// As [`post_for_json`], with a JSON body.
+///
+/// # Errors
+/// As [`read_json`].
+pub async fn exchange_json<T: serde::de::DeserializeOwned>(
+    trust: &Trust,
+    node: NodeId,
+    address: &str,
+    path: &str,
+    json: Vec<u8>,
+) -> io::Result<T> {
+    let request =
+        request(Method::POST, path, [("content-type", HeaderValue::from_static("application/json"))])?;
+    let body = read(Peer::Member { trust, node, address }, request.map(|_| Body::from(json))).await?;
     serde_json::from_slice(&body).map_err(io::Error::other)
 }
 

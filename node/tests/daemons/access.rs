@@ -213,6 +213,10 @@ async fn writes_and_refusals_are_in_the_audit_log_without_secrets() {
     assert_eq!(told(&records[2]), [Value::Null, json!("GET /v1/vms"), json!(401)]);
     assert_eq!(records[1]["id"], refused.json["request_id"]);
     eve.get(&daemon, "/v1/audit").await.expect(403);
+    let administrator = Person::new(&daemon, json!({"name": "ada", "role": "administrator"})).await;
+    for path in ["nodes/1/audit/read", "nodes/1/audit/copy", "nodes/1/audit/hand-over", "cells/audit/copy"] {
+        administrator.ask(&daemon, Method::POST, &format!("/v1/from-{path}"), json!({})).await.expect(403);
+    }
     let files =
         ["audit.log", "refusals.log"].map(|file| std::fs::read_to_string(daemon.data_dir().join(file)));
     let text = files.map(|file| file.expect("the log")).concat();
@@ -300,10 +304,19 @@ async fn audit_log_of_each_node_has_the_records_of_all_and_names_a_node_that_is_
     nodes[1].get("/v1/audit?since=yesterday").await.expect(400);
     nodes[1].get("/v1/audit?marker=1").await.expect(400);
 
+    let copy = nodes[0].data_dir().join("audit-copies/n2+2+audit.log");
+    nodes[0]
+        .until("the record of n2 is copied", async |_| {
+            let text = std::fs::read_to_string(&copy).ok()?;
+            text.lines()
+                .any(|line| line.contains("/v1/projects") && line.contains(r#""status":201"#))
+                .then_some(())
+        })
+        .await;
     nodes[1].kill();
     let (found, log) = projects(&nodes[0], "limit=1000").await;
     assert_eq!(
         (found, &log["unanswered"][0]["node"]),
-        (vec!["n3".to_owned(), "n1".to_owned()], &json!("n2"))
+        (["n3", "n2", "n1"].map(str::to_owned).to_vec(), &json!("n2"))
     );
 }

@@ -143,6 +143,7 @@ pub const PLANS: &[Plan] = &[
             &["address", "ops"],
             &[
                 "background/alerts",
+                "background/audit_copies",
                 "background/backups",
                 "http",
                 "background/downloads",

@@ -49,6 +49,7 @@ const EXEMPT: &[(&str, &str)] = &[
     ("vmm/src/storage/volumes.rs", "grows a disk"),
     ("vmm/src/transfer/writer.rs", "sizes a file that it is receiving"),
     ("node/src/agent/power.rs", "its marker"),
+    ("node/src/audit/files.rs", "the audit log"),
     ("node/src/background/alerts/quorum.rs", "its record"),
     ("node/src/background/backups/cache.rs", "copies of a repository's metadata"),
     ("node/src/commands/install_hypervisor.rs", "programs"),

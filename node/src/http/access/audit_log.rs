@@ -1,115 +1,95 @@
-//! `/v1/audit`: the audit logs of all nodes as one. Each node keeps its own, and the node that is asked merges them.
-
-use std::time::Duration;
+//! `/v1/audit`, and the routes by which nodes and cells copy and read audit records.
 
 use axum::Json;
-use axum::extract::State;
-use axum::http::{HeaderMap, Uri};
-use futures::future::join_all;
-use holm_api::{AuditLog, AuditQuery, AuditRecord, Code, UnreachableNode, header as holm};
+use axum::extract::{FromRequest, Request, State};
+use axum::http::HeaderMap;
+use holm_api::{AuditLog, AuditQuery, Code};
 use holm_macros::documented;
-use holm_model::node::Node;
-use holm_model::reply::Kind;
 
 use crate::app::{App, Shared};
-use crate::audit::{Filter, Key, Page, Selection};
+use crate::audit::{Batch, Destination, Page, Receipt};
+use crate::cells::exchange::AUDIT;
+use crate::http::incoming::calling_node;
 use crate::http::server::proxy::was_forwarded;
-use crate::http::server::{Query, Route, checked_limit, route};
-use crate::ops::{Caller, Failure, Result, node_name};
-use crate::peer;
-
-/// Time limit for the records of another node.
-const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
+use crate::http::server::{Change, Named, Query, Route, checked_limit, route};
+use crate::ops::audit::list::{Read, page};
+use crate::ops::audit::{COPY, HAND_OVER, READ};
+use crate::ops::cells::calling_cell;
+use crate::ops::{Caller, Failure, Result};
 
 pub fn routes() -> Vec<Route> {
-    vec![route!(list, Administrator, Cluster)]
+    vec![
+        route!(list, Administrator, Cluster),
+        route!(POST, READ, read_for_node, Reader, Cluster),
+        route!(POST, HAND_OVER, hand_over, Reader, Cluster),
+        route!(POST, COPY, copy_from_node, Reader, Cluster),
+        route!(POST, AUDIT, copy_from_cell, Reader, Cluster).also_for_cells(),
+    ]
 }
 
-/// List the audit records of all nodes, newest first.
+/// List the audit records of all nodes and cells, newest first.
 ///
-/// The log contains writes, joins of nodes and refused requests. Each node keeps at least the latest 16 MiB of its
-/// writes and 4 MiB of its refusals. This request works without a leader. The response names the nodes that did not
-/// respond.
+/// The log contains writes, joins of nodes and refused requests, also those of removed nodes and cells. This request
+/// works without a leader. The response names the gaps in the log, and the nodes that did not respond.
 #[documented(get, path = "/v1/audit", tag = "access", params(AuditQuery),
     responses((status = 200, body = AuditLog)))]
 async fn list(
     State(app): State<Shared>,
     caller: Caller,
     headers: HeaderMap,
-    uri: Uri,
     Query(query): Query<AuditQuery>,
 ) -> Result<Json<AuditLog>> {
-    let selection = selection(&query, &app.raft.state().state)?;
-    let most = selection.most;
     let published = app.raft.state();
     let state = &published.state;
-    // The node that passes a request on has read `node`.
-    let only = query.node.as_ref().filter(|_| !was_forwarded(&headers));
-    let only = only.map(|name| state.find_node(name).map(|node| node.id).ok_or_else(|| unknown_node(name)));
-    let only = only.transpose()?;
-    let is_wanted = |node: &&Node| only.is_none_or(|only| only == node.id);
-    let me = app.raft.node_id();
-    let others = state.nodes.values().filter(|node| node.id != me && !was_forwarded(&headers));
-    let others = join_all(others.filter(is_wanted).map(|node| fetch(&app, node, &caller, &uri)));
-    let own = async {
-        match only {
-            Some(only) if only != me => Page::default(),
-            _ => app.audit.read(selection).await,
-        }
-    };
-    let (Page { records: own, mut has_more, failure }, others) = tokio::join!(own, others);
-    let name = node_name(state, me);
-    let mut items: Vec<_> = own.into_iter().map(|record| record.shown(&name)).collect();
-    let mut unanswered = Vec::from_iter(failure.map(|reason| UnreachableNode { node: name, reason }));
-    for answer in others {
-        match answer {
-            Ok(log) => {
-                items.extend(log.items);
-                unanswered.extend(log.unanswered);
-                has_more |= log.next.is_some();
-            }
-            Err(node) => unanswered.push(node),
-        }
-    }
-    items.sort_by(|a, b| (&b.at, &b.id).cmp(&(&a.at, &a.id)));
-    has_more |= items.len() > most;
-    items.truncate(most);
-    let marker = |last: &AuditRecord| Key { at: last.at.0.clone(), id: last.id.clone() }.to_string();
-    let next = items.last().filter(|_| has_more).map(marker);
-    Ok(Json(AuditLog { items, next, revision: state.revision.0, unanswered, gaps: Vec::new() }))
-}
-
-fn unknown_node(name: &str) -> Failure {
-    Failure { code: Code::InvalidQuery, ..Failure::unknown_reference("node", Kind::Node, name) }
-}
-
-fn selection(query: &AuditQuery, state: &holm_model::State) -> Result<Selection> {
-    let before = query.marker.as_deref().map(|marker| {
-        let hint = "use the `next` value of the previous page";
-        marker.parse::<Key>().map_err(|()| {
-            Failure::invalid_query("marker", format!("{marker:?} is not a valid marker")).hint(hint)
-        })
+    let cells = (!caller.cells.is_empty()).then(|| {
+        state.cells.cells.keys().copied().filter(|cell| caller.covers(state, Some(*cell))).collect()
     });
-    let filter =
-        Filter::of(query, state).map_err(|(parameter, why)| Failure::invalid_query(parameter, why))?;
-    Ok(Selection { most: checked_limit(query.limit)?, before: before.transpose()?, filter })
+    let most = u16::try_from(checked_limit(query.limit)?).unwrap_or(u16::MAX);
+    page(&app, &Read { query, most, cells }, was_forwarded(&headers)).await.map(Json)
 }
 
-/// The records of another node, for the same query.
-async fn fetch(
-    app: &App,
-    node: &Node,
-    caller: &Caller,
-    uri: &Uri,
-) -> std::result::Result<AuditLog, UnreachableNode> {
-    let target = uri.path_and_query().map_or(uri.path(), |target| target.as_str());
-    let headers = [
-        (holm::FORWARDED_BY, app.raft.node_id().0.into()),
-        // The other node trusts this node's word about the caller.
-        (holm::CALLER, caller.to_header()),
-    ];
-    let answer = peer::read_json(app.raft.trust(), node.id, &node.api_addr, target, headers);
-    let answer = tokio::time::timeout(RESPONSE_TIMEOUT, answer).await;
-    let answer = answer.unwrap_or_else(|_| Err(std::io::ErrorKind::TimedOut.into()));
-    answer.map_err(|error| UnreachableNode { node: node.name.clone(), reason: error.to_string() })
+/// Checks that a node of this cluster calls, and that it has reached the node that it wants.
+fn check_nodes(app: &App, wanted: &str, request: &Request) -> Result<()> {
+    calling_node(request).map_err(|failure| failure.hint("use `holm access audit`"))?;
+    let me = app.raft.node_id();
+    if wanted != me.to_string() {
+        return Err(Failure::new(Code::WrongState, format!("this address belongs to node {me}")));
+    }
+    Ok(())
+}
+
+async fn read_for_node(State(app): State<Shared>, node: Named, request: Request) -> Result<Json<Page>> {
+    check_nodes(&app, &node, &request)?;
+    let read = Change::<Read>::from_request(request, &()).await?.body;
+    let selection = read.selection(&app.raft.state().state)?;
+    Ok(Json(app.audit.read(selection, false).await))
+}
+
+async fn hand_over(State(app): State<Shared>, node: Named, request: Request) -> Result<Json<bool>> {
+    check_nodes(&app, &node, &request)?;
+    Ok(Json(app.audit.hand_over(Destination::Nodes).await))
+}
+
+async fn copy_from_node(State(app): State<Shared>, node: Named, request: Request) -> Result<Json<Receipt>> {
+    check_nodes(&app, &node, &request)?;
+    let batch = Change::<Batch>::from_request(request, &()).await?.body;
+    receive(&app, batch).await
+}
+
+/// The credential decides to which cell the records belong.
+async fn copy_from_cell(
+    State(app): State<Shared>,
+    caller: Caller,
+    request: Request,
+) -> Result<Json<Receipt>> {
+    let cell = calling_cell(&caller)?;
+    let name = app.raft.state().state.cells.cells.get(&cell).ok_or_else(Caller::unknown)?.name.clone();
+    let mut batch = Change::<Batch>::from_request(request, &()).await?.body;
+    batch.stream.source.cell = Some((cell, name));
+    receive(&app, batch).await
+}
+
+async fn receive(app: &App, batch: Batch) -> Result<Json<Receipt>> {
+    let receipt = app.audit.on_disk(move |store| Ok(store.receive(&batch))).await;
+    receipt.map(Json).map_err(|error| Failure::new(Code::Internal, error.to_string()))
 }

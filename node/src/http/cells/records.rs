@@ -75,9 +75,11 @@ async fn label(State(app): State<Shared>, name: Named, change: Change<LabelCell>
     params(("cell" = String, Path, description = "Name or id"), RemoveCellQuery, WriteHeaders, MatchHeader),
     responses((status = 202, body = Deleted)))]
 async fn delete(Query(query): Query<RemoveCellQuery>, request: DeleteRequest) -> Result<Answer<Deleted>> {
-    let accepted =
+    let (accepted, warnings) =
         ops::cells::remove(&request.app, &request.intent, &request.name, query.confirm_cell_gone).await?;
-    request.answer::<Cell>(&accepted)
+    let mut answer = request.answer::<Cell>(&accepted)?;
+    answer.body.warnings = warnings;
+    Ok(answer)
 }
 
 impl Listed for Cell {

@@ -75,6 +75,8 @@ pub async fn leave(app: &App, intent: &Intent, without_top: bool) -> Result<(Acc
     let top = published.state.top.clone().ok_or_else(no_cell)?;
     let secret = String::from_utf8_lossy(top.secret.reveal());
     let endpoint = TopEndpoint { addresses: &top.addresses, fingerprint: top.fingerprint, secret: &secret };
+    // The top accepts no records after the cell has left.
+    app.audit.hand_over(crate::audit::Destination::Top).await;
     match post::<serde_json::Value>(endpoint, LEAVE, &serde_json::json!({})).await {
         // The top has removed this cell already.
         Err(top_client::Error::Refused(problem)) if problem.code == Code::Unauthenticated => {}

@@ -1,0 +1,183 @@
+//! Finds the records that none of the responding nodes has. Pure.
+
+use std::collections::BTreeMap;
+
+use holm_api::text::count;
+use holm_api::{AuditGap, Timestamp};
+use holm_model::cell::Cell;
+use holm_model::{ClusterId, State};
+use serde::{Deserialize, Serialize};
+
+use super::read::{Page, Selection};
+use super::record::Record;
+use super::store::Progress;
+use super::stream::{Class, Position, Source, Stream};
+use crate::host::clock::timestamp;
+
+/// Most spans of one holding. Everything before them is reported as one gap.
+const SPANS_MAX: usize = 16;
+
+/// The part of a stream that one node has.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Holding {
+    pub stream: Stream,
+    /// Newest first.
+    spans: Vec<Span>,
+    last: Position,
+    offered: Position,
+    failure: Option<String>,
+}
+
+/// Records with consecutive numbers.
+#[derive(Debug, Serialize, Deserialize)]
+struct Span {
+    first: u64,
+    last: u64,
+    since: String,
+    until: String,
+}
+
+impl Holding {
+    pub(super) fn new(stream: Stream, Progress { last, offered, failure }: Progress) -> Self {
+        Self { stream, spans: Vec::new(), last, offered, failure }
+    }
+
+    /// Notes the record that precedes those noted so far.
+    pub(super) fn add_earlier(&mut self, number: u64, at: &str) {
+        if let Some(span) = self.spans.last_mut().filter(|span| span.first.checked_sub(1) == Some(number)) {
+            span.first = number;
+            at.clone_into(&mut span.since);
+        } else if self.spans.len() < SPANS_MAX {
+            self.spans.push(Span { first: number, last: number, since: at.to_owned(), until: at.to_owned() });
+        }
+    }
+}
+
+/// The gaps in the period that a merged page covers.
+pub fn find(page: &Page, state: &State, selection: &Selection) -> Vec<AuditGap> {
+    let mut streams = BTreeMap::<&Stream, Vec<&Holding>>::new();
+    for holding in &page.holdings {
+        streams.entry(&holding.stream).or_default().push(holding);
+    }
+    let mut gaps = page.losses.clone();
+    for (stream, holdings) in &streams {
+        if selection.may_see(stream.source.cell_id())
+            && (stream.class == Class::Refusals || !selection.filter.only_refusals)
+        {
+            gaps.extend(of_stream(stream, holdings));
+        }
+    }
+    for cell in state.cells.cells.values().filter(|cell| selection.has_cell(cell.id, &cell.name)) {
+        let has_sent = streams.keys().any(|stream| stream.source.cell_id() == Some(cell.id));
+        if has_sent || selection.node.is_none() {
+            gaps.extend(of_cell(cell, has_sent));
+        }
+    }
+    let start = page.records.get(selection.most).map(|(key, _)| &key.at).or(selection.filter.since.as_ref());
+    let end = selection.filter.until.as_ref();
+    gaps.retain(|gap| {
+        gap.until.as_ref().zip(start).is_none_or(|(until, start)| until.0 >= *start)
+            && gap.since.as_ref().zip(end).is_none_or(|(since, end)| since.0 <= *end)
+    });
+    gaps.sort_by(|a, b| a.message.cmp(&b.message));
+    gaps.dedup();
+    gaps
+}
+
+fn of_stream(stream: &Stream, holdings: &[&Holding]) -> Vec<AuditGap> {
+    let node = stream.source.full_name();
+    let noun = if stream.class == Class::Refusals { "refusal" } else { "change" };
+    let gap = |since: Option<&String>, until: Option<&String>, records: u64, cause: &str| {
+        let amount = count(usize::try_from(records).unwrap_or(usize::MAX), noun);
+        let period = match (since, until) {
+            (Some(since), Some(until)) => format!(" between {since} and {until}"),
+            (Some(since), None) => format!(" after {since}"),
+            (None, Some(until)) => format!(" before {until}"),
+            (None, None) => String::new(),
+        };
+        AuditGap {
+            cell: stream.source.cell.clone().map(|(_, name)| name),
+            node: Some(node.clone()),
+            since: since.cloned().map(Timestamp),
+            until: until.cloned().map(Timestamp),
+            records: Some(records),
+            message: format!("the audit log lacks {amount} on node `{node}`{period}: {cause}"),
+        }
+    };
+    let mut spans: Vec<_> = holdings.iter().flat_map(|holding| &holding.spans).collect();
+    spans.sort_by_key(|span| span.first);
+    let (mut gaps, mut reached, mut since) = (Vec::new(), 0, None);
+    for span in spans {
+        let missing = span.first.saturating_sub(reached).saturating_sub(1);
+        if missing > 0 {
+            gaps.push(gap(
+                since,
+                Some(&span.since),
+                missing,
+                "the log reached its size limit, or could not be written",
+            ));
+        }
+        if span.last > reached {
+            (reached, since) = (span.last, Some(&span.until));
+        }
+    }
+    let offered = holdings.iter().map(|holding| holding.offered).max().unwrap_or_default();
+    if stream.source.cell.is_some()
+        && holdings.iter().all(|holding| holding.last < offered)
+        && offered.number > reached
+    {
+        let cause = holdings.iter().find_map(|holding| holding.failure.as_deref());
+        gaps.push(gap(since, None, offered.number - reached, cause.unwrap_or("the copy is not complete")));
+    }
+    gaps
+}
+
+fn of_cell(cell: &Cell, has_sent: bool) -> Option<AuditGap> {
+    let name = &cell.name;
+    let message = if !has_sent {
+        format!(
+            "no audit records of cell `{name}` were found. Cells send them from release 0.6.0 on. To read them in the cell, \
+             run `holm --in-cell {name} access audit`"
+        )
+    } else if !cell.up {
+        let since = timestamp(cell.up_changed_at);
+        format!(
+            "the latest audit records of cell `{name}` may be missing, because it is unreachable since {since}"
+        )
+    } else if cell.summary.as_ref().is_some_and(|summary| summary.nodes_up < summary.nodes) {
+        format!("the latest audit records of cell `{name}` may be missing, because one of its nodes is down")
+    } else {
+        return None;
+    };
+    // The link failed some time before the top noticed it, so the start is unknown.
+    Some(AuditGap { cell: Some(name.clone()), node: None, since: None, until: None, records: None, message })
+}
+
+/// The gap that a record of the class `Losses` describes. `source` has written it.
+pub(super) fn of_loss(note: Record, source: &Source, selection: &Selection) -> Option<AuditGap> {
+    let node =
+        (!note.path.is_empty()).then(|| Source { name: note.path.clone(), ..source.clone() }.full_name());
+    let is_wanted = match note.cell_id.zip(note.cell.as_ref()) {
+        Some((id, name)) => selection.has_cell(ClusterId(id), name),
+        None => selection.may_see(None),
+    };
+    if !is_wanted || selection.node.as_ref().zip(node.as_ref()).is_some_and(|(wanted, node)| wanted != node) {
+        return None;
+    }
+    let owner = match &node {
+        Some(node) => format!("node `{node}`"),
+        None => format!("cell `{}`", note.cell.as_ref()?),
+    };
+    let message = format!(
+        "audit records of {owner} may be missing. It was removed at {}, and {}",
+        note.at, note.reason?
+    );
+    Some(AuditGap {
+        cell: note.cell,
+        node,
+        since: None,
+        until: Some(Timestamp(note.at)),
+        records: None,
+        message,
+    })
+}

@@ -1,0 +1,32 @@
+//! The audit log of the whole cluster. It is outside Raft, so the nodes call each other directly.
+
+pub mod list;
+pub mod removal;
+
+use std::io;
+use std::time::Duration;
+
+use holm_model::node::Node;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+use crate::app::App;
+use crate::peer;
+
+/// The calls between nodes.
+pub const COPY: &str = "/v1/from-nodes/{node}/audit/copy";
+pub const READ: &str = "/v1/from-nodes/{node}/audit/read";
+pub const HAND_OVER: &str = "/v1/from-nodes/{node}/audit/hand-over";
+
+/// Makes one of these calls. The error for a node of an earlier release has the kind `NotFound`.
+pub async fn call<T: DeserializeOwned>(
+    app: &App,
+    node: &Node,
+    route: &str,
+    body: &impl Serialize,
+    timeout: Duration,
+) -> io::Result<T> {
+    let (path, body) = (route.replace("{node}", &node.id.to_string()), serde_json::to_vec(body)?);
+    let response = peer::exchange_json(app.raft.trust(), node.id, &node.api_addr, &path, body);
+    tokio::time::timeout(timeout, Box::pin(response)).await?
+}
