@@ -4,6 +4,7 @@ mod access;
 mod addresses;
 mod alerts;
 mod audit;
+mod audit_copies;
 mod backup_mounts;
 mod backups;
 mod bad_values;

@@ -1,0 +1,126 @@
+//! The audit log outlasts the nodes and cells that wrote it.
+
+use std::fs;
+use std::path::PathBuf;
+
+use holm_testing::{send_signal, until_some};
+use nix::sys::signal::Signal;
+
+use crate::cluster::Cluster;
+use crate::lost_disks::until;
+
+/// A closed cluster, in which `anna` is logged in.
+fn up(nodes: u8) -> Option<Cluster> {
+    let mut cluster = Cluster::down()?;
+    cluster.good(&format!("dev up --nodes {nodes} --hypervisor simulated"));
+    let root = format!("--endpoint unix:{}/api.sock", field(&cluster, 0, "run_dir"));
+    cluster.good(&format!("{root} access close"));
+    let login = cluster.good(&format!("{root} access token create anna --role administrator"));
+    let endpoints: Vec<_> = (0..usize::from(nodes)).map(|node| endpoint(&cluster, node)).collect();
+    cluster.variables =
+        vec![("HOLM_TOKEN", login.trim().to_owned()), ("HOLM_ENDPOINTS", endpoints.join(","))];
+    Some(cluster)
+}
+
+fn endpoint(cluster: &Cluster, node: usize) -> String {
+    format!("https://{}", field(cluster, node, "api"))
+}
+
+fn field(cluster: &Cluster, node: usize, name: &str) -> String {
+    cluster.dev.nodes()[node][name].as_str().unwrap().to_owned()
+}
+
+/// Lets `ben` delete a VM through one node.
+fn delete_vm(cluster: &Cluster, node: usize) {
+    fs::write(cluster.path("disk"), [1; 4096]).unwrap();
+    cluster.good("image import @/disk --name small");
+    cluster.good("vm create till --image small --memory 64M --disk 1G");
+    let login = cluster.good("access token create ben --role operator");
+    let mut command =
+        cluster.command(&format!("--endpoint {} vm delete till --purge", endpoint(cluster, node)));
+    let output = command.env("HOLM_TOKEN", login.trim()).output().unwrap();
+    crate::cluster::succeeded("ben deletes the VM", output);
+}
+
+/// Judges by the files, and not by Holm's response.
+fn until_copied_to(cluster: &Cluster, node: usize) {
+    let dir = PathBuf::from(field(cluster, node, "data_dir")).join("audit-copies");
+    until("the deletion is copied", || {
+        let files = fs::read_dir(&dir).into_iter().flatten();
+        files
+            .map(|file| fs::read_to_string(file.unwrap().path()).unwrap())
+            .any(|text| text.contains(r#""method":"DELETE","path":"/v1/vms/"#))
+    });
+}
+
+/// The actor and the node of each deletion of a VM.
+fn deletions(cluster: &Cluster, options: &str) -> Vec<String> {
+    let records = cluster.list(&format!("access audit {options}"));
+    let deletions = records.iter().filter(|it| it["what"].as_str().unwrap().starts_with("DELETE /v1/vms/"));
+    deletions.map(|it| ["actor", "node"].map(|name| it[name].as_str().unwrap()).join(" ")).collect()
+}
+
+/// Repeats a removal until the cluster has noticed the loss, and returns its warnings.
+fn remove(cluster: &Cluster, line: &str) -> String {
+    let output = until_some(line, || Some(cluster.run(line)).filter(|output| output.status.success()));
+    String::from_utf8(output.stderr).unwrap()
+}
+
+#[test]
+fn deletion_is_shown_after_the_loss_of_its_node() {
+    let Some(cluster) = up(3) else { return };
+    let name = field(&cluster, 1, "name");
+    delete_vm(&cluster, 1);
+    until_copied_to(&cluster, 0);
+    assert_eq!(deletions(&cluster, "--vm till"), [format!("ben {name}")]);
+    assert_eq!(cluster.warnings("access audit"), "");
+
+    send_signal(cluster.dev.pid(1), Signal::SIGKILL);
+    let warnings = remove(&cluster, &format!("node remove {name} --confirm-node-off"));
+    assert!(warnings.contains(&format!("audit records of node `{name}` may be lost")), "{warnings}");
+    until_copied_to(&cluster, 2);
+    send_signal(cluster.dev.pid(0), Signal::SIGKILL);
+    assert_eq!(deletions(&cluster, &format!("--node {name}")), [format!("ben {name}")]);
+}
+
+#[test]
+fn node_that_removes_itself_leaves_its_records_and_no_gap() {
+    let Some(cluster) = up(3) else { return };
+    let (name, api) = (field(&cluster, 2, "name"), endpoint(&cluster, 2));
+    delete_vm(&cluster, 2);
+    let warnings = remove(&cluster, &format!("--endpoint {api} node remove {name}"));
+    assert!(!warnings.contains("audit"), "{warnings}");
+    send_signal(cluster.dev.pid(2), Signal::SIGKILL);
+    assert_eq!(deletions(&cluster, "--vm till"), [format!("ben {name}")]);
+    assert!(cluster.list("access audit").iter().any(|it| it["what"] == format!("leave {name}")));
+    until("the log has no gap", || cluster.warnings("access audit").is_empty());
+}
+
+#[test]
+fn top_shows_a_deletion_after_the_loss_of_the_cell_and_of_its_own_node() {
+    let (Some(top), Some(cell)) = (up(3), up(1)) else { return };
+    cell.good(&format!("cell join {} --name berlin", top.good("cell token create").trim()));
+    let expected = [format!("ben {}@berlin", field(&cell, 0, "name"))];
+    // The cell must catch up after an outage.
+    let signal_top = |signal| {
+        for node in 0..3 {
+            send_signal(top.dev.pid(node), signal);
+        }
+    };
+    signal_top(Signal::SIGSTOP);
+    delete_vm(&cell, 0);
+    signal_top(Signal::SIGCONT);
+    until_copied_to(&top, 0);
+    until_copied_to(&top, 1);
+
+    cell.dev.kill_daemons();
+    send_signal(top.dev.pid(0), Signal::SIGKILL);
+    until("the absence is a gap", || {
+        top.warnings("access audit").contains("records of cell `berlin` may be missing")
+    });
+    let warnings = remove(&top, "cell remove berlin --confirm-cell-gone");
+    assert!(warnings.contains("audit records of cell `berlin` may be lost"), "{warnings}");
+    until_copied_to(&top, 2);
+    assert_eq!(deletions(&top, "--vm till@berlin"), expected);
+    assert!(top.warnings("access audit").contains("cell `berlin` may be missing. It was removed"));
+}
