@@ -16,6 +16,8 @@ use crate::host::clock::timestamp;
 
 /// Most spans of one holding. Everything before them is reported as one gap.
 const SPANS_MAX: usize = 16;
+/// The beginnings of the releases that send no records.
+const EARLIER_RELEASES: [&str; 5] = ["0.1.", "0.2.", "0.3.", "0.4.", "0.5."];
 
 /// The part of a stream that one node has.
 #[derive(Debug, Serialize, Deserialize)]
@@ -134,9 +136,13 @@ fn of_stream(stream: &Stream, holdings: &[&Holding]) -> Vec<AuditGap> {
 
 fn of_cell(cell: &Cell, has_sent: bool) -> Option<AuditGap> {
     let name = &cell.name;
-    let message = if !has_sent {
+    let mut releases =
+        cell.summary.iter().flat_map(|summary| &summary.hosts).flat_map(|hosts| &hosts.releases);
+    let is_earlier =
+        releases.any(|release| EARLIER_RELEASES.iter().any(|earlier| release.starts_with(earlier)));
+    let message = if !has_sent || is_earlier {
         format!(
-            "no audit records of cell `{name}` were found. Cells send them from release 0.6.0 on. To read them in the cell, \
+            "audit records of cell `{name}` are missing. Nodes send them from release 0.6.0 on. To read them in the cell, \
              run `holm --in-cell {name} access audit`"
         )
     } else if !cell.up {

@@ -16,7 +16,7 @@ use crate::app::{App, Shared};
 use crate::audit::{Batch, Destination, Position, Receipt, Stream};
 use crate::cells::exchange::AUDIT;
 use crate::cells::top_client::{self, TopEndpoint};
-use crate::ops::audit::{COPY, call};
+use crate::ops::audit::{COPY, call, removal};
 use crate::tasks::Backoff;
 
 /// Number of nodes to which all streams are copied.
@@ -67,8 +67,14 @@ pub async fn run(app: Shared, destination: Destination) {
     let mut changes = app.audit.store().changes.subscribe();
     let mut links = BTreeMap::new();
     let rounds = async {
+        let mut before = app.raft.state();
         loop {
-            states.borrow_and_update();
+            let now = states.borrow_and_update().clone();
+            let leads = app.raft.status().borrow().leading;
+            if leads && destination == Destination::Nodes {
+                removal::note_replacements(&app, &before.state, &now.state).await;
+            }
+            before = now;
             let change = *changes.borrow_and_update();
             let Round { is_copied, again_at } = round(&app, destination, &mut links).await;
             if is_copied {

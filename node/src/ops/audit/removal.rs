@@ -4,7 +4,7 @@ use std::io;
 use std::time::Duration;
 
 use holm_model::node::Node;
-use holm_model::{ClusterId, Timestamp};
+use holm_model::{ClusterId, State, Timestamp};
 
 use super::list::{self, Read};
 use super::{HAND_OVER, call};
@@ -75,6 +75,20 @@ pub async fn prepare_node(app: &App, intent: &Intent, node: &Node) -> Option<Los
     };
     let note = Record { path: node.name.clone(), reason: Some(cause), ..Record::default() };
     Some(Loss { owner: format!("node `{}`", node.name), note })
+}
+
+/// Records a gap for each dead node that a new one has replaced. The join removes it, so there is no request to warn.
+pub async fn note_replacements(app: &App, before: &State, now: &State) {
+    let is_replaced = |old: &&Node| !old.up && now.find_node(&old.name).is_some_and(|new| new.id != old.id);
+    let note = |old: &Node| Record {
+        path: old.name.clone(),
+        reason: Some(unreachable(old.up_changed_at)),
+        ..Record::default()
+    };
+    let notes: Vec<_> = before.nodes.values().filter(is_replaced).map(note).collect();
+    for note in notes {
+        app.audit.note_loss(note).await;
+    }
 }
 
 /// Checks whether records of `cell` are still outstanding.
