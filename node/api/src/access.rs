@@ -61,6 +61,9 @@ pub struct JoinToken {
     /// null otherwise.
     pub token: Option<String>,
     pub revision: u64,
+    /// The name of the creator. It is unknown for tokens from before cluster version 9.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub created_by: Option<String>,
 }
 
 /// Body of `POST /v1/join-tokens`.
@@ -113,9 +116,22 @@ pub struct AccessToken {
     /// The requirements for the labels of the cells that the token is limited to. Empty for no limit.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub cells: Vec<Requirement>,
-    /// The name of the creator. It is unknown for tokens from before cluster version 9.
+    /// The name of the creator. It is unknown for tokens from before cluster version 9. A copy of a top's token
+    /// has `top/NAME`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub created_by: Option<String>,
+    /// Omitted when the token is created, and by releases up to 0.5.0.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub last_use: Option<LastUse>,
+}
+
+/// The latest request with a token, according to the present nodes and cells.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct LastUse {
+    /// Null if no request is recorded.
+    pub at: Option<Timestamp>,
+    /// The reasons why a later request may be missing, such as `node n2 did not respond`.
+    pub gaps: Vec<String>,
 }
 
 impl AccessToken {

@@ -40,6 +40,7 @@ pub mod node;
 pub mod openstack;
 pub mod operation;
 pub mod password;
+pub mod person;
 pub mod policy;
 pub mod problem;
 pub mod project;

@@ -192,6 +192,7 @@ mod tests {
             effective_role: None,
             cells: Vec::new(),
             created_by: None,
+            last_use: None,
         };
         let tokens = [
             token("ci", AccessRole::Operator, Some("shop"), Some(at("14:30:00"))),
@@ -247,6 +248,7 @@ mod tests {
     #[test]
     fn join_tokens() {
         let token = JoinToken {
+            created_by: None,
             replaces: None,
             for_cells: false,
             id: id(7),

@@ -36,6 +36,7 @@ fn access_token() -> AccessToken {
         effective_role: None,
         cells: Vec::new(),
         created_by: None,
+        last_use: None,
     }
 }
 

@@ -77,6 +77,7 @@ fn shown(state: &Model, token: &access::AccessToken) -> AccessToken {
         created_at: timestamp(token.created_at),
         expires_at: token.expires_at.map(timestamp),
         token: None,
+        last_use: None,
         owner: token
             .delegation
             .as_ref()

@@ -64,6 +64,7 @@ fn shown(state: &Model, token: &access::JoinToken) -> JoinToken {
         replaces: token.replaces.map(|by| node_name(state, by.node)),
         for_cells: token.for_cells,
         token: None,
+        created_by: token.creator.as_ref().map(|it| it.name.clone()),
         revision: token.revision.0,
     }
 }
