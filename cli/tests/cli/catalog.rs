@@ -84,10 +84,11 @@ async fn catalogue_images_are_verified_and_imported_on_first_use() {
     for name in ["almalinux:10", "alpine:3.24", "fedora:45", "ubuntu:24.04"] {
         let image = json(&dev.good(&["image", "import", name, "--mirror", mirror, "-o", "json"]));
         assert_eq!(image["name"], name.replace(':', "-"));
+        assert_eq!(image["properties"]["holm:from_vm"], "false");
     }
 
     let is_warned = |source: &str, name: &str| {
-        let output = dev.holm(&["image", "import", source, "--name", name, "--mirror", mirror]);
+        let output = dev.holm_with(&["image", "import", source, "--name", name, "--mirror", mirror], &[]);
         assert!(output.status.success(), "{}", stderr(&output));
         stderr(&output).contains("all projects can use image")
     };

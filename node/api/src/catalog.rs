@@ -24,11 +24,6 @@ pub struct CatalogImage {
 }
 
 impl CatalogImage {
-    /// The property that lets readers download the image when it is stored as `name`. Nodes recognise it under its usual name.
-    pub fn property_for(&self, name: &str) -> Option<(String, String)> {
-        (name != self.image_name).then(|| (FROM_VM.to_owned(), false.to_string()))
-    }
-
     /// Replaces the official address. A mirror of one distribution takes precedence over a mirror of all.
     ///
     /// # Errors
@@ -72,6 +67,11 @@ pub fn all() -> Vec<CatalogImage> {
         ubuntu("24.04", "noble"),
         ubuntu("26.04", "resolute"),
     ]
+}
+
+/// The property of a stored image that came from the catalogue. It lets readers download the image.
+pub fn public_property() -> (String, String) {
+    (FROM_VM.to_owned(), false.to_string())
 }
 
 /// The image with this name, in any case of letters.

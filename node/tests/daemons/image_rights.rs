@@ -29,12 +29,12 @@ async fn imported_system_needs_an_operator_of_its_project() {
     ];
     let warned =
         images.each_ref().map(|image| image["warnings"].to_string().contains("all projects can use"));
-    assert_eq!(warned, [true, false, false, false]);
+    assert_eq!(warned, [true, false, true, false]);
 
     for (name, role, project, expected) in [
-        ("anna", "reader", None, [403, 403, 200, 200]),
-        ("ben", "reader", Some("shop"), [403, 403, 200, 200]),
-        ("carl", "operator", Some("shop"), [403, 200, 200, 200]),
+        ("anna", "reader", None, [403, 403, 403, 200]),
+        ("ben", "reader", Some("shop"), [403, 403, 403, 200]),
+        ("carl", "operator", Some("shop"), [403, 200, 403, 200]),
         ("dora", "operator", Some("default"), [200, 404, 200, 200]),
         ("emil", "operator", None, [200, 200, 200, 200]),
     ] {
@@ -49,6 +49,26 @@ async fn imported_system_needs_an_operator_of_its_project() {
                 image["name"]
             );
         }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn operator_downloads_the_shared_image_of_their_vm() {
+    let daemon = Daemon::first().await;
+    daemon.post("/v1/projects", json!({"name": "shop"})).await.expect(201);
+    let image = import(&daemon, "default", "name=base").await;
+    let mut logins = Vec::new();
+    for role in ["operator", "reader"] {
+        let token = json!({"name": role, "role": role, "project": "shop"});
+        let token = daemon.post("/v1/access-tokens", token).await.expect(201).json;
+        logins.push(format!("Bearer {}", token["token"].as_str().unwrap()));
+    }
+    let vm = json!({"name": "till", "image": "base", "memory_mib": 64, "disk_gib": 1});
+    for (project, status) in [("default", 403), ("shop", 200)] {
+        let headers = [("holm-project", project), ("content-type", "application/json")];
+        daemon.send(Method::POST, "/v1/vms", &headers, vm.to_string().into()).await.expect(202);
+        assert_eq!(download(&daemon, &logins[0], &image["id"]).await, status);
+        assert_eq!(download(&daemon, &logins[1], &image["id"]).await, 403);
     }
 }
 

@@ -36,9 +36,10 @@ pub fn complete(typed: &Import) -> Result<Import, Error> {
     let image =
         on_mirror(catalog::find(&typed.source).ok_or_else(|| unknown(&typed.source))?, &typed.mirror)?;
     typed.source = format!("{}/{}", image.base_url, image.path);
-    let published = typed.name.as_deref().and_then(|name| image.property_for(name));
-    let published = published.filter(|(key, _)| typed.properties.iter().all(|(given, _)| given != key));
-    typed.properties.extend(published);
+    let (key, value) = catalog::public_property();
+    if typed.properties.iter().all(|(given, _)| *given != key) {
+        typed.properties.push((key, value));
+    }
     if typed.sha256.is_none() {
         typed.checksum_file.get_or_insert(format!("{}/{}", image.base_url, image.checksum_path));
     }

@@ -55,7 +55,6 @@ async fn image(
     let names = axum::RequestExt::extract_parts::<Path<(String, String)>>(&mut request).await;
     let Path((name, sha256)) = names.map_err(|_| Failure::invalid("backup", "is not valid UTF-8"))?;
     let backup = files::readable(&app, &caller, &project, &name).await?;
-    crate::ops::images::download::admit_copy(&app.raft.state().state, &caller, &sha256)?;
     Ok(respond(files::image(&app, &backup, &sha256).await?))
 }
 

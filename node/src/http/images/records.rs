@@ -75,7 +75,8 @@ async fn delete(request: DeleteRequest) -> Result<Answer<Deleted>> {
 /// Download an image's file.
 ///
 /// The file comes from this node or from another node that holds it. `Range` is supported. A disk requires the role operator
-/// in the image's project, unless it is an ISO, comes from the catalogue or has the property `holm:from_vm=false`.
+/// in the image's project or in one with a VM from it, unless it is an ISO,
+/// comes from the catalogue or has the property `holm:from_vm=false`.
 #[documented(get, path = "/v1/images/{image}/data", tag = "images",
     params(("image" = String, Path, description = "Name or id"), ReadQuery, ProjectHeader,
         ("Range" = Option<String>, Header, description = "One range of bytes")),

@@ -9,7 +9,7 @@ use holm_model::reply::Kind;
 use holm_model::{Command, ImageId, State, command, limits};
 use uuid::Uuid;
 
-use super::{find, find_queued, privacy};
+use super::{find, find_queued};
 use crate::app::App;
 use crate::ops::{
     Accepted, Basis, Failure, Intent, Project, Result, checked_name, perform, perform_until_current,
@@ -88,11 +88,7 @@ pub async fn update(
         .try_for_each(|(key, _)| check_has_effect(key))?;
     perform(&app.raft, intent, Basis::of(Kind::Image, name), |state| {
         let id = find_in(state, &intent.project, name, stage)?;
-        let PatchImage { name, mut properties } = body.clone();
-        let renamed = state.images.get(&id).zip(name.as_deref());
-        if let Some(mark) = renamed.and_then(|(image, name)| privacy::mark_of_rename(image, name)) {
-            properties.entry(FROM_VM.to_owned()).or_insert(Some(mark));
-        }
+        let PatchImage { name, properties } = body.clone();
         Ok(Command::UpdateImage(command::UpdateImage { id, name, properties, expected: intent.expected }))
     })
     .await

@@ -1,9 +1,11 @@
 //! Decides who may download the file of an image.
 
-use holm_api::Code;
+use holm_api::{Code, catalog};
 use holm_model::access::AccessRole;
+use holm_model::cell::Cell;
 use holm_model::cell_vm::CellVm;
 use holm_model::image::{FROM_VM, Image};
+use holm_model::secret::Digest;
 use holm_model::{ClusterId, ImageId, Kind, State};
 
 use super::privacy::is_private;
@@ -25,27 +27,16 @@ pub fn admit(state: &State, caller: &Caller, image: &Image, reference: &str) -> 
         let detail = format!("the top has not given image `{}` to this cell", image.name);
         return Err(Failure::new(Code::Forbidden, detail).hint("send it with `holm image push` on the top"));
     }
-    check_user(caller, image)?;
+    check_user(state, caller, image)?;
     notes::download(Kind::Image, &image.name);
     Ok(())
 }
 
-/// Checks the download of an image's copy in a backup. A copy of a deleted image belongs to the backup alone.
-pub fn admit_copy(state: &State, caller: &Caller, sha256: &str) -> Result<()> {
-    // It becomes part of a path, which has other spellings.
-    if !sha256.bytes().all(|byte| byte.is_ascii_hexdigit()) {
-        return Err(Failure::not_found(Kind::Image, sha256));
-    }
-    let is_usable = |image: &Image| caller.project.as_deref().is_none_or(|own| image.is_usable_by(own));
-    let same = state.images.values().filter(|image| image.sha256 == sha256 && is_usable(image));
-    same.map(|image| check_user(caller, image)).reduce(Result::or).unwrap_or(Ok(()))
-}
-
-fn check_user(caller: &Caller, image: &Image) -> Result<()> {
+fn check_user(state: &State, caller: &Caller, image: &Image) -> Result<()> {
     let Image { name, project, .. } = image;
-    let is_owner =
-        caller.role >= AccessRole::Operator && caller.project.as_ref().is_none_or(|own| own == project);
-    if is_owner || !is_private(image) {
+    let is_entitled = caller.role >= AccessRole::Operator
+        && caller.project.as_ref().is_none_or(|own| own == project || has_vm_from(state, own, image));
+    if is_entitled || !is_private(image) || was_downloaded_from_catalog(state, image) {
         return Ok(());
     }
     let detail = format!(
@@ -55,6 +46,43 @@ fn check_user(caller: &Caller, image: &Image) -> Result<()> {
     Err(Failure::new(Code::Forbidden, detail).hint(format!(
         "if it has no private data, such an operator can run `holm image set {name} --property {FROM_VM}=false --project {project}`"
     )))
+}
+
+/// Whether a VM of `project` was made from the image. The project then has its data already, and the VM's backup needs the file.
+fn has_vm_from(state: &State, project: &str, image: &Image) -> bool {
+    // `holm vm backup` asks for any image with the same bytes.
+    let is_same = |other: &Image| other.sha256 == image.sha256;
+    let in_cell = |vm: &CellVm| {
+        let cell = vm.cell.and_then(|cell| state.cells.cells.get(&cell));
+        match state.find_usable_image(project, &vm.image) {
+            Some(named) if is_same(named) => true,
+            Some(named) if cell.is_some_and(|cell| holds(cell, named)) => false,
+            // The cell reports only its own name for the VM's image.
+            _ => cell.is_some_and(|cell| holds(cell, image)),
+        }
+    };
+    let mut here =
+        state.vms_of(project).flat_map(|vm| vm.spec.images()).filter_map(|id| state.images.get(&id));
+    image.is_usable_by(project) && (here.any(is_same) || state.cells.vms_of(project).any(in_cell))
+}
+
+fn holds(cell: &Cell, image: &Image) -> bool {
+    image
+        .sha256
+        .parse::<Digest>()
+        .is_ok_and(|digest| cell.summary.as_ref().is_some_and(|it| it.images.contains(&digest)))
+}
+
+/// Releases up to 0.5.0 recorded the source of an image only in the list of recent downloads.
+fn was_downloaded_from_catalog(state: &State, image: &Image) -> bool {
+    !image.properties.contains_key(FROM_VM)
+        && state.downloads.values().any(|download| {
+            download.job.image == image.id
+                && catalog::find(&download.job.source).is_some()
+                // A download can also accept an image that has the name already.
+                && download.started_at <= image.created_at
+                && download.end.as_ref().is_some_and(|end| end.size_bytes == image.size_bytes)
+        })
 }
 
 /// Whether a push, a VM or a rollout gives the image to the cell.

@@ -13,7 +13,6 @@ use holm_vmm::image_store::{Upload, UploadLock, VerifiedUpload};
 use uuid::Uuid;
 
 use super::inspect::{Inspected, Inspection, inspect};
-use super::privacy::Facts;
 use super::uploads::{Interruption, fill, store_failure};
 use super::{appliance, release};
 use crate::app::{App, Shared};
@@ -157,17 +156,11 @@ async fn store(
         }
     };
     // Properties from the request override those of a queued image, which override those found in the file.
-    let queued = import.queued.and_then(|id| app.raft.state().state.queued_images.get(&id).cloned());
-    if let Some(queued) = &queued {
+    if let Some(queued) = import.queued.and_then(|id| app.raft.state().state.queued_images.get(&id).cloned())
+    {
         inspected.properties.retain(|key, _| !queued.properties.contains_key(key));
     }
     inspected.properties.extend(import.properties.clone());
-    if queued.is_none_or(|it| !it.properties.contains_key(image::FROM_VM)) {
-        let disk_bytes = inspected.disk.as_ref().map_or(0, |disk| disk.size_bytes);
-        let facts = Facts { name, kind: inspected.kind, disk_bytes, properties: &inspected.properties };
-        let mark = facts.mark_of_import(&import.query);
-        inspected.properties.extend(mark.map(|value| (image::FROM_VM.to_owned(), value)));
-    }
     let warnings = std::mem::take(&mut inspected.warnings);
     Ok((record(app, intent, name, import.queued, import.id, inspected).await?, warnings))
 }

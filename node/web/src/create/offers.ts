@@ -41,7 +41,7 @@ export function isIso(image: Image | undefined): boolean {
 
 /** Whether the image came from the archive of a VM that has its own identity. */
 export function isExistingSystem(image: Image | undefined): boolean {
-  return image?.properties?.ova_no_seed === 'true' && !image.properties['holm:from_vm'];
+  return image?.properties?.ova_no_seed === 'true' && image.properties['holm:from_vm'] !== 'true';
 }
 
 /** A record of the project hides one of `default` with the same name. */

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use holm_api::{BackupImage, Code, Image, ProjectListQuery};
+use holm_api::{BackupImage, Image, ProjectListQuery};
 
 use super::receive::Writer;
 use super::{blocking, cannot};
@@ -12,7 +12,6 @@ use crate::client::body::{cut_off, next_bytes};
 use crate::client::path;
 use crate::commands::Context;
 use crate::error::Error;
-use crate::output;
 use crate::progress::Progress;
 use crate::store::Store;
 
@@ -53,22 +52,10 @@ pub async fn save(
         }
         let query = ProjectListQuery { all_projects, ..ProjectListQuery::default() };
         let here: Vec<Image> = cx.client.list("/v1/images", &query).await?;
-        let same = here.iter().filter(|here| here.sha256 == image.sha256);
-        // The caller may be refused a shared image, but not the project's own copy of it.
-        let same = same.min_by_key(|here| here.project == "default");
+        let same = here.iter().find(|here| here.sha256 == image.sha256);
         let same = same.ok_or_else(|| Error::failed(format!("image {} no longer exists", image.name)))?;
         let target = path::of("images", &same.id.to_string(), "/data")?;
-        let mut body = match cx.client.open(&target).await {
-            Err(Error::Problem(problem)) if problem.code == Code::Forbidden => {
-                output::warn(&[format!(
-                    "the VM is saved without its image, because {}. A restore needs that image, so --keep does not count \
-                     this backup. Ask such an operator to save the VM to the same place once",
-                    problem.detail
-                )]);
-                continue;
-            }
-            opened => opened?.into_body(),
-        };
+        let mut body = cx.client.open(&target).await?.into_body();
         let (progress, mut done) = (Progress::new(), 0);
         let writer = Writer::begin(store, name, image.size_bytes);
         let received = loop {

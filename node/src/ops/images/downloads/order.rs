@@ -46,7 +46,7 @@ impl Order {
         }
         let (name, address, checksum_file) = locate(caller, body)?;
         checked_name(&name)?;
-        let published = catalog::find(&body.source).and_then(|listed| listed.property_for(&name));
+        let published = catalog::find(&body.source).map(|_| catalog::public_property());
         Ok(Self {
             name,
             source: body.source.clone(),
