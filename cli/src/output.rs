@@ -1,6 +1,7 @@
 //! Prints records: `-o table|json|yaml|name`, on stdout. Every write is checked, so that the program ends quietly when
 //! the reader closes the pipe.
 
+mod cells;
 mod fit;
 pub mod record;
 pub mod table;
@@ -56,7 +57,7 @@ impl Output {
     /// When stdout cannot be written.
     pub fn done<R: Record>(&self, record: &R, sentence: &str) -> Result<(), Error> {
         match self.format {
-            Format::Table => print(&format!("{sentence}\n")),
+            Format::Table => print(&format!("{}\n", cells::adapted(sentence))),
             _ => self.one(record),
         }
     }
@@ -84,7 +85,7 @@ impl Output {
     /// When stdout cannot be written.
     pub fn nothing(&self, sentence: &str) -> Result<(), Error> {
         match self.format {
-            Format::Table => print(&format!("{sentence}\n")),
+            Format::Table => print(&format!("{}\n", cells::adapted(sentence))),
             Format::Json | Format::Yaml => print("null\n"),
             Format::Name => Ok(()),
         }

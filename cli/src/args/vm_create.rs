@@ -13,7 +13,7 @@ use super::vm_settings::{Networks, Recovery};
 #[command(group = clap::ArgGroup::new("size").args(["flavor", "memory_mib", "iso"]).required(true).multiple(true))]
 pub struct Create {
     /// The name of the VM. Use 1 to 63 letters, digits, `-`, `_` and `.`, and begin with a letter or a digit. The
-    /// name cannot be a number or a UUID. NAME@CELL is short for --cell.
+    /// name cannot be a number or a UUID. NAME@CELL chooses the cell, and allows a name that other cells have.
     pub name: String,
     /// The name or id of the flavor that sets the VM's sizes. You can use --memory instead.
     #[arg(long)]

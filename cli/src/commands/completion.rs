@@ -9,7 +9,6 @@ use clap::{Arg, Command, CommandFactory};
 use clap_complete::engine::{ArgValueCompleter, CompletionCandidate};
 use clap_complete::env::Shells;
 use clap_complete::{CompleteEnv, Shell};
-use holm_api::vm::with_cell;
 use holm_api::{List, list};
 use serde::Deserialize;
 
@@ -87,7 +86,7 @@ async fn names(collection: &str) -> Vec<String> {
     #[derive(Deserialize)]
     struct Named {
         name: Option<String>,
-        cell: Option<String>,
+        name_with_cell: Option<String>,
         /// Stands in for the name of an operation, which has none.
         id: Option<serde_json::Value>,
     }
@@ -109,9 +108,8 @@ async fn names(collection: &str) -> Vec<String> {
     let Ok(cx) = Context::new(&global) else { return Vec::new() };
     let target = format!("/v1/{collection}?limit={}", list::MAX_LIMIT);
     let page = cx.client.get::<List<Named>>(&target).await;
-    let name = |Named { name, cell, id }| match name {
-        Some(name) => Some(with_cell(&name, cell.as_deref().filter(|_| collection == "vms"))),
-        None => id?.as_str().map(str::to_owned),
+    let name = |Named { name, name_with_cell, id }| {
+        name_with_cell.or(name).or_else(|| id?.as_str().map(str::to_owned))
     };
     page.map(|page| page.items.into_iter().filter_map(name).collect()).unwrap_or_default()
 }

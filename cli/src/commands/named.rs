@@ -26,6 +26,8 @@ pub struct ResolvedName {
     /// The cell in which a VM of a top runs.
     #[serde(default)]
     pub cell: Option<String>,
+    #[serde(default)]
+    pub name_with_cell: Option<String>,
     /// The collection that has the record, if it is an image without a file or a network without a subnet.
     #[serde(skip)]
     pub incomplete_in: Option<&'static str>,

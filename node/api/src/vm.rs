@@ -100,6 +100,9 @@ pub struct Vm {
     /// state.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cell_up: Option<bool>,
+    /// `NAME@CELL`, for a VM in a cell. A top before 0.6.0 omits it, and does not accept such names.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub name_with_cell: Option<String>,
     /// Settings that the VM could not keep in its last move to another cell, one sentence each.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub move_changes: Vec<String>,
@@ -260,7 +263,7 @@ pub struct Vm {
 impl Vm {
     /// The name for messages and commands: `till@berlin` for a VM in a cell.
     pub fn full_name(&self) -> String {
-        with_cell(&self.name, self.cell.as_deref())
+        self.name_with_cell.as_ref().unwrap_or(&self.name).clone()
     }
 
     /// The VM's image, its kernel and its initramfs, in the order in which backups list them.

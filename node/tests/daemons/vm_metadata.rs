@@ -144,10 +144,10 @@ async fn top_follows_a_rename_and_moves_a_protected_vm_with_its_tags() {
     let (top, cells) = top_with_cells(&["berlin", "hamburg"]).await;
     let web = create(&top, "web", json!({"cell": "berlin", "tags": ["prod"], "description": "Shop"})).await;
     create(&top, "db", json!({"cell": "hamburg"})).await;
-    top.post("/v1/vms/web/rename", json!({"name": "db"})).await.expect(200);
-    until_listed(&top, &[listed("db", "berlin", "ACTIVE"), listed("db", "hamburg", "ACTIVE")]).await;
-    assert_eq!(names(&top, "?name=db@berlin").await, ["db"]);
-    top.post("/v1/vms/default%2Fdb@berlin/rename", json!({"name": "shop"})).await.expect(200);
+    let taken = top.post("/v1/vms/web/rename", json!({"name": "db"})).await.expect(409).json;
+    assert_eq!(taken["code"], "name_taken");
+    assert_eq!(names(&top, "?name=web@berlin").await, ["web"]);
+    top.post("/v1/vms/default%2Fweb@berlin/rename", json!({"name": "shop"})).await.expect(200);
     until_listed(&top, &[listed("shop", "berlin", "ACTIVE"), listed("db", "hamburg", "ACTIVE")]).await;
     assert_eq!(names(&top, "?tag=prod").await, ["shop"]);
     let mac = web["ports"][0]["mac"].as_str().expect("the VM has an interface");

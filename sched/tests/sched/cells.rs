@@ -80,6 +80,7 @@ pub fn top() -> Cluster {
 
 fn request(cluster: &mut Cluster, id: VmId, memory_mib: u64, demands: Demands) {
     let vm = NewCellVm {
+        is_name_per_cell: false,
         id,
         name: format!("vm{}", id.0.as_u128()),
         size: Size { vcpus: 1, memory_mib, disk_gib: 0 },

@@ -4,7 +4,6 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use holm_api::vm::with_cell;
 use holm_api::vm::{OnNoHost, Readiness};
 use holm_api::{Code, CreateVm, CreateVmQuery, CreatedVms, Explanation, Vm};
 use hyper::Method;
@@ -30,7 +29,10 @@ pub async fn run(cx: &Context, typed: Create) -> Result<(), Error> {
     path::of("vms", &typed.name, "")?;
     let (mirror, keep) = (typed.mirror.clone(), typed.keep.clone());
     let mut body = request(typed)?;
-    body.take_cell_from_name().map_err(|why| Error::usage(format!("--cell {why}"), "name only one cell"))?;
+    // This only checks the name, before a long import. The node needs it as typed.
+    body.clone()
+        .take_cell_from_name()
+        .map_err(|why| Error::usage(format!("--cell {why}"), "name only one cell"))?;
     if let Some(source) = body.second_iso.take() {
         body.second_iso = Some(Box::pin(iso::imported(cx, source, dry_run)).await?);
     }
@@ -50,7 +52,7 @@ pub async fn run(cx: &Context, typed: Create) -> Result<(), Error> {
         body.image = Box::pin(image::catalog::ensure(cx, &body.image, &mirror, dry_run)).await?;
     }
     let start = Instant::now();
-    let look = format!("holm vm show {}", with_cell(&body.name, body.cell.as_deref()));
+    let look = format!("holm vm show {}", body.name);
     if dry_run {
         let target = path::with_query(TARGET, &CreateVmQuery { dry_run }, &[]);
         let (explanation, _) = send::<Explanation>(cx, &target, &body, &look).await?;

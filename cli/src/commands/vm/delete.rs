@@ -2,7 +2,6 @@
 
 use std::time::Instant;
 
-use holm_api::vm::with_cell;
 use holm_api::{DeleteVmQuery, Deleted, Vm};
 use hyper::Method;
 
@@ -27,8 +26,8 @@ pub async fn run(cx: &Context, typed: &Delete) -> Result<(), Error> {
             Error::print(&earlier, cx.output.format);
         }
     };
-    for ResolvedName { id, name: local_name, snapshots, cell, .. } in &vms {
-        let name = with_cell(local_name, cell.as_deref());
+    for ResolvedName { id, name: local_name, snapshots, cell, name_with_cell, .. } in &vms {
+        let name = name_with_cell.as_ref().unwrap_or(local_name).clone();
         let sent = send(cx, id, &name, typed).await;
         if sent.is_ok() && !snapshots.is_empty() {
             warn(&[format!("the snapshots of VM {name} are deleted with it: {}", snapshots.join(", "))]);

@@ -91,6 +91,7 @@ async fn which(cx: &Context, typed: &Evacuate) -> Result<Vec<ResolvedName>, Erro
     let pinned = vms.iter().filter(|vm| vm.availability == Availability::Pinned);
     let found: Vec<_> = pinned
         .map(|vm| ResolvedName {
+            name_with_cell: None,
             cell: None,
             incomplete_in: None,
             id: vm.id.to_string(),

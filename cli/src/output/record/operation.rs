@@ -89,7 +89,8 @@ pub fn progress_in_words(progress: &holm_api::OperationProgress) -> String {
 
 /// The result of a command that does not wait for its operation.
 pub fn accepted(operation: &Operation) -> String {
-    let cell = operation.cell.as_ref().map(|cell| format!(" in cell {cell}")).unwrap_or_default();
+    let cell = operation.cell.as_ref().filter(|_| crate::output::cells::are_shown());
+    let cell = cell.map(|cell| format!(" in cell {cell}")).unwrap_or_default();
     format!("{}{cell}: accepted as operation {}", operation.description, short_id(operation))
 }
 

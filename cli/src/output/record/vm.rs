@@ -54,7 +54,10 @@ impl Record for Vm {
             Power::Off => "off",
         };
         table::fields(&[
-            field("Name", self.full_name()),
+            field(
+                "Name",
+                if crate::output::cells::are_shown() { self.full_name() } else { self.name.clone() },
+            ),
             field("Id", self.id),
             project(&self.project),
             field("Description", verbatim(&self.description)),

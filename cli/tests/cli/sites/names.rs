@@ -42,5 +42,10 @@ fn cell_in_the_name_selects_one_of_equal_names() {
 
     assert!(top.good("vm delete till@hamburg").contains("VM till@hamburg deleted"));
     until_some("the name is unique", || top.run("vm show till").status.success().then_some(()));
-    assert!(top.good("vm show till").contains("till@berlin"));
+    assert!(top.good("vm show till@berlin").contains("till@berlin"));
+    assert_eq!(top.vm("till")["name_with_cell"], "till@berlin");
+
+    // A script that does not know `@CELL` sees no change.
+    top.bad(&format!("vm create till --cell hamburg {SMALL}"), &["is taken"]);
+    assert!(top.good("vm start till").contains("VM till is ACTIVE"));
 }

@@ -14,8 +14,8 @@ use crate::scheduling::{Requirement, Term, Toleration};
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct CreateVm {
-    /// A name of 1 to 63 letters, digits, `-`, `_` and `.` that is unique within the project and the cell.
-    /// `POST /v1/vms` also accepts `NAME@CELL` in place of `cell`.
+    /// A name of 1 to 63 letters, digits, `-`, `_` and `.` that is unique within the project.
+    /// `POST /v1/vms` also accepts `NAME@CELL` in place of `cell`. Other cells may then have the same name.
     pub name: String,
     /// Name or id of a flavor. If you omit it, `memory_mib` is required.
     #[serde(default, skip_serializing_if = "String::is_empty")]

@@ -69,6 +69,7 @@ pub fn building() -> Vm {
         starts_again: false,
         cell_move: None,
         cell_up: None,
+        name_with_cell: None,
         phase: None,
         allowed_actions: Vec::new(),
         pause_requested: false,

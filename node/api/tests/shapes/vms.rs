@@ -25,6 +25,7 @@ fn vm() -> Vm {
         cell: None,
         cell_move: None,
         cell_up: None,
+        name_with_cell: None,
         phase: None,
         allowed_actions: Vec::new(),
         pause_requested: false,

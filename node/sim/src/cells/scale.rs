@@ -242,6 +242,7 @@ pub fn run(scale: &Scale) -> anyhow::Result<()> {
         body: "{}".to_owned(),
         demands: Demands::default(),
         metadata: Default::default(),
+        is_name_per_cell: false,
     };
     done(&mut top, Command::CreateCellVms(CreateCellVms { vms: (0..QUEUE).map(request).collect() }));
     let chosen = per_vm(|| holm_sched::cells::choose(&top, NOW).map_or(1, |choice| choice.chosen.len()));

@@ -283,6 +283,7 @@ impl World {
                 body: "{}".to_owned(),
                 demands: Demands { fail, ..Demands::default() },
                 metadata: Default::default(),
+                is_name_per_cell: false,
             };
             let reply = self.top.ask(self.now, Command::CreateCellVms(CreateCellVms { vms: vec![vm] }));
             if matches!(reply, Reply::Done(_)) {

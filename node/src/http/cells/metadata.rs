@@ -26,7 +26,7 @@ const REPORT_TIMEOUT: Duration = Duration::from_secs(2);
 /// Longest body of a request to rename a VM, in bytes.
 const BODY_MAX: usize = 4096;
 
-/// Passes a rename on, unless a VM with the new name is in the same cell or on its way there.
+/// Passes a rename on, unless the top or another cell has a VM with the new name.
 pub async fn rename(app: &Shared, state: &Model, vm: &CellVm, request: Request) -> Result<Response> {
     if state.version() < CellVmReport::DETAILS_SINCE {
         let name = qualified_name(vm.project(), vm.name());
@@ -43,7 +43,8 @@ pub async fn rename(app: &Shared, state: &Model, vm: &CellVm, request: Request) 
     // The cell explains a body that cannot be read.
     if let Ok(RenameVm { name }) = serde_json::from_slice(&body)
         && name != vm.name()
-        && vm.cell.is_some_and(|cell| state.cells.has_name_in(cell, vm.project(), &name))
+        && (state.vm_names.contains_key(&(vm.project().to_owned(), name.clone()))
+            || state.cells.named(vm.project(), &name).next().is_some())
     {
         return Err(Reason::NameTaken { kind: Kind::Vm, name }.into());
     }

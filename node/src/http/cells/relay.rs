@@ -141,6 +141,12 @@ pub async fn pass_on(
         } else if record.contains_key("node_id") {
             record.insert("cell".to_owned(), cell.name.clone().into());
             record.insert("cell_up".to_owned(), true.into());
+            if record.get("id").is_some_and(|id| *id == vm.id.to_string().as_str()) {
+                // After a rename, only the cell's record has the new name.
+                let name = record.get("name").and_then(serde_json::Value::as_str).unwrap_or(vm.name());
+                let name = holm_api::vm::with_cell(name, Some(&cell.name));
+                record.insert("name_with_cell".to_owned(), name.into());
+            }
             if !vm.move_changes.is_empty() {
                 record.insert("move_changes".to_owned(), vm.move_changes.clone().into());
             }

@@ -41,6 +41,7 @@ pub fn vm(state: &State, project: &Project, vm: &model::vm::Vm) -> api::Vm {
         cell: None,
         cell_move: None,
         cell_up: None,
+        name_with_cell: None,
         move_changes: Vec::new(),
         node: vm.claim.as_ref().map(|claim| node_name(state, claim.node)),
         node_id: vm.claim.as_ref().map(|claim| claim.node.0),
@@ -242,6 +243,7 @@ pub fn cell_vm(state: &State, vm: &CellVm) -> api::Vm {
         cell: cell.map(|cell| cell.name.clone()),
         cell_move: cell_move(state, vm),
         cell_up: cell.map(|cell| cell.up),
+        name_with_cell: state.cells.site_name(vm).map(|site| api::vm::with_cell(vm.name(), Some(site))),
         move_changes: vm.move_changes.clone(),
         hypervisor: vm.hypervisor.map(|kind| api::Hypervisor {
             kind,

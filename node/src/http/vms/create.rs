@@ -28,8 +28,7 @@ async fn create(
     Query(query): Query<CreateVmQuery>,
     change: Change<CreateVm>,
 ) -> Result<Response> {
-    let Change { mut body, intent } = change;
-    body.take_cell_from_name().map_err(|why| Failure::invalid("cell", why))?;
+    let Change { body, intent } = change;
     if query.dry_run {
         crate::audit::notes::dry_run();
         crate::audit::notes::name(holm_model::reply::Kind::Vm, &body.name);

@@ -53,7 +53,7 @@ pub async fn start(app: &App, intent: &Intent, order: &Order) -> Result<(Operati
                 content: Digest::of(
                     format!("{} {}", order.source, order.checksum.as_deref().unwrap_or_default()).as_bytes(),
                 ),
-                vm_name: order.vm.as_ref().map(|vm| vm.name.clone()),
+                vm_name: order.vm.as_ref().map(|vm| holm_api::vm::split_cell(&vm.name).0.to_owned()),
                 order: Some(pack(order)?),
             };
             // A short prefix distinguishes random ids.

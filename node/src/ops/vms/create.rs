@@ -1,7 +1,5 @@
 //! Creates one VM, or several in one entry of the log, on the nodes of this cluster or in its cells.
 
-use std::borrow::Cow;
-
 use holm_api::{Code, CreateVm, Explanation, RefusedVm};
 use holm_model::access::AccessRole;
 use holm_model::reply::Outcome;
@@ -36,12 +34,17 @@ struct Batch {
     ids: Vec<VmId>,
     names: Vec<String>,
     destination: Destination,
+    has_cell_in_name: bool,
 }
 
 impl Batch {
-    async fn of(app: &App, intent: &Intent, body: &CreateVm) -> Result<Self> {
+    /// Also moves the cell of `NAME@CELL` into its field.
+    async fn of(app: &App, intent: &Intent, body: &mut CreateVm) -> Result<Self> {
         intent.require(AccessRole::Operator)?;
         intent.refuse_if_match()?;
+        let has_cell_in_name = body.name.contains('@');
+        body.take_cell_from_name().map_err(|why| Failure::invalid("cell", why))?;
+        let body = &*body;
         let names = names(body)?;
         check(body)?;
         iso::check(app, intent, body).await?;
@@ -54,27 +57,27 @@ impl Batch {
             (Some(_), Err(_)) => destination(&app.raft.read(READ_TIMEOUT).await?.state, body)?,
             (_, found) => found?,
         };
-        Ok(Self { ids: names.iter().map(|_| new_id()).collect(), names, destination })
+        Ok(Self { ids: names.iter().map(|_| new_id()).collect(), names, destination, has_cell_in_name })
     }
 
     fn command(&self, state: &Model, project: &Project, body: &CreateVm) -> Result<Command> {
-        let Self { ids, names, destination } = self;
+        let Self { ids, names, destination, has_cell_in_name } = self;
         match *destination {
             Destination::Here => {
                 let command = create_here::to_command(state, project, ids, names, body)?;
                 create_here::check_minimums(state, &command).map(|()| command)
             }
-            cells => create_in_cell::to_command(state, project, ids, names, body, cells),
+            cells => create_in_cell::to_command(state, project, ids, names, body, cells, *has_cell_in_name),
         }
     }
 }
 
 /// Creates the VMs of a request. Returns when their records are durable, and the VMs are in BUILD.
 pub async fn create(app: &Shared, intent: &Intent, body: &CreateVm) -> Result<Created> {
-    let batch = Batch::of(app, intent, body).await?;
-    let mut body = Cow::Borrowed(body);
+    let mut body = Box::new(body.clone());
+    let batch = Batch::of(app, intent, &mut body).await?;
     if body.iso.is_some() {
-        body.to_mut().image = Box::pin(images::blank::ensure(app, intent)).await?.to_string();
+        body.image = Box::pin(images::blank::ensure(app, intent)).await?.to_string();
     }
     let body = &*body;
     let build = |state: &Model| batch.command(state, &intent.project, body);
@@ -91,12 +94,13 @@ pub async fn create(app: &Shared, intent: &Intent, body: &CreateVm) -> Result<Cr
 
 /// Explains what [`create`] would do, without changing anything.
 pub async fn explain(app: &App, intent: &Intent, body: &CreateVm) -> Result<(Snapshot, Explanation)> {
-    let batch = Batch::of(app, intent, body).await?;
+    let mut body = Box::new(body.clone());
+    let batch = Batch::of(app, intent, &mut body).await?;
     let snapshot = Snapshot::of(intent.read(&app.raft).await?);
     // A dry run imports no blank disk, so the installer takes its place.
-    let body = &CreateVm { image: body.iso.clone().unwrap_or_else(|| body.image.clone()), ..body.clone() };
+    let body = &CreateVm { image: body.iso.clone().unwrap_or_else(|| body.image.clone()), ..*body };
     let command = batch.command(snapshot.state(), &intent.project, body)?;
-    let (Batch { ids, names, destination }, actor) = (batch, intent.actor());
+    let (Batch { ids, names, destination, .. }, actor) = (batch, intent.actor());
     let explanation = if destination == Destination::Here {
         let (published, project) = (snapshot.published(), intent.project.clone());
         run_blocking(move || dry_run::explain(&published.state, actor, &project, command, &ids, &names))

@@ -6,6 +6,7 @@ use holm_model::command::{CreateCellVms, NewCellVm};
 use holm_model::extra_specs::TRAIT;
 use holm_model::image::Image;
 use holm_model::reply::Kind;
+use holm_model::version::Feature;
 use holm_model::{ClusterId, Command, State, VmId};
 
 use super::{guest, metadata, publish};
@@ -58,6 +59,7 @@ pub fn to_command(
     names: &[String],
     body: &CreateVm,
     destination: Destination,
+    has_cell_in_name: bool,
 ) -> Result<Command> {
     let known = project.known(state)?;
     if body.atomic == Some(true) {
@@ -140,6 +142,7 @@ pub fn to_command(
             body: serde_json::to_string(&body).expect("request types are plain data"),
             demands: demands.clone(),
             metadata: metadata::of_new_vm(&body),
+            is_name_per_cell: has_cell_in_name && state.supports(Feature::NamesPerCell),
         }
     };
     Ok(Command::CreateCellVms(CreateCellVms { vms: ids.iter().zip(names).map(vm).collect() }))

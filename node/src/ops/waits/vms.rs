@@ -48,9 +48,12 @@ pub async fn current(app: &Shared, state: &State, id: VmId, shown: Option<Vm>, g
     };
     let (client, path) = (CellClient::new(app, cell), format!("/v1/vms/{id}"));
     match tokio::time::timeout(CELL_TIMEOUT, client.find::<Vm>(&path)).await {
-        Ok(Ok(Some(vm))) => {
-            compare(state, id, Some(&Vm { cell: shown.cell, cell_up: Some(true), ..vm }), goal)
-        }
+        Ok(Ok(Some(vm))) => compare(
+            state,
+            id,
+            Some(&Vm { cell: shown.cell, name_with_cell: shown.name_with_cell, cell_up: Some(true), ..vm }),
+            goal,
+        ),
         _ if shown.cell_up == Some(false) => wait::vm_down(&shown),
         _ => WaitStatus::running("unknown", "the cell does not report the VM").advise(Some(look(id))),
     }

@@ -84,7 +84,7 @@ export function CreateVmPanel(): VNode {
     resolved.isImageStored &&
     values.network !== NEW_LAN_NETWORK &&
     body.name &&
-    !nameError(body.name) &&
+    !nameError(values.name) &&
     hasSize;
   const plan = useQuery(
     isComplete ? JSON.stringify([project, body]) : null,

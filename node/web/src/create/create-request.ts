@@ -131,7 +131,8 @@ export function createRequest(draft: VmDraft, resolved: Resolved): CreateVm {
     disk_gib: parseGibibytes(draft.disk),
   };
   return {
-    name: draft.name,
+    // With the cell in the name, other cells may have a VM of the same name.
+    name: draft.name && namedCell(draft) ? `${draft.name}@${draft.cell}` : draft.name,
     ...(isIso ? { iso: imageName } : { image: imageName, no_seed: !hasSeed || undefined }),
     screen: resolved.hasScreen || undefined,
     second_iso: (resolved.hasScreen && draft.secondIso) || undefined,
@@ -158,7 +159,7 @@ export function createCommands(draft: VmDraft, resolved: Resolved): string {
     source === FROM_URL
       ? addressArgument(draft.address)
       : source === FROM_FILE && (draft.file ? `./${draft.file.name}` : 'FILE');
-  const create = holm('vm create', [draft.name || 'NAME'], {
+  const create = holm('vm create', [request.name || 'NAME'], {
     image: !request.iso && ((imported ? name : source) || 'IMAGE'),
     iso: request.iso,
     screen: request.screen,
@@ -178,7 +179,7 @@ export function createCommands(draft: VmDraft, resolved: Resolved): string {
     ip: port?.ip,
     publish: request.publish,
     'security-group': draft.securityGroups,
-    cell: request.cell,
+    cell: !draft.name && request.cell,
     node: draft.node,
     description: draft.description,
     restart: draft.restart,

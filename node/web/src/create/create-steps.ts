@@ -43,7 +43,7 @@ async function downloadAndCreate(
   if (ended.result === 'vm_refused') listener.onDone({ source: name });
   if (ended.failure) throw new Problem('in_page', ended.failure);
   const image = ended.created_vms?.length ? `Imported image ${name}, and` : `Downloading image ${name}, and then`;
-  notify(`${image} creating ${draft.name}.`, ended.warnings);
+  notify(`${image} creating ${vm.name}.`, ended.warnings);
   return ended.created_vms?.[0];
 }
 
@@ -81,6 +81,6 @@ export async function createVm(draft: VmDraft, resolved: Resolved, listener: Lis
     }
   }
   const created = await write('post', '/v1/vms', { project, body });
-  notify(`Creating ${draft.name}${body.cell ? `@${body.cell}` : ''}.`, created.warnings);
+  notify(`Creating ${body.name}.`, created.warnings);
   return ('items' in created ? created.items[0] : created)?.id;
 }

@@ -44,12 +44,13 @@ impl Cx<'_> {
         self.check_project(&project)?;
         let name = Scoped::of(&project, &c.name);
         let cells = &self.state.cells;
-        let is_taken = match c.demands.cell.filter(|_| self.supports(Feature::NamesPerCell)) {
-            Some(cell) => cells.has_name_in(cell, &project, &c.name),
-            None => {
-                cells.named(&project, &c.name).next().is_some() || self.state.vm_names.contains_key(&name)
-            }
-        };
+        let is_taken =
+            match c.demands.cell.filter(|_| c.is_name_per_cell && self.supports(Feature::NamesPerCell)) {
+                Some(cell) => cells.has_name_in(cell, &project, &c.name),
+                None => {
+                    cells.named(&project, &c.name).next().is_some() || self.state.vm_names.contains_key(&name)
+                }
+            };
         if is_taken {
             return Err(Reason::NameTaken { kind: Kind::Vm, name: c.name.clone() });
         }

@@ -72,6 +72,9 @@ pub struct NewCellVm {
     pub demands: Demands,
     #[serde(default, skip_serializing_if = "VmMetadata::is_empty")]
     pub metadata: VmMetadata,
+    /// Whether the name needs to be free only in the demanded cell.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_name_per_cell: bool,
 }
 
 /// The leader's choice of cells for waiting VMs.

@@ -43,6 +43,9 @@ impl Command {
             Self::ChangeBackups(it) if it.is_restore_by_operator() => Feature::OperatorRestores.version(),
             Self::VacateVms(it) if it.to.is_some() => Feature::FitNodes.version(),
             Self::ChangeAdoption(_) => Feature::Adoptions.version(),
+            Self::CreateCellVms(new) if new.vms.iter().any(|vm| vm.is_name_per_cell) => {
+                Feature::NamesPerCell.version()
+            }
             Self::ChangeBackups(change) if change.needs_full_stores() => Feature::FullStores.version(),
             Self::ChangeWorkflow(_) => 8,
             Self::ChangeFleet(it) if matches!(&**it, FleetChange::Site { change, .. } if change.needs_ids()) => {

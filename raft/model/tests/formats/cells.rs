@@ -37,6 +37,7 @@ pub fn requested(id: u128, name: &str) -> NewCellVm {
             fail: true,
         },
         metadata: Default::default(),
+        is_name_per_cell: false,
     }
 }
 
@@ -335,4 +336,10 @@ fn snapshots_of_a_top_and_of_a_cell_are_read_and_written_as_ever() {
         Command::MoveCellVm(MoveCellVm { vm: VmId(uuid(94)), to: other, expected: None }),
     ];
     check("snapshot-top-moving.mp", &state_after(begin().chain(moves)));
+}
+
+#[test]
+fn name_per_cell_is_read_and_written_unchanged() {
+    let vms = vec![NewCellVm { is_name_per_cell: true, ..requested(95, "till") }];
+    super::screens::check("name-per-cell", Command::CreateCellVms(CreateCellVms { vms }));
 }

@@ -82,6 +82,7 @@ pub fn command() -> impl Strategy<Value = Command> {
         })),
         4 => proptest::collection::vec((0..8u8, 0..4u64), 1..4).prop_map(move |vms| {
             let vm = |(n, s): (u8, u64)| NewCellVm {
+                is_name_per_cell: false,
                 id: vm_id(n),
                 name: format!("vm{n}"),
                 size: size(s),
