@@ -11,6 +11,7 @@ use holm_model::secret::Certificate;
 use holm_model::web_name::{CHAIN_MAX, CertificateState, HTTPS_PORT, Validity, WebName};
 use holm_model::web_service::{WebNodeState, state_of};
 use holm_model::{Command, State, Timestamp, command};
+use rustls::SignatureAlgorithm;
 use rustls::client::verify_server_name;
 use rustls::pki_types::ServerName;
 use rustls::server::ParsedCertificate;
@@ -42,6 +43,10 @@ pub async fn set(app: &App, intent: &Intent, body: &SetWebName) -> Result<(Accep
     let mut status = status(&published.state, app.raft.now());
     if web.chain.len() == 1 && !details.is_self_issued {
         let warning = "the certificate has no chain. If your authority uses intermediate certificates, include them, as in fullchain.pem";
+        status.warnings.push(warning.to_owned());
+    }
+    if app.origins.api.listen.ip().is_loopback() && !web.name.ends_with("localhost") {
+        let warning = "this node's API listens on a loopback address, so only its own host reaches the page. To change that, use `holmd set-address`";
         status.warnings.push(warning.to_owned());
     }
     if published.state.access.sso.is_some() && previous != origin(&published.state) {
@@ -152,6 +157,9 @@ fn validated(body: &SetWebName, now: Timestamp) -> Result<(WebName, Details)> {
     }
     let refused = |refusal: Refusal| Failure::invalid(refusal.field(), refusal);
     let (certified, key) = pem::read(&body.certificate, key).map_err(refused)?;
+    if certified.key.algorithm() == SignatureAlgorithm::ED25519 {
+        return Err(Failure::invalid("key", "is an Ed25519 key, which browsers refuse. Use RSA or ECDSA"));
+    }
     let (own, issuers) = certified.cert.split_first().ok_or_else(|| refused(Refusal::NoCertificate))?;
     if issuers.len() >= CHAIN_MAX {
         let message =

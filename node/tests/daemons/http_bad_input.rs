@@ -6,6 +6,7 @@ mod migration;
 mod placement;
 mod replication;
 mod volumes;
+mod web_name;
 
 use bytes::Bytes;
 use holm_vmm::test_guest;
@@ -307,11 +308,12 @@ async fn visible(daemon: &Daemon) -> Value {
     let freeze = daemon.get("/v1/cluster").await.expect(200).json["freeze"].clone();
     let (aggregates, groups, quotas) =
         (items("/v1/aggregates").await, items("/v1/server-groups").await, items("/v1/quotas").await);
+    let web = daemon.get("/v1/web").await.expect(200).json["web"].clone();
     let volumes = items("/v1/volumes").await;
     json!({
         "vms": vms, "flavors": flavors, "images": images, "nodes": nodes,
         "aggregates": aggregates, "groups": groups, "quotas": quotas, "policy": policy, "leases": leases,
-        "freeze": freeze, "volumes": volumes,
+        "freeze": freeze, "volumes": volumes, "web": web,
     })
 }
 
@@ -360,6 +362,7 @@ async fn bad_input_is_refused_by_name_and_changes_nothing() {
         migration::cases(),
         replication::cases(),
         volumes::cases(),
+        web_name::cases(),
     ];
     let mut wrong = Vec::new();
     for case in groups.into_iter().flatten() {

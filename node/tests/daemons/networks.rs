@@ -14,7 +14,7 @@ use crate::daemon::Daemon;
 use crate::disk;
 
 /// Names of interfaces on this host with this prefix, or all.
-fn interfaces(prefix: &str) -> Vec<String> {
+pub fn interfaces(prefix: &str) -> Vec<String> {
     let output = Command::new("ip").args(["-o", "link"]).output().expect("ip runs");
     let text = String::from_utf8_lossy(&output.stdout).into_owned();
     let names = text.lines().filter_map(|line| line.split([':', '@']).nth(1));

@@ -1,6 +1,9 @@
 //! The cluster's web name and certificate.
 
+mod guests;
+
 use std::net::{SocketAddr, TcpListener};
+use std::process::Command;
 use std::time::{Duration, SystemTime};
 
 use base64::Engine;
@@ -12,10 +15,10 @@ use crate::web_certificates::{NAME, connect, listen, self_signed};
 use crate::web_sessions::send_over;
 
 const PORT: u16 = 18_444;
-const DAY: Duration = Duration::from_hours(24);
+pub const DAY: Duration = Duration::from_hours(24);
 
 /// A certificate, and a text with it and its key.
-fn issue(until: SystemTime) -> (Vec<u8>, String) {
+pub fn issue(until: SystemTime) -> (Vec<u8>, String) {
     let key = rcgen::KeyPair::generate().expect("a key");
     let mut params = rcgen::CertificateParams::new(["*.example.com".to_owned()]).expect("a name");
     params.not_after = until.into();
@@ -124,4 +127,51 @@ async fn expiry_of_a_file_and_of_the_web_name_are_problems() {
     let body = json!({"name": NAME, "port": PORT, "certificate": issue(SystemTime::now() + DAY * 5).1});
     assert_eq!(node.put("/v1/web", body).await.expect(200).json["web"]["state"], "expiring");
     assert_eq!(until_problem(&node, "certificate-expiring").await["severity"], "warning");
+}
+
+#[tokio::test]
+async fn web_name_and_vms_cannot_share_a_port() {
+    let node = Daemon::first().await;
+    node.make_guest().await;
+    set(&node, Some(PORT)).await;
+    let vm =
+        |port: u16| json!({"name": "web", "flavor": "tiny", "image": "guest", "publish": [port.to_string()]});
+    let refusal = node.post("/v1/vms", vm(PORT)).await.expect(422).json.to_string();
+    assert!(refusal.contains("is reserved for the web name"), "{refusal}");
+    node.post("/v1/vms", vm(PORT + 1)).await.expect(202);
+    let body = json!({"name": NAME, "port": PORT + 1, "certificate": issue(SystemTime::now() + DAY).1});
+    let refusal = node.put("/v1/web", body).await.expect(409).json.to_string();
+    assert!(refusal.contains("is published by VM web"), "{refusal}");
+}
+
+#[tokio::test]
+async fn page_on_loopback_gets_a_warning() {
+    let node = Daemon::first().await;
+    let body = json!({"name": NAME, "port": PORT, "certificate": issue(SystemTime::now() + DAY).1});
+    let warnings = node.put("/v1/web", body).await.expect(200).json["warnings"].to_string();
+    assert!(warnings.contains("only its own host"), "{warnings}");
+}
+
+#[tokio::test]
+async fn keys_of_openssl_are_served_unless_browsers_refuse_them() {
+    if holm_testing::skips_without("keys_of_openssl_are_served_unless_browsers_refuse_them", &["openssl"]) {
+        return;
+    }
+    let node = Daemon::first().await;
+    for (generate, status) in [
+        ("genrsa -traditional 2048", 200),
+        ("ecparam -genkey -name prime256v1", 200),
+        ("genpkey -algorithm ed25519", 422),
+    ] {
+        let script = format!(
+            "openssl {generate} | tee key.pem; openssl req -x509 -key key.pem -subj /CN=test -addext subjectAltName=DNS:{NAME}"
+        );
+        let output =
+            Command::new("sh").args(["-ec", &script]).current_dir(node.path()).output().expect("sh runs");
+        assert!(output.status.success(), "{output:?}");
+        let body =
+            json!({"name": NAME, "port": PORT, "certificate": String::from_utf8_lossy(&output.stdout)});
+        node.put("/v1/web", body).await.expect(status);
+        until_states(&node, &["serving"]).await;
+    }
 }

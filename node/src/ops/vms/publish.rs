@@ -29,6 +29,9 @@ fn configured_use(state: &State, port: &Publish) -> Option<String> {
             {
                 return Some(format!("the daemon of node `{}`", node.name));
             }
+            if let Some(web) = state.access.web.as_ref().filter(|web| web.port == port.node_port) {
+                return Some(format!("the web name {}", web.name));
+            }
             state.mirrors().any(|(_, mirror)| mirror.port() == port.node_port)
         }
         Protocol::Udp => {

@@ -145,7 +145,7 @@ impl Rule {
                 }
             }
             Self::WebCertificate => {
-                add(Subject::Cluster, web::cluster_certificate(state, readings.now, kind))
+                add(Subject::Cluster, web::cluster_certificate(state, readings.now, kind));
             }
             Self::Repository => {
                 for &id in state.vault.repositories.keys() {
