@@ -33,3 +33,10 @@ pub struct Person {
     pub removed_at: Option<Timestamp>,
     pub revision: u64,
 }
+
+/// A person who can sign in and get a token again.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Readmitted {
+    pub name: String,
+    pub revision: u64,
+}

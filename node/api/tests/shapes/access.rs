@@ -13,6 +13,7 @@ fn join_token() -> JoinToken {
     JoinToken {
         id: Uuid::from_u128(1),
         uses_left: 1,
+        created_by: None,
         created_at: at(0),
         expires_at: at(1),
         replaces: None,
