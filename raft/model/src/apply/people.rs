@@ -152,6 +152,7 @@ impl Cx<'_> {
             issuer: String::new(),
             subject: String::new(),
             name,
+            email: None,
             groups: BTreeSet::new(),
             signed_in_at: None,
             removed_at: None,

@@ -31,7 +31,11 @@ impl Cx<'_> {
         if access.sign_ins.values().filter(|it| !ends(it)).count() >= limits::SIGN_INS_MAX {
             return Err(Reason::Limit { message: codes::too_many_sign_ins(&limits::SIGN_INS_MAX) });
         }
+        let is_address = |it: &String| {
+            it.contains('@') && it.len() <= limits::KEY_BYTES_MAX && !it.contains(char::is_control)
+        };
         let person = Person {
+            email: identity.email.clone().filter(is_address).or(person.email),
             issuer: identity.issuer.clone(),
             subject: identity.subject.clone(),
             groups: identity.groups.iter().filter(|it| access.groups.contains_key(*it)).cloned().collect(),

@@ -174,6 +174,34 @@ fn removed_person_stays_out_until_readmitted() {
 }
 
 #[test]
+fn removed_address_is_barred_under_a_new_subject() {
+    let account = |subject: &str, email: &str| Identity {
+        subject: subject.into(),
+        email: Some(email.into()),
+        ..anna()
+    };
+    let mut state = signed_in();
+    tell(&mut state, sign_in(account("anna", "new@example.com"), 2)).unwrap();
+    tell(&mut state, remove(ANNA)).unwrap();
+    for email in ["ANNA@example.com", "New@example.com"] {
+        assert!(refusal(&mut state, sign_in(account("again", email), 3)).contains("was removed"), "{email}");
+    }
+    tell(&mut state, sign_in(account("namesake", "other@example.com"), 3)).unwrap();
+    tell(&mut state, PeopleChange::Readmit { name: ANNA.into() }.into()).unwrap();
+    tell(&mut state, sign_in(account("again", ANNA), 4)).unwrap();
+}
+
+#[test]
+fn unverified_address_bars_only_new_accounts() {
+    let account = |subject: &str| Identity { subject: subject.into(), is_email_unverified: true, ..anna() };
+    let mut state = signed_in();
+    tell(&mut state, sign_in(account("leaver"), 2)).unwrap();
+    tell(&mut state, remove("Anna")).unwrap();
+    assert!(refusal(&mut state, sign_in(account("again"), 3)).contains("was removed"));
+    tell(&mut state, sign_in(anna(), 3)).unwrap();
+}
+
+#[test]
 fn sign_ins_are_bounded_and_pruned() {
     let mut state = cluster();
     for n in 1..=21 {

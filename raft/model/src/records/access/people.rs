@@ -55,12 +55,22 @@ pub struct Person {
     pub subject: String,
     /// Unique among people. It never changes, so a new name at the provider cannot hide earlier actions.
     pub name: String,
+    /// The latest address that the provider reported, verified or not. It can only bar an account, and never gives access.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub email: Option<String>,
     /// The person's groups that had a mapping at the last sign-in.
     pub groups: BTreeSet<String>,
     pub signed_in_at: Option<Timestamp>,
     /// A removed person cannot sign in.
     pub removed_at: Option<Timestamp>,
     pub revision: Revision,
+}
+
+impl Person {
+    /// Whether `name` is the person's name or email address.
+    pub fn is_known_as(&self, name: &str) -> bool {
+        self.email.iter().chain([&self.name]).any(|own| is_same_name(own, name))
+    }
 }
 
 /// The provider's statements about the person who signs in.
@@ -131,10 +141,13 @@ impl Access {
         if self.used_attempts.contains_key(&attempt) {
             return Err(codes::sign_in_repeated());
         }
-        // Only the name connects a new account to a person who had a token, or an account at a former provider.
+        // An account that is created again has a new subject, so the address is barred too. The name also connects a new
+        // account to a person who had a token, or an account at a former provider.
         let bars = |person: &&Person| {
-            let mut names = identity.email.iter().chain([&identity.name]);
-            person.issuer != identity.issuer && names.any(|name| name.eq_ignore_ascii_case(&person.name))
+            let has_address = identity.email.as_deref().is_some_and(|it| person.is_known_as(it));
+            let has_name =
+                person.issuer != identity.issuer && identity.name.eq_ignore_ascii_case(&person.name);
+            person.removed_at.is_some() && (has_address || has_name)
         };
         let person = self.person_of(identity).or_else(|| self.people.values().find(bars));
         if let Some(removed) = person.filter(|it| it.removed_at.is_some()) {
