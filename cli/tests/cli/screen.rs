@@ -153,7 +153,7 @@ async fn reader_is_refused_before_a_viewer_connects() {
     let (_server, endpoint) =
         cluster(|_| Act::json(200, &json!({"name": "monitor", "role": "reader", "project": null}))).await;
     let (code, _, errors) = outcome(&["vm", "screen", "web", "--listen", "0", "--endpoint", &endpoint]).await;
-    assert!(code == 1 && errors.contains("requires the role operator"), "{errors}");
+    assert!(code == 1 && errors.contains("requires the role support"), "{errors}");
 }
 
 #[tokio::test]

@@ -30,7 +30,7 @@ pub fn routes() -> Vec<Route> {
         route!(list, Reader, Project),
         route!(empty, Operator, Project),
         route!(delete, Operator, Project),
-        route!(restore, Operator, Project),
+        route!(restore, Support, Project),
     ]
 }
 

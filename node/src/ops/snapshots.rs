@@ -18,6 +18,9 @@ use super::{
 };
 use crate::app::App;
 
+/// The role support cannot delete snapshots, so it must not fill the node or crowd out the schedule.
+const SUPPORT_SNAPSHOTS_MAX: usize = 5;
+
 /// Finds a snapshot of a VM by their names or ids.
 ///
 /// # Errors
@@ -33,7 +36,11 @@ pub fn find<'a>(state: &'a State, project: &Project, vm: &str, name: &str) -> Re
 /// Begins the operation that takes a snapshot of a VM on this node.
 pub async fn create(app: &App, intent: &Intent, vm: VmId, body: &CreateSnapshot) -> Result<Accepted> {
     let (command, _) = measure(app, intent, vm, body).await?;
-    perform(&app.raft, intent, Basis::Local, |_| Ok(command.clone())).await.map_err(with_space_hint)
+    let build = |state: &State| {
+        check_count(state, intent, intent.project.find_vm(state, &vm.to_string())?)?;
+        Ok(command.clone())
+    };
+    perform(&app.raft, intent, Basis::Local, build).await.map_err(with_space_hint)
 }
 
 /// Reports the cost of a snapshot of a VM on this node.
@@ -49,6 +56,7 @@ pub async fn dry_run(
 ) -> Result<SnapshotCost> {
     let (command, Cost { data_bytes, can_reflink, .. }) = measure(app, intent, vm, body).await?;
     let record = intent.project.find_vm(state, &vm.to_string())?;
+    check_count(state, intent, record)?;
     let proposal = Proposal { key: None, seen: state.revision, actor: intent.actor(), command };
     if let Reply::Rejected(reason) = apply_hypothetically(&mut state.clone(), app.raft.now(), proposal) {
         return Err(with_space_hint(reason.into()));
@@ -67,7 +75,7 @@ pub async fn dry_run(
 
 /// Checks the request, and builds its command from the size of the VM's disk files.
 async fn measure(app: &App, intent: &Intent, vm: VmId, body: &CreateSnapshot) -> Result<(Command, Cost)> {
-    intent.require(AccessRole::Operator)?;
+    intent.require(AccessRole::Support)?;
     intent.refuse_if_match()?;
     body.name.as_deref().map(checked_name).transpose()?;
     let published = app.raft.state();
@@ -81,6 +89,20 @@ async fn measure(app: &App, intent: &Intent, vm: VmId, body: &CreateSnapshot) ->
         max_pause_s: body.max_pause_s.unwrap_or(DEFAULT_MAX_PAUSE_S),
     });
     Ok((command, cost))
+}
+
+fn check_count(state: &State, intent: &Intent, vm: &Vm) -> Result<()> {
+    let count =
+        state.snapshots_of(vm).filter(|it| !it.is_scheduled && it.state != SnapshotState::Deleting).count();
+    if intent.caller.role >= AccessRole::Operator || count < SUPPORT_SNAPSHOTS_MAX {
+        return Ok(());
+    }
+    let name = &vm.name;
+    let detail = format!(
+        "VM `{name}` has {count} manual snapshots, and the limit for the role support is {SUPPORT_SNAPSHOTS_MAX}"
+    );
+    Err(Failure::new(Code::Forbidden, detail)
+        .hint(format!("ask an operator to delete one. `holm snapshot list {name}` lists them")))
 }
 
 fn with_space_hint(failure: Failure) -> Failure {

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use holm_api::{Code, RestoreTrash, TrashEmptied};
 use holm_model::access::AccessRole;
+use holm_model::names::split_cell;
 use holm_model::reply::Kind;
 use holm_model::trash::{Cause, Stage, TrashItem};
 use holm_model::{Command, ImageId, State, TrashId, command};
@@ -42,6 +43,7 @@ pub fn find<'a>(
     name: &str,
     prefers_deleted: bool,
 ) -> Result<&'a TrashItem> {
+    let name = state.local_name(name);
     let by_id = name.parse::<TrashId>().ok().and_then(|id| state.trash.get(&id));
     if let Some(item) = by_id.filter(|item| is_listed(item, caller, None)) {
         return Ok(item);
@@ -53,6 +55,9 @@ pub fn find<'a>(
         named.retain(|item| item.cause == Cause::Deleted);
     }
     match named.as_slice() {
+        [] if split_cell(name).1.is_some() => Err(Failure::not_found(Kind::Trash, name).hint(
+            "each cell has its own trash. On its top, run `holm trash list @CELL`, or use /v1/cells/CELL/api/v1/trash",
+        )),
         [] => Err(Failure::not_found(Kind::Trash, name)),
         [item] => Ok(item),
         several => Err(Failure::new(
@@ -63,6 +68,24 @@ pub fn find<'a>(
     }
 }
 
+/// The role support can bring an item back, but cannot replace disks or choose the system that boots with them.
+pub fn check_restore_options(caller: &Caller, body: &RestoreTrash) -> Result<()> {
+    let RestoreTrash { replace_disk, kernel, initramfs, name: _, off: _, image: _ } = body;
+    if *replace_disk {
+        caller.require(AccessRole::Operator, "replacing a disk")
+    } else if kernel.is_some() || initramfs.is_some() {
+        caller.require(AccessRole::Operator, "a restore with another kernel or initramfs")
+    } else {
+        caller.require(AccessRole::Support, "a restore from the trash")
+    }
+}
+
+/// A restore removes the item, and only a VM that returns as itself gets the item's snapshots back.
+fn drops_snapshots(state: &State, item: &TrashItem) -> bool {
+    let returns = item.root().is_some() && item.vm.as_ref().is_some_and(|vm| !state.vms.contains_key(&vm.id));
+    !returns && item.snapshots.iter().any(|snapshot| !state.snapshots.contains_key(&snapshot.id))
+}
+
 /// Begins the restore of an item, in the item's project.
 pub async fn restore(
     app: &Shared,
@@ -70,7 +93,7 @@ pub async fn restore(
     name: &str,
     body: &RestoreTrash,
 ) -> Result<(TrashId, Admitted)> {
-    intent.require(AccessRole::Operator)?;
+    check_restore_options(&intent.caller, body)?;
     intent.refuse_if_match()?;
     body.name.as_deref().map(checked_name).transpose()?;
     let (mut in_project, mut id) = (intent.clone(), TrashId::default());
@@ -93,6 +116,9 @@ pub async fn restore(
     }
     let build = |state: &State| {
         let item = find(state, &intent.caller, &intent.project, name, !body.replace_disk)?;
+        if drops_snapshots(state, item) {
+            intent.caller.require(AccessRole::Operator, "a restore that discards the item's snapshots")?;
+        }
         let image = |image: &String| {
             images::find_for_vm(state, in_project.project.name(), "image", image).map(|it| it.id)
         };

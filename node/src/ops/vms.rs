@@ -71,7 +71,18 @@ async fn change(
     name: &str,
     command: &(dyn Fn(VmId) -> Command + Sync),
 ) -> Result<Admitted> {
-    intent.require(AccessRole::Operator)?;
+    change_as(AccessRole::Operator, app, intent, name, command).await
+}
+
+/// As [`change`], for callers with at least `role`.
+async fn change_as(
+    role: AccessRole,
+    app: &Shared,
+    intent: &Intent,
+    name: &str,
+    command: &(dyn Fn(VmId) -> Command + Sync),
+) -> Result<Admitted> {
+    intent.require(role)?;
     let build = |state: &State| Ok(command(intent.project.find_vm(state, name)?.id));
     perform_admitted(app, intent, Basis::of(Kind::Vm, name), &build).await
 }

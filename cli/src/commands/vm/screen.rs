@@ -17,7 +17,7 @@ use crate::output::{note, print, warn};
 
 pub async fn run(cx: &Context, typed: &Screen) -> Result<(), Error> {
     let (name, address) = typed.target()?;
-    require_operator(cx).await?;
+    require_support(cx).await?;
     let target = path::of("vms", name, "/screen/status")?;
     let status: ScreenStatus = cx.client.get(&target).await.map_err(explain_older_release)?;
     // Like the console, the screen must work without a leader.
@@ -36,14 +36,14 @@ pub async fn run(cx: &Context, typed: &Screen) -> Result<(), Error> {
 }
 
 /// The node would refuse a reader only when a viewer connects.
-async fn require_operator(cx: &Context) -> Result<(), Error> {
+async fn require_support(cx: &Context) -> Result<(), Error> {
     let caller: WhoAmI = cx.client.get("/v1/whoami").await?;
     if caller.effective_role() != AccessRole::Reader {
         return Ok(());
     }
     Err(Error::Failed {
-        detail: format!("a screen requires the role operator, but `{}` has the role reader", caller.name),
-        hint: Some("ask an administrator to run `holm access token create NAME --role operator`".into()),
+        detail: format!("a screen requires the role support, but `{}` has the role reader", caller.name),
+        hint: Some("ask an administrator to run `holm access token create NAME --role support`".into()),
     })
 }
 

@@ -100,7 +100,7 @@ impl Caller {
         HeaderValue::from_str(&self.encode()).expect("names are visible ASCII")
     }
 
-    fn from_header(value: &HeaderValue) -> Result<Self> {
+    pub(super) fn from_header(value: &HeaderValue) -> Result<Self> {
         let bad = || {
             Failure::new(Code::InvalidHeader, "`Holm-Caller` is not a valid description of a caller")
                 .field("Holm-Caller")

@@ -159,6 +159,13 @@ fn is_too_fast(app: &App, origin: &Origin) -> bool {
 }
 
 async fn identify(app: &App, credential: Credential, origin: &Origin, headers: &HeaderMap) -> Result<Caller> {
+    // A token keeps its limits when a node of an open cluster forwards its request.
+    if let Some(caller) = headers.get(holm::CALLER)
+        && credential == Credential::None
+        && is_from_node(app, credential, origin, headers)
+    {
+        return Caller::from_header(caller);
+    }
     // Not that of the state: a node that starts has applied nothing yet, and would let everybody in.
     let mode = app.raft.trust().mode();
     let find = |state: &State, now| match credential {
@@ -194,5 +201,5 @@ async fn state_and_time(app: &App, credential: Credential) -> (Arc<Published>, T
 /// Whether the request can change something. Consoles, screens and tunnels are opened by GET, and lead into a guest.
 fn changes_something(method: &Method, rights: Option<Rights>) -> bool {
     !matches!(*method, Method::GET | Method::HEAD | Method::OPTIONS)
-        || rights.is_some_and(|rights| rights.role == AccessRole::Operator)
+        || rights.is_some_and(|rights| matches!(rights.role, AccessRole::Support | AccessRole::Operator))
 }

@@ -14,8 +14,8 @@ use crate::ops::vms::{metadata, power};
 
 pub fn routes() -> Vec<Route> {
     vec![
-        route!(pause_vm, Operator, Project),
-        route!(resume_vm, Operator, Project),
+        route!(pause_vm, Support, Project),
+        route!(resume_vm, Support, Project),
         route!(rename_vm, Operator, Project),
     ]
 }

@@ -29,7 +29,7 @@ pub fn routes() -> Vec<Route> {
     vec![
         route!(log, Reader, Project),
         // The console leads into the guest.
-        route!(console, Operator, Project),
+        route!(console, Support, Project),
     ]
 }
 

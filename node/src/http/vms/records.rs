@@ -29,9 +29,9 @@ pub fn routes() -> Vec<Route> {
         route!(list, Reader, Project),
         route!(show, Reader, Project),
         route!(delete, Operator, Project),
-        route!(start, Operator, Project),
-        route!(stop, Operator, Project),
-        route!(reboot, Operator, Project),
+        route!(start, Support, Project),
+        route!(stop, Support, Project),
+        route!(reboot, Support, Project),
     ]
 }
 

@@ -18,9 +18,9 @@ use crate::ops::{Project, Result};
 
 pub fn routes() -> Vec<Route> {
     vec![
-        // Both expose the guest. The gate audits every read that needs an operator.
-        route!(open_screen, Operator, Project),
-        route!(screenshot, Operator, Project),
+        // Both expose the guest. The gate audits every read that needs the role support or operator.
+        route!(open_screen, Support, Project),
+        route!(screenshot, Support, Project),
         route!(screen_status, Reader, Project),
     ]
 }

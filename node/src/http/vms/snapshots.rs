@@ -24,7 +24,7 @@ use crate::ops::{self, Failure, Project, Result};
 
 pub fn routes() -> Vec<Route> {
     vec![
-        route!(create, Operator, Project),
+        route!(create, Support, Project),
         route!(list_all, Reader, Project),
         route!(list, Reader, Project),
         route!(show, Reader, Project),

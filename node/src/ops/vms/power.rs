@@ -1,10 +1,11 @@
 //! Starts, stops, reboots, pauses and resumes VMs.
 
 use holm_api::{Code, RebootVm, StopVm};
+use holm_model::access::AccessRole;
 use holm_model::vm::{DEFAULT_STOP_TIMEOUT_S, StopMode, Vm, WantPower};
 use holm_model::{Command, State, command, limits};
 
-use super::change;
+use super::change_as;
 use crate::app::Shared;
 use crate::ops::admission::Admitted;
 use crate::ops::{Failure, Intent, Result};
@@ -40,7 +41,8 @@ fn with_screen_warning(mut admitted: Admitted) -> Admitted {
 /// Pauses the guest of a running VM, or resumes it.
 pub async fn set_paused(app: &Shared, intent: &Intent, name: &str, paused: bool) -> Result<Admitted> {
     let expected = intent.expected;
-    change(app, intent, name, &|vm| Command::SetVmPaused(command::SetVmPaused { vm, paused, expected })).await
+    let command = |vm| Command::SetVmPaused(command::SetVmPaused { vm, paused, expected });
+    change_as(AccessRole::Support, app, intent, name, &command).await
 }
 
 /// Before cluster version 7, a stop cannot cancel the start that follows a drain or a cold migration.
@@ -106,5 +108,5 @@ async fn set_power(
     let expected = intent.expected;
     let command =
         |vm| Command::SetVmPower(command::SetVmPower { vm, want, reboot, stop, admitted: None, expected });
-    change(app, intent, name, &command).await
+    change_as(AccessRole::Support, app, intent, name, &command).await
 }

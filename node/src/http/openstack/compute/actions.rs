@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use axum::http::StatusCode;
 use holm_api::{Code, CreateVmImage, ImageChoice, MigrateVm, RebootVm, StopVm};
 use holm_model::Outcome;
+use holm_model::access::AccessRole;
 use holm_model::operation::Job;
 use holm_model::vm::{Vm, VmStatus};
 use serde_json::json;
@@ -40,6 +41,8 @@ const ACTIONS: [&str; 18] = [
     "removeSecurityGroup",
     "os-getConsoleOutput",
 ];
+/// All other actions need an operator.
+const FOR_SUPPORT: [&str; 6] = ["os-start", "os-stop", "reboot", "pause", "unpause", "os-getConsoleOutput"];
 /// The actions that Nova allows while a resize awaits its confirmation. The status VERIFY_RESIZE would hide the result of others.
 const WHILE_UNCONFIRMED: [&str; 6] = [
     "confirmResize",
@@ -51,13 +54,16 @@ const WHILE_UNCONFIRMED: [&str; 6] = [
 ];
 
 pub fn routes() -> Vec<Route> {
-    vec![endpoint!(POST, "/servers/{id}/action", act, Operator, Project)]
+    vec![endpoint!(POST, "/servers/{id}/action", act, Support, Project)]
 }
 
 async fn act(call: &Call) -> Reply {
     let (name, arguments) = Fields::of("the body", call.json().await?)?.action()?;
     let known = ACTIONS.into_iter().find(|known| *known == name);
     call.audited.lock().action = known;
+    if let Some(action) = known.filter(|action| !FOR_SUPPORT.contains(action)) {
+        call.caller.require(AccessRole::Operator, &format!("the action {action}"))?;
+    }
     let vm = call.project.find_vm(&call.read().await?.state, call.id())?.clone();
     let action = known.ok_or_else(|| unsupported(refused::action(&name)))?;
     if vm.unconfirmed.is_some() && vm.status != VmStatus::Error && !WHILE_UNCONFIRMED.contains(&action) {

@@ -22,8 +22,11 @@ pub fn routes() -> Vec<Route> {
     ]
 }
 
+/// Keystone has no equivalent of `support`, so only its holders see that role.
 pub fn roles(of: AccessRole) -> Vec<Value> {
-    ROLES.iter().filter(|(_, role)| *role <= of).map(|(name, _)| json!({"id": name, "name": name})).collect()
+    let own = (of == AccessRole::Support).then_some(of.as_str());
+    let included = ROLES.iter().filter(|(_, role)| *role <= of).map(|(name, _)| *name);
+    own.into_iter().chain(included).map(|name| json!({"id": name, "name": name})).collect()
 }
 
 pub fn is_default_domain(name: &str) -> bool {
