@@ -153,8 +153,7 @@ pub struct Global {
     #[arg(long, value_name = "NAME", global = true, help_heading = "Global options")]
     pub context: Option<String>,
 
-    /// Run the command in this cell, through its top. You must be an administrator of the top. The default is the
-    /// variable HOLM_IN_CELL.
+    /// Run the command in this cell, through its top and with your own rights. The default is the variable HOLM_IN_CELL.
     // As above.
     #[arg(long, value_name = "NAME", global = true, help_heading = "Global options")]
     pub in_cell: Option<String>,

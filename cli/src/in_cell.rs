@@ -95,13 +95,6 @@ pub async fn enter(client: &Client, format: Format) -> Result<(), Error> {
             detail: format!("cannot reach cell `{cell}`, because the top runs a release without --in-cell"),
             hint: Some("upgrade every node of the top, or run the command on a node of the cell".to_owned()),
         }),
-        Err(Error::Problem(mut problem)) if problem.code == Code::Forbidden => {
-            problem.detail = format!(
-                "only an administrator of the top can run commands in cell `{cell}`: {}",
-                problem.detail
-            );
-            Err(Error::Problem(problem))
-        }
         Err(error) => Err(error),
     }
 }

@@ -2,6 +2,7 @@
 
 mod advice;
 mod attachments;
+pub(super) mod caller;
 mod convert;
 mod copy;
 mod forward;

@@ -18,8 +18,8 @@ use holm_model::node::Node;
 
 use crate::app::Shared;
 use crate::diagnostics::redact::Redactor;
+use crate::http::cells::caller::for_cell;
 use crate::http::cells::relay::check_link;
-use crate::http::server::proxy::readdressed;
 use crate::http::server::{Named, Query, Route, route};
 use crate::ops::{self, Caller, Failure, Result, check_is_own, node_name, run_blocking, timestamp};
 use crate::peer;
@@ -117,7 +117,7 @@ async fn from_cell(app: &Shared, name: &str, request: Request) -> Result<Respons
     };
     // Without a quorum, the top's record of the link may be out of date.
     check_link(app, &holm_model::cell::Cell { up: true, ..cell.clone() }).await.map_err(unreachable)?;
-    let mut request = readdressed(request, PATH, "cell")?;
+    let mut request = for_cell(app, cell, request, PATH)?;
     request.headers_mut().remove(holm::SEEN);
     match tokio::time::timeout(CELL_TIMEOUT, app.links.send(cell.id, request)).await {
         Ok(Ok(response)) => Ok(response.map(axum::body::Body::new)),

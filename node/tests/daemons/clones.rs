@@ -312,9 +312,7 @@ async fn top_rebuilds_the_vm_of_a_cell_and_names_the_command_for_a_copy() {
             top.post(&format!("/v1/vms/till/{action}"), json!({"name": "copy"})).await.expect(409).json;
         assert_eq!(
             problem["hint"],
-            format!(
-                "on a node of cell `berlin`, run `{command}`. An administrator can add --in-cell berlin instead"
-            )
+            format!("on a node of cell `berlin`, run `{command}`. You can add --in-cell berlin instead")
         );
     }
     assert_succeeded(&perform(&top, "/v1/vms/till/rebuild", json!({})).await);

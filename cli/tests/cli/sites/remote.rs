@@ -185,11 +185,12 @@ fn cell_without_incoming_connections_is_managed_from_its_top() {
     top.good(advised);
     assert!(cell.vm("till")["node"] == node.as_str() && read("till") == *b"tues");
 
-    for login in [reader, operator] {
+    for (login, refused, reason) in
+        [(reader, "vm delete till", "role operator"), (operator, "node list", "all projects")]
+    {
         log_in(&mut top, login);
-        for line in ["vm list", "vm delete till"] {
-            top.bad(&there(line), &["only an administrator of the top"]);
-        }
+        top.bad(&there(refused), &[reason]);
+        assert_eq!(top.good(&there("vm list -o name")), "till\n");
         top.good("vm show till");
     }
 }

@@ -34,7 +34,7 @@ fn refusal(state: &State, vm: &CellVm, command: &str) -> Failure {
     let cell = vm.cell.and_then(|cell| state.cells.cells.get(&cell)).map_or("", |cell| cell.name.as_str());
     let detail = format!("VM `{}` is in cell `{cell}`, and cannot be copied through the top", vm.name());
     Failure::new(Code::WrongState, detail).hint(format!(
-        "on a node of cell `{cell}`, run `{command}{}`. An administrator can add --in-cell {cell} instead",
+        "on a node of cell `{cell}`, run `{command}{}`. You can add --in-cell {cell} instead",
         project_option(vm.project())
     ))
 }

@@ -18,9 +18,9 @@ use http_body_util::{BodyExt, Limited};
 use serde::Deserialize;
 use serde_json::Value;
 
+use super::caller::for_cell;
 use super::relay::{check_link, edited};
 use crate::app::Shared;
-use crate::http::server::proxy::readdressed;
 use crate::ops::{Failure, Project, READ_TIMEOUT, Result, cells, operations};
 
 pub const PATH: &str = "/v1/operations";
@@ -114,7 +114,7 @@ async fn look_up(app: &Shared, cell: &Cell, parts: &Parts, prefix: &str) -> Look
         let mut request = Request::from_parts(parts.clone(), Body::empty());
         *request.method_mut() = Method::GET;
         request.headers_mut().remove(header::CONTENT_LENGTH);
-        let request = readdressed(request, &format!("{PATH}/{prefix}"), "cell").ok().filter(|_| cell.up)?;
+        let request = for_cell(app, cell, request, &format!("{PATH}/{prefix}")).ok().filter(|_| cell.up)?;
         let response = app.links.send(cell.id, request).await.ok()?;
         let status = response.status();
         let bytes: Bytes = Limited::new(response.into_body(), RECORD_MAX).collect().await.ok()?.to_bytes();
@@ -149,7 +149,7 @@ async fn pass_on(app: &Shared, cell: &Cell, request: Request) -> Result<Response
     let query: Vec<_> =
         pairs.filter(|pair| !pair.starts_with("cell=")).map(|pair| without_cell(pair, cell)).collect();
     let target = format!("{}?{}", request.uri().path(), query.join("&"));
-    let mut request = readdressed(request, &target, "cell")?;
+    let mut request = for_cell(app, cell, request, &target)?;
     // The revisions of the top and of the cell are unrelated.
     request.headers_mut().remove(holm::SEEN);
     let code = if is_read { Code::CellUnreachable } else { Code::OutcomeUnknown };

@@ -13,8 +13,9 @@ use holm_model::cell_vm::CellVm;
 use holm_model::{Revision, State as Model};
 use http_body_util::{BodyExt, Limited};
 
+use super::caller::for_cell;
 use crate::app::Shared;
-use crate::http::server::proxy::{readdressed, relay};
+use crate::http::server::proxy::relay;
 use crate::http::server::session::Session;
 use crate::http::server::wait::Pending;
 use crate::http::vms::convert;
@@ -101,7 +102,7 @@ pub async fn pass_on(
     let is_record =
         !matches!(rest, "/log" | "/console" | "/screen" | "/screenshot" | "/tunnel" | "/backup" | "/disk");
     let query = request.uri().query().map(|query| format!("?{query}")).unwrap_or_default();
-    let mut request = readdressed(request, &format!("/v1/vms/{}{rest}{query}", vm.id), "cell")?;
+    let mut request = for_cell(app, cell, request, &format!("/v1/vms/{}{rest}{query}", vm.id))?;
     let headers = request.headers_mut();
     // The revisions of the top mean nothing in the cell.
     headers.remove(holm::SEEN);

@@ -1,8 +1,9 @@
-//! `/v1/cells/{cell}/api/…`: the API of a cell, for the administrators of its top.
+//! `/v1/cells/{cell}/api/…`: the API of a cell, for the users of its top. The gate checks the rights of the target route.
 //!
-//! The cell's leader serves the request under the caller's name. Bodies are streamed, and revisions and idempotency keys are
+//! The cell's leader serves the request with the caller's rights. Bodies are streamed, and revisions and idempotency keys are
 //! those of the cell. The top never responds with `not_found` itself, because a client would conclude that its record is gone.
 
+mod older;
 mod rules;
 
 use axum::body::{Body, to_bytes};
@@ -15,10 +16,11 @@ use holm_model::cell::Cell;
 use serde_json::Value;
 
 use self::rules::Handling;
+use super::caller::{for_cell, outside_limit};
 use super::relay::{ANSWER_TIMEOUT, RECORD_MAX, probe};
 use super::resize;
 use crate::app::Shared;
-use crate::http::server::proxy::{readdressed, relay};
+use crate::http::server::proxy::relay;
 use crate::http::server::session::Session;
 use crate::http::server::{Route, route};
 use crate::listen::Origin;
@@ -32,11 +34,11 @@ const BRIEF_ABSENCE_MS: u64 = 60_000;
 
 pub fn routes() -> Vec<Route> {
     vec![
-        route!(GET, PATH, serve, Administrator, Cluster),
-        route!(POST, PATH, serve, Administrator, Cluster),
-        route!(PUT, PATH, serve, Administrator, Cluster),
-        route!(PATCH, PATH, serve, Administrator, Cluster),
-        route!(DELETE, PATH, serve, Administrator, Cluster),
+        route!(GET, PATH, serve, Reader, Project),
+        route!(POST, PATH, serve, Reader, Project),
+        route!(PUT, PATH, serve, Reader, Project),
+        route!(PATCH, PATH, serve, Reader, Project),
+        route!(DELETE, PATH, serve, Reader, Project),
     ]
 }
 
@@ -44,12 +46,13 @@ async fn serve(State(app): State<Shared>, request: Request) -> Result<Response> 
     let uri = request.uri().clone();
     let (name, path) = remote::split(uri.path()).expect("the route has this form");
     let is_closed = app.raft.trust().mode() == AccessMode::Closed;
-    let handling = rules::handling(request.method(), path, is_closed)?;
-    let cell = find(&app, name).await?;
+    let caller = Caller::of(request.extensions())?;
+    let cell = find(&app, &caller, name).await?;
+    let path = rules::without_cell(path, &cell.name);
+    let handling = rules::handling(request.method(), &path, is_closed)?;
     probe(&app, &cell).await.map_err(|why| away(&app, &cell, &why))?;
     if !is_closed && request.extensions().get::<Origin>() != Some(&Origin::Local) {
-        let (caller, sets_access) =
-            (Caller::of(request.extensions())?, path == ACCESS && !request.method().is_safe());
+        let sets_access = path == ACCESS && !request.method().is_safe();
         if sets_access || !Box::pin(is_open(&app, &cell, caller)).await? {
             let detail =
                 "an open top does not verify its callers, so it cannot close a cell or manage a closed one";
@@ -58,19 +61,28 @@ async fn serve(State(app): State<Shared>, request: Request) -> Result<Response> 
         }
     }
     let query = uri.query().map(|query| format!("?{query}")).unwrap_or_default();
+    let is_older = !app.raft.state().state.cell_knows_people(cell.id);
     match handling {
+        Handling::Pass if is_older => Box::pin(older::serve(&app, &cell, &path, &query, request)).await,
         Handling::Pass => send(&app, &cell, &format!("{path}{query}"), request).await,
         Handling::Resize(vm) => Box::pin(send_resize(app, cell, vm, &query, request)).await,
     }
 }
 
-async fn find(app: &Shared, name: &str) -> Result<Cell> {
-    let mut published = app.raft.state();
-    if published.state.cells.find(name).is_none() {
-        // It may have joined a moment ago, through another node.
-        published = app.raft.read(READ_TIMEOUT).await?;
+async fn find(app: &Shared, caller: &Caller, name: &str) -> Result<Cell> {
+    let within_limit = |state: &holm_model::State| {
+        state.cells.find(name).filter(|cell| caller.covers(state, Some(cell.id))).cloned()
+    };
+    let mut found = within_limit(&app.raft.state().state);
+    if found.is_none() {
+        // It may have joined or got its labels a moment ago, through another node.
+        let published = app.raft.read(READ_TIMEOUT).await?;
+        found = within_limit(&published.state);
     }
-    published.state.cells.find(name).cloned().ok_or_else(|| {
+    found.ok_or_else(|| {
+        if !caller.cells.is_empty() {
+            return outside_limit(caller, name);
+        }
         Failure::new(Code::UnknownReference, format!("this cluster has no cell `{name}`"))
             .hint("run `holm cell list` on the top to see its cells")
     })
@@ -84,6 +96,16 @@ async fn is_open(app: &Shared, cell: &Cell, caller: Caller) -> Result<bool> {
     let mode =
         json_of(response).await.and_then(|it| serde_json::from_value::<AccessMode>(it["mode"].clone()).ok());
     mode.map(|mode| mode != AccessMode::Closed).ok_or_else(|| away(app, cell, "its access mode is unknown"))
+}
+
+/// A read with the caller and the project of `request`.
+fn lookup(request: &Request) -> Result<Request> {
+    let mut lookup = Request::new(Body::empty());
+    lookup.extensions_mut().insert(Caller::of(request.extensions())?);
+    if let Some(project) = request.headers().get(holm::PROJECT) {
+        lookup.headers_mut().insert(holm::PROJECT, project.clone());
+    }
+    Ok(lookup)
 }
 
 async fn json_of(response: Response) -> Option<Value> {
@@ -113,9 +135,7 @@ async fn send(app: &Shared, cell: &Cell, target: &str, mut request: Request) -> 
     let is_read = request.method().is_safe();
     let ours = hyper::upgrade::on(&mut request);
     let session = Session::of(&request);
-    let mut request = readdressed(request, target, "cell")?;
-    // The leader may have to forward the request within the cell.
-    request.headers_mut().remove(holm::FORWARDED_BY);
+    let request = for_cell(app, cell, request, target)?;
     let mut response = app.links.send(cell.id, request).await.map_err(|error| match &error {
         links::Error::Lost(_) if !is_read => outcome_unknown(cell, &error.to_string()),
         links::Error::Lost(_) | links::Error::Away => away(app, cell, &error.to_string()),
@@ -132,11 +152,7 @@ fn outcome_unknown(cell: &Cell, why: &str) -> Failure {
 /// A cell relies on its top to have checked the quota of every resize that arrives over their connection.
 async fn send_resize(app: Shared, cell: Cell, name: &str, query: &str, request: Request) -> Result<Response> {
     // The cell resolves the name, because the top's copy of it can be out of date.
-    let mut lookup = Request::new(Body::empty());
-    lookup.extensions_mut().insert(Caller::of(request.extensions())?);
-    if let Some(project) = request.headers().get(holm::PROJECT) {
-        lookup.headers_mut().insert(holm::PROJECT, project.clone());
-    }
+    let lookup = lookup(&request)?;
     let found = send(&app, &cell, &format!("/v1/vms/{name}"), lookup).await?;
     if !found.status().is_success() {
         return Ok(found);

@@ -18,7 +18,7 @@ use super::audit_entry::{Entry, exchange_notes};
 use super::caller::Credential;
 use super::extract::drain;
 use super::problem::{method_not_allowed, no_such_route};
-use super::rights::{Rights, Scope};
+use super::rights::{Rights, Scope, check_in_cell};
 use super::route::RightsTable;
 use super::session::Session;
 use super::{browser, cross_site, openstack};
@@ -86,7 +86,9 @@ pub async fn gate<F: Future<Output = Response>>(
     let (known, allowed) = match caller {
         Ok(caller) => {
             let checked = match rights {
-                Some(rights) => rights.check(&caller, request.method(), request.uri()),
+                Some(rights) => rights
+                    .check(&caller, request.method(), request.uri())
+                    .and_then(|()| check_in_cell(effect, &caller, request.method(), request.uri())),
                 // No handler runs without declared rights.
                 None if route.is_some() => {
                     Err(method_not_allowed(request.method().as_str(), request.uri().path()))

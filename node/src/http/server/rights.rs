@@ -69,6 +69,19 @@ impl Rights {
     }
 }
 
+/// Checks a request for the API of a cell against `target`, the rights of the route that serves it there. Other requests pass.
+/// A route that this release does not know needs an administrator. The relay checks the caller's limit to cells.
+///
+/// # Errors
+/// `forbidden`.
+pub fn check_in_cell(target: Option<Rights>, caller: &Caller, method: &Method, uri: &Uri) -> Result<()> {
+    let Some((_, path)) = holm_api::remote::split(uri.path()) else { return Ok(()) };
+    let inner = format!("{path}?{}", uri.query().unwrap_or_default()).parse::<Uri>();
+    let inner = inner.map_err(|_| Failure::new(Code::Forbidden, "the path in the cell is not valid"))?;
+    let rights = target.unwrap_or_else(|| Rights::new(AccessRole::Administrator, Scope::Cluster));
+    rights.check(&Caller { cells: Vec::new(), ..caller.clone() }, method, &inner)
+}
+
 impl fmt::Display for Rights {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let cells = if self.for_cells { " cells" } else { "" };
@@ -122,6 +135,24 @@ mod tests {
             (Scope::Cluster, "/v1/projects", false),
         ] {
             assert_eq!(may(&till, Rights::new(Reader, scope), target), allowed, "{target}");
+        }
+    }
+
+    #[test]
+    fn request_for_a_cell_needs_the_rights_of_its_target() {
+        let till = caller(Operator, Some("shop"));
+        for (scope, path, allowed) in [
+            (Some(Scope::Project), "/v1/vms", true),
+            (Some(Scope::Project), "/v1/vms?all_projects=true", false),
+            (Some(Scope::NamedProject), "/v1/quotas/shop", true),
+            (Some(Scope::NamedProject), "/v1/quotas/ship", false),
+            (Some(Scope::Cluster), "/v1/nodes", false),
+            (None, "/v1/novelties", false),
+        ] {
+            let uri: Uri = holm_api::remote::target("shop", path).parse().unwrap();
+            let target = scope.map(|scope| Rights::new(Reader, scope));
+            assert_eq!(check_in_cell(target, &till, &Method::GET, &uri).is_ok(), allowed, "{path}");
+            assert!(check_in_cell(target, &Caller::root(), &Method::GET, &uri).is_ok(), "{path}");
         }
     }
 

@@ -8,7 +8,7 @@ use holm_model::image::{FROM_VM, Image};
 use holm_model::secret::Digest;
 use holm_model::{ClusterId, ImageId, Kind, State};
 
-use super::privacy::is_private;
+use super::privacy::{is_private, is_private_in_cell};
 use crate::audit::notes;
 use crate::ops::rollouts::orders;
 use crate::ops::{Caller, Failure, Result};
@@ -32,6 +32,17 @@ pub fn admit(state: &State, caller: &Caller, image: &Image, reference: &str) -> 
     Ok(())
 }
 
+/// As [`admit`], on a top, for the image of a cell that does not check downloads itself.
+pub fn admit_in_cell(caller: &Caller, image: &holm_api::Image) -> Result<()> {
+    let is_owner = caller.role >= AccessRole::Operator
+        && caller.project.as_ref().is_none_or(|own| *own == image.project);
+    if !is_owner && is_private_in_cell(image) {
+        return Err(refusal(&image.name, &image.project));
+    }
+    notes::download(Kind::Image, &image.name);
+    Ok(())
+}
+
 fn check_user(state: &State, caller: &Caller, image: &Image) -> Result<()> {
     let Image { name, project, .. } = image;
     let is_entitled = caller.role >= AccessRole::Operator
@@ -39,13 +50,17 @@ fn check_user(state: &State, caller: &Caller, image: &Image) -> Result<()> {
     if is_entitled || !is_private(image) || was_downloaded_from_catalog(state, image) {
         return Ok(());
     }
+    Err(refusal(name, project))
+}
+
+fn refusal(name: &str, project: &str) -> Failure {
     let detail = format!(
         "image `{name}` may contain the data of an existing system, so downloading it requires the role operator in the \
          project `{project}`"
     );
-    Err(Failure::new(Code::Forbidden, detail).hint(format!(
+    Failure::new(Code::Forbidden, detail).hint(format!(
         "if it has no private data, such an operator can run `holm image set {name} --property {FROM_VM}=false --project {project}`"
-    )))
+    ))
 }
 
 /// Whether a VM of `project` was made from the image. The project then has its data already, and the VM's backup needs the file.

@@ -3,19 +3,26 @@
 //! Neither the bytes nor the name can prove that a disk was never used, so a disk is private unless [`FROM_VM`] is `false`. An
 //! import from the catalogue sets that.
 
+use std::collections::BTreeMap;
+
 use holm_model::image::{FROM_VM, ISO, Image, ImageKind};
 use holm_model::project::DEFAULT;
 
 use super::blank;
 
 pub fn is_private(image: &Image) -> bool {
-    match image.properties.get(FROM_VM) {
+    decide(image.kind, &image.properties, &image.sha256)
+}
+
+/// As [`is_private`], for the record in a cell's response.
+pub(super) fn is_private_in_cell(image: &holm_api::Image) -> bool {
+    decide(image.kind, &image.properties, &image.sha256)
+}
+
+fn decide(kind: ImageKind, properties: &BTreeMap<String, String>, sha256: &str) -> bool {
+    match properties.get(FROM_VM) {
         Some(value) => value != "false",
-        None => {
-            image.kind != ImageKind::Kernel
-                && !image.properties.contains_key(ISO)
-                && image.sha256 != blank::sha256()
-        }
+        None => kind != ImageKind::Kernel && !properties.contains_key(ISO) && sha256 != blank::sha256(),
     }
 }
 

@@ -20,7 +20,9 @@ pub fn handling<'a>(method: &Method, path: &'a str, is_closed: bool) -> Result<H
             "remove empty segments, `.` and `..` from the path, and encode only names"
         }
         ["v1", first, ..] if first.starts_with("from-") => "only Holm's daemons use this route",
-        ["v1", "sessions" | "sign-in-links", ..] => "sign in to the top instead",
+        ["v1", "sessions" | "sign-in-links", ..] | ["v1", "sso", "begin" | "callback" | "finish"] => {
+            "sign in to the top instead"
+        }
         ["v1", "top", ..] if !method.is_safe() => {
             "this would end the connection that carries the request. Send it to a node of the cell"
         }
@@ -33,6 +35,16 @@ pub fn handling<'a>(method: &Method, path: &'a str, is_closed: bool) -> Result<H
         _ => "use a path below /v1, or /health, /metrics or /openapi.json",
     };
     Err(Failure::new(Code::Forbidden, format!("the top does not relay {method} {path} to a cell")).hint(hint))
+}
+
+/// Turns `NAME@CELL` into `NAME` in the path of a VM or of an item in the trash, because older cells know only that form.
+pub fn without_cell(path: &str, cell: &str) -> String {
+    let mut segments: Vec<&str> = path.split('/').collect();
+    if let ["", "v1", "vms" | "trash", name, ..] = segments[..] {
+        let marked = name.strip_suffix(cell);
+        segments[3] = marked.and_then(|it| it.strip_suffix('@').or(it.strip_suffix("%40"))).unwrap_or(name);
+    }
+    segments.join("/")
 }
 
 /// Whether the path stays the same when a client, proxy or router normalises it. Only names of records may be encoded.
@@ -70,6 +82,7 @@ mod tests {
             (Method::GET, "/v1/from-nodes/1/support", None),
             (Method::GET, "/v1/from-cells/link", None),
             (Method::POST, "/v1/sessions", None),
+            (Method::POST, "/v1/sso/finish", None),
             (Method::GET, "/ui/", None),
             (Method::GET, "/v1/cluster/backup", None),
             (Method::POST, "//v1/from-top/common", None),
@@ -83,6 +96,15 @@ mod tests {
             assert_eq!(handling(&method, path, false).ok(), expected, "{method} {path}");
         }
         assert!(handling(&Method::GET, "/v1/cluster/backup", true).is_ok());
+    }
+
+    #[test]
+    fn only_the_own_cell_is_removed_from_a_name() {
+        assert_eq!(without_cell("/v1/trash/till%40berlin/restore", "berlin"), "/v1/trash/till/restore");
+        assert_eq!(without_cell("/v1/vms/till@berlin", "berlin"), "/v1/vms/till");
+        for kept in ["/v1/vms/till@east-berlin", "/v1/vms/berlin", "/v1/access-tokens/ben@berlin"] {
+            assert_eq!(without_cell(kept, "berlin"), kept);
+        }
     }
 
     #[test]
