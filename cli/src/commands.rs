@@ -153,6 +153,9 @@ pub async fn run(cli: Cli, version: &'static str) -> Result<(), Error> {
             cluster::backup::verify(&global, &verb)
         }
         noun => {
+            if let Noun::Trash(verb) = &noun {
+                trash::choose_cell(&mut global, verb).boxed_local().await?;
+            }
             let cx = Context::new(&global)?;
             let outcome = Box::pin(run_with_cluster(&cx, noun)).await;
             login::follow_authority(cx.context.as_deref(), &cx.client);

@@ -8,7 +8,7 @@ use super::value::BoundedWait;
 #[derive(Debug, Subcommand)]
 pub enum Verb {
     /// List the deleted and replaced disks that you can still restore, newest first.
-    List(ListOfProject),
+    List(List),
     /// Bring back a deleted VM or volume, or the former disks of a VM.
     ///
     /// A deleted VM returns with its settings and its snapshots, and starts if it was running.
@@ -18,8 +18,16 @@ pub enum Verb {
 }
 
 #[derive(Debug, Args)]
+pub struct List {
+    /// List only the items with this name. On a top, NAME@CELL or @CELL lists the trash of that cell.
+    pub name: Option<String>,
+    #[command(flatten)]
+    pub projects: ListOfProject,
+}
+
+#[derive(Debug, Args)]
 pub struct Restore {
-    /// The name or id of the item.
+    /// The name or id of the item. Add @CELL for an item in a cell.
     pub item: String,
     /// Restore under another name. For the disks of a VM that still exists, this creates a second VM.
     #[arg(long)]

@@ -2,31 +2,69 @@
 
 use std::time::Instant;
 
+use holm_api::vm::{split_cell, with_cell};
 use holm_api::volume::status;
 use holm_api::wait::of_volume;
 use holm_api::{
-    EmptyTrashQuery, Operation, OperationState, RestoreTrash, TrashEmptied, TrashItem, TrashRestore, Volume,
-    text,
+    Code, EmptyTrashQuery, Operation, OperationState, ProjectListQuery, RestoreTrash, TrashEmptied,
+    TrashItem, TrashRestore, Volume, text,
 };
 use hyper::Method;
 
 use super::Context;
 use super::vm::copy::{started, state, until_filled};
-use crate::args::trash::{Empty, Restore, Verb};
+use crate::args::Global;
+use crate::args::trash::{Empty, List, Restore, Verb};
 use crate::client::path;
 use crate::commands::wait::{Fallback, Wait};
 use crate::error::Error;
+use crate::in_cell;
 use crate::output::record::operation::accepted;
 use crate::output::warn;
 
+/// A top has no records of its cells' trash, so `NAME@CELL` runs the command in that cell.
+pub async fn choose_cell(global: &mut Global, verb: &Verb) -> Result<(), Error> {
+    let name = match verb {
+        Verb::List(typed) => typed.name.as_deref(),
+        Verb::Restore(typed) => Some(typed.item.as_str()),
+        Verb::Empty(typed) => typed.item.as_deref(),
+    };
+    let Some(cell) = name.and_then(|name| split_cell(name).1) else { return Ok(()) };
+    if let Some(chosen) = global.in_cell.as_deref().filter(|chosen| *chosen != cell) {
+        let detail = format!("the command runs in cell `{chosen}`, but the name has @{cell}");
+        return Err(Error::usage(detail, "name only one cell"));
+    }
+    if global.in_cell.is_some() {
+        return Ok(());
+    }
+    global.in_cell = in_cell::choose("trash", Some(cell))?;
+    if matches!(verb, Verb::List(_)) {
+        return Ok(());
+    }
+    let probe = Context::new(global)?;
+    match in_cell::enter(&probe.client, probe.output.format).await {
+        // The name may mean this cluster itself. Otherwise the cluster finds no such item.
+        Err(Error::Problem(problem)) if problem.code == Code::UnknownReference => global.in_cell = None,
+        entered => entered?,
+    }
+    Ok(())
+}
+
 pub async fn run(cx: &Context, verb: Verb) -> Result<(), Error> {
     match verb {
-        Verb::List(typed) => {
-            cx.list_of_project::<TrashItem>("/v1/trash", &typed, |of| (&of.project, &mut of.name)).await
-        }
+        Verb::List(typed) => list(cx, &typed).await,
         Verb::Restore(typed) => restore(cx, &typed).await,
         Verb::Empty(typed) => empty(cx, &typed).await,
     }
+}
+
+async fn list(cx: &Context, typed: &List) -> Result<(), Error> {
+    let query = ProjectListQuery { all_projects: typed.projects.all_projects, ..ProjectListQuery::default() };
+    let mut items: Vec<TrashItem> = cx.client.list("/v1/trash", &query).await?;
+    let (name, _) = split_cell(typed.name.as_deref().unwrap_or_default());
+    items.retain(|item| name.is_empty() || item.name == name);
+    cx.qualify_names(query.all_projects, &mut items, |of| (&of.project, &mut of.name));
+    cx.output.list(&items)
 }
 
 async fn restore(cx: &Context, typed: &Restore) -> Result<(), Error> {
@@ -69,7 +107,8 @@ async fn restore(cx: &Context, typed: &Restore) -> Result<(), Error> {
 async fn restore_vm(cx: &Context, typed: &Restore, begun: Operation) -> Result<(), Error> {
     let start = Instant::now();
     let Some(limit) = typed.wait.limit() else { return cx.output.done(&begun, &accepted(&begun)) };
-    let (vm, name) = (path::of("vms", &begun.target.id.to_string(), "")?, begun.target.name.clone());
+    let vm = path::of("vms", &begun.target.id.to_string(), "")?;
+    let name = with_cell(&begun.target.name, cx.client.cell());
     let done = if typed.replace_disk {
         super::operation::wait::until_succeeded(cx, begun, limit).await?;
         format!("VM {name} has the disks from the trash")

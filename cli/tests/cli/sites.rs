@@ -2,6 +2,7 @@
 
 mod evidence;
 mod generated;
+mod help_desk;
 mod holds;
 mod inputs;
 mod links;
