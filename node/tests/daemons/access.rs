@@ -38,7 +38,7 @@ async fn a_token_does_what_its_role_allows_until_it_is_deleted() {
     daemon.make_guest().await;
     let reader = Person::new(&daemon, json!({"name": "eve", "role": "reader"})).await;
     let who = reader.get(&daemon, "/v1/whoami").await.expect(200).json;
-    assert_eq!(who, json!({"name": "eve", "role": "reader", "project": null}));
+    assert_eq!(who, json!({"name": "eve", "role": "reader", "effective_role": "reader", "project": null}));
     reader.get(&daemon, "/v1/vms").await.expect(200);
     let refused = reader.ask(&daemon, Method::POST, "/v1/vms", vm("web")).await.expect(403).json;
     assert_eq!(refused["code"], "forbidden");

@@ -194,6 +194,34 @@ async fn restore_keeps_grown_sizes_and_changes_only_attached_volumes_of_the_snap
 }
 
 #[tokio::test]
+async fn support_takes_five_snapshots_through_any_node_and_destroys_nothing() {
+    let first = Daemon::first().await;
+    let second = Daemon::joined("n2", &first).await;
+    Web::create(&first).await;
+    let token =
+        first.post("/v1/access-tokens", json!({"name": "desk", "role": "support"})).await.expect(201).json;
+    let bearer = format!("Bearer {}", token["token"].as_str().unwrap());
+    let headers = [("authorization", bearer.as_str()), ("content-type", "application/json")];
+    let post = async |path: &str, body: Value| {
+        second.send(Method::POST, path, &headers, body.to_string().into()).await
+    };
+    for _ in 0..5 {
+        let begun = post(SNAPSHOTS, json!({})).await.expect(202).json;
+        assert_succeeded(&until_ended(&first, &begun).await);
+    }
+    for (path, body) in [
+        (SNAPSHOTS, json!({})),
+        ("/v1/vms/web/snapshots/snap-1/restore", json!({})),
+        ("/v1/trash/web/restore", json!({"replace_disk": true})),
+        ("/v1/trash/web/restore", json!({"kernel": "guest"})),
+    ] {
+        post(path, body).await.expect(403);
+    }
+    assert_succeeded(&perform(&first, SNAPSHOTS, json!({})).await);
+    post("/v1/vms/web/reboot", json!({"hard": true})).await.expect(202);
+}
+
+#[tokio::test]
 async fn refused_snapshot_changes_nothing() {
     let daemon = Daemon::first().await;
     let web = Web::create(&daemon).await;

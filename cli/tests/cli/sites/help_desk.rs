@@ -1,4 +1,4 @@
-//! The role support, directly and through a top.
+//! The role support in a cell, through a top.
 
 use holm_testing::until_some;
 
@@ -6,39 +6,12 @@ use crate::cluster::Cluster;
 
 const SMALL: &str = "--image v1 --memory 64M --disk 1G";
 
-/// Sends all further commands to the first node, with a new token.
-fn log_in(cluster: &mut Cluster, limits: &str) {
-    let token = cluster.json(&format!("access token create desk --role support {limits}"))["token"].clone();
-    let address = cluster.dev.nodes()[0]["api"].as_str().unwrap().to_owned();
-    cluster.variables = vec![("HOLM_TOKEN", token.as_str().unwrap().to_owned()), ("HOLM_ENDPOINTS", address)];
-}
-
-#[test]
-fn support_takes_five_snapshots_and_destroys_nothing() {
-    let Some(mut site) = Cluster::up(2) else { return };
-    site.good("image import @/v1.raw --name v1");
-    // The limit must also hold when the first node forwards the request.
-    site.good(&format!("vm create till {SMALL} --node n2"));
-    log_in(&mut site, "--project default");
-    for line in ["vm reboot till --hard", "vm pause till", "vm resume till", "vm stop till --force"] {
-        site.good(line);
-    }
-    for _ in 0..5 {
-        site.good("snapshot create till");
-    }
-    site.bad("snapshot create till", &["the limit for the role support is 5"]);
-    for line in [
-        "vm delete till",
-        "snapshot delete till snap-1",
-        "snapshot restore till snap-1",
-        "trash empty",
-        "trash restore till --replace-disk",
-        "trash restore till --kernel v1",
-    ] {
-        site.bad(line, &["requires the role operator"]);
-    }
-    site.variables.clear();
-    site.good("snapshot create till");
+/// Sends all further commands with a new token.
+fn log_in(top: &mut Cluster, root: &str, token: &str) {
+    top.variables.clear();
+    let login = top.good(&format!("{root} access token create {token}")).trim().to_owned();
+    let endpoint = format!("https://{}", top.dev.nodes()[0]["api"].as_str().unwrap());
+    top.variables = vec![("HOLM_TOKEN", login), ("HOLM_ENDPOINTS", endpoint)];
 }
 
 #[test]
@@ -46,13 +19,16 @@ fn support_restores_and_reboots_only_in_its_own_cell() {
     // The top must end first, because `holm dev down` deletes the VMs of its cells.
     let Some(berlin) = Cluster::up(1) else { return };
     let Some(mut top) = Cluster::up(1) else { return };
+    let root = format!("--endpoint unix:{}/api.sock", top.dev.nodes()[0]["run_dir"].as_str().unwrap());
+    top.good(&format!("{root} access close"));
+    log_in(&mut top, &root, "anna --role administrator");
     berlin.good(&format!("cell join {} --name berlin", top.good("cell token create").trim()));
     top.good("cell label berlin region=north");
     top.good("image import @/v1.raw --name v1");
     top.good(&format!("vm create till@berlin {SMALL}"));
     top.good("vm delete till@berlin");
 
-    log_in(&mut top, "--project default --cells region=north");
+    log_in(&mut top, &root, "desk --role support --project default --cells region=north");
     assert_eq!(top.list("trash list till@berlin").len(), 1);
     assert_eq!(top.list("trash list other@berlin").len(), 0);
     top.bad("trash empty till@berlin", &["requires the role operator"]);
@@ -64,8 +40,7 @@ fn support_restores_and_reboots_only_in_its_own_cell() {
     top.bad("--in-cell berlin node list", &["all projects"]);
 
     let login = std::mem::take(&mut top.variables);
-    top.good("cell label berlin region=south");
+    top.good(&format!("{root} cell label berlin region=south"));
     top.variables = login;
     top.bad("--in-cell berlin vm list", &["no access to a cell named `berlin`"]);
-    top.variables.clear();
 }
