@@ -1,6 +1,6 @@
 //! The audit log of this node: two files in the data directory with a line of JSON for each request, `audit.log` for writes and
 //! `refusals.log` for refused requests. A flood of refusals drives out no record of a write, since it has a file of its own, and
-//! is recorded in part only (`crate::access::rate_limit`). The log never holds a body or a secret. No request waits for it.
+//! is recorded in part only (`crate::access::rate_limit`). The log never holds a body or a secret. Only deletions wait for it.
 //!
 //! The node also stores copies for other nodes and for cells, which `background/audit_copies.rs` sends.
 
@@ -49,7 +49,7 @@ use crate::host::clock::timestamp;
 /// Number of refusals from one address that are recorded however fast they come, and of further ones each second.
 const BURST: u32 = 100;
 const PER_SECOND: u32 = 1;
-/// Longest wait for the copies before a node or a cell leaves. `holm` waits five seconds for the whole request.
+/// Longest wait for the copies. `holm` waits five seconds for the whole request.
 pub const HAND_OVER_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The machines that get copies of this node's records.
@@ -59,14 +59,24 @@ pub enum Destination {
     Top,
 }
 
+/// The result of the latest round of copying.
+#[derive(Clone, Copy, Default)]
+pub struct Copied {
+    /// The count of the store's changes at its start.
+    pub change: u64,
+    /// Whether the destination has all records up to that change.
+    pub is_complete: bool,
+}
+
 /// The audit log. Clones share its files.
 #[derive(Clone)]
 pub struct Audit(Arc<Parts>);
 
 struct Parts {
     store: Arc<Store>,
-    copied_to_nodes: watch::Sender<u64>,
-    copied_to_top: watch::Sender<u64>,
+    copied_to_nodes: watch::Sender<Copied>,
+    copied_to_top: watch::Sender<Copied>,
+    urgency: watch::Sender<()>,
     clock: Clock,
     writes: Log,
     refusals: Log,
@@ -109,8 +119,9 @@ impl Audit {
     fn new(store: Store, clock: Clock) -> Self {
         Self(Arc::new(Parts {
             store: Arc::new(store),
-            copied_to_nodes: watch::channel(0).0,
-            copied_to_top: watch::channel(0).0,
+            copied_to_nodes: watch::channel(Copied::default()).0,
+            copied_to_top: watch::channel(Copied::default()).0,
+            urgency: watch::channel(()).0,
             clock,
             writes: Log::default(),
             refusals: Log::default(),
@@ -183,27 +194,50 @@ impl Audit {
         read.await.unwrap_or_else(|error| Page { failure: Some(error.to_string()), ..Page::default() })
     }
 
-    /// The count of the store's changes up to which the destination has all records.
-    pub fn copied(&self, destination: Destination) -> &watch::Sender<u64> {
+    pub fn copied(&self, destination: Destination) -> &watch::Sender<Copied> {
         match destination {
             Destination::Nodes => &self.0.copied_to_nodes,
             Destination::Top => &self.0.copied_to_top,
         }
     }
 
-    /// Waits briefly until the destination has all records so far, and returns whether it has them.
-    pub async fn hand_over(&self, destination: Destination) -> bool {
-        let (audit, mut copied) = (self.clone(), self.copied(destination).subscribe());
-        let flushed = self.on_disk(move |store| {
+    /// Changes when a request begins to wait for the copies.
+    pub fn urgency(&self) -> watch::Receiver<()> {
+        self.0.urgency.subscribe()
+    }
+
+    /// Writes the queued records and requests a round of copying. Returns the change that the round must reach.
+    async fn request_round(&self) -> io::Result<u64> {
+        let audit = self.clone();
+        self.on_disk(move |store| {
             audit.flush(FLUSH_TIMEOUT);
             store.changes.send_modify(|changes| *changes += 1);
+            audit.0.urgency.send_replace(());
             Ok(*store.changes.borrow())
-        });
+        })
+        .await
+    }
+
+    /// Waits briefly until the destination has all records so far, and returns whether it has them.
+    pub async fn hand_over(&self, destination: Destination) -> bool {
+        let mut copied = self.copied(destination).subscribe();
         let confirmed = async {
-            let Ok(change) = flushed.await else { return false };
-            copied.wait_for(|copied| *copied >= change).await.is_ok()
+            let Ok(change) = self.request_round().await else { return false };
+            copied.wait_for(|copied| copied.is_complete && copied.change >= change).await.is_ok()
         };
         tokio::time::timeout(HAND_OVER_TIMEOUT, confirmed).await.unwrap_or(false)
+    }
+
+    /// Waits briefly until all records so far are written and copied. It skips destinations that are absent or failing.
+    pub async fn wait_for_copies(&self) {
+        let rounds = async {
+            let Ok(change) = self.request_round().await else { return };
+            for destination in [Destination::Nodes, Destination::Top] {
+                let mut copied = self.copied(destination).subscribe();
+                let _ = copied.wait_for(|copied| !copied.is_complete || copied.change >= change).await;
+            }
+        };
+        let _ = tokio::time::timeout(HAND_OVER_TIMEOUT, rounds).await;
     }
 
     /// Stores a note that readers get as a gap.

@@ -70,12 +70,12 @@ fn remove(cluster: &Cluster, line: &str) -> String {
 fn deletion_is_shown_after_the_loss_of_its_node() {
     let Some(cluster) = up(3) else { return };
     let name = field(&cluster, 1, "name");
-    delete_vm(&cluster, 1);
-    until_copied_to(&cluster, 0);
-    assert_eq!(deletions(&cluster, "--vm till"), [format!("ben {name}")]);
     assert_eq!(cluster.warnings("access audit"), "");
+    let pid = cluster.dev.pid(1);
+    delete_vm(&cluster, 1);
+    send_signal(pid, Signal::SIGKILL);
+    assert_eq!(deletions(&cluster, "--vm till"), [format!("ben {name}")]);
 
-    send_signal(cluster.dev.pid(1), Signal::SIGKILL);
     let warnings = remove(&cluster, &format!("node remove {name} --confirm-node-off"));
     assert!(warnings.contains(&format!("audit records of node `{name}` may be lost")), "{warnings}");
     until_copied_to(&cluster, 2);

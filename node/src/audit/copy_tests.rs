@@ -185,3 +185,48 @@ fn unreadable_file_is_reported_with_the_other_records() {
     assert_eq!(ids(&page), [1]);
     assert!(page.failure.unwrap().contains("/audit.log: "));
 }
+
+#[test]
+fn nodes_of_a_cell_share_its_space() {
+    let (dir, top) = new_store(1);
+    let recent = Record { at: timestamp(now()).0, ..record(1) };
+    for node in ["n1", "n2"] {
+        from_cell(&top, node, 1, &recent);
+    }
+    let path = dir.path().join(COPIES_DIR).join(cell_stream("n1").file());
+    fs::File::options().write(true).open(path).unwrap().set_len(8 * Class::Writes.file_bytes()).unwrap();
+    from_cell(&top, "n2", 2, &recent);
+    assert!(from_cell(&top, "n2", 3, &recent).failure.unwrap().contains("space is full"));
+    let page = read(&[&top], &Selection { node: Some("n2@berlin".into()), ..all() });
+    assert_eq!(page.records.len(), 2);
+    assert!(gaps::find(&page, &State::default(), &all())[0].message.contains("space is full"));
+}
+
+#[test]
+fn copies_of_removed_nodes_become_a_gap_when_their_space_is_full() {
+    let ((_a, removed), (dir, keeper)) = (new_store(1), new_store(2));
+    for store in [&removed, &keeper] {
+        store.write(Class::Writes, &lines(1..=1000)).unwrap();
+    }
+    copy(&removed, &keeper);
+    assert!(keeper.excess(&State::default(), 1 << 20).is_empty());
+    keeper.drop_excess(&State::default(), 1).unwrap();
+    let restarted = open(&dir, 2);
+    copy(&removed, &restarted);
+    assert_eq!(missing(&[&restarted]), [999]);
+    assert!(restarted.excess(&State::default(), 1).is_empty());
+}
+
+#[test]
+fn outstanding_records_of_a_restored_cell_are_a_gap() {
+    let (_dir, top) = new_store(1);
+    for number in 1..=3 {
+        from_cell(&top, "n1", number, &record(number));
+    }
+    let newest = Position { run: 2, number: 1 };
+    let batch = Batch { stream: cell_stream("n1"), after: Position::default(), newest, lines: String::new() };
+    top.receive(&batch);
+    assert_eq!(missing(&[&top]), [1]);
+    top.receive(&Batch { lines: newest.added_to(&line(&record(4))), ..batch });
+    assert_eq!((ids(&read(&[&top], &all())), missing(&[&top])), (vec![4, 3, 2, 1], vec![]));
+}

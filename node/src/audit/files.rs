@@ -13,7 +13,7 @@ use super::stream::{Position, time};
 /// A batch ends with the line that exceeds this size. It takes about 5 seconds at 64 kbit/s.
 const BATCH_BYTES: usize = 32 << 10;
 /// The end of a file that contains at least one whole line.
-const TAIL_BYTES: u64 = 64 << 10;
+pub const TAIL_BYTES: u64 = 64 << 10;
 /// The search for a position reads a range of this size line by line.
 const SCAN_BYTES: u64 = 8 << 10;
 const MODE: u32 = 0o600;
@@ -90,6 +90,18 @@ impl Files {
     /// Drops the older half.
     pub fn rotate(&self) -> io::Result<()> {
         if self.current.exists() { std::fs::rename(&self.current, &self.older) } else { Ok(()) }
+    }
+
+    pub fn bytes(&self) -> u64 {
+        size(&self.current) + size(&self.older)
+    }
+
+    /// Drops all records but the last. Its position shows readers the gap, and keeps senders from sending the others again.
+    pub fn keep_only_last(&self) -> io::Result<()> {
+        let ends = [tail(&self.older, TAIL_BYTES)?, tail(&self.current, TAIL_BYTES)?].join("\n");
+        let last = ends.lines().rfind(|line| Position::of(line).is_some()).unwrap_or_default();
+        durable::replace(&self.current, format!("{last}\n").as_bytes(), MODE, Sync::Yes)?;
+        if self.older.exists() { std::fs::remove_file(&self.older) } else { Ok(()) }
     }
 
     /// The next batch of lines after a position.

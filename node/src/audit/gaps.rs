@@ -75,6 +75,8 @@ pub fn find(page: &Page, state: &State, selection: &Selection) -> Vec<AuditGap> 
             gaps.extend(of_cell(cell, has_sent));
         }
     }
+    let restores = state.generations.iter().filter(|generation| !generation.is_complete);
+    gaps.extend(restores.map(|generation| of_restore(timestamp(generation.at))));
     let start = page.records.get(selection.most).map(|(key, _)| &key.at).or(selection.filter.since.as_ref());
     let end = selection.filter.until.as_ref();
     gaps.retain(|gap| {
@@ -124,14 +126,23 @@ fn of_stream(stream: &Stream, holdings: &[&Holding]) -> Vec<AuditGap> {
         }
     }
     let offered = holdings.iter().map(|holding| holding.offered).max().unwrap_or_default();
-    if stream.source.cell.is_some()
-        && holdings.iter().all(|holding| holding.last < offered)
-        && offered.number > reached
-    {
+    let last = holdings.iter().map(|holding| holding.last).max().unwrap_or_default();
+    if stream.source.cell.is_some() && last < offered {
+        // A node that was restored on an empty disk counts from 1 again.
+        let missing =
+            if offered.number > last.number { offered.number - last.number } else { offered.number };
         let cause = holdings.iter().find_map(|holding| holding.failure.as_deref());
-        gaps.push(gap(since, None, offered.number - reached, cause.unwrap_or("the copy is not complete")));
+        gaps.push(gap(since, None, missing, cause.unwrap_or("the copy is not complete")));
     }
     gaps
+}
+
+/// A backup has no audit records, and a restored node's numbers do not show their absence.
+fn of_restore(at: Timestamp) -> AuditGap {
+    let message = format!(
+        "audit records before {at} may be missing, because the cluster was restored or recovered at that time"
+    );
+    AuditGap { cell: None, node: None, since: None, until: Some(at), records: None, message }
 }
 
 fn of_cell(cell: &Cell, has_sent: bool) -> Option<AuditGap> {

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use holm_model::{Timestamp, limits};
+use holm_model::{State, Timestamp, limits};
 use holm_vmm::durable::Sync;
 use parking_lot::Mutex;
 use tokio::sync::watch;
@@ -176,6 +176,44 @@ impl Store {
         Receipt { last: progress.last, failure }
     }
 
+    /// The copies of removed nodes and cells that do not fit into `most_bytes`. Refusals go first, then the oldest copies.
+    pub fn excess(&self, state: &State, most_bytes: u64) -> Vec<Stream> {
+        let is_present = |source: &Source| match source.cell_id() {
+            Some(cell) => state.cells.cells.contains_key(&cell),
+            None => *source == self.own || state.nodes.contains_key(&source.node),
+        };
+        let mut removed: Vec<_> =
+            self.journals().into_iter().filter(|(stream, _)| !is_present(&stream.source)).collect();
+        removed.sort_by_cached_key(|(stream, journal)| {
+            (
+                stream.class != Class::Refusals,
+                journal.files.current.metadata().and_then(|file| file.modified()).ok(),
+            )
+        });
+        let (mut total, mut excess) = (0, Vec::new());
+        for (stream, journal) in removed.into_iter().rev() {
+            let bytes = journal.files.bytes();
+            total += bytes;
+            if total > most_bytes && bytes > files::TAIL_BYTES && stream.class != Class::Losses {
+                excess.push(stream);
+            }
+        }
+        excess
+    }
+
+    /// Turns the copies that [`Self::excess`] finds into gaps.
+    ///
+    /// # Errors
+    /// When a file cannot be replaced.
+    pub fn drop_excess(&self, state: &State, most_bytes: u64) -> io::Result<()> {
+        for stream in self.excess(state, most_bytes) {
+            let journal = self.journal(&stream);
+            let _turn = journal.writing.lock();
+            journal.files.keep_only_last()?;
+        }
+        Ok(())
+    }
+
     fn refusal(&self, stream: &Stream) -> Option<&'static str> {
         let is_known = self.journals.lock().contains_key(stream);
         if !stream.source.is_valid() || stream.source == self.own {
@@ -197,8 +235,7 @@ impl Store {
 
     fn append(&self, stream: &Stream, journal: &Journal, lines: &str, last: Position) -> io::Result<()> {
         let (files, limit) = (&journal.files, stream.class.file_bytes());
-        let of_cell: u64 =
-            self.of_same_cell(stream).iter().map(|it| size(&it.files.current) + size(&it.files.older)).sum();
+        let of_cell: u64 = self.of_same_cell(stream).iter().map(|it| it.files.bytes()).sum();
         if size(&files.current) + lines.len() as u64 > limit || of_cell > FILES_PER_CELL * limit {
             if stream.source.cell.is_some() && stream.class != Class::Refusals && is_protected(&files.older)?
             {

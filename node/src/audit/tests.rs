@@ -53,3 +53,15 @@ async fn flood_of_refusals_drives_out_no_write_and_is_counted() {
     // The last record only says how many were left out.
     assert_eq!(refused, 100_001);
 }
+
+#[tokio::test]
+async fn deletion_waits_for_its_record_and_for_a_working_destination() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let audit = started(dir.path());
+    audit.copied(Destination::Top).send_replace(Copied { change: 0, is_complete: true });
+    let start = Instant::now();
+    audit.write(record("/v1/vms/till", 202));
+    audit.wait_for_copies().await;
+    assert!(start.elapsed() >= HAND_OVER_TIMEOUT);
+    assert_eq!(audit.store().positions().len(), 1);
+}

@@ -2,6 +2,7 @@
 //!
 //! Each stream goes to the first receivers that accept it, in an order that all nodes share. A node sends its own streams, and
 //! its copies of streams whose source is a cell, is down or was removed. Once all are copied, there is no timer and no traffic.
+//! A cell's leader also gets all streams and sends them to the top, because it may be the only node that can reach the top.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -13,7 +14,7 @@ use holm_model::{ClusterId, NodeId, State, Timestamp};
 use tokio::time::Instant;
 
 use crate::app::{App, Shared};
-use crate::audit::{Batch, Destination, Position, Receipt, Stream};
+use crate::audit::{Batch, Copied, Destination, Position, Receipt, Stream};
 use crate::cells::exchange::AUDIT;
 use crate::cells::top_client::{self, TopEndpoint};
 use crate::ops::audit::{COPY, call, removal};
@@ -29,7 +30,9 @@ const LAST_ROUND: Duration = Duration::from_millis(500);
 /// Most batches of one stream in a round, so that a long catch-up does not delay new records.
 const BATCHES_AT_ONCE: usize = 16;
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(250), Duration::from_secs(10));
-/// Pause for a top of an earlier release, and for a receiver without space.
+/// For a receiver of an earlier release, while there are no new records.
+const IDLE_BACKOFF: Backoff = Backoff::new(Duration::from_secs(5), Duration::from_secs(15 * 60));
+/// Pause for a receiver without space.
 const LONG_PAUSE: Duration = Duration::from_secs(60);
 
 /// A receiver that has returned or was restored counts as a new one, so its positions are requested again.
@@ -65,23 +68,28 @@ fn has_same_receivers(before: &State, now: &State) -> bool {
 pub async fn run(app: Shared, destination: Destination) {
     let mut states = app.raft.watch_part(has_same_receivers);
     let mut changes = app.audit.store().changes.subscribe();
+    let (mut status, mut urgency) = (app.raft.status(), app.audit.urgency());
     let mut links = BTreeMap::new();
     let rounds = async {
         let mut before = app.raft.state();
         loop {
             let now = states.borrow_and_update().clone();
-            let leads = app.raft.status().borrow().leading;
+            let leads = status.borrow().leading;
+            let leader = status.borrow().leader;
             if leads && destination == Destination::Nodes {
                 removal::note_replacements(&app, &before.state, &now.state).await;
             }
             before = now;
             let change = *changes.borrow_and_update();
             let Round { is_copied, again_at } = round(&app, destination, &mut links).await;
-            if is_copied {
-                app.audit.copied(destination).send_replace(change);
+            app.audit.copied(destination).send_replace(Copied { change, is_complete: is_copied });
+            if destination == Destination::Nodes {
+                Box::pin(removal::limit_copies(&app)).await;
             }
-            tokio::time::sleep(GATHER).await;
+            let _ = tokio::time::timeout(GATHER, urgency.changed()).await;
+            let has_new_leader = async { status.wait_for(|status| status.leader != leader).await.is_ok() };
             tokio::select! {
+                true = has_new_leader, if before.state.top.is_some() => {}
                 _ = states.changed() => {}
                 _ = changes.changed() => {}
                 () = tokio::time::sleep_until(again_at.unwrap_or_else(Instant::now)), if again_at.is_some() => {}
@@ -106,6 +114,7 @@ async fn round(app: &App, destination: Destination, links: &mut BTreeMap<Receive
     let state = &published.state;
     let is_removed = app.raft.status().borrow().removed || !state.nodes.contains_key(&me);
     let receivers = if is_removed { Vec::new() } else { receivers(state, destination) };
+    let relay = app.raft.status().borrow().leader.filter(|_| state.top.is_some());
     links.retain(|receiver, _| receivers.contains(receiver));
     let mut round = Round { is_copied: true, again_at: None };
     for (stream, newest) in app.audit.store().positions() {
@@ -114,6 +123,7 @@ async fn round(app: &App, destination: Destination, links: &mut BTreeMap<Receive
             destination == Destination::Nodes
         } else {
             source.node == me
+                || destination == Destination::Top && relay == Some(me)
                 || !state.nodes.get(&source.node).is_some_and(|node| node.up && node.name == source.name)
         };
         if !is_responsible {
@@ -122,11 +132,11 @@ async fn round(app: &App, destination: Destination, links: &mut BTreeMap<Receive
         let (mut wanted, mut is_copied) =
             (if destination == Destination::Nodes { KEEPERS } else { 1 }, false);
         for receiver in &receivers {
-            if wanted == 0 {
-                break;
+            if wanted == 0 && !matches!(receiver, Receiver::Node { id, .. } if Some(*id) == relay) {
+                continue;
             }
             if matches!(receiver, Receiver::Node { id, .. } if *id == me) {
-                wanted -= 1;
+                wanted = wanted.saturating_sub(1);
                 continue;
             }
             let outcome =
@@ -136,7 +146,7 @@ async fn round(app: &App, destination: Destination, links: &mut BTreeMap<Receive
                 Outcome::Unfinished => Some(Instant::now()),
                 Outcome::PausedUntil(end) => Some(end),
             };
-            wanted -= usize::from(!matches!(outcome, Outcome::PausedUntil(_)));
+            wanted = wanted.saturating_sub(usize::from(!matches!(outcome, Outcome::PausedUntil(_))));
             is_copied |= again_at.is_none();
             round.again_at = round.again_at.into_iter().chain(again_at).min();
         }
@@ -158,6 +168,8 @@ struct Link {
     positions: BTreeMap<Stream, Position>,
     failures: u32,
     paused_until: Option<Instant>,
+    /// A longer pause, which holds only while the store has this count of changes.
+    idle_until: Option<(u64, Instant)>,
     /// The streams that could not be read here or stored there.
     paused_streams: BTreeMap<Stream, Instant>,
 }
@@ -170,7 +182,8 @@ impl Link {
             if known >= Some(newest) {
                 return Outcome::Copied;
             }
-            let pause = self.paused_until.max(self.paused_streams.get(stream).copied());
+            let change = *app.audit.store().changes.borrow();
+            let pause = self.next_attempt(change).max(self.paused_streams.get(stream).copied());
             if let Some(end) = pause.filter(|end| *end > Instant::now()) {
                 return Outcome::PausedUntil(end);
             }
@@ -203,16 +216,24 @@ impl Link {
                 }
                 Err(error) => {
                     tracing::debug!(?receiver, %error, "cannot send audit records");
-                    // The receiver may return without its files.
-                    self.positions.clear();
-                    self.failures = self.failures.saturating_add(1);
-                    let is_earlier = error.kind() == io::ErrorKind::Unsupported;
-                    let pause = if is_earlier { LONG_PAUSE } else { BACKOFF.pause_after(self.failures) };
-                    self.paused_until = Some(Instant::now() + pause);
+                    self.fail(error.kind(), change, Instant::now());
                 }
             }
         }
         Outcome::Unfinished
+    }
+
+    fn fail(&mut self, error: io::ErrorKind, change: u64, now: Instant) {
+        // The receiver may return without its files.
+        self.positions.clear();
+        self.failures = self.failures.saturating_add(1);
+        self.paused_until = Some(now + BACKOFF.pause_after(self.failures));
+        self.idle_until = (error == io::ErrorKind::NotFound)
+            .then(|| (change, now + IDLE_BACKOFF.pause_after(self.failures)));
+    }
+
+    fn next_attempt(&self, change: u64) -> Option<Instant> {
+        self.idle_until.filter(|(idle, _)| *idle == change).map(|(_, end)| end).or(self.paused_until)
     }
 
     fn pause(&mut self, receiver: &Receiver, stream: &Stream, why: &str) -> Outcome {
@@ -224,7 +245,7 @@ impl Link {
     }
 }
 
-/// The error for a top of an earlier release has the kind `Unsupported`.
+/// The error for a receiver of an earlier release has the kind `NotFound`.
 async fn send(app: &App, receiver: &Receiver, batch: &Batch) -> io::Result<Receipt> {
     let published = app.raft.state();
     match receiver {
@@ -243,10 +264,27 @@ async fn send(app: &App, receiver: &Receiver, batch: &Batch) -> io::Result<Recei
             };
             top_client::post(endpoint, AUDIT, batch).await.map_err(|error| match error {
                 top_client::Error::Refused(problem) if problem.code == Code::NoSuchRoute => {
-                    io::ErrorKind::Unsupported.into()
+                    io::ErrorKind::NotFound.into()
                 }
                 error => io::Error::other(error),
             })
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn earlier_release_is_rarely_tried_without_new_records() {
+        for (error, idle_seconds) in [(io::ErrorKind::NotFound, 900), (io::ErrorKind::TimedOut, 10)] {
+            let (mut link, now) = (Link::default(), Instant::now());
+            for _ in 0..10 {
+                link.fail(error, 7, now);
+            }
+            let pauses = [7, 8].map(|change| (link.next_attempt(change).unwrap() - now).as_secs());
+            assert_eq!(pauses, [idle_seconds, 10]);
         }
     }
 }

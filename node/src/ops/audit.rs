@@ -18,6 +18,9 @@ pub const COPY: &str = "/v1/from-nodes/{node}/audit/copy";
 pub const READ: &str = "/v1/from-nodes/{node}/audit/read";
 pub const HAND_OVER: &str = "/v1/from-nodes/{node}/audit/hand-over";
 
+/// A full page of the largest records fits.
+const RESPONSE_MAX_BYTES: usize = 24 << 20;
+
 /// Makes one of these calls. The error for a node of an earlier release has the kind `NotFound`.
 pub async fn call<T: DeserializeOwned>(
     app: &App,
@@ -27,6 +30,7 @@ pub async fn call<T: DeserializeOwned>(
     timeout: Duration,
 ) -> io::Result<T> {
     let (path, body) = (route.replace("{node}", &node.id.to_string()), serde_json::to_vec(body)?);
-    let response = peer::exchange_json(app.raft.trust(), node.id, &node.api_addr, &path, body);
+    let response =
+        peer::exchange_json(app.raft.trust(), node.id, &node.api_addr, &path, body, RESPONSE_MAX_BYTES);
     tokio::time::timeout(timeout, Box::pin(response)).await?
 }

@@ -15,8 +15,7 @@ use super::client::{Peer, Timeouts, read_body};
 /// A header of a request to another node.
 pub type Header = (&'static str, HeaderValue);
 
-/// A full page of the largest audit records fits.
-const JSON_MAX_BYTES: usize = 24 << 20;
+const JSON_MAX_BYTES: usize = 4 << 20;
 
 /// Reads `path` of `node`, which is at `address`, as JSON. The caller must limit the time.
 ///
@@ -30,7 +29,7 @@ pub async fn read_json<T: serde::de::DeserializeOwned>(
     headers: impl IntoIterator<Item = Header>,
 ) -> io::Result<T> {
     let request = request(Method::GET, path, headers)?;
-    let body = read(Peer::Member { trust, node, address }, request).await?;
+    let body = read(Peer::Member { trust, node, address }, request, JSON_MAX_BYTES).await?;
     serde_json::from_slice(&body).map_err(io::Error::other)
 }
 
@@ -46,11 +45,11 @@ pub async fn post_for_json<T: serde::de::DeserializeOwned>(
     headers: impl IntoIterator<Item = Header>,
 ) -> io::Result<T> {
     let request = request(Method::POST, path, headers)?;
-    let body = read(Peer::Member { trust, node, address }, request).await?;
+    let body = read(Peer::Member { trust, node, address }, request, JSON_MAX_BYTES).await?;
     serde_json::from_slice(&body).map_err(io::Error::other)
 }
 
-/// As [`post_for_json`], with a JSON body.
+/// As [`post_for_json`], with a JSON body and a size limit for the response.
 ///
 /// # Errors
 /// As [`read_json`].
@@ -60,10 +59,12 @@ pub async fn exchange_json<T: serde::de::DeserializeOwned>(
     address: &str,
     path: &str,
     json: Vec<u8>,
+    max_bytes: usize,
 ) -> io::Result<T> {
     let request =
         request(Method::POST, path, [("content-type", HeaderValue::from_static("application/json"))])?;
-    let body = read(Peer::Member { trust, node, address }, request.map(|_| Body::from(json))).await?;
+    let body =
+        read(Peer::Member { trust, node, address }, request.map(|_| Body::from(json)), max_bytes).await?;
     serde_json::from_slice(&body).map_err(io::Error::other)
 }
 
@@ -79,12 +80,12 @@ fn request(
     request.body(Body::empty()).map_err(io::Error::other)
 }
 
-async fn read(peer: Peer<'_>, request: Request<Body>) -> io::Result<Bytes> {
+async fn read(peer: Peer<'_>, request: Request<Body>, max_bytes: usize) -> io::Result<Bytes> {
     let response = peer.send(request, Timeouts { response: Duration::MAX, ..Timeouts::DEFAULT }).await?;
     if response.status() != StatusCode::OK {
         let is_missing = response.status() == StatusCode::NOT_FOUND;
         let kind = if is_missing { io::ErrorKind::NotFound } else { io::ErrorKind::Other };
         return Err(io::Error::new(kind, format!("the node responded with {}", response.status())));
     }
-    read_body(response, JSON_MAX_BYTES).await
+    read_body(response, max_bytes).await
 }

@@ -104,6 +104,10 @@ fn spare_and_printed_command_take_over_the_place_of_a_dead_node() {
     host.shell(&format!("echo '{token}' | {command} --address {}", host.addresses.peer.ip()));
     host.start();
     assert_has_taken_over(&site, &site.hosts[4], &ups);
+    crate::lost_disks::until("both replacements are gaps in the audit log", || {
+        let warnings = site.run("access audit --node n2").stderr;
+        String::from_utf8_lossy(&warnings).matches("records of node `n2` may be missing").count() >= 2
+    });
 }
 
 #[test]

@@ -14,6 +14,8 @@ use crate::ops::{Intent, timestamp};
 
 /// Time for the response of a node, in addition to its hand-over.
 const GRACE: Duration = Duration::from_millis(500);
+/// The space that the copies of all removed nodes and cells share.
+const REMOVED_MAX_BYTES: u64 = 1 << 30;
 
 /// Records that a removal may lose.
 pub struct Loss {
@@ -112,4 +114,20 @@ pub async fn prepare_cell(app: &App, cell: Option<ClusterId>) -> Option<Loss> {
         ..Record::default()
     };
     Some(Loss { owner: format!("cell `{}`", cell.name), note })
+}
+
+/// Keeps the copies of removed nodes and cells within their space.
+pub async fn limit_copies(app: &App) {
+    let known = app.raft.state();
+    let excess = app.audit.on_disk(move |store| Ok(store.excess(&known.state, REMOVED_MAX_BYTES))).await;
+    if excess.unwrap_or_default().is_empty() {
+        return;
+    }
+    // An outdated state lacks the latest nodes and cells.
+    let Ok(current) = app.raft.read(GRACE).await else { return };
+    if let Err(error) =
+        app.audit.on_disk(move |store| store.drop_excess(&current.state, REMOVED_MAX_BYTES)).await
+    {
+        tracing::warn!(%error, "cannot delete old audit records of removed nodes and cells");
+    }
 }
