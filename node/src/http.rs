@@ -44,6 +44,7 @@ use futures::FutureExt;
 use self::server::route::RightsTable;
 use self::server::{Route, Traffic, edge, gate, route};
 use crate::app::Shared;
+use crate::ops::Caller;
 
 /// The OpenAPI document of [`router`]. A test generates it from the handlers.
 const DOCUMENT: &str = include_str!("../openapi.json");
@@ -74,10 +75,11 @@ async fn around(State(server): State<Arc<Server>>, mut request: Request, next: N
     let Server { app, traffic, rights } = &*server;
     request.extensions_mut().insert(Arc::clone(traffic));
     DefaultBodyLimit::disable().apply(&mut request);
-    let handle = |mut request| {
+    let handle = |mut request: Request| {
         server::take_project_from_path(&mut request);
         let name_wait = server::wait::completion(&request);
-        let response = match app.raft.state().state.cells.is_empty() {
+        let has_cell_limit = request.extensions().get::<Caller>().is_some_and(|it| !it.cells.is_empty());
+        let response = match app.raft.state().state.cells.is_empty() && !has_cell_limit {
             true => next.run(request).left_future(),
             false => Box::pin(cells::to_cells(app.clone(), request, next)).right_future(),
         };

@@ -9,6 +9,7 @@ pub mod audit;
 pub mod backups;
 mod blocking;
 mod caller;
+pub mod cell_limit;
 pub mod cells;
 pub mod cluster;
 mod failure;

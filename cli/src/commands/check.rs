@@ -7,7 +7,7 @@ mod install;
 use std::time::{Duration, Instant};
 
 use holm_api::check::{CheckReport, Finding, Level, TOP_CHECK};
-use holm_api::{Consistency, ListQuery, Node, Top};
+use holm_api::{Code, Consistency, ListQuery, Node, Top};
 use holm_check::evaluate;
 use tokio::time::sleep;
 
@@ -51,7 +51,14 @@ pub async fn run(cx: &Context) -> Result<(), Error> {
         return report(cx, &checked.findings, &nodes);
     }
     let begun = Instant::now();
-    let mut observed = collect::all(&cx.client).await?;
+    let mut observed = match collect::all(&cx.client).await {
+        // A caller that is limited to cells cannot see the top's nodes, so the top checks those cells.
+        Err(Error::Problem(problem)) if problem.code == Code::Forbidden => {
+            let checked = cx.client.get::<CheckReport>("/v1/check").await;
+            return report(cx, &checked.map_err(|_| Error::Problem(problem))?.findings, &[]);
+        }
+        observed => observed?,
+    };
     while observed.awaits_nodes() && begun.elapsed() < START_LIMIT {
         sleep(Duration::from_millis(250)).await;
         observed = collect::all(&cx.client).await?;

@@ -17,5 +17,6 @@ mod restores;
 mod screens;
 mod vms;
 
+pub use self::cells::only as evaluate_cells;
 pub use self::evaluate::all as evaluate;
 pub use self::observations::{NodeResponse, Observations};

@@ -1,6 +1,6 @@
 //! Shows the cluster's list of problems. No rule of this crate derives one of them again.
 
-use holm_api::check::{AlertKind, Finding, HealthProblem, Level, Severity};
+use holm_api::check::{AlertKind, Finding, HealthProblem, Level, ProblemList, Severity};
 use holm_api::text::count;
 
 use crate::observations::Observations;
@@ -32,6 +32,10 @@ pub fn add(findings: &mut Vec<Finding>, observed: &Observations) {
         }
         return;
     };
+    add_listed(findings, list);
+}
+
+pub fn add_listed(findings: &mut Vec<Finding>, list: &ProblemList) {
     for problem in &list.problems {
         let mut confirmed = findings.iter().filter_map(|it| it.problem.as_ref());
         if confirmed.any(|it| it.kind == problem.kind && it.subject_id == problem.subject_id) {

@@ -15,9 +15,9 @@ use holm_wording::{Topic, Worded};
 /// How long a cell reports a failover. This exceeds the pause between two alerts about its warnings.
 const FAILOVER_MS: u64 = 2 * 3_600_000;
 
-pub fn list(state: &State, readings: &Readings) -> ProblemList {
+pub fn list(all: Vec<Problem>) -> ProblemList {
     let (mut list, mut counts) = (ProblemList::default(), BTreeMap::new());
-    for problem in problems::all(state, readings) {
+    for problem in all {
         let count = counts.entry(problem.kind).or_insert(0);
         *count += 1;
         if *count <= PROBLEMS_PER_KIND_MAX {

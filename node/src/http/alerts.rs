@@ -15,6 +15,7 @@ use crate::http::server::{
     Answer, Change, Keys, ListRequest, Listed, Query, Route, View, WriteHeaders, route,
 };
 use crate::notify::notice;
+use crate::ops::cell_limit::sees_problem;
 use crate::ops::{self, Result, Snapshot};
 
 pub fn routes() -> Vec<Route> {
@@ -75,7 +76,10 @@ impl Listed for Alert {
     ) -> Result<impl Iterator<Item = (u64, Self)> + 'a> {
         let is_wanted =
             |is_resolved| query.state.is_none_or(|state| is_resolved == (state == AlertState::Resolved));
-        let wanted = view.state.alerts.all().filter(|alert| is_wanted(alert.resolution.is_some()));
+        let wanted = view.state.alerts.all().filter(|alert| {
+            is_wanted(alert.resolution.is_some())
+                && sees_problem(view.state, view.project, alert.kind, alert.subject)
+        });
         let by_id: BTreeMap<_, _> = wanted.map(|alert| (alert.id, alert)).collect();
         let page = by_id.into_iter().filter(move |(id, _)| std::ops::RangeBounds::contains(&keys, id));
         Ok(page.map(|(id, alert)| {

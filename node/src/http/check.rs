@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 
 use axum::Json;
 use axum::extract::State;
+use holm_api::Cell;
 use holm_api::check::{CheckReport, ProblemList};
 use holm_check::{Observations, evaluate};
 use holm_macros::documented;
@@ -20,9 +21,10 @@ use crate::app::checks::Checks;
 use crate::diagnostics::problems;
 use crate::host::clock;
 use crate::http::cluster::{health, members};
-use crate::http::server::{Route, route};
+use crate::http::server::{Record, Route, View, route};
+use crate::ops::cell_limit::visible_problems;
 use crate::ops::usage::current;
-use crate::ops::{Result, admission, node_name, run_blocking, run_detached};
+use crate::ops::{Caller, Project, Result, admission, node_name, run_blocking, run_detached};
 
 /// How long a check waits for a quorum.
 const QUORUM_TIMEOUT: Duration = Duration::from_secs(2);
@@ -39,8 +41,12 @@ pub fn routes() -> Vec<Route> {
 ///
 /// The responding node contacts all other nodes. The status is 200 whatever the findings are, even without a quorum.
 /// Callers share a report for 1 to 10 seconds, and the states of the nodes are compared about once per minute.
+/// A caller that is limited to cells gets only the findings about those.
 #[documented(get, path = "/v1/check", tag = "health", responses((status = 200, body = CheckReport)))]
-pub(super) async fn check(State(app): State<Shared>) -> Result<Json<CheckReport>> {
+pub(super) async fn check(State(app): State<Shared>, caller: Caller) -> Result<Json<CheckReport>> {
+    if !caller.cells.is_empty() {
+        return Box::pin(check_cells(app, caller)).await.map(Json);
+    }
     // A caller that disconnects must not cancel the check that others wait for.
     let report = run_detached(async move {
         let mut checks = app.checks.lock().await;
@@ -52,15 +58,31 @@ pub(super) async fn check(State(app): State<Shared>) -> Result<Json<CheckReport>
     report.await.map(Json)
 }
 
+async fn check_cells(app: Shared, caller: Caller) -> Result<CheckReport> {
+    let project = Project::new(&caller, None)?;
+    let Json(listed) = list_problems(State(app.clone()), caller).await?;
+    let published = app.raft.state();
+    let state = &published.state;
+    let view = View { state, raft: &app.raft, project: &project };
+    let cells: Vec<Cell> = project.cells(state).filter_map(|cell| Cell::show(&view, &cell.id)).collect();
+    Ok(CheckReport {
+        node: node_name(state, app.raft.node_id()),
+        checked_at: clock::timestamp(clock::now()),
+        findings: holm_check::evaluate_cells(&cells, &listed),
+        revision: state.revision.0,
+    })
+}
+
 /// List the problems of the cluster.
 ///
 /// The check, the alerts and the metrics all use this list. A node without a quorum reports that, and uses its own copy of the state.
 #[documented(get, path = "/v1/problems", tag = "health", responses((status = 200, body = ProblemList)))]
-async fn list_problems(State(app): State<Shared>) -> Result<Json<ProblemList>> {
+async fn list_problems(State(app): State<Shared>, caller: Caller) -> Result<Json<ProblemList>> {
+    let project = Project::new(&caller, None)?;
     let read = app.raft.read(QUORUM_TIMEOUT).await;
     let (has_quorum, published) = (read.is_ok(), read.unwrap_or_else(|_| app.raft.state()));
     let readings = readings(&app, &published.state, has_quorum).await;
-    run_blocking(move || Json(problems::list(&published.state, &readings))).await
+    run_blocking(move || Json(problems::list(visible_problems(&published.state, &project, &readings)))).await
 }
 
 async fn readings(app: &Shared, state: &holm_model::State, has_quorum: bool) -> Readings {
@@ -103,7 +125,7 @@ async fn renew(app: &Shared, checks: &mut Checks) -> Result<CheckReport> {
             responses,
             checkpoints: comparison.checkpoints.clone(),
             warnings,
-            problems: Some(problems::list(&published.state, &readings)),
+            problems: Some(problems::list(holm_model::problems::all(&published.state, &readings))),
             ..records::observe(&app, &published.state)?
         });
         findings.extend(top_notes);

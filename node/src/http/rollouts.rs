@@ -18,6 +18,7 @@ use crate::http::server::{
     Answer, Change, Keys, LargeChange, ListRequest, Listed, Named, NoBody, ProjectHeader, Query, Record,
     Route, ShowRequest, View, WriteHeaders, changed, created, route,
 };
+use crate::ops::cell_limit::sees_rollout;
 use crate::ops::rollouts::{self, pushes};
 use crate::ops::waits::{Goal, Push};
 use crate::ops::{Intent, Project, READ_TIMEOUT, Result, Snapshot, images, run_blocking};
@@ -245,7 +246,8 @@ impl Listed for Rollout {
             .fleet
             .rollouts
             .range(keys)
-            .map(|(number, rollout)| (*number, rollouts::shown(view.state, rollout))))
+            .filter(|(_, rollout)| sees_rollout(view.state, view.project, rollout))
+            .map(|(number, rollout)| (*number, rollouts::shown(view.state, view.project, rollout))))
     }
 }
 
@@ -253,8 +255,8 @@ impl Record for Rollout {
     const KIND: Kind = Kind::Rollout;
     type Id = u32;
 
-    fn find(state: &Model, _: &Project, name: &str) -> Result<u32> {
-        Ok(rollouts::find(state, name)?.number)
+    fn find(state: &Model, project: &Project, name: &str) -> Result<u32> {
+        Ok(rollouts::find(state, project, name)?.number)
     }
 
     fn changed(outcome: &Outcome) -> Option<u32> {
@@ -262,7 +264,11 @@ impl Record for Rollout {
     }
 
     fn show(view: &View<'_>, number: &u32) -> Option<Self> {
-        view.state.fleet.rollouts.get(number).map(|rollout| rollouts::shown(view.state, rollout))
+        view.state
+            .fleet
+            .rollouts
+            .get(number)
+            .map(|rollout| rollouts::shown(view.state, view.project, rollout))
     }
 
     fn name(&self) -> &str {

@@ -5,7 +5,7 @@ use std::{env, fs};
 
 use serde_json::Value;
 
-use super::server::openapi;
+use super::server::{cell_limit, openapi};
 use super::{DOCUMENT, routes};
 
 #[test]
@@ -61,6 +61,14 @@ fn every_route_declares_the_reviewed_rights() {
     let reviewed: BTreeSet<&str> = include_str!("../../tests/route_rights.txt").lines().collect();
     let differences: Vec<_> = declared.symmetric_difference(&reviewed).collect();
     assert!(differences.is_empty(), "the routes differ from node/tests/route_rights.txt: {differences:#?}");
+}
+
+#[test]
+fn every_line_for_cell_limits_names_a_route() {
+    let routes = routes();
+    for line in cell_limit::listed() {
+        assert!(routes.iter().any(|route| cell_limit::matches(line, &route.method, &route.path)), "{line:?}");
+    }
 }
 
 #[test]

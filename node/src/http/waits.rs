@@ -56,10 +56,13 @@ async fn wait(
 }
 
 fn show_vm(state: &holm_model::State, project: &Project, id: holm_model::VmId) -> Option<holm_api::Vm> {
-    match project.visible(state.vms.get(&id), |vm| &vm.project) {
+    match project.visible(state.vms.get(&id), |vm| &vm.project).filter(|_| !project.has_cell_limit()) {
         Some(vm) => Some(convert::vm(state, project, vm)),
-        None => project
-            .visible(state.cells.vms().get(&id), |vm| vm.project())
+        None => state
+            .cells
+            .vms()
+            .get(&id)
+            .filter(|vm| project.sees_cell_vm(state, vm))
             .map(|vm| convert::cell_vm(state, vm)),
     }
 }

@@ -9,7 +9,7 @@ use holm_trust::holder_of;
 use holm_trust::token::new_secret;
 
 use super::placement::convert::to_requirement;
-use super::{Accepted, Basis, Failure, Intent, Result, checked_name, perform};
+use super::{Accepted, Basis, Failure, Intent, Project, Result, checked_name, perform};
 use crate::access::access_token::TOKEN_PREFIX;
 use crate::app::App;
 
@@ -29,6 +29,13 @@ pub async fn create(
     let cells = body.cells.iter().map(to_requirement).collect();
     let grant = Grant { role: body.role, project: body.project.clone(), cells };
     intent.caller.require_grant(&grant, "this token")?;
+    // Such a token would act under the person's name.
+    if intent.project.has_cell_limit()
+        && intent.read(&app.raft).await?.state.access.person_named(&body.name).is_some()
+    {
+        let allowed = intent.caller.require_all_cells("a token with the name of a person");
+        allowed.map_err(|failure| failure.hint("choose another name"))?;
+    }
     let secret = new_secret();
     let digest = match &body.certificate {
         Some(pem) => holder_of(pem).ok_or_else(|| {
@@ -54,12 +61,13 @@ pub async fn create(
     Ok((accepted, is_new.then(|| format!("{TOKEN_PREFIX}{secret}"))))
 }
 
-/// Finds an access token by name.
-pub fn find(state: &Model, name: &str) -> Result<String> {
+/// Finds an access token by name, within the caller's limit to cells.
+pub fn find(state: &Model, project: &Project, name: &str) -> Result<String> {
     state
         .access
         .access_tokens
         .get(name)
+        .filter(|token| project.sees_token(token))
         .map(|token| token.name.clone())
         .ok_or_else(|| Failure::not_found(Kind::AccessToken, name))
 }
@@ -67,8 +75,11 @@ pub fn find(state: &Model, name: &str) -> Result<String> {
 /// Deletes an access token.
 pub async fn delete(app: &App, intent: &Intent, name: &str) -> Result<Accepted> {
     intent.require(AccessRole::Administrator)?;
-    perform(&app.raft, intent, Basis::of(Kind::AccessToken, name), |state| {
-        let name = find(state, name)?;
+    // The name may belong to a token with other rights by now.
+    let basis =
+        if intent.project.has_cell_limit() { Basis::Fresh } else { Basis::of(Kind::AccessToken, name) };
+    perform(&app.raft, intent, basis, |state| {
+        let name = find(state, &intent.project, name)?;
         Ok(Command::DeleteAccessToken(command::DeleteAccessToken { name, expected: intent.expected }))
     })
     .await

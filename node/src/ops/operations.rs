@@ -23,6 +23,7 @@ use uuid::Uuid;
 pub use self::render::{Renderer, result_message};
 use self::rendered::Rendered;
 pub use self::work::{advance, until_ended};
+use super::cell_limit::covers_task;
 use super::spares::verdict::{self, Verdict};
 use super::{Accepted, Basis, Failure, Intent, Project, READ_TIMEOUT, Result, perform};
 use crate::app::App;
@@ -50,7 +51,15 @@ fn select(state: &State, progress: ProgressView, is_wanted: &dyn Fn(Uuid) -> boo
     all
 }
 
-fn is_visible(found: &Rendered, project: &Project) -> bool {
+fn is_visible(state: &State, found: &Rendered, project: &Project) -> bool {
+    if project.has_cell_limit()
+        && !state
+            .workflows
+            .all()
+            .any(|it| it.id.0 == found.operation.id && covers_task(state, project, it.task))
+    {
+        return false;
+    }
     !project.is_only() || !found.is_cluster_wide && found.operation.project == project.name()
 }
 
@@ -95,7 +104,7 @@ pub fn find(state: &State, project: &Project, prefix: &str) -> Result<Operation>
     let is_match =
         |id: Uuid| whole.map_or_else(|| id.to_string().starts_with(&lower_case), |whole| whole == id);
     let mut matches = select(state, ProgressView::default(), &is_match);
-    matches.retain(|found| is_visible(found, project));
+    matches.retain(|found| is_visible(state, found, project));
     if matches.len() > 1 {
         return Err(ambiguous(
             prefix,
@@ -143,7 +152,7 @@ pub fn list(state: &State, project: &Project, query: &OperationListQuery) -> Res
         // A backup belongs to the project that requested it, whichever VMs it saves.
         let has_no_project =
             found.is_cluster_wide && !state.operations.contains_key(&OperationId(operation.id));
-        is_visible(found, project)
+        is_visible(state, found, project)
             && (operation.project == name || query.all_projects || has_no_project)
             && query.state.is_none_or(|state| operation.state == state)
             && query.kind.as_deref().is_none_or(|kind| operation.kind == kind)

@@ -1,11 +1,16 @@
 //! The project of a request. Names are looked up in this project, new records belong to it, and lists show its
-//! records. An id can name a record of any project, unless the caller is limited to one project.
+//! records. An id can name a record of any project, unless the caller is limited to one project. It also carries the
+//! caller's limit to cells, so that lookups treat everything outside that limit as missing.
 
 use holm_api::Code;
+use holm_model::access::{AccessRole, AccessToken, Grant};
+use holm_model::cell::Cell;
+use holm_model::cell_vm::CellVm;
 use holm_model::project::DEFAULT;
 use holm_model::reply::Kind;
+use holm_model::scheduling::Requirement;
 use holm_model::vm::Vm;
-use holm_model::{State as Model, VmId};
+use holm_model::{ClusterId, State as Model, VmId};
 
 use super::caller::Caller;
 use super::failure::{Failure, Result};
@@ -17,11 +22,13 @@ pub struct Project {
     name: String,
     /// Whether the caller has access to no other project.
     is_only: bool,
+    /// As [`Caller::cells`].
+    cells: Vec<Requirement>,
 }
 
 impl Default for Project {
     fn default() -> Self {
-        Self { name: DEFAULT.to_owned(), is_only: false }
+        Self { name: DEFAULT.to_owned(), is_only: false, cells: Vec::new() }
     }
 }
 
@@ -34,8 +41,9 @@ impl Project {
     /// # Errors
     /// `forbidden`, when the caller has no access to the project.
     pub fn new(caller: &Caller, named: Option<String>) -> Result<Self> {
+        let cells = caller.cells.clone();
         let Some(only) = &caller.project else {
-            return Ok(named.map_or_else(Self::default, |name| Self { name, is_only: false }));
+            return Ok(Self { name: named.unwrap_or_else(|| DEFAULT.to_owned()), is_only: false, cells });
         };
         match named {
             Some(name) if name != *only => {
@@ -48,13 +56,13 @@ impl Project {
                      --role ROLE --project {name}`"
                 )))
             }
-            _ => Ok(Self { name: only.clone(), is_only: true }),
+            _ => Ok(Self { name: only.clone(), is_only: true, cells }),
         }
     }
 
     /// The same caller in the project of a record that it has access to.
     pub fn of_record(&self, owner: &str) -> Self {
-        Self { name: owner.to_owned(), is_only: self.is_only }
+        Self { name: owner.to_owned(), is_only: self.is_only, cells: self.cells.clone() }
     }
 
     pub fn name(&self) -> &str {
@@ -69,6 +77,40 @@ impl Project {
     /// Drops a record that was found by its id, if the caller has no access to its project.
     pub fn visible<T>(&self, found: Option<T>, owner: impl Fn(&T) -> &str) -> Option<T> {
         found.filter(|record| !self.is_only || owner(record) == self.name)
+    }
+
+    /// Whether the caller has access only to some cells, and not to the VMs and nodes of this cluster itself.
+    pub fn has_cell_limit(&self) -> bool {
+        !self.cells.is_empty()
+    }
+
+    pub fn cell_limit(&self) -> &[Requirement] {
+        &self.cells
+    }
+
+    /// As [`Caller::covers`].
+    pub fn covers(&self, state: &Model, cell: Option<ClusterId>) -> bool {
+        cell.map_or(self.cells.is_empty(), |cell| state.cell_is_within(cell, &self.cells))
+    }
+
+    /// The cells that the caller has access to.
+    pub fn cells<'a>(&self, state: &'a Model) -> impl Iterator<Item = &'a Cell> {
+        state.cells.cells.values().filter(move |cell| self.covers(state, Some(cell.id)))
+    }
+
+    /// One of the caller's cells, by name or id.
+    pub fn find_cell<'a>(&self, state: &'a Model, name: &str) -> Option<&'a Cell> {
+        state.cells.find(name).filter(|cell| self.covers(state, Some(cell.id)))
+    }
+
+    pub fn sees_cell_vm(&self, state: &Model, vm: &CellVm) -> bool {
+        (!self.is_only || vm.project() == self.name) && self.covers(state, vm.site())
+    }
+
+    /// Whether an administrator with the caller's limit to cells has all the rights of `token`.
+    pub fn sees_token(&self, token: &AccessToken) -> bool {
+        Grant { role: AccessRole::Administrator, project: None, cells: self.cells.clone() }
+            .includes(&token.grant())
     }
 
     /// The name of any VM for the caller. A caller of one project learns only the ids of VMs of others.
@@ -99,7 +141,7 @@ impl Project {
     /// When there is no such VM, or no such project.
     pub fn find_vm<'a>(&self, state: &'a Model, name: &str) -> Result<&'a Vm> {
         let vm = self.visible(state.find_vm(self.known(state)?, name), |vm| &vm.project);
-        vm.ok_or_else(|| Failure::not_found(Kind::Vm, name))
+        vm.filter(|_| !self.has_cell_limit()).ok_or_else(|| Failure::not_found(Kind::Vm, name))
     }
 }
 
@@ -109,7 +151,7 @@ mod tests {
 
     #[test]
     fn an_unknown_project_is_refused_with_the_way_to_make_it() {
-        let shop = Project { name: "shop".to_owned(), is_only: false };
+        let shop = Project::default().of_record("shop");
         let failure = shop.known(&Model::default()).unwrap_err();
         assert_eq!(failure.field.as_deref(), Some(Project::FIELD));
         assert!(failure.hint.is_some_and(|hint| hint.contains("holm project create shop")));

@@ -2,6 +2,7 @@
 
 mod approvals;
 pub mod hosts;
+mod lookup;
 pub mod orders;
 pub mod problems;
 pub mod pushes;
@@ -28,11 +29,14 @@ use holm_model::{ClusterId, Revision, State, wanted};
 use serde::Serialize;
 use uuid::Uuid;
 
+pub use self::lookup::find;
+use self::lookup::{confined, find_to_change};
 use self::request::Checked;
+use super::cell_limit::covers_rollout;
 use super::sites::command;
 use super::waits::{Goal, token};
 use super::{
-    Accepted, Basis, Failure, Intent, READ_TIMEOUT, Result, cells, perform, run_blocking, timestamp,
+    Accepted, Basis, Intent, Project, READ_TIMEOUT, Result, cells, perform, run_blocking, timestamp,
 };
 use crate::app::App;
 use crate::cells::client::{CellClient, RequestError, is_final};
@@ -57,6 +61,10 @@ async fn check(
 ) -> Result<(State, Checked)> {
     let state = read_as_administrator(app, intent).await?;
     intent.project.known(&state)?;
+    if body.follow {
+        let allowed = intent.caller.require_all_cells("a rollout that follows its selector");
+        allowed.map_err(|failure| failure.hint("start it without --follow"))?;
+    }
     let (project, body) = (intent.project.clone(), body.clone());
     run_blocking(move || request::check(&state, &project, &body, keeps_orders).map(|it| (state, it))).await?
 }
@@ -112,29 +120,14 @@ pub fn refusal(problem: &Problem) -> String {
 pub async fn start(app: &App, intent: &Intent, body: &StartRollout) -> Result<Accepted> {
     let (state, checked) = check(app, intent, body, false).await?;
     let start = checked.command(&state, body, Uuid::new_v4())?;
-    perform(&app.raft, intent, Basis::Local, |_| Ok(command(start.clone()))).await
-}
-
-/// Finds a rollout by its number. `latest` is the newest one.
-pub fn find<'a>(state: &'a State, name: &str) -> Result<&'a Rollout> {
-    let rollouts = &state.fleet.rollouts;
-    let found = if name == "latest" {
-        rollouts.values().next_back()
-    } else {
-        name.parse::<u32>().ok().and_then(|it| rollouts.get(&it))
-    };
-    found.ok_or_else(|| match name {
-        "latest" => Failure::new(holm_api::Code::NotFound, "the cluster has had no rollout")
-            .hint("begin one with `holm rollout start`"),
-        _ => Failure::not_found(Kind::Rollout, name),
-    })
+    perform(&app.raft, intent, Basis::Local, |state| confined(state, intent, command(start.clone()))).await
 }
 
 pub async fn change(app: &App, intent: &Intent, name: &str, change: RolloutChange) -> Result<Accepted> {
     intent.require(AccessRole::Administrator)?;
     intent.refuse_if_match()?;
     perform(&app.raft, intent, Basis::Fresh, |state| {
-        let rollout = find(state, name)?;
+        let rollout = find_to_change(state, intent, name)?;
         if matches!(change, RolloutChange::Resume { .. }) {
             approvals::require_current(state, rollout)?;
         }
@@ -164,7 +157,8 @@ fn removal(state: &State, cell: ClusterId) -> Option<String> {
     (!state.cells.cells.contains_key(&cell)).then(|| text.to_owned())
 }
 
-pub fn shown(state: &State, rollout: &Rollout) -> api::Rollout {
+/// The rollout with the cells that the caller has access to.
+pub fn shown(state: &State, project: &Project, rollout: &Rollout) -> api::Rollout {
     let cell = |(id, target): (&ClusterId, &holm_model::rollout::Target)| api::RolloutCell {
         cell: target.name.clone(),
         wave: target.wave,
@@ -189,9 +183,11 @@ pub fn shown(state: &State, rollout: &Rollout) -> api::Rollout {
             ),
         },
     };
-    let mut cells: Vec<_> = rollout.targets.iter().map(cell).collect();
+    let mut cells: Vec<_> =
+        rollout.targets.iter().filter(|(id, _)| project.covers(state, Some(**id))).map(cell).collect();
     cells.sort_by(|a, b| (a.wave, &a.cell).cmp(&(b.wave, &b.cell)));
     let (waiting, hosts) = (waiting::reason(state, rollout), orders::host_work(rollout));
+    let is_whole = covers_rollout(state, project, rollout);
     let goal = Goal::Rollout { number: rollout.number, is_undo: rollout.is_undo };
     api::Rollout {
         id: rollout.number.to_string(),
@@ -204,14 +200,16 @@ pub fn shown(state: &State, rollout: &Rollout) -> api::Rollout {
         state: rollout.state,
         is_undo: rollout.is_undo,
         cancelled_by: rollout.cancelled_by.clone(),
-        wait: Some(format!("/v1/waits/{}", token(Revision::default(), goal))),
+        wait: is_whole.then(|| format!("/v1/waits/{}", token(Revision::default(), goal))),
         wave: rollout.wave,
         waves: rollout.last_wave(),
         soak_until: rollout
             .soak_until()
             .filter(|until| waiting.is_none() && Some(*until) != rollout.soak_since)
             .map(timestamp),
-        waiting,
+        // The reason can name any cell.
+        waiting: waiting
+            .map(|why| if is_whole { why } else { "the present wave has not passed its checks".to_owned() }),
         cells,
         actor: rollout.actor.clone(),
         started_at: timestamp(rollout.started_at),

@@ -21,6 +21,7 @@ use serde::{Deserialize, Serialize};
 pub use self::pushes::Push;
 pub use self::settings::Setting;
 use self::vms::ShowVm;
+use super::cell_limit::covers_task;
 use super::operations::workflow_status::status;
 use super::{Failure, Project, Result};
 use crate::app::Shared;
@@ -86,6 +87,7 @@ pub async fn check(
     // A workflow responds as its operation would.
     let effect = (!matches!(goal, Goal::Workflow(_))).then(|| "effect".to_owned());
     let known = match goal {
+        _ if project.has_cell_limit() && !is_about_cells(state, project, &goal) => None,
         Goal::Done => Some(WaitStatus::recorded()),
         Goal::Vm(vm, goal) => {
             Some(Box::pin(vms::current(app, state, vm, show(state, project, vm), goal)).await)
@@ -129,6 +131,20 @@ pub async fn check(
     }))
 }
 
+/// Whether a caller that is limited to cells can wait for `goal`. VMs and workflows are checked where they are looked up.
+fn is_about_cells(state: &State, project: &Project, goal: &Goal) -> bool {
+    match *goal {
+        Goal::Done | Goal::Batch | Goal::Workflow(_) => true,
+        // A VM that has left the caller's cells must not count as deleted.
+        Goal::Vm(id, _) | Goal::Changed(id, _) => {
+            !state.vms.contains_key(&id)
+                && state.cells.vms().get(&id).is_none_or(|vm| project.covers(state, vm.site()))
+        }
+        Goal::Rollout { number, is_undo } => covers_task(state, project, Task::Rollout { number, is_undo }),
+        _ => false,
+    }
+}
+
 fn batch(state: &State, project: &Project, show: ShowVm, revision: Revision) -> Option<WaitStatus> {
     let (_, outcome) = project.visible(state.window.outcome_at(revision), |found| found.0)?;
     if let Outcome::Vms { created, refused } = outcome {
@@ -150,7 +166,7 @@ fn workflow(
         Task::SiteApplication => workflows::site_of(state, began).map(|site| site.project.as_str()),
         _ => None,
     };
-    if project.is_only() && owner != Some(project.name()) {
+    if project.is_only() && owner != Some(project.name()) || !covers_task(state, project, task) {
         return None;
     }
     let end = workflows::ending(state, task, began, vms, "").or_else(|| {

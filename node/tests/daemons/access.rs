@@ -9,21 +9,21 @@ use tokio::io::AsyncReadExt;
 use crate::daemon::{Daemon, HttpResponse, PATIENCE};
 
 /// Somebody with an access token.
-struct Person(String);
+pub struct Person(pub String);
 
 impl Person {
-    async fn new(daemon: &Daemon, token: Value) -> Self {
+    pub async fn new(daemon: &Daemon, token: Value) -> Self {
         let token = daemon.post("/v1/access-tokens", token).await.expect(201).json["token"].clone();
         Self(format!("Bearer {}", token.as_str().expect("the secret is shown once")))
     }
 
-    async fn ask(&self, daemon: &Daemon, method: Method, path: &str, body: Value) -> HttpResponse {
+    pub async fn ask(&self, daemon: &Daemon, method: Method, path: &str, body: Value) -> HttpResponse {
         let headers = [("authorization", self.0.as_str()), ("content-type", "application/json")];
         let body = if body.is_null() { String::new() } else { body.to_string() };
         daemon.send(method, path, &headers, body.into()).await
     }
 
-    async fn get(&self, daemon: &Daemon, path: &str) -> HttpResponse {
+    pub async fn get(&self, daemon: &Daemon, path: &str) -> HttpResponse {
         self.ask(daemon, Method::GET, path, Value::Null).await
     }
 }

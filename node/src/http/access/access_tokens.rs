@@ -96,7 +96,12 @@ impl Listed for AccessToken {
         _: &'a ListQuery,
         keys: Keys<String>,
     ) -> Result<impl Iterator<Item = (String, Self)> + 'a> {
-        let tokens = view.state.access.access_tokens.iter().filter(move |(name, _)| keys.contains(*name));
+        let tokens = view
+            .state
+            .access
+            .access_tokens
+            .iter()
+            .filter(move |(name, token)| keys.contains(*name) && view.project.sees_token(token));
         Ok(tokens.map(|(name, token)| (name.clone(), shown(view.state, token))))
     }
 }
@@ -105,8 +110,8 @@ impl Record for AccessToken {
     const KIND: Kind = Kind::AccessToken;
     type Id = String;
 
-    fn find(state: &Model, _: &Project, name: &str) -> Result<String> {
-        ops::access_tokens::find(state, name)
+    fn find(state: &Model, project: &Project, name: &str) -> Result<String> {
+        ops::access_tokens::find(state, project, name)
     }
 
     fn changed(outcome: &Outcome) -> Option<String> {

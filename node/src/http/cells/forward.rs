@@ -13,6 +13,7 @@ use percent_encoding::percent_decode_str;
 use super::relay::{check_link, pass_on};
 use super::{advice, attachments, copy, metadata, operations, resize};
 use crate::app::Shared;
+use crate::http::server::session::Session;
 use crate::http::server::{Answer, Change, NoBody};
 use crate::http::vms::convert;
 use crate::ops::cells::vms::find;
@@ -23,6 +24,11 @@ const VM: &str = "/v1/vms/{vm}";
 
 /// Passes a request on if it is about a VM or an operation of a cell.
 pub async fn to_cells(app: Shared, request: Request, next: Next) -> Response {
+    if let Some((name, _)) = holm_api::remote::split(request.uri().path())
+        && let Some(cell) = app.raft.state().state.cells.find(name)
+    {
+        Session::narrow(&request, cell.id);
+    }
     let route = request.extensions().get::<MatchedPath>().map(|route| route.as_str().to_owned());
     if route.as_deref().is_some_and(|route| route.starts_with(operations::PATH) || route == operations::WAITS)
     {
@@ -41,6 +47,9 @@ pub async fn to_cells(app: Shared, request: Request, next: Next) -> Response {
     match find(&app, &project, &name).await {
         Ok(Some((state, vm))) => {
             crate::audit::notes::cell_vm(&state, &vm);
+            if let Some(cell) = vm.site() {
+                Session::narrow(&request, cell);
+            }
             let answered = answer(app, &state, vm.clone(), &rest, request).await;
             advice::name_the_cell(&state, &vm, answered).await.unwrap_or_else(IntoResponse::into_response)
         }
@@ -61,7 +70,7 @@ async fn answer(app: Shared, state: &Model, vm: CellVm, rest: &str, request: Req
     match (request.method(), rest) {
         // While it moves, neither cell can speak for it.
         (&Method::GET, "") if !is_known_there || leaves(&vm) => summary(&app, &vm, false),
-        (&Method::GET, "/explain") if !is_known_there => explain(&app, &vm),
+        (&Method::GET, "/explain") if !is_known_there => explain(&app, &subject(&request)?.0, &vm),
         (&Method::POST, "/start") if vm.cell.is_none() => {
             let accepted = ops::cells::vms::retry(&app, &intent(&app, request).await?, &vm).await?;
             Ok(accepted_vm(&accepted, vm.id)?.into_response())
@@ -124,9 +133,9 @@ fn summary(app: &Shared, vm: &CellVm, is_unreachable: bool) -> Result<Response> 
     Ok(Answer::read(&Snapshot::of(published.clone()), shown).into_response())
 }
 
-fn explain(app: &Shared, vm: &CellVm) -> Result<Response> {
+fn explain(app: &Shared, project: &Project, vm: &CellVm) -> Result<Response> {
     let published = app.raft.state();
-    let explanation: Explanation = explain_cell_vm(&published.state, vm, app.raft.now());
+    let explanation: Explanation = explain_cell_vm(&published.state, project, vm, app.raft.now());
     Ok(Answer::read(&Snapshot::of(published.clone()), explanation).into_response())
 }
 

@@ -53,7 +53,7 @@ async fn choose(app: &Shared, parts: &mut Parts) -> Result<Option<Cell>> {
     let local = app.raft.state();
     let cell_of_vm = choice.vm.as_deref().and_then(|vm| split_cell(vm).1).map(str::to_owned);
     if let Some(name) = choice.cell.or(cell_of_vm) {
-        return Ok(local.state.cells.find(&name).cloned());
+        return Ok(project.find_cell(&local.state, &name).cloned());
     }
     if !parts.uri.path().starts_with(PATH) {
         return Ok(None);
@@ -70,12 +70,12 @@ async fn choose(app: &Shared, parts: &mut Parts) -> Result<Option<Cell>> {
     if !is_missing(&local.state) || !is_missing(&app.raft.read(READ_TIMEOUT).await?.state) {
         return Ok(None);
     }
-    search(app, &local.state, parts, prefix).await
+    let own = project.cells(&local.state).collect();
+    search(app, own, parts, prefix).await
 }
 
 /// Finds the one cell that has an operation whose id begins with `prefix`.
-async fn search(app: &Shared, state: &State, parts: &Parts, prefix: &str) -> Result<Option<Cell>> {
-    let cells: Vec<&Cell> = state.cells.cells.values().collect();
+async fn search(app: &Shared, cells: Vec<&Cell>, parts: &Parts, prefix: &str) -> Result<Option<Cell>> {
     let replies = join_all(cells.iter().map(|cell| look_up(app, cell, parts, prefix))).await;
     let (mut found, mut silent) = (Vec::new(), Vec::new());
     for (cell, reply) in cells.into_iter().zip(replies) {

@@ -16,19 +16,21 @@ use crate::http::server::{
     Answer, Change, DeleteRequest, Keys, ListRequest, Listed, MatchHeader, Named, Query, Record, Route,
     ShowRequest, View, WriteHeaders, changed, route,
 };
-use crate::ops::{self, Project, Result};
+use crate::ops::{self, Failure, Project, Result};
 
 pub fn routes() -> Vec<Route> {
     vec![
-        route!(list, Reader, Cluster),
-        route!(show, Reader, Cluster),
+        route!(list, Reader, Project),
+        route!(show, Reader, Project),
         route!(patch, Administrator, Cluster),
         route!(label, Administrator, Cluster),
         route!(delete, Administrator, Cluster),
     ]
 }
 
-/// List the cells of this cluster.
+/// List the cells of this cluster that the caller has access to.
+///
+/// For a caller that is limited to one project, cells have no capacity, problems, backups or hosts, and count only its VMs.
 #[documented(get, path = "/v1/cells", tag = "cells", params(ListQuery),
     responses((status = 200, body = List<Cell>)))]
 async fn list(request: ListRequest<Cell>) -> Result<Answer<List<Cell>>> {
@@ -82,6 +84,27 @@ async fn delete(Query(query): Query<RemoveCellQuery>, request: DeleteRequest) ->
     Ok(answer)
 }
 
+/// Leaves out the fields that describe other projects or name other cells.
+fn shown(view: &View<'_>, cell: &holm_model::cell::Cell) -> Cell {
+    let (state, project) = (view.state, view.project);
+    let mut shown = convert::cell(state, cell, view.raft.now());
+    if project.is_only() || project.has_cell_limit() {
+        shown.drain_waits_for = None;
+    }
+    if project.is_only() {
+        let own = project.name();
+        shown.vms = state.cells.vms_in(cell.id).filter(|vm| vm.project() == own).count() as u64;
+        let pending = state.cells.pending_in(Some(cell.id));
+        shown.vms_coming = pending.filter(|vm| vm.project() == own && vm.reported.0 == 0).count() as u64;
+        shown.sites.retain(|site| site.project == own);
+        shown.labels.retain(|key, _| project.cell_limit().iter().any(|it| it.key == *key));
+        shown.zones.clear();
+        (shown.problems, shown.hosts, shown.oldest_backup_at, shown.vms_without_backup) =
+            (None, None, None, None);
+    }
+    shown
+}
+
 impl Listed for Cell {
     type Key = ClusterId;
     type Query = ListQuery;
@@ -91,8 +114,8 @@ impl Listed for Cell {
         _: &'a ListQuery,
         keys: Keys<ClusterId>,
     ) -> Result<impl Iterator<Item = (ClusterId, Self)> + 'a> {
-        let cells = view.state.cells.cells.iter().filter(move |(id, _)| keys.contains(*id));
-        Ok(cells.map(|(id, cell)| (*id, convert::cell(view.state, cell, view.raft.now()))))
+        let cells = view.project.cells(view.state).filter(move |cell| keys.contains(&cell.id));
+        Ok(cells.map(|cell| (cell.id, shown(view, cell))))
     }
 }
 
@@ -100,8 +123,8 @@ impl Record for Cell {
     const KIND: Kind = Kind::Cell;
     type Id = ClusterId;
 
-    fn find(state: &Model, _: &Project, name: &str) -> Result<ClusterId> {
-        ops::cells::find(state, name)
+    fn find(state: &Model, project: &Project, name: &str) -> Result<ClusterId> {
+        project.find_cell(state, name).map(|cell| cell.id).ok_or_else(|| Failure::not_found(Kind::Cell, name))
     }
 
     fn changed(outcome: &Outcome) -> Option<ClusterId> {
@@ -109,7 +132,7 @@ impl Record for Cell {
     }
 
     fn show(view: &View<'_>, id: &ClusterId) -> Option<Self> {
-        view.state.cells.cells.get(id).map(|cell| convert::cell(view.state, cell, view.raft.now()))
+        view.state.cells.cells.get(id).map(|cell| shown(view, cell))
     }
 
     fn name(&self) -> &str {

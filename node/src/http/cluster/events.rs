@@ -1,6 +1,8 @@
 //! `/v1/events`: events of the cluster, as a stream of server-sent events or as a list. A client that comes back with
 //! the last id it saw misses none; if that is no longer possible, it gets a refusal (410).
 
+mod visibility;
+
 use std::collections::VecDeque;
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -20,9 +22,10 @@ use holm_raft::Published;
 use holm_wording::Worded;
 use tokio::sync::watch;
 
+use self::visibility::sees;
 use crate::app::Shared;
 use crate::http::server::{Answer, Query, Route, checked_limit, route};
-use crate::ops::{Caller, Failure, Result, Snapshot, timestamp};
+use crate::ops::{Caller, Failure, Project, Result, Snapshot, timestamp};
 
 pub fn routes() -> Vec<Route> {
     vec![route!(since, Reader, Project)]
@@ -41,10 +44,10 @@ async fn since(
     Query(query): Query<EventsQuery>,
 ) -> Result<Response> {
     let snapshot = Snapshot::take(&app.raft, holm_api::Consistency::Linearizable).await?;
-    let state = snapshot.state();
+    let (state, project) = (snapshot.state(), Project::new(&caller, None)?);
     if query.follow == Some(false) {
         let since = query.since.map_or(state.events.oldest(), Revision);
-        let list = page(state, since, checked_limit(query.limit)?, caller.project.as_ref())?;
+        let list = page(state, since, checked_limit(query.limit)?, &project)?;
         return Ok(Answer::read(&snapshot, list).into_response());
     }
     if query.limit.is_some() {
@@ -57,7 +60,6 @@ async fn since(
     happened(state, since)?;
     // A client that loses its connection before the first event resumes from here.
     let ready = [sse::Event::default().id(since.to_string())].into();
-    let project = caller.project;
     let stream = EventStream { updates: app.raft.watch(), since, ready, done: false, project }.stream();
     let stream = stream.take_until(app.stopping.clone().cancelled_owned());
     Ok(Sse::new(stream).keep_alive(KeepAlive::default()).into_response())
@@ -72,7 +74,7 @@ fn resume(headers: &HeaderMap) -> Result<Option<Revision>> {
 }
 
 /// A page of whole revisions, so that the next page begins after the last revision of this one.
-fn page(state: &Model, since: Revision, limit: usize, project: Option<&String>) -> Result<List<Event>> {
+fn page(state: &Model, since: Revision, limit: usize, project: &Project) -> Result<List<Event>> {
     let events = happened(state, since)?;
     let mut end = events.len().min(limit);
     while end < events.len() && end > 0 && events[end].revision == events[end - 1].revision {
@@ -105,16 +107,7 @@ struct EventStream {
     since: Revision,
     ready: VecDeque<sse::Event>,
     done: bool,
-    /// The only project of the caller; none for all projects.
-    project: Option<String>,
-}
-
-/// Whether a caller may see an event. A caller of one project sees events about flavors and about what belongs to its project.
-fn sees(project: Option<&String>, state: &Model, event: &holm_model::Event) -> bool {
-    let Some(project) = project else { return true };
-    // Events of clusters before version 4 do not tell their project.
-    let owner = event.project.as_ref().or_else(|| state.project_of(event.kind, &event.id));
-    event.kind == Kind::Flavor || owner == Some(project)
+    project: Project,
 }
 
 impl EventStream {
@@ -148,7 +141,7 @@ impl EventStream {
             }
         };
         for (at, event) in events.iter().enumerate() {
-            if !sees(self.project.as_ref(), state, event) {
+            if !sees(&self.project, state, event) {
                 continue;
             }
             let shown = shown(event);
@@ -243,15 +236,16 @@ mod tests {
             message: Default::default(),
             actor: "admin".to_owned(),
             project: None,
+            cell: None,
         };
         state.events = ring(vec![event(1, 0), event(2, 0), event(2, 1), event(3, 0)]);
-        let list = page(&state, Revision(0), 2, None).unwrap();
+        let list = page(&state, Revision(0), 2, &Project::default()).unwrap();
         assert_eq!(
             list.items.iter().map(|e| (e.revision, e.n)).collect::<Vec<_>>(),
             [(1, 0), (2, 0), (2, 1)]
         );
         assert_eq!(list.next.as_deref(), Some("2"));
-        let list = page(&state, Revision(2), 2, None).unwrap();
+        let list = page(&state, Revision(2), 2, &Project::default()).unwrap();
         assert_eq!((list.items.len(), list.next), (1, None));
     }
 

@@ -13,7 +13,7 @@ use holm_macros::documented;
 use super::metrics::render;
 use crate::app::{App, Shared};
 use crate::http::server::{Route, Traffic, route};
-use crate::ops::node_name;
+use crate::ops::{Caller, Project, Result, node_name};
 
 /// How long a probe waits for the leader: less than the time limit of usual monitoring.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
@@ -61,6 +61,8 @@ pub async fn own_health(app: &App) -> Health {
 async fn metrics(
     State(app): State<Shared>,
     Extension(traffic): Extension<Arc<Traffic>>,
-) -> impl IntoResponse {
-    ([(header::CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8")], render(&app, &traffic))
+    caller: Caller,
+) -> Result<impl IntoResponse> {
+    let text = render(&app, &traffic, &Project::new(&caller, None)?);
+    Ok(([(header::CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8")], text))
 }

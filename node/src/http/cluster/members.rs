@@ -17,7 +17,7 @@ use super::policy;
 use crate::app::{App, Shared};
 use crate::http::nodes::convert::role;
 use crate::http::server::{Answer, Change, NoBody, Query, Route, WriteHeaders, route};
-use crate::ops::{self, Failure, Result, Snapshot, node_name, node_ref, run_blocking, timestamp};
+use crate::ops::{self, Caller, Failure, Result, Snapshot, node_name, node_ref, run_blocking, timestamp};
 
 pub fn routes() -> Vec<Route> {
     vec![
@@ -30,9 +30,25 @@ pub fn routes() -> Vec<Route> {
 /// Show the cluster from the view of the responding node.
 #[documented(get, path = "/v1/cluster", tag = "cluster", params(ReadQuery),
     responses((status = 200, body = Cluster)))]
-async fn show(State(app): State<Shared>, Query(query): Query<ReadQuery>) -> Result<Answer<Cluster>> {
+async fn show(
+    State(app): State<Shared>,
+    caller: Caller,
+    Query(query): Query<ReadQuery>,
+) -> Result<Answer<Cluster>> {
     let snapshot = Snapshot::take(&app.raft, query.consistency).await?;
-    let cluster = cluster(&app, snapshot.state()).await?;
+    let mut cluster = cluster(&app, snapshot.state()).await?;
+    if !caller.cells.is_empty() {
+        // Clients need the members to find a node. These fields describe the top's own VMs and hosts.
+        cluster = Cluster {
+            freeze: None,
+            reboot: None,
+            shutdown: None,
+            hosts: None,
+            release_upgrade: None,
+            recovery: None,
+            ..cluster
+        };
+    }
     Ok(Answer::read(&snapshot, cluster))
 }
 

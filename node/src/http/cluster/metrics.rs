@@ -17,10 +17,18 @@ use holm_api::VmStatus;
 use self::text::Text;
 use crate::app::App;
 use crate::http::server::Traffic;
+use crate::ops::Project;
 
-/// Renders all metrics.
-pub fn render(app: &App, traffic: &Traffic) -> String {
+/// Renders all metrics. A caller that is limited to cells gets only the numbers of their VMs and problems.
+pub fn render(app: &App, traffic: &Traffic, project: &Project) -> String {
     let mut text = Text(String::with_capacity(8192));
+    if project.has_cell_limit() {
+        let published = app.raft.state();
+        let state = &published.state;
+        vms(&mut text, project.cells(state).flat_map(|cell| state.cells.vms_in(cell.id)).map(|vm| vm.status));
+        problems::render(&mut text, app, project);
+        return text.0;
+    }
     text.family("holm_build_info", "gauge", "The daemon's version.");
     text.sample("holm_build_info", &[("version", &holm_release::launch::own_version())], 1);
     text.gauge("holm_uptime_seconds", "Time since the daemon started.", app.started_at.elapsed().as_secs());
@@ -33,7 +41,7 @@ pub fn render(app: &App, traffic: &Traffic) -> String {
     replication::render(&mut text, &app.raft.state().state);
     backups::render(&mut text, &app.raft.state().state);
     alerts::render(&mut text, &app.raft.state().state);
-    problems::render(&mut text, app);
+    problems::render(&mut text, app, project);
     requests(&mut text, traffic);
     text.0
 }
@@ -68,15 +76,7 @@ fn state(text: &mut Text, app: &App) {
     text.gauge("holm_images", "Images.", state.images.len());
     text.gauge("holm_idempotency_keys", "Responses stored for repeated requests.", state.window.len());
     text.gauge("holm_vms_waiting", "VMs that are waiting for a node.", state.waiting.len());
-    text.family("holm_vms", "gauge", "VMs by status.");
-    let mut by_status = BTreeMap::<&str, u64>::new();
-    for vm in state.vms.values() {
-        *by_status.entry(vm.status.as_str()).or_default() += 1;
-    }
-    for status in VmStatus::ALL {
-        let count = by_status.get(status.as_str()).copied().unwrap_or_default();
-        text.sample("holm_vms", &[("status", &status)], count);
-    }
+    vms(text, state.vms.values().map(|vm| vm.status));
     text.family("holm_node_up", "gauge", "1 if the leader receives heartbeats from the node.");
     for node in state.nodes.values() {
         text.sample("holm_node_up", &[("node", &node.name)], u8::from(node.up));
@@ -102,6 +102,18 @@ fn state(text: &mut Text, app: &App) {
     text.family("holm_node_used", "gauge", "Sum of the claims on a node.");
     for (node, (class, _)) in &inventories {
         text.sample("holm_node_used", &[("node", &node.name), ("class", class)], node.allocated.get(class));
+    }
+}
+
+fn vms(text: &mut Text, statuses: impl Iterator<Item = VmStatus>) {
+    text.family("holm_vms", "gauge", "VMs by status.");
+    let mut by_status = BTreeMap::<&str, u64>::new();
+    for status in statuses {
+        *by_status.entry(status.as_str()).or_default() += 1;
+    }
+    for status in VmStatus::ALL {
+        let count = by_status.get(status.as_str()).copied().unwrap_or_default();
+        text.sample("holm_vms", &[("status", &status)], count);
     }
 }
 

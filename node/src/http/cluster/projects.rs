@@ -86,16 +86,18 @@ async fn delete(request: DeleteRequest) -> Result<Answer<Deleted>> {
     request.answer::<Project>(&accepted)
 }
 
-fn shown(state: &Model, project: &project::Project) -> Project {
-    let name = project.name.as_str();
+fn shown(view: &View<'_>, project: &project::Project) -> Project {
+    let (state, name) = (view.state, project.name.as_str());
+    let own = |count: usize| if view.project.has_cell_limit() { 0 } else { count as u64 };
+    let in_cells = state.cells.vms_of(name).filter(|vm| view.project.covers(state, vm.site()));
     Project {
         id: project.id.0,
         name: name.to_owned(),
         description: project.description.clone(),
-        vms: (state.vms_of(name).count() + state.cells.vms_of(name).count()) as u64,
-        server_groups: state.groups_of(name).count() as u64,
+        vms: own(state.vms_of(name).count()) + in_cells.count() as u64,
+        server_groups: own(state.groups_of(name).count()),
         images: state.images_of(name).count() as u64,
-        volumes: state.volumes_of(name).count() as u64,
+        volumes: own(state.volumes_of(name).count()),
         created_at: timestamp(project.created_at),
         revision: project.revision.0,
     }
@@ -113,7 +115,7 @@ impl Listed for Project {
         let projects = view.state.all_projects().into_iter().map(|project| (project.name.clone(), project));
         let projects =
             projects.collect::<BTreeMap<_, _>>().into_iter().filter(move |(name, _)| keys.contains(name));
-        Ok(projects.map(|(name, project)| (name, shown(view.state, &project))))
+        Ok(projects.map(|(name, project)| (name, shown(view, &project))))
     }
 }
 
@@ -130,7 +132,7 @@ impl Record for Project {
     }
 
     fn show(view: &View<'_>, id: &ProjectId) -> Option<Self> {
-        view.state.find_project(&id.to_string()).map(|project| shown(view.state, &project))
+        view.state.find_project(&id.to_string()).map(|project| shown(view, &project))
     }
 
     fn name(&self) -> &str {

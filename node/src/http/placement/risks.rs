@@ -44,9 +44,15 @@ async fn list(
     let listed = run_blocking(move || {
         let state = &published.state;
         let is_listed = |owner: &str| lists_all || owner == chosen;
-        let own =
-            state.vms.range(page.keys()).filter(|(_, vm)| is_listed(&vm.project) && covers(state, None, vm));
-        let of_cells = state.cells.vms().range(page.keys()).filter(|(_, vm)| is_listed(vm.project()));
+        let own = state
+            .vms
+            .range(page.keys())
+            .filter(|(_, vm)| !project.has_cell_limit() && is_listed(&vm.project) && covers(state, None, vm));
+        let of_cells = state
+            .cells
+            .vms()
+            .range(page.keys())
+            .filter(|(_, vm)| is_listed(vm.project()) && project.covers(state, vm.site()));
         let ids: BTreeSet<VmId> = own.map(|(id, _)| *id).chain(of_cells.map(|(id, _)| *id)).collect();
         let mut assessor = Assessor::new(state, &voters, now);
         let rest = ids.into_iter().filter_map(|id| match state.vms.get(&id) {

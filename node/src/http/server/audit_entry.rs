@@ -114,7 +114,8 @@ impl Entry {
 
     /// Whether the answer refuses the request. For a caller of one project, "not found" may mean another project's.
     fn is_refused(&self) -> bool {
-        let sees_all = self.caller.as_ref().is_some_and(|caller| caller.project.is_none());
+        let sees_all =
+            self.caller.as_ref().is_some_and(|caller| caller.project.is_none() && caller.cells.is_empty());
         self.status
             .is_some_and(|status| status.is_client_error() && (status != StatusCode::NOT_FOUND || !sees_all))
     }

@@ -21,7 +21,7 @@ use super::problem::{method_not_allowed, no_such_route};
 use super::rights::{Rights, Scope, check_in_cell};
 use super::route::RightsTable;
 use super::session::Session;
-use super::{browser, cross_site, openstack};
+use super::{browser, cell_limit, cross_site, openstack};
 use crate::app::{App, REQUESTS_A_SECOND};
 use crate::audit::notes::{self, Notes};
 use crate::listen::Origin;
@@ -95,6 +95,9 @@ pub async fn gate<F: Future<Output = Response>>(
                 }
                 None => Err(no_such_route(request.uri().path())),
             };
+            let checked = checked.and_then(|()| {
+                cell_limit::check(&caller, request.method(), route.unwrap_or_default(), request.uri().path())
+            });
             (Some(caller.clone()), checked.map(|()| caller))
         }
         Err(failure) => (None, Err(failure)),

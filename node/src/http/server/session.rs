@@ -1,6 +1,7 @@
 //! The credential behind a request. An answer that lasts (a console, a tunnel, events, a log that is followed) ends soon after its
-//! credential has: the gate checks rights at the beginning of a request only.
+//! credential has, or its rights change: the gate checks rights at the beginning of a request only.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use axum::body::Body;
@@ -8,10 +9,12 @@ use axum::extract::Request;
 use axum::http::StatusCode;
 use axum::response::Response;
 use futures::StreamExt;
-use holm_model::access::AccessMode;
+use holm_model::access::{AccessMode, Grant};
 use holm_model::secret::Digest;
+use holm_model::{ClusterId, State};
 use holm_raft::Handle;
 use hyper::body::Body as _;
+use parking_lot::Mutex;
 use tokio::io::{AsyncRead, AsyncWrite, copy_bidirectional};
 
 use super::browser::SignedIn;
@@ -28,13 +31,45 @@ pub struct Session {
     raft: Handle,
     credential: Credential,
     is_root: bool,
+    admission: Option<Arc<Admission>>,
     /// The session of the browser, if the request has one.
     pub browser: Option<SignedIn>,
 }
 
+/// The rights that the token had at the beginning of the request.
+struct Admission {
+    grant: Grant,
+    /// The cells that the answer can be about. Their labels must stay within the grant.
+    cells: Mutex<Vec<ClusterId>>,
+}
+
+impl Admission {
+    fn of(state: &State, credential: Credential) -> Option<Self> {
+        let (Credential::Token(secret) | Credential::Certificate(secret)) = credential else { return None };
+        let grant = state.access.token_of(secret)?.grant();
+        let mut cells = Vec::new();
+        if !grant.cells.is_empty() {
+            cells.extend(state.cells.cells.keys().copied().filter(|cell| grant.covers(state, *cell)));
+        }
+        Some(Self { grant, cells: Mutex::new(cells) })
+    }
+
+    fn holds(&self, state: &State, grant: &Grant) -> bool {
+        self.grant == *grant && self.cells.lock().iter().all(|cell| grant.covers(state, *cell))
+    }
+}
+
 impl Session {
     pub fn new(app: &App, credential: Credential, origin: &Origin, browser: Option<SignedIn>) -> Self {
-        Self { raft: app.raft.clone(), credential, is_root: *origin == Origin::Local, browser }
+        let admission = Admission::of(&app.raft.state().state, credential).map(Arc::new);
+        Self { raft: app.raft.clone(), credential, is_root: *origin == Origin::Local, admission, browser }
+    }
+
+    /// Notes that `request` is only about `cell`, so that its answer outlasts changes to the labels of other cells.
+    pub fn narrow(request: &Request, cell: ClusterId) {
+        if let Some(admission) = request.extensions().get::<Self>().and_then(|it| it.admission.as_ref()) {
+            *admission.cells.lock() = vec![cell];
+        }
     }
 
     /// The digest of the access token behind the request, if there is one.
@@ -66,7 +101,10 @@ impl Session {
             Credential::Token(secret) if state.cells.of_secret(secret).is_some() => true,
             Credential::Token(secret) | Credential::Certificate(secret) => {
                 let token = state.access.token_of(secret);
-                token.is_some_and(|token| !token.has_expired(self.raft.now()))
+                token.is_some_and(|token| {
+                    !token.has_expired(self.raft.now())
+                        && self.admission.as_ref().is_none_or(|it| it.holds(state, &token.grant()))
+                })
             }
             Credential::Node(node) => state.nodes.contains_key(&node),
             Credential::Top => state.top.is_some(),

@@ -28,8 +28,10 @@ const BACKUPS_MAX: usize = 500;
 pub async fn collect(app: &Shared) -> (BTreeMap<String, String>, Vec<String>) {
     let (mut files, mut missing) = (BTreeMap::new(), Vec::new());
     let published = app.raft.state();
-    let (report, cluster) =
-        tokio::join!(check::check(State(app.clone())), members::cluster(app, &published.state));
+    let (report, cluster) = tokio::join!(
+        check::check(State(app.clone()), crate::ops::Caller::root()),
+        members::cluster(app, &published.state)
+    );
     files.insert("operations.json".to_owned(), operations(app, &published.state).await);
     let app = app.clone();
     let parts = [

@@ -187,15 +187,18 @@ impl Listed for Vm {
                 })
         };
         let cell = match &query.cell {
-            Some(name) => Some(state.cells.find(name).map(|cell| cell.id).ok_or_else(|| Failure {
-                code: holm_api::Code::InvalidQuery,
-                ..Failure::unknown_reference("cell", Kind::Cell, name)
-            })?),
+            Some(name) => {
+                Some(view.project.find_cell(state, name).map(|cell| cell.id).ok_or_else(|| Failure {
+                    code: holm_api::Code::InvalidQuery,
+                    ..Failure::unknown_reference("cell", Kind::Cell, name)
+                })?)
+            }
             None => None,
         };
         let wanted_in_cell = move |vm: &CellVm| {
             let status = if vm.delete_asked { VmStatus::Deleting } else { vm.status };
             (query.all_projects || vm.project() == project)
+                && view.project.covers(state, vm.site())
                 && node.is_none()
                 && cell.is_none_or(|cell| vm.cell == Some(cell))
                 && query.status.is_none_or(|wanted| status == wanted)
@@ -204,7 +207,8 @@ impl Listed for Vm {
                 })
                 && filter.accepts(&vm.metadata, || vm.ports.iter().map(|port| (port.mac, port.ip)).collect())
         };
-        let here = state.vms.range(keys).filter(move |(_, vm)| cell.is_none() && wanted(vm));
+        let lists_own = cell.is_none() && !view.project.has_cell_limit();
+        let here = state.vms.range(keys).filter(move |(_, vm)| lists_own && wanted(vm));
         let here = here.map(|(id, vm)| (*id, ListedVm::Here(vm)));
         let in_cells = state.cells.range(keys).filter(move |(_, vm)| wanted_in_cell(vm));
         let in_cells = in_cells.map(|(id, vm)| (*id, ListedVm::InCell(vm)));

@@ -17,6 +17,7 @@ use crate::ops::{Accepted, Basis, Failure, Intent, Project, READ_TIMEOUT, Result
 const CHOICES_MAX: usize = 10;
 
 /// Finds the VM of a cell that a request names. Returns none if the VM is in this cluster or does not exist.
+/// A caller that is limited to cells gets `not_found` instead, so that no handler for this cluster's own VMs runs.
 pub async fn find(app: &App, project: &Project, name: &str) -> Result<Option<(Model, CellVm)>> {
     let here = app.raft.state();
     if let Some(found) = look_up(&here.state, project, name)? {
@@ -24,20 +25,23 @@ pub async fn find(app: &App, project: &Project, name: &str) -> Result<Option<(Mo
     }
     // It may have been created a moment ago, through another node.
     let published = app.raft.read(READ_TIMEOUT).await?;
-    Ok(look_up(&published.state, project, name)?.flatten().map(|vm| (published.state.clone(), vm)))
+    match look_up(&published.state, project, name)?.flatten() {
+        None if project.has_cell_limit() => Err(Failure::not_found(Kind::Vm, name)),
+        found => Ok(found.map(|vm| (published.state.clone(), vm))),
+    }
 }
 
 /// None if there is no VM of this name; `Some(None)` for a VM of this cluster itself.
 fn look_up(state: &Model, project: &Project, name: &str) -> Result<Option<Option<CellVm>>> {
     let known = project.name();
-    if state.find_vm(known, name).is_some() {
+    if !project.has_cell_limit() && state.find_vm(known, name).is_some() {
         return Ok(Some(None));
     }
     match state.cells.find_vm(known, name) {
         FoundInCells::Nothing => Ok(None),
-        FoundInCells::One(vm) => Ok(project.visible(Some(vm), |vm| vm.project()).map(|vm| Some(vm.clone()))),
+        FoundInCells::One(vm) => Ok(project.sees_cell_vm(state, vm).then(|| Some(vm.clone()))),
         FoundInCells::Several(mut vms) => {
-            vms.retain(|vm| project.visible(Some(*vm), |vm| vm.project()).is_some());
+            vms.retain(|vm| project.sees_cell_vm(state, vm));
             match vms[..] {
                 [] => Ok(None),
                 [vm] => Ok(Some(Some(vm.clone()))),
@@ -85,8 +89,10 @@ pub async fn move_to(app: &App, intent: &Intent, name: &str, cell: &str) -> Resu
             .hint("to move it to another cluster, use `holm vm backup` and `holm vm restore`"));
     };
     let accepted = perform(&app.raft, intent, Basis::Fresh, |state| {
-        let to =
-            state.cells.find(cell).ok_or_else(|| Failure::unknown_reference("cell", Kind::Cell, cell))?;
+        let to = intent
+            .project
+            .find_cell(state, cell)
+            .ok_or_else(|| Failure::unknown_reference("cell", Kind::Cell, cell))?;
         Ok(Command::MoveCellVm(MoveCellVm { vm: vm.id, to: to.id, expected: intent.expected }))
     })
     .await?;

@@ -47,10 +47,13 @@ fn check_user(state: &State, caller: &Caller, image: &Image) -> Result<()> {
     let Image { name, project, .. } = image;
     let is_entitled = caller.role >= AccessRole::Operator
         && caller.project.as_ref().is_none_or(|own| own == project || has_vm_from(state, own, image));
-    if is_entitled || !is_private(image) || was_downloaded_from_catalog(state, image) {
+    if !is_private(image) || was_downloaded_from_catalog(state, image) {
         return Ok(());
     }
-    Err(refusal(name, project))
+    if !is_entitled {
+        return Err(refusal(name, project));
+    }
+    caller.require_all_cells(&format!("downloading the private image `{name}`"))
 }
 
 fn refusal(name: &str, project: &str) -> Failure {

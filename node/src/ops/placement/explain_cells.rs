@@ -8,7 +8,7 @@ use holm_model::vm::VmStatus;
 use holm_model::{self as model, State};
 use holm_wording::Worded;
 
-use crate::ops::timestamp;
+use crate::ops::{Project, timestamp};
 
 /// The way of a VM of a cell: requested, cell chosen, host chosen as the cell says by `decision`, and its present status.
 /// The times come from the clocks of two clusters, so they must not decide the order.
@@ -29,7 +29,7 @@ pub fn steps(state: &State, vm: &CellVm, decision: Option<&api::Decision>) -> Ve
 }
 
 /// Explains a dry run, whose VM exists only in `state`. The cell that would get it counts as chosen.
-pub fn preview(state: &State, vm: &CellVm, now: model::Timestamp) -> api::Explanation {
+pub fn preview(state: &State, project: &Project, vm: &CellVm, now: model::Timestamp) -> api::Explanation {
     let scores =
         holm_sched::cells::judge(state, vm, now).filter_map(|(cell, score)| Some((cell, score.ok()?)));
     let best = scores.max_by_key(|(cell, score)| (*score, Reverse(cell.id))).map(|(cell, _)| &cell.name);
@@ -39,7 +39,8 @@ pub fn preview(state: &State, vm: &CellVm, now: model::Timestamp) -> api::Explan
         None if fails => "would end in ERROR, because no cell fits".to_owned(),
         None => "would wait, because no cell fits".to_owned(),
     };
-    let mut explanation = api::Explanation { summary, dry_run: true, ..explain_cell_vm(state, vm, now) };
+    let mut explanation =
+        api::Explanation { summary, dry_run: true, ..explain_cell_vm(state, project, vm, now) };
     for verdict in &mut explanation.cells {
         verdict.chosen = best == Some(&verdict.cell);
     }
@@ -47,8 +48,14 @@ pub fn preview(state: &State, vm: &CellVm, now: model::Timestamp) -> api::Explan
 }
 
 /// Explains where a VM that no cell has built yet can go.
-pub fn explain_cell_vm(state: &State, vm: &CellVm, now: model::Timestamp) -> api::Explanation {
-    let judged = holm_sched::cells::judge(state, vm, now);
+pub fn explain_cell_vm(
+    state: &State,
+    project: &Project,
+    vm: &CellVm,
+    now: model::Timestamp,
+) -> api::Explanation {
+    let judged =
+        holm_sched::cells::judge(state, vm, now).filter(|(cell, _)| project.covers(state, Some(cell.id)));
     let cells: Vec<api::CellVerdict> = judged
         .map(|(cell, verdict)| {
             let chosen = vm.cell == Some(cell.id);

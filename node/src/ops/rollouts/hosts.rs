@@ -10,6 +10,7 @@ use holm_model::rollout::{REBOOTS, RELEASES, Rollout};
 use holm_model::{ClusterId, State};
 use uuid::Uuid;
 
+use super::lookup::confined;
 use super::orders::Stored;
 use super::request::unheld_image;
 use super::{PLANS_AT_ONCE, ask_for_plan, cell_plan, read_as_administrator};
@@ -46,7 +47,7 @@ fn check(state: &State, intent: &Intent, body: &StartHostRollout) -> Result<Chec
         time_zone,
         ..StartRollout::default()
     };
-    let (mut stored, cells) = Stored::new(state, &request)?;
+    let (mut stored, cells) = Stored::new(state, &intent.project, &request)?;
     cells.iter().try_for_each(|cell| stored.window_of(*cell).map(drop))?;
     let release = body.release.as_ref().map(|request| {
         upgrade::options(request)?;
@@ -103,7 +104,7 @@ pub async fn start(app: &App, intent: &Intent, body: &StartHostRollout) -> Resul
     // Hosts belong to no project, so all their rollouts must meet in one.
     let mut intent = intent.clone();
     intent.project = intent.project.of_record(DEFAULT);
-    perform(&app.raft, &intent, Basis::Local, |_| Ok(start.clone())).await
+    perform(&app.raft, &intent, Basis::Local, |state| confined(state, &intent, start.clone())).await
 }
 
 /// The call for one visit, from that which a site file would get.

@@ -8,7 +8,7 @@ use holm_api::site::{ApplyOptions, ApplySite, LocalEdits, SiteSource};
 use holm_model::backup::TimeWindow;
 use holm_model::image::Image;
 use holm_model::rollout::{Rollout, TARGETS_MAX};
-use holm_model::{ClusterId, Revision, State};
+use holm_model::{ClusterId, Kind, Revision, State};
 use holm_site_file::{Parsed, Record, Site};
 use serde::{Deserialize, Serialize};
 
@@ -16,6 +16,7 @@ use super::pushes::select;
 use crate::cells::exchange::{ApprovedAt, HostOrder, SiteOrder, WantedImage};
 use crate::host::time_window::HOST_ZONE;
 use crate::ops::backups::calendar;
+use crate::ops::placement::convert::requirement;
 use crate::ops::sites::order::unpack;
 use crate::ops::sites::{check_head, file_failure};
 use crate::ops::{Failure, Project, Result};
@@ -76,9 +77,14 @@ pub fn declares_image(state: &State, rollout: &Rollout, cell: ClusterId, image: 
 
 impl Stored {
     /// Also returns the cells, in the order in which they fill the waves.
-    pub fn new(state: &State, body: &StartRollout) -> Result<(Self, Vec<ClusterId>)> {
+    pub fn new(state: &State, project: &Project, body: &StartRollout) -> Result<(Self, Vec<ClusterId>)> {
         let names: Vec<String> = body.cells.iter().map(|row| row.cell.clone()).collect();
-        let (cells, mut variables) = (select(state, &names, &body.selector)?, BTreeMap::new());
+        if let Some(name) = names.iter().find(|name| project.find_cell(state, name).is_none()) {
+            return Err(Failure::unknown_reference("cells", Kind::Cell, name));
+        }
+        let mut selector = body.selector.clone();
+        selector.extend(project.cell_limit().iter().map(requirement));
+        let (cells, mut variables) = (select(state, &names, &selector)?, BTreeMap::new());
         if cells.len() > TARGETS_MAX {
             return Err(Failure::invalid("cells", format!("must have at most {TARGETS_MAX} cells")));
         }

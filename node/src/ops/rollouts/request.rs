@@ -30,7 +30,7 @@ pub struct Checked {
 
 /// The orders are complete only with `keeps_orders`.
 pub fn check(state: &State, project: &Project, body: &StartRollout, keeps_orders: bool) -> Result<Checked> {
-    let (mut stored, cells) = Stored::new(state, body)?;
+    let (mut stored, cells) = Stored::new(state, project, body)?;
     let mut warnings = variables::inherit(state, project, body, &cells, &mut stored)?;
     let sizes = api::wave_sizes(&body.waves, cells.len()).map_err(|why| Failure::invalid("waves", why))?;
     let waves = sizes.into_iter().zip(1..).flat_map(|(size, wave)| std::iter::repeat_n(wave, size));

@@ -14,10 +14,11 @@ use holm_model::{ClusterId, State, wanted};
 use holm_wording::Worded;
 
 use super::approvals::of_missed_rollout;
+use super::lookup::find_to_change;
 use super::orders::Stored;
 use super::visits::{risk_in_old_cell, ticket};
 use super::wording::{AHEAD, named_cells};
-use super::{PLANS_AT_ONCE, ask_for_plan, cell_plan, change, find, read_as_administrator};
+use super::{PLANS_AT_ONCE, ask_for_plan, cell_plan, change, read_as_administrator};
 use crate::app::App;
 use crate::cells::client::{CellClient, RequestError};
 use crate::cells::exchange::{UNDO_PLAN, UndoQuery};
@@ -27,7 +28,7 @@ use crate::ops::{Accepted, Failure, Intent, Result, run_blocking};
 pub async fn plan(app: &App, intent: &Intent, name: &str, body: UndoRollout) -> Result<RolloutPlan> {
     crate::audit::notes::dry_run();
     let state = read_as_administrator(app, intent).await?;
-    let rollout = find(&state, name)?;
+    let rollout = find_to_change(&state, intent, name)?;
     if rollout.is_for_hosts() {
         return Err(Failure::new(
             Code::WrongState,
@@ -45,7 +46,7 @@ pub async fn plan(app: &App, intent: &Intent, name: &str, body: UndoRollout) -> 
 
 pub async fn start(app: &App, intent: &Intent, name: &str, body: UndoRollout) -> Result<Accepted> {
     let state = read_as_administrator(app, intent).await?;
-    let rollout = find(&state, name)?;
+    let rollout = find_to_change(&state, intent, name)?;
     // Apply refuses the other cases, or repeats its reply to an earlier attempt of this request.
     if !body.ignore_plan
         && !rollout.is_undo

@@ -35,7 +35,7 @@ pub(super) fn of_cells(
 }
 
 pub fn shown(state: &State, project: &Project, site: String) -> Result<RolloutVariables> {
-    let cells: Vec<ClusterId> = state.cells.cells.keys().copied().collect();
+    let cells: Vec<ClusterId> = project.cells(state).map(|cell| cell.id).collect();
     let all = of_cells(state, project.known(state)?, &[site], &cells)?;
     Ok(RolloutVariables {
         cells: all.into_iter().map(|(id, own)| (state.cells.cells[&id].name.clone(), own)).collect(),

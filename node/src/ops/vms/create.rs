@@ -7,7 +7,7 @@ use holm_model::{Command, State as Model, VmId, command, limits, names};
 use holm_sched::ignored;
 use uuid::Uuid;
 
-use super::create_in_cell::{self, Destination, destination};
+use super::create_in_cell::{self, Destination, permitted_destination};
 use super::{create_here, guest, iso, metadata, publish, seed_warnings};
 use crate::app::{App, Shared};
 use crate::ops::admission::{Admitted, perform_admitted};
@@ -47,14 +47,18 @@ impl Batch {
         let body = &*body;
         let names = names(body)?;
         check(body)?;
+        if body.iso.is_some() || body.second_iso.is_some() {
+            intent.caller.require_all_cells("installing from an ISO on the top")?;
+        }
         iso::check(app, intent, body).await?;
         publish::check_override(&intent.caller, body.allow_reserved_ports)?;
         if body.networks.iter().flatten().any(|port| port.extra_addresses.iter().flatten().next().is_some()) {
             super::port_options::require_administrator(&intent.caller)?;
         }
+        let choose = |state: &Model| permitted_destination(state, &intent.project, body);
         // This node may not have received the named cell yet.
-        let destination = match (&body.cell, destination(&app.raft.state().state, body)) {
-            (Some(_), Err(_)) => destination(&app.raft.read(READ_TIMEOUT).await?.state, body)?,
+        let destination = match (&body.cell, choose(&app.raft.state().state)) {
+            (Some(_), Err(_)) => choose(&app.raft.read(READ_TIMEOUT).await?.state)?,
             (_, found) => found?,
         };
         Ok(Self { ids: names.iter().map(|_| new_id()).collect(), names, destination, has_cell_in_name })
@@ -109,7 +113,7 @@ pub async fn explain(app: &App, intent: &Intent, body: &CreateVm) -> Result<(Sna
         let (after, _) = dry_run::state_after(snapshot.state(), actor, command)?;
         let first = ids.iter().find_map(|id| after.cells.vms().get(id));
         let first = first.ok_or_else(|| Failure::new(Code::Internal, "the request would not create a VM"))?;
-        preview(&after, first, app.raft.now())
+        preview(&after, &intent.project, first, app.raft.now())
     };
     Ok((snapshot, explanation))
 }

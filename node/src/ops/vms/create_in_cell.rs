@@ -48,6 +48,29 @@ pub fn destination(state: &State, body: &CreateVm) -> Result<Destination> {
     }
 }
 
+/// As [`destination`], within the caller's limit to cells. Such a caller's VM always has a fixed cell, so that no later
+/// attempt to place it can choose another.
+pub fn permitted_destination(state: &State, project: &Project, body: &CreateVm) -> Result<Destination> {
+    if !project.has_cell_limit() {
+        return destination(state, body);
+    }
+    let mut own = project.cells(state);
+    let cell = match (&body.cell, own.next(), own.next()) {
+        (Some(name), ..) => project
+            .find_cell(state, name)
+            .ok_or_else(|| Failure::unknown_reference("cell", Kind::Cell, name))?,
+        (None, Some(only), None) => only,
+        (None, ..) => {
+            return Err(Failure::missing(
+                "cell",
+                "is required, because your access is limited to some cells",
+            )
+            .hint("name the VM as NAME@CELL. `holm cell list` lists your cells"));
+        }
+    };
+    Ok(Destination::Cell(cell.id))
+}
+
 /// The command that records the requests for VMs of these ids and names.
 ///
 /// # Errors
@@ -130,6 +153,7 @@ pub fn to_command(
         traits: required.filter_map(|(key, _)| Some(key.strip_prefix(TRAIT)?.to_owned())).collect(),
         image: image.and_then(|image| image.sha256.parse().ok()),
         fail: body.on_no_host == holm_api::vm::OnNoHost::Fail,
+        is_confined: project.has_cell_limit(),
     };
     let vm = |(id, name): (&VmId, &String)| {
         let body = CreateVm { name: name.clone(), ..request.clone() };

@@ -14,6 +14,7 @@ use crate::values::limits;
 use crate::values::message::Message;
 use crate::values::reply::{Kind, Outcome, Reason};
 use crate::values::shared::{Scoped, Shared};
+use crate::values::version::Feature;
 
 impl Cx<'_> {
     pub(super) fn add_cell(&mut self, c: &AddCell) -> Result<Outcome, Reason> {
@@ -139,12 +140,17 @@ impl Cx<'_> {
         Ok(Outcome::Cell(c.cell))
     }
 
-    /// VMs that were to run in a removed cell only may go to any.
+    /// VMs that were to run in a removed cell only may go to any, unless their requester is limited to cells.
     fn free_from_demand(&mut self, cell: ClusterId) {
         let wants = |request: &CellRequest| request.demands.cell == Some(cell);
         let waiting = self.state.cells.pending_in(None);
         let waiting = waiting.filter(|vm| vm.request.as_deref().is_some_and(wants));
         for mut vm in waiting.cloned().collect::<Vec<CellVm>>() {
+            if vm.request.as_ref().is_some_and(|request| request.demands.is_confined) {
+                self.event(Kind::Vm, vm.id, vm.name(), "deleted", codes::cell_removed_before_build());
+                self.forget_cell_vm(vm.id);
+                continue;
+            }
             if let Some(request) = &mut vm.request {
                 request.demands.cell = None;
             }
@@ -278,6 +284,7 @@ impl Cx<'_> {
 
     /// Stores a VM of a cell, and counts its sizes in its project's usage.
     pub(super) fn put_cell_vm(&mut self, vm: CellVm) {
+        self.add_cell_to_events(&vm);
         let (project, size) = (vm.name.clone(), vm.size);
         let before = self.state.cells.put(vm);
         if before.as_ref().is_some_and(|before| before.size == size) {
@@ -291,7 +298,18 @@ impl Cx<'_> {
 
     pub(super) fn forget_cell_vm(&mut self, id: VmId) {
         if let Some(vm) = self.state.cells.take(id) {
+            self.add_cell_to_events(&vm);
             self.free_quota(vm.project(), &usage_of_size(&vm.size));
+        }
+    }
+
+    /// Handlers record the events of a VM just before they store or forget it.
+    fn add_cell_to_events(&mut self, vm: &CellVm) {
+        if self.supports(Feature::People) {
+            let id = vm.id.to_string();
+            for event in self.events.iter_mut().rev().take_while(|event| event.id == id) {
+                event.cell = event.cell.or(vm.site());
+            }
         }
     }
 

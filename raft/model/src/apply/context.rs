@@ -70,6 +70,7 @@ impl Cx<'_> {
             message,
             actor: self.actor.name.clone(),
             project,
+            cell: None,
         });
     }
 

@@ -25,6 +25,9 @@ impl Command {
             Self::SetWebName(_) => Feature::WebName.version(),
             _ if self.has_screen_fields() => Feature::Screen.version(),
             Self::ChangePeople(_) => Feature::People.version(),
+            Self::CreateCellVms(new) if new.vms.iter().any(|vm| vm.demands.is_confined) => {
+                Feature::People.version()
+            }
             _ if self.has_people_fields() => Feature::People.version(),
             Self::ReportReadiness(_) => Feature::Readiness.version(),
             _ if self.needs_readiness() => Feature::Readiness.version(),

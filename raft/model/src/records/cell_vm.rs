@@ -135,6 +135,9 @@ pub struct Demands {
     /// Whether the VM goes to ERROR at once if no cell takes it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub fail: bool,
+    /// Whether the requester is limited to cells. The removal of `cell` then deletes the request. From version 9.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_confined: bool,
 }
 
 /// The move of a VM, with its disk, to another cell.

@@ -4,7 +4,7 @@
 use imbl::Vector;
 use serde::{Deserialize, Serialize};
 
-use crate::values::id::{Revision, Timestamp};
+use crate::values::id::{ClusterId, Revision, Timestamp};
 use crate::values::message::Message;
 use crate::values::reply::Kind;
 use crate::values::shared::Shared;
@@ -33,6 +33,9 @@ pub struct Event {
     /// cluster, and in events of clusters before version 4.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub project: Option<String>,
+    /// On a top, the cell of the VM. Callers that are limited to it see the event even after the VM was deleted. From version 9.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cell: Option<ClusterId>,
 }
 
 /// The latest events, at most [`RING`].

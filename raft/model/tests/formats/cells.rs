@@ -35,6 +35,7 @@ pub fn requested(id: u128, name: &str) -> NewCellVm {
             traits: vec!["CUSTOM_FAST".into()],
             image: Some(Digest([5; 32])),
             fail: true,
+            is_confined: false,
         },
         metadata: Default::default(),
         is_name_per_cell: false,

@@ -85,6 +85,9 @@ fn commands_need_version_9_and_are_written_unchanged() {
         common: None,
     };
     check("version", Command::ReportCell(report));
+    let mut vm = cells::requested(93, "till");
+    vm.demands.is_confined = true;
+    check("confined", Command::CreateCellVms(CreateCellVms { vms: vec![vm] }));
 }
 
 #[test]

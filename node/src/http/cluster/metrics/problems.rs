@@ -7,9 +7,11 @@ use holm_model::alerts::Readings;
 
 use super::text::Text;
 use crate::app::App;
+use crate::ops::Project;
+use crate::ops::cell_limit::visible_problems;
 use crate::ops::usage::current::own_disk_percent;
 
-pub fn render(text: &mut Text, app: &App) {
+pub fn render(text: &mut Text, app: &App, project: &Project) {
     let own = app.raft.node_id();
     let readings = Readings {
         now: app.raft.now(),
@@ -18,7 +20,7 @@ pub fn render(text: &mut Text, app: &App) {
     };
     let mut counts: BTreeMap<_, u64> =
         AlertKind::ALL.iter().map(|kind| ((*kind, kind.severity()), 0)).collect();
-    for problem in holm_model::problems::all(&app.raft.state().state, &readings) {
+    for problem in visible_problems(&app.raft.state().state, project, &readings) {
         *counts.entry((problem.kind, problem.severity)).or_default() += 1;
     }
     text.family("holm_problems", "gauge", "Problems of the cluster, by kind and severity.");
