@@ -104,12 +104,19 @@ impl Entry {
         }
     }
 
-    pub fn end(mut self, response: &Response) {
+    /// Writes the record. Returns whether the response should wait for its copies, so that a confirmed deletion stays in the
+    /// log if this node fails. The top has its own record of its requests.
+    pub fn end(mut self, response: &Response) -> bool {
         self.status = Some(response.status());
         self.reason = response.extensions().get::<Failure>().map(reason);
         if let Some(Audited { caller, action }) = response.extensions().get().cloned() {
             (self.caller, self.variant) = (caller.or(self.caller.take()), action);
         }
+        self.method == Method::DELETE
+            && response.status().is_success()
+            && !self.is_preview
+            && !matches!(self.origin, Origin::Top)
+            && !self.action.as_ref().is_some_and(Action::is_step)
     }
 
     /// Whether the answer refuses the request. For a caller of one project, "not found" may mean another project's.

@@ -124,8 +124,8 @@ pub async fn gate<F: Future<Output = Response>>(
         }
     };
     exchange_notes(&notes, &mut response, passes_notes_on);
-    if let Some(entry) = entry {
-        entry.end(&response);
+    if entry.is_some_and(|entry| entry.end(&response)) {
+        Box::pin(app.audit.wait_for_copies()).await;
     }
     response
 }
