@@ -14,13 +14,10 @@ pub fn for_cell(state: &State, cell: ClusterId) -> CopyCommon {
         projects: state.projects.values().cloned().collect(),
         flavors: state.flavors.values().cloned().collect(),
         keypairs: state.keypairs.values().cloned().collect(),
-        // Application credentials are for the OpenStack API of this cluster, and older cells could not tell them from tokens.
+        // The top has applied the limit to cells. A creator would need version 9 in the cell.
         access_tokens: state
-            .access
-            .access_tokens
-            .values()
-            .filter(|it| it.delegation.is_none() && !it.needs_people())
-            .map(|it| AccessToken { creator: None, ..it.clone() })
+            .tokens_for_cell(cell)
+            .map(|it| AccessToken { creator: None, cells: Vec::new(), ..it.clone() })
             .collect(),
         lent: state
             .quotas

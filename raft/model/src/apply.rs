@@ -15,6 +15,7 @@ mod availability;
 mod backup;
 mod cell;
 mod cell_move;
+mod cell_tokens;
 mod cell_vm;
 mod clock;
 mod clone;

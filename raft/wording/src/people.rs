@@ -37,6 +37,11 @@ pub const TEXTS: &[(&str, &str)] = &[
         "the cluster has reached its limit of {max} people. \
          An administrator can free the record of a removed person with `holm access person readmit NAME`",
     ),
+    (
+        "top_tokens_kept",
+        "the top's access tokens stay valid in the former cell `{cell}`. \
+         Review them there with `holm access token list`",
+    ),
     ("owner_lost_rights", "its owner no longer has these rights"),
     ("user_mapped_group", "single sign-on group {name}"),
 ];

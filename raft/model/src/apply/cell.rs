@@ -134,6 +134,7 @@ impl Cx<'_> {
         built.into_iter().for_each(|id| self.forget_cell_vm(id));
         self.free_from_demand(c.cell);
         self.end_loans(c.cell);
+        self.report_kept_tokens(c.cell, &cell.name);
         self.state.cells.cells.remove(&c.cell);
         self.state.fleet.observations.remove(&c.cell);
         self.event(Kind::Cell, c.cell, &cell.name, "removed", codes::cell_removed(&count));
@@ -172,7 +173,7 @@ impl Cx<'_> {
             cell.common = common;
         }
         cell.revision = self.revision;
-        self.state.cells.cells.insert(c.cell, cell);
+        self.change_cell(c.cell, |state| drop(state.cells.cells.insert(c.cell, cell)));
         for report in &c.vms {
             self.report_cell_vm(c.cell, report);
         }
@@ -319,6 +320,7 @@ impl Cx<'_> {
                 self.state.top_link.addresses = Default::default();
                 self.state.top_link.renewal = Default::default();
                 self.event(Kind::Cell, top.id, &top.name, "left", "");
+                self.keep_tokens_of(&top);
                 self.set_open_rollouts(None);
             }
             return Ok(Outcome::Nothing);

@@ -88,7 +88,7 @@ impl Cx<'_> {
             };
         }
         limits::map("labels", &labels)?;
-        self.state.fleet.labels.insert(cell, labels);
+        self.change_cell(cell, |state| drop(state.fleet.labels.insert(cell, labels)));
         self.event(Kind::Cell, cell, &name, "labelled", "");
         Ok(Outcome::Cell(cell))
     }

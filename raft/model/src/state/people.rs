@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use crate::records::access::Grant;
+use crate::records::access::{AccessToken, Grant};
+use crate::records::cell::Top;
 use crate::records::scheduling::Requirement;
 use crate::state::replicated::State;
 use crate::values::id::ClusterId;
@@ -13,6 +14,22 @@ impl State {
     pub fn cell_knows_people(&self, cell: ClusterId) -> bool {
         let version = self.cells.cells.get(&cell).and_then(|cell| cell.summary.as_ref()?.version);
         version.is_some_and(|version| version >= Feature::People.version())
+    }
+
+    /// Whether `cell` gets a copy of `token`. Application credentials are only for the OpenStack API of this cluster.
+    pub fn is_copied_to(&self, token: &AccessToken, cell: ClusterId) -> bool {
+        token.delegation.is_none()
+            && (!token.needs_people() || self.cell_knows_people(cell))
+            && self.cell_is_within(cell, &token.cells)
+    }
+
+    pub fn tokens_for_cell(&self, cell: ClusterId) -> impl Iterator<Item = &AccessToken> {
+        self.access.access_tokens.values().filter(move |it| self.is_copied_to(it, cell))
+    }
+
+    /// In a cell: the top, if `token` is a copy of one of its tokens.
+    pub fn top_of(&self, token: &AccessToken) -> Option<&Top> {
+        self.top.as_ref().filter(|top| top.common.access_tokens.get(&token.name) == Some(&token.secret))
     }
 
     /// Whether the cell is within `limit`. An unknown or removed cell meets no requirement, not even a negative one.

@@ -98,6 +98,15 @@ pub struct Creator {
     pub token: Option<Digest>,
 }
 
+impl Creator {
+    pub const TOP_PREFIX: &str = "top/";
+
+    /// The creator of a cell's copy of a token.
+    pub fn top(name: &str) -> Self {
+        Self { name: format!("{}{name}", Self::TOP_PREFIX), person: None, token: None }
+    }
+}
+
 /// Whether two names belong to one person. The case of an email address does not matter.
 pub fn is_same_name(one: &str, other: &str) -> bool {
     one == other || (one.contains('@') && one.eq_ignore_ascii_case(other))

@@ -13,5 +13,6 @@ codes! {
     too_many_sign_ins(max);
     too_many_people(max);
     owner_lost_rights();
+    top_tokens_kept(cell);
     user_mapped_group(name);
 }

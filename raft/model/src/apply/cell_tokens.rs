@@ -1,0 +1,49 @@
+//! The copies of a top's access tokens when a cell changes or leaves.
+
+use crate::apply::context::Cx;
+use crate::records::access::Creator;
+use crate::records::cell::Top;
+use crate::state::replicated::State;
+use crate::values::codes;
+use crate::values::id::ClusterId;
+use crate::values::reply::Kind;
+use crate::values::version::Feature;
+
+impl Cx<'_> {
+    /// Changes the labels or the version of `cell`. If it then needs other tokens, the shared records are sent again.
+    /// Tokens from before version 9 depend on neither.
+    pub(super) fn change_cell(&mut self, cell: ClusterId, change: impl FnOnce(&mut State)) {
+        let copies = |state: &State| state.tokens_for_cell(cell).map(|it| it.secret).collect::<Vec<_>>();
+        let before = copies(self.state);
+        change(self.state);
+        if copies(self.state) != before {
+            self.state.cells.common_changed = self.revision;
+        }
+    }
+
+    /// The copies stay, because they can be the only logins. Their creator shows where they came from.
+    pub(super) fn keep_tokens_of(&mut self, top: &Top) {
+        if !self.supports(Feature::People) {
+            return;
+        }
+        let mut keeps_any = false;
+        for (name, secret) in &top.common.access_tokens {
+            if let Some(token) =
+                self.state.access.access_tokens.get_mut(name).filter(|it| it.secret == *secret)
+            {
+                (token.creator, token.revision) = (Some(Box::new(Creator::top(&top.name))), self.revision);
+                keeps_any = true;
+            }
+        }
+        if keeps_any {
+            self.event(Kind::Cell, top.id, &top.name, "tokens-kept", codes::top_tokens_kept(&top.cell));
+        }
+    }
+
+    /// On the top, before `cell` is removed.
+    pub(super) fn report_kept_tokens(&mut self, cell: ClusterId, name: &str) {
+        if self.supports(Feature::People) && self.state.tokens_for_cell(cell).next().is_some() {
+            self.event(Kind::Cell, cell, name, "tokens-kept", codes::top_tokens_kept(&name));
+        }
+    }
+}
