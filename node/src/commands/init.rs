@@ -8,6 +8,7 @@ use holm_model::access::AccessMode;
 use holm_raft::NewNode;
 
 use super::new_node::{config, finish, prepare};
+use super::recover::ACCESS_RETURNS;
 use crate::cli::{Init, Node};
 use crate::config::{Config, invalid_name};
 
@@ -98,7 +99,7 @@ fn restore(file: &Path, passphrase: Option<&Path>, node: &Node, config: &Config)
          `holmd recover --follow {peer_addr}` on it. It then returns with its VMs.\n  If it is permanently off, run \
          `holm node remove NODE --confirm-node-off`. {rebuild}.\n  If it \
          was stolen, remove it. Then run `holm access rotate` to revoke its keys.\nNo VM starts on another node until \
-         all previous nodes have returned or were removed. `holm check` lists the remaining steps.{in_doubt}{cells}",
+         all previous nodes have returned or were removed. `holm check` lists the remaining steps.{ACCESS_RETURNS}{in_doubt}{cells}",
             config.name,
             next,
             before.join(", ")

@@ -13,7 +13,7 @@ use holm_raft::generation::verdict::Verdict;
 use holm_raft::generation::{Superseded, plan};
 use holm_raft::identity::{Generation, Identity};
 
-pub(super) use self::advice::copies_in_doubt;
+pub(super) use self::advice::{ACCESS_RETURNS, copies_in_doubt};
 use self::advice::{CommandLine, advice, names, next_steps, node_table};
 use super::output::print;
 use crate::cli::Recover;

@@ -9,6 +9,10 @@ use holm_raft::generation::verdict::Verdict;
 
 use crate::config::DEFAULT_DATA_DIR;
 
+/// A paragraph for each return to an earlier state, with its leading line break.
+pub const ACCESS_RETURNS: &str = "\nWarning: an earlier state can bring back removed people and deleted tokens, also in cells. \
+     Check `holm access person list` and `holm access token list`, and remove them again.";
+
 /// Writes the commands that are to be typed.
 #[derive(Clone, Copy)]
 pub struct CommandLine<'a> {
@@ -141,7 +145,7 @@ fn loss(own: &Survey, is_complete: bool) -> String {
     let harm = if own.replicated_vms.is_empty() { "stop or delete any VM" } else { "delete any VM" };
     format!(
         "you can lose changes that the cluster acknowledged {since}. Holm will not {harm} because of \
-         this. `holm node orphans` lists the VMs that are missing from the recovered state.{}",
+         this. `holm node orphans` lists the VMs that are missing from the recovered state.{ACCESS_RETURNS}{}",
         copies_in_doubt(&own.replicated_vms)
     )
 }
@@ -182,6 +186,7 @@ pub fn next_steps(found: &SurveyResults, missing: &[Member], is_complete: bool) 
          backup, `holm vm start VM` starts it on another node with a new disk. `holm check` lists the remaining steps."
     );
     if !is_complete {
+        text += ACCESS_RETURNS;
         text += &copies_in_doubt(&found.own.replicated_vms);
     }
     text.trim_end().to_owned()
@@ -196,6 +201,7 @@ mod tests {
         let own = Survey { replicated_vms: vec!["db".into(), "shop/till".into()], ..Survey::default() };
         let found = SurveyResults { own, others: Vec::new() };
         for text in [loss(&found.own, false), next_steps(&found, &[], false)] {
+            assert!(text.contains("bring back removed people"), "{text}");
             assert!(text.contains("in doubt and stay off: db, shop/till."), "{text}");
             assert!(text.contains("`holm vm copies keep VM --node NODE --accept-data-loss`"), "{text}");
         }
