@@ -34,7 +34,7 @@ struct Batch {
     ids: Vec<VmId>,
     names: Vec<String>,
     destination: Destination,
-    has_cell_in_name: bool,
+    is_name_per_cell: bool,
 }
 
 impl Batch {
@@ -42,7 +42,8 @@ impl Batch {
     async fn of(app: &App, intent: &Intent, body: &mut CreateVm) -> Result<Self> {
         intent.require(AccessRole::Operator)?;
         intent.refuse_if_match()?;
-        let has_cell_in_name = body.name.contains('@');
+        // A caller that is limited to cells must not learn which names other cells have.
+        let is_name_per_cell = body.name.contains('@') || intent.project.has_cell_limit();
         body.take_cell_from_name().map_err(|why| Failure::invalid("cell", why))?;
         let body = &*body;
         let names = names(body)?;
@@ -61,17 +62,17 @@ impl Batch {
             (Some(_), Err(_)) => choose(&app.raft.read(READ_TIMEOUT).await?.state)?,
             (_, found) => found?,
         };
-        Ok(Self { ids: names.iter().map(|_| new_id()).collect(), names, destination, has_cell_in_name })
+        Ok(Self { ids: names.iter().map(|_| new_id()).collect(), names, destination, is_name_per_cell })
     }
 
     fn command(&self, state: &Model, project: &Project, body: &CreateVm) -> Result<Command> {
-        let Self { ids, names, destination, has_cell_in_name } = self;
+        let Self { ids, names, destination, is_name_per_cell } = self;
         match *destination {
             Destination::Here => {
                 let command = create_here::to_command(state, project, ids, names, body)?;
                 create_here::check_minimums(state, &command).map(|()| command)
             }
-            cells => create_in_cell::to_command(state, project, ids, names, body, cells, *has_cell_in_name),
+            cells => create_in_cell::to_command(state, project, ids, names, body, cells, *is_name_per_cell),
         }
     }
 }
