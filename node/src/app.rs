@@ -12,6 +12,7 @@ pub mod networks;
 pub mod recognition;
 pub mod replication_links;
 pub mod storage;
+pub mod token_uses;
 pub mod transfers;
 
 use std::path::{Path, PathBuf};
@@ -50,6 +51,7 @@ pub struct App {
     pub hypervisor: Arc<dyn holm_vmm::hypervisor::Hypervisor>,
     pub images: Arc<holm_vmm::image_store::ImageStore>,
     pub audit: Audit,
+    pub token_uses: Arc<token_uses::TokenUses>,
     pub started_at: Instant,
     /// The origins whose web pages may send requests.
     pub origins: OwnOrigins,
@@ -141,6 +143,7 @@ impl App {
             hypervisor,
             images,
             audit,
+            token_uses: Arc::default(),
             started_at: Instant::now(),
             origins,
             web,

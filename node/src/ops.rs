@@ -26,6 +26,7 @@ pub mod nodes;
 pub mod openstack;
 pub mod operations;
 pub mod orphans;
+pub mod people;
 pub mod placement;
 mod project;
 pub mod projects;

@@ -114,6 +114,13 @@ pub async fn serve(
 
     let stop = app.stopping.clone();
     let tasks = TaskTracker::new();
+    app.token_uses.load(data_dir, crate::host::clock::now());
+    essential(
+        &tasks,
+        &stop,
+        "uses of tokens",
+        app.token_uses.clone().keep_saved(data_dir.to_owned(), stop.clone()),
+    );
     let socket = config.run_dir.join("api.sock");
     let router = http::router(app.clone());
     start_http(&app, &router, api, &socket, &stop, &tasks)?;

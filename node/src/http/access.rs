@@ -3,6 +3,7 @@
 mod access_tokens;
 mod audit_log;
 mod join_tokens;
+mod people;
 mod session_limits;
 mod sessions;
 pub mod status;
@@ -16,6 +17,7 @@ pub fn routes() -> Vec<Route> {
         web_name::routes(),
         join_tokens::routes(),
         access_tokens::routes(),
+        people::routes(),
         sessions::routes(),
         session_limits::routes(),
         audit_log::routes(),

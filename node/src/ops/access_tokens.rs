@@ -1,5 +1,8 @@
 //! Access tokens for people and programs.
 
+pub mod cells;
+pub mod last_use;
+
 use holm_api::CreateAccessToken;
 use holm_model::access::{AccessRole, Grant};
 use holm_model::reply::Kind;

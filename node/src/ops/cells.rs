@@ -12,6 +12,7 @@ use holm_model::command::{self, AddCell, RemoveCell};
 use holm_model::reply::Kind;
 use holm_model::{ClusterId, Command, State as Model};
 
+use super::access_tokens::cells::kept_by_former_cell;
 use super::{Accepted, Basis, Caller, Failure, Intent, READ_TIMEOUT, Result, perform};
 use crate::app::App;
 use crate::cells::exchange::{Join, Joined, Names};
@@ -45,7 +46,8 @@ pub async fn remove(
     confirm_cell_gone: bool,
 ) -> Result<(Accepted, Vec<String>)> {
     intent.require(AccessRole::Administrator)?;
-    let cell = find(&app.raft.state().state, name).ok();
+    let before = app.raft.state();
+    let cell = find(&before.state, name).ok();
     let loss = prepare_cell(app, cell).await;
     let accepted = perform(&app.raft, intent, Basis::of(Kind::Cell, name), |state| {
         Ok(Command::RemoveCell(RemoveCell {
@@ -55,7 +57,9 @@ pub async fn remove(
         }))
     })
     .await?;
-    let mut warnings = Vec::new();
+    let copies: Vec<&str> =
+        cell.into_iter().flat_map(|id| before.state.tokens_for_cell(id)).map(|it| it.name.as_str()).collect();
+    let mut warnings = Vec::from_iter(kept_by_former_cell(name, &copies));
     if let Some(loss) = loss {
         warnings.push(loss.report(app, intent).await);
     }

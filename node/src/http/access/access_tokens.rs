@@ -2,6 +2,7 @@
 
 use std::ops::RangeBounds;
 
+use axum::Json;
 use axum::extract::State;
 use holm_api::{AccessToken, CreateAccessToken, Deleted, List, ListQuery, ReadQuery};
 use holm_macros::documented;
@@ -9,10 +10,13 @@ use holm_model::reply::{Kind, Outcome};
 use holm_model::{State as Model, access};
 
 use crate::app::Shared;
+use crate::app::token_uses::Report;
 use crate::http::server::{
-    Answer, Change, DeleteRequest, Keys, ListRequest, Listed, MatchHeader, Record, Route, ShowRequest, View,
-    WriteHeaders, created, route,
+    Answer, Change, DeleteRequest, Keys, ListRequest, Listed, MatchHeader, Named, Record, Route, ShowRequest,
+    View, WriteHeaders, created, route,
 };
+use crate::ops::access_tokens::last_use;
+use crate::ops::people::remaining;
 use crate::ops::placement::convert::requirement;
 use crate::ops::{self, Project, Result, timestamp};
 
@@ -22,6 +26,7 @@ pub fn routes() -> Vec<Route> {
         route!(list, Administrator, Cluster),
         route!(show, Administrator, Cluster),
         route!(delete, Administrator, Cluster),
+        route!(GET, "/v1/from-nodes/{node}/token-uses", own_uses, Administrator, Cluster),
     ]
 }
 
@@ -42,27 +47,44 @@ async fn create(State(app): State<Shared>, change: Change<CreateAccessToken>) ->
 /// List access tokens by name.
 #[documented(get, path = "/v1/access-tokens", tag = "access-tokens", params(ListQuery),
     responses((status = 200, body = List<AccessToken>)))]
-async fn list(request: ListRequest<AccessToken>) -> Result<Answer<List<AccessToken>>> {
-    request.answer().await
+async fn list(
+    State(app): State<Shared>,
+    request: ListRequest<AccessToken>,
+) -> Result<Answer<List<AccessToken>>> {
+    let mut answer = request.answer().await?;
+    last_use::fill(&app, &mut answer.body.items).await;
+    Ok(answer)
 }
 
 /// Show an access token, without its secret.
 #[documented(get, path = "/v1/access-tokens/{token}", tag = "access-tokens",
     params(("token" = String, Path, description = "Name"), ReadQuery),
     responses((status = 200, body = AccessToken)))]
-async fn show(request: ShowRequest<AccessToken>) -> Result<Answer<AccessToken>> {
-    request.answer().await
+async fn show(State(app): State<Shared>, request: ShowRequest<AccessToken>) -> Result<Answer<AccessToken>> {
+    let mut answer = request.answer().await?;
+    last_use::fill(&app, std::slice::from_mut(&mut answer.body)).await;
+    Ok(answer)
+}
+
+async fn own_uses(State(app): State<Shared>, node: Named) -> Result<Json<Report>> {
+    ops::check_is_own(app.raft.node_id(), &node.0)?;
+    Ok(Json(app.token_uses.report(&app.raft.state().state.access)))
 }
 
 /// Delete an access token.
 ///
-/// Requests with this token are refused from then on.
+/// Requests with this token are refused from then on. `warnings` names the access that its holder may still have,
+/// here and in cells.
 #[documented(delete, path = "/v1/access-tokens/{token}", tag = "access-tokens",
     params(("token" = String, Path, description = "Name"), WriteHeaders, MatchHeader),
     responses((status = 202, body = Deleted)))]
 async fn delete(request: DeleteRequest) -> Result<Answer<Deleted>> {
-    let accepted = ops::access_tokens::delete(&request.app, &request.intent, &request.name).await?;
-    request.answer::<AccessToken>(&accepted)
+    let DeleteRequest { app, intent, name: Named(name), before, .. } = &request;
+    let accepted = ops::access_tokens::delete(app, intent, name).await?;
+    let mut answer = request.answer::<AccessToken>(&accepted)?;
+    answer.body.warnings =
+        remaining::warnings(app, &intent.caller, name, &before.state, &accepted.published.state).await;
+    Ok(answer)
 }
 
 fn shown(state: &Model, token: &access::AccessToken) -> AccessToken {
@@ -72,7 +94,10 @@ fn shown(state: &Model, token: &access::AccessToken) -> AccessToken {
         role: token.role.released(),
         effective_role: Some(token.role),
         cells: token.cells.iter().map(requirement).collect(),
-        created_by: token.creator.as_ref().map(|it| it.name.clone()),
+        created_by: match state.top_of(token) {
+            Some(top) => Some(access::Creator::top(&top.name).name),
+            None => token.creator.as_ref().map(|it| it.name.clone()),
+        },
         project: token.project.clone(),
         created_at: timestamp(token.created_at),
         expires_at: token.expires_at.map(timestamp),

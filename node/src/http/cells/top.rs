@@ -58,7 +58,8 @@ async fn join(State(app): State<Shared>, change: Change<JoinTop>) -> Result<Answ
 
 /// Leave the top.
 ///
-/// The VMs remain in this cluster, and the top no longer lists them.
+/// The VMs remain in this cluster, and the top no longer lists them. `warnings` names the top's access tokens, which
+/// stay valid here.
 #[documented(delete, path = "/v1/top", tag = "top", params(LeaveTopQuery, WriteHeaders),
     responses((status = 202, body = Deleted)))]
 async fn leave(
@@ -67,5 +68,10 @@ async fn leave(
     change: Change<NoBody>,
 ) -> Result<Answer<Deleted>> {
     let (accepted, top) = ops::cells::top::leave(&app, &change.intent, query.without_top).await?;
-    Ok(Answer::deleted(&accepted, top.id.to_string(), Some(top.name)))
+    let tokens = accepted.published.state.access.access_tokens.values();
+    let copies = tokens.filter(|it| top.common.access_tokens.get(&it.name) == Some(&it.secret));
+    let names: Vec<&str> = copies.map(|it| it.name.as_str()).collect();
+    let mut answer = Answer::deleted(&accepted, top.id.to_string(), Some(top.name));
+    answer.body.warnings.extend(ops::access_tokens::cells::kept_by_former_cell(&top.cell, &names));
+    Ok(answer)
 }

@@ -110,6 +110,9 @@ pub async fn gate<F: Future<Output = Response>>(
     let passes_notes_on = allowed.is_ok() && (was_forwarded || matches!(origin, Origin::Top));
     let mut response = match allowed {
         Ok(caller) => {
+            if let Credential::Token(secret) | Credential::Certificate(secret) = credential {
+                app.token_uses.record(&app.raft, secret);
+            }
             let session = Session::new(app, credential, &origin, signed_in);
             request.extensions_mut().insert(caller);
             request.extensions_mut().insert(session.clone());

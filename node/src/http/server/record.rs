@@ -142,7 +142,7 @@ pub struct DeleteRequest {
     pub name: Named,
     pub intent: Intent,
     /// The state in which the record still has its name.
-    before: Arc<Published>,
+    pub before: Arc<Published>,
 }
 
 impl FromRequest<Shared> for DeleteRequest {

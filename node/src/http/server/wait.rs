@@ -33,6 +33,7 @@ const DELETED_AT_ONCE: &[&str] = &[
     "keypairs",
     "networks",
     "nodes",
+    "people",
     "projects",
     "queued-images",
     "security-groups",

@@ -237,3 +237,14 @@ fn invalid_settings_name_their_field() {
         assert!(refusal(&mut cluster(), command).starts_with(field), "{field}");
     }
 }
+
+#[test]
+fn cell_of_unknown_version_gets_only_released_kinds_of_tokens() {
+    let mut state = signed_in();
+    let desk = CreateAccessToken { role: AccessRole::Support, ..access_token("desk") };
+    for command in [token("ci"), token(ANNA), Command::CreateAccessToken(desk)] {
+        tell(&mut state, command).unwrap();
+    }
+    let copied: Vec<_> = state.tokens_for_cell(ClusterId::default()).map(|it| it.name.as_str()).collect();
+    assert_eq!(copied, ["ci"]);
+}

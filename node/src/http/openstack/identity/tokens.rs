@@ -34,6 +34,7 @@ async fn create(call: &Call) -> Reply {
         Ok((session::seal(state, &login.session)?, login))
     };
     let (text, login) = from_any_state(&call.app, &log_in).await?;
+    call.app.token_uses.record(&call.app.raft, login.token.secret);
     let caller = Caller::of_record(&login.token);
     call.audited.lock().caller = Some(caller.clone());
     let project = Project::new(&caller, Some(login.project.name.clone()))?;

@@ -1,0 +1,52 @@
+//! Removes people, and admits them again.
+
+pub mod remaining;
+
+use holm_api::Code;
+use holm_model::State;
+use holm_model::access::AccessRole;
+use holm_model::command::PeopleChange;
+use uuid::Uuid;
+
+use super::{Accepted, Basis, Failure, Intent, Result, perform};
+use crate::app::App;
+
+/// Ends the sign-ins of a person, deletes the token with their name, and bars them.
+pub async fn remove(app: &App, intent: &Intent, name: &str) -> Result<Accepted> {
+    check_request(intent)?;
+    let new_id = Uuid::new_v4();
+    perform(&app.raft, intent, Basis::Fresh, |state| {
+        if state.access.personal_tokens(name).next().is_none() {
+            check_exists(state, name)?;
+        }
+        Ok(PeopleChange::Remove { name: name.to_owned(), new_id }.into())
+    })
+    .await
+}
+
+/// Lifts the bar. Deleted tokens do not return.
+pub async fn readmit(app: &App, intent: &Intent, name: &str) -> Result<Accepted> {
+    check_request(intent)?;
+    perform(&app.raft, intent, Basis::Fresh, |state| {
+        check_exists(state, name)?;
+        Ok(PeopleChange::Readmit { name: name.to_owned() }.into())
+    })
+    .await
+}
+
+fn check_request(intent: &Intent) -> Result<()> {
+    intent.require(AccessRole::Administrator)?;
+    intent.caller.require_all_cells("changing a person")?;
+    intent.refuse_if_match()
+}
+
+fn check_exists(state: &State, name: &str) -> Result<()> {
+    if state.access.person_named(name).is_some() {
+        return Ok(());
+    }
+    let hint = match state.access.people.values().find(|it| it.is_known_as(name)) {
+        Some(person) => format!("the person with this address has the name `{}`", person.name),
+        None => "`holm access person list` and `holm access token list` show the names".to_owned(),
+    };
+    Err(Failure::new(Code::NotFound, format!("there is no person `{}`", name.escape_debug())).hint(hint))
+}
