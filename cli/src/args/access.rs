@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Args, Subcommand, ValueEnum};
-use holm_api::AccessRole;
+use holm_api::{AccessRole, Requirement};
 
 use super::delete::{Delete, IfExists};
 use super::value::duration;
@@ -30,6 +30,9 @@ pub enum Verb {
     /// Manage the access tokens of people and programs.
     #[command(subcommand)]
     Token(TokenVerb),
+    /// List people, and remove a person who has left.
+    #[command(subcommand)]
+    Person(PersonVerb),
     /// Limit how long browsers stay signed in to the web page.
     #[command(subcommand)]
     Sessions(super::sessions::Verb),
@@ -94,6 +97,25 @@ pub struct Close {
 }
 
 #[derive(Debug, Subcommand)]
+pub enum PersonVerb {
+    /// List the people who have used single sign-on or were removed.
+    List,
+    /// Remove a person, with their sessions, open consoles and personal tokens.
+    ///
+    /// Their account and email address can no longer sign in. The command names the access that remains, such as tokens
+    /// that they created. Repeat it to check a cell that was away.
+    Remove {
+        /// The name of the person, or of their token.
+        name: String,
+    },
+    /// Let a removed person sign in and get a token again.
+    Readmit {
+        /// The name of the person.
+        name: String,
+    },
+}
+
+#[derive(Debug, Subcommand)]
 pub enum TokenVerb {
     /// Create an access token and print its login for `holm login`.
     ///
@@ -112,7 +134,8 @@ pub enum TokenVerb {
 
 #[derive(Debug, Args)]
 pub struct CreateToken {
-    /// The name of the person or program, which appears in events. Use 1 to 63 letters, digits, `-`, `_` and `.`.
+    /// The name of the person or program, which appears in events. Use an email address, or 1 to 63 letters, digits,
+    /// `-`, `_` and `.`.
     pub name: String,
     /// The permissions of the token.
     #[arg(long, value_enum)]
@@ -121,6 +144,9 @@ pub struct CreateToken {
     // The same id as the option of every command, whose place it takes.
     #[arg(long, value_name = "NAME")]
     pub project: Option<String>,
+    /// Limit the token to the cells with this label, such as region=north. If you repeat it, a cell must match all.
+    #[arg(long, value_name = "REQUIREMENT")]
+    pub cells: Vec<Requirement>,
     /// How long the token is valid. The maximum is 10 years [default: until it is deleted].
     #[arg(long, value_name = "DURATION", value_parser = duration)]
     pub ttl: Option<Duration>,
@@ -135,7 +161,9 @@ pub struct CreateToken {
 pub enum Role {
     /// View everything except tokens, the audit log and backups.
     Reader,
-    /// Also change VMs, images, networks, server groups and key pairs, use consoles, and back up VMs.
+    /// Also start, stop and reboot VMs, use consoles and screens, take a few snapshots, and restore from the trash.
+    Support,
+    /// Also change VMs, images, networks, server groups and key pairs, and back up VMs.
     Operator,
     /// Do everything, including changes to nodes, policies and tokens.
     Administrator,
@@ -145,6 +173,7 @@ impl From<Role> for AccessRole {
     fn from(role: Role) -> Self {
         match role {
             Role::Reader => Self::Reader,
+            Role::Support => Self::Support,
             Role::Operator => Self::Operator,
             Role::Administrator => Self::Administrator,
         }

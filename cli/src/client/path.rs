@@ -40,6 +40,7 @@ pub fn of(collection: &str, name: &str, rest: &str) -> Result<String, Error> {
             "security-groups" => "a security group",
             "keypairs" => "a key pair",
             "cells" => "a cell",
+            "people" => "a person",
             _ => "a node",
         };
         return Err(Error::usage(

@@ -3,6 +3,7 @@
 mod audit;
 mod close;
 pub mod join_token;
+mod person;
 mod rotate;
 mod sessions;
 pub mod token;
@@ -22,6 +23,7 @@ pub async fn run(cx: &Context, verb: Verb) -> Result<(), Error> {
         Verb::Web(verb) => web_name::run(cx, verb).await,
         Verb::Audit(typed) => audit::run(cx, typed).await,
         Verb::Rotate(typed) => Box::pin(rotate::run(cx, &typed)).await,
+        Verb::Person(verb) => person::run(cx, verb).await,
         Verb::Sessions(verb) => sessions::run(cx, verb).await,
         Verb::Token(TokenVerb::Create(typed)) => token::create(cx, typed).await,
         Verb::Token(TokenVerb::List) => token::list(cx).await,

@@ -10,7 +10,7 @@ use super::Context;
 use crate::args::delete::{Delete, IfExists};
 use crate::client::path;
 use crate::error::Error;
-use crate::output::note;
+use crate::output::{note, warn};
 
 /// A record that a command names: its id, name and project.
 #[derive(Debug, Deserialize)]
@@ -140,7 +140,10 @@ pub async fn delete(cx: &Context, collection: &str, noun: &str, typed: &Delete) 
         let target = path::of(found.incomplete_in.unwrap_or(collection), &found.id, "")?;
         let look = format!("holm {noun} show {}", found.name);
         match cx.client.write::<Deleted>(Method::DELETE, &target, &(), &look).await {
-            Ok(deleted) => cx.output.done(&deleted, &format!("{noun} {} deleted", found.name))?,
+            Ok(deleted) => {
+                cx.output.done(&deleted, &format!("{noun} {} deleted", found.name))?;
+                warn(&deleted.warnings);
+            }
             Err(error) if typed.missing.ignores(&error) => {}
             Err(error) => {
                 if let Some(earlier) = refused.replace(error) {

@@ -26,6 +26,7 @@ mod openstack;
 pub mod operation;
 pub mod orphan;
 pub mod pending;
+mod person;
 pub mod policy;
 mod project;
 mod quota;

@@ -9,6 +9,7 @@ mod links;
 mod local_changes;
 mod lost_images;
 mod names;
+mod people;
 mod planning;
 mod remote;
 mod results;

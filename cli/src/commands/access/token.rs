@@ -1,5 +1,6 @@
 //! `holm access token create` and `list`, and the login string for a new token.
 
+use std::io::IsTerminal;
 use std::path::Path;
 
 use holm_api::{AccessStatus, AccessToken, Cluster, CreateAccessToken, Deleted, ListQuery, Role};
@@ -14,7 +15,7 @@ use crate::commands::Context;
 use crate::error::{Error, file_hint};
 use crate::login::{Fingerprint, Login, Secret};
 use crate::output::text::Now;
-use crate::output::{Record, note};
+use crate::output::{Record, note, stdout_is_terminal};
 
 const LOOK: &str = "holm access token list";
 /// The greatest number of nodes in a login. One that is up is enough.
@@ -37,7 +38,7 @@ pub async fn create(cx: &Context, typed: CreateToken) -> Result<(), Error> {
         project: typed.project,
         ttl_s: typed.ttl.map(|ttl| ttl.as_secs()),
         certificate: None,
-        cells: Vec::new(),
+        cells: typed.cells,
     };
     let (token, secret) = create_token(&cx.client, &body).await?;
     let created = Created { login: address.login(secret, token.project.clone()).to_text(), token };
@@ -51,6 +52,13 @@ pub async fn create(cx: &Context, typed: CreateToken) -> Result<(), Error> {
             "To log in as {} ({what}), run `holm login` and paste this login. It will not be shown again.",
             created.token.name
         ));
+        // A script that captures the login must not get the secret into its log.
+        let is_interactive = stdout_is_terminal() && std::io::stderr().is_terminal();
+        if let Some(secret) = created.token.token.as_ref().filter(|_| is_interactive) {
+            note(&format!(
+                "The web page also accepts this short secret, which fits a password manager: {secret}"
+            ));
+        }
     }
     Ok(())
 }
@@ -73,7 +81,7 @@ async fn admit_holder(cx: &Context, typed: &CreateToken, file: &Path) -> Result<
         project: typed.project.clone(),
         ttl_s: typed.ttl.map(|ttl| ttl.as_secs()),
         certificate: Some(certificate.to_owned()),
-        cells: Vec::new(),
+        cells: typed.cells.clone(),
     };
     let token: AccessToken = cx.client.write(Method::POST, "/v1/access-tokens", &body, LOOK).await?;
     let sentence = format!(

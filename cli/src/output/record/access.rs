@@ -1,6 +1,8 @@
 //! Access modes, tokens and callers as people see them. No table shows a secret.
 
-use holm_api::{AccessMode, AccessStatus, AccessToken, AuditRecord, JoinToken, WhoAmI};
+use std::collections::BTreeSet;
+
+use holm_api::{AccessMode, AccessStatus, AccessToken, AuditRecord, JoinToken, Requirement, WhoAmI};
 
 use super::{Record, field, optional};
 use crate::output::table::{self, Table};
@@ -45,8 +47,18 @@ impl Record for AccessStatus {
     }
 }
 
+pub(super) fn cell_limit(cells: &[Requirement]) -> String {
+    if cells.is_empty() {
+        "all".into()
+    } else {
+        cells.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
+    }
+}
+
 impl Record for AccessToken {
-    const COLUMNS: &'static [&'static str] = &["NAME", "ROLE", "PROJECT", "EXPIRES", "AGE"];
+    const COLUMNS: &'static [&'static str] =
+        &["NAME", "ROLE", "PROJECT", "EXPIRES", "AGE", "CELLS", "CREATOR", "LAST USE"];
+    const SPARE: &'static [&'static str] = &["AGE"];
 
     fn name(&self) -> String {
         self.name.clone()
@@ -59,21 +71,32 @@ impl Record for AccessToken {
             self.project.clone().unwrap_or_else(|| "all".into()),
             self.expires_at.as_ref().map_or_else(|| "never".into(), |at| now.until(at)),
             now.age(&self.created_at),
+            cell_limit(&self.cells),
+            self.created_by.clone().unwrap_or_else(|| "unknown".into()),
+            match self.last_use.as_ref().map(|it| (&it.at, it.gaps.is_empty())) {
+                Some((Some(at), _)) => format!("{} ago", now.age(at)),
+                Some((None, true)) => "none recorded".into(),
+                Some((None, false)) | None => "unknown".into(),
+            },
         ]
     }
 
     fn detail(&self, now: Now) -> String {
-        let labels = ["Name", "Role", "Project", "Expires", "Age"];
+        let labels = ["Name", "Role", "Project", "Expires", "Age", "Cells", "Creator", "Last use"];
         let fields = labels.into_iter().zip(self.row(now)).map(|(label, value)| field(label, value));
-        table::fields(&fields.collect::<Vec<_>>())
+        let gaps = optional("Missing uses", self.last_use.as_ref().map(|it| it.gaps.join(", ")));
+        table::fields(&fields.chain([gaps]).collect::<Vec<_>>())
     }
 
     fn footer(tokens: &[Self]) -> Vec<String> {
+        let gaps: BTreeSet<_> =
+            tokens.iter().filter_map(|it| it.last_use.as_ref()).flat_map(|it| &it.gaps).collect();
         let owned = tokens.iter().filter_map(|token| Some((&token.name, token.owner.as_ref()?)));
         owned
             .map(|(name, owner)| {
                 format!("{name} is an application credential of {owner}, and is deleted with it.")
             })
+            .chain(gaps.into_iter().map(|gap| format!("A later use may be missing, because {gap}.")))
             .collect()
     }
 }
@@ -148,7 +171,8 @@ impl Record for WhoAmI {
 
     fn detail(&self, now: Now) -> String {
         let fields = ["Name", "Role", "Project"].into_iter().zip(self.row(now));
-        table::fields(&fields.map(|(label, value)| field(label, value)).collect::<Vec<_>>())
+        let cells = optional("Cells", (!self.cells.is_empty()).then(|| cell_limit(&self.cells)));
+        table::fields(&fields.map(|(label, value)| field(label, value)).chain([cells]).collect::<Vec<_>>())
     }
 }
 
