@@ -4,6 +4,7 @@ import { read, routeUrl, write } from '../api/client';
 import { asProblem, Problem } from '../api/problem';
 import { pause, randomUuid, send, sendForJson } from '../api/transport';
 import type { Image, ImageKind } from '../api/types';
+import { markActive, REPORT_INTERVAL_MS } from '../session/activity';
 
 const MIN_PART_BYTES = 256 * 1024;
 const MAX_PART_BYTES = 32 * 1024 * 1024;
@@ -43,6 +44,8 @@ export async function uploadImage(
   if (file.size === 0)
     throw new Problem('in_page', `${file.name} is empty.`, 'Download the file again, or choose another one.');
   const id = randomUuid();
+  // A slow part, or the conversion of the disk, can outlast the session's idle limit.
+  const keepActive = setInterval(markActive, REPORT_INTERVAL_MS);
   try {
     const kind = kindOf(new Uint8Array(await file.slice(0, 1024).arrayBuffer()));
     await sendParts(upload, id, onProgress, signal);
@@ -60,6 +63,8 @@ export async function uploadImage(
       headers: { 'Holm-Project': project },
     }).catch(() => undefined);
     throw error;
+  } finally {
+    clearInterval(keepActive);
   }
 }
 
