@@ -8,6 +8,7 @@ use holm_model::NodeId;
 use holm_model::node::Node;
 use holm_model::secret::Digest;
 use holm_raft::Handle;
+use holm_trust::Members;
 use hyper::header::HeaderValue;
 use parking_lot::Mutex;
 
@@ -38,7 +39,9 @@ impl Remote {
             return Ok(token);
         }
         let (published, asked_at) = (raft.state(), Instant::now());
-        let node = published.state.nodes.get(&home).ok_or(Refusal::Unknown)?;
+        let Some(node) = published.state.nodes.get(&home) else {
+            return Err(self.not_in_state(&raft.trust().members(), home));
+        };
         let verdict = request(raft, node, action).await.map_err(|error| {
             tracing::debug!(%error, node = node.name, "cannot check a session with its node");
             self.failed(home, Instant::now())
@@ -64,6 +67,11 @@ impl Remote {
         (at.elapsed() < CACHE_TTL).then_some(token)
     }
 
+    /// A daemon that has just started knows the members before it has applied the entries with their addresses.
+    fn not_in_state(&self, members: &Members, home: NodeId) -> Refusal {
+        if members.keys.contains_key(&home) { self.failed(home, Instant::now()) } else { Refusal::Unknown }
+    }
+
     fn failed(&self, home: NodeId, now: Instant) -> Refusal {
         let mut outages = self.outages.lock();
         outages.retain(|_, (_, latest)| now.duration_since(*latest) < OUTAGE_GAP);
@@ -85,6 +93,13 @@ async fn request(raft: &Handle, node: &Node, action: &Action) -> io::Result<Verd
 mod tests {
     use super::Refusal::{NodeAway, NodeLost};
     use super::*;
+
+    #[test]
+    fn starting_daemon_does_not_end_the_session_of_a_member() {
+        let (remote, mut members) = (Remote::default(), Members::unknown(holm_model::ClusterId::default()));
+        members.keys.insert(NodeId(2), None);
+        assert_eq!([2, 3].map(|id| remote.not_in_state(&members, NodeId(id))), [NodeAway, Refusal::Unknown]);
+    }
 
     #[test]
     fn each_outage_gets_the_time_of_a_restart() {
