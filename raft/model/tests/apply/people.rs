@@ -64,6 +64,12 @@ fn remove(name: &str) -> Command {
     PeopleChange::Remove { name: name.into(), new_id: Uuid::from_u128(900) }.into()
 }
 
+fn apply_as(state: &mut State, actor: &str, rules: u32, command: Command) {
+    let actor = Actor { name: actor.into(), project: "default".into() };
+    let proposal = Proposal { key: None, seen: state.revision, actor, command };
+    apply(state, &Entry { at: Timestamp(1_000), proposal, rules });
+}
+
 /// Anna has sign-in 1, which owns the credential `app`.
 fn signed_in() -> State {
     let mut state = cluster();
@@ -115,7 +121,10 @@ fn chosen_name_cannot_pose_as_another_caller() {
     let mut state = cluster();
     tell(&mut state, token("ci")).unwrap();
     tell(&mut state, token(ANNA)).unwrap();
+    apply_as(&mut state, "deleted", 10, token("backup"));
     let names = [
+        ("deleted", "deleted-2"),
+        ("init", "init-2"),
         ("Admin", "Admin-2"),
         ("ci", "ci-2"),
         ("ci", "ci-3"),
@@ -216,11 +225,18 @@ fn sign_ins_are_bounded_and_pruned() {
 fn creator_is_recorded_from_version_9() {
     for (rules, expected) in [(9, None), (10, Some((ANNA, Some(Uuid::from_u128(1)))))] {
         let mut state = signed_in();
-        let actor = Actor { name: "app".into(), project: "default".into() };
-        let proposal = Proposal { key: None, seen: state.revision, actor, command: token("ci") };
-        apply(&mut state, &Entry { at: Timestamp(1_000), proposal, rules });
+        apply_as(&mut state, "app", rules, token("ci"));
         let creator = state.access.access_tokens["ci"].creator.as_ref();
         assert_eq!(creator.map(|it| (it.name.as_str(), it.person)), expected);
+    }
+}
+
+#[test]
+fn old_entry_cannot_name_a_token_by_an_address() {
+    for (rules, tokens) in [(9, 0), (10, 1)] {
+        let mut state = State::default();
+        apply_as(&mut state, "admin", rules, token(ANNA));
+        assert_eq!(state.access.access_tokens.len(), tokens);
     }
 }
 

@@ -12,8 +12,8 @@ use crate::values::secret::{Digest, Secret};
 use crate::values::{codes, limits};
 
 /// Names that would suggest that Holm itself, or root on a node, has acted.
-const RESERVED_NAMES: [&str; 9] =
-    ["admin", "administrator", "anybody", "drill", "holm", "recovery", "root", "system", "top"];
+const RESERVED_NAMES: [&str; 10] =
+    ["admin", "administrator", "anybody", "drill", "holm", "init", "recovery", "root", "system", "top"];
 /// The characters of a name before the suffix that makes it unique.
 const STEM_CHARS: usize = 48;
 
@@ -169,7 +169,12 @@ impl Access {
     pub(crate) fn name_for(&self, identity: &Identity) -> String {
         let is_person = |name: &str| self.people.values().any(|it| it.name.eq_ignore_ascii_case(name));
         let is_free = |name: &str| {
-            let mut taken = self.access_tokens.keys().map(String::as_str).chain(RESERVED_NAMES);
+            // The name of a deleted token is still shown as the creator of other tokens.
+            let creators = self.access_tokens.values().filter_map(|it| it.creator.as_deref());
+            let creators = creators.chain(self.join_tokens.values().filter_map(|it| it.creator.as_deref()));
+            let creators = creators.filter(|it| it.person.is_none()).map(|it| &it.name);
+            let mut taken =
+                self.access_tokens.keys().chain(creators).map(String::as_str).chain(RESERVED_NAMES);
             !is_person(name) && !taken.any(|it| it.eq_ignore_ascii_case(name))
         };
         let email =
