@@ -268,6 +268,18 @@ mod tests {
     }
 
     #[test]
+    fn email_address_is_not_split_into_a_name_and_a_project() {
+        let mut state = cluster(1);
+        let name = "anna@example.com";
+        let token = state.access.access_tokens.remove("anna").unwrap();
+        state.access.access_tokens.insert(name.into(), AccessToken { name: name.into(), ..token });
+        for id in [name, "anna@example.com@default"] {
+            let proof = Proof::Credential { id: id.into(), secret: "holm_anna's secret".into() };
+            assert_eq!(log_in(&state, NOW, &proof, None).unwrap().user, name);
+        }
+    }
+
+    #[test]
     fn changed_or_foreign_session_is_refused() {
         let state = cluster(1);
         let text = session(&state);
