@@ -280,14 +280,14 @@ pub enum Noun {
     /// Let OpenStack clients, such as Ansible and Terraform, use this cluster.
     #[command(subcommand)]
     Openstack(openstack::Verb),
-    /// Log in to a cluster with the login that `holm access token create` prints.
+    /// Log in to a cluster with single sign-on, or with the login of an access token.
     ///
     /// The login is stored as a context, and later commands use it. The context has the name of the cluster, unless
     /// you choose another name with `--context`.
     Login(login::Login),
     /// Remove the current context, or the one that `--context` names.
     ///
-    /// Its token stays valid until you delete it with `holm access token delete`.
+    /// This ends a single sign-on. An access token stays valid until you delete it with `holm access token delete`.
     Logout,
     /// Manage your stored logins, one per cluster.
     #[command(subcommand)]

@@ -10,6 +10,7 @@ pub mod events;
 mod failures;
 pub mod guest_stream;
 pub mod health;
+mod once;
 pub mod path;
 pub mod relay;
 #[cfg(test)]
@@ -19,6 +20,7 @@ pub mod test_server;
 mod ticket;
 mod transport;
 pub mod upload;
+pub mod web_name;
 
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::time::Duration;

@@ -145,7 +145,7 @@ pub async fn run(cli: Cli, version: &'static str) -> Result<(), Error> {
         Noun::Manual { folder } => Ok(clap_mangen::generate_to(Cli::command().version(version), folder)?),
         Noun::Dev(verb) => Box::pin(dev::run(&global, verb)).await,
         Noun::Login(typed) => Box::pin(login::run(&global, &typed)).await,
-        Noun::Logout => login::logout(&global),
+        Noun::Logout => Box::pin(login::logout(&global)).await,
         Noun::Context(verb) => context::run(&global, &verb),
         Noun::Site(crate::args::site::Verb::Schema) => site::schema(),
         Noun::Backup(backups::Verb::Recover(typed)) => backup::recover::run(&global, &typed),

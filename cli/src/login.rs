@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
 use crate::client::endpoint::HTTPS;
+use crate::client::web_name::WebName;
 
 /// The number is the version of the format.
 const PREFIX: &str = "holm-login-1.";
@@ -26,6 +27,9 @@ pub struct Login {
     /// The only project that the token is valid for; none if it is valid for all.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub project: Option<String>,
+    /// The address at which a person has signed in. None for an access token.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sso: Option<WebName>,
 }
 
 /// The JSON object in the string. Short names keep the string short.
@@ -128,16 +132,22 @@ impl FromStr for Login {
         let is_header = !wire.t.0.is_empty() && wire.t.0.bytes().all(|byte| byte.is_ascii_graphic());
         let is_encrypted = wire.a.iter().all(|address| address.starts_with(HTTPS));
         match is_header && is_encrypted && !wire.a.is_empty() {
-            true => Ok(Self { endpoints: wire.a, fingerprint: wire.f, token: wire.t, project: wire.p }),
+            true => {
+                Ok(Self { endpoints: wire.a, fingerprint: wire.f, token: wire.t, project: wire.p, sso: None })
+            }
             false => Err(Unreadable::Damaged),
         }
     }
 }
 
 impl Login {
+    pub fn is_sign_in_at(&self, web: &WebName) -> bool {
+        self.sso.as_ref().is_some_and(|own| own.is_at(&web.host, web.port))
+    }
+
     /// Writes the login as the string that [`FromStr`] reads. The string contains the token.
     pub fn to_text(&self) -> String {
-        let Self { endpoints, fingerprint, token, project } = self.clone();
+        let Self { endpoints, fingerprint, token, project, .. } = self.clone();
         let json = serde_json::to_vec(&Wire { a: endpoints, f: fingerprint, t: token, p: project });
         PREFIX.to_owned() + &URL_SAFE_NO_PAD.encode(json.expect("strings are JSON"))
     }
@@ -153,6 +163,7 @@ pub mod tests {
             fingerprint: Fingerprint::of(b"authority"),
             token: Secret::new("holm_secret".into()),
             project: Some("shop".into()),
+            sso: None,
         }
     }
 

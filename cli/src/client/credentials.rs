@@ -1,6 +1,7 @@
 //! Encrypted connections to the nodes of one cluster. A node proves its membership by a certificate that the cluster's
 //! authority has signed; the client knows the fingerprint of the authority. The client proves its identity by a token. The
 //! verifier ignores times and names in certificates: the clock of this machine may be wrong, and a node may have any address.
+//! The web name of a sign-in has other rules, which are in `web_name.rs`.
 
 use std::fmt;
 use std::io;
@@ -9,7 +10,7 @@ use std::time::Duration;
 
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::verify_server_cert_signed_by_trust_anchor;
-use rustls::crypto::{WebPkiSupportedAlgorithms, ring, verify_tls13_signature};
+use rustls::crypto::{CryptoProvider, WebPkiSupportedAlgorithms, ring, verify_tls13_signature};
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::ParsedCertificate;
 use rustls::{
@@ -20,6 +21,7 @@ use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 
 use super::transport::Failure;
+use super::web_name::{self, WebName, WebTls};
 use crate::login::{Fingerprint, Login, Secret};
 
 /// The verifier judges all certificates as of this time, at which the certificates of every cluster are valid.
@@ -32,32 +34,39 @@ pub struct Credentials {
     token: Option<Secret>,
     connector: TlsConnector,
     successor: Arc<OnceLock<Fingerprint>>,
+    web: Option<WebTls>,
 }
 
 impl Credentials {
     /// Credentials for the cluster whose authority has this fingerprint.
     pub fn new(fingerprint: Fingerprint, token: Option<Secret>) -> Arc<Self> {
-        // The provider with post-quantum key exchange needs a C++ toolchain for every build.
-        #[allow(deprecated)]
-        let provider = Arc::new(ring::default_provider());
+        Self::with_web_name(fingerprint, token, None)
+    }
+
+    fn with_web_name(fingerprint: Fingerprint, token: Option<Secret>, web: Option<WebName>) -> Arc<Self> {
         let successor = Arc::new(OnceLock::new());
         let verifier = AuthorityPin {
             fingerprint: fingerprint.clone(),
             successor: Arc::clone(&successor),
-            algorithms: provider.signature_verification_algorithms,
+            algorithms: provider().signature_verification_algorithms,
         };
-        let config = ClientConfig::builder_with_provider(provider)
-            .with_protocol_versions(&[&rustls::version::TLS13])
-            .expect("the provider has cipher suites of TLS 1.3")
-            .dangerous()
-            .with_custom_certificate_verifier(Arc::new(verifier))
-            .with_no_client_auth();
-        Arc::new(Self { fingerprint, token, connector: TlsConnector::from(Arc::new(config)), successor })
+        let connector = connector(Arc::new(verifier));
+        Arc::new(Self { fingerprint, token, connector, successor, web: web.map(WebTls::new) })
     }
 
     /// The credentials of a login.
     pub fn of(login: &Login) -> Arc<Self> {
-        Self::new(login.fingerprint.clone(), Some(login.token.clone()))
+        Self::with_web_name(login.fingerprint.clone(), Some(login.token.clone()), login.sso.clone())
+    }
+
+    /// Credentials that accept only `web`, because no authority has their fingerprint.
+    pub fn for_sign_in(web: &WebName) -> Arc<Self> {
+        Self::with_web_name(Fingerprint::of(&[]), None, Some(web.clone()))
+    }
+
+    /// The address at which the person has signed in. None for an access token.
+    pub fn web_name(&self) -> Option<&WebName> {
+        self.web.as_ref().map(|web| &web.name)
     }
 
     /// The fingerprint of the authority that has replaced the known one, if a node has shown that the known one vouches for it.
@@ -74,15 +83,35 @@ impl Credentials {
     pub(super) async fn secure(
         &self,
         host: &str,
+        port: u16,
         stream: TcpStream,
     ) -> Result<TlsStream<TcpStream>, Failure> {
-        // TLS needs a name. The verifier does not compare it with the certificate.
+        // TLS needs a name. Only a web name is compared with the certificate.
         let name = ServerName::try_from(host.to_owned());
         let name = name.unwrap_or_else(|_| {
             ServerName::try_from("holm.invalid").expect("`holm.invalid` is a valid DNS name")
         });
-        self.connector.connect(name, stream).await.map_err(|error| failure(&error))
+        let web = self.web.as_ref().filter(|web| web.name.is_at(host, port));
+        let connector = web.map_or(Ok(&self.connector), WebTls::connector)?;
+        connector.connect(name, stream).await.map_err(|error| failure(&error, web.is_some()))
     }
+}
+
+pub(super) fn provider() -> Arc<CryptoProvider> {
+    // The provider with post-quantum key exchange needs a C++ toolchain for every build.
+    #[allow(deprecated)]
+    let provider = ring::default_provider();
+    Arc::new(provider)
+}
+
+pub(super) fn connector(verifier: Arc<dyn ServerCertVerifier>) -> TlsConnector {
+    let config = ClientConfig::builder_with_provider(provider())
+        .with_protocol_versions(&[&rustls::version::TLS13])
+        .expect("the provider has cipher suites of TLS 1.3")
+        .dangerous()
+        .with_custom_certificate_verifier(verifier)
+        .with_no_client_auth();
+    TlsConnector::from(Arc::new(config))
 }
 
 impl PartialEq for Credentials {
@@ -100,8 +129,11 @@ impl fmt::Debug for Credentials {
 }
 
 /// Translates an error of the TLS handshake. The request itself was not sent yet.
-fn failure(error: &io::Error) -> Failure {
+fn failure(error: &io::Error, is_web_name: bool) -> Failure {
     match error.get_ref().and_then(|source| source.downcast_ref::<rustls::Error>()) {
+        Some(rustls::Error::InvalidCertificate(error)) if is_web_name => {
+            Failure::Foreign(web_name::refusal(error))
+        }
         Some(rustls::Error::InvalidCertificate(_) | rustls::Error::NoCertificatesPresented) => {
             Failure::Foreign("its certificate is signed by a different certificate authority".into())
         }

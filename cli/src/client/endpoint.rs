@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use super::credentials::Credentials;
+use super::web_name::WebName;
 use crate::error::Error;
 
 /// Port of the REST API when an endpoint names none.
@@ -100,6 +101,12 @@ impl Endpoint {
             Self::Tls { credentials, .. } => Some(credentials),
             Self::Tcp { .. } | Self::Unix(_) => None,
         }
+    }
+
+    /// The web name of a sign-in, if this endpoint is that name.
+    pub fn web_name(&self) -> Option<&WebName> {
+        let Self::Tls { host, port, credentials } = self else { return None };
+        credentials.web_name().filter(|web| web.is_at(host, *port))
     }
 
     /// The value of the `Authorization` header; none on unencrypted connections, which must not carry a secret.

@@ -89,6 +89,19 @@ impl FailureLog {
                 }),
             };
         }
+        if let Some((web, failure)) =
+            self.failures.iter().find_map(|(at, failure)| Some((at.web_name()?, failure)))
+        {
+            let origin = web.origin();
+            let hint = match failure {
+                Failure::Foreign(_) => format!(
+                    "check that this is the cluster's web name. If its certificate is from your company's own authority, run \
+                     `holm login {origin} --ca-certificate FILE`"
+                ),
+                _ => format!("check that a browser on this network shows the cluster's web page at {origin}"),
+            };
+            return Error::Unreachable { detail: format!("cannot reach Holm ({listed})"), hint: Some(hint) };
+        }
         if any(|failure| matches!(failure, Failure::Foreign(_))) {
             return Error::Unreachable {
                 detail: format!("the server does not belong to the cluster of your login ({listed})"),

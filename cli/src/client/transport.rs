@@ -87,7 +87,7 @@ impl Connection {
             Endpoint::Tls { host, port, credentials } => {
                 Box::pin(async {
                     let stream = connect(host, *port).await?;
-                    let securing = timeout(CONNECT_LIMIT, credentials.secure(host, stream));
+                    let securing = timeout(CONNECT_LIMIT, credentials.secure(host, *port, stream));
                     Self::handshake(securing.await.map_err(|_| silent())??).await
                 })
                 .await

@@ -58,7 +58,8 @@ pub fn store(cx: &Context, cluster: &Cluster) {
     let answered = cx.client.answered().to_string();
     let _ = Contexts::change(&file, |contexts| {
         if let Some(login) = contexts.logins.get_mut(name) {
-            if let Some(endpoints) = endpoints(cluster, &answered) {
+            // A sign-in keeps its web name. The next one finds the nodes again.
+            if let Some(endpoints) = endpoints(cluster, &answered).filter(|_| login.sso.is_none()) {
                 login.endpoints = endpoints;
             }
             contexts.asked_at.insert(name.clone(), now_s());

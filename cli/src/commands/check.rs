@@ -1,5 +1,5 @@
 //! `holm check`: queries all nodes, evaluates their responses, and prints a line for each check. Exit code 1 if any fails.
-//! It uses `GET /v1/check` only for cells and for daemons of another release, because it must probe the nodes from outside.
+//! It uses `GET /v1/check` only for cells, web names and other releases, because it must probe the nodes from outside.
 
 pub mod collect;
 mod install;
@@ -43,11 +43,15 @@ impl Record for Finding {
 const START_LIMIT: Duration = Duration::from_secs(10);
 
 pub async fn run(cx: &Context) -> Result<(), Error> {
-    if cx.client.cell().is_some() {
-        // Only the cell's own nodes can contact each other.
+    if cx.client.cell().is_some() || cx.client.answered().web_name().is_some() {
+        // This machine may have no route to the nodes of a cell, or to those behind a web name.
         let checked: CheckReport = cx.client.get("/v1/check").await?;
         let stale = ListQuery { consistency: Consistency::Stale, ..ListQuery::default() };
-        let nodes: Vec<Node> = cx.client.list("/v1/nodes", &stale).await?;
+        let nodes: Vec<Node> = match cx.client.list("/v1/nodes", &stale).await {
+            // The caller is limited to cells. Only the advice on missing packages needs the nodes.
+            Err(Error::Problem(problem)) if problem.code == Code::Forbidden => Vec::new(),
+            nodes => nodes?,
+        };
         return report(cx, &checked.findings, &nodes);
     }
     let begun = Instant::now();

@@ -152,9 +152,15 @@ pub fn overriding_variable() -> Option<&'static str> {
     ["HOLM_ENDPOINTS", "HOLM_CONTEXT", "HOLM_TOKEN", "HOLM_SOCKET"].into_iter().find(is_set)
 }
 
-/// Changes the hint of a refusal if the user is logged in, but an option or variable led to an unencrypted endpoint.
+/// Changes the hint of a refusal if a sign-in has ended, or if an option or variable led a user with a login to an unencrypted endpoint.
 pub fn explain(error: Error, global: &Global, client: &Client) -> Error {
     let Error::Problem(mut problem) = error else { return error };
+    if problem.status == 401
+        && let Some(web) = client.answered().credentials().and_then(Credentials::web_name)
+    {
+        let context = global.context.as_ref().map(|name| format!(" --context {name:?}")).unwrap_or_default();
+        problem.hint = Some(format!("to sign in again, run `holm login {}{context}`", web.origin()));
+    }
     let lacks_login = matches!(problem.status, 401 | 426);
     let is_plain = client.endpoints().iter().all(|endpoint| matches!(endpoint, Endpoint::Tcp { .. }));
     let is_logged_in = || {
@@ -192,6 +198,7 @@ mod tests {
             fingerprint: Fingerprint::of(b"office"),
             token: Secret::new("holm_office".into()),
             project: None,
+            sso: None,
         };
         let logins = [("plant".to_owned(), login()), ("office".to_owned(), office)].into();
         Ok(Contexts { current: Some("plant".into()), logins, ..Contexts::default() })

@@ -1,7 +1,11 @@
 //! `holm login` and `holm logout`. A login is stored only if the cluster accepts its token.
 
+mod redirect;
+mod sso;
+
 use std::io::{self, IsTerminal, Read};
 use std::os::fd::AsFd;
+use std::sync::Arc;
 
 use holm_api::{Cluster, WhoAmI};
 use nix::sys::termios::{self, LocalFlags, SetArg, Termios};
@@ -22,19 +26,30 @@ const TEXT_MAX: u64 = 64 * 1024;
 
 pub async fn run(global: &Global, typed: &args::login::Login) -> Result<(), Error> {
     contexts::expect_file()?;
+    if typed.sso || typed.login.as_ref().is_some_and(|text| text.contains("://")) {
+        return Box::pin(sso::run(global, typed)).await;
+    }
+    if typed.no_browser || typed.ca_certificate.is_some() {
+        return Err(Error::usage(
+            "--no-browser and --ca-certificate apply only to single sign-on",
+            "add --sso, or omit them",
+        ));
+    }
     let text = match typed.login.as_deref() {
         Some(text) if text != "-" => text.to_owned(),
         _ => read_input().await?,
     };
     let login: Login = text.parse().map_err(|error: Unreadable| {
-        Error::usage(error.to_string(), "to get a login, run `holm access token create NAME --role ROLE`")
+        Error::usage(
+            error.to_string(),
+            "to get a login, run `holm access token create NAME --role ROLE`. For single sign-on, run \
+             `holm login https://NAME`",
+        )
     })?;
     let typed_endpoints = typed_endpoints(global)?;
     let login = Login { endpoints: typed_endpoints.clone().unwrap_or(login.endpoints), ..login };
     let credentials = Credentials::of(&login);
-    let endpoints = login.endpoints.iter().map(|text| Endpoint::parse_with(text, Some(&credentials)));
-    let client = Client::new(endpoints.collect::<Result<_, _>>()?);
-    let client = client.with_project(login.project.as_deref());
+    let client = client_of(&login.endpoints, &credentials)?.with_project(login.project.as_deref());
     let who: WhoAmI = client.get("/v1/whoami").await?;
     // The string may be older than the cluster's present authority.
     let fingerprint = credentials.successor().cloned().unwrap_or(login.fingerprint);
@@ -48,16 +63,30 @@ pub async fn run(global: &Global, typed: &args::login::Login) -> Result<(), Erro
         Some(_) => client.endpoints().iter().map(Endpoint::to_string).collect(),
         None => login.endpoints,
     };
-    let before = store(&context, Login { endpoints, ..login })?;
+    store_and_report(global, &context, Login { endpoints, ..login }, &cluster.name, &who)
+}
+
+fn client_of(endpoints: &[String], credentials: &Arc<Credentials>) -> Result<Client, Error> {
+    let endpoints = endpoints.iter().map(|text| Endpoint::parse_with(text, Some(credentials)));
+    Ok(Client::new(endpoints.collect::<Result<_, _>>()?))
+}
+
+fn store_and_report(
+    global: &Global,
+    context: &str,
+    login: Login,
+    cluster: &str,
+    who: &WhoAmI,
+) -> Result<(), Error> {
+    let before = store(context, login)?;
     let kept = before.map(|before| format!(". Its previous login is kept as `{before}`"));
     let sentence = format!(
-        "logged in to cluster {} as {} ({}). The current context is `{context}`{}",
-        cluster.name,
+        "logged in to cluster {cluster} as {} ({}). The current context is `{context}`{}",
         who.name,
         who.effective_role().as_str(),
         kept.unwrap_or_default()
     );
-    Output::new(global.output).done(&who, &sentence)?;
+    Output::new(global.output).done(who, &sentence)?;
     warn_if_overridden();
     Ok(())
 }
@@ -89,10 +118,13 @@ pub fn context_name(cluster: &str, fingerprint: &Fingerprint) -> Result<String, 
 }
 
 /// Stores a login as context `name`, and makes it the current one. Another login that the context had is kept: it may be the only one
-/// with its rights. Returns the name under which.
+/// with its rights. Returns the name under which. Only a sign-in is replaced by the next one.
 pub fn store(name: &str, login: Login) -> Result<Option<String>, Error> {
     Contexts::change(&contexts::expect_file()?, |contexts| {
-        let kept = contexts.logins.get(name).filter(|before| before.token != login.token).cloned();
+        let is_replaced = |before: &Login| {
+            before.token == login.token || login.sso.as_ref().is_some_and(|web| before.is_sign_in_at(web))
+        };
+        let kept = contexts.logins.get(name).filter(|before| !is_replaced(before)).cloned();
         let kept = kept.map(|before| {
             let numbered = (2_u64..).map(|number| format!("{name}-{number}"));
             let free = numbered.into_iter().find(|other| !contexts.logins.contains_key(other));
@@ -140,8 +172,8 @@ pub fn follow_authority(context: Option<&str>, client: &Client) {
     }
 }
 
-pub fn logout(global: &Global) -> Result<(), Error> {
-    let name = Contexts::change(&contexts::expect_file()?, |contexts| {
+pub async fn logout(global: &Global) -> Result<(), Error> {
+    let (name, login) = Contexts::change(&contexts::expect_file()?, |contexts| {
         let name = match &global.context {
             Some(name) => name.clone(),
             None => contexts.current.clone().ok_or_else(|| {
@@ -151,9 +183,24 @@ pub fn logout(global: &Global) -> Result<(), Error> {
                 )
             })?,
         };
+        let login = contexts.get(&name)?.clone();
         contexts.remove(&name)?;
-        Ok(name)
+        Ok((name, login))
     })?;
+    if login.sso.is_some() {
+        sso::end(&login).await.map_err(|error| Error::Failed {
+            detail: format!(
+                "context `{name}` was removed, but the end of its sign-in is not confirmed: {error}"
+            ),
+            hint: Some(
+                "the sign-in expires within 12 hours. If its secret was copied, ask an administrator to run \
+                 `holm access person remove`"
+                    .into(),
+            ),
+        })?;
+        return Output::new(global.output)
+            .nothing(&format!("logged out of context `{name}`. Its sign-in has ended"));
+    }
     Output::new(global.output).nothing(&format!(
         "logged out of context `{name}`. Its token stays valid until you delete it with `holm access token \
          delete`"

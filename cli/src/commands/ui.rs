@@ -1,6 +1,6 @@
 //! `holm ui`: opens the cluster's web page through a proxy on 127.0.0.1, which adds the user's login to each request.
 
-mod browser;
+pub mod browser;
 mod guard;
 mod proxy;
 mod response;

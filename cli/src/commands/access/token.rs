@@ -128,7 +128,13 @@ impl ClusterAddress {
     }
 
     pub fn login(&self, token: Secret, project: Option<String>) -> Login {
-        Login { endpoints: self.endpoints.clone(), fingerprint: self.fingerprint.clone(), token, project }
+        Login {
+            endpoints: self.endpoints.clone(),
+            fingerprint: self.fingerprint.clone(),
+            token,
+            project,
+            sso: None,
+        }
     }
 }
 
