@@ -27,7 +27,7 @@ function App(): VNode | null {
 }
 
 addEventListener('hashchange', () => {
-  if (location.hash.startsWith('#link=')) void resumeSession();
+  if (/^#(link|sso)=/.test(location.hash)) void resumeSession();
 });
 void resumeSession();
 render(<App />, document.getElementById('app') ?? document.body);

@@ -34,14 +34,16 @@ async function createSession(authorization: string): Promise<void> {
   storeSessionSecret((await sendForJson<{ secret: string }>(routeUrl('post', '/v1/sessions'), request)).secret);
 }
 
-/** Uses the link in the URL or the stored session. An open cluster needs neither. */
+/** Uses the link or the single sign-on in the URL, or the stored session. An open cluster needs neither. */
 export async function resumeSession(): Promise<void> {
-  const link = /^#link=(.+)$/.exec(location.hash)?.[1];
+  const [, kind, link] = /^#(link|sso)=(.+)$/.exec(location.hash) ?? [];
   let linkProblem: Problem | undefined;
   if (link) {
     session.value = { state: 'starting' };
     history.replaceState(null, '', location.pathname + location.search);
-    linkProblem = await createSession(`Link ${link}`).then(() => undefined, asProblem);
+    const signingIn =
+      kind === 'sso' ? import('./sso').then((sso) => sso.continueSso(link)) : createSession(`Link ${link}`);
+    linkProblem = await signingIn.then(() => undefined, asProblem);
   }
   try {
     const [user, cluster] = await Promise.all([

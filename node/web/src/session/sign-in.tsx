@@ -2,6 +2,7 @@ import type { ComponentChildren, VNode } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import { asProblem, type Problem } from '../api/problem';
 import { remoteCell } from '../api/remote';
+import { useModule } from '../shell/lazy-page';
 import { Callout, ProblemCallout } from '../widgets/callout';
 import { Field } from '../widgets/fields';
 import { Logo } from '../widgets/icon';
@@ -25,6 +26,7 @@ function Entrance({ title, children }: { title: string; children: ComponentChild
 export function SignIn({ needsLink, reason }: { needsLink: boolean; reason?: Problem }): VNode {
   const [problem, setProblem] = useState<Problem>();
   const [isBusy, setBusy] = useState(false);
+  const sso = useModule(() => import('./sso')).data;
 
   async function submit(event: Event): Promise<void> {
     event.preventDefault();
@@ -38,6 +40,7 @@ export function SignIn({ needsLink, reason }: { needsLink: boolean; reason?: Pro
   return (
     <Entrance title="Sign in to Holm">
       {reason && !problem && <ProblemCallout title="You are signed out" problem={reason} />}
+      {sso && !needsLink && <sso.SsoButton />}
       {needsLink ? (
         <Callout tone="info" text="Open the link that `holm ui` printed in your terminal." />
       ) : (
