@@ -60,6 +60,13 @@ pub async fn remove(
     let copies: Vec<&str> =
         cell.into_iter().flat_map(|id| before.state.tokens_for_cell(id)).map(|it| it.name.as_str()).collect();
     let mut warnings = Vec::from_iter(kept_by_former_cell(name, &copies));
+    let record = cell.and_then(|id| before.state.cells.cells.get(&id));
+    if record.is_some_and(|it| it.common != before.state.common_as_of()) {
+        warnings.push(format!(
+            "the former cell {name} has not confirmed the top's latest changes, so removed people and deleted tokens \
+             may still have access there. Check with `holm access token list` there"
+        ));
+    }
     if let Some(loss) = loss {
         warnings.push(loss.report(app, intent).await);
     }

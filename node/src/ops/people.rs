@@ -3,9 +3,9 @@
 pub mod remaining;
 
 use holm_api::Code;
-use holm_model::State;
 use holm_model::access::AccessRole;
 use holm_model::command::PeopleChange;
+use holm_model::{State, limits};
 use uuid::Uuid;
 
 use super::{Accepted, Basis, Failure, Intent, Result, perform};
@@ -15,13 +15,34 @@ use crate::app::App;
 pub async fn remove(app: &App, intent: &Intent, name: &str) -> Result<Accepted> {
     check_request(intent)?;
     let new_id = Uuid::new_v4();
-    perform(&app.raft, intent, Basis::Fresh, |state| {
+    let removed = perform(&app.raft, intent, Basis::Fresh, |state| {
         if state.access.personal_tokens(name).next().is_none() {
             check_exists(state, name)?;
         }
         Ok(PeopleChange::Remove { name: name.to_owned(), new_id }.into())
     })
-    .await
+    .await;
+    match removed {
+        Err(failure) if failure.code == Code::NotFound && limits::token_name("name", name).is_ok() => {
+            Err(explain_unknown(app, intent, name, failure).await)
+        }
+        removed => removed,
+    }
+}
+
+/// An unknown name is an error, because it can be a typo. Its holder may have access nevertheless.
+async fn explain_unknown(app: &App, intent: &Intent, name: &str, mut failure: Failure) -> Failure {
+    let published = app.raft.state();
+    let state = &published.state;
+    let mut hints = Vec::from_iter(failure.hint.take());
+    if name.contains('@') && !state.access.people.values().any(|it| it.is_known_as(name)) {
+        hints.push(format!(
+            "to bar this address before its first sign-in, run `holm access token create {name} --role reader` \
+             and repeat the removal"
+        ));
+    }
+    hints.extend(remaining::warnings(app, &intent.caller, name, state, state).await);
+    failure.hint(hints.join("\n"))
 }
 
 /// Lifts the bar. Deleted tokens do not return.

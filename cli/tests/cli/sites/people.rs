@@ -1,9 +1,14 @@
 //! The tokens of a top in its cell, and the access that remains when a person leaves.
 
 use std::fs;
+use std::io::Write;
+use std::path::PathBuf;
+use std::process::{Command, Stdio};
 
+use holm_testing::{skip, until_some};
 use serde_json::{Value, json};
 
+use super::wanted::{back_up, restore, stop};
 use crate::cluster::Cluster;
 use crate::lost_disks::until;
 
@@ -11,16 +16,23 @@ const BEN: &str = "ben+it@example.com";
 
 /// A closed cluster whose commands run as root on its first node.
 fn closed(nodes: u8) -> Option<Cluster> {
-    let mut cluster = Cluster::up(nodes)?;
+    Cluster::up(nodes).map(close)
+}
+
+fn close(mut cluster: Cluster) -> Cluster {
     let socket = format!("unix:{}/api.sock", cluster.dev.nodes()[0]["run_dir"].as_str().unwrap());
     cluster.variables = vec![("HOLM_ENDPOINTS", socket)];
     cluster.good("access close");
-    Some(cluster)
+    cluster
+}
+
+fn join(top: &Cluster, cell: &Cluster) {
+    cell.good(&format!("cell join {} --name berlin", top.good("cell token create").trim()));
 }
 
 fn top_and_cell() -> Option<(Cluster, Cluster)> {
     let (top, cell) = (closed(1)?, closed(1)?);
-    cell.good(&format!("cell join {} --name berlin", top.good("cell token create").trim()));
+    join(&top, &cell);
     top.good("access token create anna --role administrator");
     until_tokens(&cell, &["anna"]);
     Some((top, cell))
@@ -32,11 +44,17 @@ fn until_tokens(cluster: &Cluster, names: &[&str]) {
     });
 }
 
-/// Runs a command with `login` on the last node.
-fn succeeds(cluster: &Cluster, login: &str, line: &str) -> bool {
+/// A command with `login` on the last node.
+fn logged_in(cluster: &Cluster, login: &str, line: &str) -> Command {
     let endpoint = format!("https://{}", cluster.dev.nodes().last().unwrap()["api"].as_str().unwrap());
     let variables = [("HOLM_TOKEN", login.trim()), ("HOLM_ENDPOINTS", endpoint.as_str())];
-    cluster.command(line).envs(variables).output().unwrap().status.success()
+    let mut command = cluster.command(line);
+    command.envs(variables);
+    command
+}
+
+fn succeeds(cluster: &Cluster, login: &str, line: &str) -> bool {
+    logged_in(cluster, login, line).output().unwrap().status.success()
 }
 
 #[test]
@@ -51,6 +69,10 @@ fn advised_commands_remove_the_remaining_access() {
     assert_eq!(top.json("access token show ci")["created_by"], BEN);
     let warnings = top.warnings(&format!("access token delete {BEN}"));
     assert!(warnings.contains(&format!("`holm --in-cell berlin access token delete {BEN}`")), "{warnings}");
+    top.bad(
+        &format!("access person remove {BEN}"),
+        &["no person", "cell berlin still has", "to bar this address"],
+    );
 
     let (login, remove) = (top.good(&create), format!("access person remove {BEN}"));
     for command in top.warnings(&remove).split('`').filter_map(|it| it.strip_prefix("holm ")) {
@@ -112,4 +134,106 @@ fn last_use_on_another_node_survives_a_crash() {
     site.good("access token delete deploy");
     site.good(create);
     assert!(last_use()["at"].is_null());
+}
+
+#[test]
+fn removal_ends_an_open_console() {
+    let Some(site) = closed(1) else { return };
+    site.good("image import @/v1.raw --name v1");
+    site.good("vm create till --image v1 --memory 64M --disk 1G");
+    let login = site.good(&format!("access token create {BEN} --role support"));
+    let output = fs::File::create(site.path("console")).unwrap();
+    let mut console =
+        logged_in(&site, &login, "vm console till").stdin(Stdio::piped()).stdout(output).spawn().unwrap();
+    let mut input = console.stdin.take().unwrap();
+    input.write_all(b"hello").unwrap();
+    until("the guest echoes", || fs::read_to_string(site.path("console")).unwrap().contains("hello"));
+
+    site.good(&format!("access person remove {BEN}"));
+    until_some("the console ends", || console.try_wait().unwrap());
+    assert!(!console.wait().unwrap().success());
+    assert_eq!(site.vm("till")["status"], "ACTIVE");
+}
+
+#[test]
+fn removing_a_cell_names_its_copies_and_missed_deletions() {
+    let Some((top, cell)) = top_and_cell() else { return };
+    top.good("access token create ci --role reader");
+    until_tokens(&cell, &["anna", "ci"]);
+    stop(&cell);
+    top.good("access person remove anna");
+    let warnings = top.warnings("cell remove berlin");
+    assert!(warnings.contains("`holm access token delete --if-exists ci`"), "{warnings}");
+    assert!(warnings.contains("removed people and deleted tokens"), "{warnings}");
+}
+
+#[test]
+fn rejoining_cell_deletes_only_the_copies_of_that_top() {
+    let Some((top, cell)) = top_and_cell() else { return };
+    cell.good("cell leave");
+    top.good("access person remove anna");
+    let other = closed(1).unwrap();
+    other.good("access token create other --role reader");
+    join(&other, &cell);
+    until_tokens(&cell, &["anna", "other"]);
+    cell.good("cell leave");
+    join(&top, &cell);
+    until_tokens(&cell, &["other"]);
+}
+
+#[test]
+fn person_removed_in_a_cell_gets_no_new_copy() {
+    let Some((top, cell)) = top_and_cell() else { return };
+    assert!(cell.warnings("access person remove anna").contains("through the top"));
+    top.good("access token delete anna");
+    top.good("access token create anna --role reader");
+    top.good("access token create ci --role reader");
+    until_tokens(&cell, &["ci"]);
+}
+
+#[test]
+fn restored_cell_drops_a_removed_person_and_restored_top_warns() {
+    let Some((top, cell)) = top_and_cell() else { return };
+    back_up(&top);
+    back_up(&cell);
+    top.good("access person remove anna");
+    until_tokens(&cell, &[]);
+    restore(&cell);
+    until_tokens(&cell, &[]);
+
+    assert!(restore(&top).contains("can bring back removed people"));
+    until_tokens(&cell, &["anna"]);
+    top.good("access person remove anna");
+    until_tokens(&cell, &[]);
+}
+
+#[test]
+#[ignore = "needs the programs of 0.5.0 in the directory that HOLM_RELEASE_0_5_BIN names"]
+fn cell_of_0_5_gets_limited_tokens_only_after_its_upgrade() {
+    let Some(released) = std::env::var_os("HOLM_RELEASE_0_5_BIN").map(PathBuf::from) else {
+        return skip("a cell of 0.5.0", "HOLM_RELEASE_0_5_BIN is not set");
+    };
+    let (Some(top), Some(mut cell)) = (closed(1), Cluster::down()) else { return };
+    cell.dev.holm = released.join("holm");
+    cell.good("dev up --nodes 1 --hypervisor simulated");
+    let mut cell = close(cell);
+    cell.good("access token create ben --role administrator");
+    join(&top, &cell);
+    top.good("cell label berlin region=north");
+    for token in [
+        "desk --role support",
+        "north --role reader --cells region=north",
+        "ben --role reader",
+        "ci --role reader",
+    ] {
+        top.good(&format!("access token create {token}"));
+    }
+    until_tokens(&cell, &["ben", "ci"]);
+    assert!(top.warnings("access person remove ben").contains("--in-cell berlin access token delete ben"));
+
+    stop(&cell);
+    cell.dev.holm = env!("CARGO_BIN_EXE_holm").into();
+    cell.good("dev up");
+    until("the version is raised", || cell.run("cluster upgrade").status.success());
+    until_tokens(&cell, &["ben", "ci", "desk", "north"]);
 }

@@ -36,7 +36,8 @@ pub(super) fn back_up(cluster: &Cluster) {
 }
 
 /// Replaces the only node with one that is restored from the backup, at the same address for clients and cells.
-pub(super) fn restore(cluster: &Cluster) {
+/// Returns the output of the restore.
+pub(super) fn restore(cluster: &Cluster) -> String {
     stop(cluster);
     // The restored cluster still has the old node under its name.
     let file = cluster.dev.path().join("dev.json");
@@ -52,8 +53,9 @@ pub(super) fn restore(cluster: &Cluster) {
     {
         init.arg(option).arg(text(key));
     }
-    succeeded("the restore", init.output().unwrap());
+    let output = succeeded("the restore", init.output().unwrap());
     cluster.good("dev up");
+    output
 }
 
 #[test]

@@ -95,7 +95,7 @@ fn shown(state: &Model, token: &access::AccessToken) -> AccessToken {
         effective_role: Some(token.role),
         cells: token.cells.iter().map(requirement).collect(),
         created_by: match state.top_of(token) {
-            Some(top) => Some(access::Creator::top(&top.name).name),
+            Some(top) => Some(access::Creator::top(top).name),
             None => token.creator.as_ref().map(|it| it.name.clone()),
         },
         project: token.project.clone(),

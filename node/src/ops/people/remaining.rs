@@ -127,8 +127,11 @@ impl Search<'_> {
     /// Waits until the cell has copied the top's present tokens.
     async fn confirms(&self, cell: &Cell) -> bool {
         let (mut states, wanted) = (self.app.raft.watch(), self.state.common_as_of());
-        let copied =
-            states.wait_for(|it| it.state.cells.cells.get(&cell.id).is_some_and(|it| it.common >= wanted));
+        let copied = states.wait_for(|it| {
+            // A cell that is ahead of a restored top has the tokens of a lost state.
+            let present = wanted..=it.state.common_as_of();
+            it.state.cells.cells.get(&cell.id).is_some_and(|cell| present.contains(&cell.common))
+        });
         cell.up && tokio::time::timeout(CONFIRM_TIMEOUT, copied).await.is_ok_and(|it| it.is_ok())
     }
 

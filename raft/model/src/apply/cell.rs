@@ -338,7 +338,11 @@ impl Cx<'_> {
             Some(_) => {}
             None => self.event(Kind::Cell, top.id, &top.name, "joined", ""),
         }
-        let common = self.state.top.as_ref().map(|before| before.common.clone()).unwrap_or_default();
+        let common = self
+            .state
+            .top
+            .as_ref()
+            .map_or_else(|| self.kept_copies(top).into(), |before| before.common.clone());
         self.state.top = Some(crate::records::cell::Top { common, ..top.clone() });
         Ok(Outcome::Nothing)
     }

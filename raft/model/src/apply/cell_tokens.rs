@@ -2,7 +2,7 @@
 
 use crate::apply::context::Cx;
 use crate::records::access::Creator;
-use crate::records::cell::Top;
+use crate::records::cell::{Common, Top};
 use crate::state::replicated::State;
 use crate::values::codes;
 use crate::values::id::ClusterId;
@@ -31,13 +31,21 @@ impl Cx<'_> {
             if let Some(token) =
                 self.state.access.access_tokens.get_mut(name).filter(|it| it.secret == *secret)
             {
-                (token.creator, token.revision) = (Some(Box::new(Creator::top(&top.name))), self.revision);
+                (token.creator, token.revision) = (Some(Box::new(Creator::top(top))), self.revision);
                 keeps_any = true;
             }
         }
         if keeps_any {
             self.event(Kind::Cell, top.id, &top.name, "tokens-kept", codes::top_tokens_kept(&top.cell));
         }
+    }
+
+    /// The tokens that were kept on leaving `top` become copies again, so that deletions on the top reach them.
+    pub(super) fn kept_copies(&self, top: &Top) -> Common {
+        let origin = Creator::top(top).token;
+        let tokens = self.state.access.access_tokens.values();
+        let kept = tokens.filter(|it| it.creator.as_ref().is_some_and(|creator| creator.token == origin));
+        Common { access_tokens: kept.map(|it| (it.name.clone(), it.secret)).collect(), ..Common::default() }
     }
 
     /// On the top, before `cell` is removed.

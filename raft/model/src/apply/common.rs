@@ -6,7 +6,7 @@ use imbl::OrdMap;
 
 use crate::apply::context::{Cx, invalid, not_found, wrong_state};
 use crate::command::{CopyCommon, LendQuota};
-use crate::records::access::AccessToken;
+use crate::records::access::{AccessToken, is_same_name};
 use crate::records::cell::{AsOf, Common, Loan, Top};
 use crate::records::flavor::Flavor;
 use crate::records::guest::Keypair;
@@ -160,6 +160,8 @@ impl Cx<'_> {
         written: &[AccessToken],
     ) -> BTreeMap<String, crate::values::secret::Digest> {
         let mut copied = BTreeMap::new();
+        let removed: Vec<_> =
+            self.state.access.people.values().filter(|it| it.removed_at.is_some()).collect();
         let tokens = &mut self.state.access.access_tokens;
         for token in written {
             let same = tokens.get(&token.name);
@@ -168,6 +170,9 @@ impl Cx<'_> {
                 continue;
             }
             copied.insert(token.name.clone(), token.secret);
+            if removed.iter().any(|person| is_same_name(&person.name, &token.name)) {
+                continue;
+            }
             // It was deleted here, and perhaps replaced.
             if known == Some(&token.secret) && same.is_none_or(|same| same.secret != token.secret) {
                 continue;

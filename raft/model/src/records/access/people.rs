@@ -101,9 +101,10 @@ pub struct Creator {
 impl Creator {
     pub const TOP_PREFIX: &str = "top/";
 
-    /// The creator of a cell's copy of a token.
-    pub fn top(name: &str) -> Self {
-        Self { name: format!("{}{name}", Self::TOP_PREFIX), person: None, token: None }
+    /// The creator of a cell's copy of a token. `token` is derived from the top's id, because tops can have the same name.
+    pub fn top(top: &crate::records::cell::Top) -> Self {
+        let token = Some(Digest::of(top.id.0.as_bytes()));
+        Self { name: format!("{}{}", Self::TOP_PREFIX, top.name), person: None, token }
     }
 }
 
