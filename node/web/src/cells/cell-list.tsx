@@ -144,13 +144,9 @@ export function CellList({ cells, rollouts }: { cells: Cell[]; rollouts: Rollout
             title: 'Name',
             cell: (cell) => (
               <>
-                {canChange ? (
-                  <a class="name" href={cellHref(cell.name)} target="_self">
-                    {cell.name}
-                  </a>
-                ) : (
-                  <span class="name">{cell.name}</span>
-                )}
+                <a class="name" href={cellHref(cell.name)} target="_self">
+                  {cell.name}
+                </a>
                 {labelsOf(cell).map((label) => (
                   <span key={label} class="tag">
                     {label}

@@ -67,7 +67,7 @@ function LabelsPanel({ cell: { id, name, labels = {} } }: { cell: Cell }): VNode
         label="Labels"
         value={pairs}
         onChange={setPairs}
-        help="A rollout can choose its cells by their labels."
+        help="Labels select the cells of rollouts, and of tokens and groups that are limited to cells."
       />
     </FormPanel>
   );

@@ -1,12 +1,20 @@
 import { list } from '../api/client';
+import { remoteCell } from '../api/remote';
 import type { Cell } from '../api/types';
 import { type Query, useQuery } from '../live/query';
-import { may } from '../session/session';
+import { currentUser } from '../session/session';
 import type { Status } from '../widgets/badge';
+
+export const NO_MATCHING_CELL = 'No cell has the labels that your access is limited to. Ask an administrator.';
+
+/** A cell has no cells, and before 0.6.0 it refuses their list to a user who is limited to one project. */
+export function listsCells(): boolean {
+  return !(remoteCell && currentUser().project);
+}
 
 /** The reports of cells cause no events. */
 export function useCells(): Query<Cell[]> {
-  return useQuery(may('GET /v1/cells') ? 'cells' : null, (signal) => list('/v1/cells', { signal }), {
+  return useQuery(listsCells() ? 'cells' : null, (signal) => list('/v1/cells', { signal }), {
     refreshMs: () => 10_000,
   });
 }

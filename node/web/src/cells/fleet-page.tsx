@@ -3,12 +3,12 @@ import { list } from '../api/client';
 import { useQuery } from '../live/query';
 import { RolloutList } from '../rollouts/rollout-list';
 import { RolloutPage } from '../rollouts/rollout-page';
-import { may } from '../session/session';
+import { isLimitedToCells, may } from '../session/session';
 import { href, panelHref, param } from '../shell/router';
 import { CreateLink, Empty, Loaded, Page, Tabs } from '../widgets/page';
 import { CellList } from './cell-list';
 import { AddCellPanel } from './cell-panels';
-import { useCells } from './cell-state';
+import { NO_MATCHING_CELL, useCells } from './cell-state';
 import { StandbySection } from './standby-section';
 import { TopSection } from './top-section';
 
@@ -27,13 +27,12 @@ function Fleet({ showsRollouts }: { showsRollouts: boolean }): VNode {
     gapMs: 1000,
   });
   const canChange = may('PATCH /v1/cells/{cell}');
-  const create = showsRollouts ? (
-    cells.data?.length !== 0 && <CreateLink href={panelHref('plan')} label="Plan rollout" />
-  ) : (
-    <CreateLink href={panelHref('add')} label="Add cell" />
-  );
+  const create = showsRollouts
+    ? may('POST /v1/rollouts') &&
+      cells.data?.length !== 0 && <CreateLink href={panelHref('plan')} label="Plan rollout" />
+    : canChange && <CreateLink href={panelHref('add')} label="Add cell" />;
   return (
-    <Page title="Cells" summary="Other clusters that you manage from this one" actions={canChange && create}>
+    <Page title="Cells" summary="Other clusters that you manage from this one" actions={create}>
       <Tabs
         label="Cells"
         tabs={[
@@ -56,14 +55,20 @@ function Fleet({ showsRollouts }: { showsRollouts: boolean }): VNode {
                 <Empty
                   icon="cell"
                   title="No cells"
-                  text="To manage another site from here, add its cluster as a cell."
+                  text={
+                    isLimitedToCells()
+                      ? NO_MATCHING_CELL
+                      : 'To manage another site from here, add its cluster as a cell.'
+                  }
                 />
               ) : (
                 <CellList cells={all} rollouts={rollouts.data ?? []} />
               )
             }
           </Loaded>
-          {cells.data && (cells.data.length === 0 ? <TopSection /> : <StandbySection canChange={canChange} />)}
+          {may('GET /v1/top') &&
+            cells.data &&
+            (cells.data.length === 0 ? <TopSection /> : <StandbySection canChange={canChange} />)}
           {canChange && param('do') === 'add' && <AddCellPanel />}
         </>
       )}

@@ -2,6 +2,7 @@
 
 import { list, read } from '../api/client';
 import type { CatalogImage, Flavor, Image, Network } from '../api/types';
+import { listsCells } from '../cells/cell-state';
 import { isRelease } from '../images/kinds';
 import { may } from '../session/session';
 import { type ScreenSupport, screenSupport } from './screen-choice';
@@ -54,12 +55,12 @@ function usable<T extends { name: string; project: string }>(records: T[], proje
 export async function readOffers(project: string, signal: AbortSignal): Promise<Offers> {
   const [images, catalog, flavors, keypairs, networks, nodes, cells, cluster] = await Promise.all([
     list('/v1/images', { project, signal }),
-    read('/v1/image-catalog', { signal }),
+    may('POST /v1/image-downloads') ? read('/v1/image-catalog', { signal }) : undefined,
     list('/v1/flavors', { project, signal }),
     list('/v1/keypairs', { project, signal }),
-    list('/v1/networks', { project, signal }),
+    may('GET /v1/networks') ? list('/v1/networks', { project, signal }) : [],
     may('GET /v1/nodes') ? list('/v1/nodes', { signal }) : [],
-    may('GET /v1/cells') ? list('/v1/cells', { signal }) : [],
+    listsCells() ? list('/v1/cells', { signal }) : [],
     read('/v1/cluster', { signal }),
   ]);
   const rank = (image: Image): number => (image.kind === 'kernel' ? 2 : Number(isIso(image)));
@@ -69,7 +70,7 @@ export async function readOffers(project: string, signal: AbortSignal): Promise<
       .filter((image) => !isRelease(image))
       .reverse()
       .sort((a, b) => rank(a) - rank(b)),
-    catalog: catalog.items.filter(({ image_name }) => !images.some(({ name }) => name === image_name)),
+    catalog: (catalog?.items ?? []).filter(({ image_name }) => !images.some(({ name }) => name === image_name)),
     flavors,
     networks: usable(networks, project),
     keypairs: [...new Set(keypairs.map(({ name }) => name))],

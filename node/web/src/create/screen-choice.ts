@@ -24,7 +24,9 @@ function ofNode({ name, capabilities }: ClusterNode): Place {
 }
 
 function ofCell({ name, hosts }: Cell): Place {
-  const isRecent = hosts?.releases.every((one) => one.localeCompare(FIRST_RELEASE, 'en', { numeric: true }) >= 0);
+  if (!hosts)
+    return { name, lack: `A screen needs Holm ${FIRST_RELEASE} in cell ${name}, whose release is unknown here.` };
+  const isRecent = hosts.releases.every((one) => one.localeCompare(FIRST_RELEASE, 'en', { numeric: true }) >= 0);
   return { name, lack: isRecent ? undefined : `For a screen, upgrade cell ${name} or choose another cell.` };
 }
 

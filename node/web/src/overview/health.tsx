@@ -4,6 +4,7 @@ import type { VNode } from 'preact';
 import { read } from '../api/client';
 import type { CheckReport, Finding } from '../api/types';
 import { type Query, useQuery } from '../live/query';
+import { mayOpen } from '../session/session';
 import { href } from '../shell/router';
 import { count } from '../text/units';
 import { Badge } from '../widgets/badge';
@@ -75,7 +76,7 @@ export function Findings({ report }: { report: CheckReport }): VNode {
                 <Prose text={message} />
                 <NextActions actions={finding.next_actions?.filter((action) => action.page.length > 0)} />
               </p>
-              {page ? (
+              {page && mayOpen(page[0]) ? (
                 <a class="label" href={href(page)}>
                   {check}
                 </a>

@@ -8,7 +8,7 @@ import { vmStore } from '../live/vm-store';
 import { NodeCards } from '../nodes/node-cards';
 import { RESOURCES, totalOf } from '../nodes/node-state';
 import { RiskCard } from '../risks/risk-card';
-import { may } from '../session/session';
+import { may, mayOpen } from '../session/session';
 import { href } from '../shell/router';
 import { number } from '../text/units';
 import { statusOf } from '../vms/vm-state';
@@ -21,7 +21,8 @@ export function OverviewPage(): VNode {
   const nodes = useQuery(seesCluster ? 'nodes' : null, (signal) => list('/v1/nodes', { signal }), {
     refreshMs: () => 10_000,
   });
-  const check = useCheck(seesCluster);
+  const seesHealth = may('GET /v1/check');
+  const check = useCheck(seesHealth);
   const store = vmStore.value;
   return (
     <Page
@@ -33,8 +34,8 @@ export function OverviewPage(): VNode {
         <VmTotal vms={store.isComplete ? store.data : undefined} />
         {seesCluster && <Capacity nodes={nodes.data} />}
       </dl>
-      <div class={seesCluster ? 'columns wide-first' : undefined}>
-        {seesCluster && (
+      <div class={seesHealth ? 'columns wide-first' : undefined}>
+        {seesHealth && (
           <Section title="Health">
             <Loaded query={check}>{(report) => <Findings report={report} />}</Loaded>
           </Section>
@@ -110,7 +111,7 @@ function RecentEvents(): VNode {
 }
 
 function Subject({ event: { kind, id, name, what } }: { event: ClusterEvent }): VNode {
-  const isAlert = kind === 'cluster' && what.startsWith('alert') && may('GET /v1/alerts');
+  const isAlert = kind === 'cluster' && what.startsWith('alert') && mayOpen('alerts');
   if (kind !== 'vm' && !isAlert) return <span class="name">{name}</span>;
   return (
     <a class="name" href={href(isAlert ? ['alerts'] : ['vms', id])}>

@@ -2,7 +2,7 @@ import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import { postOnce, write } from '../api/client';
 import type { RolloutPlan, StartRollout } from '../api/types';
-import { homeProject } from '../session/session';
+import { homeProject, isLimitedToCells } from '../session/session';
 import { notify } from '../shell/notices';
 import { href, navigate } from '../shell/router';
 import { holm } from '../text/command';
@@ -158,11 +158,13 @@ function Fields({ values, edit, bind }: Draft<typeof EMPTY>): VNode {
         placeholder="All cells"
         help="For example, `region=north`."
       />
-      <CheckField
-        label="Include new cells"
-        {...bind('follow')}
-        help="After the last wave, cells that join or get the label also receive the file."
-      />
+      {!isLimitedToCells() && (
+        <CheckField
+          label="Include new cells"
+          {...bind('follow')}
+          help="After the last wave, cells that join or get the label also receive the file."
+        />
+      )}
       <div class="field-row">
         <TextField label="Waves" required {...bind('waves')} help="The total of cells after each wave." />
         <TextField

@@ -3,7 +3,7 @@ import { useState } from 'preact/hooks';
 import { read, write } from '../api/client';
 import type { Rollout } from '../api/types';
 import { useQuery } from '../live/query';
-import { may } from '../session/session';
+import { isLimitedToCells, may } from '../session/session';
 import { href, panelHref, param } from '../shell/router';
 import { holm } from '../text/command';
 import { count, listed, moment, number } from '../text/units';
@@ -25,7 +25,8 @@ export function RolloutPage({ id }: { id: string }): VNode {
     refreshMs: ({ state }) => (state === 'running' ? 2000 : 10_000),
   });
   const current = query.data;
-  const canChange = may('POST /v1/rollouts');
+  // A rollout that reaches beyond the user's cells has no `wait`.
+  const canChange = may('POST /v1/rollouts') && (!isLimitedToCells() || Boolean(current?.wait));
   const actions = current && canChange && (
     <>
       {current.state === 'running' && <ButtonLink href={panelHref('pause')} label="Pause" />}

@@ -4,7 +4,7 @@ import { write } from '../api/client';
 import { cellHref } from '../api/remote';
 import type { ScreenStatus, Vm } from '../api/types';
 import { isIso } from '../create/offers';
-import { currentUser, may } from '../session/session';
+import { may } from '../session/session';
 import { panelHref, param } from '../shell/router';
 import { fullName, vmCommand } from '../vms/vm-state';
 import { Badge } from '../widgets/badge';
@@ -86,7 +86,7 @@ function InsertCdPanel({ vm, drive }: DriveProps): VNode {
             : 'To use another ISO, first add it under Images.'
         }
       />
-      {vm.cell && currentUser().role === 'administrator' && (
+      {vm.cell && (
         <a href={`${cellHref(vm.cell)}vms/${vm.id}/screen?do=insert-cd&on=${drive}`} target="_self">
           Choose from the cell's ISOs
         </a>

@@ -33,7 +33,7 @@ export function ScreenTab({ vm }: { vm: Vm }): VNode {
       {may('GET /v1/vms/{vm}/screen') ? (
         <Screen key={vm.id} vm={vm} status={status} />
       ) : (
-        <Callout tone="info" text="Your role cannot see screens. Ask an administrator for the operator role." />
+        <Callout tone="info" text="Your role cannot see screens. Ask an administrator for the support role." />
       )}
       {(hasDrives(vm) || vm.second_iso) && <CdDrives vm={vm} status={status} />}
     </>

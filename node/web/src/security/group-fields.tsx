@@ -1,6 +1,7 @@
 import type { VNode } from 'preact';
 import { list } from '../api/client';
 import { useQuery } from '../live/query';
+import { may } from '../session/session';
 import { CheckField } from '../widgets/fields';
 import { Loaded } from '../widgets/page';
 
@@ -11,8 +12,10 @@ interface GroupFieldsProps {
 }
 
 /** A check box for each security group of the project. */
-export function GroupFields({ project, value, onChange }: GroupFieldsProps): VNode {
-  const query = useQuery(project, (signal) => list('/v1/security-groups', { project, signal }));
+export function GroupFields({ project, value, onChange }: GroupFieldsProps): VNode | null {
+  const isAllowed = may('GET /v1/security-groups');
+  const query = useQuery(isAllowed ? project : null, (signal) => list('/v1/security-groups', { project, signal }));
+  if (!isAllowed) return null;
   return (
     <Loaded query={query}>
       {(groups) =>

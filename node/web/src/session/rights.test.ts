@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { isAllowed, RIGHTS } from './rights';
+import type { WhoAmI } from '../api/types';
+import { type Guarded, isAllowed, RIGHTS } from './rights';
 
 const { paths } = JSON.parse(readFileSync(new URL('../../../openapi.json', import.meta.url), 'utf8'));
 
@@ -12,4 +13,25 @@ test.each(Object.entries(RIGHTS))('%s has the rights that the API declares', (ro
 test('a limited token cannot use routes of the cluster', () => {
   const user = { name: 'ben', role: 'operator', project: 'shop' } as const;
   expect([isAllowed(user, 'POST /v1/vms'), isAllowed(user, 'GET /v1/nodes')]).toEqual([true, false]);
+});
+
+test('support can reboot a VM but cannot change it', () => {
+  const user: WhoAmI = { name: 'desk', role: 'reader', effective_role: 'support' };
+  expect([isAllowed(user, 'POST /v1/vms/{vm}/reboot'), isAllowed(user, 'PATCH /v1/vms/{vm}')]).toEqual([true, false]);
+});
+
+test('a limit to cells leaves the routes that the daemon lists', () => {
+  const lines = readFileSync(new URL('../../../src/http/server/cell_limit.txt', import.meta.url), 'utf8').split('\n');
+  const patterns = lines
+    .filter((line) => /^[A-Z*]/.test(line))
+    .map((line) =>
+      line
+        .replace(/^\*/, '\\w+')
+        .replace(/\/\*\*$/, '(/.+)?')
+        .replace(/[{*}]/g, '\\$&'),
+    );
+  const listed = new RegExp(`^(${patterns.join('|')})$`);
+  const user: WhoAmI = { name: 'nora', role: 'administrator', cells: [{ key: 'north', operator: 'Exists' }] };
+  const routes = Object.keys(RIGHTS) as Guarded[];
+  expect(routes.filter((route) => isAllowed(user, route))).toEqual(routes.filter((route) => listed.test(route)));
 });

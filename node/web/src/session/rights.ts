@@ -1,34 +1,47 @@
-// The rights that the page's controls require. A test compares this table with the OpenAPI document.
+// The rights that the page's controls require. A test compares this table with the daemon's declarations.
 
 import type { AccessRole, WhoAmI } from '../api/types';
 
-/** `cluster` routes refuse tokens that are limited to one project. */
-type Scope = 'project' | 'cluster';
+/** `cluster` routes refuse users who are limited to one project. */
+type Scope = 'project' | 'named-project' | 'cluster';
+
+/** Only the routes with `cells` accept users who are limited to cells. */
+type Right = readonly [AccessRole, Scope, 'cells'?];
 
 export const RIGHTS = {
   'DELETE /v1/backups/{backup}': ['administrator', 'cluster'],
   'DELETE /v1/cluster/release': ['administrator', 'cluster'],
   'DELETE /v1/orphans/{orphan}': ['administrator', 'cluster'],
   'DELETE /v1/trash': ['operator', 'project'],
-  'GET /v1/access-tokens': ['administrator', 'cluster'],
-  'GET /v1/alerts': ['reader', 'cluster'],
-  'GET /v1/audit': ['administrator', 'cluster'],
+  'GET /v1/access-tokens': ['administrator', 'cluster', 'cells'],
+  'GET /v1/alert-targets': ['reader', 'cluster'],
+  'GET /v1/audit': ['administrator', 'cluster', 'cells'],
   'GET /v1/backup-repositories': ['reader', 'cluster'],
-  'GET /v1/cells': ['reader', 'cluster'],
+  'GET /v1/backups': ['reader', 'project'],
+  'GET /v1/check': ['reader', 'cluster', 'cells'],
+  'GET /v1/networks': ['reader', 'project'],
   'GET /v1/nodes': ['reader', 'cluster'],
   'GET /v1/nodes/{node}/interfaces': ['administrator', 'cluster'],
+  'GET /v1/people': ['administrator', 'cluster'],
   'GET /v1/policy': ['reader', 'cluster'],
-  'GET /v1/projects': ['reader', 'cluster'],
+  'GET /v1/projects': ['reader', 'cluster', 'cells'],
+  'GET /v1/queued-images': ['reader', 'project'],
+  'GET /v1/quotas/{project}': ['reader', 'named-project'],
+  'GET /v1/rollouts': ['reader', 'cluster', 'cells'],
+  'GET /v1/security-groups': ['reader', 'project'],
   'GET /v1/spares': ['administrator', 'cluster'],
-  'GET /v1/vms/{vm}/console': ['operator', 'project'],
-  'GET /v1/vms/{vm}/guest': ['operator', 'project'],
-  'GET /v1/vms/{vm}/screen': ['operator', 'project'],
+  'GET /v1/top': ['reader', 'cluster'],
+  'GET /v1/trash': ['reader', 'project'],
+  'GET /v1/vms/{vm}/console': ['support', 'project', 'cells'],
+  'GET /v1/vms/{vm}/guest': ['operator', 'project', 'cells'],
+  'GET /v1/vms/{vm}/screen': ['support', 'project', 'cells'],
+  'GET /v1/volumes': ['reader', 'project'],
   'GET /v1/what-if': ['reader', 'cluster'],
   'PATCH /v1/alert-policy': ['administrator', 'cluster'],
   'PATCH /v1/cells/{cell}': ['administrator', 'cluster'],
   'PATCH /v1/nodes/{node}': ['administrator', 'cluster'],
   'PATCH /v1/policy': ['administrator', 'cluster'],
-  'PATCH /v1/vms/{vm}': ['operator', 'project'],
+  'PATCH /v1/vms/{vm}': ['operator', 'project', 'cells'],
   'POST /v1/alert-targets': ['administrator', 'cluster'],
   'POST /v1/backup-repositories': ['administrator', 'cluster'],
   'POST /v1/backup-schedules': ['administrator', 'cluster'],
@@ -44,28 +57,55 @@ export const RIGHTS = {
   'POST /v1/networks': ['operator', 'project'],
   'POST /v1/nodes/{node}/accept-storage': ['administrator', 'cluster'],
   'POST /v1/nodes/{node}/drain': ['administrator', 'cluster'],
-  'POST /v1/operations/{operation}/cancel': ['operator', 'project'],
+  'POST /v1/operations/{operation}/cancel': ['operator', 'project', 'cells'],
   'POST /v1/orphans/{orphan}/adopt': ['administrator', 'cluster'],
   'POST /v1/projects': ['administrator', 'cluster'],
   'POST /v1/queued-images': ['operator', 'project'],
-  'POST /v1/rollouts': ['administrator', 'cluster'],
+  'POST /v1/rollouts': ['administrator', 'cluster', 'cells'],
   'POST /v1/security-groups': ['operator', 'project'],
-  'POST /v1/trash/{item}/restore': ['operator', 'project'],
   'POST /v1/site-restores': ['operator', 'project'],
-  'POST /v1/vms': ['operator', 'project'],
-  'POST /v1/vms/{vm}/accept-loss': ['operator', 'project'],
-  'POST /v1/vms/{vm}/risk/accept': ['administrator', 'project'],
+  'POST /v1/trash/{item}/restore': ['support', 'project'],
+  'POST /v1/vms': ['operator', 'project', 'cells'],
+  'POST /v1/vms/{vm}/accept-loss': ['operator', 'project', 'cells'],
+  'POST /v1/vms/{vm}/reboot': ['support', 'project', 'cells'],
+  'POST /v1/vms/{vm}/risk/accept': ['administrator', 'project', 'cells'],
+  'POST /v1/vms/{vm}/snapshots': ['support', 'project', 'cells'],
   'POST /v1/volumes': ['operator', 'project'],
   'PUT /v1/openstack': ['administrator', 'cluster'],
-  'PUT /v1/web': ['administrator', 'cluster'],
   'PUT /v1/session-limits': ['administrator', 'cluster'],
-} as const satisfies Record<string, [AccessRole, Scope]>;
+  'PUT /v1/sso': ['administrator', 'cluster'],
+  'PUT /v1/web': ['administrator', 'cluster'],
+} as const satisfies Record<string, Right>;
 
 export type Guarded = keyof typeof RIGHTS;
 
-const ROLES: AccessRole[] = ['reader', 'operator', 'administrator'];
+/** The most restricted route that each section always reads. Every user can open the other sections. */
+export const SECTION_RIGHTS = new Map<string, Guarded>([
+  ['alerts', 'GET /v1/alert-targets'],
+  ['backups', 'GET /v1/backups'],
+  ['cells', 'GET /v1/rollouts'],
+  ['images', 'GET /v1/queued-images'],
+  ['networks', 'GET /v1/networks'],
+  ['nodes', 'GET /v1/nodes'],
+  ['projects', 'GET /v1/quotas/{project}'],
+  ['security-groups', 'GET /v1/security-groups'],
+  ['volumes', 'GET /v1/volumes'],
+  ['what-if', 'GET /v1/what-if'],
+]);
+
+const ROLES: AccessRole[] = ['reader', 'support', 'operator', 'administrator'];
+
+/** The field `role` shows support as reader, and a cell before 0.6.0 has no other field. */
+export function roleOf(user: WhoAmI): AccessRole {
+  return user.effective_role ?? user.role;
+}
 
 export function isAllowed(user: WhoAmI, route: Guarded): boolean {
-  const [role, scope] = RIGHTS[route];
-  return ROLES.indexOf(user.role) >= ROLES.indexOf(role) && (scope === 'project' || !user.project);
+  const right: Right = RIGHTS[route];
+  const [role, scope, limit] = right;
+  return (
+    ROLES.indexOf(roleOf(user)) >= ROLES.indexOf(role) &&
+    (scope !== 'cluster' || !user.project) &&
+    (limit === 'cells' || !user.cells?.length)
+  );
 }

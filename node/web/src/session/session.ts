@@ -6,7 +6,7 @@ import { asProblem, type Problem } from '../api/problem';
 import { send, sendForJson, sessionRefusal, sessionSecret, storeSessionSecret } from '../api/transport';
 import type { WhoAmI } from '../api/types';
 import { tokenOf } from './login';
-import { type Guarded, isAllowed } from './rights';
+import { type Guarded, isAllowed, SECTION_RIGHTS } from './rights';
 
 export type Session =
   | { state: 'starting' }
@@ -82,6 +82,16 @@ export function currentUser(): WhoAmI {
 
 export function may(route: Guarded): boolean {
   return isAllowed(currentUser(), route);
+}
+
+export function mayOpen(section = ''): boolean {
+  const route = SECTION_RIGHTS.get(section);
+  return !route || may(route);
+}
+
+/** This is false on the page of a cell, because the top has already applied the limit. */
+export function isLimitedToCells(): boolean {
+  return Boolean(currentUser().cells?.length);
 }
 
 /** The project in which forms create records, unless the user chooses another. */

@@ -1,6 +1,7 @@
 import type { VNode } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import { sendForJson } from '../api/transport';
+import { mayOpen } from '../session/session';
 import { Callout } from '../widgets/callout';
 
 /** The page comes from the top, so it can offer features that the cell lacks. */
@@ -21,7 +22,7 @@ export function CellBanner({ cell }: { cell: string }): VNode {
     <section class="cell-banner" aria-label="Managed cell">
       <Callout tone="info" title={`You are managing the cell ${cell}. Every change applies there.`} text={warning}>
         <p>
-          <a class="inline" href="/ui/cells">
+          <a class="inline" href={mayOpen('cells') ? '/ui/cells' : '/ui/vms'}>
             Back to the top
           </a>
         </p>

@@ -1,6 +1,5 @@
 import type { VNode } from 'preact';
 import { OverviewPage } from '../overview/overview-page';
-import type { Guarded } from '../session/rights';
 import { VmsPage } from '../vms/vms-page';
 import type { IconName } from '../widgets/icon';
 import { LazyPage } from './lazy-page';
@@ -11,7 +10,6 @@ export interface Section {
   label: string;
   icon: IconName;
   group?: 'Resources' | 'Cluster';
-  requires?: Guarded;
   page: (rest: string[]) => VNode;
 }
 
@@ -130,7 +128,6 @@ export const SECTIONS: Section[] = [
     label: 'Nodes',
     icon: 'node',
     group: 'Cluster',
-    requires: 'GET /v1/nodes',
     page: ([node]) =>
       node
         ? lazy(
@@ -149,7 +146,6 @@ export const SECTIONS: Section[] = [
     label: 'Alerts',
     icon: 'bell',
     group: 'Cluster',
-    requires: 'GET /v1/alerts',
     page: () =>
       lazy(
         'Alerts',
@@ -162,7 +158,6 @@ export const SECTIONS: Section[] = [
     label: 'What if',
     icon: 'branch',
     group: 'Cluster',
-    requires: 'GET /v1/what-if',
     page: () =>
       lazy(
         'What if',
@@ -175,7 +170,6 @@ export const SECTIONS: Section[] = [
     label: 'Cells',
     icon: 'cell',
     group: 'Cluster',
-    requires: 'GET /v1/cells',
     page: (rest) =>
       lazy(
         'Cells',

@@ -7,7 +7,7 @@ import { VmFollower } from '../live/vm-store';
 import { followWaits } from '../operations/follow';
 import { OperationsTray } from '../operations/tray';
 import { reportActivity } from '../session/activity';
-import { may } from '../session/session';
+import { isLimitedToCells, mayOpen } from '../session/session';
 import { ProblemCallout } from '../widgets/callout';
 import { Empty, Page } from '../widgets/page';
 import { CellBanner } from './cell-banner';
@@ -79,13 +79,13 @@ function CurrentPage(): VNode {
       </Page>
     );
   }
-  if (section.requires && !may(section.requires)) {
+  if (!mayOpen(path)) {
     return (
       <Page title={section.label}>
         <Empty
           icon="key"
-          title="Your token is limited to one project"
-          text="This page shows the whole cluster. Ask an administrator for a token without `--project`."
+          title={`Your access is limited to ${isLimitedToCells() ? 'some cells' : 'one project'}`}
+          text="This page shows the whole cluster. Ask an administrator if you need it."
           action={overview}
         />
       </Page>

@@ -6,7 +6,8 @@ import { remoteCell } from '../api/remote';
 import { staleness } from '../live/connection';
 import { isClusterClosed, lastCluster } from '../live/members';
 import { useQuery } from '../live/query';
-import { canSignOut, currentUser, may, signOut } from '../session/session';
+import { roleOf } from '../session/rights';
+import { canSignOut, currentUser, mayOpen, signOut } from '../session/session';
 import { Icon, Logo } from '../widgets/icon';
 import { notifyProblem } from './notices';
 import { href, segments } from './router';
@@ -30,7 +31,7 @@ export function Sidebar(): VNode {
   const [isOpen, setOpen] = useState(false);
   const [active = ''] = segments();
   useEffect(() => setOpen(false), [active]);
-  const sections = SECTIONS.filter(({ requires }) => !requires || may(requires));
+  const sections = SECTIONS.filter(({ path }) => mayOpen(path));
 
   return (
     <header class={isOpen ? 'sidebar open' : 'sidebar'}>
@@ -72,7 +73,8 @@ export function Sidebar(): VNode {
 }
 
 function Account(): VNode {
-  const { name, role, project } = currentUser();
+  const { name, project } = currentUser();
+  const role = roleOf(currentUser());
   const themeLabel = `Switch to the ${theme.value === 'dark' ? 'light' : 'dark'} theme`;
   const leave = (): Promise<void> =>
     signOut().catch((error) => notifyProblem('You are still signed in.', asProblem(error)));

@@ -1,8 +1,9 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import { write } from '../api/client';
+import { remoteCell } from '../api/remote';
 import type { TrashItem } from '../api/types';
-import { homeProject } from '../session/session';
+import { homeProject, may } from '../session/session';
 import { notify } from '../shell/notices';
 import { panelHref } from '../shell/router';
 import { holm } from '../text/command';
@@ -15,7 +16,8 @@ import { trashText, useTrashMs } from './retention';
 
 function introduction({ kind, node }: TrashItem): string {
   if (kind === 'vm') return `The VM returns on ${node} with its settings and snapshots. It starts if it was running.`;
-  if (kind === 'disks') return 'The VM still exists. Create another VM from these disks, or give them back to it.';
+  if (kind === 'disks')
+    return 'The VM still exists. Create another VM from these disks. An operator can also give them back to it.';
   return `Each disk of this item becomes a volume on ${node}.`;
 }
 
@@ -26,6 +28,7 @@ export function RestoreItemPanel({ item, newer }: { item: TrashItem; newer?: Tra
   const [image, setImage] = useState('');
   const [project, setProject] = useState(item.project || homeProject());
   const trashMs = useTrashMs();
+  const site = remoteCell ? `@${remoteCell}` : '';
   const hasVm = item.kind === 'disks';
   const replaces = isReplacing && item.kind !== 'vm';
   const needsName = hasVm && !replaces;
@@ -37,12 +40,12 @@ export function RestoreItemPanel({ item, newer }: { item: TrashItem; newer?: Tra
       project,
       body,
     });
-    notify(`Restoring ${body.name ?? item.name}.`, warnings);
+    notify(`Restoring ${body.name ?? item.name}${site}.`, warnings);
   }
 
   return (
     <FormPanel
-      title={`Restore ${item.name}`}
+      title={`Restore ${item.name}${site}`}
       command={holm('trash restore', [item.id], {
         name: body.name ?? (needsName && 'NAME'),
         'replace-disk': replaces,
@@ -75,7 +78,7 @@ export function RestoreItemPanel({ item, newer }: { item: TrashItem; newer?: Tra
         )
       )}
       {!item.project && <ProjectField value={project} onChange={setProject} />}
-      {item.kind !== 'vm' && (
+      {item.kind !== 'vm' && may('PATCH /v1/vms/{vm}') && (
         <CheckField
           label={hasVm ? 'Replace the disks of the VM' : 'Replace a missing file'}
           help={

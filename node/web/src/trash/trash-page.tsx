@@ -11,6 +11,7 @@ import { BACKUPS, NextActions } from '../widgets/next-actions';
 import { Empty, Loaded, Page } from '../widgets/page';
 import { Time } from '../widgets/prose';
 import { RowAction, Table } from '../widgets/table';
+import { CellTrashes } from './cell-trashes';
 import { DeleteItemPanel, EmptyTrashPanel } from './delete-panels';
 import { newerItem } from './newer';
 import { TrashPolicy } from './policy';
@@ -34,6 +35,15 @@ function refreshMs(items: TrashItem[]): number {
 }
 
 export function TrashPage(): VNode {
+  if (may('GET /v1/trash')) return <OwnTrash />;
+  return (
+    <Page title="Trash">
+      <CellTrashes />
+    </Page>
+  );
+}
+
+function OwnTrash(): VNode {
   const query = useQuery('trash', (signal) => list('/v1/trash', { ...everyProject(), signal }), { refreshMs });
   const items = query.data ?? [];
   const canEmpty = may('DELETE /v1/trash') && items.length > 0;
@@ -65,6 +75,7 @@ export function TrashPage(): VNode {
           )
         }
       </Loaded>
+      <CellTrashes />
       {may('GET /v1/policy') && <TrashPolicy />}
       {restored && <RestoreItemPanel key={restored.id} item={restored} newer={newerItem(restored, items)} />}
       {doomed && <DeleteItemPanel item={doomed} />}
@@ -114,12 +125,14 @@ function Items({ items }: { items: TrashItem[] }): VNode {
             return expires_at ? <Time at={expires_at} /> : 'You delete it';
           },
         },
-        may('DELETE /v1/trash') && {
+        may('POST /v1/trash/{item}/restore') && {
           title: '',
           cell: ({ id, name, status }) => (
             <>
               {status === 'stored' && <RowAction verb="Restore" name={name} href={panelHref('restore', id)} />}
-              {status !== 'restoring' && <RowAction verb="Delete" name={name} href={panelHref('delete', id)} />}
+              {status !== 'restoring' && may('DELETE /v1/trash') && (
+                <RowAction verb="Delete" name={name} href={panelHref('delete', id)} />
+              )}
             </>
           ),
         },

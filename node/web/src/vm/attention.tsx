@@ -6,6 +6,7 @@ import { LostDisks } from '../backups/lost-vms';
 import { hasDrives } from '../screen/state';
 import { may } from '../session/session';
 import { href, panelHref } from '../shell/router';
+import { mayDo } from '../vms/action-rights';
 import { isUnreachable, isWaiting } from '../vms/vm-state';
 import { Callout } from '../widgets/callout';
 
@@ -16,7 +17,7 @@ export function Attention({ vm }: { vm: Vm }): VNode {
     </p>
   );
   const action = (name: string, label: string): VNode | false =>
-    may('PATCH /v1/vms/{vm}') && (
+    mayDo(name) && (
       <p>
         <a href={panelHref(name)}>{label}</a>
       </p>

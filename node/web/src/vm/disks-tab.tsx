@@ -13,6 +13,7 @@ import { choicesOf, SelectField } from '../widgets/fields';
 import { Empty, Loaded, Section } from '../widgets/page';
 import { FormPanel } from '../widgets/panel';
 import { RowAction, Table } from '../widgets/table';
+import { AttachLink } from './attach-link';
 import { CopiesSection } from './copies-section';
 
 interface DiskRow {
@@ -42,12 +43,7 @@ export function DisksTab({ vm }: { vm: Vm }): VNode {
       <Section
         title="Disks"
         actions={
-          canChange &&
-          allows(vm, 'attach') && (
-            <a class="button" href={panelHref('attach')}>
-              Attach volume
-            </a>
-          )
+          canChange && allows(vm, 'attach') && <AttachLink vm={vm} tab="disks" form="attach" label="Attach volume" />
         }
       >
         {rows.length === 0 ? (

@@ -7,6 +7,7 @@ import { panelHref, param } from '../shell/router';
 import { allows } from '../vms/vm-state';
 import { Empty, Section } from '../widgets/page';
 import { RowAction, Table } from '../widgets/table';
+import { AttachLink } from './attach-link';
 import { AttachInterfacePanel, DetachInterfacePanel, EditInterfacePanel, megabits } from './interface-panels';
 import { PortsSection } from './ports-section';
 
@@ -44,11 +45,7 @@ export function NetworkTab({ vm }: { vm: Vm }): VNode {
         title="Interfaces"
         actions={
           canChange &&
-          allows(vm, 'attach') && (
-            <a class="button" href={panelHref('attach-interface')}>
-              Attach interface
-            </a>
-          )
+          allows(vm, 'attach') && <AttachLink vm={vm} tab="network" form="attach-interface" label="Attach interface" />
         }
       >
         {ports.length === 0 ? (

@@ -28,6 +28,7 @@ export function SnapshotPanel({ vm }: { vm: Vm }): VNode {
       title={`Take a snapshot of ${fullName(vm)}`}
       command={vmCommand('snapshot create', vm, {}, name ? [name] : [])}
       submitLabel="Take snapshot"
+      isBlocked={cost.problem?.code === 'forbidden'}
       onSubmit={submit}
     >
       <TextField label="Name" value={name} onChange={setName} error={nameError(name)} placeholder="Optional" isFirst />

@@ -5,6 +5,7 @@ import { useQuery } from '../live/query';
 import { may } from '../session/session';
 import { panelHref, param } from '../shell/router';
 import { bytes, duration, moment } from '../text/units';
+import { mayDo } from '../vms/action-rights';
 import { allows } from '../vms/vm-state';
 import { Badge, type Tone } from '../widgets/badge';
 import { Callout } from '../widgets/callout';
@@ -38,9 +39,11 @@ export function SnapshotsTab({ vm }: { vm: Vm }): VNode {
     <Section
       title="Snapshots"
       actions={
-        canChange && (
+        mayDo('snapshot') && (
           <>
-            <ButtonLink href={panelHref('schedule')} label={schedule ? 'Edit schedule' : 'Schedule snapshots'} />
+            {canChange && (
+              <ButtonLink href={panelHref('schedule')} label={schedule ? 'Edit schedule' : 'Schedule snapshots'} />
+            )}
             {allows(vm, 'snapshot') && <ButtonLink href={panelHref('snapshot')} label="Take snapshot" />}
           </>
         )

@@ -1,4 +1,5 @@
 import type { VNode } from 'preact';
+import { cellHref } from '../api/remote';
 import type { Vm } from '../api/types';
 import { useLoginUser } from '../images/login-user';
 import { NodeLink } from '../nodes/node-link';
@@ -66,7 +67,11 @@ export function SummaryTab({ vm }: { vm: Vm }): VNode {
         <Section title="In the cluster">
           <Facts
             facts={{
-              Cell: vm.cell,
+              Cell: vm.cell && (
+                <a href={cellHref(vm.cell)} target="_self">
+                  {vm.cell}
+                </a>
+              ),
               Node: vm.node ? <NodeLink name={vm.node} cell={vm.cell} /> : 'Not placed',
               'Tied to': vm.requested_node,
               'If its node fails': onNodeFailure(vm),

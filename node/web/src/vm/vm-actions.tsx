@@ -9,6 +9,7 @@ import { AcceptLossPanel } from '../backups/lost-vms';
 import { ScreenPanel } from '../screen/setting-panel';
 import { notify, notifyProblem } from '../shell/notices';
 import { href, navigate, panelHref, param } from '../shell/router';
+import { mayDo } from '../vms/action-rights';
 import { isPowerAction, request } from '../vms/bulk';
 import { BulkPanel } from '../vms/bulk-panel';
 import { EvacuatePanel } from '../vms/evacuate-panel';
@@ -85,25 +86,26 @@ export function VmActions({ vm }: { vm: Vm }): VNode {
       (error) => notifyProblem(`Cannot ${verb} ${fullName(vm)}.`, asProblem(error)),
     );
   const resume = (): Promise<Vm> => write('post', '/v1/vms/{vm}/resume', { path: { vm: vm.id } });
-  const offered = MORE.filter(({ name, isOffered }) => isOffered?.(vm) ?? allows(vm, name));
+  const offers = (name: string): boolean => mayDo(name) && allows(vm, name);
+  const offered = MORE.filter(({ name, isOffered }) => mayDo(name) && (isOffered?.(vm) ?? allows(vm, name)));
   const items = offered.map(({ name, label, isDestructive }) => ({ label, href: panelHref(name), isDestructive }));
   return (
     <>
-      {allows(vm, 'start') && (
+      {offers('start') && (
         <button type="button" class="button primary" onClick={() => perform('start', 'Starting', request('start', vm))}>
           Start
         </button>
       )}
-      {allows(vm, 'resume') && (
+      {offers('resume') && (
         <button type="button" class="button primary" onClick={() => perform('resume', 'Resuming', resume())}>
           Resume
         </button>
       )}
-      {allows(vm, 'stop') && <ButtonLink href={panelHref('stop')} label="Stop" />}
-      {allows(vm, 'reboot') && <ButtonLink href={panelHref('reboot')} label="Reboot" />}
+      {offers('stop') && <ButtonLink href={panelHref('stop')} label="Stop" />}
+      {offers('reboot') && <ButtonLink href={panelHref('reboot')} label="Reboot" />}
       <Menu
         label="More"
-        items={[...items, allows(vm, 'delete') && { label: 'Delete', href: panelHref('delete'), isDestructive: true }]}
+        items={[...items, offers('delete') && { label: 'Delete', href: panelHref('delete'), isDestructive: true }]}
       />
     </>
   );
@@ -111,6 +113,7 @@ export function VmActions({ vm }: { vm: Vm }): VNode {
 
 export function VmPanel({ vm }: { vm: Vm }): VNode | undefined {
   const panel = param('do');
+  if (!mayDo(panel)) return undefined;
   if (isPowerAction(panel)) {
     const onDone = panel === 'delete' ? (): void => navigate(href(['vms']), { replace: true }) : undefined;
     return <BulkPanel key={panel} action={panel} vms={[vm]} onDone={onDone} />;

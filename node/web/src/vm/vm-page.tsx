@@ -5,7 +5,6 @@ import { BackupsTab } from '../backups/vm-backups';
 import { ConsoleTab } from '../console/console-tab';
 import { useQuery } from '../live/query';
 import { ScreenTab } from '../screen/screen-tab';
-import { may } from '../session/session';
 import { href } from '../shell/router';
 import { UsageCharts } from '../usage/usage-charts';
 import { fullName, isSimulated, needsRestart, statusOf } from '../vms/vm-state';
@@ -70,7 +69,6 @@ export function VmPage({ nameOrId, tab }: { nameOrId: string; tab: string }): VN
       </Page>
     );
   }
-  const canChange = may('PATCH /v1/vms/{vm}');
   const View = TABS.find(({ path }) => path === tab)?.View ?? SummaryTab;
   const badges = (
     <>
@@ -80,13 +78,7 @@ export function VmPage({ nameOrId, tab }: { nameOrId: string; tab: string }): VN
     </>
   );
   return (
-    <Page
-      title={fullName(vm)}
-      parent={parent}
-      badges={badges}
-      summary={vm.description}
-      actions={canChange && <VmActions vm={vm} />}
-    >
+    <Page title={fullName(vm)} parent={parent} badges={badges} summary={vm.description} actions={<VmActions vm={vm} />}>
       <Tabs
         label="VM"
         tabs={TABS.map((one) => ({
@@ -98,7 +90,7 @@ export function VmPage({ nameOrId, tab }: { nameOrId: string; tab: string }): VN
       <IsInCell.Provider value={Boolean(vm.cell)}>
         <PanelSubject.Provider value={fullName(vm) === vm.name ? undefined : fullName(vm)}>
           <Loaded query={query}>{() => <View vm={vm} />}</Loaded>
-          {canChange && <VmPanel vm={vm} />}
+          <VmPanel vm={vm} />
         </PanelSubject.Provider>
       </IsInCell.Provider>
     </Page>

@@ -62,7 +62,7 @@ export function deletionCost(vms: Vm[], trashMs: number | undefined, isPurged: b
   ].flatMap((part) => part || []);
   return [
     deletionText(new Intl.ListFormat('en-GB').format(lost), hasCells ? undefined : trashMs, isPermanent),
-    !isPermanent && hasCells && 'Each cell has its own trash, which this page does not show.',
+    !isPermanent && hasCells && 'Each cell has its own trash.',
     !isPermanent &&
       trashMs !== 0 &&
       diskless.length > 0 &&

@@ -10,6 +10,7 @@ import { ProblemCallout } from '../widgets/callout';
 import { Icon } from '../widgets/icon';
 import { BACKUPS, NextActions, TRASH } from '../widgets/next-actions';
 import { CreateLink, Empty, Loaded, Page } from '../widgets/page';
+import { mayDo } from './action-rights';
 import { isPowerAction, POWER_ACTIONS } from './bulk';
 import { BulkPanel } from './bulk-panel';
 import { type Entry, entryOf, filterVms, sortEntries } from './filter';
@@ -28,7 +29,8 @@ export function VmsPage(): VNode {
   const shown = useMemo(() => filterVms(sorted, filter), [sorted, choice]);
   // An action never reaches a selected VM that the filter hides.
   const selected = ids.size > 0 ? shown.filter((vm) => ids.has(vm.id)) : NO_VMS;
-  const panel = canChange ? param('do') : '';
+  const panel = mayDo(param('do')) ? param('do') : '';
+  const actions = Object.entries(POWER_ACTIONS).filter(([action]) => mayDo(action));
   const create = canChange && <CreateLink href={panelHref('create')} label="Create VM" />;
   const amount =
     shown.length === all.length ? count(all.length, 'VM') : `${number(shown.length)} of ${count(all.length, 'VM')}`;
@@ -41,7 +43,7 @@ export function VmsPage(): VNode {
             <Empty
               icon="vm"
               title="No VMs yet"
-              action={canChange && <NextActions actions={[TRASH, BACKUPS]} />}
+              action={actions.length > 0 && <NextActions actions={[TRASH, BACKUPS]} />}
               text={
                 canChange
                   ? 'Create a VM from a Linux distribution, your own image or an ISO. Holm chooses a node for it. To get a deleted VM back, look in the trash or the backups.'
@@ -57,7 +59,11 @@ export function VmsPage(): VNode {
                 </span>
               </div>
               {shown.length > 0 ? (
-                <VmTable vms={shown} choice={choice} selection={canChange ? { ids, set: setIds } : undefined} />
+                <VmTable
+                  vms={shown}
+                  choice={choice}
+                  selection={actions.length > 0 ? { ids, set: setIds } : undefined}
+                />
               ) : (
                 <Empty
                   icon="search"
@@ -77,7 +83,7 @@ export function VmsPage(): VNode {
       {selected.length > 0 && (
         <section class="card bulk-bar row" aria-label="Selected VMs">
           <span class="strong">{number(selected.length)} selected</span>
-          {Object.entries(POWER_ACTIONS).map(([action, { label }]) => (
+          {actions.map(([action, { label }]) => (
             <a key={action} class="button small" href={panelHref(action)}>
               {label}
             </a>

@@ -4,8 +4,7 @@ import { createContext, type VNode } from 'preact';
 import { useContext } from 'preact/hooks';
 import type { NextAction } from '../api/types';
 import { isVmListComplete, vmStore } from '../live/vm-store';
-import type { Guarded } from '../session/rights';
-import { may, session } from '../session/session';
+import { may, mayOpen, session } from '../session/session';
 import { href } from '../shell/router';
 import { isId } from '../text/plain-words';
 
@@ -17,17 +16,9 @@ export const TRASH: Action = { label: 'Trash', page: ['trash'] };
 /** The actions of a cell are meant for that cell's page, so they get no links here. */
 export const IsInCell = createContext(false);
 
-const SECTION_RIGHTS: Record<string, Guarded> = {
-  '': 'GET /v1/nodes',
-  alerts: 'GET /v1/alerts',
-  cells: 'GET /v1/cells',
-  nodes: 'GET /v1/nodes',
-};
-
 function isAllowed({ page: [section = ''], form }: Action): boolean {
   if (form) return may(section === 'vms' ? 'PATCH /v1/vms/{vm}' : 'PATCH /v1/nodes/{node}');
-  const right = SECTION_RIGHTS[section];
-  return !right || may(right);
+  return section ? mayOpen(section) : may('GET /v1/check');
 }
 
 /** The name of a VM without its project counts only if one VM has it. */
