@@ -2,32 +2,49 @@ import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import { list, read, write } from '../api/client';
 import { Problem } from '../api/problem';
-import type { AccessRole } from '../api/types';
+import type { AccessToken } from '../api/types';
 import { useQuery } from '../live/query';
 import { encodeLogin } from '../session/login';
-import { currentUser } from '../session/session';
+import { currentUser, isLimitedToCells } from '../session/session';
 import { panelHref, panelTarget, param } from '../shell/router';
 import { holm } from '../text/command';
+import { listed } from '../text/units';
 import { Callout } from '../widgets/callout';
 import { Copyable } from '../widgets/copyable';
 import { DeletePanel } from '../widgets/delete-panel';
-import { choicesOf, NameField, SelectField } from '../widgets/fields';
+import { nameError, SelectField, TextField } from '../widgets/fields';
 import { Loaded, Section } from '../widgets/page';
 import { FormPanel, InfoPanel } from '../widgets/panel';
-import { Time } from '../widgets/prose';
+import { Age, Time } from '../widgets/prose';
 import { RowAction, Table } from '../widgets/table';
+import { grantColumns, useGrantForm } from './grant';
 
 /** As many nodes as the `holm` command puts in a login. */
 const LOGIN_ENDPOINTS = 5;
+const GAPS_SHOWN = 2;
 
-const ROLES: Record<AccessRole, string> = {
-  reader: 'Can view everything except tokens and the audit log.',
-  operator: 'Can also change VMs, images, volumes and networks, and use consoles.',
-  administrator: 'Can do everything, including changes to nodes and tokens.',
-};
+function LastUse({ token: { last_use } }: { token: AccessToken }): VNode {
+  if (!last_use) return <>Unknown</>;
+  const { at, gaps } = last_use;
+  const absent = gaps.length > 0 ? 'Unknown' : 'None recorded';
+  return (
+    <>
+      {at ? <Age at={at} /> : absent}
+      {gaps.length > 0 && <p class="muted">Incomplete: {listed(gaps, GAPS_SHOWN)}</p>}
+    </>
+  );
+}
 
 export function Tokens({ fingerprint }: { fingerprint: string }): VNode {
-  const query = useQuery('tokens', (signal) => list('/v1/access-tokens', { signal }));
+  const [changes, setChanges] = useState(0);
+  // Each read requests the last uses from all nodes and cells.
+  const query = useQuery(`tokens ${changes}`, (signal) => list('/v1/access-tokens', { signal }), {
+    isChangedBy: ({ what }) => /^(access token |person-|sso-)/.test(what),
+  });
+  // A user who is limited to cells gets no events about tokens.
+  const noteChange = (): void => {
+    if (isLimitedToCells()) setChanges(changes + 1);
+  };
   const doomed = panelTarget('delete-token', query.data);
   const hasCredentials = doomed && query.data?.some((token) => token.owner === doomed.name);
   return (
@@ -41,7 +58,7 @@ export function Tokens({ fingerprint }: { fingerprint: string }): VNode {
     >
       <Loaded query={query}>
         {(tokens) => (
-          <Table
+          <Table<AccessToken>
             label="Access tokens"
             rows={tokens}
             rowKey={(token) => token.id}
@@ -55,8 +72,9 @@ export function Tokens({ fingerprint }: { fingerprint: string }): VNode {
                   </>
                 ),
               },
-              { title: 'Role', cell: (token) => token.role },
-              { title: 'Project', cell: (token) => token.project ?? 'All' },
+              ...grantColumns(tokens),
+              { title: 'Created by', cell: (token) => token.created_by ?? 'Unknown' },
+              { title: 'Last use', cell: (token) => <LastUse token={token} /> },
               { title: 'Expires', cell: (token) => (token.expires_at ? <Time at={token.expires_at} /> : 'Never') },
               {
                 title: '',
@@ -66,36 +84,34 @@ export function Tokens({ fingerprint }: { fingerprint: string }): VNode {
           />
         )}
       </Loaded>
-      {param('do') === 'create-token' && <CreateTokenPanel fingerprint={fingerprint} />}
+      {param('do') === 'create-token' && <CreateTokenPanel fingerprint={fingerprint} onCreated={noteChange} />}
       {doomed && (
         <DeletePanel
           noun="token"
           name={doomed.name}
-          cost={`Every session, console and program that uses this token loses access within seconds.${hasCredentials ? ' Its application credentials are deleted too.' : ''}${doomed.name === currentUser().name ? ' This is your own token, so you will be signed out.' : ''}`}
+          cost={`Every session, console and program that uses this token loses access within seconds. Holm then lists any access that remains.${hasCredentials ? ' Its application credentials are deleted too.' : ''}${doomed.name === currentUser().name && !currentUser().person ? ' This is your own token, so you will be signed out.' : ''}`}
           command={holm('access token delete', [doomed.name])}
-          request={() => write('delete', '/v1/access-tokens/{token}', { path: { token: doomed.id } })}
+          request={async () => {
+            const deleted = await write('delete', '/v1/access-tokens/{token}', { path: { token: doomed.id } });
+            noteChange();
+            return deleted;
+          }}
         />
       )}
     </Section>
   );
 }
 
-function CreateTokenPanel({ fingerprint }: { fingerprint: string }): VNode {
-  const projects = useQuery('projects', (signal) => list('/v1/projects', { signal }));
+function CreateTokenPanel({ fingerprint, onCreated }: { fingerprint: string; onCreated: () => void }): VNode {
   const [name, setName] = useState('');
-  const [role, setRole] = useState<AccessRole>('reader');
-  const [chosenProject, setProject] = useState('');
+  const grant = useGrantForm({ cells: currentUser().cells });
   const [days, setDays] = useState('');
-  const [login, setLogin] = useState<string>();
-  const project = (role !== 'administrator' && chosenProject) || undefined;
-
-  // In a list, `default` is not left out of the command. Here it is a limit, and not the default.
-  const limit = project && [project];
+  const [created, setCreated] = useState<{ login: string; token: string }>();
 
   async function submit(): Promise<'stay'> {
     const { members } = await read('/v1/cluster');
     const { id, token } = await write('post', '/v1/access-tokens', {
-      body: { name, role, project, ttl_s: days ? Number(days) * 86_400 : undefined },
+      body: { name, ...grant.body, ttl_s: days ? Number(days) * 86_400 : undefined },
     });
     if (!token) {
       // Only the first response has the secret, and this was a repeated one.
@@ -108,44 +124,41 @@ function CreateTokenPanel({ fingerprint }: { fingerprint: string }): VNode {
     }
     const votersFirst = members.toSorted((a, b) => Number(a.role === 'learner') - Number(b.role === 'learner'));
     const endpoints = votersFirst.slice(0, LOGIN_ENDPOINTS).map((member) => `https://${member.api_addr}`);
-    setLogin(encodeLogin({ endpoints, fingerprint, token, project }));
+    setCreated({ login: encodeLogin({ endpoints, fingerprint, token, project: grant.body.project }), token });
+    onCreated();
     return 'stay';
   }
 
-  if (login) {
+  if (created) {
     return (
       <InfoPanel title={`Login for ${name}`}>
         <Callout
           tone="warn"
           text="Copy this login now. It is not shown again. It works on the sign-in page and with `holm login`."
         />
-        <Copyable label="Login" text={login} />
+        <Copyable label="Login" text={created.login} />
+        <Copyable label="Short secret" text={created.token} />
+        <p class="muted">The short secret also works on the sign-in page, and suits a password manager.</p>
       </InfoPanel>
     );
   }
   return (
     <FormPanel
       title="Create access token"
-      command={holm('access token create', [name || 'NAME'], { role, project: limit, ttl: days && `${days}d` })}
+      command={holm('access token create', [name || 'NAME'], { ...grant.options, ttl: days && `${days}d` })}
       submitLabel="Create token"
       onSubmit={submit}
     >
-      <NameField value={name} onChange={setName} />
-      <SelectField
-        label="Role"
-        value={role}
-        onChange={(chosen) => setRole(chosen as AccessRole)}
-        choices={choicesOf(Object.keys(ROLES))}
-        help={ROLES[role]}
+      <TextField
+        label="Name"
+        value={name}
+        onChange={setName}
+        error={name.includes('@') ? undefined : nameError(name)}
+        help="For a person, use their email address. Removing the person then also deletes this token."
+        required
+        isFirst
       />
-      {role !== 'administrator' && (
-        <SelectField
-          label="Project"
-          value={chosenProject}
-          onChange={setProject}
-          choices={[['', 'All projects'], ...choicesOf(projects.data?.map((one) => one.name) ?? [])]}
-        />
-      )}
+      {grant.fields}
       <SelectField
         label="Expires"
         value={days}

@@ -1,5 +1,6 @@
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { asProblem, type Problem } from '../api/problem';
+import type { ClusterEvent } from '../api/types';
 import { onEvents } from './connection';
 import { Refresher } from './refresher';
 
@@ -21,13 +22,15 @@ export interface QueryOptions<T> {
   isPreview?: boolean;
   /** For filters. The first read waits for a pause in typing. */
   isTyped?: boolean;
+  /** For expensive reads that few events affect. */
+  isChangedBy?: (event: ClusterEvent) => boolean;
 }
 
 /** Reads data, and reads it again after events. `key` identifies the arguments of `load`. Null reads nothing. */
 export function useQuery<T>(
   key: string | null,
   load: (signal: AbortSignal) => Promise<T>,
-  { refreshMs, gapMs, isPreview, isTyped }: QueryOptions<T> = {},
+  { refreshMs, gapMs, isPreview, isTyped, isChangedBy = () => true }: QueryOptions<T> = {},
 ): Query<T> {
   const [result, setResult] = useState<Query<T> & { key?: string }>({});
   const latestLoad = useRef(load);
@@ -49,7 +52,11 @@ export function useQuery<T>(
       }
     }, gapMs);
     const timer = setTimeout(() => refresher.request(), isPreview || isTyped ? TYPING_MS : 0);
-    const unsubscribe = isPreview ? undefined : onEvents(() => refresher.request());
+    const unsubscribe = isPreview
+      ? undefined
+      : onEvents((events) => {
+          if (events === 'unknown' || events.some(isChangedBy)) refresher.request();
+        });
     return () => {
       clearTimeout(timer);
       unsubscribe?.();

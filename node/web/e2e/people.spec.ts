@@ -1,0 +1,80 @@
+import type { Locator, Page } from '@playwright/test';
+import type { Cluster } from './fixtures/cluster';
+import { button, command, expectAccessible, field, goTo, link, notices, submit } from './fixtures/page';
+import { expect, test } from './fixtures/test';
+
+const BEN = 'ben+shop@example.com';
+
+async function openAccess(page: Page, cluster: Cluster): Promise<void> {
+  await page.goto(await cluster.proxy());
+  await goTo(page, 'Access');
+}
+
+/** Names also appear as creators and in the audit log, so this finds a row by its button. */
+function rowWith(page: Page, action: string): Locator {
+  return page.getByRole('row').filter({ has: link(page, action) });
+}
+
+test('removing a person names the tokens that they created @sample', async ({ page, newCluster }) => {
+  const cluster = await newCluster(1);
+  await cluster.close();
+  await openAccess(page, cluster);
+  await link(page, 'Create token').click();
+  await field(page, 'Name').fill(BEN);
+  await field(page, 'Role').selectOption('administrator');
+  await button(page, 'Create token').click();
+  await expect(page.getByRole('figure', { name: 'Short secret' }).getByRole('code')).toHaveText(/^holm_\S+$/);
+  const login = await page.getByRole('figure', { name: 'Login' }).getByRole('code').innerText();
+  await submit(page, 'Done');
+
+  await cluster.sh(`HOLM_TOKEN=${login} holm access token create robot --role support`);
+  await expect(rowWith(page, 'Delete robot').getByRole('cell')).toContainText(['support', BEN, 'None recorded']);
+  await expect(rowWith(page, `Delete ${BEN}`).locator('time')).toBeVisible();
+
+  await link(page, 'Remove a person').click();
+  await field(page, 'Name').fill(BEN);
+  await submit(page, `Remove ${BEN}`);
+  await expect(notices(page).locator('.warn', { hasText: `Removed ${BEN}` })).toContainText(
+    'holm access token delete robot',
+  );
+  await expect(link(page, `Delete ${BEN}`)).toHaveCount(0);
+  await expect(cluster.sh(`HOLM_TOKEN=${login} holm whoami`)).rejects.toThrow();
+  await expect(rowWith(page, `Readmit ${BEN}`)).toContainText('removed');
+  await expectAccessible(page);
+
+  await link(page, `Readmit ${BEN}`).click();
+  await submit(page, `Readmit ${BEN}`);
+  await cluster.sh(`holm access token create ${BEN} --role reader`);
+  await expect(link(page, `Readmit ${BEN}`)).toHaveCount(0);
+});
+
+test('editing a group keeps its limits', async ({ page, newCluster }) => {
+  const [top, cell] = [await newCluster(1), await newCluster(1)];
+  await top.close();
+  await cell.sh(`holm cell join ${await top.sh('holm cell token create')} --name berlin`);
+  await openAccess(page, top);
+  const [name, cells] = ['/shops/Help Desk', 'shop in (berlin,kiel), !test'];
+  await link(page, 'Add group').click();
+  await field(page, 'Name').fill(name);
+  await field(page, 'Project').selectOption('default');
+  await field(page, 'Only cells with these labels').fill('shop=');
+  await button(page, 'Save').click();
+  await expect(page.getByRole('dialog').getByRole('alert')).toContainText('shop=');
+  await field(page, 'Only cells with these labels').fill(cells);
+  await expectAccessible(page);
+  await submit(page, 'Save');
+
+  await link(page, `Edit group ${name}`).click();
+  await field(page, 'Role').selectOption('support');
+  await expect(command(page)).toContainText('--role support');
+  const line = await command(page).innerText();
+  await submit(page, 'Save');
+  const shown = rowWith(page, `Edit group ${name}`).getByRole('cell');
+  await expect(shown).toContainText(['support', 'default', cells]);
+
+  await link(page, `Delete group ${name}`).click();
+  await submit(page, 'Delete group');
+  await expect(shown).toHaveCount(0);
+  await top.sh(line);
+  await expect(shown).toContainText(['support', 'default', cells]);
+});

@@ -1,0 +1,151 @@
+import type { VNode } from 'preact';
+import { read, write } from '../api/client';
+import type { SsoSettings } from '../api/types';
+import { useQuery } from '../live/query';
+import { notify } from '../shell/notices';
+import { panelHref, param } from '../shell/router';
+import { holm } from '../text/command';
+import { words } from '../text/words';
+import { Callout } from '../widgets/callout';
+import { ConfirmPanel } from '../widgets/confirm-panel';
+import { Copyable } from '../widgets/copyable';
+import { useDraft } from '../widgets/draft';
+import { CheckField, TextField } from '../widgets/fields';
+import { TextFileField } from '../widgets/file-fields';
+import { ButtonLink, Facts, Loaded, Section } from '../widgets/page';
+import { FormPanel } from '../widgets/panel';
+
+const PEM_BYTES_MAX = 64 * 1024;
+/** The node waits up to half of this time for the provider. */
+const TEST_LIMIT_MS = 60_000;
+const SIGNS_OUT = 'This signs out everyone who used the present provider. Access tokens keep working.';
+
+export function SingleSignOn(): VNode {
+  const query = useQuery('sso', (signal) => read('/v1/sso', { signal }));
+  const [sso, redirectUri] = [query.data?.sso, query.data?.redirect_uri];
+  return (
+    <Section
+      title="Single sign-on"
+      actions={
+        <>
+          {redirectUri && <ButtonLink href={panelHref('set-sso')} label={sso ? 'Edit provider' : 'Set provider'} />}
+          {sso && <ButtonLink href={panelHref('remove-sso')} label="Remove provider" />}
+        </>
+      }
+    >
+      <Loaded query={query}>
+        {({ warnings }) => (
+          <>
+            {warnings.length > 0 && <Callout tone="warn" text={warnings} />}
+            <Facts
+              facts={{
+                Provider: sso?.issuer ?? 'None',
+                'Client ID': sso?.client_id,
+                'Client secret': sso && (sso.has_client_secret ? 'Stored' : 'None'),
+                Scopes: sso?.scopes.join(' '),
+                'Groups claim': sso?.groups_claim,
+                'Redirect URI': redirectUri ?? 'Set a web name first.',
+              }}
+            />
+          </>
+        )}
+      </Loaded>
+      {redirectUri && param('do') === 'set-sso' && <ProviderPanel present={sso} redirectUri={redirectUri} />}
+      {sso && param('do') === 'remove-sso' && (
+        <ConfirmPanel
+          action="Remove provider"
+          isDestructive
+          command={holm('access sso remove')}
+          notice="Single sign-on is off."
+          request={() => write('delete', '/v1/sso', {})}
+        >
+          <Callout tone="bad" text={SIGNS_OUT} />
+        </ConfirmPanel>
+      )}
+    </Section>
+  );
+}
+
+function ProviderPanel({ present, redirectUri }: { present?: SsoSettings | null; redirectUri: string }): VNode {
+  const { values, bind } = useDraft({
+    issuer: present?.issuer ?? '',
+    client: present?.client_id ?? '',
+    keepsSecret: true,
+    secret: '',
+    scopes: present?.scopes.join(' ') ?? '',
+    claim: present?.groups_claim ?? 'groups',
+    authority: present?.ca_certificate ?? '',
+  });
+  const isSameClient = values.issuer.trim() === present?.issuer && values.client.trim() === present.client_id;
+  const hasSecret = isSameClient && present?.has_client_secret;
+  const keepsSecret = hasSecret && values.keepsSecret;
+  const body = {
+    issuer: values.issuer.trim(),
+    client_id: values.client.trim(),
+    client_secret: keepsSecret ? undefined : values.secret.trim(),
+    ca_certificate: values.authority.trim(),
+    scopes: words(values.scopes),
+    groups_claim: values.claim.trim(),
+  };
+
+  async function submit(): Promise<undefined> {
+    const { warnings } = await write('put', '/v1/sso', { body, limitMs: TEST_LIMIT_MS });
+    notify('Tested and saved the provider.', warnings);
+  }
+
+  return (
+    <FormPanel
+      title="Set provider"
+      command={holm('access sso set', [body.issuer || 'ISSUER'], {
+        'client-id': body.client_id || 'ID',
+        'client-secret-file': !keepsSecret && (hasSecret || body.client_secret) && 'FILE',
+        'ca-certificate': body.ca_certificate && 'CA_FILE',
+        scope: body.scopes,
+        'groups-claim': body.groups_claim,
+      })}
+      submitLabel="Test and save"
+      onSubmit={submit}
+    >
+      <p>First create an OpenID Connect client with this address at your provider.</p>
+      <Copyable label="Redirect URI" text={redirectUri} />
+      <TextField
+        label="Issuer"
+        {...bind('issuer')}
+        required
+        isFirst
+        placeholder="https://id.example.com/realms/shops"
+      />
+      <TextField label="Client ID" {...bind('client')} required />
+      {hasSecret && <CheckField label="Keep the stored secret" {...bind('keepsSecret')} />}
+      {!keepsSecret && (
+        <TextField
+          label="Client secret"
+          type="password"
+          {...bind('secret')}
+          help="Leave this empty for a public client."
+        />
+      )}
+      <details class="more">
+        <summary>Claim, scopes and certificate</summary>
+        <div class="stack">
+          <TextField
+            label="Groups claim"
+            {...bind('claim')}
+            required
+            help="A name, or a path such as `realm_access.roles`."
+          />
+          <TextField label="Scopes" {...bind('scopes')} placeholder="profile email groups" />
+          <TextFileField
+            label="Certificate authority"
+            {...bind('authority')}
+            maxBytes={PEM_BYTES_MAX}
+            help="In PEM format. You need it only if the hosts do not trust the provider's certificate."
+          />
+        </div>
+      </details>
+      {present && !(isSameClient && body.groups_claim === present.groups_claim) && (
+        <Callout tone="warn" text={SIGNS_OUT} />
+      )}
+    </FormPanel>
+  );
+}
