@@ -1,0 +1,77 @@
+//! Tests new settings, as far as that is possible without a person.
+
+use ureq::http::{StatusCode, header};
+
+use crate::attempt::{Attempt, parameter, refusal_in};
+use crate::error::{Error, Result};
+use crate::provider::Provider;
+
+/// Serves as an unknown code, and as a wrong secret. The provider may log it.
+const PROBE: &str = "holm-tests-its-settings";
+/// The errors of an authorization request that do not depend on the person.
+const REGISTRATION_ERRORS: [&str; 4] =
+    ["invalid_request", "invalid_scope", "unauthorized_client", "unsupported_response_type"];
+
+impl Provider {
+    /// The scopes to request. Without any `wanted`, they are the usual ones that the provider offers.
+    pub fn scopes(&self, wanted: &[String]) -> Vec<String> {
+        let mut others: Vec<&str> = wanted.iter().flat_map(|it| it.split_whitespace()).collect();
+        if others.is_empty() {
+            others = vec!["profile", "email"];
+            if let Some(offered) = self.metadata.scopes_supported() {
+                others.extend(["groups", self.settings.groups_claim.as_str()]);
+                others.retain(|scope| offered.iter().any(|it| it.as_str() == *scope));
+            }
+        }
+        others.retain(|scope| *scope != "openid");
+        others.dedup();
+        std::iter::once("openid").chain(others).map(str::to_owned).collect()
+    }
+
+    /// Tests the keys, the client's credentials and its registration. Returns warnings about the tests without a result.
+    ///
+    /// # Errors
+    /// The first fault.
+    pub fn check(&self, attempt: &Attempt, scopes: &[String]) -> Result<Vec<String>> {
+        self.keys()?;
+        let results = [
+            ("the client secret", self.confirm_secret(attempt)?),
+            ("the redirect URI", self.confirm_registration(attempt, scopes)?),
+        ];
+        let unknown = results.into_iter().filter(|(_, is_confirmed)| !is_confirmed);
+        Ok(unknown
+            .map(|(what, _)| format!("the provider did not confirm {what}. Sign in once to test it"))
+            .collect())
+    }
+
+    /// A refused code proves the secret only if the provider examines the secret first.
+    fn confirm_secret(&self, attempt: &Attempt) -> Result<bool> {
+        let secret = self.settings.client_secret.as_deref();
+        match self.exchange(attempt, PROBE, secret) {
+            Err(Error::Code(_)) => Ok(secret.is_none()
+                || matches!(self.exchange(attempt, PROBE, Some(PROBE)), Err(Error::Client(_)))),
+            Err(error) => Err(error),
+            Ok(_) => Ok(false),
+        }
+    }
+
+    fn confirm_registration(&self, attempt: &Attempt, scopes: &[String]) -> Result<bool> {
+        // Only browsers have to reach this page.
+        let Ok(page) = self.transport.get(&self.url(attempt, scopes), "text/html", None) else {
+            return Ok(false);
+        };
+        let redirect_uri = self.settings.redirect_uri.as_str();
+        let request = format!("the redirect URI is {redirect_uri}, and the scopes are {}", scopes.join(" "));
+        if page.status() == StatusCode::BAD_REQUEST {
+            return Err(Error::Registration(request));
+        }
+        let location = page.headers().get(header::LOCATION).and_then(|it| it.to_str().ok());
+        let query =
+            location.and_then(|it| it.strip_prefix(redirect_uri)?.strip_prefix('?')).unwrap_or_default();
+        let is_fault = parameter(query, "error").is_some_and(|it| REGISTRATION_ERRORS.contains(&it.as_str()));
+        match refusal_in(query).filter(|_| is_fault) {
+            Some(refusal) => Err(Error::Registration(format!("{request}, but {refusal}"))),
+            None => Ok(!page.status().is_client_error()),
+        }
+    }
+}

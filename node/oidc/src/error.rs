@@ -1,0 +1,76 @@
+//! The failures of a sign-in, and of the test of new settings.
+
+const QUOTED_CHARS_MAX: usize = 300;
+
+pub(crate) type Result<T> = std::result::Result<T, Error>;
+
+/// Each `String` is untrusted text, which only [`Error::hint`] shows.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+pub enum Error {
+    #[error("{problem}")]
+    Setting { field: &'static str, problem: &'static str },
+    #[error("cannot reach the identity provider")]
+    Unreachable(String),
+    #[error("the identity provider sent an unusable response")]
+    Unusable(String),
+    #[error("the identity provider reports another issuer")]
+    OtherIssuer(String),
+    #[error("the identity provider publishes no usable signing key")]
+    NoKeys,
+    #[error("the identity provider refused the client id or the client secret")]
+    Client(String),
+    #[error("the identity provider refused the client id, the redirect URI or the scopes")]
+    Registration(String),
+    #[error("this sign-in is unknown, or the settings of single sign-on have changed since it began")]
+    UnknownAttempt,
+    #[error("this sign-in took too long and has expired")]
+    ExpiredAttempt,
+    #[error("the response has the wrong state, so it does not belong to this sign-in")]
+    State,
+    #[error("the identity provider did not sign you in")]
+    Denied(String),
+    #[error("the identity provider refused the code, which may have expired or been used already")]
+    Code(String),
+    #[error("the identity provider's token {problem}")]
+    Token { problem: &'static str, cause: String },
+}
+
+impl Error {
+    /// The cause, and the next step.
+    pub fn hint(&self) -> String {
+        let (cause, step) = match self {
+            Self::Setting { .. } => return "`holm access sso set --help` describes the settings".to_owned(),
+            Self::NoKeys => return "select an RSA or elliptic-curve signing key at the provider".to_owned(),
+            Self::UnknownAttempt | Self::ExpiredAttempt | Self::State => return "sign in again".to_owned(),
+            Self::Unreachable(cause) => (
+                cause,
+                "Check that the provider is running, and that the nodes trust its certificate (`--ca-certificate`). \
+                 Access tokens work without the provider",
+            ),
+            Self::Unusable(cause) | Self::OtherIssuer(cause) => {
+                (cause, "Check the issuer's URL and the provider. Access tokens work without the provider")
+            }
+            Self::Client(cause) => (
+                cause,
+                "An administrator can correct them with \
+                 `holm access sso set ISSUER --client-id ID --client-secret-file FILE`",
+            ),
+            Self::Registration(cause) => (cause, "Register them with the provider, or choose others"),
+            Self::Denied(cause) | Self::Code(cause) => (cause, "Sign in again"),
+            Self::Token { cause, .. } => {
+                (cause, "Sign in again. If that fails, check the provider's settings and the clocks")
+            }
+        };
+        format!("{}. {step}", quoted(cause).trim_end_matches(['.', ' ']))
+    }
+}
+
+/// Makes untrusted text safe to show. It loses its backticks, because clients offer the commands between them.
+pub fn quoted(text: &str) -> String {
+    let safe = |c: char| match c {
+        '`' => '\'',
+        c if c.is_ascii_graphic() || c.is_alphanumeric() => c,
+        _ => ' ',
+    };
+    text.chars().take(QUOTED_CHARS_MAX).map(safe).collect()
+}

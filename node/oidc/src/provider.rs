@@ -1,0 +1,250 @@
+//! Discovery, the exchange of a code, and the verification of the ID token.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant, UNIX_EPOCH};
+
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use openidconnect::core::{
+    CoreAuthenticationFlow, CoreClient, CoreClientAuthMethod, CoreErrorResponseType, CoreIdToken,
+    CoreIdTokenVerifier, CoreJsonWebKeySet, CoreProviderMetadata, CoreRequestTokenError, CoreTokenResponse,
+};
+use openidconnect::{
+    AuthType, AuthorizationCode, ClaimsVerificationError, ClientId, ClientSecret, CsrfToken,
+    EndpointMaybeSet, EndpointNotSet, EndpointSet, OAuth2TokenResponse, PkceCodeChallenge, RedirectUrl,
+    RequestTokenError, Scope, TokenUrl, UserInfoUrl,
+};
+use parking_lot::Mutex;
+use serde_json::Value;
+
+use crate::account::Account;
+use crate::attempt::Attempt;
+use crate::error::{Error, Result};
+use crate::transport::Transport;
+
+const DISCOVERY_PATH: &str = "/.well-known/openid-configuration";
+/// Short, so that people are not sent to a provider that has stopped.
+const CACHE_TTL: Duration = Duration::from_secs(2);
+const WRONG_AUDIENCE: &str = "has the wrong audience";
+
+type Client = CoreClient<
+    EndpointSet,
+    EndpointNotSet,
+    EndpointNotSet,
+    EndpointNotSet,
+    EndpointMaybeSet,
+    EndpointMaybeSet,
+>;
+
+/// It has no `Debug`, because it holds a secret.
+#[derive(Clone, PartialEq, Eq)]
+pub struct Settings {
+    pub issuer: String,
+    pub client_id: String,
+    pub client_secret: Option<String>,
+    /// In PEM format. It replaces the authorities of the host.
+    pub ca_certificate: Option<String>,
+    pub groups_claim: String,
+    pub redirect_uri: String,
+}
+
+/// An issuer without the endings that people add or omit when they copy it.
+pub fn base_url(issuer: &str) -> &str {
+    issuer.trim().trim_end_matches('/').trim_end_matches(DISCOVERY_PATH)
+}
+
+/// The latest discovery. Sign-ins can begin without a credential, and must not flood the provider.
+#[derive(Default)]
+pub struct Cache(Mutex<Option<(Instant, Arc<Provider>)>>);
+
+impl Cache {
+    /// # Errors
+    /// As [`Provider::discover`].
+    pub fn provider(&self, settings: Settings) -> Result<Arc<Provider>> {
+        let latest = self.0.lock().clone();
+        if let Some((_, provider)) =
+            latest.filter(|(at, it)| at.elapsed() < CACHE_TTL && it.settings == settings)
+        {
+            return Ok(provider);
+        }
+        let provider = Arc::new(Provider::discover(settings)?);
+        *self.0.lock() = Some((Instant::now(), Arc::clone(&provider)));
+        Ok(provider)
+    }
+}
+
+/// A provider whose endpoints are known.
+pub struct Provider {
+    pub(crate) settings: Settings,
+    pub(crate) transport: Transport,
+    pub(crate) metadata: CoreProviderMetadata,
+    client: Client,
+}
+
+impl Provider {
+    /// # Errors
+    /// When a setting is invalid, or no provider with this issuer responds.
+    pub fn discover(settings: Settings) -> Result<Self> {
+        let base = base_url(&settings.issuer);
+        let transport = Transport::new(base, settings.ca_certificate.as_deref())?;
+        let metadata: CoreProviderMetadata = transport.json(&format!("{base}{DISCOVERY_PATH}"), None)?;
+        let issuer = metadata.issuer().as_str();
+        if issuer.trim_end_matches('/') != base {
+            return Err(Error::OtherIssuer(format!("its issuer is {issuer}")));
+        }
+        let endpoints = [
+            Some(metadata.authorization_endpoint().url()),
+            Some(metadata.jwks_uri().url()),
+            metadata.token_endpoint().map(TokenUrl::url),
+            metadata.userinfo_endpoint().map(UserInfoUrl::url),
+        ];
+        endpoints.into_iter().flatten().try_for_each(|url| transport.check(url))?;
+        let redirect_uri = RedirectUrl::new(settings.redirect_uri.clone())
+            .map_err(|_| Error::Setting { field: "redirect_uri", problem: "is not a valid URL" })?;
+        let client =
+            Client::from_provider_metadata(metadata.clone(), ClientId::new(settings.client_id.clone()), None)
+                .set_redirect_uri(redirect_uri);
+        Ok(Self { settings, transport, metadata, client })
+    }
+
+    /// The issuer as the provider spells it.
+    pub fn issuer(&self) -> &str {
+        self.metadata.issuer().as_str()
+    }
+
+    /// The provider's page for this attempt.
+    pub fn url(&self, attempt: &Attempt, scopes: &[String]) -> String {
+        let (state, nonce) = (CsrfToken::new(attempt.state()), attempt.nonce());
+        let (url, ..) = self
+            .client
+            .authorize_url(CoreAuthenticationFlow::AuthorizationCode, move || state, move || nonce)
+            .add_scopes(scopes.iter().filter(|it| *it != "openid").cloned().map(Scope::new))
+            .set_pkce_challenge(PkceCodeChallenge::from_code_verifier_sha256(&attempt.verifier()))
+            .url();
+        url.into()
+    }
+
+    /// Redeems the code of an attempt. `now` is the time since the Unix epoch.
+    ///
+    /// # Errors
+    /// When the provider fails or refuses the code, or its token is not valid for this attempt.
+    pub fn account(&self, attempt: &Attempt, code: &str, now: Duration) -> Result<Account> {
+        let tokens = self.exchange(attempt, code, self.settings.client_secret.as_deref())?;
+        let id_token = tokens.extra_fields().id_token();
+        let id_token = id_token.ok_or_else(|| Error::Unusable("it sent no ID token".to_owned()))?;
+        let claims = self.verify(id_token, attempt, now)?;
+        let account = Account::of(&[&claims], &self.settings.groups_claim);
+        let is_incomplete = account.groups.is_none() || account.email.is_none();
+        let Some(url) = self.metadata.userinfo_endpoint().filter(|_| is_incomplete) else {
+            return Ok(account);
+        };
+        let info: Value =
+            self.transport.json(url.url().as_str(), Some(tokens.access_token().secret().as_str()))?;
+        if info["sub"] != claims["sub"] {
+            let cause = "the ID token and the user info describe different people".to_owned();
+            return Err(Error::Token { problem: "has the wrong subject", cause });
+        }
+        Ok(Account::of(&[&claims, &info], &self.settings.groups_claim))
+    }
+
+    pub(crate) fn keys(&self) -> Result<CoreJsonWebKeySet> {
+        let document: Value = self.transport.json(self.metadata.jwks_uri().url().as_str(), None)?;
+        let keys = serde_json::from_value::<CoreJsonWebKeySet>(document).ok();
+        keys.filter(|it| !it.keys().is_empty()).ok_or(Error::NoKeys)
+    }
+
+    pub(crate) fn exchange(
+        &self,
+        attempt: &Attempt,
+        code: &str,
+        secret: Option<&str>,
+    ) -> Result<CoreTokenResponse> {
+        let send = |method: AuthType| -> Result<CoreTokenResponse> {
+            let mut client = self.client.clone().set_auth_type(method);
+            if let Some(secret) = secret {
+                client = client.set_client_secret(ClientSecret::new(secret.to_owned()));
+            }
+            let request = client.exchange_code(AuthorizationCode::new(code.to_owned()));
+            let request = request.map_err(|_| Error::Unusable("it has no token endpoint".to_owned()))?;
+            let response = request.set_pkce_verifier(attempt.verifier()).request(&self.transport);
+            response.map_err(|error| exchange_error(error, secret))
+        };
+        // Providers differ in how they decode a secret in the header, but some allow a client no other method.
+        let methods = self.metadata.token_endpoint_auth_methods_supported();
+        if secret.is_some() && methods.is_some_and(|it| it.contains(&CoreClientAuthMethod::ClientSecretPost))
+        {
+            let result = send(AuthType::RequestBody);
+            if !matches!(result, Err(Error::Client(_))) {
+                return result;
+            }
+        }
+        send(AuthType::BasicAuth)
+    }
+
+    /// Returns all claims of a valid token.
+    fn verify(&self, token: &CoreIdToken, attempt: &Attempt, now: Duration) -> Result<Value> {
+        let client_id = self.client.client_id();
+        // This verifier accepts only the provider's own keys, and no signature with the client's secret.
+        let verifier = CoreIdTokenVerifier::new_public_client(
+            client_id.clone(),
+            self.metadata.issuer().clone(),
+            self.keys()?,
+        )
+        .set_allowed_algs(self.metadata.id_token_signing_alg_values_supported().clone())
+        .set_other_audience_verifier_fn(|_| true)
+        .set_time_fn(move || (UNIX_EPOCH + now).into());
+        let claims = token.claims(&verifier, &attempt.nonce()).map_err(token_error)?;
+        let is_ours =
+            claims.authorized_party().map_or(claims.audiences().len() == 1, |party| party == client_id);
+        if !is_ours {
+            let cause = "its claim azp does not name this client".to_owned();
+            return Err(Error::Token { problem: WRONG_AUDIENCE, cause });
+        }
+        let text = token.to_string();
+        let payload = text.split('.').nth(1).and_then(|it| URL_SAFE_NO_PAD.decode(it).ok());
+        let claims = payload.and_then(|it| serde_json::from_slice(&it).ok());
+        claims.ok_or_else(|| Error::Unusable("its ID token is not readable".to_owned()))
+    }
+}
+
+fn exchange_error(error: CoreRequestTokenError<Error>, secret: Option<&str>) -> Error {
+    // A provider may quote the request.
+    let clean = |text: String| match secret {
+        Some(secret) => text.replace(secret, "***"),
+        None => text,
+    };
+    match error {
+        RequestTokenError::Request(error) => error,
+        RequestTokenError::ServerResponse(response) => {
+            let cause = clean(format!("it reports {response}"));
+            match response.error() {
+                CoreErrorResponseType::InvalidClient | CoreErrorResponseType::UnauthorizedClient => {
+                    Error::Client(cause)
+                }
+                // Older versions of Dex report an unknown code as an invalid request.
+                CoreErrorResponseType::InvalidGrant | CoreErrorResponseType::InvalidRequest => {
+                    Error::Code(cause)
+                }
+                _ => Error::Unusable(cause),
+            }
+        }
+        RequestTokenError::Parse(error, _) => {
+            Error::Unusable(clean(format!("its tokens are not readable: {error}")))
+        }
+        RequestTokenError::Other(cause) => Error::Unusable(cause),
+    }
+}
+
+fn token_error(error: ClaimsVerificationError) -> Error {
+    let (problem, cause) = match error {
+        ClaimsVerificationError::Expired(cause) => ("has expired", cause),
+        ClaimsVerificationError::InvalidAudience(cause) => (WRONG_AUDIENCE, cause),
+        ClaimsVerificationError::InvalidIssuer(cause) => ("has the wrong issuer", cause),
+        ClaimsVerificationError::InvalidNonce(cause) => ("has the wrong nonce", cause),
+        ClaimsVerificationError::SignatureVerification(cause) => {
+            ("has no valid signature", cause.to_string())
+        }
+        other => ("is not valid", other.to_string()),
+    };
+    Error::Token { problem, cause }
+}
