@@ -69,6 +69,17 @@ def test_reader_cannot_write(site, operator):
     assert operator.send("POST", "/compute/v2.1/flavors", {}).status_code == 403
 
 
+def test_support_has_only_the_power_actions(site, operator):
+    server = operator.server("till", networks=[{"uuid": operator.network("shop").id}])
+    desk, path = site.user(operator.project, "support"), f"{SERVERS}/{server.id}"
+    assert {role["name"] for role in desk.log_in().json()["token"]["roles"]} == {"support", "reader"}
+    for action in ("rebuild", "createImage", "resize", "revertResize", "removeSecurityGroup"):
+        assert desk.send("POST", f"{path}/action", {action: {}}).status_code == 403, action
+    assert desk.send("DELETE", path).status_code == 403
+    assert desk.send("POST", f"{path}/action", {"os-getConsoleOutput": {}}).status_code == 200
+    assert desk.send("POST", f"{path}/action", {"reboot": {"type": "HARD"}}).status_code == 202
+
+
 def test_wrong_expired_and_revoked_tokens_get_401(site, operator):
     token = operator.log_in().headers["X-Subject-Token"]
     assert operator.send("GET", SERVERS, token=token).status_code == 200

@@ -15,6 +15,19 @@ fn advised(message: &Value) -> &str {
     command.unwrap().strip_prefix("holm ").unwrap()
 }
 
+fn assert_support_cannot_start(site: &Site, vm: &str) {
+    let (_, address) = site.variables.iter().rfind(|(name, _)| *name == "HOLM_ENDPOINTS").unwrap();
+    let agent = ureq::Agent::from(ureq::Agent::config_builder().proxy(None).build());
+    // The CLI creates no token in an open cluster.
+    let create = agent.post(format!("http://{address}/v1/access-tokens")).content_type("application/json");
+    let created = create.send(r#"{"name": "desk", "role": "support"}"#).unwrap();
+    let token: serde_json::Value = serde_json::from_reader(created.into_body().as_reader()).unwrap();
+    let request = agent.post(format!("http://{address}/v1/vms/{vm}/start"));
+    let sent =
+        request.header("authorization", format!("Bearer {}", token["token"].as_str().unwrap())).send_empty();
+    assert!(matches!(sent, Err(ureq::Error::StatusCode(403))), "{sent:?}");
+}
+
 #[test]
 fn site_restore_fails_until_no_vm_awaits_its_data() {
     let Some(mut site) = Site::new(1) else { return };
@@ -46,6 +59,7 @@ fn site_restore_fails_until_no_vm_awaits_its_data() {
         check.contains("VM db has lost its disks") && !check.contains("VM scratch has lost its disks"),
         "{check}"
     );
+    assert_support_cannot_start(&site, "started");
     let warned = String::from_utf8(site.run("vm start started --no-wait").stderr).unwrap();
     assert!(warned.contains(&backup[..8]) && warned.contains("waits for its image debian"), "{warned}");
 

@@ -3,15 +3,24 @@
 use holm_api::{Code, RebootVm, StopVm};
 use holm_model::access::AccessRole;
 use holm_model::vm::{DEFAULT_STOP_TIMEOUT_S, StopMode, Vm, WantPower};
-use holm_model::{Command, State, command, limits};
+use holm_model::{Command, State, command, limits, lost_disks};
 
 use super::change_as;
 use crate::app::Shared;
 use crate::ops::admission::Admitted;
-use crate::ops::{Failure, Intent, Result};
+use crate::ops::{Failure, Intent, READ_TIMEOUT, Result};
 
 /// Starts a VM that is off, or schedules a VM again that found no node.
 pub async fn start(app: &Shared, intent: &Intent, name: &str) -> Result<Admitted> {
+    if intent.caller.role == AccessRole::Support {
+        let published = app.raft.read(READ_TIMEOUT).await?;
+        let (state, vm) = (&published.state, intent.project.find_vm(&published.state, name)?);
+        if lost_disks::describe(state, vm).is_some() && lost_disks::stays_empty(state, vm) {
+            intent
+                .caller
+                .require(AccessRole::Operator, "a start that replaces a lost disk with a new one")?;
+        }
+    }
     let stop = StopMode::Graceful { timeout_s: DEFAULT_STOP_TIMEOUT_S };
     set_power(app, intent, name, WantPower::On, false, stop)
         .await
