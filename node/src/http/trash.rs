@@ -2,8 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use axum::Extension;
 use axum::extract::State;
-use axum::http::StatusCode;
+use axum::http::{HeaderMap, StatusCode};
 use holm_api::{
     EmptyTrashQuery, List, ProjectListQuery, RestoreTrash, TrashEmptied, TrashItem, TrashRestore,
 };
@@ -22,7 +23,9 @@ use super::server::{
     Answer, Change, DeleteRequest, Named, NoBody, ProjectHeader, Query, Route, WriteHeaders, route,
 };
 use crate::app::Shared;
+use crate::listen::Origin;
 use crate::ops::admission::Admitted;
+use crate::ops::trash::quota::RESERVED_HEADER;
 use crate::ops::{self, Caller, Project, Result, Snapshot, node_name, timestamp};
 
 pub fn routes() -> Vec<Route> {
@@ -66,11 +69,15 @@ async fn list(
     responses((status = 202, body = TrashRestore)))]
 async fn restore(
     State(app): State<Shared>,
+    Extension(origin): Extension<Origin>,
+    headers: HeaderMap,
     name: Named,
     Change { body, intent }: Change<RestoreTrash>,
 ) -> Result<Answer<TrashRestore>> {
+    let reserved = headers.get(RESERVED_HEADER).filter(|_| origin == Origin::Top);
+    let reserved = reserved.and_then(|item| item.to_str().ok()?.parse().ok());
     let (item, Admitted { accepted, mut warnings }) =
-        ops::trash::restore(&app, &intent, &name.0, &body).await?;
+        ops::trash::restore(&app, &intent, &name.0, &body, reserved).await?;
     let state = &accepted.published.state;
     let Outcome::Operation(id) = accepted.done.outcome else {
         let first = if let Outcome::Volume(id) = accepted.done.outcome { Some(id) } else { None };

@@ -1,9 +1,12 @@
 //! Finds, restores and deletes the items of the trash.
 
+pub mod quota;
+
 use std::time::Duration;
 
 use holm_api::{Code, RestoreTrash, TrashEmptied};
 use holm_model::access::AccessRole;
+use holm_model::disk_snapshot::{Snapshot, SnapshotState};
 use holm_model::names::split_cell;
 use holm_model::reply::Kind;
 use holm_model::trash::{Cause, Stage, TrashItem};
@@ -70,28 +73,34 @@ pub fn find<'a>(
 
 /// The role support can bring an item back, but cannot replace disks or choose the system that boots with them.
 pub fn check_restore_options(caller: &Caller, body: &RestoreTrash) -> Result<()> {
-    let RestoreTrash { replace_disk, kernel, initramfs, name: _, off: _, image: _ } = body;
+    let RestoreTrash { replace_disk, kernel, initramfs, name: _, off: _, image } = body;
     if *replace_disk {
         caller.require(AccessRole::Operator, "replacing a disk")
-    } else if kernel.is_some() || initramfs.is_some() {
-        caller.require(AccessRole::Operator, "a restore with another kernel or initramfs")
+    } else if image.is_some() || kernel.is_some() || initramfs.is_some() {
+        caller.require(AccessRole::Operator, "a restore with another image, kernel or initramfs")
     } else {
         caller.require(AccessRole::Support, "a restore from the trash")
     }
 }
 
 /// A restore removes the item, and only a VM that returns as itself gets the item's snapshots back.
-fn drops_snapshots(state: &State, item: &TrashItem) -> bool {
+fn check_snapshots(state: &State, caller: &Caller, item: &TrashItem) -> Result<()> {
+    let is_only_copy =
+        |it: &Snapshot| it.state == SnapshotState::Ready && !state.snapshots.contains_key(&it.id);
     let returns = item.root().is_some() && item.vm.as_ref().is_some_and(|vm| !state.vms.contains_key(&vm.id));
-    !returns && item.snapshots.iter().any(|snapshot| !state.snapshots.contains_key(&snapshot.id))
+    if returns || !item.snapshots.iter().any(is_only_copy) {
+        return Ok(());
+    }
+    caller.require(AccessRole::Operator, "a restore that discards the item's snapshots")
 }
 
-/// Begins the restore of an item, in the item's project.
+/// Begins the restore of an item, in the item's project. `reserved` is the item for which the top has reserved its quota.
 pub async fn restore(
     app: &Shared,
     intent: &Intent,
     name: &str,
     body: &RestoreTrash,
+    reserved: Option<TrashId>,
 ) -> Result<(TrashId, Admitted)> {
     check_restore_options(&intent.caller, body)?;
     intent.refuse_if_match()?;
@@ -116,9 +125,7 @@ pub async fn restore(
     }
     let build = |state: &State| {
         let item = find(state, &intent.caller, &intent.project, name, !body.replace_disk)?;
-        if drops_snapshots(state, item) {
-            intent.caller.require(AccessRole::Operator, "a restore that discards the item's snapshots")?;
-        }
+        check_snapshots(state, &intent.caller, item)?;
         let image = |image: &String| {
             images::find_for_vm(state, in_project.project.name(), "image", image).map(|it| it.id)
         };
@@ -147,6 +154,7 @@ pub async fn restore(
             off: body.off,
             image: body.image.as_ref().map(image).transpose()?,
             admitted: None,
+            is_reserved: item.from_top && reserved == Some(item.id),
         }))
     };
     Ok((id, perform_admitted(app, &in_project, Basis::Fresh, &build).await?))
@@ -211,4 +219,28 @@ pub fn require_trash(state: &State) -> Result<()> {
         "the cluster has no trash and no list of orphans until its upgrade is finished",
     )
     .hint("upgrade all nodes, and run `holm cluster upgrade`"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_an_operator_discards_snapshots() {
+        let stored = include_bytes!("../../../raft/model/tests/golden/snapshot-trash.mp");
+        let mut state = holm_model::snapshot::decode(stored).unwrap();
+        let mut item = state.trash.values().next().unwrap().clone();
+        item.disks[0].volume = None;
+        let may = |role, state: &State, item: &TrashItem| {
+            check_snapshots(state, &Caller::new("desk".into(), role, None), item).is_ok()
+        };
+        assert!(!may(AccessRole::Support, &state, &item), "the VM exists, so the item becomes a copy");
+        assert!(may(AccessRole::Operator, &state, &item));
+        assert!(may(AccessRole::Support, &state, &TrashItem { snapshots: Vec::new(), ..item.clone() }));
+
+        state.vms.remove(&item.vm.as_ref().unwrap().id);
+        assert!(may(AccessRole::Support, &state, &item));
+        item.vm = None;
+        assert!(!may(AccessRole::Support, &state, &item), "the item becomes volumes");
+    }
 }

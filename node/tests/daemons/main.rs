@@ -28,6 +28,7 @@ mod disk_smart;
 mod disk_unwritable;
 mod drain;
 mod guest_test;
+mod help_desk;
 mod host_health;
 mod http_bad_input;
 mod http_placement;

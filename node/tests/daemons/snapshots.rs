@@ -213,6 +213,7 @@ async fn support_takes_five_snapshots_through_any_node_and_destroys_nothing() {
         (SNAPSHOTS, json!({})),
         ("/v1/vms/web/snapshots/snap-1/restore", json!({})),
         ("/v1/trash/web/restore", json!({"replace_disk": true})),
+        ("/v1/trash/web/restore", json!({"image": "guest"})),
         ("/v1/trash/web/restore", json!({"kernel": "guest"})),
     ] {
         post(path, body).await.expect(403);

@@ -333,6 +333,7 @@ impl Cx<'_> {
             Command::DeleteSecurityGroup(c) => self.delete_security_group(c),
             Command::UpdateNetwork(c) => self.update_network(c),
             Command::SetOpenStack(c) => self.set_openstack(c),
+            Command::ReserveQuota(c) => self.reserve_quota(c),
             Command::SetWebName(c) => self.set_web_name(c),
             Command::RevokeSession(c) => self.revoke_session(c),
             Command::CreateCredential(c) => self.create_credential(c),

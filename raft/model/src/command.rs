@@ -106,8 +106,8 @@ pub use self::shutdown::{ShutdownChange, ShutdownStep};
 pub use self::site::{SiteChange, SiteReport};
 pub use self::top_link::TopLinkChange;
 pub use self::trash::{
-    AcceptStorage, AdoptOrphan, DeleteOrphan, EmptyTrash, PurgeVm, ReportFiles, ReportTrash, RestoreTrash,
-    TrashContent,
+    AcceptStorage, AdoptOrphan, DeleteOrphan, EmptyTrash, PurgeVm, ReportFiles, ReportTrash, ReserveQuota,
+    RestoreTrash, TrashContent,
 };
 pub use self::upgrade::{ChangeUpgrade, UpgradeDecision, UpgradeReport, UpgradeStep};
 pub use self::vm::{
@@ -374,6 +374,7 @@ pub enum Command {
     ReportScreen(ReportScreen),
     ChangePeople(Box<PeopleChange>),
     SetWebName(SetWebName),
+    ReserveQuota(ReserveQuota),
 }
 
 /// Names the cluster and its first node. Refused when the cluster already has a name.

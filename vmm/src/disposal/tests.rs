@@ -23,6 +23,7 @@ fn item(number: u64, stage: Stage) -> TrashItem {
         since: Timestamp(0),
         began: Revision(number),
         hold: None,
+        from_top: false,
     }
 }
 

@@ -87,7 +87,8 @@ impl Application<'_> {
     async fn restore_deleted_vm(&self, item: &str) -> Result<Vec<String>> {
         let intent = self.order.intent(&self.site.project);
         let (_, admitted) =
-            Box::pin(ops::trash::restore(&self.site.app, &intent, item, &RestoreTrash::default())).await?;
+            Box::pin(ops::trash::restore(&self.site.app, &intent, item, &RestoreTrash::default(), None))
+                .await?;
         let notes = self.site.finish(admitted.accepted).await?;
         Ok([admitted.warnings, notes].concat())
     }

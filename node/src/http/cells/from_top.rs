@@ -21,6 +21,7 @@ use crate::http::server::{Change, LargeChange, NoBody, Route, route};
 use crate::http::vms::create::render;
 use crate::listen::Origin;
 use crate::ops::cells::{arrival, from_top};
+use crate::ops::trash::quota::{self, NEED_PATH, Need};
 use crate::ops::{Caller, Failure, Project, Result, sites, upgrade};
 
 /// Most bytes of what a top writes for all its cells: some ten thousand records of each kind.
@@ -38,6 +39,7 @@ pub fn routes() -> Vec<Route> {
         route!(POST, UNDO_PLAN, plan_undo, Administrator, Cluster),
         route!(POST, HOSTS, take_hosts, Administrator, Cluster),
         route!(POST, HOST_PLAN, plan_hosts, Administrator, Cluster),
+        route!(GET, &format!("{NEED_PATH}/{{item}}"), quota_for_restore, Reader, Project),
         route!(GET, &format!("{VM}/{{vm}}"), describe, Operator, Project),
         route!(POST, &format!("{VM}/{{vm}}"), create, Operator, Project),
         route!(POST, &format!("{VM}/{{vm}}/restore"), restore_copy, Administrator, Cluster),
@@ -223,4 +225,15 @@ async fn give_back(
 ) -> Result<Json<TakenBack>> {
     check(origin)?;
     from_top::give_back(&app, &caller, &project, vm, change.body).await.map(Json)
+}
+
+async fn quota_for_restore(
+    State(app): State<Shared>,
+    Extension(origin): Extension<Origin>,
+    caller: Caller,
+    project: Project,
+    Path(item): Path<String>,
+) -> Result<Json<Option<Need>>> {
+    check(origin)?;
+    quota::need(&app, &caller, &project, &item).await.map(Json)
 }

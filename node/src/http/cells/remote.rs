@@ -4,6 +4,7 @@
 //! those of the cell. The top never responds with `not_found` itself, because a client would conclude that its record is gone.
 
 mod older;
+mod restore;
 mod rules;
 
 use axum::body::{Body, to_bytes};
@@ -65,6 +66,7 @@ async fn serve(State(app): State<Shared>, request: Request) -> Result<Response> 
     match handling {
         Handling::Pass if is_older => Box::pin(older::serve(&app, &cell, &path, &query, request)).await,
         Handling::Pass => send(&app, &cell, &format!("{path}{query}"), request).await,
+        Handling::Restore(item) => Box::pin(restore::serve(app, cell, item, &query, request)).await,
         Handling::Resize(vm) => Box::pin(send_resize(app, cell, vm, &query, request)).await,
     }
 }

@@ -15,8 +15,8 @@ use crate::ops::{Failure, Result};
 
 /// The end of the route's path.
 pub const PATH: &str = "/resize";
-/// Largest body of a resize, in bytes.
-const BODY_MAX: usize = 64 << 10;
+/// Largest body of a request that the top reads before it forwards it, in bytes.
+pub const BODY_MAX: usize = 64 << 10;
 
 pub async fn to_cell(app: Shared, state: Model, vm: CellVm, request: Request) -> Result<Response> {
     Box::pin(with_quota(app.clone(), vm.clone(), request, move |request| {

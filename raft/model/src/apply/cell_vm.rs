@@ -1,10 +1,11 @@
 //! VMs that cells are to run, from the request to the cell's answer.
 
 use crate::apply::context::{Cx, check_expected, invalid, not_found, wrong_state};
+use crate::apply::resize::growth;
 use crate::command::{
-    ChooseCells, CreateCellVms, DeleteCellVm, NewCellVm, NoCell, RefuseCellVm, RetryCellVm,
+    ChooseCells, CreateCellVms, DeleteCellVm, NewCellVm, NoCell, RefuseCellVm, ReserveQuota, RetryCellVm,
 };
-use crate::records::cell_vm::{CellRequest, CellVm};
+use crate::records::cell_vm::{CellRequest, CellVm, ReservedQuota};
 use crate::records::vm::{TaskState, VmMetadata, VmStatus};
 use crate::rules::names::qualified_name;
 use crate::rules::quota::usage_of_size;
@@ -12,6 +13,7 @@ use crate::values::codes;
 use crate::values::id::{Revision, VmId};
 use crate::values::limits;
 use crate::values::reply::{Kind, Outcome, Reason};
+use crate::values::resources::ResourceClass;
 use crate::values::shared::{Scoped, Shared};
 use crate::values::version::Feature;
 
@@ -180,6 +182,31 @@ impl Cx<'_> {
         self.event(Kind::Vm, vm.id, vm.name(), "rescheduling", "");
         self.put_cell_vm(vm);
         Ok(Outcome::Vm(c.vm))
+    }
+
+    pub(super) fn reserve_quota(&mut self, c: &ReserveQuota) -> Result<Outcome, Reason> {
+        self.all_or_nothing(&mut |cx| {
+            let (project, at) = (cx.actor.project.clone(), cx.at);
+            let before = std::mem::take(&mut cx.state.cells.reserved);
+            cx.state.cells.reserved =
+                before.into_iter().filter(|(vm, it)| *vm != c.vm && it.is_in_force(at)).collect();
+            let Some(size) = c.size else { return Ok(Outcome::Nothing) };
+            cx.check_project(&project)?;
+            limits::size(&size)?;
+            // The top still counts a VM whose deletion the cell has not reported.
+            let counted = cx.state.cells.vms().get(&c.vm).map(|vm| usage_of_size(&vm.size));
+            cx.check_quota(&growth(&counted.unwrap_or_default(), &usage_of_size(&size)))?;
+            cx.state.cells.reserved.insert(c.vm, ReservedQuota { project, size, at });
+            Ok(Outcome::Nothing)
+        })
+    }
+
+    pub(super) fn reserved_quota(&self, project: &str, class: &ResourceClass) -> u64 {
+        let cells = &self.state.cells;
+        let open = cells.reserved.iter().filter(|(vm, it)| {
+            it.project == project && it.is_in_force(self.at) && !cells.vms().contains_key(*vm)
+        });
+        open.map(|(_, it)| usage_of_size(&it.size).get(class)).sum()
     }
 
     pub(super) fn cell_vm(&self, id: VmId) -> Result<CellVm, Reason> {

@@ -50,6 +50,7 @@ impl Cx<'_> {
             off: c.off,
             admitted: c.admitted,
             keeps_identity: false,
+            from_top: false,
         };
         self.create_copy(&self.describe_for_clone(c, &source, image), &new)?;
         self.place_one(&Placement { vm: c.id, node, choice: None }).map_err(|reason| match reason {

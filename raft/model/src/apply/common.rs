@@ -216,6 +216,7 @@ impl Cx<'_> {
         self.put_loan(key.clone(), loan);
         for (class, limit) in &limits.0 {
             let used = self.state.usage.get(&c.project).map_or(0, |usage| usage.get(class));
+            let used = used.saturating_add(self.reserved_quota(&c.project, class));
             let lent = self.state.cells.lent_and_unused(&c.project, class);
             let is_more =
                 c.amounts.get(class).is_some_and(|more| more.unwrap_or(0) > before.amount.get(class));

@@ -9,6 +9,7 @@ mod identity;
 mod tests;
 
 use crate::apply::context::Cx;
+use crate::apply::policy::{add, subtract};
 use crate::apply::resize::growth;
 use crate::command::{CreateVm, NewGuest, NewPort};
 use crate::records::description::VmDescription;
@@ -30,6 +31,8 @@ pub(super) struct Described {
     pub admitted: Option<Revision>,
     /// Whether the VM replaces the described one. Otherwise it is a copy that can run at the same time.
     pub keeps_identity: bool,
+    /// As in [`CreateVm`].
+    pub from_top: bool,
 }
 
 impl Cx<'_> {
@@ -142,7 +145,7 @@ impl Cx<'_> {
                 iso: None,
                 second_iso: None,
             },
-            from_top: false,
+            from_top: new.from_top,
         })?;
         let mut vm = self.vm(new.id)?;
         if self.knows(8) {
@@ -169,7 +172,12 @@ impl Cx<'_> {
         if needed != used {
             let more = growth(&used, &needed);
             self.check_quota(&more)?;
-            self.check_lent(&more)?;
+            if vm.from_top {
+                add(&mut self.state.usage_from_top, &vm.project, &needed);
+                subtract(&mut self.state.usage_from_top, &vm.project, &used);
+            } else {
+                self.check_lent(&more)?;
+            }
             self.use_quota(&vm.project, &needed);
             self.free_quota(&vm.project, &used);
         }

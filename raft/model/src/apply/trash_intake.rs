@@ -11,6 +11,7 @@ use crate::records::trash::{Cause, Source, Stage, TrashItem, TrashedDisk, Trashe
 use crate::records::vm::{Claim, Vm, VmStatus};
 use crate::records::volume::Volume;
 use crate::values::id::{DiskId, NodeId, Revision, TrashId, VmId, VolumeId};
+use crate::values::version::Feature;
 
 /// The files of a VM that leave one node.
 pub(super) struct Leaving {
@@ -125,6 +126,7 @@ impl Cx<'_> {
             project: vm.project.clone(),
             name: vm.name.clone(),
             keeps: leaving.keeps,
+            from_top: vm.from_top && self.supports(Feature::RestoreQuota),
             vm: leaving.keeps.then(|| {
                 let described = self.state.describe(vm);
                 Box::new(VmDescription { is_on: described.is_on || vm.root.was_on, ..described })
@@ -163,6 +165,7 @@ impl Cx<'_> {
             since: self.at,
             began: self.revision,
             hold: None,
+            from_top: false,
         }
     }
 

@@ -105,8 +105,14 @@ impl Cx<'_> {
         described.spec.size.disk_gib = size_gib;
         described.spec.node = described.spec.node.map(|_| item.node);
         let name = c.name.clone().unwrap_or_else(|| described.name.clone());
-        let new =
-            Described { id, name, off: c.off || !described.is_on, admitted: c.admitted, keeps_identity };
+        let new = Described {
+            id,
+            name,
+            off: c.off || !described.is_on,
+            admitted: c.admitted,
+            keeps_identity,
+            from_top: c.is_reserved && item.from_top && keeps_identity,
+        };
         let mut notes = self.create_described(&described, &new)?;
         self.place_on(id, item.node)?;
         let mut vm = self.vm(id)?;

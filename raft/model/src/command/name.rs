@@ -149,6 +149,7 @@ impl Command {
             Self::DeleteSecurityGroup(_) => "DeleteSecurityGroup",
             Self::UpdateNetwork(_) => "UpdateNetwork",
             Self::SetOpenStack(_) => "SetOpenStack",
+            Self::ReserveQuota(_) => "ReserveQuota",
             Self::SetWebName(_) => "SetWebName",
             Self::RevokeSession(_) => "RevokeSession",
             Self::CreateCredential(_) => "CreateCredential",

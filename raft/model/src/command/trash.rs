@@ -6,6 +6,7 @@ use uuid::Uuid;
 use crate::command::vm::CreateVm;
 use crate::records::node_files::{FoundDisk, NodeFiles};
 use crate::values::id::{BootId, ImageId, NodeId, Revision, SnapshotId, TrashId, VmId};
+use crate::values::resources::Size;
 
 /// Deletes a VM without the trash.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -32,6 +33,17 @@ pub struct RestoreTrash {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub initramfs: Option<ImageId>,
     pub admitted: Option<Revision>,
+    /// Whether the top has reserved its quota for the item's VM.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_reserved: bool,
+}
+
+/// On a top: reserves quota of the actor's project for a VM that returns from a cell's trash, until the cell reports it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ReserveQuota {
+    pub vm: VmId,
+    /// None ends the reservation.
+    pub size: Option<Size>,
 }
 
 /// Deletes items permanently.

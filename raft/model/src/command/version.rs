@@ -22,6 +22,8 @@ impl Command {
         }
         match self {
             Self::SetCd(_) | Self::ReportScreen(_) => Feature::Screen.version(),
+            Self::ReserveQuota(_) => Feature::RestoreQuota.version(),
+            Self::RestoreTrash(it) if it.is_reserved => Feature::RestoreQuota.version(),
             Self::SetWebName(_) => Feature::WebName.version(),
             _ if self.has_screen_fields() => Feature::Screen.version(),
             Self::ChangePeople(_) => Feature::People.version(),

@@ -85,6 +85,23 @@ pub struct CellVm {
     pub revision: Revision,
 }
 
+/// Quota that is kept for a VM which its cell has not reported yet.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ReservedQuota {
+    pub project: String,
+    pub size: Size,
+    pub at: Timestamp,
+}
+
+impl ReservedQuota {
+    /// Ends a reservation whose request may never have reached the cell.
+    pub const LIFETIME_MS: u64 = 10 * 60_000;
+
+    pub fn is_in_force(&self, now: Timestamp) -> bool {
+        now.0.abs_diff(self.at.0) < Self::LIFETIME_MS
+    }
+}
+
 /// A network interface of a VM of a cell. The top does not have the cell's networks, so it stores their names.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CellPort {

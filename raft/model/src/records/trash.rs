@@ -50,6 +50,9 @@ pub struct TrashItem {
     pub began: Revision,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub hold: Option<Hold>,
+    /// Whether the VM counted against the quota of the top, and not against a lent share.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub from_top: bool,
 }
 
 /// Delays the expiry of the disks that a rollout or its undo has removed.

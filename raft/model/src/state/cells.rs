@@ -6,7 +6,7 @@ use imbl::{OrdMap, OrdSet};
 use serde::{Deserialize, Serialize};
 
 use crate::records::cell::{Amounts, AsOf, Cell, Loan};
-use crate::records::cell_vm::CellVm;
+use crate::records::cell_vm::{CellVm, ReservedQuota};
 use crate::state::replicated::State;
 use crate::state::table::Table;
 use crate::values::codes;
@@ -41,6 +41,8 @@ pub struct Cells {
     /// Revision at which records last changed that cells copy.
     #[serde(default, skip_serializing_if = "is_never")]
     pub common_changed: Revision,
+    #[serde(default, skip_serializing_if = "OrdMap::is_empty")]
+    pub reserved: OrdMap<VmId, ReservedQuota>,
 }
 
 fn is_never(revision: &Revision) -> bool {
@@ -113,7 +115,7 @@ pub enum FoundInCells<'a> {
 impl Cells {
     /// Whether the cluster has no cell, and no VM that was meant for one.
     pub fn is_empty(&self) -> bool {
-        self.cells.is_empty() && self.vms.is_empty()
+        self.cells.is_empty() && self.vms.is_empty() && self.reserved.is_empty()
     }
 
     pub fn vms(&self) -> &Table<VmId, CellVm> {
@@ -232,6 +234,9 @@ impl Cells {
     /// Stores a VM in place of its earlier record, and gives that back.
     pub(crate) fn put(&mut self, vm: CellVm) -> Option<CellVm> {
         let before = self.take(vm.id);
+        if before.is_none() {
+            self.reserved.remove(&vm.id);
+        }
         self.count(&vm, true);
         self.vms.insert(vm.id, vm);
         before
@@ -304,6 +309,7 @@ impl Cells {
             cells: self.cells.clone(),
             vms: self.vms.clone(),
             loans: self.loans.clone(),
+            reserved: self.reserved.clone(),
             common_changed: self.common_changed,
             ..Self::default()
         };

@@ -69,6 +69,8 @@ pub enum Feature {
     TrashHolds,
     /// A top can create VMs of the same name in different cells.
     NamesPerCell,
+    /// A VM that a top has created returns from the trash within the top's quota.
+    RestoreQuota,
     /// A VM has a readiness check.
     Readiness,
     /// A backup that does not fit into its store releases its upload, and ends no grace period.
@@ -103,6 +105,7 @@ impl Feature {
             | Self::RolloutResults
             | Self::TrashHolds
             | Self::NamesPerCell
+            | Self::RestoreQuota
             | Self::Readiness
             | Self::FullStores
             | Self::WebName

@@ -176,6 +176,7 @@ pub fn samples() -> Vec<Command> {
             | Command::ChangeWorkflow(_)
             | Command::ChangeAdoption(_)
             | Command::SetWebName(_)
+            | Command::ReserveQuota(_)
             | Command::PurgeVm(_)
             | Command::PurgeVolume(_)
             | Command::RestoreTrash(_)

@@ -17,6 +17,7 @@ use super::{committed, entry, epoch, networks, uuid, vm, vm_actions, volumes};
 
 const ITEM: TrashId = TrashId(uuid::Uuid::from_u128(70));
 const NODE: NodeId = NodeId(1);
+const SIZE: resources::Size = resources::Size { vcpus: 2, memory_mib: 512, disk_gib: 20 };
 
 fn files() -> NodeFiles {
     let (volume, snapshot) = (VolumeId(uuid(16)), SnapshotId(uuid(90)));
@@ -56,6 +57,7 @@ pub fn commands() -> Vec<Command> {
         Command::PurgeVm(PurgeVm { vm: vm(), expected }),
         Command::PurgeVolume(DeleteVolume { id: VolumeId(uuid(16)), expected }),
         Command::RestoreTrash(RestoreTrash {
+            is_reserved: false,
             kernel: None,
             initramfs: None,
             item: ITEM,
@@ -88,6 +90,7 @@ pub fn commands() -> Vec<Command> {
         }),
         Command::DeleteOrphan(DeleteOrphan { node: NODE, orphan: uuid(1), force: true }),
         Command::AcceptStorage(AcceptStorage { node: NODE }),
+        Command::ReserveQuota(ReserveQuota { vm: vm(), size: Some(SIZE) }),
     ]
 }
 
@@ -169,6 +172,7 @@ fn item(state: &State, number: u128, source: Source) -> TrashItem {
         since: Timestamp(6),
         began: Revision(4),
         hold: None,
+        from_top: false,
     }
 }
 
@@ -295,4 +299,20 @@ fn snapshot_with_held_items_is_read_and_written_unchanged() {
         state.trash.insert(held.id, held);
     }
     super::cells::check("snapshot-held-trash.mp", &state);
+}
+
+#[test]
+fn reserved_quota_needs_version_9_and_is_written_unchanged() {
+    let Command::RestoreTrash(restore) = commands().remove(2) else { unreachable!() };
+    super::screens::check("reserved", Command::RestoreTrash(RestoreTrash { is_reserved: true, ..restore }));
+
+    let cluster = super::samples().into_iter().take(1);
+    let mut state = state_under(
+        10,
+        cluster.chain([networks::disk_image(), vm_actions::create(), volumes::local_volume(16)]),
+    );
+    state.trash.insert(ITEM, TrashItem { from_top: true, ..item(&state, 70, Source::Volumes) });
+    let reserved = cell_vm::ReservedQuota { project: "default".into(), size: SIZE, at: Timestamp(5) };
+    state.cells.reserved.insert(vm(), reserved);
+    check("snapshot-reserved-quota.mp", &state);
 }

@@ -90,6 +90,7 @@ pub fn command(TrashStep { target, action, variant }: TrashStep, state: &State, 
             Command::ReportTrash(ReportTrash { found: vec![lost], ..report })
         }
         6..=9 => Command::RestoreTrash(RestoreTrash {
+            is_reserved: false,
             kernel: None,
             initramfs: None,
             item: id,

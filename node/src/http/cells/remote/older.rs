@@ -1,8 +1,6 @@
 //! The checks that a cell before cluster version 9 may lack. The top makes them before it relays a request.
 
-use axum::body::Body;
-use axum::extract::{FromRequest, Request};
-use axum::http::{HeaderValue, header};
+use axum::extract::Request;
 use axum::response::Response;
 use holm_api::{Image, RestoreTrash};
 use holm_model::access::AccessRole;
@@ -12,8 +10,7 @@ use super::{away, json_of, lookup, send};
 use crate::app::Shared;
 use crate::http::cells::caller::too_old;
 use crate::http::cells::relay::edited;
-use crate::http::server::Change;
-use crate::ops::{Caller, Result, images, trash};
+use crate::ops::{Caller, Result, images};
 
 pub async fn serve(app: &Shared, cell: &Cell, path: &str, query: &str, request: Request) -> Result<Response> {
     let caller = Caller::of(request.extensions())?;
@@ -27,30 +24,21 @@ pub async fn serve(app: &Shared, cell: &Cell, path: &str, query: &str, request: 
             })
             .await
         }
-        ("POST", ["trash", _, "restore"]) if caller.role == AccessRole::Support => {
-            let request = checked_restore(app, cell, request).await?;
-            send(app, cell, &target, request).await
-        }
         ("GET" | "HEAD", ["images", image, "data"]) => download(app, cell, image, query, request).await,
         _ => send(app, cell, &target, request).await,
     }
 }
 
-/// Turns a restore that the role support may make into an operator's request, with exactly the body that was checked.
-async fn checked_restore(app: &Shared, cell: &Cell, request: Request) -> Result<Request> {
-    let (mut parts, body) = request.into_parts();
-    let copy = Request::from_parts(parts.clone(), body);
-    let Change { body, intent } = Change::<RestoreTrash>::from_request(copy, app).await?;
-    trash::check_restore_options(&intent.caller, &body)?;
+/// The operator who stands for the role support in a restore that it may make.
+pub fn restorer(cell: &Cell, caller: Caller, body: &RestoreTrash) -> Result<Caller> {
+    if caller.role != AccessRole::Support {
+        return Ok(caller);
+    }
     // Only the cell knows whether this would discard the item's snapshots.
     if body.name.is_some() {
         return Err(too_old(cell, "a restore under another name"));
     }
-    let bytes = serde_json::to_vec(&body).expect("request types are plain data");
-    parts.headers.insert(header::CONTENT_LENGTH, HeaderValue::from(bytes.len()));
-    parts.headers.insert(header::CONTENT_TYPE, HeaderValue::from_static("application/json"));
-    parts.extensions.insert(Caller { role: AccessRole::Operator, ..intent.caller });
-    Ok(Request::from_parts(parts, Body::from(bytes)))
+    Ok(Caller { role: AccessRole::Operator, ..caller })
 }
 
 /// Requests the file by its id, because the name may meanwhile belong to another image.

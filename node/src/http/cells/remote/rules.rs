@@ -10,6 +10,8 @@ pub enum Handling<'a> {
     Pass,
     /// The top must first count the growth of this VM against its quota.
     Resize(&'a str),
+    /// The restore of this item of the trash may need the top's quota.
+    Restore(&'a str),
 }
 
 /// `path` is not decoded, exactly as the cell's router will match it. `is_closed`: the top accepts only TLS.
@@ -31,6 +33,7 @@ pub fn handling<'a>(method: &Method, path: &'a str, is_closed: bool) -> Result<H
              first, or make the backup on a node of the cell"
         }
         ["v1", "vms", vm, "resize"] if *method == Method::POST => return Ok(Handling::Resize(vm)),
+        ["v1", "trash", item, "restore"] if *method == Method::POST => return Ok(Handling::Restore(item)),
         ["v1", ..] | ["health" | "metrics" | "openapi.json"] => return Ok(Handling::Pass),
         _ => "use a path below /v1, or /health, /metrics or /openapi.json",
     };

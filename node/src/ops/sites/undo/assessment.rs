@@ -98,6 +98,7 @@ pub fn restore_command(state: &State, project: &Project, step: &Step, trashed: T
     let initramfs =
         created.and_then(|(was, vm)| if_deleted("initramfs", was.spec.initramfs, vm.initramfs.as_ref()));
     Ok(Command::RestoreTrash(RestoreTrash {
+        is_reserved: false,
         kernel: kernel.transpose()?,
         initramfs: initramfs.transpose()?,
         item: trashed.item,

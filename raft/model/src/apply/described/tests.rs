@@ -91,7 +91,14 @@ fn create(
         rules: RULES,
         events: Vec::new(),
     };
-    let new = Described { id: NEW, name: "again".into(), off: false, admitted: None, keeps_identity };
+    let new = Described {
+        id: NEW,
+        name: "again".into(),
+        off: false,
+        admitted: None,
+        keeps_identity,
+        from_top: false,
+    };
     let messages = cx.create_described(described, &new).unwrap();
     let codes = messages.iter().map(|message| message.as_coded().unwrap().code().to_owned());
     (state.describe(&state.vms[&NEW]), codes.collect())

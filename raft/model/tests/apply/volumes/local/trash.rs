@@ -1,5 +1,6 @@
 //! The record of a root disk, and the items that its files get in the trash.
 
+use holm_model::cell_vm::ReservedQuota;
 use holm_model::node_files::{FoundDisk, NodeFiles};
 use holm_model::trash::{Cause, Stage};
 
@@ -49,6 +50,7 @@ fn deleted() -> (State, TrashId) {
 
 fn restore(item: TrashId) -> Command {
     Command::RestoreTrash(RestoreTrash {
+        is_reserved: false,
         kernel: None,
         initramfs: None,
         item,
@@ -259,4 +261,23 @@ fn orphan_without_a_disk_is_not_adopted_and_blocks_migrations_to_its_node() {
     assert_refused(&mut state, adopt, "without its root disk");
     let refusal = migration::check_destination(&state, &state.vms[&vm_id(1)], &state.nodes[&NodeId(2)]);
     assert_eq!(refusal.unwrap_err().0, "Orphans");
+}
+
+#[test]
+fn reserved_quota_is_unavailable_until_it_is_returned_or_expires() {
+    let (mut state, item) = deleted();
+    let size = state.trash[&item].vm.as_ref().unwrap().spec.size;
+    state
+        .quotas
+        .insert("default".into(), [(ResourceClass::Vcpu, u64::from(size.vcpus))].into_iter().collect());
+    let reserve = |n, size| Command::ReserveQuota(ReserveQuota { vm: vm_id(n), size });
+    tell(&mut state, reserve(2, Some(size))).unwrap();
+    tell(&mut state, reserve(2, Some(size))).expect("a repetition counts once");
+    for command in [reserve(3, Some(size)), restore(item)] {
+        assert_refused(&mut state, command, "VCPU");
+    }
+    tell(&mut state, reserve(2, None)).unwrap();
+    tell(&mut state, reserve(3, Some(size))).unwrap();
+    state.cells.reserved.get_mut(&vm_id(3)).unwrap().at.0 += 2 * ReservedQuota::LIFETIME_MS;
+    tell(&mut state, restore(item)).unwrap();
 }
