@@ -94,7 +94,7 @@ export function Unreachable({ problem }: { problem: Problem }): VNode {
       <ProblemCallout problem={problem} />
       {!isFinal && <p class="muted">This page keeps trying.</p>}
       {remoteCell && (
-        <a class="button" href="/ui/cells">
+        <a class="button" href="/ui/">
           Back to the top
         </a>
       )}
