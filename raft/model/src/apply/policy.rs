@@ -73,8 +73,8 @@ impl Cx<'_> {
         let Some(limits) = self.state.quotas.get(project) else { return Ok(()) };
         let usage = self.state.usage.get(project);
         for (class, wanted) in &more.0 {
-            let used =
-                usage.map_or(0, |usage| usage.get(class)).saturating_add(self.reserved_quota(project, class));
+            let used = usage.map_or(0, |usage| usage.get(class));
+            let used = used.saturating_add(self.reserved_quota(project, class));
             let Some(limit) = limits.0.get(class).copied() else { continue };
             if used.saturating_add(*wanted) > limit {
                 let (project, class) = (project.clone(), class.to_string());
