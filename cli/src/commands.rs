@@ -8,6 +8,7 @@ mod alert;
 mod az;
 mod backup;
 mod cell;
+mod cell_limit;
 mod check;
 mod cluster;
 pub mod completion;
@@ -156,6 +157,7 @@ pub async fn run(cli: Cli, version: &'static str) -> Result<(), Error> {
             if let Noun::Trash(verb) = &noun {
                 trash::choose_cell(&mut global, verb).boxed_local().await?;
             }
+            cell_limit::choose_cell(&mut global, &noun).boxed_local().await?;
             let cx = Context::new(&global)?;
             let outcome = Box::pin(run_with_cluster(&cx, noun)).await;
             login::follow_authority(cx.context.as_deref(), &cx.client);

@@ -5,7 +5,7 @@ mod target;
 use holm_api::{Alert, AlertListQuery, AlertPolicy, AlertState, AlertTarget, ListQuery, PatchAlertPolicy};
 use hyper::Method;
 
-use super::Context;
+use super::{Context, cell_limit};
 use crate::args::alert::{PolicyVerb, SetPolicy, Verb};
 use crate::error::Error;
 use crate::output::note;
@@ -25,6 +25,9 @@ pub async fn run(cx: &Context, verb: Verb) -> Result<(), Error> {
 async fn list(cx: &Context, all: bool) -> Result<(), Error> {
     let query = AlertListQuery { state: (!all).then_some(AlertState::Firing), ..AlertListQuery::default() };
     let alerts: Vec<Alert> = cx.client.list("/v1/alerts", &query).await?;
+    if cell_limit::applies(&cx.client).await? {
+        return cx.output.list(&alerts);
+    }
     let targets = targets(cx).await?;
     cx.output.list(&alerts)?;
     warn_about(&targets);

@@ -55,18 +55,14 @@ pub async fn run(cx: &Context) -> Result<(), Error> {
         return report(cx, &checked.findings, &nodes);
     }
     let begun = Instant::now();
-    let mut observed = match collect::all(&cx.client).await {
-        // A caller that is limited to cells cannot see the top's nodes, so the top checks those cells.
-        Err(Error::Problem(problem)) if problem.code == Code::Forbidden => {
-            let checked = cx.client.get::<CheckReport>("/v1/check").await;
-            return report(cx, &checked.map_err(|_| Error::Problem(problem))?.findings, &[]);
+    let mut observed = loop {
+        match collect::all(&cx.client).await? {
+            None => return report(cx, &cx.client.get::<CheckReport>("/v1/check").await?.findings, &[]),
+            Some(observed) if !observed.awaits_nodes() || begun.elapsed() >= START_LIMIT => break observed,
+            Some(_) => {}
         }
-        observed => observed?,
-    };
-    while observed.awaits_nodes() && begun.elapsed() < START_LIMIT {
         sleep(Duration::from_millis(250)).await;
-        observed = collect::all(&cx.client).await?;
-    }
+    };
     if let Some(cluster) = observed.cluster.as_ref().filter(|_| observed.quorum.is_ok()) {
         addresses::store(cx, cluster);
         if cx.client.has_login_endpoints() {

@@ -15,6 +15,7 @@ use tokio::time::sleep;
 use crate::client::credentials::Credentials;
 use crate::client::endpoint::DEFAULT_PORT;
 use crate::client::{Client, Endpoint, health, path};
+use crate::commands::cell_limit;
 use crate::error::Error;
 use crate::login::Fingerprint;
 use crate::output::record::name_among_all;
@@ -26,11 +27,11 @@ const LIMIT: Duration = Duration::from_secs(3);
 const COMPARISONS: usize = 20;
 const COMPARISON_PAUSE: Duration = Duration::from_millis(100);
 
-/// Queries everything.
+/// Queries everything. None if the caller is limited to cells, and so cannot see the nodes.
 ///
 /// # Errors
 /// When no endpoint answers at all.
-pub async fn all(client: &Client) -> Result<Observations, Error> {
+pub async fn all(client: &Client) -> Result<Option<Observations>, Error> {
     let endpoints = join_all(client.endpoints().iter().map(|endpoint| async move {
         (endpoint.to_string(), health::of(endpoint, LIMIT).await.map(|report| report.health))
     }));
@@ -39,6 +40,9 @@ pub async fn all(client: &Client) -> Result<Observations, Error> {
         // The client's own error message for this is the best one.
         let once = Client::new(client.endpoints().to_vec()).with_retry_limit(LIMIT);
         once.get::<Cluster>("/v1/cluster?consistency=stale").await?;
+    }
+    if cell_limit::applies(client).await.unwrap_or(false) {
+        return Ok(None);
     }
     let contacted = endpoints.iter().filter_map(|(_, answer)| answer.as_ref().ok().cloned()).collect();
     let stale = ListQuery { consistency: holm_api::Consistency::Stale, ..ListQuery::default() };
@@ -112,7 +116,7 @@ pub async fn all(client: &Client) -> Result<Observations, Error> {
         .filter_map(|(node, _)| template.sibling(&node.api_addr).ok())
         .collect();
     observed.checkpoints = checkpoints(reachable).await;
-    Ok(Observations { unread: unread.0, ..observed })
+    Ok(Some(Observations { unread: unread.0, ..observed }))
 }
 
 /// The part of `GET /v1/check` that is the same in all releases.

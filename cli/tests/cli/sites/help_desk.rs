@@ -30,6 +30,7 @@ fn support_restores_and_reboots_only_in_its_own_cell() {
 
     log_in(&mut top, &root, "desk --role support --project default --cells region=north");
     assert_eq!(top.list("trash list till@berlin").len(), 1);
+    assert_eq!(top.list("trash list").len(), 1);
     assert_eq!(top.list("trash list other@berlin").len(), 0);
     top.bad("trash empty till@berlin", &["requires the role operator"]);
     top.bad("trash restore till@paris", &["no access to a cell named `paris`"]);
@@ -39,8 +40,19 @@ fn support_restores_and_reboots_only_in_its_own_cell() {
     top.bad("--in-cell berlin vm delete till", &["requires the role operator"]);
     top.bad("--in-cell berlin node list", &["all projects"]);
 
+    log_in(&mut top, &root, "nora --role support --cells region=north");
+    top.good("vm show till");
+    top.good("cluster status");
+    for noun in ["vm", "cell", "alert", "snapshot", "trash", "operation", "rollout", "image"] {
+        top.good(&format!("{noun} list"));
+    }
+    let checked = String::from_utf8(top.run("check").stdout).unwrap();
+    assert!(checked.contains("cell"), "{checked}");
+
     let login = std::mem::take(&mut top.variables);
     top.good(&format!("{root} cell label berlin region=south"));
+    let records = top.list(&format!("{root} access audit --actor nora"));
+    assert!(records.iter().all(|it| it["status"] != 403), "{records:?}");
     top.variables = login;
     top.bad("--in-cell berlin vm list", &["no access to a cell named `berlin`"]);
 }
