@@ -40,6 +40,7 @@ pub fn find_readable<'a>(state: &'a Model, project: &Project, name: &str) -> Res
     let image = project.visible(state.find_image(known, name), |image| &image.project);
     image
         .or_else(|| state.find_usable_image(known, name))
+        .filter(|image| !download::is_withheld(state, project, image))
         .ok_or_else(|| Failure::not_found(Kind::Image, name))
 }
 

@@ -3,10 +3,12 @@
 use http_body_util::BodyExt;
 use hyper::Method;
 use serde_json::{Value, json};
+use tokio::io::AsyncReadExt;
 
 use crate::access::Person;
 use crate::cells::{top_with_cells, vm};
 use crate::daemon::{Daemon, PATIENCE};
+use crate::image_rights::{download, import};
 
 fn token(name: &str, role: &str, region: &str) -> Value {
     json!({"name": name, "role": role, "cells": [{"key": "region", "operator": "In", "values": [region]}]})
@@ -34,7 +36,10 @@ async fn caller_sees_and_changes_only_its_cells() {
     let (top, _cells, nora) = regions().await;
     let mut hidden = vec!["munich".to_owned()];
     for name in ["office@test", "safe@munich"] {
-        let id = top.post("/v1/vms", vm(name)).await.expect(202).json["id"].as_str().unwrap().to_owned();
+        let created = top.post("/v1/vms", vm(name)).await.expect(202);
+        let id = created.json["id"].as_str().unwrap().to_owned();
+        let waited = nora.get(&top, created.header("holm-wait")).await.expect(200).json;
+        assert!(waited.to_string().contains("no record of the result"), "{waited}");
         for path in [format!("/v1/vms/{name}"), format!("/v1/vms/{id}"), format!("/v1/vms/{id}/log")] {
             nora.get(&top, &path).await.expect(404);
         }
@@ -105,6 +110,14 @@ async fn rollouts_and_waiting_vms_stay_within_the_limit() {
     let sven = Person::new(&top, token("sven", "reader", "south")).await;
     assert_eq!(column(&sven.get(&top, "/v1/rollouts").await.json["items"], "id"), ["1"]);
 
+    let plan = nora.ask(&top, Method::POST, "/v1/host-rollout-plan", json!({"reboot": "pending"})).await;
+    assert_eq!(column(&plan.expect(200).json["cells"], "cell"), ["berlin"]);
+    let foreign = json!({"reboot": "pending", "cells": [{"cell": "munich"}]});
+    assert_eq!(
+        nora.ask(&top, Method::POST, "/v1/host-rollouts", foreign).await.json["code"],
+        "unknown_reference"
+    );
+
     let huge = json!({"name": "huge", "image": "guest", "vcpus": 1, "memory_mib": 1 << 20, "disk_gib": 1});
     nora.ask(&top, Method::POST, "/v1/vms", huge).await.expect(202);
     top.delete("/v1/cells/berlin?confirm_cell_gone=true").await.expect(202);
@@ -141,4 +154,73 @@ async fn limited_administrator_cannot_reach_the_top_or_wider_tokens() {
     nora.ask(&top, Method::POST, "/v1/access-tokens", token("desk", "support", "north")).await.expect(201);
     assert_eq!(column(&nora.get(&top, "/v1/access-tokens").await.json["items"], "name"), ["desk", "nora"]);
     nora.ask(&top, Method::DELETE, "/v1/access-tokens/desk", Value::Null).await.expect(202);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn private_image_stays_on_the_top_until_it_is_pushed() {
+    let (top, _cells, nora) = regions().await;
+    let image = import(&top, "default", "name=server").await;
+    let id = image["id"].as_str().unwrap();
+    let push = async |cell: &str| {
+        assert!(top.post("/v1/images/server/pushes", json!({"cells": [cell]})).await.status.is_success());
+    };
+    let copy = |image: &str| json!({"name": "copy", "image": image, "memory_mib": 64, "disk_gib": 1});
+    push("munich").await;
+    for reference in ["server", id] {
+        nora.ask(&top, Method::POST, "/v1/vms", copy(reference)).await.expect(403);
+        assert_eq!(download(&top, &nora.0, &json!(reference)).await, 404);
+    }
+    let file = json!({"source": {"text": "version: 1\nname: north\nimages:\n  - name: server\n    source: server.raw\n"}});
+    nora.ask(&top, Method::POST, "/v1/rollouts", file).await.expect(403);
+    for list in ["/v1/images?all_projects=true", "/v1/events?follow=false&limit=1000"] {
+        assert!(!nora.get(&top, list).await.expect(200).json.to_string().contains(id), "{list}");
+    }
+    push("berlin").await;
+    nora.ask(&top, Method::POST, "/v1/vms", copy("server")).await.expect(202);
+    assert_eq!(download(&top, &nora.0, &image["id"]).await, 200, "the VM's backup needs it");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn own_vm_reveals_nothing_of_the_top_and_its_consoles_end_with_the_label() {
+    let (top, _cells, nora) = regions().await;
+    for name in ["office@test", "till@berlin"] {
+        top.post("/v1/vms", vm(name)).await.expect(202);
+        top.until_status(name, "ACTIVE").await;
+    }
+    assert!(top.post("/v1/volumes", json!({"name": "payroll", "size_gib": 1})).await.status.is_success());
+    let attached = nora.ask(&top, Method::POST, "/v1/vms/till/attach", json!({"volume": "payroll"})).await;
+    assert_eq!(attached.json["code"], "unknown_reference");
+
+    let headers =
+        [("authorization", nora.0.as_str()), ("connection", "upgrade"), ("upgrade", "holm-console")];
+    for path in ["/v1/vms/till/console", "/v1/cells/berlin/api/v1/vms/till/console"] {
+        let mut response = top.open(Method::GET, path, &headers, "".into()).await.expect("an answer");
+        assert_eq!(response.status(), 101, "{path}");
+        let mut console = hyper_util::rt::TokioIo::new(hyper::upgrade::on(&mut response).await.unwrap());
+        label(&top, "berlin", "east").await;
+        let read = async { while console.read(&mut [0; 1024]).await.is_ok_and(|length| length > 0) {} };
+        tokio::time::timeout(PATIENCE, read).await.expect("the console ends");
+        label(&top, "berlin", "north").await;
+    }
+    let renamed = nora.ask(&top, Method::POST, "/v1/vms/till/rename", json!({"name": "office"})).await;
+    assert!(renamed.status.is_success(), "{}", renamed.json);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn alerts_and_problems_name_only_the_own_cells() {
+    let (top, mut cells, nora) = regions().await;
+    let receiver = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let url = format!("http://{}/", receiver.local_addr().unwrap());
+    top.post("/v1/alert-targets", json!({"name": "ops", "url": url})).await.expect(201);
+    top.patch("/v1/alert-policy", json!({"delay_s": 0})).await.expect(200);
+    cells.iter_mut().for_each(Daemon::kill);
+    top.until("both cells have an alert", async |top| {
+        let text = top.get("/v1/alerts").await.json.to_string();
+        (text.contains("berlin") && text.contains("munich")).then_some(())
+    })
+    .await;
+    for path in ["/v1/alerts", "/v1/problems", "/v1/check"] {
+        let text = nora.get(&top, path).await.expect(200).json.to_string();
+        assert!(text.contains("berlin") && !text.contains("munich"), "{path}: {text}");
+    }
 }

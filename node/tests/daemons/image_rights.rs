@@ -7,12 +7,12 @@ use crate::cell_links::authorization_of;
 use crate::cells::top_with_cells;
 use crate::daemon::Daemon;
 
-async fn import(daemon: &Daemon, project: &str, query: &str) -> Value {
+pub async fn import(daemon: &Daemon, project: &str, query: &str) -> Value {
     let (path, disk) = (format!("/v1/images?kind=raw-disk&{query}"), vec![7_u8; 8192]);
     daemon.send(Method::POST, &path, &[("holm-project", project)], disk.into()).await.expect(201).json
 }
 
-async fn download(daemon: &Daemon, authorization: &str, image: &Value) -> u16 {
+pub async fn download(daemon: &Daemon, authorization: &str, image: &Value) -> u16 {
     let path = format!("/v1/images/{}/data", image.as_str().unwrap());
     daemon.send(Method::GET, &path, &[("authorization", authorization)], "".into()).await.status.as_u16()
 }

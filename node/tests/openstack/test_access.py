@@ -1,5 +1,6 @@
 """Projects, roles, tokens and the audit log apply as they do in the REST API."""
 
+import json
 import subprocess
 
 import openstack
@@ -55,6 +56,15 @@ def test_two_projects_see_nothing_of_each_other(site, operator):
     assert stranger.log_in(project=operator.project).status_code == 401
     assert stranger.send("POST", "/image/v2/images", {"name": "x", "visibility": "public"}).status_code == 403
     assert stranger.send("DELETE", f"/image/v2/images/{stranger.sdk.image.find_image('shared').id}").status_code == 403
+
+
+def test_token_that_is_limited_to_cells_reaches_nothing_on_the_top(site, operator):
+    login = site.holm(*"access token create nora --role administrator --cells region=north -o json".split())
+    token = operator.log_in(name="nora", password=json.loads(login)["token"]).headers["X-Subject-Token"]
+    for path in (SERVERS, "/image/v2/images", "/network/v2.0/networks", "/volume/v3/volumes", "/identity/v3/projects"):
+        for method in ("GET", "POST"):
+            refused = operator.send(method, path, token=token)
+            assert refused.status_code == 403 and "limited to some cells" in refused.text, f"{method} {path}"
 
 
 def test_reader_cannot_write(site, operator):

@@ -12,12 +12,16 @@ use holm_model::cell_vm::CellVm;
 use super::relay::pass_on;
 use crate::app::Shared;
 use crate::http::server::Change;
-use crate::ops::{Failure, Result};
+use crate::ops::{Caller, Failure, Result};
 
 /// The end of the route's path.
 pub const PATH: &str = "/attach";
 
 pub async fn to_cell(app: &Shared, state: &Model, vm: &CellVm, request: Request) -> Result<Response> {
+    // A caller that is limited to cells cannot mean a volume of the top, and must not learn of it.
+    if !Caller::of(request.extensions())?.cells.is_empty() {
+        return pass_on(app, state, vm, PATH, request).await;
+    }
     let (mut parts, body) = request.into_parts();
     let body =
         Change::<VolumeAttachment>::from_request(Request::from_parts(parts.clone(), body), app).await?.body;

@@ -19,14 +19,15 @@ use serde_json::json;
 use super::relay::{edited, pass_on};
 use crate::app::Shared;
 use crate::http::server::extract::json_bytes;
-use crate::ops::{Failure, Result};
+use crate::ops::{Caller, Failure, Result};
 
 /// Longest wait for the cell's report. The change has succeeded even if the report takes longer.
 const REPORT_TIMEOUT: Duration = Duration::from_secs(2);
 /// Longest body of a request to rename a VM, in bytes.
 const BODY_MAX: usize = 4096;
 
-/// Passes a rename on, unless the top or another cell has a VM with the new name.
+/// Passes a rename on, unless the top or another cell has a VM with the new name. A caller that is limited to cells must not
+/// learn those names, so only its cell checks the name.
 pub async fn rename(app: &Shared, state: &Model, vm: &CellVm, request: Request) -> Result<Response> {
     if state.version() < CellVmReport::DETAILS_SINCE {
         let name = qualified_name(vm.project(), vm.name());
@@ -42,6 +43,7 @@ pub async fn rename(app: &Shared, state: &Model, vm: &CellVm, request: Request) 
     let body = body.map_err(|_| Failure::invalid("name", "is too long, or the request is incomplete"))?;
     // The cell explains a body that cannot be read.
     if let Ok(RenameVm { name }) = serde_json::from_slice(&body)
+        && Caller::of(&parts.extensions)?.cells.is_empty()
         && name != vm.name()
         && (state.vm_names.contains_key(&(vm.project().to_owned(), name.clone()))
             || state.cells.named(vm.project(), &name).next().is_some())

@@ -128,7 +128,10 @@ impl Listed for Image {
         keys: Keys<ImageId>,
     ) -> Result<impl Iterator<Item = (ImageId, Self)> + 'a> {
         let project = view.project.known(view.state)?;
-        let wanted = move |image: &image::Image| query.all_projects || image.is_usable_by(project);
+        let wanted = move |image: &image::Image| {
+            (query.all_projects || image.is_usable_by(project))
+                && !ops::images::download::is_withheld(view.state, view.project, image)
+        };
         let images = view.state.images.range(keys).filter(move |(_, image)| wanted(image));
         Ok(images.map(|(id, image)| (*id, convert::image(view.state, image))))
     }

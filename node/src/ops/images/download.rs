@@ -11,7 +11,7 @@ use holm_model::{ClusterId, ImageId, Kind, State};
 use super::privacy::{is_private, is_private_in_cell};
 use crate::audit::notes;
 use crate::ops::rollouts::orders;
-use crate::ops::{Caller, Failure, Result};
+use crate::ops::{Caller, Failure, Project, Result};
 
 /// Checks the caller's rights, and adds a user's download to the audit log. `reference` is the name or id in the request.
 pub fn admit(state: &State, caller: &Caller, image: &Image, reference: &str) -> Result<()> {
@@ -47,13 +47,31 @@ fn check_user(state: &State, caller: &Caller, image: &Image) -> Result<()> {
     let Image { name, project, .. } = image;
     let is_entitled = caller.role >= AccessRole::Operator
         && caller.project.as_ref().is_none_or(|own| own == project || has_vm_from(state, own, image));
-    if !is_private(image) || was_downloaded_from_catalog(state, image) {
+    if is_entitled || !is_private(image) || was_downloaded_from_catalog(state, image) {
         return Ok(());
     }
-    if !is_entitled {
-        return Err(refusal(name, project));
+    Err(refusal(name, project))
+}
+
+/// Whether the image is private, and none of the cells that the caller is limited to was given it. Its record must then be hidden
+/// too, because a cell's administrator could fetch the file with its id or its digest.
+pub fn is_withheld(state: &State, project: &Project, image: &Image) -> bool {
+    let has_it = |cell: &Cell| state.fleet.pushes.contains(&(image.id, cell.id)) || holds(cell, image);
+    project.has_cell_limit()
+        && is_private(image)
+        && image.release().is_none()
+        && !was_downloaded_from_catalog(state, image)
+        && !project.cells(state).any(has_it)
+}
+
+/// Checks that the caller may send the image to a cell, where they could read it. `reference` is the name or id in the request.
+pub fn admit_transfer(state: &State, project: &Project, image: &Image, reference: &str) -> Result<()> {
+    if !is_withheld(state, project, image) {
+        return Ok(());
     }
-    caller.require_all_cells(&format!("downloading the private image `{name}`"))
+    let detail = format!("image `{reference}` is private, and the top has not given it to any of your cells");
+    Err(Failure::new(Code::Forbidden, detail)
+        .hint("ask an administrator without a limit to cells to send it with `holm image push`"))
 }
 
 fn refusal(name: &str, project: &str) -> Failure {

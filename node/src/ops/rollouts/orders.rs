@@ -16,6 +16,7 @@ use super::pushes::select;
 use crate::cells::exchange::{ApprovedAt, HostOrder, SiteOrder, WantedImage};
 use crate::host::time_window::HOST_ZONE;
 use crate::ops::backups::calendar;
+use crate::ops::images::download::admit_transfer;
 use crate::ops::placement::convert::requirement;
 use crate::ops::sites::order::unpack;
 use crate::ops::sites::{check_head, file_failure};
@@ -36,6 +37,9 @@ pub struct Stored {
     pub(super) is_inherited: bool,
     /// The digests of the top's images at the start, by name. Later waves must get the same bytes as the first.
     pub images: BTreeMap<String, String>,
+    /// Whether cells get only `images`. A caller that is limited to cells must not obtain an image that is imported later.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) is_confined: bool,
     /// A revision of the generation that each cell had at the start. None if release 0.4.0 has started the rollout.
     #[serde(default)]
     pub(super) seen: Option<BTreeMap<ClusterId, Revision>>,
@@ -71,7 +75,7 @@ pub fn declares_image(state: &State, rollout: &Rollout, cell: ClusterId, image: 
     let Ok(stored) = unpack::<Stored>(&rollout.order) else { return false };
     let read = Orders::new(&stored).and_then(|orders| orders.read(cell, &target.name));
     read.is_ok_and(|(site, _)| {
-        site.records.iter().any(|it| matches!(&it.record, Record::Image(wanted) if is_it(&wanted.name)))
+        site.records.iter().any(|it| matches!(&it.record, Record::Image(wanted) if is_it(&wanted.name) && stored.may_send(&wanted.name)))
     })
 }
 
@@ -108,11 +112,16 @@ impl Stored {
                 variables,
                 is_inherited: false,
                 images: BTreeMap::new(),
+                is_confined: false,
                 seen: Some(seen_revisions(state, &cells)),
                 hosts: None,
             },
             cells,
         ))
+    }
+
+    fn may_send(&self, image: &str) -> bool {
+        !self.is_confined || self.images.contains_key(image)
     }
 
     pub(super) fn approved_at(&self, cell: ClusterId) -> Option<ApprovedAt> {
@@ -182,7 +191,8 @@ impl<'a> Orders<'a> {
                 return Err(Failure::new(Code::WrongState, detail)
                     .hint("import the same file again, or start a new rollout"));
             }
-            let Some(image) = image else { continue };
+            let Some(image) = image.filter(|_| self.stored.may_send(&wanted.name)) else { continue };
+            admit_transfer(state, project, image, &wanted.name)?;
             if wanted.sha256.as_ref().is_some_and(|hex| !hex.trim().eq_ignore_ascii_case(&image.sha256)) {
                 let detail = format!(
                     "line {}: the top's image `{}` has another SHA-256 than the file gives",
@@ -233,6 +243,15 @@ impl<'a> Orders<'a> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn confined_rollout_sends_only_the_images_that_it_began_with() {
+        let stored = r#"{"source": {"text": ""}, "options": {}, "variables": {}, "images": {"till": "ab"}}"#;
+        let stored: Stored = serde_json::from_str(stored).unwrap();
+        assert!(stored.may_send("server"));
+        let confined = Stored { is_confined: true, ..stored };
+        assert!(confined.may_send("till") && !confined.may_send("server"));
+    }
 
     #[test]
     fn rollout_of_0_4_0_has_no_moment_of_approval() {

@@ -59,6 +59,7 @@ pub fn check(state: &State, project: &Project, body: &StartRollout, keeps_orders
     let site = site.clone();
     let renamed_from = orders.renamed_from().filter(|name| *name != site);
     drop(orders);
+    stored.is_confined = project.has_cell_limit();
     stored.images = all
         .iter()
         .flat_map(|(.., order)| &order.images)

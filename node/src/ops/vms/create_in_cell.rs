@@ -103,6 +103,12 @@ pub fn to_command(
                 .ok_or_else(|| Failure::unknown_reference("flavor", Kind::Flavor, name))?,
         ),
     };
+    for name in std::iter::once(&body.image).chain(&body.kernel).chain(&body.initramfs) {
+        // The top also sends an image of another project, if the request has its id.
+        let named =
+            images::find_for_vm(state, known, "image", name).ok().or_else(|| state.find_image(known, name));
+        named.map_or(Ok(()), |image| images::download::admit_transfer(state, project, image, name))?;
+    }
     let to_one = matches!(destination, Destination::Cell(_));
     let find = |field: &str, name: &str| match images::find_for_vm(state, known, field, name) {
         // The cell may have it.

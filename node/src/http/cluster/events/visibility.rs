@@ -1,10 +1,11 @@
 //! The events that a caller with a limit to a project or to cells may see.
 
-use holm_model::{ClusterId, Event, Kind, State, VmId};
+use holm_model::{ClusterId, Event, ImageId, Kind, State, VmId};
 use holm_wording::Worded;
 
 use crate::ops::Project;
 use crate::ops::cell_limit::{covers_rollout, sees_rollout};
+use crate::ops::images::download::is_withheld;
 
 pub fn sees(project: &Project, state: &State, event: &Event) -> bool {
     (!project.is_only() || is_for_project(project.name(), state, event))
@@ -22,7 +23,10 @@ fn is_for_cells(project: &Project, state: &State, event: &Event) -> bool {
     let is_plain = || event.message.worded().is_empty();
     match event.kind {
         Kind::Flavor | Kind::Keypair | Kind::Project => true,
-        Kind::Image => is_plain(),
+        Kind::Image => {
+            let image = event.id.parse::<ImageId>().ok().and_then(|id| state.images.get(&id));
+            image.is_some_and(|image| !is_withheld(state, project, image)) && is_plain()
+        }
         Kind::Cell => project.covers(state, event.id.parse::<ClusterId>().ok()),
         Kind::Vm if event.cell.is_some() => project.covers(state, event.cell),
         // The VM had no cell yet, or the cluster had an earlier version.
