@@ -7,7 +7,7 @@ mod install;
 use std::time::{Duration, Instant};
 
 use holm_api::check::{CheckReport, Finding, Level, TOP_CHECK};
-use holm_api::{Code, Consistency, ListQuery, Node, Top};
+use holm_api::{Consistency, ListQuery, Node, Top};
 use holm_check::evaluate;
 use tokio::time::sleep;
 
@@ -47,10 +47,10 @@ pub async fn run(cx: &Context) -> Result<(), Error> {
         // This machine may have no route to the nodes of a cell, or to those behind a web name.
         let checked: CheckReport = cx.client.get("/v1/check").await?;
         let stale = ListQuery { consistency: Consistency::Stale, ..ListQuery::default() };
-        let nodes: Vec<Node> = match cx.client.list("/v1/nodes", &stale).await {
-            // The caller is limited to cells. Only the advice on missing packages needs the nodes.
-            Err(Error::Problem(problem)) if problem.code == Code::Forbidden => Vec::new(),
-            nodes => nodes?,
+        let nodes: Vec<Node> = match super::cell_limit::applies(&cx.client).await? {
+            // Only the advice on missing packages needs the nodes.
+            true => Vec::new(),
+            false => cx.client.list("/v1/nodes", &stale).await?,
         };
         return report(cx, &checked.findings, &nodes);
     }
