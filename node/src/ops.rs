@@ -47,6 +47,7 @@ pub mod shutdown;
 pub mod sites;
 pub mod snapshots;
 pub mod spares;
+pub mod sso;
 mod stream;
 pub mod trash;
 pub mod upgrade;

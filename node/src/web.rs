@@ -3,6 +3,7 @@
 pub mod certificate;
 mod page;
 pub mod pem;
+mod provider;
 mod self_signed;
 pub mod sessions;
 mod tls;
@@ -15,6 +16,7 @@ use tokio::sync::watch;
 
 pub use self::certificate::{Certificate, PemFiles};
 pub use self::page::{EmbeddedFiles, Page};
+pub use self::provider::ProviderCalls;
 pub use self::sessions::Sessions;
 pub use self::tls::ClusterCertificate;
 
@@ -22,6 +24,7 @@ pub use self::tls::ClusterCertificate;
 pub struct Web {
     pub page: Page,
     pub sessions: Arc<Sessions>,
+    pub provider: ProviderCalls,
     /// None unless the node serves `web.listen`.
     pub certificate: Option<Arc<Certificate>>,
     /// The state of the listeners, under the names in [`holm_model::web_service`].

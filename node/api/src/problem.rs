@@ -173,6 +173,8 @@ codes! {
     TopUnreachable "top_unreachable" 502 "The top is not responding";
     /// The guest refuses the connection. It may still be booting.
     GuestUnreachable "guest_unreachable" 502 "The guest did not accept the connection";
+    /// The provider of single sign-on does not respond, or its response is unusable.
+    ProviderUnreachable "provider_unreachable" 502 "The identity provider is not available";
     /// The cluster has no leader or no quorum. No change was made.
     Unavailable "unavailable" 503 "The cluster is temporarily unavailable";
     /// The write may or may not take effect.

@@ -25,6 +25,7 @@ impl Redactor {
     pub fn new(state: &State, passwords: &[String]) -> Self {
         let mut stored = Vec::from_iter(state.top.as_ref().map(|top| &top.secret));
         stored.extend(state.top_link.renewal.next.iter().chain(&state.top_link.renewal.former));
+        stored.extend(state.access.sso.as_deref().and_then(|sso| sso.client_secret.as_ref()));
         for target in state.alerts.targets.values() {
             match &target.channel {
                 Channel::Webhook(webhook) => stored.extend([&webhook.url].into_iter().chain(&webhook.token)),

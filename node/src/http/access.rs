@@ -6,6 +6,8 @@ mod join_tokens;
 mod people;
 mod session_limits;
 mod sessions;
+mod sso;
+mod sso_sign_in;
 pub mod status;
 mod web_name;
 
@@ -20,6 +22,8 @@ pub fn routes() -> Vec<Route> {
         people::routes(),
         sessions::routes(),
         session_limits::routes(),
+        sso::routes(),
+        sso_sign_in::routes(),
         audit_log::routes(),
     ]
     .concat()

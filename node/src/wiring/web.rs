@@ -17,7 +17,7 @@ use super::web_name::{NameServer, serve};
 use crate::app::Shared;
 use crate::config::Config;
 use crate::listen;
-use crate::web::{Certificate, ClusterCertificate, Page, PemFiles, Sessions, Web};
+use crate::web::{Certificate, ClusterCertificate, Page, PemFiles, ProviderCalls, Sessions, Web};
 
 /// The state of the web page, and the socket of `web.listen`.
 pub fn open(config: &Config, data_dir: &Path, page: Page, lacks_address: bool) -> (Web, Option<TcpListener>) {
@@ -31,7 +31,8 @@ pub fn open(config: &Config, data_dir: &Path, page: Page, lacks_address: bool) -
     facts.extend(config.web.listen.filter(|_| opened.is_some()).map(|address| (LISTEN, address.to_string())));
     let (certificate, listener) = opened.unzip();
     let sessions = Sessions::open(&config.run_dir);
-    (Web { page, sessions, certificate, facts: watch::Sender::new(facts) }, listener)
+    let provider = ProviderCalls::default();
+    (Web { page, sessions, provider, certificate, facts: watch::Sender::new(facts) }, listener)
 }
 
 fn bind(

@@ -147,7 +147,10 @@ impl Drop for Entry {
         let Notes { names, is_dry_run, is_download, project, cell, vms, mut details } = notes;
         let action = self.action.take().map(|action| action.variant(self.variant));
         let is_step = self.is_preview && is_dry_run || action.as_ref().is_some_and(Action::is_step);
-        let is_action = (self.is_write || is_download) && !is_step;
+        // Only refusals are rate-limited, so an abandoned or failed sign-in could push real changes out of the log.
+        let is_unfinished_sign_in = self.status.is_none_or(|status| status.is_server_error())
+            && self.caller == Some(Caller::anonymous());
+        let is_action = (self.is_write || is_download) && !is_step && !is_unfinished_sign_in;
         if !is_action && !self.is_refused() {
             return;
         }

@@ -36,9 +36,11 @@ pub async fn edge<F: Future<Output = Response>>(
         .catch_unwind()
         .await
         .unwrap_or_else(|panic| panicked(panic.as_ref()).into_response());
-    // A guest that still boots refuses connections, and its user tries again each second.
+    // A guest that still boots refuses connections, and its user tries again each second. Sign-ins need no credential,
+    // so their failures must not fill the log either.
     let failed = response.extensions().get::<Failure>();
-    let is_up_to_guest = failed.is_some_and(|failure| failure.code == Code::GuestUnreachable);
+    let is_external =
+        failed.is_some_and(|it| matches!(it.code, Code::GuestUnreachable | Code::ProviderUnreachable));
     let mut response = render(response, &request_id, method.as_str(), &path);
     let id = HeaderValue::from_str(&request_id).expect("a UUID is a valid header value");
     response.headers_mut().entry(holm::REQUEST_ID).or_insert(id);
@@ -51,7 +53,7 @@ pub async fn edge<F: Future<Output = Response>>(
         started.elapsed(),
     );
     let elapsed_ms = started.elapsed().as_millis() as u64;
-    if status.is_server_error() && !is_up_to_guest {
+    if status.is_server_error() && !is_external {
         tracing::warn!(%request_id, %method, path, %status, elapsed_ms, "request failed");
     } else {
         // Events record the changes that writes make; a log line a request would cost more than the request.

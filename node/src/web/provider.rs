@@ -1,0 +1,20 @@
+//! The node's use of the identity provider for sign-ins, which need no credential.
+
+use std::sync::Arc;
+
+use tokio::sync::Semaphore;
+
+/// The most threads that wait for the provider.
+const CALLS_MAX: usize = 8;
+
+#[derive(Clone)]
+pub struct ProviderCalls {
+    pub cache: Arc<holm_oidc::Cache>,
+    pub turns: Arc<Semaphore>,
+}
+
+impl Default for ProviderCalls {
+    fn default() -> Self {
+        Self { cache: Arc::default(), turns: Arc::new(Semaphore::new(CALLS_MAX)) }
+    }
+}
