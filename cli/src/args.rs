@@ -38,6 +38,7 @@ pub mod shutdown;
 pub mod site;
 pub mod snapshot;
 pub mod spare;
+pub mod sso;
 pub mod support;
 mod topics;
 pub mod trash;

@@ -1,11 +1,41 @@
-//! Keeps secrets that the user typed or named by mistake out of messages and requests.
+//! Reads secrets from files, and keeps those that the user typed or named by mistake out of messages and requests.
 
 use std::ffi::OsString;
+use std::fs::File;
+use std::path::Path;
 
 use holm_api::ssh_key;
 pub use holm_store::download::hide_password;
 
 use crate::error::Error;
+use crate::text_file;
+
+/// Greatest size of a file with a password or a token.
+const FILE_MAX: u64 = 8 * 1024;
+
+/// Reads the only line of a file, or of standard input for `-`.
+///
+/// # Errors
+/// When it cannot be read, or is not one secret.
+pub fn read_secret(option: &str, file: &Path) -> Result<String, Error> {
+    let text = match file == Path::new("-") {
+        true => text_file::read(std::io::stdin(), FILE_MAX),
+        false => File::open(file).and_then(|file| text_file::read(file, FILE_MAX)),
+    };
+    let (what, hint) =
+        (format!("{option} {}", file.display()), "use a file with only the secret, on one line");
+    let text = text.map_err(|error| Error::usage(format!("cannot read {what}: {error}"), hint))?;
+    refuse_private_key(&what, &text, hint)?;
+    if text.contains(char::REPLACEMENT_CHARACTER) {
+        return Err(Error::usage(format!("{what} is not in UTF-8 or UTF-16"), "save the file as UTF-8"));
+    }
+    let mut lines = text.lines().map(str::trim).filter(|line| !line.is_empty());
+    match (lines.next(), lines.next()) {
+        (Some(secret), None) => Ok(secret.to_owned()),
+        (None, _) => Err(Error::usage(format!("{what} is empty"), hint)),
+        _ => Err(Error::usage(format!("{what} has more than one line"), hint)),
+    }
+}
 
 /// Replaces the password of every address in a message.
 pub fn hide_passwords(message: &str) -> String {

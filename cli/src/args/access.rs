@@ -33,6 +33,12 @@ pub enum Verb {
     /// List people, and remove a person who has left.
     #[command(subcommand)]
     Person(PersonVerb),
+    /// Set up single sign-on with an OpenID Connect provider.
+    #[command(subcommand)]
+    Sso(super::sso::Verb),
+    /// Give rights to the groups of the single sign-on provider.
+    #[command(subcommand)]
+    Group(super::sso::GroupVerb),
     /// Limit how long browsers stay signed in to the web page.
     #[command(subcommand)]
     Sessions(super::sessions::Verb),

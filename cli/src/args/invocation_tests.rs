@@ -11,6 +11,8 @@ use crate::args::Cli;
 const REQUESTS: &[(&str, &str, &str)] = &[
     ("access audit", "get /v1/audit", ""),
     ("access close", "put /v1/access", "mode"),
+    ("access group set", "put /v1/sso/groups/{}", ""),
+    ("access sso set", "put /v1/sso", ""),
     ("access token create", "post /v1/access-tokens", ""),
     ("aggregate add-node", "patch /v1/aggregates/{}", "name metadata inventory"),
     ("aggregate create", "post /v1/aggregates", ""),

@@ -30,6 +30,7 @@ pub fn of(collection: &str, name: &str, rest: &str) -> Result<String, Error> {
             "flavors" => "a flavor",
             "projects" | "quotas" => "a project",
             "server-groups" => "a server group",
+            "sso/groups" => "a group",
             "aggregates" => "an aggregate",
             "volumes" => "a volume",
             "snapshots" => "a snapshot",

@@ -6,6 +6,7 @@ pub mod join_token;
 mod person;
 mod rotate;
 mod sessions;
+mod sso;
 pub mod token;
 mod web_name;
 
@@ -24,6 +25,8 @@ pub async fn run(cx: &Context, verb: Verb) -> Result<(), Error> {
         Verb::Audit(typed) => audit::run(cx, typed).await,
         Verb::Rotate(typed) => Box::pin(rotate::run(cx, &typed)).await,
         Verb::Person(verb) => person::run(cx, verb).await,
+        Verb::Sso(verb) => Box::pin(sso::run(cx, verb)).await,
+        Verb::Group(verb) => sso::run_group(cx, verb).await,
         Verb::Sessions(verb) => sessions::run(cx, verb).await,
         Verb::Token(TokenVerb::Create(typed)) => token::create(cx, typed).await,
         Verb::Token(TokenVerb::List) => token::list(cx).await,

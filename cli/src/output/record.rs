@@ -43,6 +43,7 @@ mod shutdown;
 pub mod site;
 pub mod snapshot;
 mod spare;
+mod sso;
 pub mod trash;
 pub mod usage;
 pub mod vm;

@@ -53,6 +53,7 @@ mod shutdown;
 mod sites;
 mod snapshots;
 mod ssh;
+mod sso_groups;
 mod support_bundle;
 mod trash;
 mod ui;

@@ -1,7 +1,5 @@
 //! `holm alert target …`
 
-use std::fs::File;
-use std::path::Path;
 use std::time::Duration;
 
 use holm_api::alert::{SmtpTls, TEST_TIMEOUT_S, WebhookFormat};
@@ -15,11 +13,9 @@ use crate::commands::{Context, named};
 use crate::error::Error;
 use crate::output::note;
 use crate::output::text::count;
-use crate::{secrets, text_file};
+use crate::secrets::read_secret;
 
 const COLLECTION: &str = "alert-targets";
-/// Greatest size of a file with a password or a token.
-const FILE_MAX: u64 = 8 * 1024;
 
 pub async fn run(cx: &Context, verb: TargetVerb) -> Result<(), Error> {
     match verb {
@@ -81,27 +77,6 @@ async fn create(cx: &Context, typed: Create) -> Result<(), Error> {
     let (name, verb) = (&target.name, if body.replace { "saved" } else { "created" });
     cx.output
         .done(&target, &format!("alert target {name} {verb}. Check it with `holm alert target test {name}`"))
-}
-
-/// Reads the only line of a file, or of standard input for `-`.
-fn read_secret(option: &str, file: &Path) -> Result<String, Error> {
-    let text = match file == Path::new("-") {
-        true => text_file::read(std::io::stdin(), FILE_MAX),
-        false => File::open(file).and_then(|file| text_file::read(file, FILE_MAX)),
-    };
-    let (what, hint) =
-        (format!("{option} {}", file.display()), "use a file with only the secret, on one line");
-    let text = text.map_err(|error| Error::usage(format!("cannot read {what}: {error}"), hint))?;
-    secrets::refuse_private_key(&what, &text, hint)?;
-    if text.contains(char::REPLACEMENT_CHARACTER) {
-        return Err(Error::usage(format!("{what} is not in UTF-8 or UTF-16"), "save the file as UTF-8"));
-    }
-    let mut lines = text.lines().map(str::trim).filter(|line| !line.is_empty());
-    match (lines.next(), lines.next()) {
-        (Some(secret), None) => Ok(secret.to_owned()),
-        (None, _) => Err(Error::usage(format!("{what} is empty"), hint)),
-        _ => Err(Error::usage(format!("{what} has more than one line"), hint)),
-    }
 }
 
 async fn test(cx: &Context, name: &str, node: Option<String>) -> Result<(), Error> {

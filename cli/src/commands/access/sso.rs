@@ -1,0 +1,99 @@
+//! `holm access sso …` and `holm access group …`
+
+use std::fs::File;
+use std::path::Path;
+
+use holm_api::sso::{SetSso, SetSsoGroup, SsoGroup, SsoStatus};
+use holm_api::web_name::PEM_BYTES_MAX;
+use holm_api::{Deleted, List};
+use hyper::Method;
+
+use crate::args::sso::{GroupVerb, Set, SetGroup, Verb};
+use crate::client::path;
+use crate::commands::Context;
+use crate::error::Error;
+use crate::secrets::{read_secret, refuse_private_key};
+use crate::{output, text_file};
+
+const PATH: &str = "/v1/sso";
+const LOOK: &str = "holm access sso show";
+const GROUPS: &str = "sso/groups";
+const LOOK_AT_GROUPS: &str = "holm access group list";
+
+pub async fn run(cx: &Context, verb: Verb) -> Result<(), Error> {
+    match verb {
+        Verb::Set(typed) => set(cx, typed).await,
+        Verb::Show => {
+            let status: SsoStatus = cx.client.get(PATH).await?;
+            output::warn(&status.warnings);
+            cx.output.one(&status)
+        }
+        Verb::Remove => {
+            let status: SsoStatus = cx.client.write(Method::DELETE, PATH, &(), LOOK).await?;
+            cx.output
+                .done(&status, "single sign-on is off, and its sign-ins have ended. Access tokens stay valid")
+        }
+    }
+}
+
+async fn set(cx: &Context, typed: Set) -> Result<(), Error> {
+    let secret = typed.client_secret.map(|file| read_secret("--client-secret-file", &file)).transpose()?;
+    let authority = typed.ca_certificate.as_deref().map(read_authority).transpose()?;
+    let body = SetSso {
+        issuer: typed.issuer,
+        client_id: typed.client_id,
+        client_secret: secret.or(typed.no_client_secret.then(String::new)),
+        ca_certificate: authority.or(typed.no_ca_certificate.then(String::new)),
+        scopes: Some(typed.scopes).filter(|scopes| !scopes.is_empty()),
+        groups_claim: typed.groups_claim,
+        dry_run: typed.dry_run,
+    };
+    // The node responds only after several requests to the provider.
+    let status: SsoStatus = cx.client.for_store().write(Method::PUT, PATH, &body, LOOK).await?;
+    output::warn(&status.warnings);
+    let uri = status.redirect_uri.as_deref().unwrap_or_default();
+    let sentence = if body.dry_run {
+        format!("the test found no fault, and the settings were not saved. The redirect URI is {uri}")
+    } else {
+        format!("single sign-on is set up with the redirect URI {uri}. Sign in once to test it with a person")
+    };
+    cx.output.done(&status, &sentence)
+}
+
+fn read_authority(file: &Path) -> Result<String, Error> {
+    let text = File::open(file).and_then(|it| text_file::read(it, PEM_BYTES_MAX as u64));
+    let text = text.map_err(Error::file("read", file))?;
+    let (what, hint) =
+        (format!("--ca-certificate {}", file.display()), "use a PEM file with only certificates");
+    refuse_private_key(&what, &text, hint)?;
+    // The API takes an empty text as the request to remove the authority.
+    if text.trim().is_empty() { Err(Error::usage(format!("{what} is empty"), hint)) } else { Ok(text) }
+}
+
+pub async fn run_group(cx: &Context, verb: GroupVerb) -> Result<(), Error> {
+    match verb {
+        GroupVerb::Set(typed) => set_group(cx, typed).await,
+        GroupVerb::List => cx.output.list(&cx.client.get::<List<SsoGroup>>("/v1/sso/groups").await?.items),
+        GroupVerb::Delete { group, missing } => {
+            let target = path::of(GROUPS, &group, "")?;
+            match cx.client.write::<Deleted>(Method::DELETE, &target, &(), LOOK_AT_GROUPS).await {
+                Err(error) if missing.ignores(&error) => Ok(()),
+                deleted => cx.output.done(&deleted?, &format!("group {group} no longer has rights")),
+            }
+        }
+    }
+}
+
+async fn set_group(cx: &Context, SetGroup { group, role, project, cells }: SetGroup) -> Result<(), Error> {
+    let (target, body) = (path::of(GROUPS, &group, "")?, SetSsoGroup { role: role.into(), project, cells });
+    let set: SsoGroup = cx.client.write(Method::PUT, &target, &body, LOOK_AT_GROUPS).await?;
+    let project =
+        set.project.as_ref().map_or_else(|| "all projects".to_owned(), |it| format!("project {it}"));
+    let labels: Vec<String> = set.cells.iter().map(ToString::to_string).collect();
+    let cells = if labels.is_empty() {
+        String::new()
+    } else {
+        format!(", in the cells with {}", labels.join(" and "))
+    };
+    cx.output.done(&set, &format!("group {group} has the role {} for {project}{cells}", set.role.as_str()))
+}
