@@ -75,6 +75,7 @@ mod security_groups;
 mod shutdown;
 mod snapshots;
 mod snapshots_killed;
+mod sso;
 mod steering;
 mod tunnel;
 mod upgrade;
