@@ -40,6 +40,14 @@ impl Daemon {
         Self::first_on(|_| {}).await
     }
 
+    /// Starts the first node of a new cluster that runs `program`.
+    pub async fn first_of(program: &Path) -> Self {
+        let mut daemon = Self::unmade("n1");
+        daemon.process.use_program(program);
+        daemon.process.init("test").expect("a cluster can be made");
+        daemon.serving().await
+    }
+
     /// Starts the first node; `mount` prepares the path of its data directory.
     pub async fn first_on(mount: impl FnOnce(&Path)) -> Self {
         let daemon = Self::prepared("n1", &Setup::simulated(1));

@@ -5,16 +5,12 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use holm_model::version::CLUSTER_VERSION;
-use holm_testing::skip;
 use serde_json::{Value, json};
 
 use crate::daemon::Daemon;
+use crate::released::folder_of;
 use crate::upgrade_load::{Acknowledged, Load};
 
-/// Names a folder with the `holmd` of the first release.
-const RELEASED: &str = "HOLM_RELEASED_BIN";
-const HOW: &str = "git worktree add ../holm-released 5a396f3 && cargo build --manifest-path ../holm-released/Cargo.toml -p \
-                   holm-node && export HOLM_RELEASED_BIN=$PWD/../holm-released/target/debug";
 /// Time limit for an election, which takes one or two seconds; the rest is for a busy machine.
 const ELECTION: Duration = Duration::from_secs(8);
 const VMS: [&str; 3] = ["v1", "v2", "v3"];
@@ -109,13 +105,8 @@ fn text(value: &Value) -> &str {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_cluster_of_the_first_release_is_upgraded_node_by_node_and_back() {
-    let Some(released) = std::env::var_os(RELEASED).map(|dir| PathBuf::from(dir).join("holmd")) else {
-        skip(
-            "a_cluster_of_the_first_release_is_upgraded_node_by_node_and_back",
-            format!("{RELEASED} is not set: {HOW}"),
-        );
-        return;
-    };
+    let test = "a_cluster_of_the_first_release_is_upgraded_node_by_node_and_back";
+    let Some(released) = folder_of("0.1.0", test).map(|folder| folder.join("holmd")) else { return };
     let new = Path::new(env!("CARGO_BIN_EXE_holmd"));
     let mut roll = Roll::begin(&released).await;
 
