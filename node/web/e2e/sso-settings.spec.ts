@@ -24,6 +24,9 @@ test('the provider is tested before it is saved, and an edit keeps its secret @s
   await submit(page, 'Test and save');
 
   await link(section, 'Edit provider').click();
+  await page.getByLabel('Keep the stored secret').uncheck();
+  await expect(command(page)).toContainText('--no-client-secret');
+  await page.getByLabel('Keep the stored secret').check();
   await page.getByText('Claim, scopes and certificate').click();
   await field(page, 'Groups claim').fill('realm_access.roles');
   await expect(page.getByRole('dialog')).toContainText('This signs out everyone');

@@ -98,8 +98,10 @@ function ProviderPanel({ present, redirectUri }: { present?: SsoSettings | null;
       title="Set provider"
       command={holm('access sso set', [body.issuer || 'ISSUER'], {
         'client-id': body.client_id || 'ID',
-        'client-secret-file': !keepsSecret && (hasSecret || body.client_secret) && 'FILE',
+        'client-secret-file': body.client_secret && 'FILE',
+        'no-client-secret': hasSecret && body.client_secret === '',
         'ca-certificate': body.ca_certificate && 'CA_FILE',
+        'no-ca-certificate': Boolean(present?.ca_certificate) && !body.ca_certificate,
         scope: body.scopes,
         'groups-claim': body.groups_claim,
       })}
