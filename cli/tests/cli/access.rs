@@ -130,7 +130,10 @@ async fn a_login_is_kept_and_used_until_it_is_forgotten() {
     assert_eq!(good(home.path(), &["context", "list", "-o", "name"]).await, "plant\n");
     let listed = good(home.path(), &["context", "list", "-o", "json"]).await;
     assert!(listed.contains(&cluster.authority.fingerprint()) && !listed.contains("holm_anna"), "{listed}");
-    assert!(good(home.path(), &["logout"]).await.starts_with("logged out of context `plant`"));
+    assert_eq!(
+        good(home.path(), &["logout"]).await,
+        "logged out of context `plant`. Its token stays valid until you delete it with `holm access token delete`\n"
+    );
     assert_eq!(code(&at_home(home.path(), &["logout"]).await), 2);
 }
 
