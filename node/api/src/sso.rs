@@ -98,6 +98,9 @@ pub struct BeginSso {
     /// The port of 127.0.0.1 on which a program waits for the browser. Omit it to return to the web page.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub loopback_port: Option<u16>,
+    /// Asks the provider to authenticate the person even if the browser still has a session there.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub reauthenticate: bool,
 }
 
 /// A sign-in that has begun.

@@ -57,7 +57,7 @@ impl Provider {
 
     fn confirm_registration(&self, attempt: &Attempt, scopes: &[String]) -> Result<bool> {
         // Only browsers have to reach this page.
-        let Ok(page) = self.transport.get(&self.url(attempt, scopes), "text/html", None) else {
+        let Ok(page) = self.transport.get(&self.url(attempt, scopes, true), "text/html", None) else {
             return Ok(false);
         };
         let redirect_uri = self.settings.redirect_uri.as_str();

@@ -6,8 +6,9 @@ use std::time::{Duration, Instant, UNIX_EPOCH};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use openidconnect::core::{
-    CoreAuthenticationFlow, CoreClient, CoreClientAuthMethod, CoreErrorResponseType, CoreIdToken,
-    CoreIdTokenVerifier, CoreJsonWebKeySet, CoreProviderMetadata, CoreRequestTokenError, CoreTokenResponse,
+    CoreAuthPrompt, CoreAuthenticationFlow, CoreClient, CoreClientAuthMethod, CoreErrorResponseType,
+    CoreIdToken, CoreIdTokenVerifier, CoreJsonWebKeySet, CoreProviderMetadata, CoreRequestTokenError,
+    CoreTokenResponse,
 };
 use openidconnect::{
     AuthType, AuthorizationCode, ClaimsVerificationError, ClientId, ClientSecret, CsrfToken,
@@ -113,15 +114,18 @@ impl Provider {
     }
 
     /// The provider's page for this attempt.
-    pub fn url(&self, attempt: &Attempt, scopes: &[String]) -> String {
+    pub fn url(&self, attempt: &Attempt, scopes: &[String], reauthenticate: bool) -> String {
         let (state, nonce) = (CsrfToken::new(attempt.state()), attempt.nonce());
-        let (url, ..) = self
+        let mut request = self
             .client
             .authorize_url(CoreAuthenticationFlow::AuthorizationCode, move || state, move || nonce)
             .add_scopes(scopes.iter().filter(|it| *it != "openid").cloned().map(Scope::new))
-            .set_pkce_challenge(PkceCodeChallenge::from_code_verifier_sha256(&attempt.verifier()))
-            .url();
-        url.into()
+            .set_pkce_challenge(PkceCodeChallenge::from_code_verifier_sha256(&attempt.verifier()));
+        if reauthenticate {
+            // Some providers ignore `max_age=0`, and others ask again without end.
+            request = request.add_prompt(CoreAuthPrompt::Login);
+        }
+        request.url().0.into()
     }
 
     /// Redeems the code of an attempt. `now` is the time since the Unix epoch.

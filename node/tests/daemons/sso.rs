@@ -61,6 +61,15 @@ async fn wrong_state_and_reused_code_are_refused() {
 }
 
 #[tokio::test]
+async fn provider_is_asked_to_reauthenticate_only_on_request() {
+    let site = Site::new().await;
+    for (body, is_asked) in [(json!({}), false), (json!({"reauthenticate": true}), true)] {
+        let begun = site.nodes[0].post(BEGIN, body).await.expect(200).json;
+        assert_eq!(begun["url"].as_str().unwrap().contains("&prompt=login"), is_asked);
+    }
+}
+
+#[tokio::test]
 async fn rotated_key_works_and_withdrawn_key_does_not() {
     let site = Site::new().await;
     site.login().await.expect(200);

@@ -68,6 +68,30 @@ test('a person signs in and out, on the page and with `holm login` @sample', asy
   await expect(company.holm('whoami')).rejects.toThrow(`to sign in again, run \`holm login ${company.origin}`);
 });
 
+test('the next person at a shared computer must authenticate at the provider', async ({ page, company }) => {
+  company.provider.keepsSessions = true;
+  expect(await loginAs(page, company, 'ben')).toContain('as ben@example.com');
+  const renewal = await company.login('--sso');
+  await page.goto(renewal.url);
+  expect(await renewal.result).toContain('as ben@example.com');
+  await company.holm('logout');
+  expect(await loginAs(page, company, 'ada')).toContain('as ada@example.com');
+
+  await page.goto(`${company.origin}/ui/`);
+  await button(page, SSO).click();
+  await expectSignedIn(page, 'ada');
+  await button(page, 'Sign out').click();
+  await signInAs(page, 'eve');
+  await expect(page.getByText('none of your groups has access')).toBeVisible();
+  await signInAs(page, 'ben');
+  await expectSignedIn(page, 'ben');
+
+  await company.cluster.sh('holm access sessions set --idle 3s');
+  await expect(page.getByText('without activity')).toBeVisible();
+  await button(page, SSO).click();
+  await expect(page.getByLabel('Account')).toBeVisible();
+});
+
 test('`holm login` works without a local browser, and remembers the authority', async ({ page, company }) => {
   await expect(company.login(company.origin)).rejects.toThrow(/--ca-certificate FILE/);
   const { url, paste, result } = await company.login();

@@ -35,12 +35,15 @@ const CERTIFICATES_MAX_BYTES: u64 = 1024 * 1024;
 const PROBE_LIMIT: Duration = Duration::from_secs(1);
 
 pub async fn run(global: &Global, typed: &args::login::Login) -> Result<(), Error> {
-    let (web, context) = choose(global, typed).await?;
+    let (web, earlier) = choose(global, typed).await?;
+    // Only a renewal uses the browser's session at the provider, which may belong to a person who has logged out.
+    let reauthenticate = earlier.is_none() || (global.context.is_some() && global.context != earlier);
+    let context = global.context.clone().or(earlier);
     let client = client_of(&[web.endpoint()], &Credentials::for_sign_in(&web))?;
     sso_origin(&client).await?;
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await;
     let listener = listener.map_err(|error| Error::failed(format!("cannot listen on 127.0.0.1: {error}")))?;
-    let begin = BeginSso { loopback_port: Some(listener.local_addr()?.port()) };
+    let begin = BeginSso { loopback_port: Some(listener.local_addr()?.port()), reauthenticate };
     let begun: SsoAttempt = client.send_once(Method::POST, "/v1/sso/begin", &begin).await?;
     show_link(&begun.url, typed.no_browser)?;
     let redirect = timeout(Duration::from_secs(begun.ttl_s), Redirect::receive(&listener, &begun.url))
@@ -73,7 +76,7 @@ pub async fn end(login: &Login) -> Result<(), Error> {
     }
 }
 
-/// The web name and the context. An earlier sign-in at that name supplies the context and the trusted certificates.
+/// The web name, and the context of an earlier sign-in at that name, which also supplies the trusted certificates.
 async fn choose(global: &Global, typed: &args::login::Login) -> Result<(WebName, Option<String>), Error> {
     if !global.endpoints.is_empty() {
         return Err(Error::usage("--endpoint does not apply to single sign-on", GIVE_ADDRESS));
@@ -100,7 +103,7 @@ async fn choose(global: &Global, typed: &args::login::Login) -> Result<(WebName,
         Some(file) => Some(read_certificates(file)?),
         None => earlier.and_then(|(_, login)| login.sso.as_ref()?.ca_certificate.clone()),
     };
-    Ok((web, global.context.clone().or_else(|| earlier.map(|(name, _)| name.clone()))))
+    Ok((web, earlier.map(|(name, _)| name.clone())))
 }
 
 fn read_certificates(file: &Path) -> Result<String, Error> {

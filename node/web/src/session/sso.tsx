@@ -8,6 +8,11 @@ import { sendForJson, storeSessionSecret } from '../api/transport';
 import { ProblemCallout } from '../widgets/callout';
 
 const PENDING_KEY = 'holm.sso';
+/**
+ * Marks a browser whose session at the provider may belong to the previous person. It is set at the sign-in, because a
+ * session can end while the page is closed.
+ */
+const USED_KEY = 'holm.sso-used';
 /** With `#sso=begin`, the page at a node's own address hands the sign-in over to the web name. */
 const BEGIN = 'begin';
 /** The node may send several requests to the provider before it responds. */
@@ -35,7 +40,8 @@ function currentView(): string {
 
 /** Returns the provider's page. */
 async function begin(): Promise<string> {
-  const { url, attempt } = await post<{ url: string; attempt: string }>(routeUrl('post', '/v1/sso/begin'), {});
+  const body = { reauthenticate: localStorage.getItem(USED_KEY) !== null };
+  const { url, attempt } = await post<{ url: string; attempt: string }>(routeUrl('post', '/v1/sso/begin'), body);
   if (!/^https?:\/\//.test(url)) throw new Problem('in_page', "The provider's page does not have a valid web address.");
   sessionStorage.setItem(PENDING_KEY, JSON.stringify({ attempt, view: currentView() } satisfies Pending));
   return url;
@@ -47,6 +53,8 @@ async function finish(response: string): Promise<string> {
   sessionStorage.removeItem(PENDING_KEY);
   if (!pending)
     throw new Problem('in_page', 'This sign-in was already used, or began in another tab.', 'Sign in again.');
+  // After a refusal, this lets the person choose another account.
+  localStorage.setItem(USED_KEY, 'true');
   const body = { attempt: pending.attempt, response };
   storeSessionSecret((await post<{ secret: string }>(routeUrl('post', '/v1/sso/finish'), body)).secret);
   return pending.view;
