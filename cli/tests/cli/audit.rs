@@ -58,6 +58,9 @@ fn each_action_is_one_record_with_names() {
 #[test]
 fn records_describe_each_change_and_can_be_filtered() {
     let Some(site) = Site::new() else { return };
+    assert!(!site.run("vm attach web hunter2").status.success());
+    run(&site, "support-bundle @/bundle.tar.gz");
+    assert!(run(&site, "access audit").contains("Download a support bundle"));
     for line in
         ["vm set web --protect --description hunter2", "vm set web --unprotect", "vm delete web --purge"]
     {

@@ -36,6 +36,9 @@ pub struct Notes {
     pub vms: Vec<Uuid>,
     /// The options of the request in words.
     pub details: Vec<String>,
+    /// Names that may come from the body. Only a successful response shows that they are names of objects.
+    #[serde(skip)]
+    pub unconfirmed: Vec<String>,
 }
 
 fn extend<T: PartialEq>(list: &mut Vec<T>, items: impl IntoIterator<Item = T>, most: usize) {
@@ -49,6 +52,10 @@ fn extend<T: PartialEq>(list: &mut Vec<T>, items: impl IntoIterator<Item = T>, m
 impl Notes {
     fn name(&mut self, name: String) {
         extend(&mut self.names, [name], NAMES_MAX);
+    }
+
+    pub fn confirm_names(&mut self) {
+        extend(&mut self.names, std::mem::take(&mut self.unconfirmed), NAMES_MAX);
     }
 
     /// Adds the notes of the node that has served a forwarded request. They replace nothing, because they may come from a cell.
@@ -99,16 +106,16 @@ pub fn dry_run() {
     note(|notes| notes.is_dry_run = true);
 }
 
-/// Names a record for which the request's task writes no event. A text that cannot be a name is left out.
+/// Names a record for which the request's task writes no event. The name is recorded only if the request succeeds.
 pub fn name(kind: Kind, name: &str) {
     if limits::name("name", name).is_ok() {
-        note(|notes| notes.name(format!("{kind} {name}")));
+        note(|notes| notes.unconfirmed.push(format!("{kind} {}", without_secrets(name))));
     }
 }
 
 pub fn download(kind: Kind, record: &str) {
     note(|notes| notes.is_download = true);
-    name(kind, record);
+    note(|notes| notes.name(format!("{kind} {record}")));
 }
 
 /// Notes the options of a parsed request. See [`super::options`].

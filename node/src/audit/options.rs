@@ -54,6 +54,11 @@ pub(super) fn of_request(request: &[u8], is_edit: bool) -> Vec<String> {
     options
 }
 
+/// Whether an option repeats a string from the request.
+pub fn has_name(option: &str) -> bool {
+    option.rsplit_once(' ').is_some_and(|(words, _)| NAMED.contains(&words.replace(' ', "_").as_str()))
+}
+
 fn option(field: &str, value: &Value, is_edit: bool) -> Option<String> {
     let words = if field == "protected" { "protection".to_owned() } else { field.replace('_', " ") };
     match (field, value) {
@@ -89,6 +94,13 @@ mod tests {
             ["description", "metadata", "node", "protection off", "role reader"]
         );
         assert_eq!(of_request(request, false), ["role reader"]);
+    }
+
+    #[test]
+    fn options_with_names_can_be_removed() {
+        let mut options = of_request(br#"{"disk_loss":"hunter2","node":"hunter2","protected":false}"#, true);
+        options.retain(|option| !has_name(option));
+        assert_eq!(options, ["protection off"]);
     }
 
     #[test]

@@ -19,10 +19,18 @@ use crate::audit::{Audit, Record, options};
 use crate::listen::Origin;
 use crate::ops::{Caller, Failure, timestamp};
 
+/// Reads that are recorded like changes.
+const EXPORTS: [&str; 2] = ["/v1/cluster/backup", "/v1/support-bundle"];
+/// Its refusals have fixed texts, and the name that the provider has confirmed.
+const SIGN_IN: &str = "/v1/sso/finish";
+
 /// Takes over the notes of the node that has served the request. With `is_forwarded`, passes all notes on to the node that sent it.
 pub fn exchange_notes(notes: &Mutex<Notes>, response: &mut Response, is_forwarded: bool) {
     let theirs = response.headers_mut().remove(holm::AUDIT_NOTES);
     let mut notes = notes.lock();
+    if response.status().is_success() {
+        notes.confirm_names();
+    }
     notes.merge(theirs.and_then(|json| serde_json::from_slice(json.as_bytes()).ok()).unwrap_or_default());
     if is_forwarded && *notes != Notes::default() {
         let json = serde_json::to_vec(&*notes).ok().and_then(|json| HeaderValue::from_bytes(&json).ok());
@@ -83,6 +91,8 @@ impl Entry {
             let only = caller.as_ref().and_then(|caller| caller.project.as_deref());
             action.resolve(state, named.or(only).unwrap_or(DEFAULT), &mut notes.lock());
         }
+        let path = request.uri().path();
+        let is_export = EXPORTS.contains(&holm_api::remote::split(path).map_or(path, |(_, path)| path));
         let own_cell = state.cluster.as_ref().zip(state.top.as_ref());
         Self {
             audit: app.audit.clone(),
@@ -93,7 +103,7 @@ impl Entry {
             caller,
             project: named.map(str::to_owned),
             request_id: request_id.map(|id| id.0.clone()).unwrap_or_default(),
-            is_write,
+            is_write: is_write || is_export,
             is_preview: request.headers().contains_key(holm::PREVIEW),
             notes,
             status: None,
@@ -105,14 +115,15 @@ impl Entry {
     }
 
     /// Writes the record. Returns whether the response should wait for its copies, so that a confirmed deletion stays in the
-    /// log if this node fails. The top has its own record of its requests.
-    pub fn end(mut self, response: &Response) -> bool {
+    /// log if this node fails. The top has its own record of its requests. `was_admitted` means that a handler has run.
+    pub fn end(mut self, response: &Response, was_admitted: bool) -> bool {
         self.status = Some(response.status());
-        self.reason = response.extensions().get::<Failure>().map(reason);
+        let may_quote_body = was_admitted && !self.method.is_safe() && self.uri.path() != SIGN_IN;
+        self.reason = response.extensions().get::<Failure>().map(|failure| reason(failure, may_quote_body));
         if let Some(Audited { caller, action }) = response.extensions().get().cloned() {
             (self.caller, self.variant) = (caller.or(self.caller.take()), action);
         }
-        self.method == Method::DELETE
+        is_deletion(&self.method, self.variant)
             && response.status().is_success()
             && !self.is_preview
             && !matches!(self.origin, Origin::Top)
@@ -128,15 +139,23 @@ impl Entry {
     }
 }
 
+fn is_deletion(method: &Method, variant: Option<&str>) -> bool {
+    *method == Method::DELETE || variant == Some("forceDelete")
+}
+
 /// The reason of a refusal, without text that may quote the body of the request.
-fn reason(failure: &Failure) -> String {
+fn reason(failure: &Failure, may_quote_body: bool) -> String {
     match failure.code {
         Code::Unauthenticated
         | Code::Forbidden
         | Code::NotFound
         | Code::NoSuchRoute
         | Code::UpgradeRequired
-        | Code::BodyTooLarge => failure.detail.clone(),
+        | Code::BodyTooLarge
+            if !may_quote_body =>
+        {
+            failure.detail.clone()
+        }
         code => code.title().to_owned(),
     }
 }
@@ -144,7 +163,7 @@ fn reason(failure: &Failure) -> String {
 impl Drop for Entry {
     fn drop(&mut self) {
         let notes = std::mem::take(&mut *self.notes.lock());
-        let Notes { names, is_dry_run, is_download, project, cell, vms, mut details } = notes;
+        let Notes { names, is_dry_run, is_download, project, cell, vms, mut details, .. } = notes;
         let action = self.action.take().map(|action| action.variant(self.variant));
         let is_step = self.is_preview && is_dry_run || action.as_ref().is_some_and(Action::is_step);
         // Only refusals are rate-limited, so an abandoned or failed sign-in could push real changes out of the log.
@@ -156,9 +175,11 @@ impl Drop for Entry {
         }
         let caller = self.caller.take();
         let only = caller.as_ref().and_then(|caller| caller.project.clone());
-        // The names among the options of a refused request have not been validated.
         if self.status.is_some_and(|status| status.is_client_error()) {
             details.clear();
+        } else if is_dry_run || !self.status.is_some_and(|status| status.is_success()) {
+            // The names may not have been validated.
+            details.retain(|option| !options::has_name(option));
         }
         details.splice(..0, options::of_query(self.uri.query().unwrap_or_default()));
         let (cell_id, cell) = cell.or(self.own_cell.take()).unzip();
@@ -188,5 +209,24 @@ impl Drop for Entry {
             dry_run: is_dry_run && !self.is_preview,
             ..Record::default()
         });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn reason_does_not_quote_the_body() {
+        for code in [Code::NotFound, Code::Forbidden, Code::Unauthenticated] {
+            let failure = Failure::new(code, "hunter2");
+            assert_eq!([reason(&failure, true), reason(&failure, false)], [code.title(), "hunter2"]);
+        }
+    }
+
+    #[test]
+    fn force_delete_of_openstack_is_a_deletion() {
+        assert!(is_deletion(&Method::POST, Some("forceDelete")));
+        assert!(!is_deletion(&Method::POST, Some("reboot")));
     }
 }

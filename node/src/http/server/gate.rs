@@ -107,7 +107,8 @@ pub async fn gate<F: Future<Output = Response>>(
         && request.headers().contains_key(holm::CALLER);
     let notes = Arc::new(Mutex::new(Notes::default()));
     let entry = (!was_forwarded).then(|| Entry::new(app, &origin, &request, known, is_write, notes.clone()));
-    let passes_notes_on = allowed.is_ok() && (was_forwarded || matches!(origin, Origin::Top));
+    let is_admitted = allowed.is_ok();
+    let passes_notes_on = is_admitted && (was_forwarded || matches!(origin, Origin::Top));
     let mut response = match allowed {
         Ok(caller) => {
             if let Credential::Token(secret) | Credential::Certificate(secret) = credential {
@@ -127,7 +128,7 @@ pub async fn gate<F: Future<Output = Response>>(
         }
     };
     exchange_notes(&notes, &mut response, passes_notes_on);
-    if entry.is_some_and(|entry| entry.end(&response)) {
+    if entry.is_some_and(|entry| entry.end(&response, is_admitted)) {
         Box::pin(app.audit.wait_for_copies()).await;
     }
     response
