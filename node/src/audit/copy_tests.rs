@@ -230,3 +230,16 @@ fn outstanding_records_of_a_restored_cell_are_a_gap() {
     top.receive(&Batch { lines: newest.added_to(&line(&record(4))), ..batch });
     assert_eq!((ids(&read(&[&top], &all())), missing(&[&top])), (vec![4, 3, 2, 1], vec![]));
 }
+
+#[test]
+fn relayed_request_is_shown_once() {
+    let ((_a, top), (_b, keeper), id) = (new_store(1), new_store(2), Uuid::from_u128(9));
+    top.write(Class::Writes, &line(&Record { request_id: id.to_string(), ..record(1) })).unwrap();
+    from_cell(&keeper, "n1", 1, &Record { top_request: Some(id), ..record(2) });
+    let nodes = |stores: &[&Store]| -> Vec<String> {
+        read(stores, &all()).records.into_iter().map(|(_, record)| record.node).collect()
+    };
+    assert_eq!(nodes(&[&top, &keeper]), ["n1"]);
+    assert_eq!(nodes(&[&keeper, &top]), ["n1"]);
+    assert_eq!(nodes(&[&keeper]), ["n1@berlin"]);
+}

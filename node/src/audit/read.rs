@@ -28,7 +28,11 @@ pub struct Key {
 
 impl Key {
     /// The key of a cell's record depends on its content, so a cell cannot hide a record by repeating its time and id.
-    fn of(record: &Record, line: &str, source: &Source) -> Self {
+    /// A relayed request has the key of the top's record, unless the reader asks for one node.
+    fn of(record: &Record, line: &str, source: &Source, selection: &Selection) -> Self {
+        if let Some(id) = record.top_request.filter(|_| source.cell.is_some() && selection.node.is_none()) {
+            return Self { at: record.at.clone(), id: id.to_string() };
+        }
         let id = source.cell_id().map_or_else(
             || record.request_id.clone(),
             |cell| {
@@ -153,18 +157,27 @@ impl Page {
             }
             let source = &holding.stream.source;
             if let Some(record) = parse(line, source).filter(|record| selection.has(record)) {
-                self.add(Key::of(&record, line, source), record.shown(&source.full_name()), selection);
+                self.add(
+                    Key::of(&record, line, source, selection),
+                    record.shown(&source.full_name()),
+                    selection,
+                );
             }
         }
     }
 
-    /// Adds a record, unless it belongs to another page or this page has a copy of it.
+    /// Adds a record, unless it belongs to another page or this page has a copy of it. The top's record replaces a cell's.
     pub fn add(&mut self, key: Key, record: AuditRecord, selection: &Selection) {
-        if selection.before.as_ref().is_none_or(|before| key < *before)
-            && let Err(index) = self.records.binary_search_by(|(other, _)| key.cmp(other))
-        {
-            self.records.insert(index, (key, record));
-            self.records.truncate(selection.most + 1);
+        if selection.before.as_ref().is_some_and(|before| key >= *before) {
+            return;
+        }
+        match self.records.binary_search_by(|(other, _)| key.cmp(other)) {
+            Ok(index) if self.records[index].1.node.contains('@') => self.records[index].1 = record,
+            Ok(_) => {}
+            Err(index) => {
+                self.records.insert(index, (key, record));
+                self.records.truncate(selection.most + 1);
+            }
         }
     }
 

@@ -66,6 +66,9 @@ pub struct Record {
     pub person: Option<Uuid>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub vms: Vec<Uuid>,
+    /// The id of the top's record, if the top has relayed the request. Both records have the same time.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub top_request: Option<Uuid>,
 }
 
 fn is_zero(number: &u64) -> bool {

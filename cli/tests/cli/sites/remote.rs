@@ -71,7 +71,8 @@ fn commands_act_on_the_cell_and_keep_the_quotas() {
 
     let records = top.list("access audit --vm till@berlin --project default");
     for summary in ["Delete VM till@berlin", "Change VM till@berlin: description"] {
-        assert!(records.iter().any(|it| it["summary"] == summary && it["from"] != "top"), "{records:?}");
+        let found: Vec<_> = records.iter().filter(|it| it["summary"] == summary).collect();
+        assert!(!found.is_empty() && found.iter().all(|it| it["from"] != "top"), "{records:?}");
     }
 
     top.variables.push(("HOLM_IN_CELL", "berlin".to_owned()));

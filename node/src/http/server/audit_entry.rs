@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use axum::extract::Request;
-use axum::http::{HeaderValue, Method, StatusCode, Uri};
+use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, Uri};
 use axum::response::Response;
 use holm_api::{Code, header as holm};
 use holm_model::project::DEFAULT;
@@ -23,6 +23,10 @@ use crate::ops::{Caller, Failure, timestamp};
 const EXPORTS: [&str; 2] = ["/v1/cluster/backup", "/v1/support-bundle"];
 /// Its refusals have fixed texts, and the name that the provider has confirmed.
 const SIGN_IN: &str = "/v1/sso/finish";
+/// The request header with the time and the id of the top's record.
+const TOP_RECORD: &str = "holm-audit-record";
+/// A top of an earlier release passes on a client's header, so a cell accepts only a time close to its own.
+const SKEW_MAX_MS: u64 = 60_000;
 
 /// Takes over the notes of the node that has served the request. With `is_forwarded`, passes all notes on to the node that sent it.
 pub fn exchange_notes(notes: &Mutex<Notes>, response: &mut Response, is_forwarded: bool) {
@@ -61,6 +65,7 @@ pub struct Entry {
     /// The project that the request names.
     project: Option<String>,
     request_id: String,
+    top_request: Option<Uuid>,
     is_write: bool,
     is_preview: bool,
     notes: Arc<Mutex<Notes>>,
@@ -106,12 +111,25 @@ impl Entry {
             is_write: is_write || is_export,
             is_preview: request.headers().contains_key(holm::PREVIEW),
             notes,
+            top_request: None,
             status: None,
             reason: None,
             action,
             variant: None,
             own_cell: own_cell.map(|(cluster, top)| (cluster.id.0, top.cell.clone())),
         }
+    }
+
+    /// Links the records that a top and its cell write for one request, so that the top shows only one.
+    pub fn linked(mut self, headers: &mut HeaderMap) -> Self {
+        if matches!(self.origin, Origin::Top) {
+            if let Some((at, id)) = top_record(headers, self.at) {
+                (self.at, self.top_request) = (at, Some(id));
+            }
+        } else if let Ok(own) = HeaderValue::from_str(&format!("{} {}", self.at.0, self.request_id)) {
+            headers.insert(TOP_RECORD, own);
+        }
+        self
     }
 
     /// Writes the record. Returns whether the response should wait for its copies, so that a confirmed deletion stays in the
@@ -137,6 +155,12 @@ impl Entry {
         self.status
             .is_some_and(|status| status.is_client_error() && (status != StatusCode::NOT_FOUND || !sees_all))
     }
+}
+
+fn top_record(headers: &HeaderMap, now: Timestamp) -> Option<(Timestamp, Uuid)> {
+    let (at, id) = headers.get(TOP_RECORD)?.to_str().ok()?.split_once(' ')?;
+    let at = at.parse::<u64>().ok().filter(|at| at.abs_diff(now.0) <= SKEW_MAX_MS)?;
+    Some((Timestamp(at), id.parse().ok()?))
 }
 
 fn is_deletion(method: &Method, variant: Option<&str>) -> bool {
@@ -204,6 +228,7 @@ impl Drop for Entry {
             project: project.or(self.project.take()).or(only),
             status: self.status.map(|status| status.as_u16()),
             request_id: std::mem::take(&mut self.request_id),
+            top_request: self.top_request,
             reason: self.reason.take(),
             names,
             dry_run: is_dry_run && !self.is_preview,

@@ -107,6 +107,7 @@ pub async fn gate<F: Future<Output = Response>>(
         && request.headers().contains_key(holm::CALLER);
     let notes = Arc::new(Mutex::new(Notes::default()));
     let entry = (!was_forwarded).then(|| Entry::new(app, &origin, &request, known, is_write, notes.clone()));
+    let entry = entry.map(|entry| entry.linked(request.headers_mut()));
     let is_admitted = allowed.is_ok();
     let passes_notes_on = is_admitted && (was_forwarded || matches!(origin, Origin::Top));
     let mut response = match allowed {
