@@ -124,3 +124,13 @@ fn top_shows_a_deletion_after_the_loss_of_the_cell_and_of_its_own_node() {
     assert_eq!(deletions(&top, "--vm till@berlin"), expected);
     assert!(top.warnings("access audit").contains("cell `berlin` may be missing. It was removed"));
 }
+
+#[test]
+fn cell_that_leaves_reports_unsent_records() {
+    let (Some(top), Some(cell)) = (up(1), up(1)) else { return };
+    cell.good(&format!("cell join {} --name berlin", top.good("cell token create").trim()));
+    top.dev.kill_daemons();
+    cell.good("access token create ben --role reader");
+    let warnings = cell.warnings("cell leave --without-top");
+    assert!(warnings.contains("the top may lack audit records"), "{warnings}");
+}

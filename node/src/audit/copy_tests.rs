@@ -243,3 +243,17 @@ fn relayed_request_is_shown_once() {
     assert_eq!(nodes(&[&keeper, &top]), ["n1"]);
     assert_eq!(nodes(&[&keeper]), ["n1@berlin"]);
 }
+
+#[test]
+fn restored_node_with_a_slow_clock_is_copied() {
+    let (old, (_a, restored), (_b, keeper)) = (tempfile::tempdir().unwrap(), new_store(1), new_store(2));
+    let ahead = Position { run: now().0 + 3_600_000, number: 1 };
+    fs::write(old.path().join("audit.log"), ahead.added_to(&line(&record(1)))).unwrap();
+    copy(&open(&old, 1), &keeper);
+    restored.write(Class::Writes, &lines([2, 3])).unwrap();
+    let (stream, _) = restored.positions().remove(0);
+    assert!(restored.overtake(&stream, ahead).unwrap());
+    assert!(!restored.overtake(&stream, ahead).unwrap());
+    copy(&restored, &keeper);
+    assert_eq!(ids(&read(&[&keeper], &all())), [3, 2, 1]);
+}

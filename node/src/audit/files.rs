@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use holm_vmm::bounded_log::previous;
 use holm_vmm::durable::{self, Sync};
 
-use super::stream::{Position, time};
+use super::stream::{Position, content, time};
 
 /// A batch ends with the line that exceeds this size. It takes about 5 seconds at 64 kbit/s.
 const BATCH_BYTES: usize = 32 << 10;
@@ -67,6 +67,24 @@ impl Files {
             }
         }
         Ok(last)
+    }
+
+    /// Moves all records to a later run. Their numbers stay.
+    pub fn move_to_run(&self, run: u64) -> io::Result<()> {
+        // In this order, the positions still rise after an interruption.
+        for path in [&self.current, &self.older].into_iter().filter(|path| path.exists()) {
+            let moved = |line: &str| Some(Position { run, ..Position::of(line)? }.added_to(content(line)));
+            let text: String = read(path)?
+                .lines()
+                .map(|line| moved(line).unwrap_or_else(|| [line, "\n"].concat()))
+                .collect();
+            durable::replace(path, text.as_bytes(), MODE, Sync::Yes)?;
+        }
+        Ok(())
+    }
+
+    pub fn first_after(&self, after: Position) -> io::Result<Option<Position>> {
+        Ok(self.lines_after(after)?.lines().find_map(Position::of))
     }
 
     /// Appends all of `lines`, or none.

@@ -14,7 +14,7 @@ use super::filter::Filter;
 use super::gaps::{self, Holding};
 use super::record::Record;
 use super::store::Store;
-use super::stream::{Class, Position, Source, TIME_BYTES, time};
+use super::stream::{Class, Position, Source, TIME_BYTES, content, time};
 
 /// Most notes about losses that one file adds to a page.
 const LOSSES_MAX: usize = 32;
@@ -39,7 +39,7 @@ impl Key {
                 format!(
                     "{}.{:x}",
                     record.request_id,
-                    Sha256::new().chain_update(cell.0.as_bytes()).chain_update(line).finalize()
+                    Sha256::new().chain_update(cell.0.as_bytes()).chain_update(content(line)).finalize()
                 )
             },
         );

@@ -96,10 +96,30 @@ impl Store {
     }
 
     /// Makes this node's further records follow `position`, even if its clock went back.
-    pub fn stay_ahead_of(&self, stream: &Stream, position: Position) {
+    fn stay_ahead_of(&self, stream: &Stream, position: Position) {
         if stream.source == self.own {
             self.run.fetch_max(position.run.saturating_add(1), Ordering::Relaxed);
         }
+    }
+
+    /// Prepares for a copy that has reached `copied`, and returns whether the positions have changed. After a restore with a
+    /// slow clock, the copy can end in an unknown run that is later than new records. All records are then sent again.
+    ///
+    /// # Errors
+    /// When a file cannot be read or replaced.
+    pub fn overtake(&self, stream: &Stream, copied: Position) -> io::Result<bool> {
+        self.stay_ahead_of(stream, copied);
+        let journal = self.journal(stream);
+        let (_turn, files) = (journal.writing.lock(), &journal.files);
+        let is_behind = stream.source == self.own
+            && files.first_after(Position::default())?.is_some_and(|first| first.run < copied.run)
+            && files.first_after(Position { number: 0, ..copied })?.is_none_or(|it| it.run != copied.run);
+        if is_behind {
+            let run = self.run.load(Ordering::Relaxed);
+            files.move_to_run(run)?;
+            journal.progress.lock().last.run = run;
+        }
+        Ok(is_behind)
     }
 
     fn journal(&self, stream: &Stream) -> Arc<Journal> {

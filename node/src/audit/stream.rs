@@ -116,6 +116,11 @@ impl Position {
     }
 }
 
+/// The part of a line before its position.
+pub(super) fn content(line: &str) -> &str {
+    line.rsplit_once(r#","run":"#).map_or(line, |(content, _)| content)
+}
+
 /// The time of a record, without parsing its line.
 pub(super) fn time(line: &str) -> Option<&str> {
     line.strip_prefix(r#"{"at":""#)?.get(..TIME_BYTES)

@@ -207,7 +207,12 @@ impl Link {
                 Ok(Receipt { failure: Some(why), .. }) => return self.pause(receiver, stream, &why),
                 Ok(Receipt { last, .. }) => {
                     if known.is_none() {
-                        app.audit.store().stay_ahead_of(stream, last);
+                        let own = stream.clone();
+                        match app.audit.on_disk(move |store| store.overtake(&own, last)).await {
+                            Ok(false) => {}
+                            Ok(true) => return Outcome::Unfinished,
+                            Err(error) => return self.pause(receiver, stream, &error.to_string()),
+                        }
                     } else {
                         self.paused_streams.remove(stream);
                     }

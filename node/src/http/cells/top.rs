@@ -67,11 +67,12 @@ async fn leave(
     Query(query): Query<LeaveTopQuery>,
     change: Change<NoBody>,
 ) -> Result<Answer<Deleted>> {
-    let (accepted, top) = ops::cells::top::leave(&app, &change.intent, query.without_top).await?;
+    let (accepted, top, unsent) = ops::cells::top::leave(&app, &change.intent, query.without_top).await?;
     let tokens = accepted.published.state.access.access_tokens.values();
     let copies = tokens.filter(|it| top.common.access_tokens.get(&it.name) == Some(&it.secret));
     let names: Vec<&str> = copies.map(|it| it.name.as_str()).collect();
     let mut answer = Answer::deleted(&accepted, top.id.to_string(), Some(top.name));
     answer.body.warnings.extend(ops::access_tokens::cells::kept_by_former_cell(&top.cell, &names));
+    answer.body.warnings.extend(unsent);
     Ok(answer)
 }

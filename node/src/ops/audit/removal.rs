@@ -116,6 +116,20 @@ pub async fn prepare_cell(app: &App, cell: Option<ClusterId>) -> Option<Loss> {
     Some(Loss { owner: format!("cell `{}`", cell.name), note })
 }
 
+/// Sends this cell's records to the top that it leaves. Returns a warning unless the top has them.
+pub async fn prepare_leave(app: &App, state: &State) -> Option<String> {
+    let cause = if !app.audit.hand_over(Destination::Top).await {
+        "it did not confirm the copies"
+    } else if state.nodes.values().any(|node| !node.up) {
+        "a node is down"
+    } else {
+        return None;
+    };
+    Some(format!(
+        "the top may lack audit records of this cluster, because {cause}. To read them, run `holm access audit` here"
+    ))
+}
+
 /// Keeps the copies of removed nodes and cells within their space.
 pub async fn limit_copies(app: &App) {
     let known = app.raft.state();

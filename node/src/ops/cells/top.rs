@@ -67,8 +67,13 @@ pub(super) fn read_token(token: &str) -> Result<(CellInvitation, Option<Digest>)
     Ok((invitation, fingerprint))
 }
 
-/// Leaves the top, and returns its last record. With `without_top`, the top does not need to be reachable.
-pub async fn leave(app: &App, intent: &Intent, without_top: bool) -> Result<(Accepted, cell::Top)> {
+/// Leaves the top, and returns its last record and a warning about unsent audit records.
+/// With `without_top`, the top does not need to be reachable.
+pub async fn leave(
+    app: &App,
+    intent: &Intent,
+    without_top: bool,
+) -> Result<(Accepted, cell::Top, Option<String>)> {
     intent.require(AccessRole::Administrator)?;
     intent.refuse_if_match()?;
     let published = app.raft.read(READ_TIMEOUT).await?;
@@ -76,7 +81,7 @@ pub async fn leave(app: &App, intent: &Intent, without_top: bool) -> Result<(Acc
     let secret = String::from_utf8_lossy(top.secret.reveal());
     let endpoint = TopEndpoint { addresses: &top.addresses, fingerprint: top.fingerprint, secret: &secret };
     // The top accepts no records after the cell has left.
-    app.audit.hand_over(crate::audit::Destination::Top).await;
+    let unsent = crate::ops::audit::removal::prepare_leave(app, &published.state).await;
     match post::<serde_json::Value>(endpoint, LEAVE, &serde_json::json!({})).await {
         // The top has removed this cell already.
         Err(top_client::Error::Refused(problem)) if problem.code == Code::Unauthenticated => {}
@@ -91,7 +96,7 @@ pub async fn leave(app: &App, intent: &Intent, without_top: bool) -> Result<(Acc
     }
     let command = |_: &Model| Ok(Command::SetTop(SetTop { top: None }));
     let accepted = perform(&app.raft, intent, Basis::Local, command).await?;
-    Ok((accepted, top))
+    Ok((accepted, top, unsent))
 }
 
 pub fn no_cell() -> Failure {
