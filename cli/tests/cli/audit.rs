@@ -2,6 +2,7 @@
 
 use serde_json::Value;
 
+use crate::cluster::Cluster;
 use crate::lost_disks::{run, until};
 use crate::vm_backup::Site;
 
@@ -58,9 +59,6 @@ fn each_action_is_one_record_with_names() {
 #[test]
 fn records_describe_each_change_and_can_be_filtered() {
     let Some(site) = Site::new() else { return };
-    assert!(!site.run("vm attach web hunter2").status.success());
-    run(&site, "support-bundle @/bundle.tar.gz");
-    assert!(run(&site, "access audit").contains("Download a support bundle"));
     for line in
         ["vm set web --protect --description hunter2", "vm set web --unprotect", "vm delete web --purge"]
     {
@@ -84,4 +82,16 @@ fn records_describe_each_change_and_can_be_filtered() {
     for line in ["access audit --vm web@berlin", "access audit --until 1h", "events --since 2999-01-01"] {
         assert!(list(line).is_empty(), "{line}");
     }
+}
+
+#[test]
+fn exports_are_recorded_and_refused_names_are_not() {
+    let Some(cluster) = Cluster::up(1) else { return };
+    std::fs::write(cluster.path("passphrase"), "a long passphrase with hunter2").unwrap();
+    cluster.good("cluster backup @/state.holm --passphrase-file @/passphrase");
+    cluster.good("support-bundle @/bundle.tar.gz");
+    assert!(!cluster.run("vm attach web hunter2").status.success());
+    let log = cluster.good("access audit -o json");
+    let texts = ["Download a cluster backup", "Download a support bundle", "Attach a volume", "hunter2"];
+    assert_eq!(texts.map(|text| log.contains(text)), [true, true, true, false], "{log}");
 }

@@ -50,7 +50,7 @@ vms:
 ";
 
 impl Cluster {
-    fn up(nodes: u8) -> Option<Self> {
+    pub fn up(nodes: u8) -> Option<Self> {
         let cluster = Self::down()?;
         cluster.good(&format!("dev up --nodes {nodes} --hypervisor simulated"));
         cluster.put("v1.raw", noise(1 << 20));
