@@ -79,6 +79,12 @@ async fn top_checks_the_rights_that_a_released_cell_does_not_know() {
     }
     desk.ask(&top, Method::POST, RESTORE, json!({})).await.expect(202);
     until_listed(&top, &[listed("till", "berlin", "ACTIVE")]).await;
+    for start in ["/v1/vms/till/start", &format!("{BERLIN}/vms/till/start")] {
+        desk.ask(&top, Method::POST, "/v1/vms/till/stop", json!({"force": true})).await.expect(202);
+        until_listed(&top, &[listed("till", "berlin", "SHUTOFF")]).await;
+        desk.ask(&top, Method::POST, start, json!({})).await.expect(202);
+        until_listed(&top, &[listed("till", "berlin", "ACTIVE")]).await;
+    }
     desk.ask(&top, Method::POST, "/v1/vms/till/reboot", json!({"hard": true})).await.expect(202);
 
     let import = format!("{BERLIN}/images?kind=raw-disk&name=server");

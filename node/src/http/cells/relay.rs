@@ -14,6 +14,7 @@ use holm_model::{Revision, State as Model};
 use http_body_util::{BodyExt, Limited};
 
 use super::caller::for_cell;
+use super::remote::data_loss;
 use crate::app::Shared;
 use crate::http::server::proxy::relay;
 use crate::http::server::session::Session;
@@ -97,6 +98,18 @@ pub async fn pass_on(
             if matches!(rest, "/backup" | "/disk") { UPLOAD_TIMEOUT } else { ANSWER_TIMEOUT }
         }
     };
+    let read = data_loss::start_lookup(app, cell, rest, &request)?;
+    if let Some(mut read) = read {
+        if let Ok(project) = HeaderValue::from_str(vm.project()) {
+            read.headers_mut().insert(holm::PROJECT, project);
+        }
+        if let Some(mut refusal) =
+            Box::pin(data_loss::check_start(app, cell, &vm.id.to_string(), read)).await?
+        {
+            refusal.headers_mut().remove(holm::REVISION);
+            return Ok(refusal);
+        }
+    }
     let ours = hyper::upgrade::on(&mut request);
     let session = Session::of(&request);
     let is_record =

@@ -3,6 +3,7 @@
 //! The cell's leader serves the request with the caller's rights. Bodies are streamed, and revisions and idempotency keys are
 //! those of the cell. The top never responds with `not_found` itself, because a client would conclude that its record is gone.
 
+pub(super) mod data_loss;
 mod older;
 mod restore;
 mod rules;

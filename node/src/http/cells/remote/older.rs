@@ -6,7 +6,7 @@ use holm_api::{Image, RestoreTrash};
 use holm_model::access::AccessRole;
 use holm_model::cell::Cell;
 
-use super::{away, json_of, lookup, send};
+use super::{away, data_loss, json_of, lookup, send};
 use crate::app::Shared;
 use crate::http::cells::caller::too_old;
 use crate::http::cells::relay::edited;
@@ -25,6 +25,15 @@ pub async fn serve(app: &Shared, cell: &Cell, path: &str, query: &str, request: 
             .await
         }
         ("GET" | "HEAD", ["images", image, "data"]) => download(app, cell, image, query, request).await,
+        ("POST", ["vms", vm, "start"]) => {
+            let read = data_loss::start_lookup(app, cell, "/start", &request)?;
+            if let Some(read) = read
+                && let Some(refusal) = data_loss::check_start(app, cell, vm, read).await?
+            {
+                return Ok(refusal);
+            }
+            send(app, cell, &target, request).await
+        }
         _ => send(app, cell, &target, request).await,
     }
 }

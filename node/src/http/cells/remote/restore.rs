@@ -5,9 +5,10 @@ use axum::extract::{FromRequest, Request};
 use axum::http::HeaderValue;
 use axum::response::Response;
 use holm_api::{Code, RestoreTrash};
+use holm_model::access::AccessRole;
 use holm_model::cell::Cell;
 
-use super::{away, json_of, lookup, older, outcome_unknown, send};
+use super::{away, data_loss, json_of, lookup, older, outcome_unknown, send};
 use crate::app::Shared;
 use crate::http::cells::relay::ANSWER_TIMEOUT;
 use crate::http::cells::resize::BODY_MAX;
@@ -27,6 +28,11 @@ pub async fn serve(app: Shared, cell: Cell, item: &str, query: &str, request: Re
     trash::check_restore_options(&intent.caller, &body)?;
     let mut request = Request::from_parts(parts, Body::from(bytes));
     if !app.raft.state().state.cell_knows_people(cell.id) {
+        if intent.caller.role == AccessRole::Support
+            && let Some(refusal) = data_loss::check_restore(&app, &cell, item, lookup).await?
+        {
+            return Ok(refusal);
+        }
         request.extensions_mut().insert(older::restorer(&cell, intent.caller, &body)?);
         return send(&app, &cell, &target, request).await;
     }
