@@ -51,6 +51,12 @@ pub fn has_space(dir: &Path) -> bool {
     admit(dir, 0).is_ok()
 }
 
+/// Whether the trash below `root` has items, and `needed_bytes` more do not fit next to them. Deletes nothing.
+pub(crate) fn endangers_trash(root: &Path, needed_bytes: u64) -> bool {
+    !host::disk_space(root).is_ok_and(|space| judge(space, needed_bytes).is_ok())
+        && disposal::offered_bytes(root, None) > 0
+}
+
 fn judge(space: DiskSpace, needed_bytes: u64) -> Result<(), Shortage> {
     let (free_bytes, floor_bytes) = (space.free_bytes, floor(space));
     match free_bytes.checked_sub(needed_bytes) {

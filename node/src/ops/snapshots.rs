@@ -14,7 +14,7 @@ use super::restores::space;
 use super::vms::disk_cost;
 use super::{
     Accepted, Basis, Failure, Intent, Project, READ_TIMEOUT, Result, checked_name, node_name, perform,
-    timestamp,
+    run_blocking, timestamp,
 };
 use crate::app::App;
 
@@ -81,6 +81,13 @@ async fn measure(app: &App, intent: &Intent, vm: VmId, body: &CreateSnapshot) ->
     let published = app.raft.state();
     let record = intent.project.find_vm(&published.state, &vm.to_string())?;
     let cost = disk_cost::measure(app, &published.state, record).await?;
+    if intent.caller.role == AccessRole::Support && intent.answered(&published.state)?.is_none() {
+        // An instant snapshot also grows to this size as the guest writes.
+        let (storage, bytes) = (app.hypervisor.storage(), cost.data_bytes);
+        if run_blocking(move || storage.endangers_trash(bytes)).await? {
+            intent.caller.require(AccessRole::Operator, "a snapshot that needs the space of the trash")?;
+        }
+    }
     let command = Command::CreateSnapshot(command::CreateSnapshot {
         id: SnapshotId(uuid::Uuid::now_v7()),
         vm,

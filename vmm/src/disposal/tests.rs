@@ -105,10 +105,13 @@ fn the_oldest_stored_items_give_way_first() {
     items.iter().for_each(|item| write(&item_dir(root.path(), item.id).join("disk"), &"x".repeat(100_000)));
     offer(root.path(), items.iter());
 
+    assert!(crate::disk_floor::endangers_trash(root.path(), u64::MAX));
+    assert!(!crate::disk_floor::endangers_trash(root.path(), 0));
     assert!(!give_way(root.path(), 1 << 40, false), "deleting everything would not help");
     assert!(give_way(root.path(), 1, false));
     assert_eq!(left(), [true, false, true, true]);
     assert!(give_way(root.path(), 1 << 40, true));
+    assert!(!crate::disk_floor::endangers_trash(root.path(), u64::MAX), "no offered item remains");
     assert_eq!(left(), [false, false, true, true]);
 
     let held = TrashItem { hold: Some(holm_model::trash::Hold::Open(1)), ..items[1].clone() };

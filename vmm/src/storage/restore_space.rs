@@ -24,6 +24,11 @@ impl RestoreSpace {
 }
 
 impl Storage {
+    /// Whether items of the trash could be deleted to store `bytes` more.
+    pub fn endangers_trash(&self, bytes: u64) -> bool {
+        disk_floor::endangers_trash(&self.root, bytes)
+    }
+
     /// For a restore from the trash, `source` is the item with the `disks`. That item does not give way.
     pub fn restore_space(&self, source: Option<TrashId>, disks: &[DiskId]) -> Result<RestoreSpace, Error> {
         let space = host::disk_space(&self.root)?;
