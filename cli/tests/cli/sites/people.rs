@@ -8,7 +8,7 @@ use std::process::{Command, Stdio};
 use holm_testing::{skip, until_some};
 use serde_json::{Value, json};
 
-use super::wanted::{back_up, restore, stop};
+use super::wanted::{back_up, restore, restore_stopped, stop};
 use crate::cluster::Cluster;
 use crate::lost_disks::until;
 
@@ -189,6 +189,34 @@ fn person_removed_in_a_cell_gets_no_new_copy() {
     top.good("access token create anna --role reader");
     top.good("access token create ci --role reader");
     until_tokens(&cell, &["ci"]);
+}
+
+#[test]
+fn restored_top_of_a_lower_generation_names_the_cell_that_must_rejoin() {
+    let Some((top, cell)) = top_and_cell() else { return };
+    back_up(&top);
+    let oldest = fs::read(top.path("state.holm")).unwrap();
+    restore(&top);
+    fs::remove_file(top.path("state.holm")).unwrap();
+    back_up(&top);
+    // Each restore needs a name that its backup does not have.
+    let file = top.dev.path().join("dev.json");
+    stop(&top);
+    fs::write(&file, fs::read_to_string(&file).unwrap().replace("\"restored\"", "\"again\"")).unwrap();
+    restore_stopped(&top);
+    top.good("access token create ci --role reader");
+    until_tokens(&cell, &["anna", "ci"]);
+
+    fs::write(top.path("state.holm"), oldest).unwrap();
+    restore(&top);
+    until("the top knows that the cell is ahead", || {
+        top.good("access token create probe --role reader");
+        top.warnings("access token delete probe").contains("holm cell leave")
+    });
+    top.good("access token delete anna");
+    cell.good("cell leave");
+    join(&top, &cell);
+    until_tokens(&cell, &[]);
 }
 
 #[test]

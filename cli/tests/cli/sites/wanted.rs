@@ -39,6 +39,10 @@ pub(super) fn back_up(cluster: &Cluster) {
 /// Returns the output of the restore.
 pub(super) fn restore(cluster: &Cluster) -> String {
     stop(cluster);
+    restore_stopped(cluster)
+}
+
+pub(super) fn restore_stopped(cluster: &Cluster) -> String {
     // The restored cluster still has the old node under its name.
     let file = cluster.dev.path().join("dev.json");
     std::fs::write(&file, std::fs::read_to_string(&file).unwrap().replace("\"n1\"", "\"restored\"")).unwrap();
