@@ -9,12 +9,14 @@ enum Action {
     Show,
     /// These words, followed by the subject's name.
     OnSubject(&'static str),
+    /// These words for the cluster. Any other subject is shown.
+    OnCluster(&'static str),
     Run(&'static str),
 }
 
 /// The present and the past form of the headline, and the action.
 fn describe(kind: AlertKind) -> (&'static str, &'static str, Action) {
-    use Action::{OnSubject, Run, Show};
+    use Action::{OnCluster, OnSubject, Run, Show};
     match kind {
         AlertKind::NoQuorum => ("has no quorum", "had no quorum", Run("cluster status")),
         AlertKind::NodeDown => ("is down", "was down", Show),
@@ -71,10 +73,10 @@ fn describe(kind: AlertKind) -> (&'static str, &'static str, Action) {
         AlertKind::CertificateExpiring => (
             "has a web certificate that expires soon",
             "had an expiring web certificate",
-            Run("access web show"),
+            OnCluster("access web show"),
         ),
         AlertKind::CertificateExpired => {
-            ("has an expired web certificate", "had an expired web certificate", Run("access web show"))
+            ("has an expired web certificate", "had an expired web certificate", OnCluster("access web show"))
         }
         AlertKind::WebUnavailable => ("cannot serve the web page", "could not serve the web page", Show),
         AlertKind::UpgradeFailed => {
@@ -108,7 +110,10 @@ impl Topic<'_> {
     /// The words of the command to run next.
     pub fn command(&self) -> Vec<String> {
         let (words, takes_name) = match describe(self.kind).2 {
-            Action::Show => (self.noun_and_command().1, self.subject != Subject::Cluster),
+            Action::OnCluster(words) if self.subject == Subject::Cluster => (words, false),
+            Action::Show | Action::OnCluster(_) => {
+                (self.noun_and_command().1, self.subject != Subject::Cluster)
+            }
             Action::OnSubject(words) => (words, true),
             Action::Run(words) => (words, false),
         };
@@ -129,6 +134,20 @@ impl Topic<'_> {
             Subject::Vm(_) => ("VM", "vm show"),
             Subject::Repository(_) => ("repository", "backup repository show"),
             Subject::Cluster => ("cluster", "cluster status"),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn certificate_file_leads_to_its_node() {
+        for kind in [AlertKind::CertificateExpiring, AlertKind::CertificateExpired] {
+            let command = |subject| Topic { kind, subject, name: "n1", project: None }.command().join(" ");
+            assert_eq!(command(Subject::Node(holm_model::NodeId(1))), "holm node show n1");
+            assert_eq!(command(Subject::Cluster), "holm access web show");
         }
     }
 }

@@ -9,7 +9,6 @@ pub const HTTPS_PORT: u16 = 443;
 /// Most certificates in a chain.
 pub const CHAIN_MAX: usize = 8;
 const DAY_MS: u64 = 86_400_000;
-const WARNING_MS_MIN: u64 = 14 * DAY_MS;
 const WARNING_MS_MAX: u64 = 30 * DAY_MS;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -54,7 +53,7 @@ pub enum CertificateState {
 impl Validity {
     /// ACME clients renew when a third of the lifetime remains, so the warning begins at a quarter.
     pub fn state(self, now: Timestamp) -> CertificateState {
-        let warning_ms = (self.until.since_ms(self.from) / 4).clamp(WARNING_MS_MIN, WARNING_MS_MAX);
+        let warning_ms = (self.until.since_ms(self.from) / 4).min(WARNING_MS_MAX);
         match self.until.since_ms(now) {
             0 => CertificateState::Expired,
             left_ms if left_ms <= warning_ms => CertificateState::Expiring,
@@ -82,7 +81,10 @@ mod tests {
             (45, 30, Valid),
             (365, 334, Valid),
             (365, 335, Expiring),
-            (5, 0, Expiring),
+            (14, 0, Valid),
+            (14, 11, Expiring),
+            (6, 4, Valid),
+            (6, 5, Expiring),
         ] {
             let validity = Validity { from: Timestamp(0), until: Timestamp(days * DAY_MS) };
             assert_eq!(validity.state(Timestamp(day * DAY_MS)), expected, "day {day} of {days}");
