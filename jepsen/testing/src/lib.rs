@@ -1,5 +1,6 @@
 //! How the tests of all crates wait, skip, take samples and share the machine.
 
+pub mod released;
 mod signal;
 mod skip;
 mod slot;

@@ -1,8 +1,5 @@
 //! The role support restores from a cell's trash through the top.
 
-use std::path::PathBuf;
-
-use holm_testing::skip;
 use hyper::Method;
 use serde_json::{Value, json};
 
@@ -60,11 +57,8 @@ async fn vm_of_the_top_returns_within_the_quota_of_the_top() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs the programs of 0.5.0 in the directory that HOLM_RELEASE_0_5_BIN names"]
 async fn top_checks_the_rights_that_a_released_cell_does_not_know() {
-    let Some(released) = std::env::var_os("HOLM_RELEASE_0_5_BIN").map(PathBuf::from) else {
-        return skip("a cell of 0.5.0", "HOLM_RELEASE_0_5_BIN is not set");
-    };
+    let Some(released) = holm_testing::released::folder_of("0.5.0", "a cell of 0.5.0") else { return };
     let (top, _) = top_with_cells(&[]).await;
     let nodes = Daemon::three_of(&released.join("holmd")).await;
     join(&nodes[0], &top, "berlin").await;

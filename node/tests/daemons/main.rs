@@ -64,7 +64,6 @@ mod placement_cluster;
 mod placement_crowd;
 mod recover;
 mod refusals;
-mod released;
 mod removal;
 mod repair;
 mod resize;

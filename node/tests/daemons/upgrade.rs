@@ -5,10 +5,10 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use holm_model::version::CLUSTER_VERSION;
+use holm_testing::released::folder_of;
 use serde_json::{Value, json};
 
 use crate::daemon::Daemon;
-use crate::released::folder_of;
 use crate::upgrade_load::{Acknowledged, Load};
 
 /// Time limit for an election, which takes one or two seconds; the rest is for a busy machine.

@@ -3,7 +3,6 @@
 use std::fs;
 use std::io::Read;
 use std::net::TcpListener;
-use std::path::PathBuf;
 use std::process::Command;
 
 use holm_testing::{skip, skips_without, until_some};
@@ -279,11 +278,8 @@ fn superseded_spare_cannot_take_the_place() {
 }
 
 #[test]
-#[ignore = "needs the programs of 0.5.0 in the directory that HOLM_RELEASE_0_5_BIN names"]
 fn shelved_spare_of_0_5_0_is_adopted_with_its_retired_key() {
-    let Some(released) = std::env::var_os("HOLM_RELEASE_0_5_BIN").map(PathBuf::from) else {
-        return skip("a spare of 0.5.0", "HOLM_RELEASE_0_5_BIN is not set");
-    };
+    let Some(released) = holm_testing::released::folder_of("0.5.0", "a spare of 0.5.0") else { return };
     let Some(publisher) = Publisher::new("a spare of 0.5.0") else { return };
     publisher.release("9.1.0");
     let (mut site, adopt) = with_dead_n2(&publisher, |site| drop(site.good("access close")));

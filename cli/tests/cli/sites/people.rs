@@ -2,10 +2,9 @@
 
 use std::fs;
 use std::io::Write;
-use std::path::PathBuf;
 use std::process::{Command, Stdio};
 
-use holm_testing::{skip, until_some};
+use holm_testing::until_some;
 use serde_json::{Value, json};
 
 use super::wanted::{back_up, restore, restore_stopped, stop};
@@ -236,11 +235,8 @@ fn restored_cell_drops_a_removed_person_and_restored_top_warns() {
 }
 
 #[test]
-#[ignore = "needs the programs of 0.5.0 in the directory that HOLM_RELEASE_0_5_BIN names"]
 fn cell_of_0_5_gets_limited_tokens_only_after_its_upgrade() {
-    let Some(released) = std::env::var_os("HOLM_RELEASE_0_5_BIN").map(PathBuf::from) else {
-        return skip("a cell of 0.5.0", "HOLM_RELEASE_0_5_BIN is not set");
-    };
+    let Some(released) = holm_testing::released::folder_of("0.5.0", "a cell of 0.5.0") else { return };
     let (Some(top), Some(mut cell)) = (closed(1), Cluster::down()) else { return };
     cell.dev.holm = released.join("holm");
     cell.good("dev up --nodes 1 --hypervisor simulated");

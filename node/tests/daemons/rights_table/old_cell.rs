@@ -2,11 +2,12 @@
 
 use std::process::Command;
 
+use holm_testing::released::folder_of;
+
 use super::fleet::{Fleet, RELAY};
 use super::holders::{Holder, PROJECT, REGION};
 use super::oracle::Way;
 use super::sweep;
-use crate::released::folder_of;
 
 const RELEASE: &str = "0.5.0";
 const HELP_DESK: Holder = Holder { role: "support", project: Some(PROJECT), region: Some(REGION) };

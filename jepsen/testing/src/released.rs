@@ -1,4 +1,4 @@
-//! Finds the programs of earlier releases. The README of these tests explains how to build them.
+//! Finds the programs of earlier releases. `node/tests/README.md` explains how to build them.
 
 use std::env;
 use std::path::PathBuf;
@@ -18,10 +18,7 @@ pub fn folder_of(release: &str, test: &str) -> Option<PathBuf> {
         String::from_utf8_lossy(&output.stdout).split_whitespace().nth(1) == Some(release)
     });
     if found.is_none() {
-        holm_testing::skip(
-            test,
-            format!("{RELEASED} names no folder with {release}. See node/tests/README.md"),
-        );
+        crate::skip(test, format!("{RELEASED} names no folder with {release}. See node/tests/README.md"));
     }
     found
 }
