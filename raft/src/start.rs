@@ -138,7 +138,7 @@ async fn start_member(config: Config) -> Result<Handle, StartError> {
     let log_clock = state_machine.log_clock();
     let factory = Factory { peers: Arc::clone(&peers), node: identity.node.0 };
     let node = identity.node.0;
-    let raft = Raft::new(node, raft_config, factory, store.clone(), state_machine)
+    let raft = Box::pin(Raft::new(node, raft_config, factory, store.clone(), state_machine))
         .await
         .map_err(|error| StartError::Raft(error.to_string()))?;
     let incarnation = Incarnation(Uuid::new_v4());

@@ -62,6 +62,7 @@ fn a_pending_vm_is_described_by_its_step_and_its_hindrance() {
 
 /// A server whose VM is `before` until an event stream was opened, then `after`.
 async fn server(before: Vm, after: Option<Vm>) -> TestServer {
+    let (before, after) = (Box::new(before), Box::new(after));
     let opened = std::sync::atomic::AtomicBool::new(false);
     TestServer::start(move |_, got| {
         if got.target.starts_with("/v1/events") {
@@ -72,7 +73,7 @@ async fn server(before: Vm, after: Option<Vm>) -> TestServer {
             });
             return Act::Stream("text/event-stream", format!("data: {event}\n\n"));
         }
-        match (opened.load(std::sync::atomic::Ordering::SeqCst), &after) {
+        match (opened.load(std::sync::atomic::Ordering::SeqCst), &*after) {
             (false, _) => Act::json(200, &serde_json::to_value(&before).unwrap()),
             (true, Some(after)) => Act::json(200, &serde_json::to_value(after).unwrap()),
             (true, None) => Act::problem(404, "not_found", "there is no VM"),
