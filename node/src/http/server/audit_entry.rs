@@ -137,7 +137,8 @@ impl Entry {
     pub fn end(mut self, response: &Response, was_admitted: bool) -> bool {
         self.status = Some(response.status());
         let may_quote_body = was_admitted && !self.method.is_safe() && self.uri.path() != SIGN_IN;
-        self.reason = response.extensions().get::<Failure>().map(|failure| reason(failure, may_quote_body));
+        let failure = response.extensions().get::<Failure>();
+        self.reason = failure.map(|failure| reason(failure, may_quote_body, |name| self.has_name(name)));
         if let Some(Audited { caller, action }) = response.extensions().get().cloned() {
             (self.caller, self.variant) = (caller.or(self.caller.take()), action);
         }
@@ -146,6 +147,13 @@ impl Entry {
             && !self.is_preview
             && !matches!(self.origin, Origin::Top)
             && !self.action.as_ref().is_some_and(Action::is_step)
+    }
+
+    /// Whether the name is that of the caller, of its project or of an object in the path.
+    fn has_name(&self, name: &str) -> bool {
+        self.caller.as_ref().is_some_and(|it| it.name == name || it.project.as_deref() == Some(name))
+            || self.project.as_deref() == Some(name)
+            || self.uri.path().split('/').any(|it| it.replace("%40", "@").replace("%2F", "/") == name)
     }
 
     /// Whether the answer refuses the request. For a caller of one project, "not found" may mean another project's.
@@ -167,21 +175,26 @@ fn is_deletion(method: &Method, variant: Option<&str>) -> bool {
     *method == Method::DELETE || variant == Some("forceDelete")
 }
 
-/// The reason of a refusal, without text that may quote the body of the request.
-fn reason(failure: &Failure, may_quote_body: bool) -> String {
-    match failure.code {
+/// The reason of a refusal, without text that may quote the body of the request. Refusals of access must put such text in backticks.
+fn reason(failure: &Failure, may_quote_body: bool, is_known: impl Fn(&str) -> bool) -> String {
+    let detail = &failure.detail;
+    let keeps_detail = match failure.code {
         Code::Unauthenticated
         | Code::Forbidden
-        | Code::NotFound
         | Code::NoSuchRoute
         | Code::UpgradeRequired
-        | Code::BodyTooLarge
-            if !may_quote_body =>
-        {
-            failure.detail.clone()
-        }
-        code => code.title().to_owned(),
+        | Code::BodyTooLarge => true,
+        Code::NotFound => !may_quote_body || detail.starts_with("there is no ") && detail.ends_with('`'),
+        _ => false,
+    };
+    if !keeps_detail {
+        return failure.code.title().to_owned();
     }
+    let parts: Vec<&str> = detail.split('`').collect();
+    let unknown = (1..parts.len()).step_by(2).find(|index| may_quote_body && !is_known(parts[*index]));
+    let Some(first) = unknown else { return detail.clone() };
+    // The quoted text can contain backticks itself, so everything up to the last one is omitted.
+    format!("{}`…`{}", parts[..first].join("`"), parts[first + 1..].last().unwrap_or(&""))
 }
 
 impl Drop for Entry {
@@ -243,9 +256,17 @@ mod tests {
 
     #[test]
     fn reason_does_not_quote_the_body() {
-        for code in [Code::NotFound, Code::Forbidden, Code::Unauthenticated] {
-            let failure = Failure::new(code, "hunter2");
-            assert_eq!([reason(&failure, true), reason(&failure, false)], [code.title(), "hunter2"]);
+        for (code, detail, expected) in [
+            (Code::Forbidden, "`ben` has the role support", "`ben` has the role support"),
+            (Code::Forbidden, "`ben` cannot use `a`hunter2`b` here", "`ben` cannot use `…` here"),
+            (Code::Unauthenticated, "the secret is wrong", "the secret is wrong"),
+            (Code::Unauthenticated, "no domain `hunter2", "no domain `…`"),
+            (Code::NotFound, "there is no volume `hunter2`", "there is no volume `…`"),
+            (Code::NotFound, "cannot find hunter2", Code::NotFound.title()),
+        ] {
+            let failure = Failure::new(code, detail);
+            let reasons = [true, false].map(|is_write| reason(&failure, is_write, |name| name == "ben"));
+            assert_eq!(reasons, [expected, detail]);
         }
     }
 
