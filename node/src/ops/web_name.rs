@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use holm_api::Code;
 use holm_api::web_name::{self as api, PEM_BYTES_MAX, SetWebName, WebNode, WebStatus};
-use holm_model::access::AccessRole;
+use holm_model::access::{AccessMode, AccessRole};
 use holm_model::node::Node;
 use holm_model::port::Protocol;
 use holm_model::secret::Certificate;
@@ -47,6 +47,10 @@ pub async fn set(app: &App, intent: &Intent, body: &SetWebName) -> Result<(Accep
     }
     if app.origins.api.listen.ip().is_loopback() && !web.name.ends_with("localhost") {
         let warning = "this node's API listens on a loopback address, so only its own host reaches the page. To change that, use `holmd set-address`";
+        status.warnings.push(warning.to_owned());
+    }
+    if published.state.access.mode != AccessMode::Closed {
+        let warning = "the cluster is open, so anyone who reaches a node can read this key in a cluster backup. Run `holm access close`";
         status.warnings.push(warning.to_owned());
     }
     if published.state.access.sso.is_some() && previous != origin(&published.state) {

@@ -145,11 +145,12 @@ async fn web_name_and_vms_cannot_share_a_port() {
 }
 
 #[tokio::test]
-async fn page_on_loopback_gets_a_warning() {
+async fn loopback_and_open_cluster_get_warnings() {
     let node = Daemon::first().await;
     let body = json!({"name": NAME, "port": PORT, "certificate": issue(SystemTime::now() + DAY).1});
     let warnings = node.put("/v1/web", body).await.expect(200).json["warnings"].to_string();
     assert!(warnings.contains("only its own host"), "{warnings}");
+    assert!(warnings.contains("can read this key"), "{warnings}");
 }
 
 #[tokio::test]

@@ -94,8 +94,8 @@ pub async fn run(cx: &Context, typed: &Rotate) -> Result<(), Error> {
     );
     report_top_secret(cx, typed).await;
     note(
-        "The credentials of backup repositories and alert targets were not replaced. After a theft, revoke them at \
-         their providers.",
+        "The credentials of backup repositories, alert targets and single sign-on, and the key of the web certificate, \
+         were not replaced. After a theft, revoke them at their providers.",
     );
     Ok(())
 }
