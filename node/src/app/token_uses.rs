@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 
-const FILE: &str = "token-uses.json";
+pub const FILE: &str = "token-uses.json";
 /// Only a token's first use in each such period causes a write.
 const SAVE_PERIOD_MS: u64 = 600_000;
 const SAVE_PAUSE: Duration = Duration::from_secs(1);

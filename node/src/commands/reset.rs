@@ -84,8 +84,13 @@ pub fn run(args: &Reset) -> Result<()> {
                 None => std::fs::rename(&disks, &kept)?,
             }
         }
-        for file in [hypervisor::MARKER, crate::agent::guest_test::FILE, crate::address::FILE]
-            .map(|name| data_dir.join(name))
+        for file in [
+            hypervisor::MARKER,
+            crate::agent::guest_test::FILE,
+            crate::address::FILE,
+            crate::app::token_uses::FILE,
+        ]
+        .map(|name| data_dir.join(name))
         {
             if file.exists() {
                 std::fs::remove_file(file)?;

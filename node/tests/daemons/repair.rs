@@ -61,7 +61,10 @@ async fn dead_node_is_replaced_under_its_name_and_comes_back_after_a_reset() {
     old.say(&["stop-guests", "--run-dir", &run_dir]).expect("its guests can be stopped");
     let preview = old.say(&["reset"]).expect_err("it is not confirmed");
     assert!(preview.contains("no data was changed") && preview.contains("--confirm n3"), "{preview}");
+    let uses = old.data_dir().join("token-uses.json");
+    assert!(uses.exists());
     old.say(&reset).expect("it can be reset");
+    assert!(!uses.exists());
     old.say(&["join", "--seed", &seed, "--name", "n4", "--peer-listen", &old.peer, "--api-listen", &old.api])
         .expect("it joins anew");
     old.name = "n4".to_owned();
