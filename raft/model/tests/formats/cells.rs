@@ -281,7 +281,9 @@ fn snapshots_of_a_top_and_of_a_cell_are_read_and_written_as_ever() {
         other => other,
     };
     let cells = commands().into_iter().filter(|command| !is_end(command)).map(expects_nothing);
-    let state = state_after(begin().chain([token()]).chain(cells));
+    let history = Vec::from_iter(begin().chain([token()]).chain(cells));
+    check("snapshot-top-cell-events.mp", &state_under(10, history.clone()));
+    let state = state_after(history);
     assert_eq!((state.cells.vms().len(), state.cells.tally(cell()).vms), (4, 2));
     check("snapshot-top.mp", &state);
     let image = super::samples().into_iter().find(|command| matches!(command, Command::CreateImage(_)));
