@@ -5,11 +5,13 @@
 //! The node also stores copies for other nodes and for cells, which `background/audit_copies.rs` sends.
 
 pub mod action;
+mod bounds;
 #[cfg(test)]
 mod copy_tests;
 mod files;
 mod filter;
 pub mod gaps;
+mod holding;
 pub mod notes;
 mod object;
 pub mod options;

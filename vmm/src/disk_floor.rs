@@ -71,7 +71,38 @@ pub(crate) fn floor(space: DiskSpace) -> u64 {
 
 #[cfg(test)]
 mod tests {
+    use holm_model::trash::{Cause, Stage, TrashItem};
+
     use super::*;
+    use crate::disposal::tests::{item, write};
+    use crate::disposal::{give_way, item_dir, offer};
+
+    #[test]
+    fn the_oldest_stored_items_give_way_first() {
+        let root = tempfile::tempdir().unwrap();
+        let lost = TrashItem { cause: Cause::Lost, ..item(0, Stage::Stored) };
+        let items = [item(3, Stage::Stored), item(2, Stage::Stored), item(1, Stage::Restoring), lost];
+        let left = || items.each_ref().map(|item| item_dir(root.path(), item.id).exists());
+        items
+            .iter()
+            .for_each(|item| write(&item_dir(root.path(), item.id).join("disk"), &"x".repeat(100_000)));
+        offer(root.path(), items.iter());
+
+        assert!(endangers_trash(root.path(), u64::MAX));
+        assert!(!endangers_trash(root.path(), 0));
+        assert!(!give_way(root.path(), 1 << 40, false), "deleting everything would not help");
+        assert!(give_way(root.path(), 1, false));
+        assert_eq!(left(), [true, false, true, true]);
+        assert!(give_way(root.path(), 1 << 40, true));
+        assert!(!endangers_trash(root.path(), u64::MAX), "no offered item remains");
+        assert_eq!(left(), [false, false, true, true]);
+
+        let held = TrashItem { hold: Some(holm_model::trash::Hold::Open(1)), ..items[1].clone() };
+        items[..2].iter().for_each(|item| write(&item_dir(root.path(), item.id).join("disk"), "x"));
+        offer(root.path(), [&items[0], &held].into_iter());
+        assert!(give_way(root.path(), 1, false));
+        assert_eq!(left(), [false, true, true, true], "the disks of a rollout go last");
+    }
 
     #[test]
     fn the_floor_is_ten_gib_or_a_tenth_of_a_small_file_system() {

@@ -209,4 +209,4 @@ fn not_permitted(path: &Path) -> io::Error {
 }
 
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;

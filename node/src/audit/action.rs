@@ -7,9 +7,9 @@ use holm_model::names::split_cell;
 use percent_encoding::percent_decode_str;
 use uuid::Uuid;
 
+use super::bounds::without_secrets;
 use super::notes::Notes;
 use super::object::Object;
-use super::record::without_secrets;
 
 const STEP: &str = "-";
 /// In place of a method, for the lines about an OpenStack route that serves several actions.

@@ -4,56 +4,16 @@ use std::collections::BTreeMap;
 
 use holm_api::text::count;
 use holm_api::{AuditGap, Timestamp};
+use holm_model::State;
 use holm_model::cell::Cell;
-use holm_model::{ClusterId, State};
-use serde::{Deserialize, Serialize};
 
+use super::holding::Holding;
 use super::read::{Page, Selection};
-use super::record::Record;
-use super::store::Progress;
-use super::stream::{Class, Position, Source, Stream};
+use super::stream::{Class, Stream};
 use crate::host::clock::timestamp;
 
-/// Most spans of one holding. Everything before them is reported as one gap.
-const SPANS_MAX: usize = 16;
 /// The beginnings of the releases that send no records.
 const EARLIER_RELEASES: [&str; 5] = ["0.1.", "0.2.", "0.3.", "0.4.", "0.5."];
-
-/// The part of a stream that one node has.
-#[derive(Debug, Serialize, Deserialize)]
-pub struct Holding {
-    pub stream: Stream,
-    /// Newest first.
-    spans: Vec<Span>,
-    last: Position,
-    offered: Position,
-    failure: Option<String>,
-}
-
-/// Records with consecutive numbers.
-#[derive(Debug, Serialize, Deserialize)]
-struct Span {
-    first: u64,
-    last: u64,
-    since: String,
-    until: String,
-}
-
-impl Holding {
-    pub(super) fn new(stream: Stream, Progress { last, offered, failure }: Progress) -> Self {
-        Self { stream, spans: Vec::new(), last, offered, failure }
-    }
-
-    /// Notes the record that precedes those noted so far.
-    pub(super) fn add_earlier(&mut self, number: u64, at: &str) {
-        if let Some(span) = self.spans.last_mut().filter(|span| span.first.checked_sub(1) == Some(number)) {
-            span.first = number;
-            at.clone_into(&mut span.since);
-        } else if self.spans.len() < SPANS_MAX {
-            self.spans.push(Span { first: number, last: number, since: at.to_owned(), until: at.to_owned() });
-        }
-    }
-}
 
 /// The gaps in the period that a merged page covers.
 pub fn find(page: &Page, state: &State, selection: &Selection) -> Vec<AuditGap> {
@@ -168,33 +128,4 @@ fn of_cell(cell: &Cell, has_sent: bool) -> Option<AuditGap> {
     };
     // The link failed some time before the top noticed it, so the start is unknown.
     Some(AuditGap { cell: Some(name.clone()), node: None, since: None, until: None, records: None, message })
-}
-
-/// The gap that a record of the class `Losses` describes. `source` has written it.
-pub(super) fn of_loss(note: Record, source: &Source, selection: &Selection) -> Option<AuditGap> {
-    let node =
-        (!note.path.is_empty()).then(|| Source { name: note.path.clone(), ..source.clone() }.full_name());
-    let is_wanted = match note.cell_id.zip(note.cell.as_ref()) {
-        Some((id, name)) => selection.has_cell(ClusterId(id), name),
-        None => selection.may_see(None),
-    };
-    if !is_wanted || selection.node.as_ref().zip(node.as_ref()).is_some_and(|(wanted, node)| wanted != node) {
-        return None;
-    }
-    let owner = match &node {
-        Some(node) => format!("node `{node}`"),
-        None => format!("cell `{}`", note.cell.as_ref()?),
-    };
-    let message = format!(
-        "audit records of {owner} may be missing. It was removed at {}, and {}",
-        note.at, note.reason?
-    );
-    Some(AuditGap {
-        cell: note.cell,
-        node,
-        since: None,
-        until: Some(Timestamp(note.at)),
-        records: None,
-        message,
-    })
 }

@@ -12,8 +12,8 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
+use super::bounds::{NAMES_MAX, VMS_MAX, without_secrets};
 use super::object::Object;
-use super::record::{NAMES_MAX, VMS_MAX, without_secrets};
 
 const DETAILS_MAX: usize = 16;
 

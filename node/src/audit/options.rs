@@ -4,7 +4,7 @@
 use holm_model::limits;
 use serde_json::{Map, Value};
 
-use super::record::without_secrets;
+use super::bounds::without_secrets;
 
 /// Query parameters that change the effect of a request if they are true.
 const QUERY_SWITCHES: [(&str, &str); 9] = [

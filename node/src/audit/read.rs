@@ -4,14 +4,14 @@
 use std::fmt;
 use std::str::FromStr;
 
-use holm_api::{AuditGap, AuditRecord};
+use holm_api::{AuditGap, AuditRecord, Timestamp};
 use holm_model::ClusterId;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
 use super::files;
 use super::filter::Filter;
-use super::gaps::{self, Holding};
+use super::holding::Holding;
 use super::record::Record;
 use super::store::Store;
 use super::stream::{Class, Position, Source, TIME_BYTES, content, time};
@@ -131,7 +131,7 @@ impl Page {
                     Ok(text) if is_losses => {
                         let notes = text.lines().rev().filter_map(|line| parse(line, source));
                         page.losses.extend(
-                            notes.filter_map(|note| gaps::of_loss(note, source, selection)).take(LOSSES_MAX),
+                            notes.filter_map(|note| gap_of_loss(note, source, selection)).take(LOSSES_MAX),
                         );
                     }
                     Ok(text) => page.scan(&text, &mut holding, selection),
@@ -197,4 +197,33 @@ fn parse(line: &str, source: &Source) -> Option<Record> {
         (record.cell_id, record.cell) = (Some(id.0), Some(name.clone()));
     }
     Some(record)
+}
+
+/// The gap that a record of the class `Losses` describes. `source` has written it.
+fn gap_of_loss(note: Record, source: &Source, selection: &Selection) -> Option<AuditGap> {
+    let node =
+        (!note.path.is_empty()).then(|| Source { name: note.path.clone(), ..source.clone() }.full_name());
+    let is_wanted = match note.cell_id.zip(note.cell.as_ref()) {
+        Some((id, name)) => selection.has_cell(ClusterId(id), name),
+        None => selection.may_see(None),
+    };
+    if !is_wanted || selection.node.as_ref().zip(node.as_ref()).is_some_and(|(wanted, node)| wanted != node) {
+        return None;
+    }
+    let owner = match &node {
+        Some(node) => format!("node `{node}`"),
+        None => format!("cell `{}`", note.cell.as_ref()?),
+    };
+    let message = format!(
+        "audit records of {owner} may be missing. It was removed at {}, and {}",
+        note.at, note.reason?
+    );
+    Some(AuditGap {
+        cell: note.cell,
+        node,
+        since: None,
+        until: Some(Timestamp(note.at)),
+        records: None,
+        message,
+    })
 }

@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use super::action::Action;
+use super::bounds::{NAMES_MAX, VMS_MAX, without_secrets};
 
 /// Longest recorded path, in bytes. No path of the API is longer.
 pub(super) const PATH_MAX: usize = 512;
@@ -17,11 +18,6 @@ const METHOD_MAX: usize = 16;
 const NAME_MAX: usize = 320;
 /// Longest summary or reason, in bytes.
 const TEXT_MAX: usize = 1024;
-/// One request, such as a drain, can change many records.
-pub(super) const NAMES_MAX: usize = 8;
-pub(super) const VMS_MAX: usize = 32;
-/// Beginnings of secrets, which people may paste where a name belongs.
-const SECRETS: [&str; 4] = ["holm_", "holm-join-", "holm-cell-", "holm-login-"];
 
 /// The record of one request.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -151,19 +147,6 @@ impl Record {
 /// Also replaces control characters, which could forge lines in a terminal.
 fn cut(text: &mut String, bytes: usize) {
     *text = text[..text.floor_char_boundary(bytes)].replace(char::is_control, " ");
-}
-
-pub(super) fn without_secrets(text: &str) -> String {
-    let (mut clean, mut rest) = (String::with_capacity(text.len()), text);
-    while let Some((at, beginning)) =
-        SECRETS.iter().filter_map(|secret| Some((rest.find(secret)?, secret.len()))).min()
-    {
-        let (before, secret) = rest.split_at(at + beginning);
-        clean.push_str(before);
-        clean.push('…');
-        rest = secret.trim_start_matches(|c: char| c.is_ascii_alphanumeric() || "-_.".contains(c));
-    }
-    clean + rest
 }
 
 pub(super) fn line(record: &Record) -> String {

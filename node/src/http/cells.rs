@@ -2,6 +2,7 @@
 
 mod advice;
 mod attachments;
+mod bounds;
 pub(super) mod caller;
 mod convert;
 mod copy;

@@ -2,9 +2,11 @@
 
 mod appliance;
 pub mod blank;
+mod blank_content;
 pub mod changes;
 pub mod download;
 pub mod downloads;
+pub mod file_request;
 pub mod import;
 mod inspect;
 pub mod lost;

@@ -7,7 +7,7 @@ use super::*;
 const VM: VmId = VmId(Uuid::from_u128(1));
 const SNAPSHOT: SnapshotId = SnapshotId(Uuid::from_u128(2));
 
-fn item(number: u64, stage: Stage) -> TrashItem {
+pub(crate) fn item(number: u64, stage: Stage) -> TrashItem {
     TrashItem {
         id: TrashId(Uuid::from_u128(100 + u128::from(number))),
         project: "default".into(),
@@ -27,7 +27,7 @@ fn item(number: u64, stage: Stage) -> TrashItem {
     }
 }
 
-fn write(path: &Path, content: &str) {
+pub(crate) fn write(path: &Path, content: &str) {
     std::fs::create_dir_all(path.parent().unwrap()).unwrap();
     std::fs::write(path, content).unwrap();
 }
@@ -94,31 +94,6 @@ fn the_last_link_of_a_volume_becomes_the_volume() {
     write(&link, "data");
     remove_volume_link(root.path(), &link).unwrap();
     assert_eq!(read(volume_path(root.path(), VM.into())).as_deref(), Some("data"));
-}
-
-#[test]
-fn the_oldest_stored_items_give_way_first() {
-    let root = tempfile::tempdir().unwrap();
-    let lost = TrashItem { cause: Cause::Lost, ..item(0, Stage::Stored) };
-    let items = [item(3, Stage::Stored), item(2, Stage::Stored), item(1, Stage::Restoring), lost];
-    let left = || items.each_ref().map(|item| item_dir(root.path(), item.id).exists());
-    items.iter().for_each(|item| write(&item_dir(root.path(), item.id).join("disk"), &"x".repeat(100_000)));
-    offer(root.path(), items.iter());
-
-    assert!(crate::disk_floor::endangers_trash(root.path(), u64::MAX));
-    assert!(!crate::disk_floor::endangers_trash(root.path(), 0));
-    assert!(!give_way(root.path(), 1 << 40, false), "deleting everything would not help");
-    assert!(give_way(root.path(), 1, false));
-    assert_eq!(left(), [true, false, true, true]);
-    assert!(give_way(root.path(), 1 << 40, true));
-    assert!(!crate::disk_floor::endangers_trash(root.path(), u64::MAX), "no offered item remains");
-    assert_eq!(left(), [false, false, true, true]);
-
-    let held = TrashItem { hold: Some(holm_model::trash::Hold::Open(1)), ..items[1].clone() };
-    items[..2].iter().for_each(|item| write(&item_dir(root.path(), item.id).join("disk"), "x"));
-    offer(root.path(), [&items[0], &held].into_iter());
-    assert!(give_way(root.path(), 1, false));
-    assert_eq!(left(), [false, true, true, true], "the disks of a rollout go last");
 }
 
 #[test]

@@ -13,6 +13,7 @@ use holm_model::cell_vm::CellVm;
 use holm_model::{Revision, State as Model};
 use http_body_util::{BodyExt, Limited};
 
+use super::bounds::{ANSWER_TIMEOUT, RECORD_MAX};
 use super::caller::for_cell;
 use super::remote::data_loss;
 use crate::app::Shared;
@@ -28,11 +29,7 @@ use crate::peer::links;
 const RESPONSE_TIME: Duration = Duration::from_secs(3);
 const SILENT: &str = "a request over its connection timed out";
 const NO_LINK: &str = "the cell is not connected to the top";
-/// Time limit for the head of a cell's answer. Disks are written with requests that take long.
-pub const ANSWER_TIMEOUT: Duration = Duration::from_secs(15);
 const UPLOAD_TIMEOUT: Duration = Duration::from_secs(7 * 24 * 3600);
-/// Largest record of a VM, in bytes.
-pub const RECORD_MAX: usize = 4 << 20;
 
 /// Checks that the cell responds now.
 ///

@@ -5,34 +5,31 @@
 
 pub(super) mod data_loss;
 mod older;
+mod request;
 mod restore;
 mod rules;
 
-use axum::body::{Body, to_bytes};
+use axum::body::Body;
 use axum::extract::{Request, State};
 use axum::response::Response;
-use holm_api::{Code, header as holm, remote};
+use holm_api::{Code, remote};
 use holm_model::VmId;
 use holm_model::access::AccessMode;
 use holm_model::cell::Cell;
-use serde_json::Value;
 
+use self::request::{away, json_of, lookup, outcome_unknown, send};
 use self::rules::Handling;
-use super::caller::{for_cell, outside_limit};
-use super::relay::{ANSWER_TIMEOUT, RECORD_MAX, probe};
+use super::bounds::ANSWER_TIMEOUT;
+use super::caller::outside_limit;
+use super::relay::probe;
 use super::resize;
 use crate::app::Shared;
-use crate::http::server::proxy::relay;
-use crate::http::server::session::Session;
 use crate::http::server::{Route, route};
 use crate::listen::Origin;
-use crate::ops::{Caller, Failure, READ_TIMEOUT, Result, timestamp};
-use crate::peer::links;
+use crate::ops::{Caller, Failure, READ_TIMEOUT, Result};
 
 const PATH: &str = "/v1/cells/{cell}/api/{*path}";
 const ACCESS: &str = "/v1/access";
-/// For this long, a cell without a connection may only be electing a leader, so clients are asked to try again.
-const BRIEF_ABSENCE_MS: u64 = 60_000;
 
 pub fn routes() -> Vec<Route> {
     vec![
@@ -99,57 +96,6 @@ async fn is_open(app: &Shared, cell: &Cell, caller: Caller) -> Result<bool> {
     let mode =
         json_of(response).await.and_then(|it| serde_json::from_value::<AccessMode>(it["mode"].clone()).ok());
     mode.map(|mode| mode != AccessMode::Closed).ok_or_else(|| away(app, cell, "its access mode is unknown"))
-}
-
-/// A read with the caller and the project of `request`.
-fn lookup(request: &Request) -> Result<Request> {
-    let mut lookup = Request::new(Body::empty());
-    lookup.extensions_mut().insert(Caller::of(request.extensions())?);
-    if let Some(project) = request.headers().get(holm::PROJECT) {
-        lookup.headers_mut().insert(holm::PROJECT, project.clone());
-    }
-    Ok(lookup)
-}
-
-async fn json_of(response: Response) -> Option<Value> {
-    serde_json::from_slice(&to_bytes(response.into_body(), RECORD_MAX).await.ok()?).ok()
-}
-
-/// The failure of a request that has changed nothing.
-fn away(app: &Shared, cell: &Cell, why: &str) -> Failure {
-    let failure = match cell.up || app.raft.now().since_ms(cell.up_changed_at) < BRIEF_ABSENCE_MS {
-        true => Failure::new(Code::Unavailable, format!("cell `{}` does not respond: {why}", cell.name)),
-        false => Failure::new(
-            Code::CellUnreachable,
-            format!("cell `{}` has been unreachable since {}", cell.name, timestamp(cell.up_changed_at)),
-        ),
-    };
-    if !cell.up && cell.summary.as_ref().is_some_and(|it| it.nodes == 1) {
-        return failure.hint(format!(
-            "check the site's link and power. If its machine is lost, {}",
-            holm_api::spare::ONLY_NODE
-        ));
-    }
-    failure.hint("check the site's link and power. A cell connects to its top only while a majority of its voters is up")
-}
-
-/// Has no time limit, because uploads and backup stores can take hours. The wait ends with the client's connection.
-async fn send(app: &Shared, cell: &Cell, target: &str, mut request: Request) -> Result<Response> {
-    let is_read = request.method().is_safe();
-    let ours = hyper::upgrade::on(&mut request);
-    let session = Session::of(&request);
-    let request = for_cell(app, cell, request, target)?;
-    let mut response = app.links.send(cell.id, request).await.map_err(|error| match &error {
-        links::Error::Lost(_) if !is_read => outcome_unknown(cell, &error.to_string()),
-        links::Error::Lost(_) | links::Error::Away => away(app, cell, &error.to_string()),
-    })?;
-    rules::prefix_paths(&cell.name, response.headers_mut());
-    Ok(relay(app, ours, session, response))
-}
-
-fn outcome_unknown(cell: &Cell, why: &str) -> Failure {
-    Failure::new(Code::OutcomeUnknown, format!("cell `{}`: {why}", cell.name))
-        .hint("the request may have taken effect. Send it again with the same Idempotency-Key")
 }
 
 /// A cell relies on its top to have checked the quota of every resize that arrives over their connection.

@@ -100,7 +100,7 @@ async fn data(
         .is_some_and(|accept| accept.as_bytes().starts_with(SPARSE.as_bytes()));
     let is_node = request.extensions().get::<Origin>().is_some_and(|origin| may_be_open_node(&app, origin));
     if !(is_fetched && is_node && caller == Caller::root()) {
-        ops::images::download::admit(state, &caller, image, &name)?;
+        ops::images::file_request::admit(state, &caller, image, &name)?;
     }
     if let Some(path) = app.images.path(&image.sha256) {
         return serve(&path, &image.sha256, request.headers()).await;

@@ -5,19 +5,14 @@ use bytes::Bytes;
 use futures::{StreamExt, stream};
 use holm_api::CreateImageQuery;
 use holm_model::image::{BOOT_HELPER, ImageKind};
-use holm_model::secret::Digest;
 use holm_model::{ImageId, guests};
 
+use super::blank_content::{SIZE_BYTES, sha256};
 use super::import::{self, NewImage, Prepared};
 use crate::app::Shared;
 use crate::ops::{Failure, Intent, READ_TIMEOUT, Result};
 
 const NAME: &str = "blank-disk";
-const SIZE_BYTES: usize = 4096;
-
-pub(super) fn sha256() -> String {
-    Digest::of(&[0; SIZE_BYTES]).to_string()
-}
 
 /// Finds the image for the project of the request, and imports it if it is missing.
 pub async fn ensure(app: &Shared, intent: &Intent) -> Result<ImageId> {

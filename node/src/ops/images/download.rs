@@ -1,4 +1,4 @@
-//! Decides who may download the file of an image.
+//! Decides which users may download the file of an image.
 
 use holm_api::{Code, catalog};
 use holm_model::access::AccessRole;
@@ -6,33 +6,13 @@ use holm_model::cell::Cell;
 use holm_model::cell_vm::CellVm;
 use holm_model::image::{FROM_VM, Image};
 use holm_model::secret::Digest;
-use holm_model::{ClusterId, ImageId, Kind, State};
+use holm_model::{Kind, State};
 
 use super::privacy::{is_private, is_private_in_cell};
 use crate::audit::notes;
-use crate::ops::rollouts::orders;
 use crate::ops::{Caller, Failure, Project, Result};
 
-/// Checks the caller's rights, and adds a user's download to the audit log. `reference` is the name or id in the request.
-pub fn admit(state: &State, caller: &Caller, image: &Image, reference: &str) -> Result<()> {
-    if caller.is_node() {
-        return Ok(());
-    }
-    if let Some(cell) = caller.cell() {
-        // A stolen cell can forge the reports of its VMs, but it knows only the ids that the top has sent.
-        let knows_id = reference.parse::<ImageId>().is_ok_and(|id| id == image.id);
-        if !is_private(image) || knows_id && is_meant_for(state, image, cell) {
-            return Ok(());
-        }
-        let detail = format!("the top has not given image `{}` to this cell", image.name);
-        return Err(Failure::new(Code::Forbidden, detail).hint("send it with `holm image push` on the top"));
-    }
-    check_user(state, caller, image)?;
-    notes::download(Kind::Image, &image.name);
-    Ok(())
-}
-
-/// As [`admit`], on a top, for the image of a cell that does not check downloads itself.
+/// Checks and records, on a top, the download of the image of a cell that does not check downloads itself.
 pub fn admit_in_cell(caller: &Caller, image: &holm_api::Image) -> Result<()> {
     let is_owner = caller.role >= AccessRole::Operator
         && caller.project.as_ref().is_none_or(|own| *own == image.project);
@@ -43,7 +23,7 @@ pub fn admit_in_cell(caller: &Caller, image: &holm_api::Image) -> Result<()> {
     Ok(())
 }
 
-fn check_user(state: &State, caller: &Caller, image: &Image) -> Result<()> {
+pub(super) fn check_user(state: &State, caller: &Caller, image: &Image) -> Result<()> {
     let Image { name, project, .. } = image;
     let is_entitled = caller.role >= AccessRole::Operator
         && caller.project.as_ref().is_none_or(|own| own == project || has_vm_from(state, own, image));
@@ -119,20 +99,4 @@ fn was_downloaded_from_catalog(state: &State, image: &Image) -> bool {
                 && download.started_at <= image.created_at
                 && download.end.as_ref().is_some_and(|end| end.size_bytes == image.size_bytes)
         })
-}
-
-/// Whether a push, a VM or a rollout gives the image to the cell.
-fn is_meant_for(state: &State, image: &Image, cell: ClusterId) -> bool {
-    let id = image.id.to_string();
-    let uses_it = |vm: &CellVm| {
-        image.is_usable_by(vm.project())
-            && (*vm.image == image.name || vm.request.as_ref().is_some_and(|it| it.body.contains(&id)))
-    };
-    // The former cell may know the image under another name.
-    let may_bring_it =
-        |vm: &CellVm| image.is_usable_by(vm.project()) && vm.move_under_way().is_some_and(|it| it.to == cell);
-    state.fleet.pushes.contains(&(image.id, cell))
-        || state.cells.pending_in(Some(cell)).chain(state.cells.vms_in(cell)).any(uses_it)
-        || state.cells.pending().any(may_bring_it)
-        || state.fleet.rollouts.values().any(|rollout| orders::declares_image(state, rollout, cell, image))
 }

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use holm_model::image::{FROM_VM, ISO, Image, ImageKind};
 use holm_model::project::DEFAULT;
 
-use super::blank;
+use super::blank_content;
 
 pub fn is_private(image: &Image) -> bool {
     decide(image.kind, &image.properties, &image.sha256)
@@ -22,7 +22,9 @@ pub(super) fn is_private_in_cell(image: &holm_api::Image) -> bool {
 fn decide(kind: ImageKind, properties: &BTreeMap<String, String>, sha256: &str) -> bool {
     match properties.get(FROM_VM) {
         Some(value) => value != "false",
-        None => kind != ImageKind::Kernel && !properties.contains_key(ISO) && sha256 != blank::sha256(),
+        None => {
+            kind != ImageKind::Kernel && !properties.contains_key(ISO) && sha256 != blank_content::sha256()
+        }
     }
 }
 

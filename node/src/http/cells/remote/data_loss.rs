@@ -9,10 +9,10 @@ use holm_model::access::AccessRole;
 use holm_model::cell::Cell;
 use serde_json::Value;
 
-use super::{away, json_of, lookup, send};
+use super::request::{away, json_of, lookup, send};
 use crate::app::Shared;
+use crate::http::cells::bounds::ANSWER_TIMEOUT;
 use crate::http::cells::caller::too_old;
-use crate::http::cells::relay::ANSWER_TIMEOUT;
 use crate::ops::{Caller, Result};
 
 const TRASH_PAGES_MAX: usize = 100;

@@ -6,7 +6,8 @@ use holm_api::{Image, RestoreTrash};
 use holm_model::access::AccessRole;
 use holm_model::cell::Cell;
 
-use super::{away, data_loss, json_of, lookup, send};
+use super::data_loss;
+use super::request::{away, json_of, lookup, send};
 use crate::app::Shared;
 use crate::http::cells::caller::too_old;
 use crate::http::cells::relay::edited;

@@ -8,9 +8,10 @@ use holm_api::{Code, RestoreTrash};
 use holm_model::access::AccessRole;
 use holm_model::cell::Cell;
 
-use super::{away, data_loss, json_of, lookup, older, outcome_unknown, send};
+use super::request::{away, json_of, lookup, outcome_unknown, send};
+use super::{data_loss, older};
 use crate::app::Shared;
-use crate::http::cells::relay::ANSWER_TIMEOUT;
+use crate::http::cells::bounds::ANSWER_TIMEOUT;
 use crate::http::cells::resize::BODY_MAX;
 use crate::http::server::Change;
 use crate::ops::trash::quota::{NEED_PATH, Need, RESERVED_HEADER, reserve};

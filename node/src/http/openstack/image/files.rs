@@ -91,7 +91,7 @@ async fn download(call: &Call) -> Reply {
 }
 
 async fn serve(call: &Call, state: &State, image: &Image) -> Reply {
-    crate::ops::images::download::admit(state, &call.caller, image, call.id())?;
+    crate::ops::images::file_request::admit(state, &call.caller, image, call.id())?;
     if let Some(path) = call.app.images.path(&image.sha256) {
         return range::serve(&path, &image.sha256, &call.parts.headers).await;
     }
