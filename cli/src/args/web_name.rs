@@ -28,6 +28,6 @@ pub struct Set {
     #[arg(long, value_name = "FILE")]
     pub key: Option<PathBuf>,
     /// The port that every node opens [default: the current port, or 443].
-    #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1..))]
+    #[arg(long, value_name = "PORT", value_parser = super::value::between(1, u16::MAX))]
     pub port: Option<u16>,
 }
