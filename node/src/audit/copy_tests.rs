@@ -189,14 +189,14 @@ fn unreadable_file_is_reported_with_the_other_records() {
 #[test]
 fn nodes_of_a_cell_share_its_space() {
     let (dir, top) = new_store(1);
-    let recent = Record { at: timestamp(now()).0, ..record(1) };
+    let recent = |id| Record { at: timestamp(now()).0, ..record(id) };
     for node in ["n1", "n2"] {
-        from_cell(&top, node, 1, &recent);
+        from_cell(&top, node, 1, &recent(1));
     }
     let path = dir.path().join(COPIES_DIR).join(cell_stream("n1").file());
     fs::File::options().write(true).open(path).unwrap().set_len(8 * Class::Writes.file_bytes()).unwrap();
-    from_cell(&top, "n2", 2, &recent);
-    assert!(from_cell(&top, "n2", 3, &recent).failure.unwrap().contains("space is full"));
+    from_cell(&top, "n2", 2, &recent(2));
+    assert!(from_cell(&top, "n2", 3, &recent(3)).failure.unwrap().contains("space is full"));
     let page = read(&[&top], &Selection { node: Some("n2@berlin".into()), ..all() });
     assert_eq!(page.records.len(), 2);
     assert!(gaps::find(&page, &State::default(), &all())[0].message.contains("space is full"));

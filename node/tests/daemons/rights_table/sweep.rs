@@ -20,6 +20,9 @@ use crate::daemon::HttpResponse;
 const SAMPLE: usize = 7;
 /// The id of no record.
 const ABSENT: &str = "00000000-0000-7000-8000-000000000001";
+/// Adding a tag needs no body, so an admitted request gets a malformed tag instead.
+const ADD_TAG: (&str, &str) = ("PUT", "/compute/v2.1/servers/{id}/tags/{key}");
+const MALFORMED_TAG: &str = "a,b";
 /// Reads that never end, begin work or search the LAN. An unknown parameter stops them after the check of rights.
 const COSTLY_READS: [&str; 5] =
     ["/v1/events", "/v1/spares", "/v1/spares/adoption", "/v1/support-bundle", "/v1/vms/{vm}/backup"];
@@ -58,6 +61,9 @@ impl Column {
             "{project}" => self.project_id.as_str(),
             "{user}" => self.name.as_str(),
             "{cell}" => CELL,
+            "{key}" if expected == Verdict::Admitted && (route.method, route.path) == ADD_TAG => {
+                MALFORMED_TAG
+            }
             _ if segment.starts_with('{') => ABSENT,
             _ => segment,
         });
