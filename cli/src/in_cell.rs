@@ -88,7 +88,7 @@ pub async fn enter(client: &Client, format: Format) -> Result<(), Error> {
     // Every release has this route, so only the top can be too old.
     match client.open("/v1/whoami").await {
         Ok(_) => {
-            ENTERED.get_or_init(|| (cell.to_owned(), format));
+            advise_in(cell, format);
             Ok(())
         }
         Err(Error::Problem(problem)) if problem.code == Code::NoSuchRoute => Err(Error::Failed {
@@ -97,6 +97,11 @@ pub async fn enter(client: &Client, format: Format) -> Result<(), Error> {
         }),
         Err(error) => Err(error),
     }
+}
+
+/// Makes all further advice name this cell.
+pub fn advise_in(cell: &str, format: Format) {
+    ENTERED.get_or_init(|| (cell.to_owned(), format));
 }
 
 /// Stands for the space after `holm` in a user's text until it is printed. Unicode reserves it for internal use.

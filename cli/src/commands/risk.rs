@@ -1,5 +1,6 @@
 //! `holm risk …`
 
+use holm_api::Vm;
 use holm_api::risk::{AcceptRisk, RevokeRisk, VmRisk};
 use hyper::Method;
 
@@ -7,6 +8,7 @@ use super::Context;
 use crate::args::risk::{Target, Verb};
 use crate::client::path;
 use crate::error::Error;
+use crate::in_cell;
 
 /// The command that shows whether a change took effect.
 const CHECK: &str = "holm risk list";
@@ -26,5 +28,10 @@ pub async fn run(cx: &Context, verb: Verb) -> Result<(), Error> {
             cx.client.write(Method::POST, &target, &RevokeRisk { losses }, CHECK).await?
         }
     };
+    // A cell writes its advice for use at the site.
+    let vm = cx.client.find::<Vm>(&path::of("vms", &risk.id.to_string(), "")?).await?;
+    if let Some(cell) = vm.and_then(|vm| vm.cell) {
+        in_cell::advise_in(&cell, cx.output.format);
+    }
     cx.output.one(&risk)
 }

@@ -6,21 +6,21 @@ use holm_api::vm::{split_cell, with_cell};
 use holm_api::volume::status;
 use holm_api::wait::of_volume;
 use holm_api::{
-    Code, EmptyTrashQuery, Operation, OperationState, ProjectListQuery, RestoreTrash, TrashEmptied,
-    TrashItem, TrashRestore, Volume, text,
+    Cell, Code, EmptyTrashQuery, ListQuery, Operation, OperationState, ProjectListQuery, RestoreTrash,
+    TrashEmptied, TrashItem, TrashRestore, Volume, text,
 };
 use hyper::Method;
 
 use super::Context;
 use super::vm::copy::{started, state, until_filled};
-use crate::args::Global;
 use crate::args::trash::{Empty, List, Restore, Verb};
+use crate::args::{Format, Global};
 use crate::client::path;
 use crate::commands::wait::{Fallback, Wait};
 use crate::error::Error;
 use crate::in_cell;
 use crate::output::record::operation::accepted;
-use crate::output::warn;
+use crate::output::{note, warn};
 
 /// A top has no records of its cells' trash, so `NAME@CELL` runs the command in that cell.
 pub async fn choose_cell(global: &mut Global, verb: &Verb) -> Result<(), Error> {
@@ -64,7 +64,15 @@ async fn list(cx: &Context, typed: &List) -> Result<(), Error> {
     let (name, _) = split_cell(typed.name.as_deref().unwrap_or_default());
     items.retain(|item| name.is_empty() || item.name == name);
     cx.qualify_names(query.all_projects, &mut items, |of| (&of.project, &mut of.name));
-    cx.output.list(&items)
+    cx.output.list(&items)?;
+    if cx.output.format == Format::Table && cx.client.cell().is_none() {
+        // Earlier releases refuse this list to a token for one project.
+        let cells = cx.client.list::<Cell>("/v1/cells", &ListQuery::default()).await;
+        if cells.is_ok_and(|cells| !cells.is_empty()) {
+            note("each cell has its own trash. To list it, run `holm trash list @CELL`");
+        }
+    }
+    Ok(())
 }
 
 async fn restore(cx: &Context, typed: &Restore) -> Result<(), Error> {

@@ -168,8 +168,9 @@ async fn cell_that_is_away_is_listed_at_once_and_obeys_when_it_is_back() {
     assert_eq!((&web["node_up"], &web["status"]), (&json!(false), &json!("ACTIVE")));
     let refused = top.post("/v1/vms/web/stop", json!({})).await.expect(502).json;
     assert_eq!(refused["code"], "cell_unreachable");
-    top.delete("/v1/vms/web").await.expect(502);
-    top.delete("/v1/vms/web?when_back=true").await.expect(202);
+    let refused = top.delete("/v1/vms/web").await.expect(502).json;
+    assert!(refused["hint"].as_str().unwrap().contains("delete web@berlin --when-back"), "{refused}");
+    top.delete("/v1/vms/web@berlin?when_back=true").await.expect(202);
     assert_eq!(list(&top, "").await[0], listed("web", "berlin", "DELETING"));
     let mut body = vm("next");
     body["cell"] = json!("berlin");

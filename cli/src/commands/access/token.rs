@@ -3,7 +3,7 @@
 use std::io::IsTerminal;
 use std::path::Path;
 
-use holm_api::{AccessStatus, AccessToken, Cluster, CreateAccessToken, Deleted, ListQuery, Role};
+use holm_api::{AccessStatus, AccessToken, Cell, Cluster, CreateAccessToken, Deleted, ListQuery, Role};
 use hyper::Method;
 use serde::Serialize;
 
@@ -15,7 +15,7 @@ use crate::commands::Context;
 use crate::error::{Error, file_hint};
 use crate::login::{Fingerprint, Login, Secret};
 use crate::output::text::Now;
-use crate::output::{Record, note, stdout_is_terminal};
+use crate::output::{Record, note, stdout_is_terminal, warn};
 
 const LOOK: &str = "holm access token list";
 /// The greatest number of nodes in a login. One that is up is enough.
@@ -27,6 +27,14 @@ pub async fn list(cx: &Context) -> Result<(), Error> {
 }
 
 pub async fn create(cx: &Context, typed: CreateToken) -> Result<(), Error> {
+    if !typed.cells.is_empty() {
+        let cells: Vec<Cell> = cx.client.list("/v1/cells", &ListQuery::default()).await?;
+        if !cells.iter().any(|cell| typed.cells.iter().all(|it| it.holds(&cell.labels))) {
+            warn(&[
+                "--cells matches no cell at present. It selects by the labels in `holm cell list`".to_owned()
+            ]);
+        }
+    }
     if let Some(file) = &typed.certificate {
         return admit_holder(cx, &typed, file).await;
     }

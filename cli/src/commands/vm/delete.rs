@@ -1,8 +1,8 @@
 //! `holm vm delete`: sends all deletions first, then waits until the VMs are gone.
 
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
-use holm_api::{DeleteVmQuery, Deleted, Vm};
+use holm_api::{DeleteVmQuery, Deleted, Vm, VmListQuery};
 use hyper::Method;
 
 use super::wait;
@@ -13,6 +13,10 @@ use crate::commands::named::{self, ResolvedName};
 use crate::error::Error;
 use crate::output::record::trash::note_trash;
 use crate::output::warn;
+
+/// Longest wait until a top has heard that its cell has deleted a VM.
+const REPORT_LIMIT: Duration = Duration::from_secs(5);
+const REPORT_POLL: Duration = Duration::from_millis(100);
 
 pub async fn run(cx: &Context, typed: &Delete) -> Result<(), Error> {
     let start = Instant::now();
@@ -59,9 +63,22 @@ pub async fn run(cx: &Context, typed: &Delete) -> Result<(), Error> {
                 continue;
             }
         }
+        if let Some(vm) = vms.iter().find(|vm| vm.id == deleted.id && vm.cell.is_some()) {
+            // The VM is gone even if the report is late.
+            let _ = tokio::time::timeout(REPORT_LIMIT, Box::pin(until_unlisted(cx, vm))).await;
+        }
         cx.output.done(&deleted, &format!("VM {name} deleted{}", kept(&deleted)))?;
     }
     refused.map_or(Ok(()), Err)
+}
+
+/// A top keeps the name and the quota of a deleted VM until the cell's next report.
+async fn until_unlisted(cx: &Context, vm: &ResolvedName) -> Result<(), Error> {
+    let query = VmListQuery { name: Some(vm.name.clone()), cell: vm.cell.clone(), ..VmListQuery::default() };
+    while cx.client.list::<Vm>("/v1/vms", &query).await?.iter().any(|it| it.id.to_string() == vm.id) {
+        tokio::time::sleep(REPORT_POLL).await;
+    }
+    Ok(())
 }
 
 /// A sentence about the volumes that outlive the VM, or an empty string.

@@ -26,7 +26,14 @@ fn support_restores_and_reboots_only_in_its_own_cell() {
     top.good("cell label berlin region=north");
     top.good("image import @/v1.raw --name v1");
     top.good(&format!("vm create till@berlin {SMALL}"));
+    assert!(top.good("risk show till@berlin").contains("`holm --in-cell berlin vm set till"));
     top.good("vm delete till@berlin");
+    assert_eq!(top.list("vm list").len(), 0);
+    assert!(top.warnings("trash list").contains("holm trash list @CELL"));
+    for (region, warns) in [("north", false), ("nort", true)] {
+        let line = format!("access token create {region} --role support --cells region={region}");
+        assert_eq!(top.warnings(&line).contains("matches no cell"), warns);
+    }
 
     log_in(&mut top, &root, "desk --role support --project default --cells region=north");
     assert_eq!(top.list("trash list till@berlin").len(), 1);

@@ -80,7 +80,7 @@ pub async fn pass_on(
         );
         match deletes_vm {
             true => failure.hint(format!(
-                "run `holm vm delete {name} --when-back` to delete the VM when the cell returns. `holm cell \
+                "run `holm vm delete {name}@{cell} --when-back` to delete the VM when the cell returns. `holm cell \
                  list` shows which cells are down"
             )),
             false => failure.hint("the VM may still be running. Send the request to a node of that cell"),
@@ -122,8 +122,11 @@ pub async fn pass_on(
     let sent = tokio::time::timeout(patience, app.links.send(cell.id, request)).await;
     let lost = |why: String| match is_read {
         true => unreachable(why),
-        false => Failure::new(Code::OutcomeUnknown, format!("cell `{}`: {why}", cell.name))
-            .hint(format!("the request may have taken effect. Check with `holm vm show {}`", vm.name())),
+        false => Failure::new(Code::OutcomeUnknown, format!("cell `{}`: {why}", cell.name)).hint(format!(
+            "the request may have taken effect. Check with `holm vm show {}@{}`",
+            vm.name(),
+            cell.name
+        )),
     };
     let response = sent.map_err(|_| lost(SILENT.to_owned()))?.map_err(|error| match error {
         links::Error::Away => unreachable(error.to_string()),
