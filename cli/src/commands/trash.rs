@@ -59,10 +59,13 @@ pub async fn run(cx: &Context, verb: Verb) -> Result<(), Error> {
 }
 
 async fn list(cx: &Context, typed: &List) -> Result<(), Error> {
-    let query = ProjectListQuery { all_projects: typed.projects.all_projects, ..ProjectListQuery::default() };
-    let mut items: Vec<TrashItem> = cx.client.list("/v1/trash", &query).await?;
     let (name, _) = split_cell(typed.name.as_deref().unwrap_or_default());
-    items.retain(|item| name.is_empty() || item.name == name);
+    let (project, name) = name.split_once('/').map_or((None, name), |(project, name)| (Some(project), name));
+    let all_projects = typed.projects.all_projects || project.is_some_and(|it| it != cx.project);
+    let query = ProjectListQuery { all_projects, ..ProjectListQuery::default() };
+    let mut items: Vec<TrashItem> = cx.client.list("/v1/trash", &query).await?;
+    items
+        .retain(|item| (name.is_empty() || item.name == name) && project.is_none_or(|it| it == item.project));
     cx.qualify_names(query.all_projects, &mut items, |of| (&of.project, &mut of.name));
     cx.output.list(&items)?;
     if cx.output.format == Format::Table && cx.client.cell().is_none() {

@@ -16,6 +16,8 @@ mod repeat;
 mod security_groups;
 mod settings;
 
+use holm_api::text::name_among_all;
+use holm_api::vm::with_cell;
 use holm_api::{Problem, Vm, VmBackup, header as holm};
 use holm_model::cell_vm::{CellMove, CellPort, CellVm, MovePhase};
 use holm_model::command::{CellVmReport, MoveStep};
@@ -72,12 +74,13 @@ impl CellClient {
         moving: &CellMove,
     ) -> Result<MoveStep, MoveError> {
         let path = format!("/v1/vms/{}", vm.id);
-        let record = self.movable_vm(&path).await?;
+        let name = with_cell(&name_among_all(vm.project(), vm.name()), state.cells.site_name(vm));
+        let record = self.movable_vm(&path, &name).await?;
         let recipe = self.recipe_of(vm).await?;
         let (changes, restore) = self.prepare(there, state, vm, moving, &record, &recipe).await?;
         if moving.is_preparing {
             // The top's own list may be behind the cell, so only the cell knows whether the VM is on.
-            let was_on = self.movable_vm(&path).await?.power == WantPower::On;
+            let was_on = self.movable_vm(&path, &name).await?.power == WantPower::On;
             return Ok(MoveStep::Prepared { was_on, changes });
         }
         // A cluster before version 6 cannot store the changes.
@@ -85,7 +88,7 @@ impl CellClient {
             tracing::warn!(vm = vm.name(), change, "a VM that moves to another cell loses a setting");
         }
         let prepared = settings::of_original(&record, &recipe);
-        let record = self.shut_down(&path, moving).await?;
+        let record = self.shut_down(&path, &name, moving).await?;
         // The switch detects only changes after this record.
         settings::check_unchanged(&prepared, &settings::of_original(&record, &self.recipe_of(vm).await?))?;
         self.copy_disk(there, &path, &record, restore)
@@ -100,15 +103,15 @@ impl CellClient {
         recipe.ok_or_else(|| MoveError::abandon(codes::move_vm_deleted()))
     }
 
-    /// The VM's record in its cell, if a node there can stop it and send its disk.
-    async fn movable_vm(&self, path: &str) -> Result<Vm, MoveError> {
+    /// The VM's record in its cell, if a node there can stop it and send its disk. `name` is its full name on the top.
+    async fn movable_vm(&self, path: &str, name: &str) -> Result<Vm, MoveError> {
         let record = self.find::<Vm>(path).await?.filter(|record| record.status != VmStatus::Deleting);
         let record = record.ok_or_else(|| MoveError::abandon(codes::move_vm_deleted()))?;
         if !record.volumes.is_empty() {
             return Err(MoveError::abandon(codes::move_has_volumes(&record.volumes)));
         }
         if !record.snapshots.is_empty() {
-            return Err(MoveError::abandon(codes::move_has_snapshots(&record.name)));
+            return Err(MoveError::abandon(codes::move_has_snapshots(&name)));
         }
         match &record.node {
             None => Err(MoveError::abandon(codes::move_vm_unplaced(&record.status.to_string()))),
@@ -120,9 +123,9 @@ impl CellClient {
     }
 
     /// Stops the VM, and returns its record once it is off.
-    async fn shut_down(&self, path: &str, moving: &CellMove) -> Result<Vm, MoveError> {
+    async fn shut_down(&self, path: &str, name: &str, moving: &CellMove) -> Result<Vm, MoveError> {
         loop {
-            let record = self.movable_vm(path).await?;
+            let record = self.movable_vm(path, name).await?;
             match (record.power, record.task_state) {
                 // The move would stop it and never start it again.
                 (WantPower::On, _) if !moving.was_on => {

@@ -52,8 +52,13 @@ pub fn find<'a>(
         return Ok(item);
     }
     let project = project.known(state)?;
-    let mut named: Vec<_> =
-        state.trash.values().filter(|it| it.name == name && is_listed(it, caller, Some(project))).collect();
+    let (project, bare_name) = name.split_once('/').unwrap_or((project, name));
+    let mut named: Vec<_> = state
+        .trash
+        .values()
+        .filter(|it| it.name == bare_name && is_listed(it, caller, Some(project)))
+        .collect();
+    named.retain(|item| bare_name == name || item.project == project);
     if prefers_deleted && named.iter().filter(|item| item.cause == Cause::Deleted).count() == 1 {
         named.retain(|item| item.cause == Cause::Deleted);
     }

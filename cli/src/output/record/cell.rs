@@ -38,7 +38,7 @@ impl Record for Cell {
             status(self, now),
             nodes(self),
             self.vms.to_string(),
-            text::bytes(free << 20),
+            if self.zones.is_empty() { "-".to_owned() } else { text::bytes(free << 20) },
             now.age(&self.joined_at),
             backups(self, now),
             if self.labels.is_empty() { "-".to_owned() } else { labels(self) },
@@ -68,6 +68,9 @@ impl Record for Cell {
             field("Joined", format!("{} ago ({})", now.age(&self.joined_at), self.joined_at)),
             field("Revision", self.revision),
         ]);
+        if self.zones.is_empty() {
+            return fields;
+        }
         let mut zones = Table::new(&["ZONE", "FREE", "LARGEST VM"]);
         let room = |room: holm_api::cell::FreeCapacity| {
             let vcpus = u32::try_from(room.vcpus).unwrap_or(u32::MAX);

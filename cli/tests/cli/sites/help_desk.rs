@@ -38,6 +38,8 @@ fn support_restores_and_reboots_only_in_its_own_cell() {
     log_in(&mut top, &root, "desk --role support --project default --cells region=north");
     assert_eq!(top.list("trash list till@berlin").len(), 1);
     assert_eq!(top.list("trash list").len(), 1);
+    assert!(!top.good("cell list").contains("0 B"));
+    assert!(!top.good("cell show berlin").contains("FREE"));
     assert_eq!(top.list("trash list other@berlin").len(), 0);
     top.bad("trash empty till@berlin", &["requires the role operator"]);
     top.bad("trash restore till@paris", &["no access to a cell named `paris`"]);
@@ -62,4 +64,27 @@ fn support_restores_and_reboots_only_in_its_own_cell() {
     assert!(records.iter().all(|it| it["status"] != 403), "{records:?}");
     top.variables = login;
     top.bad("--in-cell berlin vm list", &["no access to a cell named `berlin`"]);
+}
+
+#[test]
+fn advice_events_and_trash_use_the_full_name() {
+    let (Some(mut top), Some(berlin), Some(paris)) = (Cluster::up(1), Cluster::up(1), Cluster::up(1)) else {
+        return;
+    };
+    let root = format!("--endpoint unix:{}/api.sock", top.dev.nodes()[0]["run_dir"].as_str().unwrap());
+    top.good(&format!("{root} access close"));
+    log_in(&mut top, &root, "anna --role administrator");
+    top.good("project create shop");
+    for (cell, name) in [(&berlin, "berlin"), (&paris, "paris")] {
+        cell.good(&format!("cell join {} --name {name}", top.good("cell token create").trim()));
+    }
+    top.good("--project shop image import @/v1.raw --name v1");
+    top.good(&format!("--project shop vm create q@berlin {SMALL}"));
+    top.good("snapshot create shop/q@berlin");
+    top.bad("vm move shop/q@berlin --cell paris", &["`holm snapshot list shop/q@berlin`"]);
+    top.good("vm delete shop/q@berlin");
+    assert!(top.good("events -o json").contains("(cell berlin)"));
+    assert_eq!(top.list("trash list shop/q@berlin").len(), 1);
+    assert_eq!(top.list("trash list default/q@berlin").len(), 0);
+    top.good("trash restore shop/q@berlin");
 }

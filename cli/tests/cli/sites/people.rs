@@ -120,6 +120,20 @@ fn copies_follow_labels_and_are_named_on_leaving() {
 }
 
 #[test]
+fn limited_administrator_is_warned_of_a_cell_relabelled_while_away() {
+    let Some((top, cell)) = top_and_cell() else { return };
+    top.good("cell label berlin region=north");
+    let login = top.good("access token create nora --role administrator --cells region=north");
+    top.good("access token create desk --role support --cells region=north");
+    until_tokens(&cell, &["anna", "desk", "nora"]);
+    stop(&cell);
+    top.good("cell label berlin region=south");
+    let output = logged_in(&top, &login, "access token delete desk").output().unwrap();
+    let warnings = String::from_utf8(output.stderr).unwrap();
+    assert!(warnings.contains("outside your limit") && !warnings.contains("berlin"), "{warnings}");
+}
+
+#[test]
 fn last_use_on_another_node_survives_a_crash() {
     let Some(site) = closed(2) else { return };
     let create = "access token create deploy --role reader";
@@ -254,6 +268,10 @@ fn cell_of_0_5_gets_limited_tokens_only_after_its_upgrade() {
     }
     until_tokens(&cell, &["ben", "ci"]);
     assert!(top.warnings("access person remove ben").contains("--in-cell berlin access token delete ben"));
+    cell.good("cell leave");
+    assert!(top.good("events --since 0").contains("stay valid in the former cell `berlin`"));
+    join(&top, &cell);
+    top.good("cell label berlin region=north");
 
     stop(&cell);
     cell.dev.holm = env!("CARGO_BIN_EXE_holm").into();

@@ -14,10 +14,15 @@ use crate::ops::Result;
 /// The number of words before the operands, as in `holm vm start`.
 const VERB_WORDS: usize = 3;
 
+/// The commands that a top does not pass on to the cell of a VM.
+const LOCAL_COMMANDS: [&str; 8] =
+    ["backup", "disk", "events", "node", "orphan", "trash", "vm clone", "volume"];
+
 /// Rewrites the top's or the cell's refusal of a request about `vm`. Other responses pass unchanged.
 pub async fn name_the_cell(state: &State, vm: &CellVm, answered: Result<Response>) -> Result<Response> {
     let Some(cell) = state.cells.site_name(vm) else { return answered };
     let response = answered.map_err(|mut failure| {
+        failure.detail = in_commands(&failure.detail, vm.name(), cell);
         failure.hint = failure.hint.take().map(|hint| in_commands(&hint, vm.name(), cell));
         failure
     })?;
@@ -29,13 +34,19 @@ pub async fn name_the_cell(state: &State, vm: &CellVm, answered: Result<Response
     if let Ok(mut problem) = serde_json::from_slice::<Value>(&bytes) {
         for field in ["detail", "hint"] {
             if let Some(Value::String(text)) = problem.get_mut(field) {
-                *text = in_commands(text, vm.name(), cell);
+                *text = in_cell(&in_commands(text, vm.name(), cell), cell);
             }
         }
         bytes = problem.to_string().into();
         parts.headers.remove(header::CONTENT_LENGTH);
     }
     Ok(Response::from_parts(parts, Body::from(bytes)))
+}
+
+fn in_cell(text: &str, cell: &str) -> String {
+    LOCAL_COMMANDS.iter().fold(text.to_owned(), |text, command| {
+        text.replace(&format!("`holm {command}"), &format!("`holm --in-cell {cell} {command}"))
+    })
 }
 
 fn in_commands(text: &str, name: &str, cell: &str) -> String {
@@ -58,6 +69,13 @@ fn in_commands(text: &str, name: &str, cell: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn commands_that_the_top_does_not_pass_on_run_in_the_cell() {
+        let expected = "`holm --in-cell b backup list till` or `holm vm stop till@b`";
+        assert_eq!(in_cell("`holm backup list till` or `holm vm stop till@b`", "b"), expected);
+        assert_eq!(in_cell(expected, "b"), expected);
+    }
 
     #[test]
     fn only_the_operand_gets_the_cell() {

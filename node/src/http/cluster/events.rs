@@ -82,7 +82,7 @@ fn page(state: &Model, since: Revision, limit: usize, project: &Project) -> Resu
     }
     let next = (end < events.len()).then(|| events[end - 1].revision.to_string());
     let visible = events[..end].iter().filter(|event| sees(project, state, event));
-    let items = visible.map(|event| shown(event)).collect();
+    let items = visible.map(|event| shown(state, project, event)).collect();
     Ok(List { items, next, revision: state.revision.0 })
 }
 
@@ -144,7 +144,7 @@ impl EventStream {
             if !sees(&self.project, state, event) {
                 continue;
             }
-            let shown = shown(event);
+            let shown = shown(state, &self.project, event);
             let json = serde_json::to_string(&shown).expect("an event is plain data");
             let sent = sse::Event::default().event(shown.kind.as_str()).data(json);
             // Only the last event of a revision is a point to resume from.
@@ -157,7 +157,17 @@ impl EventStream {
     }
 }
 
-fn shown(event: &holm_model::Event) -> Event {
+/// The message, with the cell of a VM. The name stays bare, because clients compare it.
+fn text(state: &Model, project: &Project, event: &holm_model::Event) -> String {
+    let message = event.message.worded();
+    let cell = event.cell.filter(|cell| event.kind == Kind::Vm && project.covers(state, Some(*cell)));
+    match cell.and_then(|cell| state.cells.cells.get(&cell)) {
+        Some(cell) => format!("{message} (cell {})", cell.name).trim_start().to_owned(),
+        None => message,
+    }
+}
+
+fn shown(state: &Model, project: &Project, event: &holm_model::Event) -> Event {
     Event {
         revision: event.revision.0,
         n: event.n,
@@ -211,7 +221,7 @@ fn shown(event: &holm_model::Event) -> Event {
             }
             _ => event.what.clone(),
         },
-        message: event.message.worded(),
+        message: text(state, project, event),
         message_code: message::code(&event.message),
         message_args: message::arguments(&event.message),
         actor: event.actor.clone(),

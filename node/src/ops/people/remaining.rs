@@ -22,10 +22,11 @@ pub async fn warnings(app: &App, caller: &Caller, name: &str, before: &State, st
         return Vec::new();
     }
     let search = Search { app, caller, state, name, deleted, person: state.access.person_named(name) };
-    let covered: Vec<&Cell> =
-        state.cells.cells.values().filter(|it| caller.covers(state, Some(it.id))).collect();
+    let (covered, hidden): (Vec<&Cell>, Vec<&Cell>) =
+        state.cells.cells.values().partition(|it| caller.covers(state, Some(it.id)));
     let in_cells = join_all(covered.iter().map(|cell| search.in_cell(cell)));
-    [search.accounts(), search.here(), in_cells.await.concat()].concat()
+    let (in_cells, in_hidden) = tokio::join!(in_cells, search.in_hidden(&hidden, before));
+    [search.accounts(), search.here(), in_cells.concat(), Vec::from_iter(in_hidden)].concat()
 }
 
 struct Search<'a> {
@@ -130,6 +131,19 @@ impl Search<'_> {
             self.name
         ));
         warnings
+    }
+
+    /// A cell that missed a change of its labels still has the tokens for the former ones. The caller may not learn its name.
+    async fn in_hidden(&self, cells: &[&Cell], before: &State) -> Option<String> {
+        let behind = cells.iter().filter(|cell| cell.common != before.common_as_of());
+        join_all(behind.map(|cell| self.confirms(cell))).await.contains(&false).then(|| {
+            format!(
+                "a cell outside your limit has not confirmed the latest changes. If its labels matched earlier, {} may \
+                 still have access there until it reaches the top. Ask an administrator of all cells to check \
+                 `holm cell list`",
+                self.name
+            )
+        })
     }
 
     /// Waits until the cell has copied the top's present tokens.

@@ -19,6 +19,7 @@ import { cellStatus } from './cell-state';
 const OLD_BACKUP_MS = 36 * 3_600_000;
 
 function freeCapacity(cell: Cell): string {
+  if (Object.keys(cell.zones).length === 0) return 'Unknown';
   const sum = (field: 'vcpus' | 'memory_mib'): number =>
     Object.values(cell.zones).reduce((total, zone) => total + zone.free[field], 0);
   return `${count(sum('vcpus'), 'vCPU')} · ${mebibytes(sum('memory_mib'))}`;
