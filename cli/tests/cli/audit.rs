@@ -85,6 +85,28 @@ fn records_describe_each_change_and_can_be_filtered() {
 }
 
 #[test]
+fn options_that_hide_records_are_explained() {
+    let Some(cluster) = Cluster::up(1) else { return };
+    for line in [
+        "dev guest @/tiny.elf",
+        "image import @/tiny.elf --name tiny",
+        "vm create till --image tiny --memory 64M",
+        "vm rename till kiosk",
+        "vm delete kiosk",
+    ] {
+        cluster.good(line);
+    }
+    let warnings =
+        |options: &str| String::from_utf8(cluster.run(&format!("access audit {options}")).stderr).unwrap();
+    assert_eq!(warnings("--since 1h"), "");
+    assert!(warnings("--limit 1").contains("raise --limit"));
+    assert!(warnings("--since 2026-11-30 --until 2026-11-30").contains("start of that day"));
+    let advice = warnings("--vm till");
+    let log = cluster.good(&format!("access audit {}", advice.split('`').nth(1).unwrap()));
+    assert!(log.contains("Create VM till") && log.contains("Delete VM kiosk"), "{log}");
+}
+
+#[test]
 fn exports_are_recorded_and_refused_names_are_not() {
     let Some(cluster) = Cluster::up(1) else { return };
     std::fs::write(cluster.path("passphrase"), "a long passphrase with hunter2").unwrap();

@@ -22,6 +22,8 @@ pub struct Filter {
     pub project: Option<String>,
     /// A name or an id.
     pub cell: Option<String>,
+    /// Replaces `cell` if that means this cluster, whose records may have no cell.
+    pub own_site: Option<String>,
     pub vm: Option<WantedVm>,
     pub only_refusals: bool,
     pub hides_handshakes: bool,
@@ -71,7 +73,8 @@ impl WantedVm {
     fn is_in(&self, record: &Record) -> bool {
         record.vms.iter().any(|id| self.ids.contains(id))
             || self.names.iter().any(|name| record.names.contains(name))
-                && fits(self.project.as_deref(), record.project.as_deref(), None)
+                // Releases up to 0.5.0 did not always record the project.
+                && (record.project.is_none() || fits(self.project.as_deref(), record.project.as_deref(), None))
                 && (self.is_here && record.cell.is_none()
                     || fits(self.cell.as_deref(), record.cell.as_deref(), record.cell_id))
     }
@@ -81,12 +84,14 @@ impl Filter {
     /// # Errors
     /// The invalid parameter, and the reason.
     pub fn of(query: &AuditQuery, state: &State) -> Result<Self, (&'static str, String)> {
+        let own_site = query.cell.clone().filter(|cell| state.is_own_site(cell));
         Ok(Self {
             since: query.since.as_deref().map(|text| time("since", text)).transpose()?,
             until: query.until.as_deref().map(|text| time("until", text)).transpose()?,
             caller: query.actor.clone(),
             project: query.project.clone(),
-            cell: query.cell.clone(),
+            cell: query.cell.clone().filter(|_| own_site.is_none()),
+            own_site,
             vm: query.vm.as_deref().map(|text| WantedVm::of(text, state)),
             only_refusals: query.refused,
             hides_handshakes: query.hide_handshakes,
@@ -104,6 +109,8 @@ impl Filter {
             && fits(self.caller.as_deref(), record.caller.as_deref(), record.person)
             && fits(self.project.as_deref(), record.project.as_deref(), None)
             && fits(self.cell.as_deref(), record.cell.as_deref(), record.cell_id)
+            && (record.cell.is_none()
+                || fits(self.own_site.as_deref(), record.cell.as_deref(), record.cell_id))
             && self.vm.as_ref().is_none_or(|vm| vm.is_in(record))
             && (record.is_refusal() || !self.only_refusals)
             && !(self.hides_handshakes && record.is_handshake())
@@ -159,6 +166,18 @@ mod tests {
             });
             assert_eq!(found, [true, false], "{parameter}={matching}");
         }
+    }
+
+    #[test]
+    fn records_without_a_project_or_cell_are_found() {
+        let filter = Filter {
+            vm: Some(WantedVm::of("default/till", &State::default())),
+            own_site: Some("office".into()),
+            ..Filter::default()
+        };
+        let record = Record { names: vec!["VM till".into()], ..Record::default() };
+        assert!(filter.has(&record));
+        assert!(!filter.has(&Record { cell: Some("berlin".into()), ..record }));
     }
 
     #[test]

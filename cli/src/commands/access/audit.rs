@@ -1,7 +1,9 @@
 //! `holm access audit`: the audit log of the cluster.
 
+use std::collections::BTreeSet;
+
 use holm_api::list::MAX_LIMIT;
-use holm_api::{AuditLog, AuditQuery};
+use holm_api::{AuditLog, AuditQuery, AuditRecord};
 
 use crate::args::access::Audit;
 use crate::client::path;
@@ -44,6 +46,31 @@ pub async fn run(cx: &Context, typed: Audit) -> Result<(), Error> {
         }
     }
     cx.output.list(&records)?;
+    warnings.extend(omissions(&query, &records));
     warn(&warnings);
     Ok(())
+}
+
+/// Explains why the options may hide records that the user expects. `query` has the marker of the next page.
+fn omissions(query: &AuditQuery, records: &[AuditRecord]) -> Vec<String> {
+    let mut warnings = Vec::new();
+    if query.marker.is_some() {
+        warnings.push("older records are not shown. To see them, raise --limit".to_owned());
+    }
+    if records.is_empty() && query.until.is_some() && query.since >= query.until {
+        warnings
+            .push("--until is not later than --since. A date means the start of that day in UTC".to_owned());
+    }
+    let renamed: BTreeSet<String> = records
+        .iter()
+        .filter(|record| record.what.ends_with("/rename") && record.status == Some(200))
+        .flat_map(|record| record.vms.iter().map(ToString::to_string))
+        .filter(|id| query.vm.as_ref().is_some_and(|wanted| wanted != id))
+        .collect();
+    warnings.extend(
+        renamed
+            .iter()
+            .map(|id| format!("the VM was renamed. For its records under all names, use `--vm {id}`")),
+    );
+    warnings
 }

@@ -105,7 +105,7 @@ async fn fetch_from_earlier_release(
 ) -> io::Result<Page> {
     let mut page = Page::default();
     let source = Source { cell: None, node: node.id, name: node.name.clone() };
-    if !selection.has_source(&source) || selection.cells.is_some() || query.cell.is_some() {
+    if !selection.has_source(&source) || selection.cells.is_some() || selection.filter.cell.is_some() {
         return Ok(page);
     }
     let AuditQuery { marker, actor, project, since, refused, .. } = query.clone();
