@@ -1,5 +1,6 @@
 //! Single sign-on against a scripted provider. The tests of the web page use a real one.
 
+mod changes;
 mod provider;
 mod site;
 

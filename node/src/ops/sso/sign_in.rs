@@ -82,12 +82,33 @@ pub async fn finish(app: &App, body: &FinishSso) -> Result<SignedIn> {
         let identity = admitted(state, &sso, &account, digest)?;
         Ok(PeopleChange::SignIn(SignIn { identity, new_id, attempt: digest, secret: stored }).into())
     })
-    .await?;
+    .await;
+    let has_group =
+        account.groups.iter().flatten().any(|it| app.raft.state().state.access.groups.contains_key(it));
+    if !has_group && accepted.as_ref().is_err_and(|it| it.code == Code::Forbidden) {
+        end_sign_ins(app, &account).await?;
+    }
+    let accepted = accepted?;
     let state = &accepted.published.state;
     let ended = || refusal(Code::Unauthenticated, codes::sso_changed());
     let token = state.access.token_of(stored).ok_or_else(ended)?;
     let login = is_program.then(|| login(state, token, &secret).ok_or_else(ended)).transpose()?;
     Ok(SignedIn { token: token.clone(), login })
+}
+
+/// A person who has lost their last group must not keep its rights through an earlier sign-in.
+async fn end_sign_ins(app: &App, account: &Account) -> Result<()> {
+    let published = app.raft.state();
+    let access = &published.state.access;
+    let person =
+        access.people.values().find(|it| it.issuer == account.issuer && it.subject == account.subject);
+    let Some(person) = person else { return Ok(()) };
+    let secrets: Vec<Digest> = access.sign_ins_of(person.id).map(|it| it.secret).collect();
+    for secret in secrets {
+        let intent = Intent::new(Caller::anonymous(), Project::new(&Caller::anonymous(), None)?, &[]);
+        perform(&app.raft, &intent, Basis::Local, |_| Ok(PeopleChange::EndSignIn { secret }.into())).await?;
+    }
+    Ok(())
 }
 
 /// The part of an account that enters the log, if the person may sign in.
