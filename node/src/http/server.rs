@@ -24,6 +24,7 @@ mod project;
 pub mod proxy;
 mod query;
 pub mod record;
+mod relayed_problem;
 pub mod rights;
 pub mod route;
 pub mod session;

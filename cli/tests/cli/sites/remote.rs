@@ -66,6 +66,15 @@ fn commands_act_on_the_cell_and_keep_the_quotas() {
     audit_record(&top, "POST /v1/cells/berlin/api/v1/vms/", "/backup/stored");
     assert!(!top.good("access audit").contains("PUT /v1/cells/berlin/api/v1/uploads"));
 
+    top.good("vm set till --protect");
+    for line in ["vm delete till".to_owned(), there("vm delete till")] {
+        top.bad(&line, &["protect"]);
+    }
+    let refused = top.list("access audit --refused");
+    assert!(refused.iter().any(|it| it["status"] == 409), "{refused:?}");
+    assert!(refused.iter().all(|it| it["status"] != 409 || it["reason"].is_string()), "{refused:?}");
+    top.good("vm set till --unprotect");
+
     let deleted = String::from_utf8(top.run("vm delete till").stderr).unwrap();
     assert!(deleted.contains("`holm --in-cell berlin trash restore till`"), "{deleted}");
 

@@ -12,6 +12,7 @@ use parking_lot::Mutex;
 use uuid::Uuid;
 
 use super::edge::RequestId;
+use super::relayed_problem::RelayedCode;
 use crate::app::App;
 use crate::audit::action::Action;
 use crate::audit::notes::Notes;
@@ -138,7 +139,9 @@ impl Entry {
         self.status = Some(response.status());
         let may_quote_body = was_admitted && !self.method.is_safe() && self.uri.path() != SIGN_IN;
         let failure = response.extensions().get::<Failure>();
-        self.reason = failure.map(|failure| reason(failure, may_quote_body, |name| self.has_name(name)));
+        self.reason = failure
+            .map(|failure| reason(failure, may_quote_body, |name| self.has_name(name)))
+            .or_else(|| response.extensions().get::<RelayedCode>().map(|code| code.0.title().to_owned()));
         if let Some(Audited { caller, action }) = response.extensions().get().cloned() {
             (self.caller, self.variant) = (caller.or(self.caller.take()), action);
         }

@@ -21,7 +21,7 @@ use super::problem::{method_not_allowed, no_such_route};
 use super::rights::{Rights, Scope, check_in_cell};
 use super::route::RightsTable;
 use super::session::Session;
-use super::{browser, cell_limit, cross_site, openstack};
+use super::{browser, cell_limit, cross_site, openstack, relayed_problem};
 use crate::app::{App, REQUESTS_A_SECOND};
 use crate::audit::notes::{self, Notes};
 use crate::listen::Origin;
@@ -129,6 +129,9 @@ pub async fn gate<F: Future<Output = Response>>(
         }
     };
     exchange_notes(&notes, &mut response, passes_notes_on);
+    if entry.is_some() && !response.status().is_success() {
+        response = Box::pin(relayed_problem::with_code(response)).await;
+    }
     if entry.is_some_and(|entry| entry.end(&response, is_admitted)) {
         Box::pin(app.audit.wait_for_copies()).await;
     }
