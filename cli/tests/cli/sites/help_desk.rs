@@ -60,6 +60,8 @@ fn support_restores_and_reboots_only_in_its_own_cell() {
 
     let login = std::mem::take(&mut top.variables);
     top.good(&format!("{root} cell label berlin region=south"));
+    let log = top.good(&format!("{root} access audit -o json"));
+    assert!(log.contains("labels [region=south]") && log.contains("cells [region in (north)]"), "{log}");
     let records = top.list(&format!("{root} access audit --actor nora"));
     assert!(records.iter().all(|it| it["status"] != 403), "{records:?}");
     top.variables = login;
