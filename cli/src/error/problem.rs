@@ -14,7 +14,7 @@ pub fn detail(problem: &Problem, invocation: &Invocation) -> String {
         return with_options(&problem.detail, problem.code, invocation);
     };
     let name = &argument.name;
-    if problem.code == Code::UnknownField {
+    if problem.code == Code::UnknownField || is_unknown_parameter(problem) {
         return format!("the node runs an older release, which does not support {name}");
     }
     // An older daemon sends only the detail, in which the field's name gives the unit. The option gets its own line.
@@ -27,6 +27,15 @@ pub fn detail(problem: &Problem, invocation: &Invocation) -> String {
         (false, true) => format!("{name}: {rest}"),
         (false, false) => rest,
     }
+}
+
+/// An unknown query parameter has the same code as an invalid value.
+fn is_unknown_parameter(problem: &Problem) -> bool {
+    problem.code == Code::InvalidQuery
+        && problem
+            .field
+            .as_ref()
+            .is_some_and(|field| problem.detail.contains(&format!("unknown field `{field}`")))
 }
 
 /// The next step. The daemon's hints for these codes are about headers, paths and parameters, which `holm` chooses.
@@ -44,6 +53,9 @@ pub fn hint(problem: &Problem, invocation: &Invocation) -> Option<String> {
         Code::KeyReused | Code::TruncatedUpload | Code::RangeNotSatisfiable => "run the command again",
         Code::UnknownField | Code::NoSuchRoute | Code::MethodNotAllowed => {
             "the node may run an older release than `holm`. Run `holm check` to compare the versions"
+        }
+        Code::InvalidQuery if is_unknown_parameter(problem) => {
+            "upgrade the cluster, or omit the option. Run `holm check` to compare the versions"
         }
         Code::Compacted if problem.field.as_deref() == Some("since") => {
             "run `holm events` without --since to see all events that the node still stores"
@@ -94,6 +106,17 @@ mod tests {
             "request_id": "", "hint": "send it again with the same Idempotency-Key",
         });
         serde_json::from_value(problem).unwrap()
+    }
+
+    #[test]
+    fn unknown_parameter_advises_an_upgrade() {
+        let typed = invocation("access audit");
+        for field in ["vm", "until", "cell"] {
+            let sent = problem(Code::InvalidQuery, field, &format!("{field}: unknown field `{field}`"));
+            assert!(detail(&sent, &typed).ends_with(&format!("does not support --{field}")));
+            assert!(hint(&sent, &typed).unwrap().starts_with("upgrade"));
+        }
+        assert!(!is_unknown_parameter(&problem(Code::InvalidQuery, "until", "not a valid time")));
     }
 
     #[test]
