@@ -19,15 +19,19 @@ pub fn duration(text: &str) -> Result<Duration, String> {
     quantity::duration(text).map_err(|error| error.to_string())
 }
 
-/// A time as the API writes it, from an age such as `12h`, or from a date or a time in UTC.
+/// A time as the API writes it, from an age such as `12h`, or from a date or a time. The default offset is UTC.
 ///
 /// # Errors
 /// A sentence that names the accepted forms.
 pub fn moment(text: &str) -> Result<String, String> {
     let ago = |age| SystemTime::now().checked_sub(age).unwrap_or(UNIX_EPOCH).max(UNIX_EPOCH);
     let completed = |rest: &str| humantime::parse_rfc3339_weak(&format!("{text}{rest}")).ok();
-    let time =
-        duration(text).ok().map(ago).or_else(|| ["", ":00", "T00:00:00"].into_iter().find_map(completed));
+    let with_offset = text.parse::<jiff::Timestamp>().ok().and_then(|time| SystemTime::try_from(time).ok());
+    let time = duration(text)
+        .ok()
+        .map(ago)
+        .or(with_offset.map(|time| time.max(UNIX_EPOCH)))
+        .or_else(|| ["", ":00", "T00:00:00"].into_iter().find_map(completed));
     time.map(|time| humantime::format_rfc3339_millis(time).to_string()).ok_or_else(|| {
         format!(
             "`{text}` is not a valid duration or time. Write it as 12h, 2026-11-30 or 2026-11-30T12:35:44Z"
@@ -315,6 +319,14 @@ impl BoundedWait {
 mod tests {
     use super::*;
     use crate::output::text;
+
+    #[test]
+    fn time_may_have_an_offset() {
+        for text in ["2026-12-01T00:30:00+01:00", "2026-11-30T18:00-05:30", "2026-11-30T23:30"] {
+            assert_eq!(moment(text).unwrap(), "2026-11-30T23:30:00.000Z");
+        }
+        assert!(moment("2026-11-30T12:00:00+99:00").is_err());
+    }
 
     #[test]
     fn sizes_are_read_in_the_unit_of_their_option() {

@@ -101,6 +101,7 @@ fn options_that_hide_records_are_explained() {
     assert_eq!(warnings("--since 1h"), "");
     assert!(warnings("--limit 1").contains("raise --limit"));
     assert!(warnings("--since 2026-11-30 --until 2026-11-30").contains("start of that day"));
+    assert!(warnings("--cell berln").contains("spelling of `--cell berln`"));
     let advice = warnings("--vm till");
     let log = cluster.good(&format!("access audit {}", advice.split('`').nth(1).unwrap()));
     assert!(log.contains("Create VM till") && log.contains("Delete VM kiosk"), "{log}");

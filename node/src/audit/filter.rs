@@ -1,6 +1,6 @@
 //! The conditions of a query on the content of audit records.
 
-use std::time::UNIX_EPOCH;
+use std::time::{SystemTime, UNIX_EPOCH};
 
 use holm_api::AuditQuery;
 use holm_model::names::split_cell;
@@ -106,7 +106,7 @@ impl Filter {
 
     pub fn has(&self, record: &Record) -> bool {
         self.has_time(&record.at)
-            && fits(self.caller.as_deref(), record.caller.as_deref(), record.person)
+            && self.caller.as_deref().is_none_or(|wanted| is_caller(wanted, record))
             && fits(self.project.as_deref(), record.project.as_deref(), None)
             && fits(self.cell.as_deref(), record.cell.as_deref(), record.cell_id)
             && (record.cell.is_none()
@@ -117,13 +117,20 @@ impl Filter {
     }
 }
 
+fn is_caller(wanted: &str, record: &Record) -> bool {
+    record.caller.as_ref().is_some_and(|name| name.eq_ignore_ascii_case(wanted))
+        || fits(Some(wanted), None, record.person)
+}
+
 fn fits(wanted: Option<&str>, name: Option<&str>, id: Option<Uuid>) -> bool {
     wanted.is_none_or(|wanted| name == Some(wanted) || id.is_some_and(|id| Uuid::try_parse(wanted) == Ok(id)))
 }
 
 fn time(parameter: &'static str, text: &str) -> Result<String, (&'static str, String)> {
-    let since_1970 =
-        humantime::parse_rfc3339_weak(text).ok().and_then(|time| time.duration_since(UNIX_EPOCH).ok());
+    let with_offset = text.parse::<jiff::Timestamp>().ok().and_then(|time| SystemTime::try_from(time).ok());
+    let since_1970 = with_offset
+        .or_else(|| humantime::parse_rfc3339_weak(text).ok())
+        .and_then(|time| time.duration_since(UNIX_EPOCH).ok());
     let ms = since_1970.and_then(|since| u64::try_from(since.as_millis()).ok());
     ms.map(|ms| timestamp(Timestamp(ms)).0)
         .ok_or_else(|| (parameter, format!("{text:?} is not a valid time. Write it as 2026-11-30T12:35:44Z")))
@@ -157,6 +164,8 @@ mod tests {
             ("cell", "berlin", "bonn"),
             ("actor", "ben", "anna"),
             ("actor", ID, ""),
+            ("actor", "Ben", "Be"),
+            ("since", "2026-12-23T20:00:00+01:00", "2026-12-23T19:00:00-01:00"),
             ("since", "2026-12-23T19:00:00Z", "2026-12-23T19:00:01Z"),
             ("until", "2026-12-23T19:00:00Z", "2026-12-23T18:59:59Z"),
         ] {

@@ -61,6 +61,18 @@ fn omissions(query: &AuditQuery, records: &[AuditRecord]) -> Vec<String> {
         warnings
             .push("--until is not later than --since. A date means the start of that day in UTC".to_owned());
     }
+    let names =
+        [("actor", &query.actor), ("cell", &query.cell), ("project", &query.project), ("vm", &query.vm)];
+    let given: Vec<_> = names
+        .into_iter()
+        .filter_map(|(option, name)| Some(format!("`--{option} {}`", name.as_ref()?)))
+        .collect();
+    if records.is_empty() && !given.is_empty() {
+        warnings.push(format!(
+            "no records match. Check the spelling of {}, or use fewer filters",
+            given.join(" and ")
+        ));
+    }
     let renamed: BTreeSet<String> = records
         .iter()
         .filter(|record| record.what.ends_with("/rename") && record.status == Some(200))
