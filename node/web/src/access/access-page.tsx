@@ -39,6 +39,7 @@ export function AccessPage(): VNode {
         )}
       </Loaded>
       {isClosed && may('GET /v1/people') && <People />}
+      {may('PUT /v1/web') && <WebName />}
       {isClosed && may('PUT /v1/sso') && (
         <>
           <SingleSignOn />
@@ -47,7 +48,6 @@ export function AccessPage(): VNode {
       )}
       {isClosed && <SessionLimits />}
       <Keypairs />
-      {may('PUT /v1/web') && <WebName />}
       {access.data && may('PUT /v1/openstack') && <OpenStack isClosed={isClosed} />}
       {may('GET /v1/audit') && <AuditLog />}
     </Page>

@@ -42,12 +42,9 @@ export function AuditLog(): VNode {
     { gapMs: GAP_MS, isTyped: true },
   );
   return (
-    <Section title="Audit log">
-      <div class="row">
-        <Filter name="person" label="Person" type="search" placeholder="Exact name" />
-        <Filter name="vm" label="VM" type="search" placeholder="till or till@berlin" />
-        <Filter name="since" label="Since" type="datetime-local" />
-        <Filter name="until" label="Until" type="datetime-local" />
+    <Section
+      title="Audit log"
+      actions={
         <label class="row tight">
           <input
             type="checkbox"
@@ -56,6 +53,13 @@ export function AuditLog(): VNode {
           />
           Show failed handshakes
         </label>
+      }
+    >
+      <div class="row">
+        <Filter name="person" label="Person" type="search" placeholder="Exact name" />
+        <Filter name="vm" label="VM" type="search" placeholder="till or till@berlin" />
+        <Filter name="since" label="Since" type="datetime-local" />
+        <Filter name="until" label="Until" type="datetime-local" />
       </div>
       <Loaded query={log}>
         {({ items, next, unanswered, gaps = [] }) => (
@@ -99,7 +103,7 @@ interface FilterProps {
 
 function Filter({ name, label, type, placeholder }: FilterProps): VNode {
   return (
-    <label class="row tight">
+    <label class="field">
       {label}
       <input
         {...(type === 'search' ? { type, placeholder } : { type })}
@@ -122,7 +126,7 @@ function Records({ records }: { records: AuditRecord[] }): VNode {
           title: 'Caller',
           cell: (record) => (
             <>
-              {record.actor ?? 'Unknown'} <span class="muted">from {record.from}</span>
+              {record.actor ?? 'Unknown'} <p class="muted">from {record.from}</p>
             </>
           ),
         },
@@ -130,9 +134,8 @@ function Records({ records }: { records: AuditRecord[] }): VNode {
           title: 'Action',
           cell: ({ summary, what, names = [], dry_run }) => (
             <>
-              <span title={what}>{summary ?? what}</span>{' '}
-              <span class="muted">{names.filter((name) => !summary?.includes(name)).join(', ')}</span>{' '}
-              {dry_run && <Badge label="dry run" tone="neutral" />}
+              <span title={what}>{summary ?? what}</span> {dry_run && <Badge label="dry run" tone="neutral" />}
+              <p class="muted">{names.filter((name) => !summary?.includes(name)).join(', ')}</p>
             </>
           ),
         },

@@ -11,7 +11,7 @@ import { Callout } from '../widgets/callout';
 import { DeletePanel } from '../widgets/delete-panel';
 import { TextField } from '../widgets/fields';
 import { FileField } from '../widgets/file-fields';
-import { Empty, Facts, Loaded, Section } from '../widgets/page';
+import { Facts, Loaded, Section } from '../widgets/page';
 import { FormPanel } from '../widgets/panel';
 import { Time } from '../widgets/prose';
 
@@ -55,11 +55,10 @@ export function WebName(): VNode {
               />
             </>
           ) : (
-            <Empty
-              icon="key"
-              title="No web name"
-              text="With a DNS name and its certificate, every node serves this page without a browser warning."
-            />
+            <p class="muted">
+              No web name is set. With a DNS name and its certificate, every node serves this page without a browser
+              warning.
+            </p>
           )
         }
       </Loaded>
