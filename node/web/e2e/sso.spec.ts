@@ -27,6 +27,8 @@ async function loginAs(page: Page, company: Company, account: string, words?: st
   const { url, result } = await company.login(words);
   await page.goto(url);
   await enterAccount(page, account);
+  // The command can end before the browser has shown its response.
+  await expect(page.getByText(/You are signed in to Holm|The sign-in to Holm failed/)).toBeVisible();
   return result;
 }
 

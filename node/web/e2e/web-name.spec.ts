@@ -1,4 +1,5 @@
 import { expectAccessible, goTo, link, submit } from './fixtures/page';
+import { freePort } from './fixtures/port';
 import { expect, test } from './fixtures/test';
 
 test('an administrator sets and deletes the web name @sample', async ({ page, newCluster }) => {
@@ -11,7 +12,7 @@ test('an administrator sets and deletes the web name @sample', async ({ page, ne
   const section = page.getByRole('region', { name: 'Web name' });
   await link(section, 'Set web name').click();
   await page.getByLabel('DNS name').fill('localhost');
-  await page.getByLabel('Port', { exact: true }).fill('18443');
+  await page.getByLabel('Port', { exact: true }).fill(String(await freePort()));
   // PowerShell saves text in this form.
   const buffer = Buffer.from(`\ufeff${pem.replaceAll('\n', '\r\n')}`, 'utf16le');
   await page
@@ -19,7 +20,7 @@ test('an administrator sets and deletes the web name @sample', async ({ page, ne
     .setInputFiles({ name: 'both.pem', mimeType: 'text/plain', buffer });
   await expectAccessible(page);
   await submit(page, 'Save');
-  await expect(section).toContainText('expiring');
+  await expect(section.getByText('valid', { exact: true })).toBeVisible();
   await expect(section).toContainText('serving');
 
   await link(section, 'Delete web name').click();
