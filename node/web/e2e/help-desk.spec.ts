@@ -23,10 +23,11 @@ const SMALL = '--image debian --memory 1G --disk 1G';
 async function openShops(top: Cluster, shops: Record<string, Cluster>): Promise<void> {
   await top.createVms({ name: 'payroll' });
   await top.close();
-  for (const [name, shop] of Object.entries(shops)) {
+  const openings = Object.entries(shops).map(async ([name, shop]) => {
     await shop.sh(`holm cell join ${await top.sh('holm cell token create')} --name ${name}`);
     await top.sh(`holm cell label ${name} shop=${name} && holm vm create till@${name} ${SMALL}`);
-  }
+  });
+  await Promise.all(openings);
 }
 
 /** Signs in with a token for Berlin. The returned list collects the requests that are refused. */
@@ -51,7 +52,7 @@ async function visitAll(page: Page, navigation: string): Promise<void> {
 }
 
 test('the help desk reboots and restores a VM in its one shop @sample', async ({ page, newCluster }) => {
-  const [top, berlin, munich] = [await newCluster(1), await newCluster(1), await newCluster(1)];
+  const [top, berlin, munich] = await Promise.all([newCluster(1), newCluster(1), newCluster(1)]);
   await openShops(top, { berlin, munich });
   const [before, other] = [await berlin.vm('till'), await munich.vm('till')];
   const refused = await signInForBerlin(page, top, 'desk --role support --project default');

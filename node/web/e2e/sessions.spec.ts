@@ -1,3 +1,5 @@
+import type { Page } from '@playwright/test';
+import type { Cluster } from './fixtures/cluster';
 import { button, expectAccessible, field, link, signIn, submit } from './fixtures/page';
 import { expect, test } from './fixtures/test';
 
@@ -7,23 +9,34 @@ test.use({ ignoreHTTPSErrors: true });
 /** Longer than the interval at which the page polls, so the test fails if polling counts as activity. */
 const IDLE_S = 6;
 
-test('typing in a console keeps a session, and an idle page is signed out @sample', async ({ page, newCluster }) => {
-  const cluster = await newCluster(1);
+/** Signs in at the console of a new VM, and returns the login. */
+async function openConsole(page: Page, cluster: Cluster): Promise<string> {
   await cluster.createVms({ name: 'web' });
   await cluster.close();
   const login = await cluster.sh('holm access token create ben@example.com --role operator');
   await page.goto(cluster.url('vms/web/console'));
   await signIn(page, login);
-  const terminal = page.locator('.xterm-rows');
-  await expect(terminal).toContainText('Holm simulated guest web');
-  const secret = await page.evaluate(() => localStorage.getItem('holm.session') ?? '');
+  await expect(page.locator('.xterm-rows')).toContainText('Holm simulated guest web');
+  return login;
+}
 
+test('typing in a console keeps a session', async ({ page, newCluster }) => {
+  const cluster = await newCluster(1);
+  await openConsole(page, cluster);
   const text = 'typed for longer than the limit';
   await page.locator('.xterm').click();
   await cluster.sh(`holm access sessions set --idle ${IDLE_S}s`);
   await page.keyboard.type(text, { delay: ((IDLE_S + 2) * 1000) / text.length });
-  await expect(terminal).toContainText(text);
+  await expect(page.locator('.xterm-rows')).toContainText(text);
+});
 
+test('an idle page with a console is signed out @sample', async ({ page, newCluster }) => {
+  const cluster = await newCluster(1);
+  const login = await openConsole(page, cluster);
+  const terminal = page.locator('.xterm-rows');
+  const secret = await page.evaluate(() => localStorage.getItem('holm.session') ?? '');
+
+  await cluster.sh(`holm access sessions set --idle ${IDLE_S}s`);
   const reason = page.getByText(`after ${IDLE_S} seconds without activity`);
   await expect(reason).toBeVisible({ timeout: 30_000 });
   await expect(terminal).toHaveCount(0);
