@@ -107,7 +107,10 @@ async fn session_needs_both_secrets_and_has_the_rights_of_its_token() {
     let session = browser.sign_in(&bearer(&nodes[0], "monitor", "reader").await).await;
     let [cookie, secret] = session.headers();
     let caller = browser.send("GET /v1/whoami", &[cookie, secret]).await.expect(200).json;
-    assert_eq!(caller, json!({"name": "monitor", "role": "reader", "project": null}));
+    assert_eq!(
+        caller,
+        json!({"name": "monitor", "role": "reader", "effective_role": "reader", "project": null})
+    );
     browser.send("GET /v1/whoami", &[cookie]).await.expect(401);
     browser.send("GET /v1/whoami", &[secret]).await.expect(401);
     browser.send("GET /v1/whoami", &[cookie, secret, ("origin", "https://other.example")]).await.expect(403);
