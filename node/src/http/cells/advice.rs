@@ -6,10 +6,10 @@ use axum::response::Response;
 use holm_api::problem::MEDIA_TYPE;
 use holm_model::State;
 use holm_model::cell_vm::CellVm;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::relay::whole;
-use crate::ops::Result;
+use crate::ops::{Result, next_actions};
 
 /// The number of words before the operands, as in `holm vm start`.
 const VERB_WORDS: usize = 3;
@@ -32,15 +32,24 @@ pub async fn name_the_cell(state: &State, vm: &CellVm, answered: Result<Response
     let (mut parts, body) = response.into_parts();
     let mut bytes = whole(body, cell).await?;
     if let Ok(mut problem) = serde_json::from_slice::<Value>(&bytes) {
-        for field in ["detail", "hint"] {
-            if let Some(Value::String(text)) = problem.get_mut(field) {
-                *text = in_cell(&in_commands(text, vm.name(), cell), cell);
-            }
-        }
+        in_problem(&mut problem, vm.name(), cell);
         bytes = problem.to_string().into();
         parts.headers.remove(header::CONTENT_LENGTH);
     }
     Ok(Response::from_parts(parts, Body::from(bytes)))
+}
+
+fn in_problem(problem: &mut Value, name: &str, cell: &str) {
+    let mut texts = Vec::new();
+    for field in ["detail", "hint"] {
+        if let Some(Value::String(text)) = problem.get_mut(field) {
+            *text = in_cell(&in_commands(text, name, cell), cell);
+            texts.push(text.clone());
+        }
+    }
+    if let Some(actions) = problem.get_mut("next_actions") {
+        *actions = json!(next_actions::of(&texts));
+    }
 }
 
 fn in_cell(text: &str, cell: &str) -> String {
@@ -69,6 +78,16 @@ fn in_commands(text: &str, name: &str, cell: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn next_actions_name_the_cell() {
+        let detail = "run `holm vm set till --unprotect`".to_owned();
+        let mut problem = json!({"next_actions": next_actions::of([&detail]), "detail": detail});
+        in_problem(&mut problem, "till", "b");
+        let action = &problem["next_actions"][0];
+        assert_eq!(action["command"], json!(["holm", "vm", "set", "till@b", "--unprotect"]));
+        assert_eq!(action["page"], json!(["vms", "till@b"]));
+    }
 
     #[test]
     fn commands_that_the_top_does_not_pass_on_run_in_the_cell() {
