@@ -130,7 +130,12 @@ pub fn detail(words: &'static str) {
 
 /// Notes the VM that a name means for this caller, although other cells may have the same name.
 pub fn cell_vm(state: &State, vm: &CellVm) {
-    note(|notes| notes.add(state, Object::of_cell_vm(vm)));
+    // The path was first resolved without the caller's limits, which prefers the top's own VM.
+    let namesake = state.find_vm(vm.project(), vm.name()).map(|own| own.id.0);
+    note(|notes| {
+        notes.vms.retain(|id| Some(*id) != namesake);
+        notes.add(state, Object::of_cell_vm(vm));
+    });
 }
 
 /// Notes the VM and the project of a backup.

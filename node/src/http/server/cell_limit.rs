@@ -33,6 +33,10 @@ pub fn check(caller: &Caller, method: &Method, route: &str, path: &str) -> Resul
         Some(_) => {
             failure.hint("the OpenStack API of a top covers only its own nodes. Use the API of a cell")
         }
+        // A removal with `--in-cell` would leave the person's access to the top.
+        None if method == Method::DELETE && path.starts_with("/v1/people/") => failure.hint(
+            "ask an administrator of all cells. To delete only a token, run `holm access token delete NAME`",
+        ),
         None => failure,
     })
 }
