@@ -7,6 +7,7 @@ import { isVmListComplete, vmStore } from '../live/vm-store';
 import { may, mayOpen, session } from '../session/session';
 import { href } from '../shell/router';
 import { isId } from '../text/plain-words';
+import { operandOf } from '../vms/vm-state';
 
 export type Action = Omit<NextAction, 'command'>;
 
@@ -25,7 +26,8 @@ function isAllowed({ page: [section = ''], form }: Action): boolean {
 function pathOf({ page }: Action): string[] | undefined {
   const [section, name, ...tab] = page;
   if (section !== 'vms' || !name || isId(name) || name.includes('/')) return page;
-  const [vm, other] = (isVmListComplete.value && vmStore.peek().data?.filter((one) => one.name === name)) || [];
+  const [vm, other] =
+    (isVmListComplete.value && vmStore.peek().data?.filter((one) => [one.name, operandOf(one)].includes(name))) || [];
   return vm && !other ? [section, vm.id, ...tab] : undefined;
 }
 
