@@ -11,7 +11,7 @@ use std::thread::{self, ThreadId};
 
 use parking_lot::{Condvar, Mutex};
 
-const DAEMONS_PER_CORE: usize = 6;
+const DAEMONS_PER_CORE: usize = 8;
 /// A test counts as at least this many daemons, because most tests start with one node and add two.
 const LEAST_PER_TEST: usize = 3;
 
