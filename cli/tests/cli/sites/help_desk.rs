@@ -68,14 +68,16 @@ fn support_restores_and_reboots_only_in_its_own_cell() {
     top.bad("--in-cell berlin vm list", &["no access to a cell named `berlin`"]);
 
     log_in(&mut top, &root, "olga --role administrator");
-    top.good(&format!("vm create till@dev {SMALL}"));
+    top.bad(&format!("vm create till@dev {SMALL}"), &["is taken"]);
+    top.good(&format!("vm create web@dev {SMALL}"));
+    top.good(&format!("vm create web@berlin {SMALL}"));
     log_in(&mut top, &root, "sam --role administrator --cells region=south");
     top.bad("access person remove nora", &["ask an administrator of all cells"]);
-    top.good("vm reboot till --hard");
+    top.good("vm reboot web --hard");
     top.variables.clear();
     let records = |vm: &str| top.list(&format!("{root} access audit --actor sam --vm {vm}"));
-    until_some("the reboot is recorded", || records("till@berlin").pop());
-    assert_eq!(records("till@dev").len(), 0);
+    until_some("the reboot is recorded", || records("web@berlin").pop());
+    assert_eq!(records("web@dev").len(), 0);
 }
 
 #[test]
