@@ -16,7 +16,11 @@ async fn steps_of_a_placement_keep_their_order() {
     join(&cell, &top, "berlin").await;
 
     top.post("/v1/vms", vm("web")).await.expect(202);
-    top.until_status("web", "ACTIVE").await;
+    // The last step comes from the cell's report, as the list does. The VM's own record comes directly from the cell.
+    top.until("the cell has reported the VM", async |top| {
+        (top.get("/v1/vms").await.json["items"][0]["status"] == "ACTIVE").then_some(())
+    })
+    .await;
     let explained = top.get("/v1/vms/web/explain").await.expect(200).json;
     let steps: Vec<_> = explained["steps"].as_array().unwrap().iter().map(|step| &step["what"]).collect();
     assert_eq!(steps, ["requested", "cell berlin chosen", "node n1 chosen", "ACTIVE"]);
