@@ -48,9 +48,9 @@ step_unit() {
 }
 
 step_test() {
-    local left_out=()
-    [ "${HOLM_TEST_FULL:-}" = 1 ] || mapfile -t left_out < <(sed -n 's/^[a-z]/--skip=&/p' .ci/long-tests)
-    cargo test --workspace --no-fail-fast -- "${left_out[@]}"
+    local selection=()
+    [ "${HOLM_TEST_FULL:-}" != 1 ] || selection=(--include-ignored)
+    cargo test --workspace --no-fail-fast -- "${selection[@]}"
 }
 
 step_known_bug() { nice -n 19 "$programs/xtask" mutants --quick --only read-without-quorum; }
@@ -100,18 +100,6 @@ step_replicated_disks() {
     ! chrt --rr 1 true 2>/dev/null || priority=(chrt --rr 1)
     "${priority[@]}" "$programs/holm-jepsen" run --test copies --rounds 3 --seed 1 --allow-skip --store "$target/jepsen"
 }
-
-# Usage: ignored_tests PROGRAM [LIBTEST ARGUMENTS]
-ignored_tests() {
-    local tests=(cargo test --workspace --no-fail-fast --test "$1" -- --ignored "${@:2}")
-    [[ $("${tests[@]}" --list) == *': test'* ]] || { echo "error: no test matches: ${tests[*]}" && return 1; }
-    "${tests[@]}"
-}
-
-step_slow_cli() { ignored_tests cli; }
-step_slow_daemons() { ignored_tests daemons; }
-step_slow_storage() { ignored_tests simulated storage::; }
-step_slow_replicated_disks() { ignored_tests replicated_disks --test-threads 1 --nocapture; }
 
 step_leftovers() { check_leftovers "$HOLM_CI_RUN"; }
 

@@ -97,6 +97,7 @@ fn node_that_removes_itself_leaves_its_records_and_no_gap() {
 }
 
 #[test]
+#[ignore = "slow: waits for timers or retries"]
 fn top_shows_a_deletion_after_the_loss_of_the_cell_and_of_its_own_node() {
     let (Some(top), Some(cell)) = (up(3), up(1)) else { return };
     cell.good(&format!("cell join {} --name berlin", top.good("cell token create").trim()));

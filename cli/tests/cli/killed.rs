@@ -62,6 +62,7 @@ fn open(socket: &Path) {
 }
 
 #[tokio::test]
+#[ignore = "slow: repeats a change with a kill at each step"]
 async fn closing_a_cluster_and_replacing_its_keys_are_finished_by_typing_the_killed_command_again() {
     let Some(dev) = Dev::new() else { return };
     dev.good(&["dev", "up", "--nodes", "1", "--hypervisor", "simulated"]);

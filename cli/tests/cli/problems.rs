@@ -223,6 +223,7 @@ const WEB: &[Case] = &[
 ];
 
 #[test]
+#[ignore = "slow: waits for timers or retries"]
 fn problems_of_the_web_name() {
     Site::new("problems of the web name", 1).inspect(|site| site.follow(WEB));
 }

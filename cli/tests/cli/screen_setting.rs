@@ -74,6 +74,7 @@ fn site_file_restarts_a_vm_to_change_its_screen() {
 }
 
 #[test]
+#[ignore = "slow: waits for timers or retries"]
 fn cd_follows_its_vm_and_its_lost_image_prevents_no_start() {
     if skips_without("CDs of a VM", &["xorriso"]) {
         return;
@@ -105,6 +106,7 @@ fn cd_follows_its_vm_and_its_lost_image_prevents_no_start() {
 }
 
 #[test]
+#[ignore = "slow: waits for timers or retries"]
 fn vm_fails_over_without_the_image_of_its_cd() {
     if skips_without("CDs of a VM", &["xorriso"]) {
         return;

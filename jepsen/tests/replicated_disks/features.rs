@@ -7,7 +7,7 @@ use holm_jepsen::harness::wait::wait_for;
 use crate::shop::{LIMIT, Shop, only};
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "takes minutes: cargo test --workspace --test replicated_disks -- --ignored"]
+#[ignore = "slow: boots several hosts"]
 async fn volumes_and_snapshots_follow_the_vm_to_its_other_copy() -> Result<()> {
     let Some(mut shop) = Shop::start("--copies 2").await? else { return Ok(()) };
     shop.holm("volume create data --size 1G").await?;
@@ -45,7 +45,7 @@ async fn volumes_and_snapshots_follow_the_vm_to_its_other_copy() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "takes minutes: cargo test --workspace --test replicated_disks -- --ignored"]
+#[ignore = "slow: boots several hosts"]
 async fn existing_vm_keeps_its_data_through_two_copies_a_blackout_and_one_copy() -> Result<()> {
     let Some(mut shop) = Shop::start("").await? else { return Ok(()) };
     let (vm, first) = (shop.id("vms/db").await?, shop.primary().await?);
@@ -76,7 +76,7 @@ async fn existing_vm_keeps_its_data_through_two_copies_a_blackout_and_one_copy()
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "takes minutes: cargo test --workspace --test replicated_disks -- --ignored"]
+#[ignore = "slow: boots several hosts"]
 async fn restored_backup_reaches_both_copies() -> Result<()> {
     let Some(shop) = Shop::start("--copies 2").await? else { return Ok(()) };
     let vm = shop.id("vms/db").await?;

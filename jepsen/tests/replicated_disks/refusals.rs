@@ -7,7 +7,7 @@ use crate::shop::{CREATE, Shop};
 const MODULES: &str = "/lib/modules/$(uname -r)/modules.dep";
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "takes minutes: cargo test --workspace --test replicated_disks -- --ignored"]
+#[ignore = "slow: boots several hosts"]
 async fn impossible_copies_are_refused_with_the_reason() -> Result<()> {
     let Some(shop) = Shop::without_vm(2).await? else { return Ok(()) };
     let (two, host) = (format!("{CREATE} --copies 2"), &shop.0.hosts[1]);

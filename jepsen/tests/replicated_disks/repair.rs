@@ -6,7 +6,7 @@ use holm_jepsen::harness::wait::wait_for;
 use crate::shop::{CREATE, LIMIT, Shop};
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "takes minutes: cargo test --workspace --test replicated_disks -- --ignored"]
+#[ignore = "slow: boots several hosts"]
 async fn vm_leaves_a_disk_to_which_nothing_can_be_written() -> Result<()> {
     let Some(shop) = Shop::start("--copies 2").await? else { return Ok(()) };
     let (vm, first) = (shop.id("vms/db").await?, shop.primary().await?);
@@ -23,7 +23,7 @@ async fn vm_leaves_a_disk_to_which_nothing_can_be_written() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "takes minutes: cargo test --workspace --test replicated_disks -- --ignored"]
+#[ignore = "slow: boots several hosts"]
 async fn reset_host_joins_again_and_gets_a_new_copy() -> Result<()> {
     let Some(shop) = Shop::start("--copies 2").await? else { return Ok(()) };
     let (vm, first) = (shop.id("vms/db").await?, shop.primary().await?);
@@ -46,7 +46,7 @@ async fn reset_host_joins_again_and_gets_a_new_copy() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "takes minutes: cargo test --workspace --test replicated_disks -- --ignored"]
+#[ignore = "slow: boots several hosts"]
 async fn vm_stays_off_after_a_recovery_until_a_copy_is_chosen() -> Result<()> {
     let Some(mut shop) = Shop::start("--copies 2").await? else { return Ok(()) };
     let (vm, first) = (shop.id("vms/db").await?, shop.primary().await?);
@@ -69,7 +69,7 @@ async fn vm_stays_off_after_a_recovery_until_a_copy_is_chosen() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "takes minutes: cargo test --workspace --test replicated_disks -- --ignored"]
+#[ignore = "slow: boots several hosts"]
 async fn third_host_replaces_a_copy_that_stays_away() -> Result<()> {
     let Some(mut shop) = Shop::without_vm(3).await? else { return Ok(()) };
     shop.holm("cluster policy set --replace-copy-after 10s").await?;

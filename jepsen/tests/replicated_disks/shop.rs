@@ -10,14 +10,21 @@ use holm_jepsen::harness::wait::wait_for;
 use holm_jepsen::harness::{Scratch, binary};
 use holm_testing::skip;
 use serde_json::{Value, json};
+use tokio::sync::{Mutex, MutexGuard};
 
 pub const LIMIT: Duration = Duration::from_secs(180);
 pub const CREATE: &str = "vm create db --image guest --memory 64M --disk 1G";
 /// Prints the word that [`Shop::write`] has put into the file `$1`.
 const READ: &str = "dd if=$1 bs=4k skip=9 count=1 iflag=direct status=none | tr -d '\\0\\n'";
 
+/// The tests take turns, because the hosts lose their leases on a busy machine.
+static TURN: Mutex<()> = Mutex::const_new(());
+
 /// Hosts and a witness, and usually the VM `db`.
-pub struct Shop(pub Site);
+pub struct Shop(
+    pub Site,
+    #[allow(dead_code, reason = "held until the hosts have ended")] MutexGuard<'static, ()>,
+);
 
 impl Shop {
     pub async fn start(options: &str) -> Result<Option<Self>> {
@@ -31,11 +38,12 @@ impl Shop {
             skip("replicated_disks", reason);
             return Ok(None);
         }
+        let turn = TURN.lock().await;
         let scratch = Scratch::new()?;
         let reports = scratch.path().join("reports");
         std::fs::write(&reports, "")?;
         let cli = scratch.path().join("bin/holm");
-        let shop = Self(Site::start(scratch, hosts, &reports).await?);
+        let shop = Self(Site::start(scratch, hosts, &reports).await?, turn);
         binary::copy(&binary::holmd()?.with_file_name("holm"), &cli)?;
         shop.0.hosts[0].run("holmd test-guest --variant banner /run/guest.elf").await?;
         for host in &shop.0.hosts {

@@ -207,6 +207,7 @@ async fn own_vm_reveals_nothing_of_the_top_and_its_consoles_end_with_the_label()
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow: waits for timers or retries"]
 async fn alerts_and_problems_name_only_the_own_cells() {
     let (top, mut cells, nora) = regions().await;
     let receiver = std::net::TcpListener::bind("127.0.0.1:0").unwrap();

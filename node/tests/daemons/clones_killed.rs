@@ -14,6 +14,7 @@ fn is_idle(vm: &Value) -> bool {
 }
 
 #[tokio::test]
+#[ignore = "slow: repeats a change with a kill at each step"]
 async fn vm_is_cloned_by_a_daemon_that_is_killed_at_any_step() {
     let mut daemon = Daemon::first().await;
     create_web(&daemon).await;
@@ -47,6 +48,7 @@ async fn vm_is_cloned_by_a_daemon_that_is_killed_at_any_step() {
 }
 
 #[tokio::test]
+#[ignore = "slow: repeats a change with a kill at each step"]
 async fn vm_is_rebuilt_by_a_daemon_that_is_killed_at_any_step() {
     let mut daemon = Daemon::first().await;
     create_web(&daemon).await;

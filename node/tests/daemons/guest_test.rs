@@ -162,6 +162,7 @@ async fn check_passes_with_restricted_shared_memory() {
 }
 
 #[tokio::test]
+#[ignore = "slow: waits for timers or retries"]
 async fn killed_check_leaves_no_guest() {
     if !enter_host("killed_check_leaves_no_guest") {
         return;

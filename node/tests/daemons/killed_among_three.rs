@@ -129,21 +129,25 @@ async fn close_cluster(victim: Victim) {
 }
 
 #[tokio::test]
+#[ignore = "slow: repeats a change with a kill at each step"]
 async fn keys_of_three_nodes_are_replaced_although_the_leader_is_killed() {
     replace_keys(Victim::Leader).await;
 }
 
 #[tokio::test]
+#[ignore = "slow: repeats a change with a kill at each step"]
 async fn keys_of_three_nodes_are_replaced_although_a_follower_is_killed() {
     replace_keys(Victim::Follower).await;
 }
 
 #[tokio::test]
+#[ignore = "slow: repeats a change with a kill at each step"]
 async fn cluster_of_three_is_closed_although_the_leader_is_killed() {
     close_cluster(Victim::Leader).await;
 }
 
 #[tokio::test]
+#[ignore = "slow: repeats a change with a kill at each step"]
 async fn cluster_of_three_is_closed_although_a_follower_is_killed() {
     close_cluster(Victim::Follower).await;
 }

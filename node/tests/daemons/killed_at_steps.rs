@@ -77,6 +77,7 @@ async fn names(daemon: &Daemon) -> Vec<String> {
 }
 
 #[tokio::test]
+#[ignore = "slow: repeats a change with a kill at each step"]
 async fn keys_are_replaced_by_a_daemon_that_is_killed_at_any_step() {
     let mut nodes = vec![Daemon::first().await];
     close(&mut nodes).await;
@@ -122,6 +123,7 @@ async fn cluster_is_closed_by_a_daemon_that_is_killed_at_any_step() {
 }
 
 #[tokio::test]
+#[ignore = "slow: repeats a change with a kill at each step"]
 async fn node_joins_and_leaves_although_the_command_and_the_leader_are_killed_at_any_step() {
     let mut nodes = vec![Daemon::first().await];
     close(&mut nodes).await;

@@ -121,6 +121,7 @@ async fn carry_out(node: &mut Daemon) -> bool {
 }
 
 #[tokio::test]
+#[ignore = "slow: repeats a change with a kill at each step"]
 async fn cluster_is_restored_by_the_same_command_and_the_next_start() {
     let dir = tempfile::tempdir().expect("a directory can be made");
     let old = Daemon::first().await;
@@ -171,6 +172,7 @@ async fn plan(node: &mut Daemon, options: &[&str]) {
 }
 
 #[tokio::test]
+#[ignore = "slow: repeats a change with a kill at each step"]
 async fn recovery_is_finished_by_the_same_command_and_the_next_start_on_both_sides() {
     let mut first = Daemon::first().await;
     first.make_guest().await;
@@ -191,6 +193,7 @@ async fn recovery_is_finished_by_the_same_command_and_the_next_start_on_both_sid
 }
 
 #[tokio::test]
+#[ignore = "slow: repeats a change with a kill at each step"]
 async fn dead_node_is_replaced_once_although_the_command_is_killed_at_any_step() {
     let member = Daemon::first().await;
     // It is never started, so it is down all the time, and each next one takes its place.
@@ -223,6 +226,7 @@ async fn member_beside(node: &Daemon) -> u64 {
 }
 
 #[tokio::test]
+#[ignore = "slow: repeats a change with a kill at each step"]
 async fn node_becomes_a_voter_although_the_leader_is_killed_at_any_step() {
     // A leader takes steps all the time, so later ones are further apart.
     let attempt = async |round: u32| {

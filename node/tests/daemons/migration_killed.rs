@@ -80,6 +80,7 @@ async fn live_migration_survives_its_source_at_some_steps() {
 }
 
 #[tokio::test]
+#[ignore = "slow: repeats a migration with kills"]
 async fn cold_migration_survives_its_destination_at_some_steps() {
     kill_at_steps(Victim::Destination, true, 13).await;
 }
@@ -87,7 +88,7 @@ async fn cold_migration_survives_its_destination_at_some_steps() {
 macro_rules! at_every_step {
     ($($name:ident: $victim:ident, $cold:literal;)*) => {$(
         #[tokio::test]
-        #[ignore = "takes minutes: cargo test --workspace --test daemons migration_killed -- --ignored"]
+        #[ignore = "slow: repeats a migration with a kill at each step"]
         async fn $name() {
             kill_at_steps(Victim::$victim, $cold, 1).await;
         }

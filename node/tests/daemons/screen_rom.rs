@@ -14,6 +14,7 @@ async fn until_reports(node: &Daemon, text: &str) {
 }
 
 #[tokio::test]
+#[ignore = "slow: waits for timers or retries"]
 async fn repaired_screen_rom_is_noticed_without_a_restart() {
     let mut node = Daemon::auto("n1", &["init"], true).await;
     node.stop();

@@ -44,7 +44,7 @@ fn sample_of_scenarios_keeps_the_rules() {
 }
 
 #[test]
-#[ignore = "takes minutes"]
+#[ignore = "slow: tries every scenario"]
 fn all_scenarios_keep_the_rules() {
     check_every(1);
 }

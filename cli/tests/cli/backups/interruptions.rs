@@ -107,6 +107,7 @@ fn prune_can_be_interrupted_at_each_step() {
 }
 
 #[test]
+#[ignore = "slow: repeats a change with a kill at each step"]
 fn restore_can_be_interrupted_at_each_step() {
     let Some(setup) = Setup::new("restore_can_be_interrupted_at_each_step") else { return };
     let (site, disk) = (&setup.site, setup.site.write("db", 1 << 20, 6 << 20));

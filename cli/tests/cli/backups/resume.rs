@@ -21,6 +21,7 @@ fn downloads(proxy: &Proxy) -> Vec<String> {
 }
 
 #[test]
+#[ignore = "slow: waits for timers or retries"]
 fn restore_resumes_after_an_outage_and_a_crash() {
     let Some(minio) = Minio::start("restore_resumes_after_an_outage_and_a_crash") else { return };
     let Some(mut site) = Site::new(1) else { return };

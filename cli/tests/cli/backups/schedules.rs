@@ -55,6 +55,7 @@ fn restic_restores_the_disk_from_s3_also_after_a_prune() {
 }
 
 #[test]
+#[ignore = "slow: waits for timers or retries"]
 fn planned_run_outlives_the_leader_waits_for_its_window_and_names_its_omissions() {
     let Some(site) = Site::new(3) else { return };
     site.use_directory();

@@ -122,6 +122,7 @@ fn failed_restore_keeps_the_disk_and_names_the_cause() {
 }
 
 #[test]
+#[ignore = "slow: waits for timers or retries"]
 fn restore_outlasts_an_outage_of_the_repository_and_can_be_repeated() {
     let Some(site) = Site::new(1) else { return };
     site.use_directory();

@@ -47,6 +47,7 @@ fn until_reported(top: &Site, cell: &str, field: &str, expected: &[&str]) {
 }
 
 #[test]
+#[ignore = "slow: waits for timers or retries"]
 fn release_reaches_a_cell_that_was_off_and_one_that_loses_its_link() {
     let Some(publisher) = Publisher::new("the rollout of a release") else { return };
     publisher.release_with("9.1.0", "", PADDING_BYTES);
@@ -93,6 +94,7 @@ fn break_till(cell: &Site) {
 }
 
 #[test]
+#[ignore = "slow: waits for timers or retries"]
 fn canary_of_a_release_proves_nothing_if_its_only_vm_was_already_in_error() {
     let Some(publisher) = Publisher::new("the canary of a release") else { return };
     publisher.release("9.1.0");
@@ -114,6 +116,7 @@ fn canary_of_a_release_proves_nothing_if_its_only_vm_was_already_in_error() {
 }
 
 #[test]
+#[ignore = "slow: waits for timers or retries"]
 fn canary_of_a_release_fails_for_a_vm_in_error_but_not_for_one_power_off() {
     let Some(publisher) = Publisher::new("the canary of a release") else { return };
     publisher.release("9.1.0");
@@ -140,7 +143,7 @@ fn canary_of_a_release_fails_for_a_vm_in_error_but_not_for_one_power_off() {
 }
 
 #[test]
-#[ignore = "waits for the time limit of a trial"]
+#[ignore = "slow: waits for the time limit of a trial"]
 fn cell_that_loses_its_top_during_the_trial_returns_by_itself() {
     let Some(publisher) = Publisher::new("a trial without a link") else { return };
     publisher.release("9.1.0");
@@ -163,7 +166,7 @@ fn cell_that_loses_its_top_during_the_trial_returns_by_itself() {
 }
 
 #[test]
-#[ignore = "waits for a rebooted node to settle"]
+#[ignore = "slow: waits for a rebooted node to settle"]
 fn rollout_reboots_only_the_hosts_that_need_it() {
     if !nix::unistd::geteuid().is_root() {
         return skip("the rollout of a reboot", "needs root to give a host its boot id");

@@ -122,6 +122,7 @@ fn top_adopts_a_spare_in_an_open_cell() {
 }
 
 #[test]
+#[ignore = "slow: sets up several hosts"]
 fn spare_that_loses_its_power_while_it_joins_continues_with_the_settings() {
     let Some(publisher) = Publisher::new("an interrupted adoption") else { return };
     let mut site = Site::new(&publisher, 1);
@@ -184,6 +185,7 @@ fn vm_keeps_its_node_rule_through_an_adoption_and_a_restore() {
 }
 
 #[test]
+#[ignore = "slow: sets up several hosts"]
 fn failed_adoption_is_an_operation_with_its_cause() {
     let Some(publisher) = Publisher::new("a failed adoption") else { return };
     publisher.release_with("9.1.0", r#"if [ "$1" = join ]; then echo "holmd: bad disk" >&2; exit 1; fi"#, 0);
@@ -234,6 +236,7 @@ fn begin(site: &Site, adopt: &str) -> String {
 }
 
 #[test]
+#[ignore = "slow: sets up several hosts"]
 fn cancelled_adoption_keeps_the_old_node_and_can_be_repeated() {
     let Some(publisher) = Publisher::new("a cancelled adoption") else { return };
     hold_joins(&publisher);
@@ -253,6 +256,7 @@ fn cancelled_adoption_keeps_the_old_node_and_can_be_repeated() {
 }
 
 #[test]
+#[ignore = "slow: sets up several hosts"]
 fn adoption_in_an_open_cluster_refuses_a_cancellation_without_effect() {
     let Some(publisher) = Publisher::new("a cancellation in an open cluster") else { return };
     hold_joins(&publisher);
@@ -264,6 +268,7 @@ fn adoption_in_an_open_cluster_refuses_a_cancellation_without_effect() {
 }
 
 #[test]
+#[ignore = "slow: sets up several hosts"]
 fn superseded_spare_cannot_take_the_place() {
     let Some(publisher) = Publisher::new("two spares for one node") else { return };
     hold_joins(&publisher);
@@ -316,6 +321,7 @@ impl Drop for LoopDevice {
 
 /// It ends with a dry run, because a join would add mounts to this host.
 #[test]
+#[ignore = "slow: sets up several hosts"]
 fn used_disk_of_a_spare_is_offered_by_its_serial_number() {
     const TEST: &str = "a spare with a used disk";
     if !nix::unistd::geteuid().is_root() || !fs::exists("/dev/loop-control").unwrap() {

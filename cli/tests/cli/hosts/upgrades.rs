@@ -58,6 +58,7 @@ fn dismiss_alert(site: &Site, reason: &str) {
 }
 
 #[test]
+#[ignore = "slow: waits for timers or retries"]
 fn guests_and_sessions_outlive_a_good_release_and_the_return_from_faulty_ones() {
     let Some(publisher) = Publisher::new("upgrades of three nodes") else { return };
     let (site, hook) = (Site::new(&publisher, 3), Hook::start());

@@ -53,6 +53,7 @@ fn revisions(cluster: &Cluster) -> Vec<String> {
 }
 
 #[test]
+#[ignore = "slow: repeats a change with a kill at each step"]
 fn second_application_changes_nothing_and_an_interrupted_one_gives_the_same_result() {
     let (Some(whole), Some(cut)) = (Cluster::up(1), Cluster::up(1)) else { return };
     for image in ["v1.raw", "v2.raw"] {

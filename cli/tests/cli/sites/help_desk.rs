@@ -81,6 +81,7 @@ fn support_restores_and_reboots_only_in_its_own_cell() {
 }
 
 #[test]
+#[ignore = "slow: runs a top and its cells"]
 fn advice_events_and_trash_use_the_full_name() {
     let (Some(mut top), Some(berlin), Some(paris)) = (Cluster::up(1), Cluster::up(1), Cluster::up(1)) else {
         return;

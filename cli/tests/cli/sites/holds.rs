@@ -48,6 +48,7 @@ fn hold_ends_when_the_cell_leaves_its_lost_top() {
 }
 
 #[test]
+#[ignore = "slow: runs several rollouts"]
 fn disk_stays_for_an_undo_that_has_not_reached_the_cell() {
     let Some((top, cell)) = shop() else { return };
     roll_out(&top, UPDATE);
@@ -63,6 +64,7 @@ fn disk_stays_for_an_undo_that_has_not_reached_the_cell() {
 }
 
 #[test]
+#[ignore = "slow: runs several rollouts"]
 fn early_loss_of_a_held_disk_is_a_problem() {
     let Some((top, cell)) = shop() else { return };
     roll_out(&top, UPDATE);
@@ -76,6 +78,7 @@ fn early_loss_of_a_held_disk_is_a_problem() {
 }
 
 #[test]
+#[ignore = "slow: waits for timers or retries"]
 fn undo_that_waits_for_its_window_holds_the_disk_and_can_be_cancelled_or_hurried() {
     let Some((top, cell)) = shop() else { return };
     let minute = (now_s() + 15) / 60 + 1;

@@ -69,6 +69,7 @@ fn approval_does_not_reach_a_vm_that_got_its_name_later() {
 }
 
 #[test]
+#[ignore = "slow: runs several rollouts"]
 fn canary_that_reverses_the_change_proves_nothing() {
     let Some([top, north, south]) = two_cells(&["till"]) else { return };
     let proves_nothing = |why: &str| {

@@ -205,6 +205,7 @@ fn person_removed_in_a_cell_gets_no_new_copy() {
 }
 
 #[test]
+#[ignore = "slow: runs a top and its cells"]
 fn restored_top_of_a_lower_generation_names_the_cell_that_must_rejoin() {
     let Some((top, cell)) = top_and_cell() else { return };
     back_up(&top);
@@ -233,6 +234,7 @@ fn restored_top_of_a_lower_generation_names_the_cell_that_must_rejoin() {
 }
 
 #[test]
+#[ignore = "slow: runs a top and its cells"]
 fn restored_cell_drops_a_removed_person_and_restored_top_warns() {
     let Some((top, cell)) = top_and_cell() else { return };
     back_up(&top);

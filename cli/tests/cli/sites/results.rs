@@ -36,6 +36,7 @@ pub(super) fn until_problem(cell: &Cluster, words: &str) {
 }
 
 #[test]
+#[ignore = "slow: runs several rollouts"]
 fn wait_fails_while_the_only_cell_has_not_made_its_undo() {
     let Some((top, cell)) = shop() else { return };
     stop(&cell);
@@ -48,6 +49,7 @@ fn wait_fails_while_the_only_cell_has_not_made_its_undo() {
 }
 
 #[test]
+#[ignore = "slow: runs several rollouts"]
 fn wave_waits_for_a_new_problem_but_not_for_an_earlier_one() {
     let Some((top, north)) = shop() else { return };
     let south = join(&top, "south", None);
@@ -70,6 +72,7 @@ fn wave_waits_for_a_new_problem_but_not_for_an_earlier_one() {
 }
 
 #[test]
+#[ignore = "slow: runs several rollouts"]
 fn cancelled_rollout_is_dropped_by_a_cell_that_waits_for_its_window() {
     let Some((top, cell)) = shop() else { return };
     top.good(&format!(

@@ -62,7 +62,7 @@ pub(super) fn events(cell: &Cluster, what: &str) -> usize {
 }
 
 #[test]
-#[ignore = "takes minutes, and slows the other tests down"]
+#[ignore = "slow: takes minutes, and slows the other tests down"]
 fn ten_cells_converge_once_despite_a_bad_link_an_absent_cell_and_the_loss_of_the_tops_leader() {
     let Some(top) = Cluster::up(3) else { return };
     let Some((slow, link)) = join_slowly(&top, "shop0") else { return };
@@ -103,6 +103,7 @@ fn ten_cells_converge_once_despite_a_bad_link_an_absent_cell_and_the_loss_of_the
 }
 
 #[test]
+#[ignore = "slow: waits for timers or retries"]
 fn cell_applies_its_file_in_its_window_while_its_link_is_down() {
     let Some(top) = Cluster::up(1) else { return };
     let Some((cell, link)) = join_slowly(&top, "ship") else { return };

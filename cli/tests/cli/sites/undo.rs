@@ -94,6 +94,7 @@ scheduler: {weighers: {Ram: -1.5}}
 ";
 
 #[test]
+#[ignore = "slow: runs several rollouts"]
 fn undo_of_a_renamed_file_with_cluster_settings_survives_the_loss_of_the_leader() {
     let (Some(top), Some(cell)) = (Cluster::up(1), Cluster::up(3)) else { return };
     cell.good(&format!("cell join {} --name shop1", top.good("cell token create").trim()));

@@ -1,16 +1,14 @@
 //! The wanted state of cells across absences, restores and an upgrade.
 
-use std::path::PathBuf;
 use std::process::Command;
 
-use holm_testing::{send_signal, skip, until_some};
+use holm_testing::{released, send_signal, until_some};
 use nix::sys::signal::Signal;
 use serde_json::Value;
 
 use super::rollouts::{TILL, events, join, until_link, until_stage};
 use crate::cluster::{Cluster, noise, succeeded};
 
-const RELEASE: &str = "HOLM_RELEASE_0_4_BIN";
 const UP: &str = "dev up --nodes 1 --hypervisor simulated";
 
 pub(super) fn roll_out(top: &Cluster, options: &str) {
@@ -63,6 +61,7 @@ pub(super) fn restore_stopped(cluster: &Cluster) -> String {
 }
 
 #[test]
+#[ignore = "slow: runs several rollouts"]
 fn restored_cell_fetches_its_unused_image_again() {
     let Some(top) = Cluster::up(1) else { return };
     let cell = join(&top, "north", None);
@@ -80,6 +79,7 @@ fn restored_cell_fetches_its_unused_image_again() {
 }
 
 #[test]
+#[ignore = "slow: runs several rollouts"]
 fn restored_top_leaves_a_cell_that_is_ahead_and_undoes_only_its_own_rollout() {
     let Some(top) = Cluster::up(1) else { return };
     let cell = join(&top, "north", None);
@@ -112,6 +112,7 @@ fn restored_top_leaves_a_cell_that_is_ahead_and_undoes_only_its_own_rollout() {
 }
 
 #[test]
+#[ignore = "slow: runs several rollouts"]
 fn restored_top_does_not_resume_a_rebuild_whose_undo_it_has_lost() {
     let Some(top) = Cluster::up(1) else { return };
     let [_north, south] = ["north", "south"].map(|name| join(&top, name, None));
@@ -130,6 +131,7 @@ fn restored_top_does_not_resume_a_rebuild_whose_undo_it_has_lost() {
 }
 
 #[test]
+#[ignore = "slow: runs several rollouts"]
 fn restored_cell_does_not_repeat_a_rebuild_of_an_unknown_disk() {
     let Some(top) = Cluster::up(1) else { return };
     let cell = join(&top, "north", None);
@@ -218,6 +220,7 @@ fn undo_keeps_the_vm_of_a_missed_rollout_and_the_top_shows_local_edits() {
 }
 
 #[test]
+#[ignore = "slow: runs several rollouts"]
 fn restored_cell_warns_of_the_blank_disk_of_a_vm_that_it_has_forgotten() {
     let Some(top) = Cluster::up(1) else { return };
     let cell = join(&top, "north", None);
@@ -237,6 +240,7 @@ fn restored_cell_warns_of_the_blank_disk_of_a_vm_that_it_has_forgotten() {
 }
 
 #[test]
+#[ignore = "slow: runs several rollouts"]
 fn approval_does_not_cover_the_vms_of_a_later_local_application() {
     let Some(top) = Cluster::up(1) else { return };
     let cell = join(&top, "north", None);
@@ -270,6 +274,7 @@ fn approval_does_not_cover_the_vms_of_a_later_local_application() {
 }
 
 #[test]
+#[ignore = "slow: runs several rollouts"]
 fn canary_that_forgets_its_file_fails_and_gets_no_second_order() {
     let Some(top) = Cluster::up(1) else { return };
     let [north, _south] = ["north", "south"].map(|name| join(&top, name, None));
@@ -292,6 +297,7 @@ fn canary_that_forgets_its_file_fails_and_gets_no_second_order() {
 }
 
 #[test]
+#[ignore = "slow: runs several rollouts"]
 fn labelled_cell_follows_its_file_and_gets_it_again_after_a_restore() {
     let Some(top) = Cluster::up(1) else { return };
     let [_first, second] = ["first", "second"].map(|name| join(&top, name, None));
@@ -311,11 +317,9 @@ fn labelled_cell_follows_its_file_and_gets_it_again_after_a_restore() {
 }
 
 #[test]
-#[ignore = "needs the programs of 0.4.0 in the directory that HOLM_RELEASE_0_4_BIN names"]
+#[ignore = "slow: runs several rollouts"]
 fn rollout_of_0_4_finishes_after_the_upgrade_and_old_cells_take_part() {
-    let Some(programs) = std::env::var_os(RELEASE).map(PathBuf::from) else {
-        return skip("rollout of 0.4.0", format!("{RELEASE} is not set"));
-    };
+    let Some(programs) = released::folder_of("0.4.0", "rollout of 0.4.0") else { return };
     let old = || {
         let mut cluster = Cluster::down()?;
         cluster.dev.holm = programs.join("holm");

@@ -169,7 +169,7 @@ fn fixed_histories_reach_every_condition_and_lose_no_data() {
 
 /// `PROPTEST_CASES` sets the number of histories.
 #[test]
-#[ignore = "searches with new seeds for a long time"]
+#[ignore = "slow: searches many histories"]
 fn random_histories_lose_no_data() {
     let mut runner = TestRunner::default();
     let cases = 0..runner.config().cases;

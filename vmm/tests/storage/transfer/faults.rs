@@ -168,7 +168,7 @@ async fn dropped_round_closes_the_link() {
 }
 
 #[tokio::test]
-#[ignore = "waits 30 s for the deadline"]
+#[ignore = "slow: waits 30 s for the deadline"]
 async fn idle_link_stays_open_and_silent_link_ends() {
     let dir = memory_dir();
     let (from, to) = hosts(dir.path(), dir.path());

@@ -91,7 +91,7 @@ fn trees_keep_their_stored_form() {
 }
 
 #[test]
-#[ignore = "it hashes 1 GiB"]
+#[ignore = "slow: hashes 1 GiB"]
 fn backup_that_could_not_be_read_is_refused() {
     let (site, file) = (Site::new(), tempfile::tempfile().unwrap());
     file.set_len(8 << 40).unwrap();
