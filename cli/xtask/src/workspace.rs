@@ -107,16 +107,23 @@ pub fn raft_simulation() -> anyhow::Result<PathBuf> {
     built(&arguments, None, ["holm-raft-sim"]).map(|[path]| path)
 }
 
+/// Runs a build, and returns Cargo's messages in JSON.
+///
+/// # Errors
+/// When the build fails.
+pub fn build_messages(arguments: &[&str], version: Option<&str>) -> anyhow::Result<String> {
+    let variable = version.map(|version| ("HOLM_VERSION", version));
+    process::show(cargo(arguments).envs(variable))?;
+    // Everything is built by now; this only asks for the paths.
+    process::capture(cargo(arguments).envs(variable).args(["--quiet", "--message-format", "json"]))
+}
+
 fn built<const N: usize>(
     arguments: &[&str],
     version: Option<&str>,
     names: [&str; N],
 ) -> anyhow::Result<[PathBuf; N]> {
-    let variable = version.map(|version| ("HOLM_VERSION", version));
-    process::show(cargo(arguments).envs(variable))?;
-    // Everything is built by now; this only asks for the paths.
-    let messages =
-        process::capture(cargo(arguments).envs(variable).args(["--quiet", "--message-format", "json"]))?;
+    let messages = build_messages(arguments, version)?;
     let mut paths = names.map(|name| (name, executable(&messages, name)));
     if let Some((missing, _)) = paths.iter().find(|(_, path)| path.is_none()) {
         bail!("cargo did not build `{missing}`");
@@ -149,7 +156,8 @@ struct Target {
     name: String,
 }
 
-fn executable(messages: &str, name: &str) -> Option<PathBuf> {
+/// The path of an executable in Cargo's messages.
+pub fn executable(messages: &str, name: &str) -> Option<PathBuf> {
     let artifacts = messages.lines().filter_map(|line| serde_json::from_str::<Artifact>(line).ok());
     artifacts.filter(|artifact| artifact.target.name == name).find_map(|artifact| artifact.executable)
 }

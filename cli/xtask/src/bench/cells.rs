@@ -14,7 +14,7 @@ use crate::client::Client;
 use crate::dev_cluster::DevCluster;
 use crate::interrupt::wait_for;
 use crate::process::{self, Running, capture};
-use crate::workspace::{self, Programs};
+use crate::workspace::Programs;
 
 /// Longest wait for a restored cluster to answer.
 const START: Duration = Duration::from_secs(300);
@@ -25,9 +25,15 @@ const LOAD: Load = Load { clients: 16, count: 1 };
 ///
 /// # Errors
 /// When the states cannot be built, or a daemon does not start from them.
-pub fn at_scale(programs: &Programs, parent: &Path, quick: bool, report: &mut Report) -> anyhow::Result<()> {
+pub fn at_scale(
+    programs: &Programs,
+    simulation: &Path,
+    parent: &Path,
+    quick: bool,
+    report: &mut Report,
+) -> anyhow::Result<()> {
     let folder = tempfile::Builder::new().prefix("cells-").tempdir_in(parent)?;
-    let mut build = workspace::cargo(&["run", "--quiet", "--profile=dist", "--package", "holm-sim", "--"]);
+    let mut build = Command::new(simulation);
     build.arg("cells-at-scale").arg("--folder").arg(folder.path());
     if quick {
         build.args(["--cells", "5", "--hosts", "20", "--vms", "2000"]);

@@ -20,7 +20,7 @@ use super::tls;
 use crate::client::Client;
 use crate::dev_cluster::DevCluster;
 use crate::interrupt;
-use crate::workspace::{self, Programs};
+use crate::workspace::Programs;
 
 const NODES: u16 = 3;
 const EXTENTS: u64 = 1_000;
@@ -37,7 +37,13 @@ struct Work {
 ///
 /// # Errors
 /// When a migration fails.
-pub fn measure(programs: &Programs, parent: &Path, quick: bool, report: &mut Report) -> anyhow::Result<()> {
+pub fn measure(
+    programs: &Programs,
+    stand_in: &Path,
+    parent: &Path,
+    quick: bool,
+    report: &mut Report,
+) -> anyhow::Result<()> {
     let work = if quick {
         Work { data_bytes: 128 << 20, rounds: 1 }
     } else {
@@ -49,7 +55,7 @@ pub fn measure(programs: &Programs, parent: &Path, quick: bool, report: &mut Rep
     }
     match FileSystem::Xfs.missing() {
         Some(reason) => report.note(format!("no live migration on XFS: {reason}")),
-        None => live(programs, parent, work, report)?,
+        None => live(programs, stand_in, parent, work, report)?,
     }
     Ok(())
 }
@@ -78,12 +84,14 @@ fn cold(programs: &Programs, parent: &Path, work: Work, report: &mut Report) -> 
     site.cluster.down()
 }
 
-fn live(programs: &Programs, parent: &Path, work: Work, report: &mut Report) -> anyhow::Result<()> {
+fn live(
+    programs: &Programs,
+    stand_in: &Path,
+    parent: &Path,
+    work: Work,
+    report: &mut Report,
+) -> anyhow::Result<()> {
     eprintln!("a closed cluster on XFS, with a stand-in for Cloud Hypervisor");
-    let stand_in = match programs.holmd.with_file_name("stand-in-vmm") {
-        given if given.exists() => given,
-        _ => workspace::programs(["stand-in-vmm"]).map(|[built]| built)?,
-    };
     let folder = tempfile::tempdir_in(parent)?;
     // The sockets of the VMs are below the mount point, so its path must be short.
     let mount = tempfile::tempdir()?;
@@ -91,7 +99,7 @@ fn live(programs: &Programs, parent: &Path, work: Work, report: &mut Report) -> 
         Disk::with(FileSystem::Xfs, FILE_SYSTEM_BYTES, folder.path().join("disk"), mount.path().join("m"))?;
     let site = Site::new(
         programs,
-        DevCluster::up_with_stand_in(programs, disk.mount_point(), NODES, &stand_in)?,
+        DevCluster::up_with_stand_in(programs, disk.mount_point(), NODES, stand_in)?,
         work,
     )?;
     let pause_ms = |_| {

@@ -1,22 +1,19 @@
 //! Placement decisions, measured by the scheduler's own benchmark.
 
+use std::path::Path;
+use std::process::Command;
+
 use anyhow::Context;
 
 use super::report::Measurement;
 use crate::process;
-use crate::workspace;
 
 /// Runs the scheduler's benchmark.
 ///
 /// # Errors
-/// When the benchmark does not compile, fails, or prints no results.
-pub fn measure(quick: bool) -> anyhow::Result<Vec<Measurement>> {
-    let mut arguments =
-        vec!["run", "--quiet", "--profile=dist", "--package", "holm-sched", "--example", "placement_bench"];
-    if quick {
-        arguments.extend(["--", "--quick"]);
-    }
-    let lines = process::capture(&mut workspace::cargo(&arguments))?;
+/// When the benchmark fails or prints no results.
+pub fn measure(example: &Path, quick: bool) -> anyhow::Result<Vec<Measurement>> {
+    let lines = process::capture(Command::new(example).args(quick.then_some("--quick")))?;
     lines
         .lines()
         .map(|line| serde_json::from_str(line).with_context(|| format!("not a measurement: {line}")))

@@ -10,29 +10,20 @@ use anyhow::Context;
 use super::report::{Measurement, Report};
 use super::{growth, load};
 use crate::dev_cluster::DevCluster;
-use crate::{interrupt, process, workspace};
+use crate::{interrupt, process};
 
 const VMS: usize = 200;
 const LIMIT: Duration = Duration::from_secs(120);
 /// The interval at which `holm vm top` sends its request.
 const TOP_PERIOD: Duration = Duration::from_secs(5);
-const EXAMPLE: &str = "usage_history";
 
-/// Runs the daemon's example that simulates a month. A folder of `programs` can have it in `examples/`.
+/// Runs the daemon's example that simulates a month.
 ///
 /// # Errors
-/// When the example does not compile or fails.
-pub fn history(
-    programs: Option<&Path>,
-    parent: &Path,
-    quick: bool,
-    report: &mut Report,
-) -> anyhow::Result<()> {
-    let built =
-        programs.map(|folder| folder.join("examples").join(EXAMPLE)).filter(|example| example.is_file());
-    let run = ["run", "--quiet", "--release", "--package", "holmd", "--example", EXAMPLE, "--"];
+/// When the example fails.
+pub fn history(example: &Path, parent: &Path, quick: bool, report: &mut Report) -> anyhow::Result<()> {
     for vms in [0, 20, VMS] {
-        let mut example = built.as_ref().map_or_else(|| workspace::cargo(&run), Command::new);
+        let mut example = Command::new(example);
         example.arg(parent).arg(vms.to_string()).arg(if quick { "3" } else { "35" });
         for line in process::capture(&mut example)?.lines() {
             report.add([serde_json::from_str(line).with_context(|| format!("not a measurement: {line}"))?]);

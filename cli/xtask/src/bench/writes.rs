@@ -13,17 +13,19 @@ use super::etcd::Etcd;
 use super::load::{self, Request, Script, Server};
 use super::report::{Measurement, Report};
 use crate::dev_cluster::DevCluster;
+use crate::workspace::Programs;
 
 const CLIENTS: [usize; 3] = [1, 64, 256];
 /// Each round moves the clients on by one node, so a single client meets the leader once, whichever node leads.
 const ROUNDS: u32 = 3;
 
-/// Measures writes of Holm and etcd for `time` each, in alternating rounds, so that both meet the machine in the same state.
+/// Measures writes of Holm, etcd and the baseline for `time` each, in alternating rounds, so that all meet the machine in the same state.
 ///
 /// # Errors
 /// When a write fails.
 pub fn measure(
     cluster: &DevCluster,
+    baseline: Option<&Programs>,
     parent: &Path,
     time: Duration,
     report: &mut Report,
@@ -33,11 +35,14 @@ pub fn measure(
     if etcd.is_none() {
         report.note("etcd is not on PATH, so the writes are not compared with it".to_owned());
     }
-    let daemons: Vec<i32> = cluster.nodes()?.iter().map(|node| node.process.pid).collect();
+    let baseline = baseline.map(|programs| DevCluster::up(programs, parent, 3, "simulated")).transpose()?;
     for clients in CLIENTS {
-        let (mut ours, mut theirs) = (Rounds::default(), Rounds::default());
+        let (mut ours, mut theirs, mut earlier) = (Rounds::default(), Rounds::default(), Rounds::default());
         for first in 0..ROUNDS as usize {
-            ours.run(writers(cluster, first..first + clients)?, &daemons, time / ROUNDS).context("Holm")?;
+            ours.run_holm(cluster, first..first + clients, time / ROUNDS).context("Holm")?;
+            if let Some(baseline) = &baseline {
+                earlier.run_holm(baseline, first..first + clients, time / ROUNDS).context("the baseline")?;
+            }
             if let Some(etcd) = &etcd {
                 theirs
                     .run(etcd.writers(first..first + clients), &etcd.pids(), time / ROUNDS)
@@ -47,6 +52,13 @@ pub fn measure(
         let ours = ours.measurement(&format!("Holm, replicated writes, {clients} clients"), time)?;
         let rate = ours.value;
         report.add([ours]);
+        if baseline.is_some() {
+            let earlier =
+                earlier.measurement(&format!("baseline, replicated writes, {clients} clients"), time)?;
+            let name = format!("Holm / baseline, {clients} clients");
+            let ratio = Measurement::number(&name, "×", rate / earlier.value, "target ≥ 1");
+            report.add([earlier, ratio]);
+        }
         if let Some(etcd) = &etcd {
             let theirs = theirs.measurement(&format!("etcd, replicated writes, {clients} clients"), time)?;
             let note = format!("target > 1, then 2; {} through gRPC", etcd.version);
@@ -59,7 +71,7 @@ pub fn measure(
             report.add([theirs, ratio]);
         }
     }
-    Ok(())
+    baseline.map_or(Ok(()), DevCluster::down)
 }
 
 /// The rounds of one cluster under one number of clients.
@@ -72,6 +84,16 @@ struct Rounds {
 }
 
 impl Rounds {
+    fn run_holm(
+        &mut self,
+        cluster: &DevCluster,
+        clients: Range<usize>,
+        time: Duration,
+    ) -> anyhow::Result<()> {
+        let daemons: Vec<i32> = cluster.nodes()?.iter().map(|node| node.process.pid).collect();
+        self.run(writers(cluster, clients)?, &daemons, time)
+    }
+
     fn run(&mut self, writers: Vec<Script>, servers: &[i32], time: Duration) -> anyhow::Result<()> {
         let cpu_s = || servers.iter().map(|pid| load::cpu_s(*pid)).sum::<anyhow::Result<f64>>();
         let before = cpu_s()?;
