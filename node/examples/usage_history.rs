@@ -55,7 +55,7 @@ fn idle(minute: u64, random: &mut u64) -> Figures {
         (*random >> 33) % limit
     };
     let (memory, disk) = ((400 << 20) + below(64 << 10), (2 << 30) + minute / 30 * 4096);
-    [2 + below(8), memory, disk, 0, below(30) * 68, below(120), below(40)].map(Some)
+    [2 + below(8), memory, disk, 0, below(30) * 68, below(120), below(40), below(3)].map(Some)
 }
 
 fn own(file: &str, name: &str) -> u64 {

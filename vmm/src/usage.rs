@@ -1,6 +1,7 @@
 //! Reads the resource use of this host and its VMs from the kernel. No shim or VMM is involved, so a reading never
 //! delays them, and it works for VMs that any release has started. A value that cannot be read is absent, never zero.
 
+mod cpu_wait;
 mod parse;
 
 use std::collections::BTreeMap;
@@ -11,6 +12,7 @@ use std::time::SystemTime;
 use holm_model::{BootId, DiskId, VmId};
 use serde::Deserialize;
 
+use self::cpu_wait::CpuWait;
 use crate::host::ProcessId;
 use crate::vm_dir::VmDir;
 use crate::{disposal, durable};
@@ -21,6 +23,8 @@ pub struct Reading {
     /// The VMM of a running VM. The counters of different processes cannot be compared.
     pub process: Option<ProcessId>,
     pub cpu_ms: Option<u64>,
+    /// The time that a VM's vCPUs have waited for host CPUs since the reader first saw them.
+    pub cpu_wait_ms: Option<u64>,
     pub memory_bytes: Option<u64>,
     pub disk_used_bytes: Option<u64>,
     /// One entry for all disks of a VM, or one per physical disk of a host.
@@ -62,6 +66,8 @@ pub struct Reader {
     vm_root: PathBuf,
     boot_id: BootId,
     runs: BTreeMap<VmId, Run>,
+    /// By the pid and the start time of the VMM.
+    waits: BTreeMap<(u32, u64), CpuWait>,
 }
 
 struct Run {
@@ -91,7 +97,14 @@ struct Start {
 impl Reader {
     /// A reader for the VMs below `vm_root`.
     pub fn new(vm_root: PathBuf, boot_id: BootId) -> Self {
-        Self { proc: "/proc".into(), sys: "/sys".into(), vm_root, boot_id, runs: BTreeMap::new() }
+        Self {
+            proc: "/proc".into(),
+            sys: "/sys".into(),
+            vm_root,
+            boot_id,
+            runs: BTreeMap::new(),
+            waits: BTreeMap::new(),
+        }
     }
 
     /// Reads the host, and each VM with its local volumes. This blocks while a disk hangs.
@@ -99,6 +112,7 @@ impl Reader {
         let interfaces = self.proc_file("net/dev");
         let mut interfaces = parse::interfaces(&interfaces);
         let mut earlier_runs = std::mem::take(&mut self.runs);
+        let mut earlier_waits = std::mem::take(&mut self.waits);
         let mut readings = Readings::default();
         for (vm, volumes) in vms {
             let dir = VmDir::new(&self.vm_root, *vm);
@@ -113,6 +127,10 @@ impl Reader {
                 if let Some(shim) = run.screen_parent {
                     reading.memory_bytes = reading.memory_bytes.map(|bytes| bytes + self.screen_bytes(shim));
                 }
+                let process = (run.vmm.pid, run.vmm.start_ticks);
+                let mut wait = earlier_waits.remove(&process).unwrap_or_default();
+                reading.cpu_wait_ms = wait.read_ms(&self.proc.join(format!("{}/task", run.vmm.pid)));
+                self.waits.insert(process, wait);
                 self.runs.insert(*vm, run);
             }
             let volumes = volumes.iter().map(|disk| disposal::volume_path(&self.vm_root, *disk));
@@ -164,6 +182,7 @@ impl Reader {
         let reading = Reading {
             process: None,
             cpu_ms: cpu.map(|(busy_ticks, _)| milliseconds(busy_ticks)),
+            cpu_wait_ms: None,
             memory_bytes: memory.map(|(used, _)| used),
             disk_used_bytes: space
                 .map(|fs| fs.blocks().saturating_sub(fs.blocks_free()) * fs.fragment_size()),

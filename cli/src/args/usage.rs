@@ -24,6 +24,8 @@ pub struct Top {
 pub enum Sort {
     /// Busy host CPUs.
     Cpu,
+    /// The share of time that the vCPUs wait for host CPUs.
+    Wait,
     /// Occupied host memory.
     Memory,
     /// Occupied disk space.

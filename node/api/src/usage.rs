@@ -48,6 +48,10 @@ pub struct Usage {
     pub cpu_cores: Option<f64>,
     /// `cpu_cores` as a percentage of `cpus`. A VM can exceed 100.
     pub cpu_percent: Option<f64>,
+    /// The average number of a VM's vCPUs that were ready to run, but waited for a host CPU. Null for a node.
+    pub cpu_wait_cores: Option<f64>,
+    /// `cpu_wait_cores` as a percentage of `cpus`.
+    pub cpu_wait_percent: Option<f64>,
     /// The vCPUs of a VM, or the CPUs of a node.
     pub cpus: Option<u32>,
     /// Host memory that a VM occupies, or the memory of a node that is not available to new programs.
@@ -123,6 +127,9 @@ pub struct UsageHistory {
     /// The start of each interval, in seconds since 1970.
     pub times_s: Vec<u64>,
     pub cpu_cores: Vec<Option<f64>>,
+    /// Absent in the responses of releases up to 0.5.0.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub cpu_wait_cores: Vec<Option<f64>>,
     pub memory_bytes: Vec<Option<u64>>,
     pub disk_used_bytes: Vec<Option<u64>>,
     pub disk_read_bytes_per_s: Vec<Option<u64>>,

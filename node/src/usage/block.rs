@@ -9,13 +9,16 @@
 //! ```
 //!
 //! Numbers are LEB128. A figure is stored in its unit plus one, and 0 means that it was not measured.
+//! New figures go at the end of an entry, where earlier releases ignore them.
 
 use super::series::{FIGURES, Point, Series, Subject};
 
 /// sled keeps up to 17 values in a page, and moves a page above 128 KiB to a file that it does not sync.
 const BLOCK_BYTES: usize = 4096;
 /// Memory and disk space are stored in pages.
-const UNITS: [u64; FIGURES] = [1, 4096, 4096, 1, 1, 1, 1];
+const UNITS: [u64; FIGURES] = [1, 4096, 4096, 1, 1, 1, 1, 1];
+/// The columns that every release has written.
+const COLUMNS_MIN: usize = 9;
 const VALUE_MAX: u64 = 1 << 50;
 /// More points than any entry has.
 const COUNT_MAX: u64 = 1 << 12;
@@ -61,7 +64,11 @@ pub fn decode(mut block: &[u8], only: Option<Subject>, series: &mut Series) -> O
 
 fn take_points(mut bytes: &[u8]) -> Option<Vec<Point>> {
     let count = take(&mut bytes).filter(|count| *count <= COUNT_MAX)? as usize;
-    let columns: Vec<_> = (0..2 + FIGURES).map(|_| take_column(&mut bytes, count)).collect::<Option<_>>()?;
+    let column = |at: usize| match at >= COLUMNS_MIN && bytes.is_empty() {
+        true => Some(vec![0; count]),
+        false => take_column(&mut bytes, count),
+    };
+    let columns: Vec<_> = (0..2 + FIGURES).map(column).collect::<Option<_>>()?;
     let point = |row: usize| Point {
         minute: columns[0][row],
         weight: columns[1][row],
@@ -128,8 +135,9 @@ mod tests {
     use super::*;
 
     fn points(subject: u64) -> Vec<Point> {
-        let figures =
-            |n: u64| [Some(n * n % 7), Some(8192), None, Some(0), Some(subject << 20), Some(9 - n), None];
+        let figures = |n: u64| {
+            [Some(n * n % 7), Some(8192), None, Some(0), Some(subject << 20), Some(9 - n), None, Some(n)]
+        };
         (0..10).map(|n| Point { minute: 29_000_000 + n, weight: 1, figures: figures(n) }).collect()
     }
 
@@ -146,13 +154,28 @@ mod tests {
         assert_eq!(one, Series::from([(150, points(150))]));
     }
 
+    /// The count and the columns of `three_minutes` in releases up to 0.5.0.
+    const RELEASED: [u8; 24] = [3, 20, 5, 1, 4, 1, 1, 12, 1, 1, 8, 1, 1, 1, 2, 1, 2, 1, 2, 1, 2, 4, 1, 1];
+
+    fn three_minutes(wait: Option<u64>) -> Series {
+        let figures = [Some(2), Some(4096), None, None, None, None, Some(0), wait];
+        Series::from([(1, [5, 6, 7].map(|minute| Point { minute, weight: 1, figures }).to_vec())])
+    }
+
     #[test]
-    fn stored_format_stays_the_same() {
-        let figures = [Some(2), Some(4096), None, None, None, None, Some(0)];
-        let series =
-            Series::from([(1, [5, 6, 7].map(|minute| Point { minute, weight: 1, figures }).to_vec())]);
-        let columns = [24, 3, 20, 5, 1, 4, 1, 1, 12, 1, 1, 8, 1, 1, 1, 2, 1, 2, 1, 2, 1, 2, 4, 1, 1];
-        assert_eq!(encode(&series), [[&1u128.to_be_bytes()[..], &columns].concat()]);
+    fn stored_format_grows_only_at_its_end() {
+        let expected = [&1u128.to_be_bytes()[..], &[27], &RELEASED, &[16, 1, 1]].concat();
+        assert_eq!(encode(&three_minutes(Some(3))), [expected]);
+    }
+
+    #[test]
+    fn entries_of_earlier_and_later_releases_are_read() {
+        for (length, rest, wait) in [(24, &[][..], None), (29, &[16, 1, 1, 1, 2][..], Some(3))] {
+            let block = [&1u128.to_be_bytes()[..], &[length], &RELEASED, rest].concat();
+            let mut read = Series::new();
+            decode(&block, None, &mut read).unwrap();
+            assert_eq!(read, three_minutes(wait));
+        }
     }
 
     #[test]

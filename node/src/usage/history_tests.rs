@@ -15,7 +15,7 @@ fn history(dir: &Path) -> History {
 }
 
 fn cpu(millicores: u64) -> Figures {
-    [Some(millicores), None, None, None, None, None, None]
+    [Some(millicores), None, None, None, None, None, None, Some(2 * millicores)]
 }
 
 fn record(history: &mut History, minutes: Range<u64>) {

@@ -44,6 +44,7 @@ fn figures(earlier: Option<&Reading>, later: &Reading, elapsed_ms: u64) -> Figur
         .filter(|earlier| earlier.process == later.process && (1..=INTERVAL_MAX_MS).contains(&elapsed_ms));
     let per_second = |increase: u64| increase.saturating_mul(1000) / elapsed_ms;
     let cpu_ms = earlier.and_then(|earlier| later.cpu_ms?.checked_sub(earlier.cpu_ms?));
+    let wait_ms = earlier.and_then(|earlier| later.cpu_wait_ms?.checked_sub(earlier.cpu_wait_ms?));
     let (read, written) = earlier.and_then(|earlier| increase(&earlier.disks, &later.disks)).unzip();
     let (received, sent) =
         earlier.and_then(|earlier| increase(&earlier.interfaces, &later.interfaces)).unzip();
@@ -55,6 +56,7 @@ fn figures(earlier: Option<&Reading>, later: &Reading, elapsed_ms: u64) -> Figur
         written.map(per_second),
         received.map(per_second),
         sent.map(per_second),
+        wait_ms.map(per_second),
     ]
 }
 
@@ -77,7 +79,7 @@ mod tests {
 
     use super::*;
 
-    const LEVELS_ONLY: Figures = [None, Some(64), Some(32), None, None, None, None];
+    const LEVELS_ONLY: Figures = [None, Some(64), Some(32), None, None, None, None, None];
 
     fn traffic(device: &str, bytes: u64) -> Traffic {
         Traffic { device: device.to_owned(), in_bytes: bytes, out_bytes: 2 * bytes }
@@ -87,6 +89,7 @@ mod tests {
         Reading {
             process: Some(ProcessId { pid, start_ticks: 1 }),
             cpu_ms: Some(count),
+            cpu_wait_ms: Some(count / 2),
             memory_bytes: Some(64),
             disk_used_bytes: Some(32),
             disks: vec![traffic("", 10 * count)],
@@ -96,7 +99,7 @@ mod tests {
 
     #[test]
     fn rates_are_per_second() {
-        let expected = [500, 64, 32, 5000, 10_000, 1500, 3000].map(Some);
+        let expected = [500, 64, 32, 5000, 10_000, 1500, 3000, 250].map(Some);
         assert_eq!(figures(Some(&reading(1, 1000)), &reading(1, 3500), 5000), expected);
     }
 

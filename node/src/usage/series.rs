@@ -9,7 +9,7 @@ pub const HOST: Subject = 0;
 
 /// The figures of one subject, indexed by the constants below. A figure that was not measured is none.
 pub type Figures = [Option<u64>; FIGURES];
-pub const FIGURES: usize = 7;
+pub const FIGURES: usize = 8;
 pub const CPU_MILLICORES: usize = 0;
 pub const MEMORY_BYTES: usize = 1;
 pub const DISK_USED_BYTES: usize = 2;
@@ -17,6 +17,7 @@ pub const READ_BYTES_PER_S: usize = 3;
 pub const WRITE_BYTES_PER_S: usize = 4;
 pub const RECEIVE_BYTES_PER_S: usize = 5;
 pub const TRANSMIT_BYTES_PER_S: usize = 6;
+pub const CPU_WAIT_MILLICORES: usize = 7;
 
 /// The average figures of an interval.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -87,7 +88,7 @@ mod tests {
     use super::*;
 
     fn point(minute: u64, weight: u64, cpu: Option<u64>) -> Point {
-        Point { minute, weight, figures: [cpu, None, None, None, None, None, None] }
+        Point { minute, weight, figures: [cpu, None, None, None, None, None, None, None] }
     }
 
     #[test]

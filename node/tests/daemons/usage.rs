@@ -5,8 +5,9 @@ use std::io::Write;
 use holm_testing::skip;
 use holm_vmm::test_guest;
 use hyper::Method;
-use nix::sched::{CloneFlags, unshare};
+use nix::sched::{CloneFlags, CpuSet, sched_getcpu, sched_setaffinity, unshare};
 use nix::sys::signal::Signal;
+use nix::unistd::Pid;
 use serde_json::{Value, json};
 
 use crate::cells::{listed, top_with_cells, until_listed, vm};
@@ -182,16 +183,13 @@ async fn top_forwards_a_single_vm_and_names_the_cell_in_lists() {
     assert_eq!(usage["reason"], "run `holm vm top` in cell `berlin`, or `holm vm show NAME` here");
 }
 
-#[tokio::test]
-async fn real_guest_is_measured_by_a_later_daemon() {
-    if let Some(why) = missing() {
-        return skip("real_guest_is_measured_by_a_later_daemon", why);
-    }
+/// A node with the flavor `tiny` and the image `guest`.
+async fn real_node() -> (tempfile::TempDir, Daemon) {
     disk::enter_namespace();
     unshare(CloneFlags::CLONE_NEWNET).expect("root may have a network of its own");
     ip("link set lo up");
     let scratch = tempfile::tempdir().expect("temporary directory");
-    let mut daemon = Daemon::first_real(&scratch.path().join("holmd"), |_| {}).await;
+    let daemon = Daemon::first_real(&scratch.path().join("holmd"), |_| {}).await;
     daemon
         .post("/v1/flavors", json!({"name": "tiny", "vcpus": 1, "memory_mib": 16, "disk_gib": 1}))
         .await
@@ -199,6 +197,51 @@ async fn real_guest_is_measured_by_a_later_daemon() {
     // This guest keeps its CPU busy.
     let kernel = test_guest::elf(test_guest::Variant::Echo);
     daemon.send(Method::POST, "/v1/images?name=guest&kind=kernel", &[], kernel.into()).await.expect(201);
+    (scratch, daemon)
+}
+
+#[tokio::test]
+async fn guests_that_share_one_cpu_wait() {
+    if let Some(why) = missing() {
+        return skip("guests_that_share_one_cpu_wait", why);
+    }
+    if !std::path::Path::new("/proc/self/schedstat").exists() {
+        return skip("guests_that_share_one_cpu_wait", "the kernel has no schedstat");
+    }
+    let (_scratch, daemon) = real_node().await;
+    let mut cpu = CpuSet::new();
+    cpu.set(sched_getcpu().unwrap()).unwrap();
+    for name in ["web", "rival"] {
+        daemon.post("/v1/vms", json!({"name": name, "flavor": "tiny", "image": "guest"})).await.expect(202);
+        let vm = daemon.until_status(name, "ACTIVE").await;
+        let record = daemon.data_dir().join("vms").join(vm["id"].as_str().unwrap()).join("shim.json");
+        let record: Value = serde_json::from_slice(&std::fs::read(record).unwrap()).unwrap();
+        for thread in std::fs::read_dir(format!("/proc/{}/task", record["vmm"]["pid"])).unwrap().flatten() {
+            if std::fs::read(thread.path().join("comm")).is_ok_and(|name| name == b"vcpu0\n") {
+                let id = thread.file_name().to_string_lossy().parse().unwrap();
+                sched_setaffinity(Pid::from_raw(id), &cpu).unwrap();
+            }
+        }
+    }
+    // This guest never sleeps, so it waits whenever it does not run.
+    let is_starved = async |daemon: &Daemon| {
+        let usage = daemon.get("/v1/vms/web/usage").await.json;
+        let (busy, waiting) = (usage["cpu_percent"].as_f64()?, usage["cpu_wait_percent"].as_f64()?);
+        (waiting > 40.0 && (75.0..125.0).contains(&(busy + waiting))).then_some(())
+    };
+    daemon.until("the guest waits half of the time", is_starved).await;
+    assert!(known(&history(&daemon, "vms/web", "").await["cpu_wait_cores"]).iter().any(|cores| *cores > 0.1));
+    let text = metrics(&daemon).await;
+    let line = text.lines().find(|line| line.starts_with("holm_vm_cpu_wait_seconds_total{vm=\"web\""));
+    assert!(line.and_then(|line| line.rsplit_once(' ')?.1.parse::<f64>().ok()) > Some(0.3), "{text}");
+}
+
+#[tokio::test]
+async fn real_guest_is_measured_by_a_later_daemon() {
+    if let Some(why) = missing() {
+        return skip("real_guest_is_measured_by_a_later_daemon", why);
+    }
+    let (_scratch, mut daemon) = real_node().await;
     daemon.post("/v1/vms", json!({"name": "web", "flavor": "tiny", "image": "guest"})).await.expect(202);
     let id = daemon.until_status("web", "ACTIVE").await["id"].as_str().expect("an id").to_owned();
     daemon.kill();

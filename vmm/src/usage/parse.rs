@@ -32,6 +32,18 @@ pub fn process_io(text: &str) -> Option<Traffic> {
     Some(Traffic { device: String::new(), in_bytes, out_bytes })
 }
 
+/// Whether a thread's `comm` is the name that Cloud Hypervisor gives a vCPU.
+pub fn is_vcpu(name: &str) -> bool {
+    name.trim_end().strip_prefix("vcpu").is_some_and(|number| number.parse::<u32>().is_ok())
+}
+
+/// The time on a run queue in a thread's `schedstat`. A kernel that does not count it reports no time slices.
+pub fn waited_ns(text: &str) -> Option<u64> {
+    let fields: Vec<&str> = text.split_ascii_whitespace().collect();
+    let (waited_ns, time_slices) = (number(&fields, 1)?, number(&fields, 2)?);
+    (time_slices > 0).then_some(waited_ns)
+}
+
 /// The private memory in `/proc/PID/status`, if that is the process of a screen.
 pub fn screen_bytes(text: &str) -> Option<u64> {
     let is_screen = text.split_ascii_whitespace().nth(1)?.as_bytes() == PROCESS_NAME.to_bytes();

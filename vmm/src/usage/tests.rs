@@ -54,6 +54,11 @@ impl Host {
         self.write(&format!("proc/{pid}/stat"), &stat);
     }
 
+    fn write_thread(&self, id: u32, name: &str, waited_ms: u64) {
+        self.write(&format!("proc/40/task/{id}/comm"), &format!("{name}\n"));
+        self.write(&format!("proc/40/task/{id}/schedstat"), &format!("77 {waited_ms}000000 3\n"));
+    }
+
     fn vm(&mut self) -> Reading {
         self.reader.read(&[(VM, Vec::new())]).vms.remove(&VM).unwrap()
     }
@@ -78,6 +83,7 @@ fn vm_is_read_from_the_view_of_its_guest() {
     let expected = Reading {
         process: Some(ProcessId { pid: 40, start_ticks: 900 }),
         cpu_ms: Some(2000),
+        cpu_wait_ms: None,
         memory_bytes: Some(1 << 20),
         disk_used_bytes: Some(0),
         disks: traffic("", 4096, 8192),
@@ -141,4 +147,31 @@ fn host_counts_only_physical_devices() {
     assert_eq!((host.cpu_ms, host_size.cpus), (Some(1600), Some(2)));
     assert_eq!((host.memory_bytes, host_size.memory_bytes), (Some(3 << 20), Some(4 << 20)));
     assert_eq!((host.disks, host.interfaces), (traffic("sda", 1024, 2048), traffic("eth0", 10, 20)));
+}
+
+#[test]
+fn wait_grows_while_vcpus_come_and_go() {
+    let mut host = Host::new();
+    host.write_thread(41, "vcpu0", 500);
+    host.write_thread(42, "vmm", 0);
+    assert_eq!(host.vm().cpu_wait_ms, Some(0));
+    host.write_thread(41, "vcpu0", 600);
+    host.write_thread(42, "vcpu1", 20);
+    host.write_thread(43, "_disk0_q0", 9000);
+    assert_eq!(host.vm().cpu_wait_ms, Some(120), "a new thread has taken its name");
+    std::fs::remove_dir_all(host.dir.path().join("proc/40/task")).unwrap();
+    host.write_thread(44, "vcpu0", 3);
+    assert_eq!(host.vm().cpu_wait_ms, Some(123), "the guest has rebooted");
+}
+
+#[test]
+fn wait_is_unknown_unless_all_vcpus_are_measured() {
+    let mut host = Host::new();
+    host.write_thread(40, "vmm", 5);
+    assert_eq!(host.vm().cpu_wait_ms, None, "there is no vCPU");
+    host.write_thread(41, "vcpu0", 5);
+    host.write("proc/40/task/42/comm", "vcpu1\n");
+    assert_eq!(host.vm().cpu_wait_ms, None, "the file is missing");
+    host.write("proc/40/task/42/schedstat", "0 0 0\n");
+    assert_eq!(host.vm().cpu_wait_ms, None, "the kernel does not count");
 }

@@ -54,6 +54,7 @@ async fn read(cx: &Context, typed: &Top) -> Result<Vec<VmUsage>, Error> {
 fn figure(usage: &Usage, sort: Sort) -> Option<u64> {
     match sort {
         Sort::Cpu => usage.cpu_cores.map(|cores| (cores * 1000.0).round() as u64),
+        Sort::Wait => usage.cpu_wait_percent.map(|percent| (percent * 10.0).round() as u64),
         Sort::Memory => usage.memory_bytes,
         Sort::Disk => usage.disk_used_bytes,
         Sort::Io => Some(usage.disk_read_bytes_per_s? + usage.disk_write_bytes_per_s?),

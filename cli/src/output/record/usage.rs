@@ -35,8 +35,10 @@ impl<R: Record> Record for WithUsage<R> {
 }
 
 impl Record for VmUsage {
-    const COLUMNS: &'static [&'static str] =
-        &["NAME", "NODE", "STATE", "CORES", "CPU", "MEMORY", "DISK", "READ/S", "WRITE/S", "RX/S", "TX/S"];
+    const COLUMNS: &'static [&'static str] = &[
+        "NAME", "NODE", "STATE", "CORES", "CPU", "MEMORY", "DISK", "READ/S", "WRITE/S", "RX/S", "TX/S",
+        "WAIT",
+    ];
     const SPARE: &'static [&'static str] = &["CORES", "NODE", "DISK", "STATE"];
 
     fn name(&self) -> String {
@@ -50,7 +52,7 @@ impl Record for VmUsage {
             self.node.clone().unwrap_or_default(),
             state(of.state).to_owned(),
             cores(of.cpu_cores),
-            of.cpu_percent.map(|percent| format!("{percent:.1}%")).unwrap_or_default(),
+            percentage(of.cpu_percent),
         ];
         let amounts = [
             of.memory_bytes,
@@ -61,6 +63,7 @@ impl Record for VmUsage {
             of.network_transmit_bytes_per_s,
         ];
         row.extend(amounts.map(bytes));
+        row.push(percentage(of.cpu_wait_percent));
         row
     }
 
@@ -78,7 +81,7 @@ impl Record for VmUsage {
 
 impl Record for UsageHistory {
     const COLUMNS: &'static [&'static str] =
-        &["TIME (UTC)", "CORES", "MEMORY", "DISK", "READ/S", "WRITE/S", "RX/S", "TX/S"];
+        &["TIME (UTC)", "CORES", "MEMORY", "DISK", "READ/S", "WRITE/S", "RX/S", "TX/S", "WAITING"];
 
     fn name(&self) -> String {
         self.node.clone()
@@ -116,6 +119,7 @@ fn interval(history: &UsageHistory, at: usize) -> Vec<String> {
     let time = history.times_s.get(at).map(|time_s| minute(*time_s)).unwrap_or_default();
     let mut row = vec![time, cores(history.cpu_cores.get(at).copied().flatten())];
     row.extend(amounts.map(|column| bytes(column.get(at).copied().flatten())));
+    row.push(cores(history.cpu_wait_cores.get(at).copied().flatten()));
     row
 }
 
@@ -139,6 +143,7 @@ fn section(usage: &Usage) -> String {
             "CPU",
             cpu.map(|(percent, cpus)| format!("{percent:.1}% of {}", text::count(cpus as usize, "CPU"))),
         ),
+        optional("CPU wait", usage.cpu_wait_percent.map(|percent| format!("{percent:.1}% of the time"))),
         optional("Memory", of(usage.memory_bytes, usage.memory_total_bytes)),
         optional("Disk space", of(usage.disk_used_bytes, usage.disk_total_bytes.filter(|total| *total > 0))),
         optional(
@@ -172,6 +177,10 @@ fn state(state: UsageState) -> &'static str {
         UsageState::Unsupported => "unsupported",
         UsageState::Unavailable => "unavailable",
     }
+}
+
+fn percentage(percent: Option<f64>) -> String {
+    percent.map(|percent| format!("{percent:.1}%")).unwrap_or_default()
 }
 
 fn cores(cores: Option<f64>) -> String {

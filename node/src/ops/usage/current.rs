@@ -156,11 +156,12 @@ fn pending() -> Usage {
 }
 
 fn measured(sample: &Sample, figures: &Figures) -> Usage {
-    let cpu_cores = cores(figures);
+    let cpu_cores = cores(figures[series::CPU_MILLICORES]);
     let base = cpu_cores.map_or_else(pending, |_| Usage { state: UsageState::Measured, ..Usage::default() });
     Usage {
         measured_at: Some(timestamp(sample.at)),
         cpu_cores,
+        cpu_wait_cores: cores(figures[series::CPU_WAIT_MILLICORES]),
         memory_bytes: figures[series::MEMORY_BYTES],
         disk_used_bytes: figures[series::DISK_USED_BYTES],
         disk_read_bytes_per_s: figures[series::READ_BYTES_PER_S],
@@ -171,8 +172,8 @@ fn measured(sample: &Sample, figures: &Figures) -> Usage {
     }
 }
 
-pub(super) fn cores(figures: &Figures) -> Option<f64> {
-    figures[series::CPU_MILLICORES].map(|millicores| millicores as f64 / 1000.0)
+pub(super) fn cores(millicores: Option<u64>) -> Option<f64> {
+    millicores.map(|millicores| millicores as f64 / 1000.0)
 }
 
 fn sized(
@@ -183,5 +184,6 @@ fn sized(
 ) -> Usage {
     let percent = |(cores, cpus): (f64, u32)| (cores * 1000.0 / f64::from(cpus.max(1))).round() / 10.0;
     let cpu_percent = usage.cpu_cores.zip(cpus).map(percent);
-    Usage { cpu_percent, cpus, memory_total_bytes, disk_total_bytes, ..usage }
+    let cpu_wait_percent = usage.cpu_wait_cores.zip(cpus).map(percent);
+    Usage { cpu_percent, cpu_wait_percent, cpus, memory_total_bytes, disk_total_bytes, ..usage }
 }

@@ -27,8 +27,12 @@ interface ChartSpec {
 const cores = (value: number): string => `${Number(value.toFixed(2))} ${value === 1 ? 'core' : 'cores'}`;
 const rate = (value: number): string => `${bytes(value)}/s`;
 
+const CPU_CHARTS: Record<'vm' | 'node', ChartSpec> = {
+  vm: { title: 'CPU', figures: { Busy: 'cpu_cores', Waiting: 'cpu_wait_cores' }, format: cores },
+  node: { title: 'CPU', figures: { Busy: 'cpu_cores' }, format: cores },
+};
+
 const CHARTS: ChartSpec[] = [
-  { title: 'CPU', figures: { Busy: 'cpu_cores' }, format: cores },
   { title: 'Memory', figures: { Used: 'memory_bytes' }, format: bytes },
   { title: 'Disk I/O', figures: { Read: 'disk_read_bytes_per_s', Written: 'disk_write_bytes_per_s' }, format: rate },
   {
@@ -75,7 +79,7 @@ export function UsageCharts({ of, id }: { of: 'vm' | 'node'; id: string }): VNod
             <>
               {history.warnings.length > 0 && <Callout tone="warn" text={history.warnings} />}
               <div class="columns">
-                {CHARTS.map((chart) => (
+                {[CPU_CHARTS[of], ...CHARTS].map((chart) => (
                   <Chart key={chart.title} chart={chart} history={history} />
                 ))}
               </div>
@@ -90,9 +94,10 @@ export function UsageCharts({ of, id }: { of: 'vm' | 'node'; id: string }): VNod
 function Chart({ chart: { title, figures, format }, history }: { chart: ChartSpec; history: UsageHistory }): VNode {
   const element = useRef<HTMLDivElement>(null);
   const [plot, setPlot] = useState<Plot | 'failed'>();
-  const data: PlotData = [history.times_s, ...Object.values(figures).map((figure) => history[figure])];
+  const column = (figure: Figure): (number | null)[] => history[figure] ?? history.times_s.map(() => null);
+  const data: PlotData = [history.times_s, ...Object.values(figures).map(column)];
   const latest = Object.entries(figures).flatMap(([label, figure]) => {
-    const value = history[figure].findLast((one) => one !== null);
+    const value = column(figure).findLast((one) => one !== null);
     return typeof value === 'number' ? `${label} ${format(value)}` : [];
   });
 

@@ -36,9 +36,11 @@ export function UsageStats({ vm }: { vm: Vm }): VNode {
       <Stat label={label} figure={size} />
     );
   const [received, sent] = [usage?.network_receive_bytes_per_s, usage?.network_transmit_bytes_per_s];
+  const waitPercent = Math.round(usage?.cpu_wait_percent ?? 0);
+  const cpus = count(vcpus, 'vCPU') + (waitPercent > 0 ? `, ${waitPercent}% waiting` : '');
   return (
     <dl class="stats">
-      {stat('CPU', count(vcpus, 'vCPU'), usage?.cpu_percent, 100, (percent) => `${Math.round(percent)}%`)}
+      {stat('CPU', cpus, usage?.cpu_percent, 100, (percent) => `${Math.round(percent)}%`)}
       {stat('Memory', mebibytes(memory_mib), usage?.memory_bytes, memory_mib * 2 ** 20, bytes)}
       {stat(
         'Root disk',

@@ -1,5 +1,5 @@
 //! The metrics about the resource use of this host and its VMs. Counters are the kernel's own, one per device, so they
-//! continue across a restart of the daemon.
+//! continue across a restart of the daemon. Only the wait of vCPUs begins again at zero.
 
 use std::fmt::Display;
 
@@ -17,8 +17,16 @@ enum Value {
     PerDevice(fn(&Reading) -> &[Traffic], fn(&Traffic) -> u64),
 }
 
-/// The end of each name, its help and its value.
-const FAMILIES: [(&str, &str, Value); 7] = [
+/// The end of a name, its help and its value.
+type Family = (&'static str, &'static str, Value);
+
+const CPU_WAIT: Family = (
+    "cpu_wait_seconds_total",
+    "Time that the vCPUs waited for the host's CPUs.",
+    Value::Seconds(|of| of.cpu_wait_ms),
+);
+/// The families of both VMs and nodes.
+const FAMILIES: [Family; 7] = [
     ("cpu_seconds_total", "Busy time of the host's CPUs.", Value::Seconds(|of| of.cpu_ms)),
     ("memory_bytes", "Host memory in use.", Value::Bytes(|of| of.memory_bytes)),
     ("disk_used_bytes", "Occupied disk space.", Value::Bytes(|of| of.disk_used_bytes)),
@@ -53,7 +61,8 @@ pub fn render(text: &mut Text, app: &App) {
         text.sample("holm_vm_info", &[&labels[..], &info].concat(), 1);
         vms.extend(sample.as_ref().and_then(|sample| sample.readings.vms.get(&vm.id)).map(|of| (labels, of)));
     }
-    families(text, "holm_vm", &vms);
+    families(text, "holm_vm", &FAMILIES, &vms);
+    families(text, "holm_vm", &[CPU_WAIT], &vms);
     let Some(sample) = &sample else { return };
     let labels: Labels<'_> = vec![("node", &node.name)];
     let size = sample.readings.host_size;
@@ -65,11 +74,11 @@ pub fn render(text: &mut Text, app: &App) {
         text.family(name, "gauge", help);
         value.into_iter().for_each(|value| text.sample(name, &labels, value));
     }
-    families(text, "holm_node", &[(labels, &sample.readings.host)]);
+    families(text, "holm_node", &FAMILIES, &[(labels, &sample.readings.host)]);
 }
 
-fn families(text: &mut Text, prefix: &str, readings: &[(Labels<'_>, &Reading)]) {
-    for (name, help, value) in &FAMILIES {
+fn families(text: &mut Text, prefix: &str, all: &[Family], readings: &[(Labels<'_>, &Reading)]) {
+    for (name, help, value) in all {
         let name = &format!("{prefix}_{name}");
         text.family(name, if matches!(value, Value::Bytes(_)) { "gauge" } else { "counter" }, help);
         for (labels, reading) in readings {
