@@ -8,6 +8,7 @@ pub mod boot_test;
 mod departure;
 pub mod firmware;
 mod freeze;
+mod head_start;
 mod host_devices;
 mod hotplug;
 mod interfaces;
@@ -29,6 +30,7 @@ mod start;
 mod stop;
 mod watch;
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -77,6 +79,7 @@ pub struct CloudHypervisor {
     watches: Arc<watch::Watches>,
     pause_recovery: pause_recovery::PauseRecovery,
     departures: Arc<departure::Departures>,
+    head_starts: Arc<Mutex<BTreeMap<VmId, head_start::HeadStart>>>,
     changes: Arc<Mutex<Option<mpsc::UnboundedReceiver<VmId>>>>,
 }
 
@@ -134,6 +137,7 @@ impl CloudHypervisor {
             boot_id: host::boot_id().map_err(NewError::BootId)?,
             finder: Arc::default(),
             departures: Arc::default(),
+            head_starts: Arc::default(),
             pause_recovery: pause_recovery::PauseRecovery::new(sender.clone()),
             watches: Arc::new(watch::Watches::new(sender)),
             changes: Arc::new(Mutex::new(Some(receiver))),
@@ -171,6 +175,7 @@ impl CloudHypervisor {
         }
         let _ = std::fs::remove_dir_all(sockets::relay_dir(&self.run_dir(vm)));
         self.departures.forget(vm);
+        self.head_starts.lock().remove(&vm);
         cgroup::remove_of(&vm.to_string());
     }
 }

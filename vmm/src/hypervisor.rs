@@ -46,7 +46,8 @@ pub trait Hypervisor: Send + Sync + 'static {
     fn start(&self, spec: StartSpec) -> BoxFuture<'_, Result<(), Error>>;
 
     /// Begins the epoch and creates the root disk of a VM that has no directory here, so that the caller can prepare the
-    /// network meanwhile. This call is optional. A failure is reported by the [`start`](Self::start) that follows.
+    /// network meanwhile. This call is optional. The [`start`](Self::start) that follows waits for a small disk, and reports
+    /// any failure.
     fn prepare_disk(&self, disk: NewRootDisk) -> BoxFuture<'_, ()>;
 
     /// Ends the run; answers when the VMM is gone. Graceful: power button, wait, then power off.

@@ -17,6 +17,7 @@ mod control;
 mod ending;
 mod forward;
 mod freeze;
+pub(crate) mod gate;
 mod lease_guard;
 mod log_writer;
 mod migration;
@@ -40,6 +41,7 @@ use std::os::unix::net::UnixListener;
 use std::path::Path;
 
 use self::cgroup::{Fork, Group};
+use self::gate::Gate;
 use self::setup::Args;
 use crate::durable;
 use crate::vm_dir::{SharedLock, VmDir};
@@ -110,6 +112,7 @@ struct ShimResources {
     control: UnixListener,
     console: UnixListener,
     run_dir: std::path::PathBuf,
+    gate: Option<Gate>,
 }
 
 /// Starts the shim for one run of one VM; `args` are those after the subcommand. The process that calls
@@ -131,6 +134,8 @@ pub fn main(args: impl IntoIterator<Item = OsString>) -> ! {
 
 /// Takes the VM's lock, checks that this run may begin, and binds the sockets.
 fn prepare(args: Args) -> Result<ShimResources, Refusal> {
+    let gate = args.is_gated.then(Gate::on_stdin).transpose()?;
+    gate.iter().try_for_each(Gate::pass)?;
     let dir = VmDir::at(args.dir);
     let unreadable = |e: std::io::Error| format!("cannot use {}: {e}", dir.path().display());
     let lock = dir
@@ -180,6 +185,7 @@ fn prepare(args: Args) -> Result<ShimResources, Refusal> {
         console: bind(CONSOLE_SOCKET)?,
         dir,
         run_dir,
+        gate,
     })
 }
 

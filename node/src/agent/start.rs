@@ -14,6 +14,7 @@ use holm_raft::Published;
 use holm_vmm::hypervisor::{Boot, Error, NewRootDisk, Nic};
 use holm_vmm::lease::Lease;
 use holm_wording::Worded;
+use tokio::sync::SemaphorePermit;
 
 use super::executor::{Executor, Failure, RetryState, wanted};
 use super::hardware_interfaces::lack_note;
@@ -190,7 +191,9 @@ impl Executor {
         let is_multi_queue =
             state.vms.get(&vm).is_some_and(|vm| guest_hardware::has_multi_queue_nics(state, vm));
         let networks = self.app.networks.ensure(state.ports_of(vm), vm, is_multi_queue);
-        let (interfaces, ()) = tokio::join!(networks, self.prepare_disk(state, vm, epoch, run, &boots.own));
+        let (interfaces, permit) =
+            tokio::join!(networks, self.prepare_disk(state, vm, epoch, run, &boots.own));
+        drop(permit);
         let Interfaces { nics, lacks } = interfaces.map_err(Error::NotYet)?;
         self.try_start(vm, epoch, run, boots, nics).await?;
         if let Some(why) = lacks {
@@ -203,20 +206,25 @@ impl Executor {
     }
 
     /// Creates the root disk of a new VM while its network is prepared. A VM that needs a lease has no directory until
-    /// [`permission`](Self::permission) allows it to start.
-    async fn prepare_disk(&self, state: &State, vm: VmId, epoch: Epoch, run: u64, boot: &Boot) {
-        let Some(record) = wanted(state, vm, epoch, run)
-            .filter(|record| !needs_lease(record) && !has_root_disk(state, record))
-        else {
-            return;
-        };
+    /// [`permission`](Self::permission) allows it to start. Returns its permit, because the copy may still run.
+    async fn prepare_disk(
+        &self,
+        state: &State,
+        vm: VmId,
+        epoch: Epoch,
+        run: u64,
+        boot: &Boot,
+    ) -> Option<SemaphorePermit<'_>> {
+        let record = wanted(state, vm, epoch, run)
+            .filter(|record| !needs_lease(record) && !has_root_disk(state, record))?;
         // If all permits are taken, the start creates the disk when its turn comes.
-        let Ok(_permit) = self.starts.try_acquire() else { return };
+        let permit = self.starts.try_acquire().ok()?;
         let (cluster, disk_gib) = (self.app.raft.identity().cluster, record.spec.size.disk_gib);
         self.app
             .hypervisor
             .prepare_disk(NewRootDisk { vm, epoch, cluster, boot: boot.clone(), disk_gib })
             .await;
+        Some(permit)
     }
 
     async fn try_start(

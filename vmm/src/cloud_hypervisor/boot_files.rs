@@ -23,12 +23,21 @@ pub struct Payload {
     pub firmware: Option<PathBuf>,
 }
 
+/// Whether [`prepare`] creates a missing root disk.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum RootDisk {
+    Create,
+    /// Another task is writing it. The caller waits for that, and grants the disk.
+    InProgress,
+}
+
 /// Creates the files that are missing, and grows the disks that are too small, unless they are replicated. Blocks.
 pub fn prepare(
     dir: &VmDir,
     spec: &StartSpec,
     settings: &Settings,
     user: Option<VmmUser>,
+    root_disk: RootDisk,
 ) -> Result<Payload, Error> {
     vm_files::settle_disks(dir)?;
     let payload = match &spec.rescue {
@@ -50,6 +59,10 @@ pub fn prepare(
     if spec.is_replicated {
         require_devices(spec)?;
     } else {
+        vm_files::require_root_disk(dir, spec)?;
+        if root_disk == RootDisk::Create {
+            make_root_disk(dir, &spec.boot, spec.disk_gib)?;
+        }
         provide_plain_disks(dir, spec, settings, user)?;
     }
     if let Some(seed) = spec.seed_disk() {
@@ -97,8 +110,6 @@ fn provide_plain_disks(
     settings: &Settings,
     user: Option<VmmUser>,
 ) -> Result<(), Error> {
-    vm_files::require_root_disk(dir, spec)?;
-    make_root_disk(dir, &spec.boot, spec.disk_gib)?;
     let storage = Storage::new(&settings.vm_dir);
     storage.provide(spec.vm, &spec.hardware())?;
     for volume in &spec.local_volumes {

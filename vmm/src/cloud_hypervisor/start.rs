@@ -2,16 +2,18 @@
 //! shim, waits for its answer. Once the shim runs, the start goes on without the daemon.
 
 use std::path::PathBuf;
+use std::process::Stdio;
 use std::time::Duration;
 
-use holm_model::{ClusterId, Epoch};
+use holm_model::{ClusterId, Epoch, VmId};
+use tokio::process::{Child, Command};
 
-use super::boot_files::{self, Payload};
+use super::boot_files::{self, Payload, RootDisk};
 use super::relay_socket::RelaySocket;
 use super::{CloudHypervisor, firmware, give_up_volumes, host_devices, landlock, screen_rom};
 use crate::durable::{self, Sync};
 use crate::host::{self, VmmUser};
-use crate::hypervisor::{Error, ExitCause, NewRootDisk, StartSpec};
+use crate::hypervisor::{Error, ExitCause, StartSpec};
 use crate::migration::channel::{Offer, failure};
 use crate::shim::client::Connection;
 use crate::shim::protocol::Op;
@@ -27,13 +29,14 @@ use crate::volume_links;
 use crate::{confinement, last_run, seal};
 
 /// A shim detaches and forks within milliseconds; a loaded host may take seconds.
-const SHIM_PATIENCE: Duration = Duration::from_secs(30);
+pub(super) const SHIM_PATIENCE: Duration = Duration::from_secs(30);
 /// A guest with much memory to prefault boots for seconds. Past this the outcome is unknown, and the
 /// observation says what the VMM does not answer.
 const START_PATIENCE: Duration = Duration::from_secs(20);
 
 /// The parts of the host that a run uses.
-struct Host {
+#[derive(Clone)]
+pub(super) struct Host {
     binary: program::Binary,
     vfio_groups: Vec<PathBuf>,
 }
@@ -116,7 +119,12 @@ impl CloudHypervisor {
     }
 
     /// Clears the remains of the previous run, and chooses the user of the VMM.
-    fn begin_run(&self, dir: &VmDir, spec: &StartSpec, host: &Host) -> Result<Option<VmmUser>, Error> {
+    pub(super) fn begin_run(
+        &self,
+        dir: &VmDir,
+        spec: &StartSpec,
+        host: &Host,
+    ) -> Result<Option<VmmUser>, Error> {
         self.enter_epoch(dir, spec)?;
         confinement::revoke(dir, spec.vm)
             .map_err(io_error("cannot end the previous user's access to", dir.path()))?;
@@ -135,20 +143,17 @@ impl CloudHypervisor {
     }
 
     async fn launch(&self, dir: &VmDir, spec: &StartSpec, host: Host) -> Result<(), Error> {
+        let head_start = self.head_starts.lock().remove(&spec.vm);
+        if let Some(head_start) = head_start
+            && Box::pin(self.use_head_start(head_start, spec, &host)).await?
+        {
+            return Ok(());
+        }
         let user = self.begin_run(dir, spec, &host)?;
-        let payload = self.prepare(dir, spec, user).await?;
+        let payload = self.prepare(dir, spec, user, RootDisk::Create).await?;
         // Only the previous `spec.json` lists the volumes that were detached since the previous run.
         give_up_volumes(dir, &spec.hardware().as_hardware()).await;
         self.start_shim(dir, &self.run_spec(dir, spec.clone(), &payload, host, user)).await
-    }
-
-    pub(super) async fn prepare_root_disk(&self, disk: NewRootDisk) {
-        let NewRootDisk { vm, epoch, cluster, boot, disk_gib } = disk;
-        let dir = self.dir(vm);
-        if dir.path().exists() || dir.has_copy() || self.begin_epoch(&dir, epoch, Some(cluster)).is_err() {
-            return;
-        }
-        let _ = crate::task::spawn_blocking(move || boot_files::make_root_disk(&dir, &boot, disk_gib)).await;
     }
 
     /// Whether this very run goes on already, so that only its start is to be awaited.
@@ -174,11 +179,17 @@ impl CloudHypervisor {
 
     /// Links the kernel and makes the disks that the epoch boots from. Existing ones stay: disks are made
     /// once.
-    async fn prepare(&self, dir: &VmDir, spec: &StartSpec, user: Option<VmmUser>) -> Result<Payload, Error> {
+    pub(super) async fn prepare(
+        &self,
+        dir: &VmDir,
+        spec: &StartSpec,
+        user: Option<VmmUser>,
+        root_disk: RootDisk,
+    ) -> Result<Payload, Error> {
         let (dir, spec, settings) = (dir.clone(), spec.clone(), self.settings.clone());
         // If the start is dropped, this task goes on: it ends with a whole disk or none, and spoils no later
         // one.
-        crate::task::spawn_blocking(move || boot_files::prepare(&dir, &spec, &settings, user))
+        crate::task::spawn_blocking(move || boot_files::prepare(&dir, &spec, &settings, user, root_disk))
             .await
             .map_err(|e| Error::Unknown(format!("the creation of the disk was interrupted: {e}")))?
     }
@@ -193,14 +204,19 @@ impl CloudHypervisor {
     }
 
     /// Marks the directory with the new epoch. The disks of an older epoch must be gone.
-    fn begin_epoch(&self, dir: &VmDir, epoch: Epoch, cluster: Option<ClusterId>) -> Result<(), Error> {
+    pub(super) fn begin_epoch(
+        &self,
+        dir: &VmDir,
+        epoch: Epoch,
+        cluster: Option<ClusterId>,
+    ) -> Result<(), Error> {
         dir.create().map_err(io_error("cannot create", dir.path()))?;
         let _lock = vm_files::lock_stopped(dir)?;
         vm_files::clear_for_new_epoch(dir)?;
         dir.begin_epoch(epoch, cluster).map_err(io_error("cannot write the epoch of", dir.path()))
     }
 
-    fn run_spec(
+    pub(super) fn run_spec(
         &self,
         dir: &VmDir,
         spec: StartSpec,
@@ -231,28 +247,17 @@ impl CloudHypervisor {
     async fn start_shim(&self, dir: &VmDir, run: &RunSpec) -> Result<(), Error> {
         let path = dir.file("spec.json");
         durable::write_json(&path, run, Sync::Yes).map_err(io_error("cannot write", &path))?;
-        let args = Args { dir: dir.path().to_owned(), run_dir: self.run_dir(run.start.vm) };
-        let mut command = tokio::process::Command::new(&self.settings.shim.exe);
+        let mark = dir.mark_shim_start().map_err(io_error("cannot lock", &path))?;
+        let shim = self.shim_command(run.start.vm, false).stdin(mark).spawn();
+        shim_result(shim.map_err(io_error("cannot start the shim", &self.settings.shim.exe))?).await
+    }
+
+    pub(super) fn shim_command(&self, vm: VmId, is_gated: bool) -> Command {
+        let args = Args { dir: self.dir(vm).path().to_owned(), run_dir: self.run_dir(vm), is_gated };
+        let mut command = Command::new(&self.settings.shim.exe);
+        command.args(&self.settings.shim.args).args(args.to_command_line());
+        command.stdout(Stdio::null()).stderr(Stdio::piped());
         command
-            .args(&self.settings.shim.args)
-            .args(args.to_command_line())
-            .stdin(dir.mark_shim_start().map_err(io_error("cannot lock", &path))?);
-        let output = tokio::time::timeout(SHIM_PATIENCE, command.output())
-            .await
-            .map_err(|_| Error::Unknown("the shim did not start in time".to_owned()))?
-            .map_err(io_error("cannot start the shim", &self.settings.shim.exe))?;
-        if output.status.success() {
-            return Ok(());
-        }
-        let said = String::from_utf8_lossy(&output.stderr);
-        let said = said.trim();
-        Err(match output.status.code() {
-            Some(EXIT_NO_LEASE) => Error::NoLease(said.to_owned()),
-            Some(EXIT_BUSY) => Error::Unknown(said.to_owned()),
-            Some(EXIT_NOT_YET) => Error::NotYet(said.to_owned()),
-            _ if said.is_empty() => Error::BuildFailed(format!("the shim did not start ({})", output.status)),
-            _ => Error::BuildFailed(said.to_owned()),
-        })
     }
 
     /// Waits until the guest runs, or the run has ended.
@@ -289,6 +294,26 @@ impl CloudHypervisor {
             }
         }
     }
+}
+
+/// Waits until the shim has begun its run and detached, or has refused it.
+pub(super) async fn shim_result(shim: Child) -> Result<(), Error> {
+    let output = tokio::time::timeout(SHIM_PATIENCE, shim.wait_with_output())
+        .await
+        .map_err(|_| Error::Unknown("the shim did not start in time".to_owned()))?
+        .map_err(|error| Error::Unknown(format!("cannot wait for the shim: {error}")))?;
+    if output.status.success() {
+        return Ok(());
+    }
+    let said = String::from_utf8_lossy(&output.stderr);
+    let said = said.trim();
+    Err(match output.status.code() {
+        Some(EXIT_NO_LEASE) => Error::NoLease(said.to_owned()),
+        Some(EXIT_BUSY) => Error::Unknown(said.to_owned()),
+        Some(EXIT_NOT_YET) => Error::NotYet(said.to_owned()),
+        _ if said.is_empty() => Error::BuildFailed(format!("the shim did not start ({})", output.status)),
+        _ => Error::BuildFailed(said.to_owned()),
+    })
 }
 
 fn ended_at_start(cause: Option<ExitCause>) -> Result<(), Error> {

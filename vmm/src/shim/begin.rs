@@ -1,6 +1,8 @@
 //! The beginning of a run, in the process just forked: detach from the daemon, write the run down, fork the
 //! log writer and the VMM, and send the VMM the first call. No guest runs before that call, so the shim may
 //! wait for the disk until then; afterwards only the log writer does.
+//!
+//! A shim with a gate forks first, and writes the run down once the daemon lets it pass.
 
 use std::os::fd::AsFd;
 use std::os::unix::net::UnixListener;
@@ -40,7 +42,7 @@ use crate::vmm_process::process::{Launch, Vmm};
 impl Run {
     /// Writes the run down, forks the VMM and sends it the first call. Called in the forked child.
     pub(super) fn begin(prepared: ShimResources, cgroup: Result<PathBuf, String>) -> Result<Self, Refusal> {
-        let ShimResources { dir, mut spec, lock, api, control, console, run_dir } = prepared;
+        let ShimResources { dir, mut spec, lock, api, control, console, run_dir, gate } = prepared;
         setup::detach(&dir.file("shim.log")).map_err(|e| format!("the shim cannot detach: {e}"))?;
         let signals =
             setup::catch_signals().map_err(|e| format!("cannot create a signal descriptor: {e}"))?;
@@ -72,8 +74,9 @@ impl Run {
         dir.reserve_exit();
         // A run that was lost with its host may begin again under the same number.
         dir.clear_exit().map_err(|e| format!("cannot remove exit.json: {e}"))?;
-        // From here on the run counts as begun.
-        dir.set_shim(&record).map_err(|e| format!("cannot write shim.json: {e}"))?;
+        if gate.is_none() {
+            record_run(&dir, &record)?;
+        }
 
         let mut screen = Screen::start(&mut spec, &run_dir);
         let listeners = Listeners { api, console };
@@ -82,7 +85,11 @@ impl Run {
             .and_then(|jail| launch(&dir, &spec, jail, listeners, &lock, &mut lease))
             .and_then(|launched| {
                 record.vmm = Some(process_id(launched.vmm.pid()));
-                tell_of_vmm(&dir, &run_dir, &record, needed.as_ref()).map_err(|why| {
+                let recorded = match &gate {
+                    Some(gate) => gate.pass().and_then(|()| record_run(&dir, &record)),
+                    None => tell_of_vmm(&dir, &run_dir, &record, needed.as_ref()),
+                };
+                recorded.map_err(|why| {
                     // No guest runs in this VMM yet.
                     launched.vmm.signal(libc::SIGKILL);
                     Refusal::Other(why)
@@ -91,7 +98,9 @@ impl Run {
             });
         let LaunchedVmm { log_writer, vmm, console, events, vmm_log } = launched.inspect_err(|refusal| {
             screen.end();
-            record_exit(&dir, &exit_of(&record, refusal.as_exit()));
+            if gate.is_none() {
+                record_exit(&dir, &exit_of(&record, refusal.as_exit()));
+            }
             clean_up(&run_dir, &record);
         })?;
         let control = Control::new(control).map_err(|e| format!("cannot set up the control socket: {e}"))?;
@@ -205,6 +214,11 @@ fn launch(
     .map_err(|error| failed(error) + &vmm_log.last_output())?;
     // The copies of `api` and `events_writer` end here; with them open, a dead VMM would look alive.
     Ok(LaunchedVmm { log_writer, vmm, console, events, vmm_log })
+}
+
+/// From here on the run counts as begun.
+fn record_run(dir: &VmDir, record: &ShimRecord) -> Result<(), String> {
+    dir.set_shim(record).map_err(|e| format!("cannot write shim.json: {e}"))
 }
 
 /// Records for daemon and watchdog which process the VMM is, and which lease it depends on.

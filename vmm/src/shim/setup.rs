@@ -18,17 +18,23 @@ pub struct Args {
     pub dir: PathBuf,
     /// The VM's directory of sockets.
     pub run_dir: PathBuf,
+    /// Whether standard input is the connection of `gate.rs`.
+    pub is_gated: bool,
 }
 
 impl Args {
-    /// Reads `--dir <path> --run-dir <path>`.
+    /// Reads `--dir <path> --run-dir <path> [--gated]`.
     pub fn parse(args: impl IntoIterator<Item = OsString>) -> Result<Self, String> {
         let mut args = args.into_iter();
-        let (mut dir, mut run_dir) = (None, None);
+        let (mut dir, mut run_dir, mut is_gated) = (None, None, false);
         while let Some(name) = args.next() {
             let slot = match name.to_str() {
                 Some("--dir") => &mut dir,
                 Some("--run-dir") => &mut run_dir,
+                Some("--gated") => {
+                    is_gated = true;
+                    continue;
+                }
                 _ => {
                     return Err(format!(
                         "unknown argument {name:?}. This program is started by holmd and is not for manual use"
@@ -38,7 +44,7 @@ impl Args {
             *slot = args.next().map(PathBuf::from);
         }
         match (dir, run_dir) {
-            (Some(dir), Some(run_dir)) => Ok(Self { dir, run_dir }),
+            (Some(dir), Some(run_dir)) => Ok(Self { dir, run_dir, is_gated }),
             _ => Err(
                 "--dir and --run-dir are required. This program is started by holmd and is not for manual \
                  use"
@@ -48,8 +54,11 @@ impl Args {
     }
 
     /// The command line that [`parse`](Self::parse) reads, for the daemon.
-    pub fn to_command_line(&self) -> [OsString; 4] {
-        ["--dir".into(), self.dir.clone().into(), "--run-dir".into(), self.run_dir.clone().into()]
+    pub fn to_command_line(&self) -> Vec<OsString> {
+        let mut words: Vec<OsString> =
+            vec!["--dir".into(), self.dir.clone().into(), "--run-dir".into(), self.run_dir.clone().into()];
+        words.extend(self.is_gated.then(|| OsString::from("--gated")));
+        words
     }
 }
 
@@ -161,7 +170,7 @@ mod tests {
 
     #[test]
     fn arguments_come_back_as_they_were_given() {
-        let args = Args { dir: "/vms/a".into(), run_dir: "/run/holm/a".into() };
+        let args = Args { dir: "/vms/a".into(), run_dir: "/run/holm/a".into(), is_gated: true };
         assert_eq!(Args::parse(args.to_command_line()), Ok(args));
     }
 

@@ -11,7 +11,7 @@ use holm_vmm::hypervisor::{
 use holm_vmm::test_guest::Variant;
 use tokio::io::AsyncWriteExt;
 
-use crate::rig::{Rig, random_vm, read_until};
+use crate::rig::{Rig, random_vm, read_until, until_made};
 
 async fn boots(rig: &Rig, spec: &StartSpec) {
     rig.driver.start(spec.clone()).await.expect("started");
@@ -75,6 +75,7 @@ async fn prepared_disk_is_used_by_the_start_and_never_replaces_another_epoch() {
     let cluster = holm_model::ClusterId(uuid::Uuid::from_u128(5));
     let disk = NewRootDisk { vm: spec.vm, epoch: spec.epoch, cluster, boot: spec.boot.clone(), disk_gib: 1 };
     rig.driver.prepare_disk(disk.clone()).await;
+    until_made(&rig.vm_dir(spec.vm).join("root.img")).await;
     let root = std::fs::File::open(rig.vm_dir(spec.vm).join("root.img")).expect("prepared");
     boots(&rig, &spec).await;
     rig.driver.prepare_disk(NewRootDisk { epoch: holm_model::Epoch(holm_model::Revision(3)), ..disk }).await;

@@ -6,6 +6,7 @@ mod confinement;
 mod console;
 mod disks;
 mod failed_pause;
+mod head_start;
 mod hotplug;
 mod interface_changes;
 mod leases;
