@@ -239,7 +239,7 @@ pub(crate) fn replace_named(name: &str, families: &[Family], tables: &[Table]) -
     for &family in families {
         let there = found.iter().find(|found| found.family == family);
         match tables.iter().find(|table| table.family == family) {
-            Some(table) if there.is_some_and(|there| there.is(table)) => {}
+            Some(table) if there.map_or(Ok(false), |there| there.is(table))? => {}
             Some(table) => messages.extend(table.replace()),
             None if there.is_some() => messages.extend(Table::remove(family, name)),
             None => {}

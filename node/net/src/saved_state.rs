@@ -7,6 +7,7 @@ use std::io::{self, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
 
+use nix::fcntl::{AT_FDCWD, RenameFlags, renameat2};
 use serde::{Deserialize, Serialize};
 
 use crate::desired::DesiredState;
@@ -60,7 +61,11 @@ impl SavedState {
         let (path, new) = (run_dir.join(FILE), run_dir.join("networks.json.new"));
         let mut file = File::options().write(true).create(true).truncate(true).mode(0o600).open(&new)?;
         file.write_all(&serde_json::to_vec(self)?)?;
-        std::fs::rename(new, path)
+        // A rename over a file makes ext4 write to the disk, where a starting VM would wait behind the copy of its image.
+        match renameat2(AT_FDCWD, &new, AT_FDCWD, &path, RenameFlags::RENAME_EXCHANGE) {
+            Ok(()) => std::fs::remove_file(new),
+            Err(_) => std::fs::rename(new, path),
+        }
     }
 }
 
@@ -75,6 +80,7 @@ mod tests {
         assert_eq!(SavedState::read(dir.path(), "one"), nothing);
         let memory =
             SavedState { revision: 7, routing_for_us: ["eth0".to_owned()].into(), ..nothing.clone() };
+        nothing.write(dir.path()).unwrap();
         memory.write(dir.path()).unwrap();
         assert_eq!(SavedState::read(dir.path(), "one"), memory);
         assert_eq!(SavedState::read(dir.path(), "other").revision, 0);

@@ -64,6 +64,14 @@ pub async fn run(app: Shared, settings: Option<Settings>, stop: CancellationToke
         });
         app.networks.publish(Arc::clone(&reconciler.checked));
         if reconciler.has_postponed_work {
+            // The cleanup takes processor time and kernel locks from the start, which ends with a report.
+            tokio::select! {
+                () = stop.cancelled() => {}
+                () = app.networks.requested() => {}
+                () = reconciler.networks.watch_groups().removed() => {}
+                Ok(()) = state.changed() => {}
+                () = tokio::time::sleep(BURST) => {}
+            }
             continue;
         }
         if is_last {

@@ -15,7 +15,6 @@ pub struct ExistingTable {
     pub family: Family,
     pub name: String,
     pub comment: String,
-    pub rules: usize,
 }
 
 /// A connection to nftables.
@@ -121,23 +120,25 @@ impl Nftables {
                 |wanted| attributes::read(body).find(|(kind, _)| *kind == wanted).map(|(_, value)| value);
             if kind == NEW_TABLE && of(1).is_some_and(|found| text(found) == name) {
                 let comment = of(6).and_then(read_comment).unwrap_or_default().to_owned();
-                tables.push(ExistingTable { family, name: name.to_owned(), comment, rules: 0 });
+                tables.push(ExistingTable { family, name: name.to_owned(), comment });
             }
         })?;
-        for table in &mut tables {
-            let of_table = Attributes::default().text(1, name);
-            dump(GET_RULE, table.family as u8, &of_table, |_, _, _| table.rules += 1)?;
-        }
         Ok(tables)
     }
 }
 
 impl ExistingTable {
     /// Whether this is `table`, unchanged as far as a cheap check can tell.
-    pub fn is(&self, table: &Table) -> bool {
-        self.family == table.family
-            && self.comment == table.fingerprint()
-            && self.rules == table.count_rules()
+    ///
+    /// # Errors
+    /// When the kernel does not list its rules.
+    pub fn is(&self, table: &Table) -> io::Result<bool> {
+        if self.family != table.family || self.comment != table.fingerprint() {
+            return Ok(false);
+        }
+        let mut rules = 0;
+        dump(GET_RULE, self.family as u8, &Attributes::default().text(1, &self.name), |_, _, _| rules += 1)?;
+        Ok(rules == table.count_rules())
     }
 }
 
