@@ -26,18 +26,80 @@ const LIMIT: Duration = Duration::from_secs(60);
 const MEMORY_MIB: u64 = 64;
 /// Amount of data in the image, of which each VM gets a copy.
 const IMAGE_BYTES: usize = 16 << 20;
+/// Builds take turns with a new cluster each. Alternating single VMs would give a daemon time to remove its unused network.
+const ROUNDS_PER_TURN: usize = 10;
 
-/// Creates VMs on one node, and starts as many without Holm.
+/// Creates VMs on one node, and starts as many without Holm. The baseline does the same, in turns.
 ///
 /// # Errors
 /// When a VM does not become ACTIVE, or has no network.
-pub fn measure(programs: &Programs, parent: &Path, rounds: usize) -> anyhow::Result<Vec<Measurement>> {
+pub fn measure(
+    programs: &Programs,
+    baseline: Option<&Programs>,
+    parent: &Path,
+    rounds: usize,
+) -> anyhow::Result<Vec<Measurement>> {
+    let (mut ours, mut earlier) = (Times::default(), Times::default());
+    for done in (0..rounds).step_by(ROUNDS_PER_TURN) {
+        let rounds = ROUNDS_PER_TURN.min(rounds - done);
+        take_turn(programs, parent, rounds, &mut ours)?;
+        if let Some(baseline) = baseline {
+            take_turn(baseline, parent, rounds, &mut earlier).context("the baseline")?;
+        }
+    }
+    let mut rows = Vec::new();
+    let median_ms = ours.report("", &mut rows)?;
+    if baseline.is_some() {
+        let ratio = median_ms / earlier.report("baseline, ", &mut rows)?;
+        rows.push(Measurement::number("Holm / baseline, create → ACTIVE", "×", ratio, ""));
+    }
+    Ok(rows)
+}
+
+#[derive(Default)]
+struct Times {
+    holm_ms: Vec<f64>,
+    bare_ms: Vec<f64>,
+}
+
+impl Times {
+    /// Adds the rows of one build, and returns its median.
+    fn report(self, prefix: &str, rows: &mut Vec<Measurement>) -> anyhow::Result<f64> {
+        let holm = Sample::new(self.holm_ms).context("no rounds")?;
+        let bare = Sample::new(self.bare_ms).context("no rounds")?;
+        let ratio = holm.at(0.5) / bare.at(0.5);
+        rows.extend([
+            Measurement::spread(
+                &format!("{prefix}create → ACTIVE with disk, seed and network"),
+                "ms",
+                &holm,
+                "disk of 1 GiB from an image of 16 MiB",
+            ),
+            Measurement::spread(
+                &format!("{prefix}bare Cloud Hypervisor with the same → first guest byte"),
+                "ms",
+                &bare,
+                "devices are there already",
+            ),
+            Measurement::number(
+                &format!("{prefix}create / bare, with disk, seed and network"),
+                "×",
+                ratio,
+                "",
+            ),
+        ]);
+        Ok(holm.at(0.5))
+    }
+}
+
+fn take_turn(programs: &Programs, parent: &Path, rounds: usize, times: &mut Times) -> anyhow::Result<()> {
     // Only this thread and its child processes enter the namespace.
-    let measured = thread::scope(|scope| scope.spawn(|| in_namespace(programs, parent, rounds)).join());
+    let measured =
+        thread::scope(|scope| scope.spawn(move || in_namespace(programs, parent, rounds, times)).join());
     measured.map_err(|_| anyhow::anyhow!("the thread panicked"))?
 }
 
-fn in_namespace(programs: &Programs, parent: &Path, rounds: usize) -> anyhow::Result<Vec<Measurement>> {
+fn in_namespace(programs: &Programs, parent: &Path, rounds: usize, times: &mut Times) -> anyhow::Result<()> {
     unshare(CloneFlags::CLONE_NEWNET).context("cannot make a network namespace: run it as root")?;
     ip(&["link", "set", "lo", "up"])?;
     let cluster = DevCluster::up_with_networks(programs, parent, 1, "cloud-hypervisor")?;
@@ -49,29 +111,11 @@ fn in_namespace(programs: &Programs, parent: &Path, rounds: usize) -> anyhow::Re
     let events = creates::listen(&client)?;
     // The first one also makes the network.
     create(&client, &events, "warm")?;
-    let (mut ours, mut bare) = (Vec::new(), Vec::new());
     for round in 0..rounds {
-        ours.push(create(&client, &events, &format!("devices-{round}"))?.as_secs_f64() * 1e3);
-        bare.push(alone.start()?.as_secs_f64() * 1e3);
+        times.holm_ms.push(create(&client, &events, &format!("devices-{round}"))?.as_secs_f64() * 1e3);
+        times.bare_ms.push(alone.start()?.as_secs_f64() * 1e3);
     }
-    cluster.down()?;
-    let (ours, bare) = (Sample::new(ours).context("no rounds")?, Sample::new(bare).context("no rounds")?);
-    let ratio = ours.at(0.5) / bare.at(0.5);
-    Ok(vec![
-        Measurement::spread(
-            "create → ACTIVE with disk, seed and network",
-            "ms",
-            &ours,
-            "disk of 1 GiB from an image of 16 MiB",
-        ),
-        Measurement::spread(
-            "bare Cloud Hypervisor with the same → first guest byte",
-            "ms",
-            &bare,
-            "devices are there already",
-        ),
-        Measurement::number("create / bare, with disk, seed and network", "×", ratio, ""),
-    ])
+    cluster.down()
 }
 
 /// Time from the request until the VM is ACTIVE. Deletes the VM afterwards.

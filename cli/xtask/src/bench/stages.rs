@@ -78,7 +78,7 @@ impl Stages<'_> {
                 self.on_cluster(1, |it| images::measure(it, extent.image_mib, extent.image_rounds, report))?;
             }
             Part::Tls => measure_tls(&programs?, parent, extent, report)?,
-            Part::Devices => report.add(devices::measure(&programs?, parent, extent.boots)?),
+            Part::Devices => report.add(devices::measure(&programs?, baseline, parent, extent.boots)?),
             Part::Screen => {
                 screen::measure(&programs?, arguments.picture.as_deref(), extent.idle_time / 4, report)?;
             }
