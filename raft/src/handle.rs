@@ -4,8 +4,8 @@
 //! of each request.
 
 use std::net::SocketAddr;
-use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use futures::FutureExt;
@@ -14,7 +14,7 @@ use holm_model::token_expiry::Expiry;
 use holm_model::{Actor, BootId, Command, NodeId, Proposal, Revision, State, Timestamp};
 use holm_trust::Trust;
 use parking_lot::Mutex;
-use tokio::sync::{broadcast, watch};
+use tokio::sync::{broadcast, mpsc, watch};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout};
 
@@ -24,6 +24,7 @@ use crate::host::runtime::Runtime;
 use crate::identity::Identity;
 use crate::leader_write::LeaderRead;
 use crate::leadership::transfer::TransferError;
+use crate::part_watchers::{self, PartWatcher};
 use crate::peers::audited::AuditedCall;
 use crate::peers::rpc::ProposalResult;
 use crate::published::{Committed, ProposeError, Published, RaftStatus, ReadError};
@@ -41,11 +42,18 @@ pub struct Handle {
     tasks: Arc<Mutex<JoinSet<()>>>,
     peer_addr: SocketAddr,
     runtime: Runtime,
+    part_watchers: Arc<OnceLock<mpsc::UnboundedSender<PartWatcher>>>,
 }
 
 impl Handle {
     pub(crate) fn new(core: Arc<Core>, tasks: JoinSet<()>, peer_addr: SocketAddr) -> Self {
-        Self { core, tasks: Arc::new(Mutex::new(tasks)), peer_addr, runtime: Runtime::current() }
+        Self {
+            core,
+            tasks: Arc::new(Mutex::new(tasks)),
+            peer_addr,
+            runtime: Runtime::current(),
+            part_watchers: Arc::default(),
+        }
     }
 
     pub(crate) fn core(&self) -> &Arc<Core> {
@@ -192,17 +200,14 @@ impl Handle {
     /// The applied state, with a notification only when `is_same` denies that a part of it is as before. A task that waits for
     /// images is then not woken by every other write. `is_same` runs at every change, so it must be cheap.
     pub fn watch_part(&self, is_same: fn(&State, &State) -> bool) -> watch::Receiver<Arc<Published>> {
-        let mut all = self.watch();
-        let (part, watcher) = watch::channel(Arc::clone(&all.borrow_and_update()));
-        self.runtime.spawn(async move {
-            while all.changed().await.is_ok() && !part.is_closed() {
-                let now = Arc::clone(&all.borrow_and_update());
-                part.send_if_modified(|latest| {
-                    let before = std::mem::replace(latest, now);
-                    !is_same(&before.state, &latest.state)
-                });
-            }
+        let watchers = self.part_watchers.get_or_init(|| {
+            let (watchers, added) = mpsc::unbounded_channel();
+            self.runtime.spawn(part_watchers::run(self.watch(), added));
+            watchers
         });
+        let (latest, watcher) = watch::channel(self.state());
+        // After the member has stopped, this closes the watcher.
+        let _ = watchers.send(PartWatcher { latest, is_same });
         watcher
     }
 

@@ -22,6 +22,7 @@ mod leader_write;
 mod leadership;
 mod log_clock;
 mod membership;
+mod part_watchers;
 mod peers;
 mod planted;
 mod progress_exchange;

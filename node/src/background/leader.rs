@@ -15,6 +15,8 @@ use crate::host::time_window::{is_known_zone, is_open};
 
 /// Decisions that depend on time are made at least this often.
 const PERIOD: Duration = Duration::from_millis(500);
+/// Shortest time between two passes, unless a change [`is_urgent`]. Other writes of a burst then wake no thread for the controllers.
+const BURST: Duration = Duration::from_millis(20);
 /// A leader that was not scheduled for this long has not heard its nodes: their silence counts from now.
 const STALL_THRESHOLD: Duration = Duration::from_secs(2);
 /// How long a node may take to store an entry, and still count as caught up for most of the time.
@@ -40,6 +42,7 @@ pub async fn run(raft: Handle, stop: CancellationToken) {
 /// Runs the controllers for one term of leadership.
 async fn lead(raft: &Handle, controllers: &[Box<dyn Controller>]) {
     let mut states = raft.watch();
+    let mut urgent = raft.watch_part(|before, now| !is_urgent(before, now));
     let mut status = raft.status();
     let mut began = Instant::now();
     let mut ticked = Instant::now();
@@ -59,6 +62,7 @@ async fn lead(raft: &Handle, controllers: &[Box<dyn Controller>]) {
         }
         ticked = Instant::now();
         states.mark_unchanged();
+        urgent.mark_unchanged();
         let is_due = ticked >= due;
         if is_due {
             due = ticked + PERIOD;
@@ -83,8 +87,13 @@ async fn lead(raft: &Handle, controllers: &[Box<dyn Controller>]) {
         if is_due {
             hand_over(raft).await;
         }
+        let gathered = async {
+            let _ = states.changed().await;
+            tokio::time::sleep_until((ticked + BURST).into()).await;
+        };
         tokio::select! {
-            _ = states.changed() => {}
+            _ = urgent.changed() => {}
+            () = gathered => {}
             () = tokio::time::sleep_until(due.into()) => {}
             lost = status.wait_for(|status| !status.leading) => {
                 let _ = lost;
@@ -92,6 +101,14 @@ async fn lead(raft: &Handle, controllers: &[Box<dyn Controller>]) {
             }
         }
     }
+}
+
+/// Whether a VM or an operation may be waiting for the controllers' next decision.
+fn is_urgent(before: &State, now: &State) -> bool {
+    !(before.vms.ptr_eq(&now.vms)
+        && before.nodes.ptr_eq(&now.nodes)
+        && before.operations.ptr_eq(&now.operations)
+        && before.cells.vms().ptr_eq(now.cells.vms()))
 }
 
 /// The log index that a node must have stored to count as caught up. The end of a busy log would never be reached, and a fixed

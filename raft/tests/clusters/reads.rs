@@ -118,5 +118,10 @@ async fn watcher_of_a_part_has_the_latest_state_and_is_woken_only_by_its_part() 
     assert_eq!(flavors.borrow().state.flavors.len(), 1);
     support::eventually("the other watcher has it too", || images.borrow().state.flavors.len() == 1).await;
     assert!(!images.has_changed().unwrap());
+    drop(flavors);
+    let mut later = node.watch_part(|before, now| before.flavors.ptr_eq(&now.flavors));
+    node.propose(keyed(node, flavor("large", 0)), PATIENCE).await.unwrap();
+    tokio::time::timeout(PATIENCE, later.changed()).await.unwrap().unwrap();
+    assert_eq!(later.borrow().state.flavors.len(), 2);
     cluster.stop_all().await;
 }

@@ -37,7 +37,7 @@ pub const PLANS: &[Plan] = &[
                 "leadership/progress",
                 "leadership/read_barrier",
             ],
-            &["simulated", "leadership/leases/shared"],
+            &["simulated", "part_watchers", "leadership/leases/shared"],
             &["host"],
             &["identity", "snapshot", "peers"],
             &["store", "state_machine"],

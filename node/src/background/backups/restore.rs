@@ -27,7 +27,10 @@ const OUTAGE_LIMIT: Duration = Duration::from_secs(30 * 60);
 
 pub async fn run(app: &Shared) {
     let mut tasks = Supervisor::<OperationId>::new(&app.tasks, Backoff::STANDARD);
-    let (mut states, mut caught_up) = (app.raft.watch(), app.watch_caught_up());
+    let mut states = app
+        .raft
+        .watch_part(|before, now| before.operations.ptr_eq(&now.operations) && before.vms.ptr_eq(&now.vms));
+    let mut caught_up = app.watch_caught_up();
     loop {
         let wanted = if app.caught_up() {
             wanted(&app.raft.state().state, app.raft.node_id())
