@@ -165,7 +165,7 @@ pub struct CreateToken {
 /// The permissions of a token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum Role {
-    /// View everything except tokens, the audit log and backups.
+    /// View everything except tokens, people, the audit log and the data in backups.
     Reader,
     /// Also start, stop and reboot VMs, use consoles and screens, take a few snapshots, and restore from the trash.
     Support,

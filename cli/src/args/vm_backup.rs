@@ -45,6 +45,7 @@ pub struct Restore {
     #[arg(long, value_name = "NAME")]
     pub name: Option<String>,
     /// Overwrite the root disk and the local volumes of the existing VM with one of its own backups. The VM must be off.
+    /// Its current disks move to the trash.
     #[arg(long)]
     pub replace_disk: bool,
     /// Use a backup of the VM with this id. You need this option to choose between VMs that had the same name, or to

@@ -17,6 +17,7 @@ pub struct Restore {
     #[arg(long, value_name = "NAME")]
     pub name: Option<String>,
     /// Overwrite the root disk and the local volumes of the existing VM. The VM must be off, unless you add --stop.
+    /// Its current disks move to the trash.
     #[arg(long)]
     pub replace_disk: bool,
     /// With --replace-disk, shut the VM down first.

@@ -12,7 +12,7 @@ import { choicesOf, SelectField, TextField } from '../widgets/fields';
 import type { Column } from '../widgets/table';
 
 const ROLES: Record<AccessRole, string> = {
-  reader: 'Can view everything except tokens, people and the audit log.',
+  reader: 'Can view everything except tokens, people, the audit log and the data in backups.',
   support: 'Can also start, stop and reboot VMs, use consoles, take a few snapshots, and restore from the trash.',
   operator: 'Can also create, change and delete VMs, images, volumes and networks.',
   administrator: 'Can do everything, including changes to nodes and tokens.',
