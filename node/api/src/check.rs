@@ -45,7 +45,7 @@ pub struct Finding {
     /// Whether the check could not find out. `level` shows whether that fails the check.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub unknown: bool,
-    /// Whether it only describes a feature that is not available.
+    /// Whether it is only advice about speed, or about an optional feature that is not in use.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub tip: bool,
     /// The entry of `GET /v1/problems` that this finding shows. Absent for tips, and for comparisons of the nodes' responses.

@@ -148,7 +148,7 @@ pub fn limits(observed: &Observations) -> Vec<Finding> {
         guest_limits(node).into_iter().for_each(|limit| by_limit.entry(limit).or_default().push(&node.name));
     }
     let finding = |(limit, nodes): (String, Vec<&str>)| {
-        Finding::new("guests", Level::Note, format!("{}: {limit}", listed(&nodes))).into_tip()
+        Finding::new("guests", Level::Note, format!("{}: {limit}", listed(&nodes)))
     };
     by_limit.into_iter().map(finding).collect()
 }

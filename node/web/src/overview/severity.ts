@@ -5,9 +5,10 @@ const CHECKS = ['quorum', 'vms', 'nodes', 'disks', 'leader', 'states', 'backups'
 
 const TONES = ['bad', 'warn', 'info', 'good'] as const;
 
-/** The API reports a warning or an unreachable VM as a note, because it does not fail the check. */
+/** The API reports warnings, unreachable VMs and limits of guests as notes, because they do not fail the check. */
 export function toneOf({ level, check, problem }: Finding): (typeof TONES)[number] {
-  if (level === 'note') return check === 'vms' || problem?.severity === 'warning' ? 'warn' : 'info';
+  if (level === 'note')
+    return check === 'vms' || check === 'guests' || problem?.severity === 'warning' ? 'warn' : 'info';
   return level === 'wrong' ? 'bad' : 'good';
 }
 
