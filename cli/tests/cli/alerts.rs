@@ -84,7 +84,7 @@ fn undelivered_alerts_survive_the_leader_and_arrive_in_one_message() {
     // An attempt that began before the alert must not be the one that succeeds.
     run(&dev, &format!("alert target create ops --replace --webhook {}", hook.url()));
     let events = || run(&dev, "events");
-    until_some("another attempt", || events().split("replaced").nth(1)?.contains("503").then_some(()));
+    until_some("another attempt", || events().split_once("replaced")?.1.contains("503").then_some(()));
     hook.respond_with(200);
     let (notice, alert) = hook.wait("vm-failed", "lost", Firing);
     assert_eq!(alert.description, MARKUP);

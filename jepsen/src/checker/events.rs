@@ -81,6 +81,7 @@ mod tests {
             actor: String::new(),
             message_code: None,
             message_args: None,
+            summary: None,
         };
         let events = events.iter().map(event).collect();
         Stream { node: node.to_owned(), events, at: 9, connections: 1, broken: None }

@@ -98,6 +98,7 @@ mod tests {
             actor: String::new(),
             message_code: None,
             message_args: None,
+            summary: None,
         }
     }
 

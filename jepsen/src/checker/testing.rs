@@ -87,6 +87,7 @@ pub fn event(revision: u64, name: &str, what: &str, message: &str) -> Event {
         actor: String::new(),
         message_code: None,
         message_args: None,
+        summary: None,
     }
 }
 

@@ -22,7 +22,10 @@ pub struct Event {
     pub name: String,
     /// The change as a past participle, such as `created`, `placed` or `deleted`.
     pub what: String,
-    /// A human-readable description, which can be empty.
+    /// The change as a sentence, such as "VM web was created". Absent in the responses of releases up to 0.5.0.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub summary: Option<String>,
+    /// Further details, which can be empty.
     pub message: String,
     /// Stable code of the message. Absent if the text has none.
     #[serde(default, skip_serializing_if = "Option::is_none")]

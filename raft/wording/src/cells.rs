@@ -55,7 +55,8 @@ pub const TEXTS: &[(&str, &str)] = &[
     ("not_a_cell_of_sender", "this cluster is not a cell of the top that sent the request"),
     (
         "records_copied",
-        "projects {projects}, flavors {flavors}, key pairs {keypairs}, access tokens {access_tokens}",
+        "the top shares {projects|count project}, {flavors|count flavor}, {keypairs|count key pair} and \
+         {access_tokens|count access token} with this cell",
     ),
     (
         "loan_without_quota",

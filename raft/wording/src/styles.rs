@@ -37,7 +37,7 @@ fn sentences(items: &[String]) -> String {
     items.first().cloned().into_iter().chain(rest).collect::<Vec<_>>().join(". ")
 }
 
-fn capitalised(text: &str) -> String {
+pub fn capitalised(text: &str) -> String {
     let mut characters = text.chars();
     characters.next().map(|first| first.to_uppercase().chain(characters).collect()).unwrap_or_default()
 }

@@ -1,6 +1,6 @@
 //! The output for an event: a row of a list with its age, or a line of a stream with its time.
 
-use holm_api::Event;
+use holm_api::{Event, EventKind};
 
 use super::{Record, field};
 use crate::in_cell::verbatim;
@@ -21,7 +21,7 @@ impl Record for Event {
             self.kind.to_string(),
             self.name.clone(),
             self.what.clone(),
-            verbatim(&self.message),
+            verbatim(message(self)),
         ]
     }
 
@@ -31,15 +31,22 @@ impl Record for Event {
             field("At", format!("{} ({} ago)", self.at, now.age(&self.at))),
             field("Subject", self.name()),
             field("What", &self.what),
-            field("Message", verbatim(&self.message)),
+            field("Message", verbatim(message(self))),
             field("By", &self.actor),
         ])
     }
 }
 
+/// The kind `cluster` also stands for cells, backups and other records, so the other columns do not explain its events.
+fn message(event: &Event) -> &str {
+    let needs_summary = event.kind == EventKind::Cluster && event.message.is_empty();
+    event.summary.as_deref().filter(|_| needs_summary).unwrap_or(&event.message)
+}
+
 /// One line of a stream, without aligned columns.
 pub fn line(event: &Event) -> String {
-    let Event { revision, at, kind, name, what, message, .. } = event;
+    let Event { revision, at, kind, name, what, .. } = event;
+    let message = message(event);
     let text = format!("{revision:>8}  {at}  {kind:<7}  {name:<16}  {what:<12}  {message}");
     format!("{}\n", verbatim(text.trim_end()))
 }

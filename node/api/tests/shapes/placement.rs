@@ -21,6 +21,7 @@ fn shapes_of_event_explanation_and_delete_are_stable() {
         actor: "controller/placement".to_owned(),
         message_code: None,
         message_args: None,
+        summary: None,
     };
     let fits = HostVerdict {
         node: "n1".to_owned(),

@@ -221,6 +221,7 @@ fn shown(state: &Model, project: &Project, event: &holm_model::Event) -> Event {
             }
             _ => event.what.clone(),
         },
+        summary: Some(holm_wording::event_summary(event.kind, &event.name, &event.what)),
         message: text(state, project, event),
         message_code: message::code(&event.message),
         message_args: message::arguments(&event.message),

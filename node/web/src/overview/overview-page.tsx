@@ -10,6 +10,7 @@ import { RESOURCES, totalOf } from '../nodes/node-state';
 import { RiskCard } from '../risks/risk-card';
 import { may, mayOpen } from '../session/session';
 import { href } from '../shell/router';
+import { eventSummary } from '../text/plain-words';
 import { number } from '../text/units';
 import { statusOf } from '../vms/vm-state';
 import { CreateLink, Loaded, Page, Section } from '../widgets/page';
@@ -97,7 +98,7 @@ function RecentEvents(): VNode {
           {events.map((event) => (
             <li key={`${event.revision}.${event.n}`}>
               <p class="grow">
-                <Subject event={event} /> <span class="muted">{event.what.replaceAll('-', ' ')}</span>
+                <Summary event={event} />
               </p>
               <time class="muted" dateTime={event.at}>
                 {shortTime(new Date(event.at))}
@@ -110,14 +111,10 @@ function RecentEvents(): VNode {
   );
 }
 
-function Subject({ event: { kind, id, name, what } }: { event: ClusterEvent }): VNode {
-  const isAlert = kind === 'cluster' && what.startsWith('alert') && mayOpen('alerts');
-  if (kind !== 'vm' && !isAlert) return <span class="name">{name}</span>;
-  return (
-    <a class="name" href={href(isAlert ? ['alerts'] : ['vms', id])}>
-      {name}
-    </a>
-  );
+function Summary({ event }: { event: ClusterEvent }): VNode {
+  const isAlert = event.kind === 'cluster' && event.what.startsWith('alert') && mayOpen('alerts');
+  if (event.kind !== 'vm' && !isAlert) return <span>{eventSummary(event)}</span>;
+  return <a href={href(isAlert ? ['alerts'] : ['vms', event.id])}>{eventSummary(event)}</a>;
 }
 
 function shortTime(at: Date): string {

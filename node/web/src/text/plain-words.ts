@@ -29,3 +29,8 @@ export function spacedWords(name: string): string {
   const spelled = words.replace(/\b(vm|vmm|kvm|nic|ups|iso|cpu)\b/g, (word) => word.toUpperCase());
   return spelled.charAt(0).toUpperCase() + spelled.slice(1);
 }
+
+/** A cell of an earlier release sends no summary. */
+export function eventSummary({ summary, name, what }: { summary?: string | null; name: string; what: string }): string {
+  return summary ?? `${name}: ${what.replaceAll('-', ' ')}`;
+}

@@ -2,7 +2,7 @@ import type { VNode } from 'preact';
 import type { Vm } from '../api/types';
 import { useHistory } from '../live/history';
 import { actorName } from '../live/members';
-import { eventDetails } from '../text/plain-words';
+import { eventDetails, eventSummary } from '../text/plain-words';
 import { Empty, Loaded } from '../widgets/page';
 import { Prose, Time } from '../widgets/prose';
 import { Table } from '../widgets/table';
@@ -28,7 +28,7 @@ export function HistoryTab({ vm }: { vm: Vm }): VNode {
               rowKey={(event) => `${event.revision}.${event.n}`}
               columns={[
                 { title: 'Time', cell: (event) => <Time at={event.at} /> },
-                { title: 'Event', cell: (event) => <span class="name">{event.what.replaceAll('-', ' ')}</span> },
+                { title: 'Event', cell: (event) => eventSummary(event) },
                 { title: 'Details', cell: (event) => <Prose text={eventDetails(event)} /> },
                 { title: 'By', cell: (event) => <span class="muted">{actorName(event.actor)}</span> },
               ]}

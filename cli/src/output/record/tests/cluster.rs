@@ -80,6 +80,7 @@ fn events_are_printed_in_all_formats() {
         actor: "admin".into(),
         message_code: None,
         message_args: None,
+        summary: None,
     };
     let events = [event(40, "created", ""), event(41, "placed", "on n1 at epoch 41")];
     insta::assert_snapshot!(
