@@ -31,7 +31,7 @@ impl Record for Finding {
             Level::Wrong if self.unknown => "UNKNOWN",
             Level::Wrong => "WRONG",
         };
-        vec![self.check.clone(), level.into(), self.text()]
+        vec![self.check.clone(), level.into(), self.message.clone()]
     }
 
     fn detail(&self, now: Now) -> String {

@@ -140,7 +140,7 @@ fn old_backup_and_full_disk_are_reported_by_email() {
     );
     run(&dev, "alert policy set --backup-max-age 1s");
     for recipient in ["X-RcptTo: a@example.com", "X-RcptTo: b@example.com"] {
-        let email = mail.wait(&[recipient, "FIRING: VM web has no recorded backup", MARKUP]);
+        let email = mail.wait(&[recipient, "FIRING: VM web needs a backup: none is recorded", MARKUP]);
         assert!(email.contains("Content-Type: text/plain; charset=utf-8"), "{email}");
     }
 
@@ -150,14 +150,14 @@ fn old_backup_and_full_disk_are_reported_by_email() {
     run(&dev, "alert policy set --backup-max-age 1h");
     mail.wait(&["RESOLVED: VM web has a current backup"]);
     run(&dev, "alert policy set --backup-max-age 1s");
-    mail.wait(&["FIRING: the last backup of VM web is older than 1 second"]);
+    mail.wait(&["FIRING: VM web needs a backup: its last one is older than 1 second"]);
 
     let usage = until_some("a measurement", || {
         Some(json(&dev, "node show n1")["usage"].clone()).filter(|usage| usage["disk_used_bytes"].is_u64())
     });
     if usage["disk_used_bytes"].as_u64().unwrap() * 50 > usage["disk_total_bytes"].as_u64().unwrap() {
         run(&dev, "alert policy set --disk-percent 1");
-        mail.wait(&["FIRING: the disk of node n1 is "]);
+        mail.wait(&["FIRING: node n1 is low on disk space: "]);
     }
 }
 

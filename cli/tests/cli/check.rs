@@ -76,14 +76,13 @@ async fn route_and_command_agree_while_nodes_fail() {
     until_both_report(&dev, ("quorum", Level::Ok, "3 of 3 voters respond")).await;
 
     send_signal(dev.pid(2), Signal::SIGKILL);
-    until_both_report(&dev, ("nodes", Level::Wrong, "n3 does not respond at ")).await;
+    until_both_report(&dev, ("nodes", Level::Wrong, "node n3 is down: it does not respond at ")).await;
     until_both_report(&dev, ("vms", Level::Note, "on nodes that do not respond: shop/web")).await;
 
     // A suspended node accepts connections and never responds, so this check needs every time limit.
     send_signal(dev.pid(1), Signal::SIGSTOP);
     let begun = Instant::now();
-    let is_lost =
-        |finding: &Finding| finding.message.starts_with("1 of 3 voters respond, but a quorum needs 2");
+    let is_lost = |finding: &Finding| finding.message.contains("1 of 3 voters respond, but a quorum needs 2");
     loop {
         // Ten checks in a row would exceed the time limit of a request.
         let reports = join_all((0..10).map(|_| report(&dev))).await;

@@ -1,12 +1,14 @@
 //! The findings of `GET /v1/check`, and the list of problems.
 
 mod problems;
+mod statement;
 
 pub use holm_model::alert::AlertKind;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 pub use self::problems::{HealthProblem, NextAction, PROBLEMS_PER_KIND_MAX, ProblemList, Severity};
+pub use self::statement::statement;
 use crate::Timestamp;
 
 /// The name of the check with the notes of a cell about its top.
@@ -75,13 +77,5 @@ impl Finding {
 
     pub fn into_tip(self) -> Self {
         Self { tip: true, ..self }
-    }
-
-    /// The message, beginning with the headline of its problem.
-    pub fn text(&self) -> String {
-        match self.problem.as_ref().filter(|it| !self.message.starts_with(&it.headline)) {
-            Some(problem) => format!("{}: {}", problem.headline, self.message),
-            None => self.message.clone(),
-        }
     }
 }

@@ -1,6 +1,6 @@
 //! Shows the cluster's list of problems. No rule of this crate derives one of them again.
 
-use holm_api::check::{AlertKind, Finding, HealthProblem, Level, ProblemList, Severity};
+use holm_api::check::{AlertKind, Finding, HealthProblem, Level, ProblemList, Severity, statement};
 use holm_api::text::count;
 
 use crate::observations::Observations;
@@ -16,7 +16,11 @@ pub fn of_kind(observed: &Observations, kind: AlertKind) -> impl Iterator<Item =
 pub fn confirming(probe: Finding, problem: Option<&HealthProblem>) -> Finding {
     match problem {
         // A warning can be an alert whose end is not certain, so only planned work excuses a failed probe.
-        Some(it) if it.severity == Severity::Warning => Finding { problem: Some(it.clone()), ..probe },
+        Some(it) if it.severity == Severity::Warning => Finding {
+            problem: Some(it.clone()),
+            message: statement(&it.kind, &it.headline, &probe.message),
+            ..probe
+        },
         Some(it) => shown(it, &probe.message),
         None => probe,
     }
@@ -60,6 +64,6 @@ fn shown(problem: &HealthProblem, message: &str) -> Finding {
     Finding {
         unknown: problem.severity == Severity::Unknown,
         problem: Some(problem.clone()),
-        ..Finding::new(&problem.check, level, message)
+        ..Finding::new(&problem.check, level, statement(&problem.kind, &problem.headline, message))
     }
 }

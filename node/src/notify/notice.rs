@@ -2,6 +2,7 @@
 
 use std::fmt::Write;
 
+use holm_api::check::statement;
 use holm_api::{Alert, AlertNotice, AlertState, Timestamp};
 use holm_model::alert::{self as model, AlertKind, AlertTarget, Channel, Subject, WebhookFormat};
 use holm_model::names::qualified_name;
@@ -114,11 +115,9 @@ pub fn of_failure(
 }
 
 pub fn of_test(state: &State, sender: NodeId, now: holm_model::Timestamp) -> AlertNotice {
-    let texts = (
-        format!("node {} sent a test", node_name(state, sender)),
-        "this is a test. No action is needed".to_owned(),
-    );
-    let alert = about_sender(state, sender, "test", texts, now);
+    let headline = format!("node {} sent a test", node_name(state, sender));
+    let message = format!("{headline}. No action is needed");
+    let alert = about_sender(state, sender, "test", (headline, message), now);
     notice(state, sender, &format!("test-{sender}-{}", now.0), vec![alert], 0)
 }
 
@@ -177,11 +176,7 @@ fn summary(alerts: &[Alert], omitted: u64) -> String {
 pub fn text(notice: &AlertNotice) -> String {
     let mut text = String::new();
     // Writing to a string cannot fail.
-    for (at, alert) in notice.alerts.iter().enumerate() {
-        // The summary has the first headlines.
-        if at >= NAMED_MAX {
-            let _ = writeln!(text, "{}", alert.headline);
-        }
+    for alert in &notice.alerts {
         let _ = match (&alert.resolution, &alert.resolved_at) {
             (Some(resolution), Some(until)) => writeln!(
                 text,
@@ -190,7 +185,10 @@ pub fn text(notice: &AlertNotice) -> String {
                 time(&alert.since),
                 time(until)
             ),
-            _ => writeln!(text, "FIRING: {}.\n  Since {}", alert.message, time(&alert.since)),
+            _ => {
+                let message = statement(&alert.kind, &alert.headline, &alert.message);
+                writeln!(text, "FIRING: {message}.\n  Since {}", time(&alert.since))
+            }
         };
         if !alert.description.is_empty() {
             let _ = writeln!(text, "  Description of the VM: {}", alert.description);
@@ -231,7 +229,7 @@ pub(super) mod tests {
                 subject: Subject::Vm(VmId(uuid::Uuid::from_u128(id.into()))),
                 project: Some("shop".into()),
                 description: if id == 2 { "<!channel> <img src=x> & co".into() } else { String::new() },
-                message: codes::alert_vm_failed(&name, &"killed"),
+                message: codes::alert_vm_failed(&format!("shop/{name}"), &"killed"),
                 name,
                 since: at,
                 resolution: None,
@@ -266,10 +264,10 @@ pub(super) mod tests {
         let notice = &failures(2, 0, WebhookFormat::Json)[0];
         assert_eq!(notice.summary, "[Holm ] VM shop/vm1 had failed (resolved), VM shop/vm2 has failed");
         let expected = "RESOLVED: VM vm1 runs again, on node n1.
-  The alert was: VM vm1 has failed: killed. Run `holm vm show vm1`.
+  The alert was: VM shop/vm1 has failed: killed. Run `holm vm show shop/vm1`.
   From 1970-01-01 00:00:01 UTC to 1970-01-01 00:01:01 UTC
 
-FIRING: VM vm2 has failed: killed. Run `holm vm show vm2`.
+FIRING: VM shop/vm2 has failed: killed. Run `holm vm show shop/vm2`.
   Since 1970-01-01 00:00:01 UTC
   Description of the VM: <!channel> <img src=x> & co
 

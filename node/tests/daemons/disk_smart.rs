@@ -42,7 +42,7 @@ async fn failing_disk_is_reported_across_restarts_until_it_is_replaced() {
     let failing = node_with(&daemon, "/conditions/DiskFailing").await["conditions"]["DiskFailing"].clone();
     assert_eq!(
         failing["message"],
-        "disk /dev/simulated (Acme, serial number A1) is failing: the number of media errors has risen. Back up or move \
+        "disk /dev/simulated (Acme, serial number A1) reports that the number of media errors has risen. Back up or move \
          the node's VMs, and replace the disk"
     );
 

@@ -68,7 +68,7 @@ test('a webhook is added, tested, alerted and deleted @sample', async ({ page, n
   await expect(command(page)).toHaveText('holm alert policy set --group 0s --disk-percent 100 --backup-max-age 1s');
   await submit(page, 'Save');
   const firing = page.getByRole('region', { name: 'Firing' });
-  await expect(firing).toContainText('VM till has no recorded backup');
+  await expect(firing).toContainText('VM till needs a backup: none is recorded');
   await expect(firing.getByText(DESCRIPTION, { exact: true })).toBeVisible();
   await expect(firing.locator('img')).toHaveCount(0);
   await expect(row(page, 'ops')).toContainText(/failing.*undelivered alert.*503/);

@@ -46,7 +46,7 @@ test('a dead node is reported, evacuated and removed from another node', async (
   await expect(page).toHaveURL(cluster.url());
   const findings = page.getByRole('region', { name: 'Health' }).getByRole('listitem');
   await expect(findings.nth(1)).toContainText('UNREACHABLE');
-  await expect(findings.first()).toContainText('n3 does not respond');
+  await expect(findings.first()).toContainText(/n3 (is down: it )?does not respond/);
 
   await goTo(page, 'What if');
   await expect(page.getByRole('radiogroup', { name: 'n3' }).getByLabel('Is down')).toBeChecked();

@@ -24,7 +24,9 @@ test('a VM is created once although the leader dies during the request @sample',
   expect(requests).toBeGreaterThan(1);
   expect(await cluster.items('/v1/vms')).toHaveLength(1);
   await goTo(page, 'Overview');
-  await expect(page.getByRole('region', { name: 'Health' })).toContainText(`${leader} does not respond at`);
+  await expect(page.getByRole('region', { name: 'Health' })).toContainText(
+    new RegExp(`${leader} (is down: it )?does not respond at`),
+  );
   await expect(page.getByText('Live', { exact: true })).toBeVisible();
 });
 

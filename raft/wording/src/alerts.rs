@@ -9,7 +9,7 @@ pub const TEXTS: &[(&str, &str)] = &[
     ("cause_unknown", "no cause was reported"),
     (
         "alert_no_quorum",
-        "node {node} has lost contact with the majority of the cluster. Its failover VMs stop, and it accepts no changes. \
+        "node {node} has no quorum: it cannot reach a majority of the voters. Its failover VMs stop, and it accepts no changes. \
          Check the power and the network of the other nodes, and run `holm check`",
     ),
     ("alert_quorum_back", "node {node} has contact with the majority of the cluster again"),
@@ -20,11 +20,14 @@ pub const TEXTS: &[(&str, &str)] = &[
     ),
     ("alert_node_back", "node {node} is up again"),
     ("alert_node_removed", "node {node} was removed from the cluster"),
-    ("alert_node_unusable", "node {node} accepts no new VMs: {cause}. Run `holm node show {node}`"),
+    (
+        "alert_node_unusable",
+        "node {node} has a fault, and accepts no new VMs: {cause}. Run `holm node show {node}`",
+    ),
     ("alert_node_usable", "the fault of node {node} has cleared"),
     (
         "alert_disk_filling",
-        "the disk of node {node} is {percent}% full. Delete snapshots, images or VMs, or add storage. \
+        "node {node} is low on disk space: {percent}% is used. Delete snapshots, images or VMs, or add storage. \
          `holm vm top --sort disk` lists the largest VMs",
     ),
     (
@@ -41,23 +44,21 @@ pub const TEXTS: &[(&str, &str)] = &[
     ("alert_vm_runs", "VM {vm} runs again, on node {node}"),
     ("alert_vm_stopped", "VM {vm} was stopped"),
     ("alert_vm_deleted", "VM {vm} was deleted"),
-    (
-        "alert_vm_unprotected",
-        "VM {vm} is not protected by a second copy: {cause}. Run `holm vm copies show {vm}`",
-    ),
+    ("alert_vm_unprotected", "VM {vm} has lost its second copy: {cause}. Run `holm vm copies show {vm}`"),
     ("alert_vm_protected", "VM {vm} has two current copies again"),
     ("alert_vm_not_replicated", "VM {vm} was changed to one copy"),
     (
         "alert_backup_too_old",
-        "the last backup of VM {vm} is older than {max_age_s|duration}. Check the job that runs `holm vm backup`",
+        "VM {vm} needs a backup: its last one is older than {max_age_s|duration}. Check the job that runs `holm vm backup`",
     ),
     (
         "alert_no_backup",
-        "VM {vm} has no recorded backup. Run `holm vm backup`, or give the VM the tag `{tag}` if it needs none",
+        "VM {vm} needs a backup: none is recorded. Run `holm vm backup`, or exempt the VM with the tag `{tag}`",
     ),
     (
         "alert_scheduled_backup_late",
-        "VM {vm} has no backup from the last {max_age_s|duration}. Run `holm backup create {vm} --repository {repository}`, \
+        "VM {vm} needs a backup: it has none from the last {max_age_s|duration}. \
+         Run `holm backup create {vm} --repository {repository}`, \
          and check its schedule with `holm backup schedule show {schedule}`",
     ),
     ("alert_backup_current", "VM {vm} has a current backup"),
@@ -74,11 +75,11 @@ pub const TEXTS: &[(&str, &str)] = &[
     ),
     (
         "problem_vm_fits_nowhere",
-        "VM {vm} is waiting, because no node fits. Run `holm vm explain {vm}` to see why",
+        "VM {vm} is stuck, because no node fits. Run `holm vm explain {vm}` to see why",
     ),
     (
         "problem_vm_node_off",
-        "VM {vm} should run, but its node {node} is off for planned work. Switch the node on, or stop the VM",
+        "VM {vm} is stuck: it should run, but its node {node} is off for planned work. Switch the node on, or stop the VM",
     ),
     ("problem_vm_cannot_write", "VM {vm} cannot rely on its disks on node {node}: {cause}"),
     (
@@ -90,7 +91,7 @@ pub const TEXTS: &[(&str, &str)] = &[
     ("start_retried", "starting again after a failure"),
     ("problem_vm_waits", "VM {vm} is stuck: {cause}. Run `holm vm show {vm}`"),
     ("problem_restore_unfinished", "its restore is unfinished after a day"),
-    ("problem_vm_not_ready", "VM {vm} fails its readiness check: {cause}. Run `holm vm log {vm}`"),
+    ("problem_vm_not_ready", "VM {vm} is not ready: {cause}. Run `holm vm log {vm}`"),
     (
         "readiness_reboot",
         "{problem}. Holm is rebooting the guest (reboot {number} of at most {max} in 24 hours)",
@@ -142,10 +143,13 @@ pub const TEXTS: &[(&str, &str)] = &[
     ),
     (
         "problem_web_name_unserved",
-        "node {node} does not serve {url}: {cause}. \
+        "node {node} cannot serve the web page at {url}: {cause}. \
          Free the port, or set the web name again with another `--port`",
     ),
-    ("problem_web_settings", "node {node} cannot use the `[web]` settings in its holmd.toml: {cause}"),
+    (
+        "problem_web_settings",
+        "node {node} cannot serve the web page with the `[web]` settings in its holmd.toml: {cause}",
+    ),
     (
         "problem_cell_nodes_down",
         "cell {cell} has only {up} of {nodes} nodes up. Run `holm --in-cell {cell} node list`",
@@ -157,7 +161,7 @@ pub const TEXTS: &[(&str, &str)] = &[
     ),
     (
         "problem_rollout_failed",
-        "rollout {rollout} has failed in cell {cell}: {cause}. Run `holm rollout status {rollout}`",
+        "cell {cell} has a failed rollout: {cause}. Run `holm rollout status {rollout}`",
     ),
     (
         "problem_cell_ahead",

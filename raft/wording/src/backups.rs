@@ -82,7 +82,7 @@ pub const TEXTS: &[(&str, &str)] = &[
     ),
     (
         "alert_backups_failed",
-        "backups to repository {name} are failing: {cause}. After you have fixed the cause, test with `holm backup create --all \
+        "repository {name} has a failed backup: {cause}. After you have fixed the cause, test with `holm backup create --all \
          --repository {name}`",
     ),
     (
@@ -96,7 +96,7 @@ pub const TEXTS: &[(&str, &str)] = &[
     ),
     (
         "alert_check_failed",
-        "the check of repository {name} failed: {cause}. After the repair, run `holm backup check --repository {name}`",
+        "repository {name} has failed its check: {cause}. After the repair, run `holm backup check --repository {name}`",
     ),
     (
         "alert_check_overdue",
@@ -108,11 +108,11 @@ pub const TEXTS: &[(&str, &str)] = &[
     ),
     (
         "alert_drill_failed",
-        "the drill of VM {vm} failed: {cause}. Repeat it with `holm backup drill {vm}`, or give the VM the tag no-drill",
+        "VM {vm} has failed its restore drill: {cause}. Repeat it with `holm backup drill {vm}`, or give the VM the tag no-drill",
     ),
     (
         "alert_vm_backup_failed",
-        "the backup of VM {vm} to repository {repository} failed: {cause}. Repeat it with `holm backup create {vm} \
+        "VM {vm} has a failed backup to repository {repository}: {cause}. Repeat it with `holm backup create {vm} \
          --repository {repository}`",
     ),
     ("alert_repository_recovered", "this problem of backup repository {name} has cleared"),

@@ -72,6 +72,6 @@ pub const TEXTS: &[(&str, &str)] = &[
     ),
     ("storage_of_node_down", "node `{node}` is down, so its storage is unknown. Start the node first"),
     ("alert_no_disk_missing", "no disk of `{name}` is missing any more"),
-    ("alert_snapshots_failing", "the scheduled snapshots of VM `{vm}` are failing: {cause}"),
+    ("alert_snapshots_failing", "VM {vm} gets no snapshots from its schedule: {cause}"),
     ("alert_snapshots_not_failing", "the scheduled snapshots of VM `{vm}` are no longer failing"),
 ];

@@ -105,7 +105,11 @@ pub trait Worded {
 
 impl Worded for Message {
     fn worded(&self) -> String {
-        TEMPLATES.render(self)
+        let text = TEMPLATES.render(self);
+        let is_problem = self
+            .as_coded()
+            .is_some_and(|it| it.code().starts_with("alert_") || it.code().starts_with("problem_"));
+        if is_problem { problems::with_subject_once(text) } else { text }
     }
 }
 

@@ -88,6 +88,14 @@ fn describe(kind: AlertKind) -> (&'static str, &'static str, Action) {
     }
 }
 
+/// Shortens the subject within the cause of a problem. A cause names it, because it is also shown alone.
+pub fn with_subject_once(text: String) -> String {
+    let mut words = text.split(' ');
+    let (Some(noun @ ("VM" | "node")), Some(name)) = (words.next(), words.next()) else { return text };
+    let subject = format!("{noun} `{}`", name.rsplit('/').next().unwrap_or(name));
+    text.replace(&format!(". {subject}"), &format!(". The {noun}")).replace(&subject, &format!("the {noun}"))
+}
+
 /// A problem and the name of its subject.
 pub struct Topic<'a> {
     pub kind: AlertKind,

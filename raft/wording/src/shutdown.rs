@@ -59,6 +59,6 @@ pub const TEXTS: &[(&str, &str)] = &[
         "a shutdown for a low battery needs cluster version 7. Run `holm cluster upgrade`",
     ),
     ("shutdown_more_problems", "there are more problems. Run `holm vm list` and `holm check`"),
-    ("alert_on_battery", "Node `{node}` has lost mains power: {details}"),
-    ("alert_power_back", "Node `{node}` no longer reports that it runs on battery"),
+    ("alert_on_battery", "node {node} has lost mains power: {details}"),
+    ("alert_power_back", "node {node} no longer reports that it runs on battery"),
 ];

@@ -116,9 +116,9 @@ fn drill_boots_a_copy_with_its_volumes_and_leaves_nothing() {
         "{status}"
     );
     let check = || String::from_utf8(site.command("check").output().unwrap().stdout).unwrap();
-    assert!(check().contains("the drill of VM db failed"));
+    assert!(check().contains("VM db has failed its restore drill"));
     site.good("vm set db --tag no-drill");
-    assert!(!check().contains("the drill of VM db failed"));
+    assert!(!check().contains("VM db has failed its restore drill"));
     let names = || ["vm", "volume", "trash"].map(|noun| site.good(&format!("{noun} list -o name")));
     until_some("the temporary VMs are gone", || (names() == ["db\n", "data\n", ""]).then_some(()));
 }

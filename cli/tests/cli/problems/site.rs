@@ -18,6 +18,20 @@ use crate::cluster::{Cluster, succeeded};
 /// The kind, the headline, and whether it fails the check.
 type Expected = (&'static str, &'static str, bool);
 
+/// The messages of these kinds are more precise than the headline, and replace it.
+const OWN_WORDS: [&str; 6] = [
+    "alerts-failing",
+    "certificate-expired",
+    "certificate-expiring",
+    "disk-missing",
+    "disk-unrecorded",
+    "vm-impaired",
+];
+
+fn first_clause(text: &str) -> &str {
+    text.split([':', '.']).next().unwrap()
+}
+
 pub struct Case {
     pub cause: &'static [Step],
     pub problems: &'static [Expected],
@@ -109,15 +123,19 @@ impl Site {
             let listed: Vec<_> = case.problems.iter().map(|expected| self.until_listed(*expected)).collect();
             let table = String::from_utf8(self.cluster.run("check").stdout).unwrap();
             for it in &listed {
-                assert!(table.contains(&it.headline), "{table}");
-                assert_eq!(self.hook.wait(&it.kind, &it.name, Firing).1.headline, it.headline);
-                self.mail.wait(&[&it.headline]);
+                let has_own_words = OWN_WORDS.contains(&it.kind.as_str());
+                let opening = if has_own_words { first_clause(&it.message) } else { it.headline.as_str() };
+                assert!(table.contains(opening), "{opening}: {table}");
+                let alert = self.hook.wait(&it.kind, &it.name, Firing).1;
+                assert_eq!(alert.headline, it.headline);
+                self.mail.wait(&[if has_own_words { first_clause(&alert.message) } else { opening }]);
                 let advised = self.cluster.run(&it.action.command[1..].join(" "));
                 assert!(advised.status.success() || it.kind == "no-quorum", "{it:?}: {advised:?}");
             }
             self.perform(case.cure);
             for it in &listed {
-                self.mail.wait(&[&self.hook.wait(&it.kind, &it.name, Resolved).1.headline]);
+                let alert = self.hook.wait(&it.kind, &it.name, Resolved).1;
+                self.mail.wait(&[&format!("The alert was: {}", first_clause(&alert.message))]);
                 until_some("the end in the check", || self.check(&it.headline).0.is_none().then_some(()));
             }
         }
@@ -130,6 +148,12 @@ impl Site {
         });
         let problem = finding.problem.unwrap();
         assert_eq!((problem.kind.as_str(), finding.level == Level::Wrong), (kind, fails));
+        // The cause follows the first colon.
+        let plain = finding.message.replace('`', "");
+        let cause = plain.split_once(": ").map_or("", |(_, rest)| first_clause(rest));
+        let subject: Vec<&str> = headline.split(' ').take(2).collect();
+        let words: Vec<&str> = cause.split(' ').collect();
+        assert!(words[0] != problem.name && !words.windows(2).any(|pair| pair == subject), "{plain}");
         assert!(!fails || code == 1, "the check exits with {code} for {kind}");
         problem
     }

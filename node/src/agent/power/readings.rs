@@ -46,7 +46,7 @@ pub fn conditions(name: &str, latest: &Latest, supply: Option<Supply>) -> BTreeM
     let mut found = BTreeMap::new();
     if let Some(Err(error)) = latest {
         let message = format!(
-            "cannot read the UPS {name}, so Holm may miss a power failure: {error}. Test it with `upsc {name}`"
+            "the state of the UPS {name} is unknown, so Holm may miss a power failure: {error}. Test it with `upsc {name}`"
         );
         found.insert(UPS_UNREADABLE, message);
     }

@@ -90,7 +90,7 @@ impl History {
             let mut faults = record.faults.clone();
             faults.extend(risen.map(|(name, _)| format!("the number of {name} has risen")));
             if !faults.is_empty() {
-                failing.push(format!("disk {device} ({identity}) is failing: {}", faults.join(", and ")));
+                failing.push(format!("disk {device} ({identity}) reports that {}", faults.join(", and ")));
             } else if record.is_worn {
                 worn.push(format!("disk {device} ({identity}) has used up its rated wear"));
             }

@@ -13,7 +13,7 @@ const NVME_WARNINGS: [(u64, &str); 6] = [
     (RELIABILITY, "its reliability is degraded"),
     (0x08, "it has become read-only"),
     (0x10, "its power loss protection has failed"),
-    (!0x1f, "it reports a critical warning"),
+    (!0x1f, "it has a critical warning"),
 ];
 const PENDING: &str = "pending sectors";
 const ATA_COUNTERS: [(u64, &str); 4] =
@@ -128,7 +128,7 @@ mod tests {
             (4, 3, "its reliability is degraded", false),
             (5, 120, "few spare blocks are left", true),
             (8, 3, "it has become read-only", false),
-            (64, 3, "it reports a critical warning", false),
+            (64, 3, "it has a critical warning", false),
         ] {
             let log = json!({"critical_warning": warning, "percentage_used": used_percent, "available_spare": 0,
                 "media_errors": 2, "num_err_log_entries": 900});

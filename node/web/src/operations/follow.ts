@@ -44,6 +44,7 @@ function report(subject: string, { state, description, progress, result, next_st
       [progress?.message, next_step].flatMap((line) => line ?? []),
     );
   else if (result?.code === 'unknown') notify(`${title}: the result is unknown.`, [result.message]);
+  else if (result?.code === 'migration_failed') notifyFailure(result.message, next_step, ...warnings);
   else if (state !== 'succeeded') notifyFailure(`${title}: ${state}.`, result?.message, next_step, ...warnings);
   else notify(description && result ? result.message : `${title}: ${result?.message ?? 'done.'}`, warnings);
 }

@@ -72,7 +72,6 @@ export function Findings({ report }: { report: CheckReport }): VNode {
               <Icon name={toneOf(finding)} />
               <p class="grow">
                 <span class="hidden">{level}: </span>
-                {problem && !message.startsWith(problem.headline) && <strong>{problem.headline}: </strong>}
                 <Prose text={message} />
                 <NextActions actions={finding.next_actions?.filter((action) => action.page.length > 0)} />
               </p>

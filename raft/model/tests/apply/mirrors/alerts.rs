@@ -121,7 +121,7 @@ fn lost_copy_is_a_problem_until_it_has_caught_up() {
     assert_eq!(verdict(&site, of_db(VmUnprotected)), "clear");
     site.fence(B);
     site.settle();
-    assert!(verdict(&site, of_db(VmUnprotected)).starts_with("VM db is not protected by a second copy: "));
+    assert!(verdict(&site, of_db(VmUnprotected)).starts_with("VM db has lost its second copy: "));
     site.boot(B);
     assert_eq!(verdict(&site, of_db(VmUnprotected)), "undecided");
     site.settle();
@@ -157,7 +157,7 @@ fn maintenance_explains_an_absence_for_one_hour() {
 #[test]
 fn disk_must_fall_below_its_threshold_by_a_margin() {
     let (site, key) = (watched(), (DiskFilling, Subject::Node(A)));
-    assert!(verdict_at(&site, key, &[(A, 85)]).starts_with("the disk of node a is 85% full."));
+    assert!(verdict_at(&site, key, &[(A, 85)]).starts_with("node a is low on disk space: 85% is used."));
     assert_eq!([84, 83].map(|used| verdict_at(&site, key, &[(A, used)])), ["undecided", "clear"]);
     assert_eq!(verdict(&site, key), "undecided");
 }
@@ -168,12 +168,13 @@ fn backup_is_due_two_days_after_the_last_one() {
     site.now = site.now.after_ms(48 * HOUR_MS);
     assert_eq!(verdict(&site, of_db(BackupTooOld)), "clear");
     site.now = site.now.after_ms(1);
-    assert!(verdict(&site, of_db(BackupTooOld)).starts_with("VM db has no recorded backup."));
+    assert!(verdict(&site, of_db(BackupTooOld)).starts_with("VM db needs a backup: none is recorded."));
     site.done(Command::RecordBackup(RecordBackup { vm: DB }));
     assert_eq!(verdict(&site, of_db(BackupTooOld)), "clear");
     site.now = site.now.after_ms(49 * HOUR_MS);
     assert!(
-        verdict(&site, of_db(BackupTooOld)).starts_with("the last backup of VM db is older than 2 days.")
+        verdict(&site, of_db(BackupTooOld))
+            .starts_with("VM db needs a backup: its last one is older than 2 days.")
     );
     site.done(Command::SetAlertPolicy(SetAlertPolicy { backup_max_age_s: Some(0), ..Default::default() }));
     assert_eq!(verdict(&site, of_db(BackupTooOld)), "clear");
