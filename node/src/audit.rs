@@ -36,6 +36,7 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
 
+pub use self::files::BATCH_BYTES;
 pub use self::filter::Filter;
 pub use self::read::{Key, Page, Selection};
 pub use self::record::Record;
@@ -79,6 +80,8 @@ struct Parts {
     copied_to_nodes: watch::Sender<Copied>,
     copied_to_top: watch::Sender<Copied>,
     urgency: watch::Sender<()>,
+    /// The start and the result of the latest request for a round. Deletions that wait together share one.
+    requested: tokio::sync::Mutex<(Instant, u64)>,
     clock: Clock,
     writes: Log,
     refusals: Log,
@@ -124,6 +127,7 @@ impl Audit {
             copied_to_nodes: watch::channel(Copied::default()).0,
             copied_to_top: watch::channel(Copied::default()).0,
             urgency: watch::channel(()).0,
+            requested: tokio::sync::Mutex::new((Instant::now(), 0)),
             clock,
             writes: Log::default(),
             refusals: Log::default(),
@@ -210,14 +214,20 @@ impl Audit {
 
     /// Writes the queued records and requests a round of copying. Returns the change that the round must reach.
     async fn request_round(&self) -> io::Result<u64> {
-        let audit = self.clone();
-        self.on_disk(move |store| {
+        let called_at = Instant::now();
+        let mut requested = self.0.requested.lock().await;
+        if requested.0 > called_at {
+            return Ok(requested.1);
+        }
+        let (audit, started_at) = (self.clone(), Instant::now());
+        let change = self.on_disk(move |store| {
             audit.flush(FLUSH_TIMEOUT);
             store.changes.send_modify(|changes| *changes += 1);
             audit.0.urgency.send_replace(());
             Ok(*store.changes.borrow())
-        })
-        .await
+        });
+        *requested = (started_at, change.await?);
+        Ok(requested.1)
     }
 
     /// Waits briefly until the destination has all records so far, and returns whether it has them.

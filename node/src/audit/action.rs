@@ -17,13 +17,14 @@ const VARIANT: &str = "ACTION";
 /// Longest name from a path, in characters.
 const NAME_MAX: usize = 200;
 
-/// Method, path and phrase.
-static PHRASES: LazyLock<Vec<(&str, &str, &str)>> = LazyLock::new(|| {
+/// Method, path, phrase, and the path's fixed beginning, which rules most lines out quickly.
+static PHRASES: LazyLock<Vec<(&str, &str, &str, &str)>> = LazyLock::new(|| {
     let lines = include_str!("phrases.txt").lines().filter(|line| !line.starts_with('#'));
     let routes = lines.filter_map(|line| {
         let (methods, rest) = line.split_once(' ')?;
         let (path, phrase) = rest.split_once(' ')?;
-        Some(methods.split(',').map(move |method| (method, path, phrase)))
+        let prefix = path.split(['*', '{']).next()?.trim_end_matches('/');
+        Some(methods.split(',').map(move |method| (method, path, phrase, prefix)))
     });
     routes.flatten().collect()
 });
@@ -44,7 +45,8 @@ impl Action {
         let (remote, path) =
             holm_api::remote::split(path).map_or((None, path), |(cell, path)| (Some(cell), path));
         let method = if method == "HEAD" { "GET" } else { method };
-        PHRASES.iter().filter(|line| line.0 == method).find_map(|&(_, pattern, phrase)| {
+        let mut lines = PHRASES.iter().filter(|line| line.0 == method && path.starts_with(line.3));
+        lines.find_map(|&(_, pattern, phrase, _)| {
             Some(Self { phrase, subjects: subjects(pattern, path)?, remote: remote.map(decoded) })
         })
     }

@@ -10,7 +10,9 @@ use uuid::Uuid;
 use super::record::line;
 use super::store::Store;
 use super::stream::Class;
-use super::{Batch, COPIES_DIR, Page, Position, Receipt, Record, Selection, Source, Stream, gaps};
+use super::{
+    BATCH_BYTES, Batch, COPIES_DIR, Page, Position, Receipt, Record, Selection, Source, Stream, gaps,
+};
 use crate::host::clock::{now, timestamp};
 
 fn open(dir: &TempDir, node: u64) -> Store {
@@ -40,7 +42,7 @@ fn copy(from: &Store, to: &Store) {
             let receipt = to.receive(&batch);
             assert_eq!(receipt.failure, None);
             batch.after = receipt.last;
-            batch.lines = from.lines_after(&batch.stream, batch.after).unwrap();
+            batch.lines = from.lines_after(&batch.stream, batch.after, BATCH_BYTES).unwrap();
         }
     }
 }

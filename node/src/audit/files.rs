@@ -10,8 +10,8 @@ use holm_vmm::durable::{self, Sync};
 
 use super::stream::{Position, content, time};
 
-/// A batch ends with the line that exceeds this size. It takes about 5 seconds at 64 kbit/s.
-const BATCH_BYTES: usize = 32 << 10;
+/// The size of a batch on a link of unknown speed. It takes about 5 seconds at 64 kbit/s.
+pub const BATCH_BYTES: usize = 32 << 10;
 /// The end of a file that contains at least one whole line.
 pub const TAIL_BYTES: u64 = 64 << 10;
 /// The search for a position reads a range of this size line by line.
@@ -84,7 +84,7 @@ impl Files {
     }
 
     pub fn first_after(&self, after: Position) -> io::Result<Option<Position>> {
-        Ok(self.lines_after(after)?.lines().find_map(Position::of))
+        Ok(self.lines_after(after, 1)?.lines().find_map(Position::of))
     }
 
     /// Appends all of `lines`, or none.
@@ -122,15 +122,15 @@ impl Files {
         if self.older.exists() { std::fs::remove_file(&self.older) } else { Ok(()) }
     }
 
-    /// The next batch of lines after a position.
-    pub fn lines_after(&self, mut after: Position) -> io::Result<String> {
+    /// The next batch of lines after a position. It ends with the line that reaches `bytes`.
+    pub fn lines_after(&self, mut after: Position, bytes: usize) -> io::Result<String> {
         // In this order, a rotation between the two calls hides no file.
         let (current, older) = (open(&self.current)?, open(&self.older)?);
         let mut lines = String::new();
         for file in [older, current].into_iter().flatten() {
             let mut reader = BufReader::new(file);
             seek_before(&mut reader, after)?;
-            while lines.len() < BATCH_BYTES
+            while lines.len() < bytes
                 && let Some((position, line)) = next_record(&mut reader)?
             {
                 if position > after {

@@ -4,10 +4,9 @@ use std::sync::Arc;
 
 use holm_model::backup::Backup;
 use holm_model::cell_vm::CellVm;
-use holm_model::event::Since;
 use holm_model::operation::Job;
 use holm_model::reply::{Done, Kind};
-use holm_model::{Outcome, Revision, State, limits};
+use holm_model::{Outcome, State, limits};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
@@ -156,18 +155,15 @@ fn is_uniform<T: PartialEq>(mut items: impl Iterator<Item = T>) -> bool {
 /// Names the records that a write has changed. `state` contains the write.
 pub fn write(state: &State, done: &Done) {
     note(|notes| {
-        if let Since::Events(events) = state.events.since(Revision(done.revision.0.saturating_sub(1))) {
-            let own = events.iter().take_while(|event| event.revision == done.revision);
-            let own = own.filter(|event| !event.name.is_empty());
-            let objects: Vec<_> = own.map(|event| Object::of_event(state, event)).collect();
-            let has_one_project = is_uniform(objects.iter().filter_map(|object| object.project.as_ref()));
-            let has_one_cell = is_uniform(objects.iter().filter_map(|object| object.cell));
-            for mut object in objects {
-                // A restore can write to another project than that of its source.
-                notes.project = object.project.take().filter(|_| has_one_project).or(notes.project.take());
-                object.cell = object.cell.filter(|_| has_one_cell);
-                notes.add(state, object);
-            }
+        let own = state.events.of(done.revision).filter(|event| !event.name.is_empty());
+        let objects: Vec<_> = own.map(|event| Object::of_event(state, event)).collect();
+        let has_one_project = is_uniform(objects.iter().filter_map(|object| object.project.as_ref()));
+        let has_one_cell = is_uniform(objects.iter().filter_map(|object| object.cell));
+        for mut object in objects {
+            // A restore can write to another project than that of its source.
+            notes.project = object.project.take().filter(|_| has_one_project).or(notes.project.take());
+            object.cell = object.cell.filter(|_| has_one_cell);
+            notes.add(state, object);
         }
         let Outcome::Operation(id) = &done.outcome else { return };
         match state.operations.get(id).and_then(|operation| operation.job()) {

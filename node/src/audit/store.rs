@@ -141,8 +141,8 @@ impl Store {
     ///
     /// # Errors
     /// When a file cannot be read.
-    pub fn lines_after(&self, stream: &Stream, after: Position) -> io::Result<String> {
-        self.journal(stream).files.lines_after(after)
+    pub fn lines_after(&self, stream: &Stream, after: Position, bytes: usize) -> io::Result<String> {
+        self.journal(stream).files.lines_after(after, bytes)
     }
 
     /// Numbers and stores records of this node.

@@ -65,3 +65,20 @@ async fn deletion_waits_for_its_record_and_for_a_working_destination() {
     assert!(start.elapsed() >= HAND_OVER_TIMEOUT);
     assert_eq!(audit.store().positions().len(), 1);
 }
+
+#[tokio::test]
+async fn simultaneous_deletions_share_a_round_that_has_their_records() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let (audit, file) = (started(dir.path()), dir.path().join("audit.log"));
+    let delete = async |name: &str| {
+        audit.write(record(name, 204));
+        let change = audit.request_round().await.expect("a round");
+        assert!(std::fs::read_to_string(&file).expect("the file").contains(name));
+        change
+    };
+    let earlier_round = audit.0.requested.lock().await;
+    let (first, second, ()) =
+        tokio::join!(delete("/first"), delete("/second"), async { drop(earlier_round) });
+    assert_eq!(first, second);
+    assert!(delete("/third").await > second);
+}

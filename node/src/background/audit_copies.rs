@@ -14,7 +14,7 @@ use holm_model::{ClusterId, NodeId, State, Timestamp};
 use tokio::time::Instant;
 
 use crate::app::{App, Shared};
-use crate::audit::{Batch, Copied, Destination, Position, Receipt, Stream};
+use crate::audit::{BATCH_BYTES, Batch, Copied, Destination, Position, Receipt, Stream};
 use crate::cells::exchange::AUDIT;
 use crate::cells::top_client::{self, TopEndpoint};
 use crate::ops::audit::{COPY, call, removal};
@@ -29,6 +29,9 @@ const NODE_TIMEOUT: Duration = Duration::from_secs(3);
 const LAST_ROUND: Duration = Duration::from_millis(500);
 /// Most batches of one stream in a round, so that a long catch-up does not delay new records.
 const BATCHES_AT_ONCE: usize = 16;
+/// Each batch costs a connection and a sync, so a node that stores a full batch within `FAST` gets larger ones.
+const LARGE_BATCH_BYTES: usize = 8 * BATCH_BYTES;
+const FAST: Duration = Duration::from_millis(200);
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(250), Duration::from_secs(10));
 /// For a receiver of an earlier release, while there are no new records.
 const IDLE_BACKOFF: Backoff = Backoff::new(Duration::from_secs(5), Duration::from_secs(15 * 60));
@@ -167,6 +170,7 @@ enum Outcome {
 struct Link {
     positions: BTreeMap<Stream, Position>,
     failures: u32,
+    is_fast: bool,
     paused_until: Option<Instant>,
     /// A longer pause, which holds only while the store has this count of changes.
     idle_until: Option<(u64, Instant)>,
@@ -195,7 +199,8 @@ impl Link {
             };
             if let Some(after) = known {
                 let wanted = stream.clone();
-                match app.audit.on_disk(move |store| store.lines_after(&wanted, after)).await {
+                let bytes = if self.is_fast { LARGE_BATCH_BYTES } else { BATCH_BYTES };
+                match app.audit.on_disk(move |store| store.lines_after(&wanted, after, bytes)).await {
                     Ok(lines) if lines.is_empty() => {
                         return self.pause(receiver, stream, "the file lacks the records");
                     }
@@ -203,7 +208,12 @@ impl Link {
                     Err(error) => return self.pause(receiver, stream, &error.to_string()),
                 }
             }
-            match Box::pin(send(app, receiver, &batch)).await {
+            let sent_at = Instant::now();
+            let receipt = Box::pin(send(app, receiver, &batch)).await;
+            if batch.lines.len() >= BATCH_BYTES && matches!(receiver, Receiver::Node { .. }) {
+                self.is_fast = receipt.is_ok() && sent_at.elapsed() < FAST;
+            }
+            match receipt {
                 Ok(Receipt { failure: Some(why), .. }) => return self.pause(receiver, stream, &why),
                 Ok(Receipt { last, .. }) => {
                     if known.is_none() {

@@ -17,7 +17,7 @@ use crate::config::{LogConfig, LogFormat};
 
 /// Number of lines that may wait to be written.
 const LINES: usize = 4096;
-/// Pause after a write. Lines that come meanwhile wake no thread, and share the next write.
+/// Pause after a write. Lines that come meanwhile wake no thread, and share the next write. A flush ends it.
 const GATHER: Duration = Duration::from_millis(5);
 /// Longest wait for the last lines of a process that ends.
 pub const FLUSH_TIMEOUT: Duration = Duration::from_millis(500);
@@ -95,12 +95,17 @@ pub struct Log(Arc<Queue>);
 struct Queue {
     lines: Mutex<Lines>,
     changed: Condvar,
+    flush_requested: Condvar,
 }
 
 #[derive(Default)]
 struct Lines {
     waiting: Vec<Vec<u8>>,
     is_writing: bool,
+    /// Number of writes that have ended.
+    writes: u64,
+    /// Whether a flush waits for the waiting lines.
+    is_urgent: bool,
     lost: u64,
 }
 
@@ -131,10 +136,13 @@ impl Log {
         self.take(format!("{line}\n").into_bytes());
     }
 
-    /// Waits until all lines are written, but no longer than `limit`.
+    /// Waits until all lines so far are written, but no longer than `limit`.
     pub fn flush(&self, limit: Duration) {
-        let is_busy = |lines: &mut Lines| lines.is_writing || !lines.waiting.is_empty();
-        self.0.changed.wait_while_for(&mut self.lines(), is_busy, limit);
+        let mut lines = self.lines();
+        lines.is_urgent = !lines.waiting.is_empty();
+        let needed = lines.writes + u64::from(lines.is_writing) + u64::from(lines.is_urgent);
+        self.0.flush_requested.notify_one();
+        self.0.changed.wait_while_for(&mut lines, |lines| lines.writes < needed, limit);
     }
 
     fn take(&self, line: Vec<u8>) {
@@ -155,14 +163,15 @@ impl Log {
             let batch = std::mem::take(&mut lines.waiting);
             let lost = std::mem::take(&mut lines.lost);
             lines.is_writing = true;
+            lines.is_urgent = false;
             drop(lines);
             let unwritten = write(&mut out, lost, &describe_loss, &batch);
             let mut lines = self.lines();
             lines.lost += unwritten;
             lines.is_writing = false;
+            lines.writes += 1;
             self.0.changed.notify_all();
-            drop(lines);
-            std::thread::sleep(GATHER);
+            self.0.flush_requested.wait_while_for(&mut lines, |lines| !lines.is_urgent, GATHER);
         }
     }
 

@@ -11,7 +11,7 @@ use crate::audit::{Batch, Destination, Page, Receipt};
 use crate::cells::exchange::AUDIT;
 use crate::http::incoming::calling_node;
 use crate::http::server::proxy::was_forwarded;
-use crate::http::server::{Change, Named, Query, Route, checked_limit, route};
+use crate::http::server::{Change, LargeChange, Named, Query, Route, checked_limit, route};
 use crate::ops::audit::list::{Read, page};
 use crate::ops::audit::{COPY, HAND_OVER, READ};
 use crate::ops::cells::calling_cell;
@@ -72,7 +72,7 @@ async fn hand_over(State(app): State<Shared>, node: Named, request: Request) -> 
 
 async fn copy_from_node(State(app): State<Shared>, node: Named, request: Request) -> Result<Json<Receipt>> {
     check_nodes(&app, &node, &request)?;
-    let batch = Change::<Batch>::from_request(request, &()).await?.body;
+    let batch = LargeChange::<Batch>::from_request(request, &()).await?.0.body;
     receive(&app, batch).await
 }
 

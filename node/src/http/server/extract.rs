@@ -74,7 +74,7 @@ impl<T: DeserializeOwned + Serialize, S: Send + Sync> FromRequest<S> for Change<
     }
 }
 
-/// A [`Change`] whose body contains a site file.
+/// A [`Change`] whose body contains a site file or many audit records.
 pub struct LargeChange<T>(pub Change<T>);
 
 impl<T: DeserializeOwned + Serialize, S: Send + Sync> FromRequest<S> for LargeChange<T> {

@@ -75,6 +75,13 @@ impl Ring {
         Since::Events((at..self.events.len()).map(|at| self.events[at].clone()).collect())
     }
 
+    /// The retained events of one revision.
+    pub fn of(&self, revision: Revision) -> impl Iterator<Item = &Event> {
+        let first = self.events.partition_point(|event| event.revision < revision);
+        let rest = (first..self.events.len()).map(|at| &*self.events[at]);
+        rest.take_while(move |event| event.revision == revision)
+    }
+
     /// The latest event.
     pub fn last(&self) -> Option<&Event> {
         self.events.back().map(|event| &**event)
