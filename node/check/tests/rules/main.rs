@@ -280,10 +280,7 @@ fn missing_firmware_and_landlock_are_one_note_each_for_all_nodes() {
     assert_eq!(told.iter().map(|(level, _)| *level).collect::<Vec<_>>(), [Level::Note; 2]);
     assert!(told[0].1.starts_with("n2: ") && told[0].1.ends_with("needs Linux 6.2 or later"), "{told:?}");
     assert!(told[1].1.starts_with("n1, n2, n3: ") && told[1].1.contains("CLOUDHV.fd"), "{told:?}");
-    assert!(
-        holm_check::evaluate(&observed).iter().all(|it| it.check != "guests" || !it.tip),
-        "the page hides tips"
-    );
+    assert!(evaluate(&observed).iter().all(|it| it.check != "guests" || !it.tip), "the page hides tips");
 }
 
 #[test]

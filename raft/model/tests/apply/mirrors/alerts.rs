@@ -151,7 +151,7 @@ fn maintenance_explains_an_absence_for_one_hour() {
     assert_eq!(keys.map(|key| verdict(&site, key)), ["expected", "expected"]);
     site.now = site.now.after_ms(HOUR_MS);
     assert!(verdict(&site, keys[0]).starts_with("node b is down."));
-    assert!(verdict(&site, keys[1]).starts_with("VM db is not protected"));
+    assert!(verdict(&site, keys[1]).starts_with("VM db has lost its second copy"));
 }
 
 #[test]
