@@ -10,7 +10,7 @@ use holm_model::{Incarnation, NodeId, Revision};
 use holm_trust::Trust;
 use openraft::async_runtime::WatchReceiver;
 use parking_lot::Mutex;
-use tokio::sync::{RwLock, watch};
+use tokio::sync::{Notify, RwLock, watch};
 use tokio::time::Instant;
 
 use crate::applied::Waiters;
@@ -63,6 +63,8 @@ pub(crate) struct Core {
     pub(crate) progress: ProgressBoard,
     /// When a leader was last heard, in milliseconds since this host's boot; 0 before that.
     pub(crate) leader_heard_ms: AtomicU64,
+    /// Signals that a leader begins a quorum round, or that a follower has heard its leader.
+    pub(crate) pulse: Notify,
     pub(crate) incoming: Mutex<Option<IncomingSnapshot>>,
     pub(crate) audited: AuditSender,
     pub(crate) stopping: Arc<AtomicBool>,

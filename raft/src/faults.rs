@@ -2,7 +2,10 @@
 //! panic; these switches cause exactly that. Compiled in with the feature `planted-faults` only, which no product crate
 //! enables, and off even then.
 
+use std::time::Duration;
+
 use holm_model::version::CLUSTER_VERSION;
+use openraft::async_runtime::WatchReceiver;
 
 use crate::handle::Handle;
 use crate::planted;
@@ -31,6 +34,16 @@ pub async fn leave_first_release(store: &LogStore) -> std::io::Result<()> {
 /// grant.
 pub fn hold_up_next_grant(handle: &Handle, work: impl FnOnce() + Send + 'static) {
     planted::hold_up_next_grant(handle.identity().cluster, Box::new(work));
+}
+
+/// Counts the passes of Raft's core within `time`. Passes in quick succession can count as one.
+pub async fn count_passes(handle: &Handle, time: Duration) -> usize {
+    let (mut metrics, mut passes) = (handle.core().raft.metrics(), 0);
+    let end = tokio::time::Instant::now() + time;
+    while matches!(tokio::time::timeout_at(end, metrics.changed()).await, Ok(Ok(()))) {
+        passes += 1;
+    }
+    passes
 }
 
 /// Ends Raft's core by a panic.

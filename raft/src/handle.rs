@@ -211,6 +211,20 @@ impl Handle {
         watcher
     }
 
+    /// Waits until `holds` is true of the applied state. Other changes do not wake the caller's thread, but `holds` runs at each of
+    /// them, so it must be cheap.
+    pub async fn until_state(&self, holds: fn(&State) -> bool) {
+        if holds(&self.state().state) {
+            return;
+        }
+        let mut states = self.watch();
+        let wait = async move { states.wait_for(|now| holds(&now.state)).await.is_ok() };
+        if !self.runtime.run(wait.boxed()).await {
+            self.core.await_the_end().await;
+        }
+    }
+
+    /// The current status, with a notification only when the term, the leader, this node's role or the members change.
     pub fn status(&self) -> watch::Receiver<RaftStatus> {
         self.core.status.subscribe()
     }

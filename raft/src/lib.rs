@@ -3,6 +3,7 @@
 
 mod advice;
 mod applied;
+pub mod cadence;
 mod codec;
 mod core;
 pub mod data_dir;

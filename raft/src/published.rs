@@ -63,7 +63,7 @@ impl fmt::Display for Removed {
     }
 }
 
-/// This member's role in Raft; published on every change.
+/// This member's role in Raft, and its progress.
 #[derive(Clone, Debug, Default)]
 pub struct RaftStatus {
     pub term: u64,

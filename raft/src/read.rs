@@ -84,6 +84,7 @@ async fn round(core: &Core) -> Result<u64, Failure> {
     }
     // Age zero: the quorum must answer a request sent after this moment.
     let option = LinearizerOption::new(Some(Duration::ZERO), true).with_wait_timeout(ROUND);
+    core.pulse.notify_one();
     match core.raft.get_read_linearizer(option).await {
         Ok(linearizer) if core.is_leading() => Ok(linearizer.read_log_id().index()),
         Ok(_) | Err(RaftError::APIError(LinearizableReadError::ForwardToLeader(_))) => {

@@ -12,7 +12,7 @@ use futures::future::BoxFuture;
 use holm_model::{BootId, Incarnation, NodeId, State};
 use openraft::SnapshotPolicy;
 use parking_lot::Mutex;
-use tokio::sync::{RwLock, mpsc, watch};
+use tokio::sync::{Notify, RwLock, mpsc, watch};
 use tokio::task::JoinSet;
 use uuid::Uuid;
 
@@ -195,6 +195,7 @@ async fn start_member(config: Config) -> Result<Handle, StartError> {
         loads: Loads::default(),
         progress: Default::default(),
         leader_heard_ms: AtomicU64::new(0),
+        pulse: Notify::new(),
         incoming: Mutex::default(),
         audited: AuditSender::default(),
         stopping,
@@ -257,6 +258,7 @@ fn tasks(
     spawn("keys", keys::run(share(), members).boxed());
     spawn("status", status::publish(share()).boxed());
     spawn("Raft monitor", status::watch(share()).boxed());
+    spawn("heartbeats", leadership::pulse::run(share(), timing.heartbeat, timing.election_min).boxed());
     spawn("disk monitor", stall::run(share()).boxed());
     spawn("leader monitor", leadership::vacancy::run(share(), timing.election_max).boxed());
     tasks

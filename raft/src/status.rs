@@ -6,21 +6,23 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::FutureExt;
+use holm_model::NodeId;
 use openraft::Instant as _;
 use openraft::async_runtime::WatchReceiver;
 use openraft::errors::Fatal;
 use tokio::time::{Instant, sleep_until, timeout};
 
+use crate::cadence;
 use crate::core::Core;
 use crate::host::fatal::{stop_for_outside_cause, stop_process};
 use crate::leadership::stall::STALLED;
 use crate::published::RaftStatus;
 use crate::types::{TypeConfig, node_id};
 
-/// Shortest pause between two publications of changes that are not urgent.
+/// Shortest pause between two publications while the log grows.
 const PACE: Duration = Duration::from_millis(20);
 /// Longest pause between two publications: members may grow silent without any event.
-const REFRESH: Duration = Duration::from_millis(250);
+const REFRESH: Duration = Duration::from_millis(500);
 /// Pause between two probes.
 const PROBE: Duration = Duration::from_secs(1);
 /// A probe that takes longer is reported as a warning.
@@ -32,21 +34,36 @@ pub(crate) async fn publish(core: Arc<Core>) {
     let mut role = core.raft.server_metrics();
     let mut published = core.published.clone();
     loop {
-        let (told, at) = (standing(&core), Instant::now());
-        core.status.send_replace(status(&core));
-        // Raft's metrics change with every entry, and each publication wakes all listeners.
-        let mut due = at + REFRESH;
-        while standing(&core) == told && Instant::now() < due {
+        let (told, now) = (standing(&core), status(&core));
+        let has_advanced = position(&core.status.borrow()) != position(&now);
+        core.status.send_if_modified(|known| {
+            let before = std::mem::replace(known, now);
+            roles(&before) != roles(known)
+        });
+        // Raft's metrics change several times with every entry, so they are ignored for a moment while the log grows.
+        let due = Instant::now() + if has_advanced { PACE } else { REFRESH };
+        loop {
             tokio::select! {
-                // After one change a publication is due anyway.
-                changed = metrics.changed(), if due > at + PACE => if changed.is_err() { return core.await_the_end().await },
+                changed = metrics.changed(), if !has_advanced => if changed.is_err() { return core.await_the_end().await },
                 changed = role.changed() => if changed.is_err() { return core.await_the_end().await },
                 changed = published.changed() => if changed.is_err() { return core.await_the_end().await },
-                () = sleep_until(due) => continue,
+                () = sleep_until(due) => break,
             }
-            due = at + PACE;
+            if !has_advanced || standing(&core) != told {
+                break;
+            }
         }
     }
+}
+
+fn position(status: &RaftStatus) -> (u64, u64) {
+    (status.last_log_index, status.applied_index)
+}
+
+/// The part of the status whose changes wake its listeners.
+fn roles(status: &RaftStatus) -> (u64, Option<NodeId>, [bool; 2], [&[NodeId]; 2]) {
+    let members = [status.voters.as_slice(), status.learners.as_slice()];
+    (status.term, status.leader, [status.leading, status.removed], members)
 }
 
 /// Changes that are published at once: term, leader, whether this process leads, members, removed or not.
@@ -106,17 +123,14 @@ fn stalled_ms(busy: Duration) -> u64 {
 
 /// Ends the process if this member has failed.
 pub(crate) async fn watch(core: Arc<Core>) {
-    let mut metrics = core.raft.metrics();
+    let metrics = core.raft.metrics();
     loop {
         let running = metrics.borrow_watched().running_state.clone();
         if let Err(fatal) = running {
             return fail(&core, &fatal);
         }
-        let probed = tokio::select! {
-            _ = metrics.changed().then(|_| tokio::time::sleep(PROBE)) => timeout(SLOW, probe(&core)).await,
-            () = tokio::time::sleep(PROBE) => timeout(SLOW, probe(&core)).await,
-        };
-        match probed {
+        cadence::tick(PROBE).await;
+        match timeout(SLOW, probe(&core)).await {
             Ok(Ok(())) => {}
             Ok(Err(fatal)) => return fail(&core, &fatal),
             Err(_) => tracing::warn!(

@@ -10,6 +10,7 @@ use holm_model::{Actor, Command, Proposal};
 use openraft::async_runtime::WatchReceiver;
 use tokio::time::Instant;
 
+use crate::cadence;
 use crate::core::Core;
 use crate::peers::rpc::ProposalResult;
 
@@ -36,9 +37,9 @@ pub(crate) async fn run(core: Arc<Core>) {
         if leads {
             core.keep_clock().await;
         }
-        let changed = tokio::time::timeout(LOOK, metrics.changed()).await;
-        if matches!(changed, Ok(Err(_))) {
-            return core.await_the_end().await;
+        tokio::select! {
+            changed = metrics.changed() => if changed.is_err() { return core.await_the_end().await },
+            () = cadence::tick(LOOK), if leads => {}
         }
     }
 }

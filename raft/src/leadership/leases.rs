@@ -15,6 +15,7 @@ use holm_model::command::FenceNode;
 use holm_model::{Command, NodeId, Revision, State};
 use tokio::time::Instant;
 
+use crate::cadence;
 use crate::core::{Core, deadline_after};
 use crate::handle::Handle;
 use crate::log_clock::boot_ms;
@@ -26,6 +27,8 @@ use ledger::Refusal;
 
 /// How often the ledger is updated.
 const TICK: Duration = Duration::from_millis(500);
+/// The updates fall between the lease requests in the [`cadence`], so that their quorum rounds replace Raft's heartbeats.
+pub const TICK_SHIFT: Duration = Duration::from_millis(250);
 /// Longest time that the leader waits for its quorum round and its own replica.
 const ROUND: Duration = Duration::from_millis(1_500);
 
@@ -47,8 +50,9 @@ pub struct LeaseFacts {
 
 /// Updates the ledger while this process leads.
 pub(crate) async fn run(core: Arc<Core>) {
-    loop {
-        tokio::time::sleep(TICK).await;
+    let mut status = core.status.subscribe();
+    while status.wait_for(|status| status.leading).await.is_ok() {
+        tokio::time::sleep(cadence::shifted_pause(TICK, TICK_SHIFT)).await;
         if !core.is_leading() {
             continue;
         }

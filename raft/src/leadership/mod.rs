@@ -4,6 +4,7 @@ pub(crate) mod begin;
 pub mod leases;
 pub mod loads;
 pub mod progress;
+pub(crate) mod pulse;
 pub(crate) mod read_barrier;
 pub(crate) mod stall;
 pub(crate) mod transfer;

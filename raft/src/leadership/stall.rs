@@ -23,7 +23,9 @@ const AGAIN: Duration = Duration::from_secs(2);
 pub(crate) async fn run(core: Arc<Core>) {
     let mut offered: Option<Instant> = None;
     loop {
-        sleep(LOOK).await;
+        // No operation can count as stuck before this time.
+        let left = STALLED.saturating_sub(core.store.busy_for());
+        sleep(if core.is_yielding() { LOOK } else { left.max(LOOK) }).await;
         if core.store.busy_for() < STALLED {
             if core.yielding.swap(false, Ordering::Relaxed) {
                 tracing::info!("the disk that holds the log is responding again");

@@ -11,7 +11,9 @@ use holm_model::{Actor, Command, NodeId, Proposal};
 use openraft::async_runtime::WatchReceiver;
 use tokio::time::{Instant, sleep, timeout};
 
+use crate::cadence;
 use crate::core::Core;
+use crate::leadership::leases::TICK_SHIFT;
 use crate::membership::address_overrides::AddressOverrides;
 use crate::membership::contacts::Contacts;
 use crate::membership::next_step::{Step, next_step};
@@ -40,10 +42,16 @@ pub(crate) async fn run(core: Arc<Core>, patience: Duration) {
     let mut published = core.published.clone();
     let mut contacts = Contacts::new(patience);
     loop {
-        if let Ok(Err(_)) = timeout(PERIOD, published.changed()).await {
-            return core.await_the_end().await;
+        let leads = core.is_leader() || core.is_yielding();
+        tokio::select! {
+            biased;
+            changed = published.changed() => match changed {
+                Ok(()) => sleep(PACE).await,
+                Err(_) => return core.await_the_end().await,
+            },
+            // A new leadership begins with a change of the state.
+            () = sleep(cadence::shifted_pause(PERIOD, TICK_SHIFT)), if leads => {}
         }
-        sleep(PACE).await;
         published.mark_unchanged();
         if !core.is_leading() {
             continue;
@@ -118,7 +126,7 @@ pub(crate) async fn follow(core: Arc<Core>) {
         }
         told.follow(&core.state().state, &core.peers).await;
         core.follow_members();
-        if let Ok(Err(_)) = timeout(4 * PERIOD, published.changed()).await {
+        if let Ok(Err(_)) = timeout(cadence::pause(4 * PERIOD), published.changed()).await {
             return core.await_the_end().await;
         }
         let removed_here = {

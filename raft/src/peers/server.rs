@@ -216,6 +216,9 @@ impl rpc::Peer for Server {
         let core = self.admit(caller)?;
         let answer = core.raft.append_entries(request).await.map_err(failed)?;
         core.leader_heard_ms.store(boot_ms(), Ordering::Relaxed);
+        if !matches!(answer, AppendEntriesResponse::HigherVote(_)) {
+            core.pulse.notify_one();
+        }
         Ok(answer)
     }
 

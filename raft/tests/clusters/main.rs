@@ -6,6 +6,7 @@ mod cluster;
 mod copies;
 mod generations;
 mod history;
+mod idle;
 mod leases;
 mod members;
 mod reads;

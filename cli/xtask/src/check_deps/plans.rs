@@ -20,7 +20,7 @@ pub const PLANS: &[Plan] = &[
         folder: "raft/src",
         module: &[],
         layers: &[
-            &["codec"],
+            &["cadence", "codec"],
             &[
                 "advice",
                 "applied",
