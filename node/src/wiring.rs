@@ -14,7 +14,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, anyhow};
 use axum::Router;
 use holm_raft::generation::plan::Plan;
-use holm_raft::{StartError, Timing};
+use holm_raft::{StartError, Timing, cadence};
 use holm_vmm::image_store::ImageStore;
 use sd_notify::NotifyState;
 use tokio::net::{TcpListener, UnixListener};
@@ -224,6 +224,6 @@ async fn log_if_removed(app: Shared, data_dir: PathBuf) {
 /// Returns when a plan waits to be carried out by the next start of the daemon.
 async fn until_recovery_is_planned(data_dir: &Path) {
     while !matches!(Plan::read(data_dir), Ok(Some(_))) {
-        tokio::time::sleep(PLAN_POLL).await;
+        cadence::tick(PLAN_POLL).await;
     }
 }

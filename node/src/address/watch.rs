@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use holm_model::access::AccessMode;
+use holm_raft::cadence;
 use holm_vmm::task::spawn_blocking;
 use parking_lot::Mutex;
 use tokio::time::sleep;
@@ -115,7 +116,7 @@ impl Watch<'_> {
                 NIC_DOWN,
                 (!missing.is_empty()).then(|| format!("{}. {next}", settings::describe(&missing))),
             );
-            sleep(PERIOD).await;
+            cadence::tick(PERIOD).await;
         }
     }
 
@@ -133,7 +134,7 @@ impl Watch<'_> {
                 reaches_quorum = raft.meet(found.addresses).await;
             }
             self.reaches_quorum.store(reaches_quorum, Ordering::Relaxed);
-            sleep(SEARCH_PAUSE).await;
+            sleep(if raft.hears_leader() { cadence::pause(SEARCH_PAUSE) } else { SEARCH_PAUSE }).await;
         }
     }
 

@@ -9,6 +9,7 @@ use holm_model::disk_snapshot::SnapshotState;
 use holm_model::node_files::{DIFFERENCES_MAX, NodeFiles};
 use holm_model::vm::{Vm, VmStatus};
 use holm_model::{BootId, State};
+use holm_raft::cadence;
 use holm_vmm::Storage;
 use holm_vmm::storage::Error;
 use tokio_util::sync::CancellationToken;
@@ -57,7 +58,7 @@ pub async fn run(app: Shared, boot_id: BootId, stop: CancellationToken) {
             Ok(()) = caught_up.changed() => {}
             Ok(()) = storage.changed() => {}
             () = app.storage.compare_files.notified() => {}
-            () = tokio::time::sleep(PERIOD - BURST) => {}
+            () = cadence::tick(PERIOD) => {}
         }
     }
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use holm_model::policy::multiplier_key;
 use holm_model::{NodeId, State};
-use holm_raft::RaftStatus;
+use holm_raft::{RaftStatus, cadence};
 use holm_vmm::host;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
@@ -29,7 +29,7 @@ pub async fn run(app: Shared, stop: CancellationToken) {
         let reported_to = leader.borrow().leader;
         tokio::select! {
             () = stop.cancelled() => return,
-            () = tokio::time::sleep(PERIOD) => {}
+            () = cadence::tick(PERIOD) => {}
             // A new leader knows no load yet.
             () = another_leader(&mut leader, reported_to) => {}
         }

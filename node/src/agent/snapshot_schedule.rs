@@ -5,6 +5,7 @@ use std::time::Duration;
 use holm_model::command::RunSnapshotSchedule;
 use holm_model::snapshot_schedule::next_due;
 use holm_model::{Command, Reply, SnapshotId};
+use holm_raft::cadence;
 use tokio_util::sync::CancellationToken;
 
 use crate::app::{App, Shared};
@@ -19,7 +20,7 @@ const RETRY: Duration = Duration::from_secs(15);
 pub async fn run(app: Shared, stop: CancellationToken) {
     let work = async {
         loop {
-            tokio::time::sleep(PERIOD).await;
+            cadence::tick(PERIOD).await;
             if app.caught_up() && matches!(begin_next(&app).await, Some(Reply::Rejected(_))) {
                 tokio::time::sleep(RETRY).await;
             }

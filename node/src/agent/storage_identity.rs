@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use holm_model::disk_faults::has_root_disk;
 use holm_model::{ClusterId, NodeId, Revision, State};
+use holm_raft::cadence;
 use holm_vmm::Storage;
 use holm_vmm::durable::{self, Sync};
 use serde::{Deserialize, Serialize};
@@ -85,7 +86,7 @@ pub async fn run(app: Shared, data_dir: PathBuf, stop: CancellationToken) {
             () = stop.cancelled() => return,
             changed = requests.changed() => if changed.is_err() { return },
             Ok(()) = caught_up.changed() => {}
-            () = tokio::time::sleep(PERIOD) => {}
+            () = cadence::tick(PERIOD) => {}
         }
     }
 }

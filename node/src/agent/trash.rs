@@ -8,6 +8,7 @@ use std::time::Duration;
 use holm_model::command::{Command, ReportTrash};
 use holm_model::trash::{Source, Stage, TrashItem};
 use holm_model::{DiskId, Epoch, NodeId, OperationId, State, Timestamp, TrashId, VmId, VolumeId};
+use holm_raft::cadence;
 use holm_vmm::Storage;
 use holm_vmm::storage::Error;
 use tokio_util::sync::CancellationToken;
@@ -40,7 +41,7 @@ pub async fn run(app: Shared, stop: CancellationToken) {
             attempt = pass(&app) => { retry.record(attempt); }
         }
         let is_waiting = app.raft.state().state.pending_trash_on(app.raft.node_id()).next().is_some();
-        let delay = if is_waiting { backoff.next_pause() } else { PERIOD };
+        let delay = if is_waiting { backoff.next_pause() } else { cadence::pause(PERIOD) };
         tokio::select! {
             () = stop.cancelled() => return,
             changed = states.changed() => if changed.is_err() { return } else { backoff.reset() },

@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 use futures::FutureExt;
 use holm_model::trash::Source;
 use holm_model::{BootId, State, VmId};
+use holm_raft::cadence;
 use tokio::sync::{Notify, Semaphore};
 use tokio_util::sync::CancellationToken;
 
@@ -62,7 +63,10 @@ pub async fn run(app: Shared, images: Images, orphans: Arc<Orphans>, boot: BootI
             }
             Some(vm) = changes.recv() => workers.wake(vm),
             Ok(vm) = transfers.recv() => workers.wake(vm),
-            _ = period.tick() => workers.look_at_all().await,
+            _ = period.tick() => {
+                period.reset_after(cadence::pause(PERIOD));
+                workers.look_at_all().await;
+            }
             // VMs that a rebooted host had before wait for exactly this.
             Ok(()) = caught_up.changed() => workers.look_at_all().await,
             Ok(()) = lease.changed() => workers.look_at_all().await,

@@ -13,6 +13,7 @@ use holm_model::trash::TrashItem;
 use holm_model::vm::{PendingHardware, Vm};
 use holm_model::volume::{FileProblem, VolumeFile};
 use holm_model::{DiskId, Disposal, NodeId, Reply, State, VmId, VolumeId, codes, limits};
+use holm_raft::cadence;
 use holm_vmm::hypervisor;
 use holm_vmm::storage::{Error, Storage};
 use holm_wording::Worded;
@@ -42,7 +43,7 @@ pub async fn run(app: Shared, orphans: Arc<Orphans>, stop: CancellationToken) {
         tokio::select! {
             () = stop.cancelled() => return,
             changed = states.changed() => if changed.is_err() { return },
-            () = tokio::time::sleep(if is_settled { PERIOD } else { RETRY }) => {}
+            () = tokio::time::sleep(if is_settled { cadence::pause(PERIOD) } else { RETRY }) => {}
         }
     }
 }

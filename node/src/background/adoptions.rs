@@ -18,6 +18,7 @@ pub async fn run(app: Shared, stop: CancellationToken) {
 }
 
 async fn step(app: &Shared) {
+    app.raft.until_state(|state| !state.workflows.adoptions().is_empty()).await;
     tokio::time::sleep(PERIOD).await;
     let published = app.raft.state();
     let state = &published.state;

@@ -19,6 +19,7 @@ use futures::FutureExt;
 use holm_model::backup::Task;
 use holm_model::backups::next_turns;
 use holm_model::{OperationId, RepositoryId};
+use holm_raft::cadence;
 use tokio_util::sync::CancellationToken;
 
 use self::turn::Turn;
@@ -64,11 +65,12 @@ async fn take_turns(app: &Shared, images: &Images) {
                 }
             }
         }
+        let has_repositories = !published.state.vault.repositories.is_empty();
         drop(published);
         tasks.forget_unless(|queue| wanted.contains(queue));
         tokio::select! {
             Ok(()) = states.changed() => {}
-            () = tokio::time::sleep(PERIOD) => {}
+            () = cadence::tick(PERIOD), if has_repositories => {}
             _ = tasks.changed() => {}
         }
     }

@@ -12,10 +12,10 @@ use std::time::Duration;
 
 use futures::FutureExt;
 use holm_api::CreateVm;
-use holm_model::OperationId;
 use holm_model::command::DownloadChange;
 use holm_model::download::{Download, DownloadEnd, DownloadResult};
 use holm_model::image::{ISO, Image};
+use holm_model::{OperationId, State};
 use holm_store::download::hide_secrets;
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
@@ -40,7 +40,10 @@ pub async fn run(app: Shared, stop: CancellationToken) {
     let (mut tasks, slots) =
         (Supervisor::new(&app.tasks, Backoff::STANDARD), Arc::new(Semaphore::new(AT_ONCE)));
     loop {
-        let duties = duties(&app);
+        let state = app.image_downloads.added_to(&app.raft.state().state);
+        let (duties, is_any_running) =
+            (duties(&app, &state), state.downloads.values().any(|it| it.is_running()));
+        drop(state);
         tasks.cancel_unless(|id| duties.contains_key(id));
         for (id, download) in duties {
             let name = format!("the download of image {}", download.job.image_name);
@@ -55,13 +58,13 @@ pub async fn run(app: Shared, stop: CancellationToken) {
             Ok(()) = states.changed() => {}
             Ok(()) = unreplicated.changed() => {}
             _ = tasks.changed() => {}
-            () = tokio::time::sleep(PERIOD) => {}
+            () = tokio::time::sleep(PERIOD), if is_any_running => {}
         }
     }
 }
 
-fn duties(app: &App) -> BTreeMap<OperationId, Download> {
-    let (state, own) = (app.image_downloads.added_to(&app.raft.state().state), app.raft.node_id());
+fn duties(app: &App, state: &State) -> BTreeMap<OperationId, Download> {
+    let own = app.raft.node_id();
     let is_due = |it: &&Download| {
         app.caught_up()
             && it.is_running()

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use holm_model::node::Node;
 use holm_model::{Command, NodeId, Revision, State};
-use holm_raft::{Handle, Published};
+use holm_raft::{Handle, Published, cadence};
 use holm_sched::{Controller, Facts, IdleDecision};
 use tokio_util::sync::CancellationToken;
 
@@ -17,6 +17,8 @@ use crate::host::time_window::{is_known_zone, is_open};
 const PERIOD: Duration = Duration::from_millis(500);
 /// Shortest time between two passes, unless a change [`is_urgent`]. Other writes of a burst then wake no thread for the controllers.
 const BURST: Duration = Duration::from_millis(20);
+/// They follow the updates of the lease ledger closely, so that a fence does not wait for another period.
+const SHIFT: Duration = holm_raft::leases::TICK_SHIFT.saturating_add(Duration::from_millis(50));
 /// A leader that was not scheduled for this long has not heard its nodes: their silence counts from now.
 const STALL_THRESHOLD: Duration = Duration::from_secs(2);
 /// How long a node may take to store an entry, and still count as caught up for most of the time.
@@ -65,7 +67,8 @@ async fn lead(raft: &Handle, controllers: &[Box<dyn Controller>]) {
         urgent.mark_unchanged();
         let is_due = ticked >= due;
         if is_due {
-            due = ticked + PERIOD;
+            let pause = cadence::shifted_pause(PERIOD, SHIFT);
+            due = Instant::now() + pause;
         }
         let asked = controllers.iter().zip(&mut rests).filter(|(of, _)| is_due || !of.is_timed());
         for (controller, rest) in asked {

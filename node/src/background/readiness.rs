@@ -10,6 +10,7 @@ use futures::stream::FuturesUnordered;
 use holm_model::readiness::{Attempt, Tracker, active_check, has_passed};
 use holm_model::vm::Vm;
 use holm_model::{Command, State, VmId};
+use holm_raft::cadence;
 use tokio_util::sync::CancellationToken;
 
 use self::shared_volumes::VolumeProbe;
@@ -28,7 +29,7 @@ pub async fn run(app: Shared, stop: CancellationToken) {
         loop {
             tokio::select! {
                 Some(vm) = loops.next() => { watched.remove(&vm); }
-                () = tokio::time::sleep(SCAN_PERIOD) => {}
+                () = cadence::tick(SCAN_PERIOD) => {}
             }
             for vm in app.raft.state().state.vms_on(app.raft.node_id()) {
                 if is_checked_here(&app, vm) && watched.insert(vm.id) {

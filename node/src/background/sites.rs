@@ -18,6 +18,7 @@ use std::collections::BTreeMap;
 use futures::FutureExt;
 use holm_model::site::Site;
 use holm_model::{Revision, State};
+use holm_raft::cadence;
 use tokio_util::sync::CancellationToken;
 
 use self::handle::{Handle, PAUSE};
@@ -48,11 +49,12 @@ pub async fn run(app: Shared, stop: CancellationToken) {
                 tasks.start(duty, name, perform_duty(app.clone(), duty, site.clone()).boxed());
             }
         }
+        let has_sites = !published.state.fleet.sites.is_empty();
         drop(published);
         tokio::select! {
             () = stop.cancelled() => return,
             Ok(()) = states.changed() => {}
-            () = tokio::time::sleep(PAUSE) => {}
+            () = cadence::tick(PAUSE), if has_sites => {}
             _ = tasks.changed() => {}
         }
     }

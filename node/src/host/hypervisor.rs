@@ -11,7 +11,7 @@ use std::time::Duration;
 use anyhow::{Context, Result};
 use holm_model::node::HypervisorKind;
 use holm_model::{NodeId, State, hypervisors};
-use holm_raft::Handle;
+use holm_raft::{Handle, cadence};
 use holm_vmm::cloud_hypervisor::{CloudHypervisor, Settings, ShimCommand, detect, may_have_run_guests};
 use holm_vmm::hypervisor::Hypervisor;
 use holm_vmm::simulated::Simulated;
@@ -77,7 +77,7 @@ pub async fn until_outdated(driver: &dyn Hypervisor, config: &Config, data_dir: 
     }
     // Without the marker, the next process could simulate and restart again. The node takes no new VMs meanwhile.
     while !must_be_real(&raft.state().state, raft.node_id()) || mark(data_dir).is_err() {
-        tokio::time::sleep(PERIOD).await;
+        cadence::tick(PERIOD).await;
     }
     tracing::warn!("the cluster runs real guests, so this node restarts its daemon and stops simulating VMs");
 }

@@ -6,11 +6,11 @@ use std::time::Duration;
 
 use holm_model::command::ShortenLease;
 use holm_model::{BootId, Command};
-use holm_raft::Handle;
 use holm_raft::leases::{Heartbeat, HeartbeatReply};
+use holm_raft::{Handle, cadence};
 use holm_vmm::lease::{self, LeaseFile};
 use tokio::task::{JoinHandle, JoinSet};
-use tokio::time::{MissedTickBehavior, interval};
+use tokio::time::interval;
 use tokio_util::sync::CancellationToken;
 
 use super::current::Current;
@@ -39,11 +39,11 @@ pub async fn run(raft: Handle, current: Arc<Current>, boot_id: BootId, stop: Can
     renewer.take_over();
     let mut beats = JoinSet::new();
     let mut period = interval(PERIOD);
-    period.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         tokio::select! {
             () = stop.cancelled() => return,
             _ = period.tick() => {
+                period.reset_after(cadence::pause(PERIOD));
                 renewer.log_if_expired();
                 renewer.shorten();
                 if !renewer.may_ask() {

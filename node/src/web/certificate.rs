@@ -8,6 +8,7 @@ use std::time::{Duration, SystemTime};
 use anyhow::{Context, Result, anyhow};
 use holm_model::secret::Digest;
 use holm_model::web_service::{SETTINGS_ERROR, VALID_FROM, VALID_UNTIL};
+use holm_raft::cadence;
 use parking_lot::Mutex;
 use rustls::sign::CertifiedKey;
 
@@ -88,7 +89,7 @@ impl Certificate {
     /// Picks up a renewed certificate without a restart. Does not return.
     pub async fn follow(self: Arc<Self>) {
         loop {
-            tokio::time::sleep(RELOAD_PERIOD).await;
+            cadence::tick(RELOAD_PERIOD).await;
             let certificate = self.clone();
             // A panic has already been logged, and the next round tries again.
             let _ = holm_vmm::task::spawn_blocking(move || {

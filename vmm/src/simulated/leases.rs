@@ -14,8 +14,10 @@ use super::{Shared, Simulated};
 use crate::host;
 use crate::lease::{Lease, LeaseView};
 
-/// How often leases are looked at while a VM depends on one.
-const PERIOD: Duration = Duration::from_millis(100);
+/// The longest pause between two checks. A lease can be shortened, but not below this time.
+const PAUSE_MAX: Duration = Duration::from_secs(1);
+/// The shortest pause between two checks.
+const PAUSE_MIN: Duration = Duration::from_millis(100);
 
 /// The VMs that depend on a lease, as far as this daemon knows.
 #[derive(Default)]
@@ -43,9 +45,9 @@ impl ArmedVms {
         self.lock().vms.remove(&vm);
     }
 
-    /// The VMs whose lease has ended; `None` when no VM depends on a lease, and the task that looks at leases
-    /// ends.
-    fn ended(&self) -> Option<Vec<VmId>> {
+    /// The VMs whose lease has ended, and the pause before the next check. `None` when no VM depends on a lease, and the
+    /// task that looks at leases ends.
+    fn ended(&self) -> Option<(Vec<VmId>, Duration)> {
         let mut known = self.lock();
         known.looked_at = !known.vms.is_empty();
         if !known.looked_at {
@@ -54,15 +56,17 @@ impl ArmedVms {
         let now = host::boottime_ns();
         // Usually all VMs depend on one lease file.
         let mut views: HashMap<&Path, Option<LeaseView>> = HashMap::new();
-        let mut ended = Vec::new();
+        let (mut ended, mut pause) = (Vec::new(), PAUSE_MAX);
         for (vm, Lease { file, id }) in &known.vms {
             let view = views.entry(file).or_insert_with(|| LeaseView::open(file).ok());
             let deadline = view.as_ref().and_then(|view| view.deadline_of(*id));
-            if deadline.is_none_or(|deadline| deadline <= now) {
+            let left = Duration::from_nanos(deadline.map_or(0, |deadline| deadline.saturating_sub(now)));
+            pause = pause.min(left);
+            if left.is_zero() {
                 ended.push(*vm);
             }
         }
-        Some(ended)
+        Some((ended, pause.max(PAUSE_MIN)))
     }
 
     fn lock(&self) -> MutexGuard<'_, LeaseTable> {
@@ -81,11 +85,13 @@ impl Simulated {
 
 /// Ends VMs whose lease has ended, until none depends on one or the driver is gone.
 async fn enforce(driver: Weak<Shared>) {
+    let mut pause = PAUSE_MIN;
     loop {
-        tokio::time::sleep(PERIOD).await;
+        tokio::time::sleep(pause).await;
         let Some(shared) = driver.upgrade() else { return };
         let driver = Simulated { shared };
-        let Some(ended) = driver.shared.armed.ended() else { return };
+        let Some((ended, next)) = driver.shared.armed.ended() else { return };
+        pause = next;
         for vm in ended {
             // `running` ends the run. A run whose record cannot be read is looked at again.
             let _ = driver.running(vm);

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use holm_model::condition::{ON_BATTERY, UPS_BATTERY_WORN, UPS_UNREADABLE};
 use holm_model::power::{Supply, ups_of};
+use holm_raft::cadence;
 use tokio::sync::watch;
 
 use crate::app::Shared;
@@ -37,7 +38,7 @@ pub async fn poll(
             None => None,
         };
         latest.send_replace(report);
-        tokio::time::sleep(PERIOD).await;
+        cadence::tick(PERIOD).await;
     }
 }
 

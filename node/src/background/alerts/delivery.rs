@@ -8,7 +8,7 @@ use holm_model::alert::{AlertTarget, Channel};
 use holm_model::alerts::is_urgent;
 use holm_model::command::{Delivered, ReportDelivery};
 use holm_model::{Command, Message, Revision, State};
-use tokio::time::sleep;
+use holm_raft::cadence;
 
 use super::timing::{BACKOFF, PERIOD, SEND_TIMEOUT};
 use crate::app::{App, Shared};
@@ -29,8 +29,13 @@ pub async fn run(app: &Shared) {
             let work = serve(app.clone(), name.clone()).boxed();
             tasks.start((name.clone(), *revision), format!("the delivery to alert target {name}"), work);
         }
+        let has_targets = !targets.is_empty();
         drop(published);
-        tasks.run_for(PERIOD).await;
+        if has_targets {
+            tasks.run_for(cadence::pause(PERIOD)).await;
+        } else {
+            app.raft.until_state(|state| state.alerts.is_enabled()).await;
+        }
     }
 }
 
@@ -56,7 +61,7 @@ async fn collect(app: &App, name: &str) {
             return;
         }
         drop(published);
-        sleep(PERIOD).await;
+        cadence::tick(PERIOD).await;
     }
 }
 

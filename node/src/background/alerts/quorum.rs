@@ -8,9 +8,9 @@ use std::time::{Duration, Instant};
 use holm_model::alert::AlertTarget;
 use holm_model::command::ReportQuorumLoss;
 use holm_model::{Command, Timestamp};
-use holm_raft::ReadError;
+use holm_raft::{ReadError, cadence};
 use holm_vmm::durable::{self, Sync};
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 use tokio_util::task::AbortOnDropHandle;
 
 use super::timing::{BACKOFF, PERIOD, SEND_TIMEOUT};
@@ -31,10 +31,11 @@ pub async fn run(app: &App, data_dir: &Path) {
     let mut silent_since: Option<(Instant, Timestamp)> = None;
     let mut senders: Vec<AbortOnDropHandle<()>> = Vec::new();
     loop {
-        sleep(PERIOD).await;
+        cadence::tick(PERIOD).await;
         if app.removed() || !app.raft.state().state.alerts.is_enabled() {
             silent_since = None;
             senders.clear();
+            app.raft.until_state(|state| state.alerts.is_enabled()).await;
             continue;
         }
         // After a restart without a quorum, the log's clock is still that of the last entry.

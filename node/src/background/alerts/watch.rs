@@ -3,6 +3,7 @@
 use std::time::{Duration, Instant};
 
 use holm_model::alerts::Readings;
+use holm_raft::cadence;
 use holm_sched::controllers::AlertWatch;
 
 use super::timing::PERIOD;
@@ -16,7 +17,7 @@ pub async fn run(app: &App) {
     let began = Instant::now();
     let mut measure_at = began;
     loop {
-        tokio::time::sleep(PERIOD).await;
+        cadence::tick(PERIOD).await;
         let published = app.raft.state();
         if published.state.alerts.is_enabled() && Instant::now() >= measure_at {
             readings.disk_percent = current::disk_percent(app, &published.state).await;
@@ -28,6 +29,10 @@ pub async fn run(app: &App) {
             && let Err(error) = app.raft.propose_here(command, "controller/alerts").await
         {
             tracing::debug!(%error, "a change of alerts was not committed");
+        }
+        if !published.state.alerts.is_enabled() {
+            drop(published);
+            app.raft.until_state(|state| state.alerts.is_enabled()).await;
         }
     }
 }

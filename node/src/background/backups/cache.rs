@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use holm_model::{RepositoryId, State};
+use holm_raft::cadence;
 use holm_restic::{ChunkList, trim_cache};
 use holm_vmm::baseline::Baselines;
 
@@ -42,7 +43,7 @@ fn image_path(app: &App, sha256: &str) -> PathBuf {
 /// Removes the files of repositories, images and disks that are gone, and keeps the caches within their limits.
 pub async fn run(app: &App) {
     loop {
-        tokio::time::sleep(SWEEP_PERIOD).await;
+        cadence::tick(SWEEP_PERIOD).await;
         if !app.caught_up() {
             continue;
         }

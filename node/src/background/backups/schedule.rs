@@ -6,6 +6,7 @@ use holm_model::backup::Schedule;
 use holm_model::backups::{gives_way, running_run, spent_drill_vms};
 use holm_model::command::{BackupChange, PurgeVm, ScheduleCause};
 use holm_model::{Command, Reply, State, Timestamp};
+use holm_raft::cadence;
 
 use crate::app::App;
 use crate::consensus::propose::propose;
@@ -22,7 +23,7 @@ pub async fn run(app: &App) {
         tokio::time::sleep(pause).await;
         let published = app.raft.state();
         let (state, now) = (&published.state, app.raft.now());
-        pause = PERIOD;
+        pause = cadence::pause(PERIOD);
         if !app.caught_up() || state.leadership.is_none_or(|leadership| leadership.node != app.raft.node_id())
         {
             continue;

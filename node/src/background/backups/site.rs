@@ -28,6 +28,7 @@ pub async fn run(app: &Shared) {
     let mut retry = Retry::new(&app.tasks, "the restore of the site".to_owned(), Backoff::STANDARD);
     loop {
         let Some((site, next)) = due(app) else {
+            app.raft.until_state(|state| state.vault.running_site_restore().is_some()).await;
             tokio::time::sleep(PERIOD).await;
             continue;
         };
