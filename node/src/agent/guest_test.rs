@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use holm_model::node::HypervisorKind;
+use holm_raft::cadence;
 use holm_vmm::cloud_hypervisor::boot_test::{self, BootTest, Payload};
 use holm_vmm::cloud_hypervisor::{ProgramFinder, ShimCommand, firmware};
 use holm_vmm::confinement::script;
@@ -88,8 +89,9 @@ impl GuestTest {
             return std::future::pending().await;
         }
         let (mut retry_at, mut pause) = (Instant::now(), RETRY_MIN);
+        let mut head_start = Some(PERIOD);
         loop {
-            tokio::time::sleep(PERIOD).await;
+            tokio::time::sleep(head_start.take().unwrap_or_else(|| cadence::pause(PERIOD))).await;
             // The release has just passed `check-release`, and its hypervisor is selected only when the trial ends.
             if release::own_trial().is_some() {
                 continue;

@@ -81,6 +81,11 @@ async fn drive(app: &Shared) {
     let mut running = Supervisor::<ClusterId>::new(&app.tasks, Backoff::REMOTE);
     let mut contacts = BTreeMap::<ClusterId, Contact>::new();
     loop {
+        if contacts.is_empty() && running.running().count() == 0 {
+            app.raft
+                .until_state(|state| !state.cells.cells.is_empty() || !state.fleet.rollouts.is_empty())
+                .await;
+        }
         let is_idle = app.raft.state().state.fleet.rollouts.is_empty();
         running.run_for(if is_idle { PERIOD * 4 } else { PERIOD }).await;
         let (state, leads) = (app.raft.state().state.clone(), app.raft.status().borrow().leading);

@@ -8,6 +8,7 @@ use futures::future::{join_all, join3};
 use holm_model::backup::DAY_MS;
 use holm_model::command::{DeleteImage, FleetChange};
 use holm_model::{ClusterId, Command, ImageId, State, Timestamp, image_holders, lost_disks};
+use holm_raft::cadence;
 use tokio_util::sync::CancellationToken;
 
 use super::client::{CellClient, RequestError};
@@ -34,7 +35,10 @@ pub async fn run(app: Shared, stop: CancellationToken) {
 async fn push(app: &Shared) {
     let mut resting: BTreeMap<(ImageId, ClusterId), Instant> = BTreeMap::new();
     loop {
-        tokio::time::sleep(PERIOD).await;
+        if resting.is_empty() {
+            app.raft.until_state(|state| !state.fleet.pushes.is_empty()).await;
+        }
+        cadence::tick(PERIOD).await;
         let (published, leads) = (app.raft.state(), app.raft.status().borrow().leading);
         let state = &published.state;
         let (mut cells, is_up) = (BTreeSet::new(), |cell: &ClusterId| {
@@ -71,7 +75,8 @@ async fn ask(app: &Shared, state: &State, (image, cell): (ImageId, ClusterId)) -
 async fn refill(app: &Shared) {
     let mut refused: BTreeMap<ImageId, Instant> = BTreeMap::new();
     loop {
-        tokio::time::sleep(PERIOD).await;
+        app.raft.until_state(|state| !state.fleet.fetched.is_empty()).await;
+        cadence::tick(PERIOD).await;
         let (published, leads) = (app.raft.state(), app.raft.status().borrow().leading);
         let state = &published.state;
         if !leads || state.top.is_none() {
