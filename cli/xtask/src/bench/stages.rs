@@ -53,7 +53,16 @@ impl Stages<'_> {
             })?,
             Part::Creates => self.on_cluster(3, |it| measure_creates(&programs?, it, extent, report))?,
             Part::Failover => self.on_cluster(3, |it| failover::measure(it, parent, extent.kills, report))?,
-            Part::Idle => report.add(self.on_cluster(3, |it| idle::measure(it, extent.idle_time))?),
+            Part::Idle => {
+                idle::measure(
+                    &programs?,
+                    baseline,
+                    parent,
+                    extent.idle_time / 2,
+                    real_guests().is_ok(),
+                    report,
+                )?;
+            }
             Part::Usage => self.usage(&programs?, report)?,
             Part::Growth => self.on_large_cluster(3, |cluster| {
                 growth::measure(cluster, parent, &extent.sizes, extent.write_time, report)
