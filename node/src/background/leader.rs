@@ -17,7 +17,7 @@ use crate::host::time_window::{is_known_zone, is_open};
 const PERIOD: Duration = Duration::from_millis(500);
 /// Shortest time between two passes, unless a change [`is_urgent`]. Other writes of a burst then wake no thread for the controllers.
 const BURST: Duration = Duration::from_millis(20);
-/// They follow the updates of the lease ledger closely, so that a fence does not wait for another period.
+/// Timed passes follow the updates of the lease ledger closely, so that a fence does not wait for another period.
 const SHIFT: Duration = holm_raft::leases::TICK_SHIFT.saturating_add(Duration::from_millis(50));
 /// A leader that was not scheduled for this long has not heard its nodes: their silence counts from now.
 const STALL_THRESHOLD: Duration = Duration::from_secs(2);
