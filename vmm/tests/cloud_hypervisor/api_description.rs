@@ -5,7 +5,6 @@
 //! which is `vmm/src/api/openapi/cloud-hypervisor.yaml` in the source of Cloud Hypervisor.
 
 use std::collections::BTreeSet;
-use std::path::{Path, PathBuf};
 
 use holm_model::vm::{GuestProfile, StopMode};
 use holm_testing::{skip, skips_without};
@@ -46,12 +45,11 @@ with open(here + "/requests", "ab", buffering=0) as requests:
 "#;
 
 fn description() -> Option<Value> {
-    let beside_checkout = || Path::new(env!("CARGO_MANIFEST_DIR")).join("../../shared/cloud-hypervisor.yaml");
-    let path = std::env::var_os("HOLM_VMM_OPENAPI").map_or_else(beside_checkout, PathBuf::from);
-    let Ok(text) = std::fs::read_to_string(path) else {
+    let Some(path) = std::env::var_os("HOLM_VMM_OPENAPI") else {
         skip("API description", "set HOLM_VMM_OPENAPI to the path of cloud-hypervisor.yaml");
         return None;
     };
+    let text = std::fs::read_to_string(path).expect("HOLM_VMM_OPENAPI names a readable file");
     let yaml: serde_yaml_ng::Value = serde_yaml_ng::from_str(&text).expect("YAML");
     Some(serde_json::to_value(yaml).expect("JSON"))
 }
