@@ -38,6 +38,8 @@ install_for_static_checks() {
     try_install apt_install "${missing[@]}"
     # The Node.js of Debian 12 is too old.
     has npm || try_install conda_install nodejs
+    has cargo-deny || try_install conda_install cargo-deny
+    has actionlint || try_install conda_install actionlint
     check_installs
 }
 

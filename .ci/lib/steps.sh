@@ -19,11 +19,26 @@ step_shell() {
 }
 
 step_python() {
-    install_venv ruff || skip 'Python lints' 'ruff is not installed'
-    cd node/tests/openstack || return
-    "$tools/ruff/bin/ruff" check --no-cache .
-    "$tools/ruff/bin/ruff" format --no-cache --check .
+    install_venv python-lints || skip 'Python lints' 'ruff or mypy is not installed'
+    local bin=$tools/python-lints/bin folders=(.ci/compat node/tests/openstack)
+    "$bin/ruff" check --no-cache "${folders[@]}"
+    "$bin/ruff" format --no-cache --check "${folders[@]}"
+    "$bin/mypy" --strict --cache-dir "$target/ci/mypy" .ci/compat
+    "$bin/python" -B -m unittest discover .ci/compat
 }
+
+step_workflows() {
+    require 'workflow lints' actionlint
+    actionlint .github/workflows/*.yml
+}
+
+step_deny() {
+    require 'licences and sources' cargo-deny
+    cargo deny --workspace --locked check licenses sources
+}
+
+# This downloads RustSec's database, so its result can change without a commit.
+step_advisories() { cargo deny --workspace --locked check advisories; }
 
 # One build gives programs and tests the same features, so later steps compile nothing again.
 step_build() {
@@ -79,18 +94,13 @@ step_browser() {
     .ci/browser "$programs" "${selection[@]}"
 }
 
-# Checks that the data, CLI and REST API of every release still work, if their records are next to this checkout.
+# A check next to the checkout takes precedence, because it can keep the stored data of every release.
 step_compat() {
-    local name='compatibility with earlier releases' check=../shared/compat/check without_drbd=()
-    [ -x "$check" ] || skip "$name" "there is no $check"
-    require "$name" python3 jq zstd
-    # The records include why a node cannot use DRBD, and come from a host without its utilities. Other tests need those, so
-    # they are hidden in a mount namespace of this check.
-    if [ -d /lib/drbd ]; then
-        [ "$(id -u)" = 0 ] || skip "$name" 'needs root to hide the DRBD utilities'
-        without_drbd=(unshare --mount sh -c 'mount -t tmpfs none /lib/drbd && exec "$@"' sh)
-    fi
-    "${without_drbd[@]}" "$check" "$programs"
+    local check=.ci/compat/check.py unpacker=xz
+    [ ! -e ../shared/compat ] || check=../shared/compat/check unpacker=zstd
+    require 'compatibility with earlier releases' python3 jq "$unpacker"
+    echo "running $check"
+    "$check" "$programs"
 }
 
 # Three faults on real DRBD. Each system call of User-Mode Linux wakes another process, so its hosts lose their leases

@@ -29,7 +29,7 @@ require() {
 install_venv() {
     local venv=$tools/$1 packages openstack=(python-openstackclient==10.5.0 openstacksdk==4.27.0 pytest)
     case $1 in
-    ruff) packages=(ruff) ;;
+    python-lints) packages=(ruff mypy) ;;
     schemathesis) packages=(schemathesis==4.32.5) ;;
     openstack) packages=("${openstack[@]}") ;;
     openstack-long) packages=("${openstack[@]}" tempest==47.0.0 ansible) ;;
