@@ -438,7 +438,7 @@ pub enum ClusterVerb {
     /// Show or change how soon failover begins after a node loses contact.
     #[command(subcommand)]
     Policy(policy::Verb),
-    /// Show or limit the use of the site's link by backups and by images from the top.
+    /// Show or limit the use of the site's link by backups, images and heartbeats.
     Link(site::Link),
     /// Plan moves that spread the VMs more evenly over the nodes.
     ///

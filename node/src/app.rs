@@ -40,6 +40,7 @@ use crate::audit::Audit;
 pub use crate::diagnostics::error_chain::chain;
 use crate::host::guest_hold;
 use crate::lease::Current;
+use crate::peer::heartbeat::Heartbeat;
 use crate::peer::links::Links;
 use crate::tasks::Health;
 use crate::usage::Usage;
@@ -81,6 +82,8 @@ pub struct App {
     pub tasks: Health,
     /// Connections that the cells of this cluster have opened to this node.
     pub links: Arc<Links>,
+    /// The timing of this cell's connections to its top.
+    pub heartbeat: watch::Sender<Heartbeat>,
     /// Whether a request of this cell's top has reached this process.
     pub has_served_top: AtomicBool,
     /// Images that this node fetches from the top.
@@ -158,6 +161,7 @@ impl App {
             usage: Usage::default(),
             tasks: Health::from_environment(),
             links: Arc::default(),
+            heartbeat: watch::Sender::default(),
             has_served_top: AtomicBool::new(false),
             fetches: Mutex::default(),
             requests: Mutex::new(RateLimiter::new(REQUESTS_AT_ONCE, REQUESTS_A_SECOND)),

@@ -4,13 +4,16 @@
 //! therefore needs no address that the top can reach. The leader of the top polls each cell for [`updates`] and runs [`tasks`]
 //! there ([`supervisor`]).
 
+mod beats;
 pub mod client;
+mod connection;
 pub mod dial;
 pub mod exchange;
 pub mod fetch;
 mod host_exchange;
 pub mod moving;
 pub mod outcome;
+mod poll;
 pub mod prefetch;
 mod secret;
 pub mod shared_records;

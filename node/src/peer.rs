@@ -4,7 +4,9 @@
 pub mod bulk;
 mod cell_headers;
 mod client;
+pub mod frames;
 mod health;
+pub mod heartbeat;
 mod image;
 mod json;
 pub mod links;

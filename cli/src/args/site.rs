@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use clap::{Args, Subcommand};
 use holm_api::site::{ApplyOptions, LocalEdits};
 
-use super::value::{Wait, bytes_per_s, key_value};
+use super::value::{Wait, bytes_per_s, key_value, seconds};
 
 #[derive(Debug, Subcommand)]
 pub enum Verb {
@@ -117,4 +117,8 @@ pub struct Link {
     /// Remove the window.
     #[arg(long, conflicts_with = "window")]
     pub no_window: bool,
+    /// The time between two heartbeats to the top, from 5s (the default) to 1h. Use 2m on a metered link. The top then notices
+    /// an outage later.
+    #[arg(long, value_name = "DURATION", value_parser = seconds)]
+    pub interval: Option<u32>,
 }

@@ -9,9 +9,10 @@ use std::time::Duration;
 
 use holm_api::operation::WaitStatus;
 use holm_api::site::{
-    ApplyOptions, ApplySite, ExportQuery, Link, SiteExport, SitePlan, SiteSource, SiteStatus, Stage,
+    ApplyOptions, ApplySite, ExportQuery, Link, LinkInterval, SiteExport, SitePlan, SiteSource, SiteStatus,
+    Stage,
 };
-use holm_api::{Deleted, ListQuery, OperationState, text};
+use holm_api::{Code, Deleted, ListQuery, OperationState, text};
 use holm_site_file::Site;
 use hyper::Method;
 
@@ -185,7 +186,18 @@ pub async fn apply(cx: &Context, typed: &args::Apply) -> Result<(), Error> {
 
 pub async fn link(cx: &Context, typed: args::Link) -> Result<(), Error> {
     let mut link: Link = cx.client.get("/v1/link").await?;
-    if typed.bandwidth.is_some() || typed.window.is_some() || typed.no_window {
+    let present_s = match cx.client.get::<LinkInterval>("/v1/link/interval").await {
+        Err(Error::Problem(problem)) if problem.code == Code::NoSuchRoute => None,
+        found => Some(found?.interval_s),
+    };
+    if typed.interval.is_some() && present_s.is_none() {
+        return Err(Error::Failed {
+            detail: "--interval needs release 0.6.0, and the node runs an older one".to_owned(),
+            hint: Some("upgrade the nodes of that cluster".to_owned()),
+        });
+    }
+    if typed.bandwidth.is_some() || typed.window.is_some() || typed.no_window || typed.interval.is_some() {
+        link.interval_s = typed.interval;
         link.bandwidth_bytes_per_s = typed.bandwidth.or(link.bandwidth_bytes_per_s);
         if typed.window.is_some() || typed.no_window {
             link.time_zone = typed.window.as_ref().and_then(|_| time_zone(typed.time_zone.as_ref()));
@@ -193,5 +205,6 @@ pub async fn link(cx: &Context, typed: args::Link) -> Result<(), Error> {
         }
         link = cx.client.write(Method::PUT, "/v1/link", &link, "holm cluster link").await?;
     }
+    link.interval_s = link.interval_s.or(present_s);
     cx.output.one(&link)
 }

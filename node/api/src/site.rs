@@ -224,6 +224,16 @@ pub struct Link {
     pub window: Option<String>,
     /// The time zone of the window. The default is `UTC`.
     pub time_zone: Option<String>,
+    /// The time between two heartbeats to the top, from 5 to 3,600 seconds. Omit it to keep the present one. Earlier clients
+    /// refuse this field, so a response has it only if the request had it. Read it from `/v1/link/interval`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub interval_s: Option<u32>,
+}
+
+/// The setting for the time between two heartbeats of a cell to its top.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct LinkInterval {
+    pub interval_s: u32,
 }
 
 /// One record of a section in words, such as `security group` for `security_groups`.

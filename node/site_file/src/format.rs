@@ -124,6 +124,7 @@ const LINK: &[Field] = &[
         .api("bandwidth_bytes_per_s"),
     field("window", Text, "The time of day for these transfers, such as 22:00-06:00."),
     field("time_zone", Text, "The time zone of the window.").or("UTC"),
+    field("interval", Duration, "The time between two heartbeats to the top.").api("interval_s").or("5s"),
 ];
 
 const IMAGE: &[Field] = &[

@@ -7,7 +7,7 @@ use holm_model::NodeId;
 use holm_model::alerts::DISK_MARGIN_PERCENT;
 
 /// A busy cell reports many times per second.
-const MEASURE_PERIOD: Duration = Duration::from_secs(10);
+pub const MEASURE_PERIOD: Duration = Duration::from_secs(10);
 
 #[derive(Default)]
 pub struct DiskLevels {

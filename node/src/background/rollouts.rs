@@ -5,8 +5,6 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
-use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
 
 use futures::FutureExt;
@@ -18,12 +16,13 @@ use holm_model::rollout::{Rollout, WANTED_VERSION};
 use holm_model::rollouts::{next_move, wants_proof};
 use holm_model::site::Progress;
 use holm_model::{ClusterId, State, Timestamp, wanted};
+use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
 
 use crate::app::Shared;
 use crate::cells::client::{CellClient, RequestError, is_final};
-use crate::cells::exchange::{HOSTS, SITE, SITE_STATES, SiteCall, SiteReply, SiteStates};
+use crate::cells::exchange::{HOSTS, SITE, SITE_STATES, SiteCall, SiteReply, SiteStates, StatesQuery};
 use crate::ops::rollouts::visits::{self, Next};
 use crate::ops::rollouts::{hosts, problems, refusal};
 use crate::ops::sites::command;
@@ -41,6 +40,8 @@ const ORDER_TIMEOUT: Duration = Duration::from_secs(300);
 const PAUSE: Duration = Duration::from_millis(500);
 const IDLE_PAUSE: Duration = Duration::from_secs(2);
 const PAUSE_MAX: Duration = Duration::from_secs(30);
+/// For an unchanged cell whose rollouts are all held.
+const HELD_PAUSE_MAX: Duration = Duration::from_secs(3_600);
 
 /// A rollout that is due in a cell. Any change leads to a visit at once.
 #[derive(PartialEq)]
@@ -57,16 +58,34 @@ struct Contact {
     work: Vec<Work>,
     since: Instant,
     visited_at: Option<Instant>,
+    last: Arc<Mutex<LastVisit>>,
+}
+
+#[derive(Default)]
+struct LastVisit {
     /// Whether the cell runs 0.4.0, which has no report on its present state.
-    is_old: Arc<AtomicBool>,
+    is_old: bool,
+    /// The start and the query of the visit, if the cell had no change to report.
+    unchanged: Option<(Instant, StatesQuery)>,
 }
 
 impl Contact {
-    fn is_due(&self) -> bool {
+    fn is_due(&self, app: &Shared, state: &State, cell: ClusterId) -> bool {
+        let last = self.last.lock();
+        let is_current = last.unchanged.as_ref().is_some_and(|(began, query)| {
+            app.links.sites_unchanged_since(cell).is_some_and(|since| since.into_std() < *began)
+                && *query == visits::query(state, cell)
+                && wanted::to_follow(state, cell).is_empty()
+        });
+        let grown = self.since.elapsed() / 10;
         let pause = match self.work.is_empty() {
-            true if self.is_old.load(Relaxed) => PAUSE_MAX * 20,
-            true => (self.since.elapsed() / 10).clamp(IDLE_PAUSE, PAUSE_MAX),
-            false => (self.since.elapsed() / 10).clamp(PAUSE, PAUSE_MAX),
+            true if is_current => return false,
+            true if last.is_old => PAUSE_MAX * 20,
+            true => grown.clamp(IDLE_PAUSE, PAUSE_MAX),
+            false if is_current && self.work.iter().all(|it| it.is_held) => {
+                grown.clamp(PAUSE, HELD_PAUSE_MAX)
+            }
+            false => grown.clamp(PAUSE, PAUSE_MAX),
         };
         self.visited_at.is_none_or(|at| at.elapsed() >= pause)
     }
@@ -105,14 +124,16 @@ async fn drive(app: &Shared) {
             record(app, FleetChange::Rollout { number, change: RolloutChange::Advance }).await;
         }
         contacts = present_contacts(&state, now, contacts);
-        let mut due: Vec<_> =
-            contacts.iter_mut().filter(|(cell, it)| it.is_due() && running.is_due(cell)).collect();
+        let mut due: Vec<_> = contacts
+            .iter_mut()
+            .filter(|(cell, it)| it.is_due(app, &state, **cell) && running.is_due(cell))
+            .collect();
         due.sort_by_key(|(_, contact)| contact.visited_at);
         due.truncate(VISITS_AT_ONCE.saturating_sub(running.running().count()));
         for (&cell, contact) in due {
             contact.visited_at = Some(Instant::now());
             let name = format!("the site files of cell {}", state.cells.cells[&cell].name);
-            running.start(cell, name, visit(app.clone(), cell, contact.is_old.clone()).map(Ok).boxed());
+            running.start(cell, name, visit(app.clone(), cell, contact.last.clone()).map(Ok).boxed());
         }
         running.forget_unless(|cell| contacts.contains_key(cell));
     }
@@ -135,14 +156,16 @@ fn present_contacts(
         }));
         if !work.is_empty() || state.version() >= WANTED_VERSION {
             let known = earlier.remove(&cell.id).filter(|contact| contact.work == work);
-            let new = || Contact { work, since: Instant::now(), visited_at: None, is_old: Arc::default() };
+            let new = || Contact { work, since: Instant::now(), visited_at: None, last: Arc::default() };
             contacts.insert(cell.id, known.unwrap_or_else(new));
         }
     }
     contacts
 }
 
-async fn visit(app: Shared, cell: ClusterId, is_old: Arc<AtomicBool>) {
+async fn visit(app: Shared, cell: ClusterId, last: Arc<Mutex<LastVisit>>) {
+    let began = Instant::now();
+    last.lock().unchanged = None;
     let (client, project) = (CellClient::new(&app, cell), Project::default());
     let query = visits::query(&app.raft.state().state, cell);
     let states: Option<SiteStates> = match client.post_for(project.name(), SITE_STATES, &query, TIMEOUT).await
@@ -154,9 +177,10 @@ async fn visit(app: Shared, cell: ClusterId, is_old: Arc<AtomicBool>) {
             return;
         }
     };
-    is_old.store(states.is_none(), Relaxed);
     let observation = |state: &State| visits::observation(state, cell, states.as_ref()?);
     let change = observation(&app.raft.state().state);
+    *last.lock() =
+        LastVisit { is_old: states.is_none(), unchanged: change.is_none().then(|| (began, query.clone())) };
     if let Some(change) = change {
         record(&app, change).await;
     }

@@ -24,7 +24,7 @@ use crate::peer::read_body;
 const RESPONSE_MAX_BYTES: usize = 16 << 20;
 /// Time limit for an answer, unless the cell is asked to wait.
 pub const TIMEOUT: Duration = Duration::from_secs(15);
-/// Time limit for the copy of a disk or an image. TCP keepalive detects a dead connection much sooner.
+/// Time limit for the copy of a disk or an image. A dead connection is detected much sooner.
 pub const COPY_TIMEOUT: Duration = Duration::from_secs(7 * 24 * 3600);
 
 /// A client for the REST service of one cell.

@@ -3,8 +3,8 @@
 //! cell from outside.
 
 use std::collections::BTreeMap;
-use std::convert::Infallible;
 use std::io;
+use std::os::fd::AsFd;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -15,34 +15,30 @@ use holm_model::cell::Top;
 use holm_model::command::SetTop;
 use holm_model::secret::{Digest, Secret};
 use holm_model::{Actor, ClusterId, Command, Proposal};
-use hyper::body::Incoming;
 use hyper::header::{CONNECTION, UPGRADE};
-use hyper::server::conn::http1 as server;
-use hyper::service::{Service, service_fn};
-use hyper::upgrade::Upgraded;
 use hyper::{Request, StatusCode};
-use hyper_util::rt::TokioTimer;
-use hyper_util::service::TowerToHyperService;
+use hyper_util::rt::TokioIo;
 use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
+use uuid::Uuid;
 
-use super::exchange::{CELL_ID, LINK, PROBE, PROTOCOL};
+use super::connection::{Connection, Counts, Slot};
+use super::exchange::{CELL_ID, LINK, PROBE, PROTOCOL, SESSION};
 use super::secret;
 use crate::app::{App, Shared};
-use crate::listen::{HeldBody, Origin};
+use crate::peer::frames::disable_tcp_keepalive;
 use crate::peer::{Peer, Timeouts};
 use crate::tasks::{Attempt, Backoff, Supervisor};
 
-/// Number of idle connections to each node of the top.
-const IDLE: usize = 2;
-/// Most connections to one node of the top.
-const MOST: usize = 64;
-/// An idle connection ends after this long, and a fresh one takes its place: routers forget silent connections.
-const SILENCE: Duration = Duration::from_secs(60);
+pub(super) const RECONNECT_PAUSE_MAX: Duration = Duration::from_secs(15);
 /// Pauses between tries to reach a node of the top.
-const BACKOFF: Backoff = Backoff::new(Duration::from_millis(500), Duration::from_secs(15));
+const BACKOFF: Backoff = Backoff::new(Duration::from_millis(500), RECONNECT_PAUSE_MAX);
+/// While the top polls with a long interval, an address that has failed this often is tried only once in several intervals.
+/// Standby addresses usually lead nowhere, and would cost more than the beats.
+const FAILURES_BEFORE_REST: u32 = 8;
+const REST_INTERVALS: u32 = 5;
 const TIMEOUT: Duration = Duration::from_secs(15);
 /// The top has removed this cell if all its nodes have refused it for so long.
 const REMOVED_AFTER: Duration = Duration::from_secs(20);
@@ -90,6 +86,7 @@ fn endpoint_of(top: Option<&Top>) -> Option<(ClusterId, &[String], Option<Digest
 
 async fn link_to_all(app: &Shared, top: &Top, router: &Router) {
     tracing::info!(top = top.name, "connecting to the top of this cell");
+    app.heartbeat.send_modify(|it| it.session = Uuid::new_v4());
     let (mut links, refusals) = (Supervisor::new(&app.tasks, BACKOFF), Arc::new(Refusals::default()));
     loop {
         for (index, address) in top.addresses.iter().enumerate() {
@@ -97,29 +94,6 @@ async fn link_to_all(app: &Shared, top: &Top, router: &Router) {
             links.start(index, format!("the connection to the top at {address}"), link.boxed());
         }
         links.changed().await;
-    }
-}
-
-/// Numbers of connections to one node of the top.
-#[derive(Clone, Copy, Debug, Default)]
-struct ConnectionCounts {
-    open: usize,
-    busy: usize,
-}
-
-/// Counts an open connection, or one that is busy, until it is dropped.
-struct CountGuard(watch::Sender<ConnectionCounts>, fn(&mut ConnectionCounts) -> &mut usize);
-
-impl CountGuard {
-    fn new(counts: &watch::Sender<ConnectionCounts>, which: fn(&mut ConnectionCounts) -> &mut usize) -> Self {
-        counts.send_modify(|counts| *which(counts) += 1);
-        Self(counts.clone(), which)
-    }
-}
-
-impl Drop for CountGuard {
-    fn drop(&mut self) {
-        self.0.send_modify(|counts| *(self.1)(counts) -= 1);
     }
 }
 
@@ -154,29 +128,37 @@ async fn leave(app: &Shared, top: &Top) {
 
 /// Never returns. The top reports a cell that cannot connect.
 async fn link_to(app: Shared, address: String, top: Top, router: Router, refusals: Arc<Refusals>) -> Attempt {
-    let counts = watch::Sender::new(ConnectionCounts::default());
-    let mut wanted = counts.subscribe();
-    let mut served = JoinSet::new();
-    let mut backoff = BACKOFF;
+    let mut heartbeat = app.heartbeat.subscribe();
+    let (mut session, mut counts) = (Uuid::nil(), watch::Sender::new(Counts::default()));
+    let (mut served, mut failures) = (JoinSet::new(), 0_u32);
     loop {
-        let needs_one = |counts: &ConnectionCounts| counts.open - counts.busy < IDLE && counts.open < MOST;
+        let present = heartbeat.borrow_and_update().session;
+        if present != session {
+            (session, counts) = (present, watch::Sender::new(Counts::default()));
+        }
+        let mut wanted = counts.subscribe();
         tokio::select! {
-            _ = wanted.wait_for(needs_one) => {}
+            _ = wanted.wait_for(Counts::needs_more) => {}
+            _ = heartbeat.changed() => continue,
             Some(_) = served.join_next() => continue,
         }
-        match connect(&app, &address, &top, false).await {
+        match connect(&app, &address, &top, Some(session)).await {
             Ok(connection) => {
-                backoff.reset();
+                failures = 0;
                 refusals.0.lock().clear();
-                let open = CountGuard::new(&counts, |counts| &mut counts.open);
-                served.spawn(serve(connection, router.clone(), counts.clone(), open));
+                served.spawn(connection.serve(router.clone(), app.heartbeat.clone(), Slot::new(&counts)));
             }
             Err(error) => {
                 tracing::debug!(top = top.name, address, %error, "cannot reach a node of the top");
                 if matches!(error, DialError::UnknownCell) && refusals.are_final(&app, &address, &top) {
                     leave(&app, &top).await;
                 }
-                backoff.wait().await;
+                failures = failures.saturating_add(1);
+                tokio::time::sleep(BACKOFF.pause_after(failures)).await;
+                let interval = heartbeat.borrow().long_interval();
+                if let Some(interval) = interval.filter(|_| failures >= FAILURES_BEFORE_REST) {
+                    let _ = tokio::time::timeout(interval * REST_INTERVALS, heartbeat.changed()).await;
+                }
             }
         }
     }
@@ -198,17 +180,22 @@ pub enum DialError {
 /// # Errors
 /// When the top cannot be reached at this address, or refuses the cell.
 pub async fn dial(app: &App, address: &str, top: &Top) -> Result<(), DialError> {
-    connect(app, address, top, true).await.map(drop)
+    connect(app, address, top, None).await.map(drop)
 }
 
-/// A restored top that has a former secret of this cell receives the present one first.
-async fn connect(app: &App, address: &str, top: &Top, is_probe: bool) -> Result<Upgraded, DialError> {
+/// A restored top that has a former secret of this cell receives the present one first. A probe has no `session`.
+async fn connect(
+    app: &App,
+    address: &str,
+    top: &Top,
+    session: Option<Uuid>,
+) -> Result<Connection, DialError> {
     let (cell, former) = {
         let published = app.raft.state();
         let state = &published.state;
         (state.cluster.as_ref().map(|it| it.id).unwrap_or_default(), state.top_link.renewal.former.clone())
     };
-    match open(cell, address, top, is_probe).boxed().await {
+    match open(cell, address, top, session).boxed().await {
         Err(DialError::WrongSecret) => {}
         outcome => return outcome,
     }
@@ -217,47 +204,38 @@ async fn connect(app: &App, address: &str, top: &Top, is_probe: bool) -> Result<
         .boxed()
         .await
         .map_err(|_| DialError::WrongSecret)?;
-    open(cell, address, top, is_probe).boxed().await
+    open(cell, address, top, session).boxed().await
 }
 
-async fn open(cell: ClusterId, address: &str, top: &Top, is_probe: bool) -> Result<Upgraded, DialError> {
+async fn open(
+    cell: ClusterId,
+    address: &str,
+    top: &Top,
+    session: Option<Uuid>,
+) -> Result<Connection, DialError> {
     let secret = String::from_utf8_lossy(top.secret.reveal());
     let peer = Peer::Top { address, fingerprint: top.fingerprint, secret: &secret };
     let request = Request::get(LINK).header(CONNECTION, "upgrade").header(UPGRADE, PROTOCOL);
-    let request = if is_probe { request.header(PROBE, "true") } else { request };
+    let request = match session {
+        Some(session) => request.header(SESSION, session.to_string()),
+        None => request.header(PROBE, "true"),
+    };
     let request = request.header(CELL_ID, cell.to_string()).body(Body::empty()).map_err(io::Error::other)?;
-    let response = peer.send(request, Timeouts { response: TIMEOUT, ..Timeouts::DEFAULT }).await?;
+    let timeouts = Timeouts { response: TIMEOUT, ..Timeouts::DEFAULT };
+    let stream = peer.open(timeouts).await?;
+    let socket = stream.socket().as_fd().try_clone_to_owned()?;
+    let response = peer.send_on(stream, request, timeouts).await?;
     match response.status() {
         StatusCode::SWITCHING_PROTOCOLS => {
-            Ok(hyper::upgrade::on(response).await.map_err(io::Error::other)?)
+            let session = session.filter(|_| response.headers().contains_key(SESSION));
+            if session.is_some() {
+                disable_tcp_keepalive(&socket);
+            }
+            let upgraded = hyper::upgrade::on(response).await.map_err(io::Error::other)?;
+            Ok(Connection { socket: Box::new(TokioIo::new(upgraded)), session })
         }
         StatusCode::UNAUTHORIZED => Err(DialError::UnknownCell),
         StatusCode::FORBIDDEN => Err(DialError::WrongSecret),
         status => Err(io::Error::other(format!("the top responded with {status}")).into()),
-    }
-}
-
-/// Serves REST on one connection until the top ends it, or leaves it silent.
-async fn serve(
-    connection: Upgraded,
-    router: Router,
-    counts: watch::Sender<ConnectionCounts>,
-    _open: CountGuard,
-) {
-    let router = TowerToHyperService::new(router);
-    let counts = Arc::new(counts);
-    let service = service_fn(|mut request: Request<Incoming>| {
-        request.extensions_mut().insert(Origin::Top);
-        let held = CountGuard::new(&counts, |counts| &mut counts.busy);
-        let answer = router.call(request);
-        async move {
-            let response = answer.await?;
-            Ok::<_, Infallible>(response.map(|body| Body::new(HeldBody { body, held })))
-        }
-    });
-    let mut http = server::Builder::new();
-    http.timer(TokioTimer::new()).header_read_timeout(SILENCE);
-    if let Err(error) = http.serve_connection(connection, service).with_upgrades().await {
-        tracing::debug!(%error, "a connection to the top ended");
     }
 }

@@ -1,6 +1,8 @@
 //! What a top and its cells say to each other, as JSON. The two may be of different releases: fields are only added, with
 //! defaults.
 
+use std::time::Duration;
+
 use holm_api::VmBackup;
 use holm_model::cell::{AsOf, CellSummary};
 use holm_model::cells::Tally;
@@ -24,6 +26,7 @@ pub const LEAVE: &str = "/v1/from-cells/leave";
 pub const SECRET: &str = "/v1/from-cells/secret";
 pub const AUDIT: &str = "/v1/from-cells/audit/copy";
 /// Calls that only a top makes.
+pub const FROM_TOP: &str = "/v1/from-top/";
 pub const UPDATES: &str = "/v1/from-top/news";
 pub const IMAGE: &str = "/v1/from-top/image";
 pub const COMMON: &str = "/v1/from-top/common";
@@ -39,6 +42,12 @@ pub const CELL_ID: &str = "holm-cell-id";
 
 /// The header of a [`LINK`] that the cell closes at once. A request of the top on it would be lost.
 pub const PROBE: &str = "holm-probe";
+
+/// The header of a [`LINK`] with the cell's session. If the response has it too, the connection has [frames](crate::peer::frames).
+pub const SESSION: &str = "holm-link-session";
+
+/// The longest time for which a cell holds a poll.
+pub const HOLD_MAX: Duration = Duration::from_secs(4 * 3_600);
 
 /// The protocol to which the connection of a [`LINK`] is upgraded: HTTP/1.1 in the other direction.
 pub const PROTOCOL: &str = "holm-cell";
@@ -94,6 +103,12 @@ pub struct UpdateQuery {
     /// Those of `addresses` that belong to no node. Cells of earlier releases use them like the others.
     #[serde(default)]
     pub standby: Vec<String>,
+    /// The digest of the latest update. With it, the cell waits for a change for up to [`HOLD_MAX`] instead of `wait_ms`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub known: Option<Digest>,
+    /// The longest time between two beats that the top accepts. None for the default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub interval_s: Option<u32>,
 }
 
 /// The changes in a cell since a revision.
@@ -119,6 +134,12 @@ pub struct CellUpdate {
     /// Whether the cell's release reports the hypervisors and ports of its VMs.
     #[serde(default)]
     pub has_details: bool,
+    /// Changes when the top must request [`SITE_STATES`] again. None before 0.6.0.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sites: Option<Digest>,
+    /// Covers the fields that do not depend on the query, except `revision`. None before 0.6.0.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub digest: Option<Digest>,
 }
 
 /// How far a cell is with an image.

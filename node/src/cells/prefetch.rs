@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use futures::future::{join_all, join3};
 use holm_model::backup::DAY_MS;
 use holm_model::command::{DeleteImage, FleetChange};
-use holm_model::{ClusterId, Command, ImageId, State, Timestamp, image_holders, lost_disks};
+use holm_model::{ClusterId, Command, ImageId, State, Timestamp, image_holders, link, lost_disks};
 use holm_raft::cadence;
 use tokio_util::sync::CancellationToken;
 
@@ -22,6 +22,8 @@ const PERIOD: Duration = Duration::from_secs(1);
 /// The pause before a cell is asked again that waits for its window or has refused, and one that has the image.
 const REST: Duration = Duration::from_secs(30);
 const REST_WHEN_HELD: Duration = Duration::from_secs(3_600);
+/// The same for a cell with a long interval.
+const LONG_REST_WHEN_HELD: Duration = Duration::from_secs(12 * 3_600);
 /// The pause after the top has refused a lost image, which it may have deleted.
 const REST_WHEN_REFUSED: Duration = Duration::from_secs(600);
 const EVICTION_PERIOD: Duration = Duration::from_secs(600);
@@ -61,6 +63,7 @@ async fn push(app: &Shared) {
 async fn ask(app: &Shared, state: &State, (image, cell): (ImageId, ClusterId)) -> Duration {
     let wanted = WantedImage { is_prefetch: true, ..WantedImage::of(&state.images[&image]) };
     match CellClient::new(app, cell).fetch_image(&wanted).await {
+        Ok(ImageState::Held(_)) if link::recorded_interval_s(state, cell).is_some() => LONG_REST_WHEN_HELD,
         Ok(ImageState::Held(_)) => REST_WHEN_HELD,
         Ok(ImageState::Fetching(_)) | Err(RequestError::Unreachable(_)) => Duration::ZERO,
         Ok(ImageState::Waiting) => REST,

@@ -3,31 +3,24 @@
 
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use futures::FutureExt;
 use holm_model::cell_vm::MovePhase;
-use holm_model::command::{MoveStep, ReportCell, ReportCellMove};
+use holm_model::command::{MoveStep, ReportCellMove};
 use holm_model::{ClusterId, Command, Revision, State, VmId};
 use holm_sched::cells::{CellTask, pending_tasks};
 use tokio_util::sync::CancellationToken;
 
 use super::client::CellClient;
-use super::exchange::{CellUpdate, UPDATES, UpdateQuery};
 use super::outcome::TaskOutcome;
-use super::updates::{UpdateTracker, empty_report};
+use super::poll;
 use crate::app::{App, Shared};
 use crate::tasks::{Attempt, Backoff, Setback, Supervisor};
 
 /// The actor of what the top does about its cells.
 const ACTOR: &str = "controller/cells";
-/// How long a cell delays its response while it has no changes.
-const WAIT: Duration = Duration::from_secs(5);
-/// Time for that answer to arrive.
-const GRACE: Duration = Duration::from_secs(5);
-/// A cell that has not answered for so long is down.
-const DOWN_AFTER: Duration = Duration::from_secs(10);
-/// Pause after a question without an answer, and before a task is tried again.
+/// Pause before a task is tried again.
 const PAUSE: Duration = Duration::from_secs(1);
 const BACKOFF: Backoff = Backoff::new(PAUSE, Duration::from_secs(5));
 /// Time between two reports of progress: each is an entry of the log.
@@ -68,56 +61,7 @@ pub async fn run(app: Shared, stop: CancellationToken) {
 /// Supervises one cell for as long as this process leads.
 async fn supervise(app: Shared, cell: ClusterId) {
     let client = CellClient::new(&app, cell);
-    tokio::join!(poll_updates(&app, &client), run_tasks(&app, &client));
-}
-
-/// Polls the cell for updates, and records them.
-async fn poll_updates(app: &Shared, client: &CellClient) {
-    let cell = client.cell;
-    let mut heard = Instant::now();
-    let mut tracker = UpdateTracker::new(&app.raft.state().state, cell);
-    loop {
-        let state = app.raft.state().state.clone();
-        // The cell has the ids of its VMs ready, and answers at once.
-        let wait = match (tracker.with_ids, tracker.expects_arrival()) {
-            (true, _) => Duration::ZERO,
-            (false, true) => PAUSE,
-            (false, false) => WAIT,
-        };
-        let nodes: Vec<_> = state.nodes.values().map(|node| node.api_addr.clone()).collect();
-        let standby: Vec<_> =
-            state.top_link.standby.iter().filter(|it| !nodes.contains(it)).cloned().collect();
-        let question = UpdateQuery {
-            wait_ms: u64::try_from(wait.as_millis()).unwrap_or(0),
-            addresses: [nodes, standby.clone()].concat(),
-            standby,
-            fingerprint: fingerprint(app, &state),
-            ..tracker.query()
-        };
-        let update = match client.post::<CellUpdate>(UPDATES, &question, wait + GRACE).await {
-            Ok(update) => update,
-            Err(why) => {
-                if heard.elapsed() > DOWN_AFTER && is_up(&state, cell) {
-                    tracing::warn!(cell = %cell, why, "a cell does not respond");
-                    record(app, ReportCell { up: false, ..empty_report(&state, cell) }).await;
-                }
-                tokio::time::sleep(PAUSE).await;
-                continue;
-            }
-        };
-        heard = Instant::now();
-        let is_recorded = match tracker.report(&app.raft.state().state, &update) {
-            Some(report) => record(app, report).await,
-            None => true,
-        };
-        if is_recorded {
-            tracker.advance(&app.raft.state().state, &update, app.raft.now());
-        }
-    }
-}
-
-fn is_up(state: &State, cell: ClusterId) -> bool {
-    state.cells.cells.get(&cell).is_some_and(|cell| cell.up)
+    tokio::join!(poll::run(&app, &client), run_tasks(&app, &client));
 }
 
 /// Fingerprint of this cluster's authority, if cells must speak TLS.
@@ -126,11 +70,7 @@ pub fn fingerprint(app: &App, state: &State) -> Option<holm_model::secret::Diges
     authority.map(|authority| authority.certificate.fingerprint())
 }
 
-async fn record(app: &Shared, report: ReportCell) -> bool {
-    propose(app, Command::ReportCell(report)).await
-}
-
-async fn propose(app: &Shared, command: Command) -> bool {
+pub(super) async fn propose(app: &Shared, command: Command) -> bool {
     let name = command.name();
     match app.raft.propose_here(command, ACTOR).await {
         Ok(committed) => matches!(committed.reply, holm_model::Reply::Done(_)),

@@ -9,6 +9,7 @@ use holm_model::cell_vm::{CellPort, CellVm, MovePhase};
 use holm_model::cells::{Cells, Tally};
 use holm_model::command::{CellVmReport, ReportCell};
 use holm_model::event::Since;
+use holm_model::link::INTERVAL_S;
 use holm_model::shared::Shared;
 use holm_model::version::Feature;
 use holm_model::vm::Vm;
@@ -23,7 +24,7 @@ const VMS_AT_ONCE: usize = 1_000;
 const COMPARE_AGAIN: Duration = Duration::from_secs(30);
 
 /// The known revision of a cell is recorded after so many changes that needed no report. An idempotency window is four times as long.
-const KEEP_UP: u64 = 4_096;
+pub const KEEP_UP: u64 = 4_096;
 
 /// What the cluster in `state` has to tell its top.
 pub fn make(state: &State, query: &UpdateQuery) -> CellUpdate {
@@ -43,6 +44,8 @@ pub fn make(state: &State, query: &UpdateQuery) -> CellUpdate {
         ids: query.with_ids.then(|| state.vms.keys().copied().collect()),
         common: state.top.as_ref().map(|top| top.common.as_of).unwrap_or_default(),
         has_details: true,
+        sites: None,
+        digest: None,
     }
 }
 
@@ -154,6 +157,10 @@ impl UpdateTracker {
                 problems: problems.map(CellProblems::bounded),
                 hosts: hosts.map(holm_model::cell::HostSummary::bounded),
                 version: update.summary.version.filter(|_| state.supports(Feature::People)),
+                interval_s: update
+                    .summary
+                    .interval_s
+                    .filter(|it| state.supports(Feature::LinkInterval) && INTERVAL_S.contains(it)),
                 ..update.summary.clone()
             }),
             vms: vms.filter(|vm| has_changes(state, self.cell, vm)).collect(),

@@ -5,7 +5,7 @@ use std::ops::RangeBounds;
 use axum::Json;
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
-use holm_api::site::{ApplySite, ExportQuery, Link, SiteExport, SitePlan, SiteStatus};
+use holm_api::site::{ApplySite, ExportQuery, Link, LinkInterval, SiteExport, SitePlan, SiteStatus};
 use holm_api::{Consistency, Deleted, List, ListQuery, ReadQuery};
 use holm_macros::documented;
 use holm_model::command::SiteChange;
@@ -31,6 +31,7 @@ pub fn routes() -> Vec<Route> {
         route!(cancel, Operator, Project),
         route!(forget, Operator, Project),
         route!(show_link, Reader, Cluster),
+        route!(show_link_interval, Reader, Cluster),
         route!(set_link, Administrator, Cluster),
         route!(GET, "/v1/from-nodes/{node}/readiness/{vm}", check_readiness, Administrator, Cluster),
     ]
@@ -140,13 +141,27 @@ async fn show_link(State(app): State<Shared>, Query(query): Query<ReadQuery>) ->
     Ok(Answer::read(&snapshot, link::shown(&snapshot.state().fleet.link)))
 }
 
+/// Show the time between two heartbeats to the top.
+#[documented(get, path = "/v1/link/interval", tag = "sites", params(ReadQuery),
+    responses((status = 200, body = LinkInterval)))]
+async fn show_link_interval(
+    State(app): State<Shared>,
+    Query(query): Query<ReadQuery>,
+) -> Result<Answer<LinkInterval>> {
+    let snapshot = Snapshot::take(&app.raft, query.consistency).await?;
+    let interval_s = snapshot.state().fleet.link_interval_s.unwrap_or(holm_model::link::DEFAULT_INTERVAL_S);
+    Ok(Answer::read(&snapshot, LinkInterval { interval_s }))
+}
+
 /// Replace the limits of the site's link.
 #[documented(put, path = "/v1/link", tag = "sites", params(WriteHeaders),
     request_body = Link,
     responses((status = 200, body = Link)))]
 async fn set_link(State(app): State<Shared>, change: Change<Link>) -> Result<Answer<Link>> {
     let accepted = link::set(&app, &change.intent, &change.body).await?;
-    Ok(Answer::accepted(StatusCode::OK, &accepted, link::shown(&accepted.published.state.fleet.link)))
+    let shown =
+        Link { interval_s: change.body.interval_s, ..link::shown(&accepted.published.state.fleet.link) };
+    Ok(Answer::accepted(StatusCode::OK, &accepted, shown))
 }
 
 impl Listed for SiteStatus {

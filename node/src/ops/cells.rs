@@ -2,6 +2,7 @@
 
 pub mod arrival;
 pub mod from_top;
+pub mod report;
 pub mod top;
 pub mod top_link;
 pub mod vms;

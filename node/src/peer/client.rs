@@ -49,8 +49,21 @@ impl Peer<'_> {
     ///
     /// # Errors
     /// When the peer cannot be reached, is not the expected node, or does not respond in time.
-    pub async fn send(
+    pub async fn send(self, request: Request<Body>, timeouts: Timeouts) -> io::Result<Response<Incoming>> {
+        let stream = self.open(timeouts).await?;
+        self.send_on(stream, request, timeouts).await
+    }
+
+    /// The first half of [`Self::send`], for a caller that needs the socket.
+    pub(crate) async fn open(self, timeouts: Timeouts) -> io::Result<Stream<TcpStream>> {
+        let (Self::Member { address, .. } | Self::Top { address, .. }) = self;
+        let stream = tokio::time::timeout(timeouts.connect, self.connect(address)).await;
+        stream.map_err(|_| timed_out("the connection timed out"))?
+    }
+
+    pub(crate) async fn send_on(
         self,
+        stream: Stream<TcpStream>,
         mut request: Request<Body>,
         timeouts: Timeouts,
     ) -> io::Result<Response<Incoming>> {
@@ -60,8 +73,6 @@ impl Peer<'_> {
         if let Self::Top { secret, .. } = self {
             request.headers_mut().insert(AUTHORIZATION, value(&format!("Bearer {TOKEN_PREFIX}{secret}"))?);
         }
-        let stream = tokio::time::timeout(timeouts.connect, self.connect(address)).await;
-        let stream = stream.map_err(|_| timed_out("the connection timed out"))??;
         let (mut sender, driver) = handshake(Box::new(TokioIo::new(stream))).await?;
         holm_vmm::task::spawn(driver);
         let response = tokio::time::timeout(timeouts.response, sender.send_request(request)).await;

@@ -9,6 +9,7 @@ mod alert_certificates;
 mod allocator;
 mod backup;
 mod cell_clocks;
+mod cell_heartbeats;
 mod cell_limits;
 mod cell_links;
 mod cell_move_settings;

@@ -22,6 +22,10 @@ impl<S> ReadAhead<S> {
     pub(crate) fn new(socket: S) -> Self {
         Self { socket, ahead: BytesMut::new() }
     }
+
+    pub(crate) fn socket(&self) -> &S {
+        &self.socket
+    }
 }
 
 impl<S: AsyncRead + Unpin> AsyncRead for ReadAhead<S> {

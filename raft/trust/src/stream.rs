@@ -48,6 +48,14 @@ impl<S> Stream<S> {
         Self { io: Io::Tls(Box::new(stream.into())), peer }
     }
 
+    /// The socket below any encryption, for setting its options.
+    pub fn socket(&self) -> &S {
+        match &self.io {
+            Io::Plain(socket) => socket,
+            Io::Tls(stream) => stream.get_ref().0.socket(),
+        }
+    }
+
     pub fn peer(&self) -> Peer {
         self.peer
     }

@@ -34,6 +34,7 @@ pub fn cell_summary(state: &State) -> CellSummary {
         problems: None,
         hosts: None,
         version: Some(state.version()),
+        interval_s: holm_model::link::wanted_interval_s(state),
     }
 }
 

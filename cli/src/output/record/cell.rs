@@ -55,6 +55,7 @@ impl Record for Cell {
             field("Name", &self.name),
             field("Id", self.id),
             field("Status", status(self, now)),
+            optional("Heartbeat", self.interval_s.map(|seconds| format!("every {seconds}s"))),
             optional("Drain waits", self.drain_waits_for.as_ref()),
             field("Problems", problems(self)),
             field("Site files", Vec::from_iter(self.sites.iter().map(revision)).join("\n")),

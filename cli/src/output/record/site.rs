@@ -92,7 +92,7 @@ impl Record for SiteStatus {
 }
 
 impl Record for Link {
-    const COLUMNS: &'static [&'static str] = &["BANDWIDTH", "WINDOW"];
+    const COLUMNS: &'static [&'static str] = &["BANDWIDTH", "WINDOW", "INTERVAL"];
 
     fn name(&self) -> String {
         "link".to_owned()
@@ -106,12 +106,16 @@ impl Record for Link {
         vec![
             self.bandwidth_bytes_per_s.map_or_else(|| "unlimited".to_owned(), text::rate),
             window.unwrap_or_else(|| "any time".to_owned()),
+            self.interval_s.map_or_else(|| "-".to_owned(), |seconds| format!("{seconds}s")),
         ]
     }
 
     fn detail(&self, now: Now) -> String {
         table::fields(&Vec::from_iter(
-            ["Bandwidth", "Window"].into_iter().zip(self.row(now)).map(|(label, cell)| field(label, cell)),
+            ["Bandwidth", "Window", "Interval"]
+                .into_iter()
+                .zip(self.row(now))
+                .map(|(label, cell)| field(label, cell)),
         ))
     }
 }

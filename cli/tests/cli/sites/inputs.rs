@@ -55,6 +55,12 @@ fn apply_checks_its_sources_and_asks_before_it_prunes_every_vm() {
     site.put("link.yaml", "version: 1\nname: line\nlink: {bandwidth: '${rate}'}\n");
     site.good("diff -f @/link.yaml --set rate=10Mbit --exit-code");
     assert_warns(&site, "diff -f @/link.yaml --set rate=10Mb/s", "`10Mbit`");
+
+    assert_eq!(site.json("cluster link --interval 2m")["bandwidth_bytes_per_s"], 1_250_000);
+    site.put("metered.yaml", "version: 1\nname: line\nlink: {bandwidth: 10Mbit, interval: '${every}'}\n");
+    site.good("diff -f @/metered.yaml --set every=120s --exit-code");
+    site.good("apply -f @/metered.yaml --set every=5s");
+    assert_eq!(site.json("cluster link")["interval_s"], 5);
 }
 
 #[test]

@@ -25,6 +25,7 @@ pub fn cell(state: &State, cell: &Cell, now: Timestamp) -> api::Cell {
         drain_waits_for: holm_sched::cells::drain_waits_for(state, cell, now),
         up: cell.up,
         up_changed_at: timestamp(cell.up_changed_at),
+        interval_s: summary.interval_s,
         nodes: summary.nodes,
         nodes_up: summary.nodes_up,
         vms: state.cells.tally(cell.id).vms,

@@ -3,11 +3,13 @@
 
 use axum::Json;
 use axum::extract::{Request, State};
-use axum::http::{HeaderValue, StatusCode, header};
-use axum::response::{IntoResponse, Response};
+use axum::http::HeaderValue;
+use axum::response::Response;
+use holm_model::link::absent_after;
+use uuid::Uuid;
 
 use crate::app::Shared;
-use crate::cells::exchange::{CLASHES, JOIN, Join, Joined, LEAVE, LINK, Names, PROTOCOL};
+use crate::cells::exchange::{CLASHES, JOIN, Join, Joined, LEAVE, LINK, Names, PROBE, PROTOCOL, SESSION};
 use crate::http::server::session::Session;
 use crate::http::server::{Change, NoBody, Route, route, upgrade};
 use crate::ops::cells::calling_cell;
@@ -39,18 +41,19 @@ async fn link(State(app): State<Shared>, caller: Caller, mut request: Request) -
     upgrade::require(request.headers(), PROTOCOL, "holm cell join")?;
     let upgrading = hyper::upgrade::on(&mut request);
     let session = Session::of(&request);
-    let (links, is_probe) =
-        (app.links.clone(), request.headers().contains_key(crate::cells::exchange::PROBE));
+    let is_probe = request.headers().contains_key(PROBE);
+    let link_session = request.headers().get(SESSION).and_then(|it| it.to_str().ok()?.parse::<Uuid>().ok());
     holm_vmm::task::spawn(async move {
         let Some(upgraded) = upgrading.await.ok().filter(|_| !is_probe) else { return };
+        let patience = || absent_after(&app.raft.state().state, cell);
         // The connection also ends when the cell is removed.
-        Session::during(session, links.serve(cell, upgraded)).await;
+        Session::during(session, app.links.serve(cell, upgraded, link_session, patience)).await;
     });
-    let headers = [
-        (header::CONNECTION, HeaderValue::from_static("upgrade")),
-        (header::UPGRADE, HeaderValue::from_static(PROTOCOL)),
-    ];
-    Ok((StatusCode::SWITCHING_PROTOCOLS, headers).into_response())
+    let mut response = upgrade::switch_to(PROTOCOL);
+    if link_session.is_some() {
+        response.headers_mut().insert(SESSION, HeaderValue::from_static("accepted"));
+    }
+    Ok(response)
 }
 
 /// Removes the calling cell.

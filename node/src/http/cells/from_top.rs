@@ -20,7 +20,7 @@ use crate::cells::fetch;
 use crate::http::server::{Change, LargeChange, NoBody, Route, route};
 use crate::http::vms::create::render;
 use crate::listen::Origin;
-use crate::ops::cells::{arrival, from_top};
+use crate::ops::cells::{arrival, from_top, report};
 use crate::ops::trash::quota::{self, NEED_PATH, Need};
 use crate::ops::{Caller, Failure, Project, Result, sites, upgrade};
 
@@ -65,7 +65,7 @@ async fn report_changes(
     change: Change<UpdateQuery>,
 ) -> Result<Json<CellUpdate>> {
     check(origin)?;
-    from_top::report_changes(&app, change.body).await.map(Json)
+    report::changes(&app, change.body).await.map(Json)
 }
 
 /// Takes over what the top has written for all its cells.

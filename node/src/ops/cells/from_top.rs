@@ -5,87 +5,20 @@ use std::time::Duration;
 
 use holm_api::{Code, CreateVm, VmBackup};
 use holm_model::actions::{self, VmAction};
-use holm_model::alerts::Readings;
-use holm_model::cell::Top;
-use holm_model::command::{CopyCommon, DeleteVm, SetTop, TopLinkChange};
+use holm_model::command::{CopyCommon, DeleteVm};
 use holm_model::reply::Kind;
 use holm_model::vm::VmStatus;
 use holm_model::{Actor, Command, IdempotencyKey, Proposal, Reason, Reply, State as Model, VmId};
 
 use crate::app::{App, Shared};
-use crate::cells::exchange::{CellUpdate, Release, Released, TakeBack, TakenBack, UpdateQuery};
-use crate::cells::{take_back, updates};
-use crate::ops::usage::current::disk_percent;
+use crate::cells::exchange::{Release, Released, TakeBack, TakenBack};
+use crate::cells::take_back;
 use crate::ops::vms::create::{Created, create_for_top};
 use crate::ops::vms::lost;
 use crate::ops::vms::recipe::recipe;
-use crate::ops::{Caller, Failure, Intent, Project, READ_TIMEOUT, Result, run_blocking};
+use crate::ops::{Caller, Failure, Intent, Project, READ_TIMEOUT, Result};
 
-/// Longest wait for news.
-const WAIT_MAX: Duration = Duration::from_secs(30);
-const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
-
-/// Reports the VMs that have changed. If there are none, waits for a change first.
-pub async fn report_changes(app: &Shared, query: UpdateQuery) -> Result<CellUpdate> {
-    follow_top(app, &query);
-    app.has_served_top.store(true, std::sync::atomic::Ordering::Relaxed);
-    let mut states = app.raft.watch();
-    let before = states.borrow_and_update().state.clone();
-    let copied = |state: &Model| state.top.as_ref().map(|top| top.common.as_of);
-    let is_old = |state: &Model| {
-        state.vms.ptr_eq(&before.vms)
-            && state.nodes.ptr_eq(&before.nodes)
-            && state.images.ptr_eq(&before.images)
-            && copied(state) == copied(&before)
-            && state.version() == before.version()
-    };
-    if query.since.0 > 0 && !before.vms.values().any(|vm| vm.revision > query.since) {
-        let wait = Duration::from_millis(query.wait_ms).min(WAIT_MAX);
-        let changed = states.wait_for(|published| !is_old(&published.state));
-        let _ = tokio::time::timeout(wait, changed).await;
-    }
-    let readings = readings(app).await;
-    let published = app.raft.state();
-    run_blocking(move || {
-        let mut update = updates::make(&published.state, &query);
-        update.summary.problems = Some(crate::diagnostics::problems::for_top(&published.state, &readings));
-        update.summary.hosts = Some(published.state.host_summary());
-        update
-    })
-    .await
-}
-
-async fn readings(app: &App) -> Readings {
-    let mut levels = app.disk_levels.lock().await;
-    if levels.is_due() {
-        levels.record(disk_percent(app, &app.raft.state().state).await);
-    }
-    Readings { now: app.raft.now(), disk_percent: levels.percent.clone(), ..Readings::default() }
-}
-
-/// Records the top's current addresses and certificate authority.
-fn follow_top(app: &Shared, query: &UpdateQuery) {
-    let state = &app.raft.state().state;
-    if let Some(command) = change_of_top(state, query) {
-        let (app, actor) = (app.clone(), Actor { name: "top".to_owned(), project: String::new() });
-        let proposal = Proposal { key: None, seen: state.revision, actor, command };
-        // It is asked for again with the next question.
-        holm_vmm::task::spawn(async move { app.raft.propose(proposal, WRITE_TIMEOUT).await });
-    }
-}
-
-fn change_of_top(state: &Model, query: &UpdateQuery) -> Option<Command> {
-    let top = state.top.as_ref().filter(|_| !query.addresses.is_empty())?;
-    let (standby, fingerprint) = (query.standby.clone(), query.fingerprint);
-    if state.version() < holm_model::top_link::VERSION {
-        let now = Top { addresses: query.addresses.clone(), fingerprint, ..top.clone() };
-        return (now != *top).then_some(Command::SetTop(SetTop { top: Some(now) }));
-    }
-    let nodes: Vec<_> = query.addresses.iter().filter(|it| !standby.contains(it)).cloned().collect();
-    let known = &state.top_link.addresses;
-    let is_new = known.nodes != nodes || known.standby != standby || top.fingerprint != fingerprint;
-    is_new.then_some(Command::ChangeTopLink(TopLinkChange::Follow { nodes, standby, fingerprint }))
-}
+pub(super) const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Stores the records that the top has written for all its cells.
 pub async fn copy_common(app: &App, common: CopyCommon) -> Result<()> {

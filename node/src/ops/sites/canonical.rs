@@ -33,7 +33,7 @@ pub fn canonical(state: &State, project: &str, site: &mut Site, provided: &[Want
     let flavors = config::flavor_sizes(site);
     for declared in &mut site.records {
         let spelled = checked_name(declared.record.name()).and_then(|()| match &mut declared.record {
-            Record::Link(it) => link::read(it).map(|limits| *it = link::shown(&limits)),
+            Record::Link(it) => link::canonical(state, it).map(|spelled| *it = spelled),
             Record::Image(image) => {
                 let of_top = digests.get(image.name.as_str()).copied().cloned();
                 image.sha256 = image.sha256.as_ref().map(|hex| hex.trim().to_ascii_lowercase()).or(of_top);

@@ -79,7 +79,7 @@ pub fn records(state: &State, project: &Project, site: &str) -> BTreeMap<String,
         add(it.id.to_string(), Record::Vm(Box::new(vm(state, project, it, is_on))), is_on, foreign);
     }
     if !project.is_only() {
-        add("link".to_owned(), Record::Link(link::shown(&state.fleet.link)), false, None);
+        add("link".to_owned(), Record::Link(link::live(state)), false, None);
         for it in state.vault.schedules.values() {
             add(it.name.clone(), Record::BackupSchedule(schedule(render::schedule(state, it))), false, None);
         }

@@ -28,7 +28,7 @@ pub async fn make(app: &Shared, intent: &Intent, state: &State, step: &Step) -> 
             let failure = Failure::new(Code::UnknownReference, "the cluster does not have this image");
             return Err(failure.hint("give it a URL or a name from the catalogue as its `source`, or import it with `holm image import`"));
         }
-        Work::SetLink(body) => drop(link::set(app, intent, body).await?),
+        Work::SetLink(body) => drop(link::replace(app, intent, body).await?),
         Work::PatchImage(body) => {
             drop(changes::update(app, intent, name, body, Some(Stage::Complete)).await?)
         }

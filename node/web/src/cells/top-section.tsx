@@ -11,6 +11,7 @@ import { may } from '../session/session';
 import { notify } from '../shell/notices';
 import { panelHref, param } from '../shell/router';
 import { holm } from '../text/command';
+import { exactDuration, parseSeconds } from '../text/durations';
 import { parseRate } from '../text/rates';
 import { bytes } from '../text/units';
 import { Callout } from '../widgets/callout';
@@ -20,9 +21,16 @@ import { CheckField, nameError, TextField } from '../widgets/fields';
 import { ButtonLink, Facts, Loaded, Section } from '../widgets/page';
 import { FormPanel } from '../widgets/panel';
 
+const INTERVAL_MIN_S = 5;
+const INTERVAL_MAX_S = 3_600;
+
 export function TopSection(): VNode {
   const query = useQuery('top', async (signal) => ({
     link: await read('/v1/link', { signal }),
+    // A cell with an earlier release has no such setting.
+    interval: await read('/v1/link/interval', { signal }).catch((error) =>
+      asProblem(error).code === 'no_such_route' ? undefined : Promise.reject(error),
+    ),
     top: await read('/v1/top', { signal }).catch((error) =>
       asProblem(error).code === 'not_found' ? undefined : Promise.reject(error),
     ),
@@ -43,7 +51,7 @@ export function TopSection(): VNode {
   return (
     <Section title="This site" actions={actions}>
       <Loaded query={query}>
-        {({ top, link }) => (
+        {({ top, link, interval }) => (
           <>
             <Facts
               facts={{
@@ -55,6 +63,7 @@ export function TopSection(): VNode {
                   ]
                     .filter(Boolean)
                     .join(', ') || 'None',
+                ...(top && interval ? { Heartbeat: `Every ${exactDuration(interval.interval_s)}` } : {}),
               }}
             />
             {top && <p class="muted">This cell looks for its top at {top.addresses.join(', ')}.</p>}
@@ -65,7 +74,7 @@ export function TopSection(): VNode {
               />
             )}
             {panel === 'reconnect' && top && <ReconnectPanel />}
-            {panel === 'link' && <LinkPanel link={link} />}
+            {panel === 'link' && <LinkPanel link={link} intervalS={interval?.interval_s} />}
             {panel === 'join' && <JoinPanel />}
             {panel === 'leave' && top && <LeavePanel top={top.name} />}
           </>
@@ -158,13 +167,16 @@ function LeavePanel({ top }: { top: string }): VNode {
   );
 }
 
-function LinkPanel({ link }: { link: SiteLink }): VNode {
+function LinkPanel({ link, intervalS }: { link: SiteLink; intervalS: number | undefined }): VNode {
   const [presentFrom = '', presentTo = ''] = link.window?.split('-') ?? [];
   const limits = useDraft({ bandwidth: rateText(link.bandwidth_bytes_per_s), from: presentFrom, to: presentTo });
   const { bandwidth, from, to } = limits.values;
+  const heartbeat = useDraft({ interval: intervalS ? exactDuration(intervalS) : '' });
+  const seconds = parseSeconds(heartbeat.values.interval);
   const timeZone = link.window ? (link.time_zone ?? 'UTC') : localTimeZone();
   const body = {
     bandwidth_bytes_per_s: parseRate(bandwidth) || undefined,
+    interval_s: intervalS && seconds !== intervalS ? seconds : undefined,
     ...(from && to ? { window: `${from}-${to}`, time_zone: timeZone } : {}),
   };
   async function submit(): Promise<undefined> {
@@ -181,10 +193,24 @@ function LinkPanel({ link }: { link: SiteLink }): VNode {
         window: body.window,
         'time-zone': body.time_zone,
         'no-window': !body.window,
+        interval: body.interval_s ? exactDuration(body.interval_s) : undefined,
       })}
     >
       <p>These limits apply to images from the top, and to backups to S3 buckets.</p>
       <LimitFields {...limits} timeZone={timeZone} />
+      {intervalS !== undefined && (
+        <TextField
+          label="Heartbeat interval"
+          required
+          {...heartbeat.bind('interval')}
+          error={
+            seconds && seconds >= INTERVAL_MIN_S && seconds <= INTERVAL_MAX_S
+              ? undefined
+              : 'Enter a time from 5s to 1h.'
+          }
+          help="Use 2m on a metered link. The top then notices an outage later. The default is 5s."
+        />
+      )}
     </FormPanel>
   );
 }

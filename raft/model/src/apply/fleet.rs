@@ -10,11 +10,13 @@ mod takeover;
 use std::collections::BTreeMap;
 
 use crate::apply::backup::check_limits;
-use crate::apply::context::{Cx, not_found};
+use crate::apply::context::{Cx, invalid, not_found};
 use crate::command::{FleetChange, ReportImage, RestoreSnapshot};
+use crate::records::backup::Limits;
 use crate::records::rollout::{RolloutState, WANTED_VERSION};
 use crate::records::site::{ORDER_BYTES_MAX, Progress, Stage};
 use crate::rules::image_holders::may_evict;
+use crate::rules::link::{DEFAULT_INTERVAL_S, INTERVAL_S};
 use crate::rules::wanted::revisions;
 use crate::values::id::{ClusterId, ImageId, Timestamp};
 use crate::values::reply::{Kind, Outcome, Reason};
@@ -61,13 +63,23 @@ impl Cx<'_> {
                     .ok_or(Reason::StaleReport)?;
                 self.report_image(&ReportImage { node, image, held: false })
             }
-            FleetChange::SetLink(limits) => {
-                check_limits(limits)?;
-                self.state.fleet.link = limits.clone();
-                self.event(Kind::Cluster, "link", "link", "link-changed", "");
-                Ok(Outcome::Nothing)
+            FleetChange::SetLink(limits) => self.set_link(limits, self.state.fleet.link_interval_s),
+            FleetChange::SetLinkWithInterval { limits, interval_s } => {
+                self.set_link(limits, Some(*interval_s))
             }
         }
+    }
+
+    fn set_link(&mut self, limits: &Limits, interval_s: Option<u32>) -> Result<Outcome, Reason> {
+        check_limits(limits)?;
+        if let Some(seconds) = interval_s.filter(|it| !INTERVAL_S.contains(it)) {
+            let message = codes::interval_out_of_range(&seconds, INTERVAL_S.start(), INTERVAL_S.end());
+            return Err(invalid("interval_s", message));
+        }
+        self.state.fleet.link = limits.clone();
+        self.state.fleet.link_interval_s = interval_s.filter(|it| *it != DEFAULT_INTERVAL_S);
+        self.event(Kind::Cluster, "link", "link", "link-changed", "");
+        Ok(Outcome::Nothing)
     }
 
     fn known_cell(&self, cell: ClusterId) -> Result<String, Reason> {

@@ -53,12 +53,18 @@ pub enum FleetChange {
     },
     /// In a cell, stores the ids of the rollouts that are open on its top now. None if the top does not report them.
     SetOpenRollouts(Option<BTreeSet<Uuid>>),
+    /// As `SetLink`, and also sets the time between two heartbeats to the top.
+    SetLinkWithInterval {
+        limits: Limits,
+        interval_s: u32,
+    },
 }
 
 impl FleetChange {
     pub(super) fn feature(&self) -> Option<Feature> {
         match self {
             Self::SetOpenRollouts(_) => Some(Feature::TrashHolds),
+            Self::SetLinkWithInterval { .. } => Some(Feature::LinkInterval),
             Self::Rollout {
                 change:
                     RolloutChange::Cancel

@@ -24,6 +24,9 @@ impl Command {
             Self::SetCd(_) | Self::ReportScreen(_) => Feature::Screen.version(),
             Self::ReserveQuota(_) => Feature::RestoreQuota.version(),
             Self::RestoreTrash(it) if it.is_reserved => Feature::RestoreQuota.version(),
+            Self::ReportCell(report) if report.summary.as_ref().is_some_and(|it| it.interval_s.is_some()) => {
+                Feature::LinkInterval.version()
+            }
             Self::SetWebName(_) => Feature::WebName.version(),
             _ if self.has_screen_fields() => Feature::Screen.version(),
             Self::ChangePeople(_) => Feature::People.version(),

@@ -68,6 +68,9 @@ pub struct CellSummary {
     /// The cell's cluster version. None if the cell cannot report it, and before the top has version 9.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub version: Option<u32>,
+    /// The time between two heartbeats, unless it is the default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub interval_s: Option<u32>,
 }
 
 /// The software on the hosts of a cluster, according to the latest report of each.

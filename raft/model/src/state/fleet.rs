@@ -34,6 +34,9 @@ pub struct Fleet {
     /// In a cell, the ids of the rollouts that its top last reported as open. None if the top does not report them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub open_rollouts: Option<BTreeSet<Uuid>>,
+    /// The time between two heartbeats to the top, unless it is the default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub link_interval_s: Option<u32>,
 }
 
 impl Fleet {

@@ -85,6 +85,8 @@ pub enum Feature {
     People,
     /// A VM has a screen and CD drives.
     Screen,
+    /// A cell can send its heartbeats less often.
+    LinkInterval,
 }
 
 impl Feature {
@@ -112,6 +114,7 @@ impl Feature {
             | Self::CellWarnings
             | Self::BackupDates
             | Self::People
+            | Self::LinkInterval
             | Self::Screen => 9,
         }
     }

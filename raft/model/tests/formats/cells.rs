@@ -95,6 +95,7 @@ pub fn commands() -> Vec<Command> {
                 problems: None,
                 hosts: None,
                 version: None,
+                interval_s: None,
                 nodes: 3,
                 nodes_up: 2,
                 zones: BTreeMap::from([("bow".into(), zone)]),

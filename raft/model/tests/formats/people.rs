@@ -84,6 +84,8 @@ fn commands_need_version_9_and_are_written_unchanged() {
         gone: Vec::new(),
         common: None,
     };
+    let summary = Some(CellSummary { interval_s: Some(120), ..Default::default() });
+    check("interval", Command::ReportCell(ReportCell { summary, ..report.clone() }));
     check("version", Command::ReportCell(report));
     let mut vm = cells::requested(93, "till");
     vm.demands.is_confined = true;

@@ -113,3 +113,15 @@ fn cancellations_problems_and_open_rollouts_need_version_9_and_are_written_uncha
     history.extend(commands.into_iter().take(3));
     check("snapshot-cancelled-rollout.mp", &state_under(10, history));
 }
+
+#[test]
+fn link_interval_needs_version_9() {
+    let limits = holm_model::backup::Limits::default();
+    let set = command(FleetChange::SetLinkWithInterval { limits, interval_s: 120 });
+    assert_eq!(set.needs_version(), 9);
+    let entry = entry(set.clone());
+    let committed = committed("entry-ChangeFleet-link-interval.mp", &entry.encode());
+    assert_eq!((Entry::decode(&committed).unwrap(), entry.encode()), (entry, committed));
+    let history = Vec::from_iter(super::samples().into_iter().take(1).chain([set]));
+    check("snapshot-link-interval.mp", &state_under(10, history));
+}

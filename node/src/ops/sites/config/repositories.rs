@@ -66,7 +66,7 @@ impl Settings {
 
 pub fn shown(it: &Repository) -> Config {
     let bucket = if let Location::Bucket(bucket) = &it.location { Some(bucket) } else { None };
-    let Link { bandwidth_bytes_per_s, window, time_zone } = link::shown(&it.limits);
+    let Link { bandwidth_bytes_per_s, window, time_zone, .. } = link::shown(&it.limits);
     let settings = Settings {
         name: it.name.clone(),
         location: it.location.place(),
@@ -108,6 +108,7 @@ pub fn canonical(state: &State, it: &mut Config) -> Result<()> {
         bandwidth_bytes_per_s: settings.bandwidth_bytes_per_s,
         window: settings.window.take(),
         time_zone: settings.time_zone.take(),
+        interval_s: None,
     })?;
     settings.bandwidth_bytes_per_s = limits.bytes_per_s;
     settings.window = limits.window.as_ref().map(calendar::show_window);
