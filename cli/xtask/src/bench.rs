@@ -17,6 +17,7 @@ mod growth;
 mod idle;
 mod images;
 mod large_disks;
+mod link;
 mod load;
 mod memory;
 mod migration;

@@ -19,6 +19,8 @@ pub enum Part {
     Failover,
     /// Costs of an idle cluster.
     Idle,
+    /// IP bytes between a top and an idle cell. Needs root.
+    Link,
     /// Processor time and disk writes for the usage of 200 VMs.
     Usage,
     /// A cluster with 1,000 VMs and with 10,000, and reads compared with etcd's.

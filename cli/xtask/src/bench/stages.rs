@@ -11,8 +11,8 @@ use super::part::{Extent, Part};
 use super::report::Report;
 use super::{
     Arguments, backup, boot, cells, copies, creates, devices, disks, failover, groups, growth, idle, images,
-    large_disks, memory, migration, openstack, placement, prepare, repository, screen, site_files, sites,
-    storage_file, tls, usage, web, writes,
+    large_disks, link, memory, migration, openstack, placement, prepare, repository, screen, site_files,
+    sites, storage_file, tls, usage, web, writes,
 };
 use crate::dev_cluster::DevCluster;
 use crate::process;
@@ -63,6 +63,7 @@ impl Stages<'_> {
                     report,
                 )?;
             }
+            Part::Link => link::measure(&programs?, baseline, parent, report)?,
             Part::Usage => self.usage(&programs?, report)?,
             Part::Growth => self.on_large_cluster(3, |cluster| {
                 growth::measure(cluster, parent, &extent.sizes, extent.write_time, report)
