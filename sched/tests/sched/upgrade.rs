@@ -29,6 +29,16 @@ fn nodes_switch_in_turn_under_a_freeze_and_the_leader_is_last() {
 }
 
 #[test]
+fn cell_requests_the_default_interval_during_a_trial() {
+    for (mut site, expected) in
+        [(Site::staging(), Some(120)), (Site::trying(), None), (Site::soaking(), None)]
+    {
+        site.cluster.state.fleet.link_interval_s = Some(120);
+        assert_eq!(holm_sched::cell_summary(&site.cluster.state).interval_s, expected);
+    }
+}
+
+#[test]
 fn freeze_covers_a_hang_at_any_moment_of_the_soak() {
     let mut site = Site::soaking();
     let lease_s = u64::from(site.run().order.options.lease_s());
