@@ -59,7 +59,9 @@ pub mod vm_settings;
 pub mod volume;
 pub mod web_name;
 
-use clap::{Args, Command, CommandFactory, FromArgMatches, Parser, Subcommand, ValueEnum};
+use std::ffi::OsString;
+
+use clap::{ArgMatches, Args, Command, CommandFactory, FromArgMatches, Parser, Subcommand, ValueEnum};
 
 use self::invocation::Invocation;
 
@@ -82,12 +84,10 @@ impl Cli {
     /// # Errors
     /// A mistake in the arguments, or the requested help, in clap's words.
     pub fn typed(version: &'static str) -> Result<Self, clap::Error> {
-        let mut command = with_brief_help(with_negative_values(Self::command().version(version)));
-        let words: Vec<String> =
-            std::env::args_os().map(|word| word.to_string_lossy().into_owned()).collect();
-        let matches = command
-            .try_get_matches_from_mut(std::env::args_os())
-            .map_err(|error| guidance::with_tip(error, &words))?;
+        let line: Vec<OsString> = std::env::args_os().collect();
+        let words: Vec<String> = line.iter().map(|word| word.to_string_lossy().into_owned()).collect();
+        let (mut command, matches) =
+            parse(version, &line).map_err(|error| guidance::with_tip(error, &words))?;
         let mut invocation = Invocation::new(&command, &matches, &words);
         if std::env::var_os("HOLM_PROJECT").is_some_and(|project| !project.is_empty()) {
             invocation = invocation.with_variable("project", "HOLM_PROJECT");
@@ -95,6 +95,15 @@ impl Cli {
         invocation.install();
         Self::from_arg_matches(&matches).map_err(|error| error.format(&mut command))
     }
+}
+
+/// Builds only the subcommands that `line` names. Building all of them takes longer than most commands do, and only help
+/// and errors need it.
+fn parse(version: &'static str, line: &[OsString]) -> Result<(Command, ArgMatches), clap::Error> {
+    let unbuilt = || with_negative_values(Cli::command().version(version));
+    let attempt =
+        |mut command: Command| command.try_get_matches_from_mut(line).map(|matches| (command, matches));
+    attempt(unbuilt()).or_else(|_| attempt(with_brief_help(unbuilt())))
 }
 
 /// Passes a negative number, size or duration to the parser of its option. clap would take `-1G` for an unknown option.
@@ -107,7 +116,7 @@ fn with_negative_values(command: Command) -> Command {
         }
         _ => arg,
     };
-    command.mut_args(allow).mut_subcommands(with_negative_values)
+    command.mut_args(allow).mut_subcommands(|below| below.defer(with_negative_values))
 }
 
 /// The command line with shorter help: commands leave the options of every command to the help of `holm` itself, and

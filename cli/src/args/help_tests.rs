@@ -32,6 +32,19 @@ fn help_of_every_command_matches_its_golden_file() {
 }
 
 #[test]
+fn only_help_builds_the_commands_that_were_not_typed() {
+    let parsed = |last: &str| parse("1", &["holm", "vm", "show", last].map(OsString::from));
+    let (command, _) = parsed("web").unwrap();
+    let has_global_options = |noun: &str| {
+        let show = command.find_subcommand(noun).unwrap().find_subcommand("show").unwrap();
+        show.get_arguments().any(clap::Arg::is_global_set)
+    };
+    assert_eq!(["vm", "node"].map(has_global_options), [true, false]);
+    let help = parsed("--help").unwrap_err().to_string();
+    assert!(help.contains("For the global options") && !help.contains("Global options:"), "{help}");
+}
+
+#[test]
 fn waiting_is_the_default_and_the_last_option_counts() {
     let limit = |args: &[&str]| {
         let words = ["holm", "vm", "start", "web"].into_iter().chain(args.iter().copied());

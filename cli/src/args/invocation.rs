@@ -89,7 +89,7 @@ impl Argument {
 }
 
 impl Invocation {
-    /// Describes the subcommand that `matches` selects. `command` must be built, and `words` is the command line.
+    /// Describes the subcommand that `matches` selects. `command` must have parsed the command line `words`.
     pub fn new(mut command: &Command, mut matches: &ArgMatches, words: &[String]) -> Self {
         let mut path = Vec::new();
         while let Some((name, below)) = matches.subcommand()

@@ -1,10 +1,11 @@
 //! The errors for wrong numbers, in every command.
 
 use std::any::TypeId;
+use std::ffi::OsString;
 
 use clap::{Arg, Command, CommandFactory};
 
-use super::{Cli, with_brief_help, with_negative_values};
+use super::{Cli, parse};
 
 fn arguments(command: &Command) -> Vec<Arg> {
     command.get_arguments().cloned().chain(command.get_subcommands().flat_map(arguments)).collect()
@@ -52,8 +53,8 @@ fn negative_value_is_refused_by_its_option() {
         ("ui --port 70000", "'--port <PORT>': the number is too large"),
     ];
     for (line, expected) in cases {
-        let command = with_brief_help(with_negative_values(Cli::command()));
-        let error = command.try_get_matches_from(format!("holm {line}").split(' ')).unwrap_err().to_string();
+        let words: Vec<_> = format!("holm {line}").split(' ').map(OsString::from).collect();
+        let error = parse("1", &words).unwrap_err().to_string();
         assert!(error.contains(expected), "{line}: {error}");
     }
 }
