@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 use std::time::Duration;
 
-use holm_testing::{DaemonSlot, Wait, send_signal, skip};
+use holm_testing::{DaemonSlot, PATIENCE, Wait, send_signal, skip};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use serde_json::Value;
@@ -49,7 +49,11 @@ impl Dev {
     /// A command that runs `holm` against this cluster.
     pub fn command(&self, args: &[&str], variables: &[(&str, &str)]) -> Command {
         let endpoints = self.nodes().into_iter().map(|node| node["api"].as_str().unwrap_or("").to_owned());
-        self.slot.grow_to(endpoints.len());
+        let requested = match args {
+            ["dev", "up", "--nodes", nodes, ..] => nodes.parse().unwrap_or(0),
+            _ => 0,
+        };
+        self.slot.grow_to(endpoints.len().max(requested));
         let mut command = Command::new(&self.holm);
         command
             .args(args)
@@ -91,9 +95,13 @@ impl Dev {
         String::from_utf8(output.stderr).expect("errors are text")
     }
 
+    fn record(&self) -> Option<Value> {
+        let bytes = std::fs::read(self.path().join("dev.json")).ok()?;
+        Some(serde_json::from_slice(&bytes).expect("dev.json is JSON"))
+    }
+
     pub fn nodes(&self) -> Vec<Value> {
-        let Ok(bytes) = std::fs::read(self.path().join("dev.json")) else { return Vec::new() };
-        let file: Value = serde_json::from_slice(&bytes).expect("dev.json is JSON");
+        let Some(file) = self.record() else { return Vec::new() };
         file["nodes"].as_array().expect("it lists nodes").clone()
     }
 
@@ -108,7 +116,10 @@ impl Dev {
             // Only processes that still work in our directory.
             let command = std::fs::read_to_string(format!("/proc/{pid}/cmdline")).unwrap_or_default();
             if command.contains(&self.path().display().to_string()) {
-                let _ = kill(Pid::from_raw(i32::try_from(pid).unwrap_or(0)), Signal::SIGKILL);
+                let pid = Pid::from_raw(i32::try_from(pid).expect("process ids fit"));
+                let _ = kill(pid, Signal::SIGKILL);
+                let mut wait = Wait::up_to(PATIENCE);
+                while !has_ended(pid) && wait.pause() {}
             }
         }
     }
@@ -122,11 +133,20 @@ impl Dev {
 
 impl Drop for Dev {
     fn drop(&mut self) {
+        // Simulated VMs have no processes. Deleting them in order takes time, above all in a cluster that the test has broken.
+        if self.record().is_some_and(|record| record["hypervisor"] == "simulated") {
+            self.kill_daemons();
+        }
         if self.path().exists() {
             self.holm(&["dev", "down"]);
         }
         self.kill_daemons();
     }
+}
+
+/// Unlike the loss of its working directory, this is the last step of a process's exit.
+fn has_ended(pid: Pid) -> bool {
+    std::fs::read_to_string(format!("/proc/{pid}/stat")).ok().is_none_or(|stat| stat.contains(") Z "))
 }
 
 fn is_running(pid: Pid) -> bool {

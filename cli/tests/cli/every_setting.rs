@@ -102,7 +102,7 @@ fn real_vm_without_a_seed_keeps_its_settings_and_is_adopted_as_it_booted() {
 }
 
 /// Sends the VM through a move, a clone, the trash, a backup and an export. Returns the clusters and its original settings.
-/// The VM is in the last one. The top must end first, because `holm dev down` deletes the VMs of its cells.
+/// The VM is in the last one.
 fn take_every_way(cells: &str, options: &str, unset: &[Setting]) -> Option<([Cluster; 3], Settings)> {
     let cell =
         || Some(Cluster { variables: vec![("PATH", std::env::var("PATH").unwrap())], ..Cluster::down()? });

@@ -170,12 +170,3 @@ impl Site {
         self.restarted.insert(node, Process::start(&mut command));
     }
 }
-
-impl Drop for Site {
-    /// An orderly end would take seconds, and simulated guests have no processes.
-    fn drop(&mut self) {
-        for cluster in self.cells.iter().chain([&self.cluster]) {
-            cluster.dev.kill_daemons();
-        }
-    }
-}

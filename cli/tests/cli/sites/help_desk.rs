@@ -16,7 +16,6 @@ fn log_in(top: &mut Cluster, root: &str, token: &str) {
 
 #[test]
 fn support_restores_and_reboots_only_in_its_own_cell() {
-    // The top must end first, because `holm dev down` deletes the VMs of its cells.
     let Some(berlin) = Cluster::up(1) else { return };
     let Some(mut top) = Cluster::up(1) else { return };
     let root = format!("--endpoint unix:{}/api.sock", top.dev.nodes()[0]["run_dir"].as_str().unwrap());

@@ -8,7 +8,6 @@ const SMALL: &str = "--image v1 --memory 64M --disk 1G";
 
 #[test]
 fn cell_in_the_name_selects_one_of_equal_names() {
-    // The top must end first, because `holm dev down` deletes the VMs of its cells.
     let (Some(berlin), Some(hamburg)) = (Cluster::up(1), Cluster::up(1)) else { return };
     let Some(top) = Cluster::up(1) else { return };
     top.good("image import @/v1.raw --name v1");
