@@ -11,9 +11,9 @@ use std::thread::{self, ThreadId};
 
 use parking_lot::{Condvar, Mutex};
 
-const DAEMONS_PER_CORE: usize = 8;
-/// A test counts as at least this many daemons, because most tests start with one node and add two.
-const LEAST_PER_TEST: usize = 3;
+const DAEMONS_PER_CORE: usize = 10;
+/// A test counts as at least this many daemons, because many tests start with one node and add more.
+const LEAST_PER_TEST: usize = 2;
 
 /// The number of daemons of each thread that has any.
 type Daemons = HashMap<ThreadId, usize>;
@@ -76,9 +76,9 @@ mod tests {
 
     #[test]
     fn new_test_needs_capacity() {
-        let is_admitted = |daemons| admits(&other_tests(daemons), thread::current().id(), 9);
-        assert_eq!([&[][..], &[1, 1], &[6]].map(is_admitted), [true; 3]);
-        assert_eq!([&[4, 1][..], &[1, 1, 1], &[11]].map(is_admitted), [false; 3]);
+        let is_admitted = |daemons| admits(&other_tests(daemons), thread::current().id(), 6);
+        assert_eq!([&[][..], &[1, 1], &[4]].map(is_admitted), [true; 3]);
+        assert_eq!([&[3, 1][..], &[1, 1, 1], &[11]].map(is_admitted), [false; 3]);
     }
 
     #[tokio::test]

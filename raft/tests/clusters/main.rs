@@ -3,6 +3,7 @@
 
 mod closed;
 mod cluster;
+mod conformance;
 mod copies;
 mod generations;
 mod history;
