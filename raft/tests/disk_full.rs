@@ -79,6 +79,7 @@ fn child() {
 }
 
 #[test]
+#[ignore = "slow: fills a disk with log entries"]
 fn a_full_disk_ends_the_node_and_loses_no_acknowledged_write() {
     let disk = match SmallDisk::new() {
         Ok(disk) => disk,

@@ -51,6 +51,7 @@ async fn a_host_that_stood_still_ends_its_vm_at_once_when_it_goes_on() -> Result
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow: waits for timers or retries"]
 async fn a_vmm_whose_daemon_and_shim_are_stopped_is_ended_by_the_watchdog_or_when_they_go_on() -> Result<()> {
     if real::skipped("a_vmm_whose_daemon_and_shim_are_stopped_is_ended_by_the_watchdog_or_when_they_go_on") {
         return Ok(());

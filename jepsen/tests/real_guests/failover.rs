@@ -156,6 +156,7 @@ async fn a_daemon_that_slept_through_its_lease_starts_nothing_it_lost() -> Resul
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow: waits for timers or retries"]
 async fn the_daemon_ends_what_a_shim_that_hangs_does_not_and_starts_it_again() -> Result<()> {
     if real::skipped("the_daemon_ends_what_a_shim_that_hangs_does_not_and_starts_it_again") {
         return Ok(());

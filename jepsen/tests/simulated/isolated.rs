@@ -16,6 +16,7 @@ use crate::isolation;
 const LIMIT: Duration = Duration::from_secs(40);
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow: runs a workload that the fault matrix also samples"]
 async fn vms_keep_every_promise_while_a_leader_is_cut_off() {
     isolation::run("a_leader_is_cut_off", Test::VmLifecycle, Nemesis::PartitionLeader, 1).await;
 }

@@ -6,6 +6,7 @@ use holm_jepsen::run::Test;
 use crate::rounds;
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow: runs a workload that the fault matrix also samples"]
 async fn no_read_is_older_than_an_acknowledged_write() {
     rounds::run(Test::StaleRead, 4).await;
 }

@@ -8,6 +8,7 @@ use crate::isolation;
 use crate::rounds;
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow: runs a workload that the fault matrix also samples"]
 async fn registers_are_linearizable_while_leaders_restart() {
     rounds::run(Test::Register, 3).await;
 }
@@ -18,6 +19,7 @@ async fn lists_are_serializable_while_a_leader_is_cut_off() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow: runs a workload that the fault matrix also samples"]
 async fn quota_and_capacity_hold_while_nodes_are_killed() {
     rounds::run(Test::Limits, 2).await;
 }

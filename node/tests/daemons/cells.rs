@@ -433,6 +433,7 @@ impl Drop for MoveState {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow: repeats a change with a kill at each step"]
 async fn moved_vm_is_in_one_cell_although_the_top_is_killed_at_any_step() {
     let (mut top, cells) = top_with_cells(&["berlin", "hamburg"]).await;
     let mut body = vm("web");

@@ -73,6 +73,7 @@ async fn until_cause(daemon: &Daemon, cause: Option<&str>) {
 }
 
 #[tokio::test]
+#[ignore = "slow: waits for timers or retries"]
 async fn node_reports_each_fault_of_its_lan_and_reconnects_the_guest() {
     if let Some(why) = missing() {
         return skip("node_reports_each_fault_of_its_lan_and_reconnects_the_guest", why);

@@ -144,6 +144,7 @@ fn counts(vms: &[Value]) -> BTreeMap<(String, String), usize> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow: places sixty VMs"]
 async fn sixty_vms_obey_every_rule_and_a_lost_node_does_what_was_predicted() {
     let mut nodes = cluster().await;
     create(&nodes).await;

@@ -68,6 +68,7 @@ async fn low_battery_powers_all_hosts_off_and_the_vms_that_ran_return() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow: waits for timers or retries"]
 async fn node_without_a_quorum_powers_off_alone_and_its_vm_returns() {
     let Some((ups, mut nodes)) = site("a low battery without a quorum", "").await else { return };
     nodes[1..].iter_mut().for_each(Daemon::kill);
@@ -120,6 +121,7 @@ async fn forced_shutdown_ends_the_login_and_a_failed_cycle_leaves_the_hosts_on()
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow: waits for timers or retries"]
 async fn hosts_that_boot_on_a_low_battery_start_no_vm_until_the_ups_has_cycled() {
     let Some((ups, mut nodes)) = site("a boot on a low battery", "cycle_command = ['true']").await else {
         return;

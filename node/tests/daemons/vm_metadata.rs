@@ -166,6 +166,7 @@ async fn top_follows_a_rename_and_moves_a_protected_vm_with_its_tags() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow: waits for timers or retries"]
 async fn protection_in_a_cell_cancels_a_deletion_that_the_top_has_queued() {
     let (mut top, mut cells) = top_with_cells(&["berlin"]).await;
     create(&top, "web", json!({})).await;

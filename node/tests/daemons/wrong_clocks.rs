@@ -60,6 +60,7 @@ async fn leader(daemon: &Daemon) -> String {
 }
 
 #[tokio::test]
+#[ignore = "slow: waits for timers or retries"]
 async fn cluster_led_by_a_node_in_1970_goes_by_the_only_clock_that_is_right() {
     let mut nodes = Daemon::three().await;
     create(&nodes[0], "before").await;

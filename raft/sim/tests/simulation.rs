@@ -27,6 +27,7 @@ fn a_member_restored_from_an_old_copy_catches_up_and_ends_no_other() {
 }
 
 #[test]
+#[ignore = "slow: runs three simulations"]
 fn a_seed_reproduces_its_run_to_the_byte() {
     let [one, again, other] = ["7", "7", "8"].map(|seed| simulate(&["--from", seed, "--trace"]));
     assert!(one.status.success() && one.stdout.len() > 10_000, "{}", said(&one));

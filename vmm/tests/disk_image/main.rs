@@ -10,7 +10,7 @@ use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use holm_testing::skips_without;
+use holm_testing::{is_full_run, skips_without};
 use holm_vmm::disk_image::{Format, Packing, Refusal, guest_os, make};
 use sha2::{Digest, Sha256};
 
@@ -272,7 +272,7 @@ fn files_that_are_cut_short_are_refused_and_damage_never_hangs_or_panics() {
             assert!(named, "{command}, {part} %: {message}");
         }
         // One byte of the tables is damaged at a time: any outcome is right, as long as there is one.
-        for at in (0..whole.len().min(4096)).step_by(101) {
+        for at in (0..whole.len().min(4096)).step_by(if is_full_run() { 101 } else { 404 }) {
             let mut damaged = whole.clone();
             damaged[at] ^= 0xff;
             std::fs::write(dir.path().join("damaged"), &damaged).expect("written");

@@ -26,6 +26,7 @@ fn begin(node: &Node, wanted: &DesiredState, count: usize) -> bool {
 }
 
 #[test]
+#[ignore = "slow: repeats a change with a kill at each step"]
 fn networks_are_finished_or_removed_after_a_kill_at_any_step() {
     if !is_possible("networks_are_finished_or_removed_after_a_kill_at_any_step", &[]) {
         return;

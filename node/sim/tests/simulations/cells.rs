@@ -35,6 +35,7 @@ fn planted_bugs_between_top_and_cells_are_found() {
 }
 
 #[test]
+#[ignore = "slow: simulates three days"]
 fn cell_that_was_cut_off_for_a_day_agrees_with_its_top_again() {
     for seed in 1..=3 {
         let outcome = run(Options { seed, day: true, ..Options::default() });

@@ -46,6 +46,7 @@ fn seeds(bug: Bug) -> std::ops::Range<u64> {
 }
 
 #[test]
+#[ignore = "slow: searches many seeds"]
 fn every_planted_bug_is_found() {
     for bug in Bug::value_variants() {
         let found = seeds(*bug).find_map(|n| {

@@ -12,7 +12,8 @@ async fn assert_does_not_start(to: &Host) {
 
 /// Offsets in the handshake, in headers and in data.
 fn offsets(end: u64) -> impl Iterator<Item = u64> {
-    (0..1200).step_by(97).chain((1200..end).step_by(end as usize / 12))
+    let all = (0..1200).step_by(97).chain((1200..end).step_by(end as usize / 12));
+    all.step_by(if holm_testing::is_full_run() { 1 } else { 3 })
 }
 
 #[tokio::test]

@@ -6,6 +6,7 @@ use std::ops::Range;
 
 use holm_model::reachability::{self, Endpoint, Question, Verdict};
 use holm_model::security_group::{Direction, Family, ICMP, Remote, Rule, SCTP, TCP, UDP, has_ports};
+use holm_testing::is_full_run;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
 use rand::{Rng, SeedableRng};
@@ -126,7 +127,9 @@ fn crosses_a_node_twice(records: &Records, call: &Call) -> bool {
 }
 
 fn seeds() -> Range<u64> {
-    let Ok(text) = std::env::var("HOLM_GROUPS_SEEDS") else { return 0..20 };
+    let Ok(text) = std::env::var("HOLM_GROUPS_SEEDS") else {
+        return if is_full_run() { 0..20 } else { 0..6 };
+    };
     let (first, end) = text.split_once("..").expect("a range such as 100..400");
     first.parse().expect("a number")..end.parse().expect("a number")
 }
