@@ -20,7 +20,7 @@ const LISTS: [(&str, &[&str]); 9] = [
     ("volume list", &[]),
     ("group list", &[]),
     ("project list", &[]),
-    ("access token list", &[]),
+    ("access token list", &["last_use"]),
 ];
 
 /// The records by list and id.
