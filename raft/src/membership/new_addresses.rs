@@ -18,7 +18,10 @@ fn is_recent(silent_ms: Option<u64>) -> bool {
 impl Handle {
     /// Whether this node has recently heard a leader or, as the leader, a majority.
     pub fn hears_leader(&self) -> bool {
-        is_recent(self.core().silent_ms())
+        let core = self.core();
+        // Raft records no acknowledgement for a leader without peers.
+        is_recent(core.silent_ms())
+            || core.is_leader() && core.metrics().membership_config.membership().nodes().count() == 1
     }
 
     /// Contacts the other members at their known addresses and at the `found` ones. A member that proves its identity at a new

@@ -42,3 +42,10 @@ async fn write_wakes_only_the_tasks_that_wait_for_it() {
     assert!(!status.has_changed().unwrap());
     cluster.stop_all().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn single_node_has_no_leader_to_search_for() {
+    let mut cluster = Cluster::one(steady()).await;
+    eventually("the node is its own majority", || cluster.node(0).hears_leader()).await;
+    cluster.stop_all().await;
+}
