@@ -2,6 +2,8 @@
 
 use std::io;
 use std::ops::Deref;
+use std::sync::{Mutex, PoisonError};
+use std::time::{Duration, Instant};
 
 use netlink_sys::protocols::NETLINK_NETFILTER;
 use netlink_sys::{Socket, SocketAddr};
@@ -35,6 +37,10 @@ const GET_TABLE: u8 = 1;
 pub(super) const GET_RULE: u8 = 7;
 /// Number that means all families.
 pub(super) const ANY: u8 = 0;
+/// How long after a transaction the kernel may still be freeing the old rules.
+const CLEANUP: Duration = Duration::from_secs(1);
+
+static LAST_TRANSACTION: Mutex<Option<Instant>> = Mutex::new(None);
 
 impl Nftables {
     /// Applies all messages at once, or none of them.
@@ -56,6 +62,7 @@ impl Nftables {
         }
         write(&mut bytes, BATCH_END, REQUEST, last + 1, subsystem, &[]);
         send(&socket, &bytes)?;
+        *LAST_TRANSACTION.lock().unwrap_or_else(PoisonError::into_inner) = Some(Instant::now());
         // Errors come in the order of their messages; the last message is always answered, unless the batch fails as a
         // whole.
         let mut refused = Ok(());
@@ -187,7 +194,7 @@ pub(super) fn ask(
     }
 }
 
-/// A socket that is closed by another thread. After a transaction, closing any netfilter socket blocks until the kernel
+/// A socket that is closed by another thread after a recent transaction. Closing any netfilter socket then blocks until the kernel
 /// has freed the old rules, which takes about 10 ms. The new rules are already in force by then.
 struct Connection(Option<Socket>);
 
@@ -201,6 +208,10 @@ impl Deref for Connection {
 
 impl Drop for Connection {
     fn drop(&mut self) {
+        let last = *LAST_TRANSACTION.lock().unwrap_or_else(PoisonError::into_inner);
+        if last.is_none_or(|at| at.elapsed() >= CLEANUP) {
+            return;
+        }
         let socket = self.0.take();
         // If no thread can be started, the socket is closed here.
         let _ = std::thread::Builder::new().name("nft-close".to_owned()).spawn(move || drop(socket));
