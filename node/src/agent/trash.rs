@@ -3,7 +3,7 @@
 //! A VM's worker moves the files of its directory, a mirror's task those of its copy, and a job those that it replaces. This
 //! task moves volumes, and reports an item as stored when none of its files is left outside.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use holm_model::command::{Command, ReportTrash};
 use holm_model::trash::{Source, Stage, TrashItem};
@@ -20,6 +20,8 @@ use crate::tasks::{Attempt, Backoff, Retry, Setback};
 
 /// How often the free space and the age of the items are checked.
 const PERIOD: Duration = Duration::from_secs(2);
+/// How often an empty trash is searched for unrecorded items while the state does not change.
+const EMPTY_PERIOD: Duration = Duration::from_secs(30);
 /// The shortest time between two passes, and the first delay while an item is pending.
 const BURST: Duration = Duration::from_millis(50);
 /// Most entries in each list of one report.
@@ -33,12 +35,21 @@ pub async fn run(app: Shared, stop: CancellationToken) {
         app.raft.watch_part(|before, now| before.trash.ptr_eq(&now.trash) && before.policy == now.policy);
     let mut backoff = Backoff::new(BURST, PERIOD);
     let mut retry = Retry::new(&app.tasks, "the cleanup of the trash".to_owned(), Backoff::STANDARD);
+    let mut found_empty: Option<(u64, Instant)> = None;
     loop {
         states.mark_unchanged();
-        tokio::select! {
-            () = stop.cancelled() => return,
-            // One failing item must not delay the others, so the pause is not used.
-            attempt = pass(&app) => { retry.record(attempt); }
+        let index = app.raft.state().log_index;
+        if found_empty.is_none_or(|(known, at)| known != index || at.elapsed() >= EMPTY_PERIOD) {
+            let is_empty =
+                app.caught_up() && app.raft.state().state.trash_on(app.raft.node_id()).next().is_none();
+            tokio::select! {
+                () = stop.cancelled() => return,
+                // One failing item must not delay the others, so the pause is not used.
+                attempt = pass(&app) => {
+                    found_empty = (is_empty && attempt.is_ok()).then(|| (index, Instant::now()));
+                    retry.record(attempt);
+                }
+            }
         }
         let is_waiting = app.raft.state().state.pending_trash_on(app.raft.node_id()).next().is_some();
         let delay = if is_waiting { backoff.next_pause() } else { cadence::pause(PERIOD) };

@@ -71,10 +71,17 @@ async fn lead(raft: &Handle, controllers: &[Box<dyn Controller>]) {
             due = Instant::now() + pause;
         }
         let asked = controllers.iter().zip(&mut rests).filter(|(of, _)| is_due || !of.is_timed());
+        let mut view = None;
         for (controller, rest) in asked {
-            let published = raft.state();
-            let facts = facts(&published.state, raft, began, mark.follow(&published));
-            for command in controller.decide_unless_at_rest(rest, &published.state, &facts) {
+            let (published, known) = &*view.get_or_insert_with(|| {
+                let published = raft.state();
+                let known = facts(&published.state, raft, began, mark.follow(&published));
+                (published, known)
+            });
+            let commands = controller.decide_unless_at_rest(rest, &published.state, known);
+            for command in commands {
+                // The next controller must see the outcome.
+                view = None;
                 let actor = format!("controller/{}", controller.name());
                 let name = command.name();
                 let proposed = match command {

@@ -12,9 +12,13 @@ const BYTES_MAX: u64 = 64 << 10;
 /// The programs and public files that a script names by absolute paths, and the targets of those that are links. None if `program` is
 /// not a script.
 pub fn named_files(program: &Path) -> Option<BTreeSet<PathBuf>> {
-    let mut bytes = Vec::new();
-    File::open(program).ok()?.take(BYTES_MAX).read_to_end(&mut bytes).ok()?;
-    let text = String::from_utf8_lossy(bytes.strip_prefix(b"#!")?);
+    let (mut file, mut magic, mut bytes) = (File::open(program).ok()?, [0; 2], Vec::new());
+    file.read_exact(&mut magic).ok()?;
+    if &magic != b"#!" {
+        return None;
+    }
+    file.take(BYTES_MAX).read_to_end(&mut bytes).ok()?;
+    let text = String::from_utf8_lossy(&bytes);
     let lines = text.lines().filter(|line| !line.trim_start().starts_with('#'));
     let words =
         lines.flat_map(|line| line.split(|c: char| c.is_whitespace() || "\"'`=;&|<>(){}".contains(c)));
@@ -60,6 +64,7 @@ mod tests {
                 path
             });
         assert_eq!(named_files(&vmm), None);
+        assert_eq!(named_files(&std::env::current_exe().unwrap()), None);
         assert_eq!(named_files(&script), Some([vmm].into()));
         assert_eq!(public_parts(&root, &[&script]), [old]);
     }
