@@ -8,7 +8,10 @@ use std::fs::File;
 use std::io;
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
 
+use futures::future::{MaybeDone, maybe_done};
 use holm_model::VmId;
 use tokio::process::Child;
 use tokio::time::timeout;
@@ -25,14 +28,16 @@ use crate::task::{self, Task};
 use crate::vm_dir::VmDir;
 use crate::vm_files::{self, io_error};
 
-/// A larger image is copied before the shim starts, because a VM cannot be observed while its shim waits.
-const IMAGE_BYTES_MAX: u64 = 128 << 20;
+/// How long a shim waits for its start, and a VMM for its disk. A VM cannot be observed while its VMM waits.
+const GATE_PATIENCE: Duration = Duration::from_secs(5);
+/// Without reflinks, a larger image can take minutes. The caller waits for it, and then decides whether the VM may still run.
+const SMALL_IMAGE_BYTES: u64 = 128 << 20;
 /// The unit of [`MetadataExt::blocks`].
 const BLOCK_BYTES: u64 = 512;
 
 /// The work that has begun for a VM's first start. Dropping it ends the shim.
 pub(super) struct HeadStart {
-    disk: Task<Result<(), Error>>,
+    disk: MaybeDone<Task<Result<(), Error>>>,
     /// The source of the disk, and its size in GiB.
     made_from: (Boot, u64),
     shim: Child,
@@ -46,17 +51,26 @@ impl CloudHypervisor {
         if dir.path().exists() || dir.has_copy() {
             return;
         }
-        let shim = if is_small(&boot) { self.spawn_gated_shim(vm).ok() } else { None };
+        let shim = self.spawn_gated_shim(vm).ok();
         if self.begin_epoch(&dir, epoch, Some(cluster)).is_err() {
             return;
         }
         let made_from = (boot.clone(), disk_gib);
-        let disk = task::spawn_blocking(move || boot_files::make_root_disk(&dir, &boot, disk_gib));
-        if let Some((shim, gate)) = shim {
-            self.head_starts.lock().insert(vm, HeadStart { disk, made_from, shim, gate });
-        } else {
-            let _ = disk.await;
+        let mut disk =
+            maybe_done(task::spawn_blocking(move || boot_files::make_root_disk(&dir, &boot, disk_gib)));
+        if shim.is_none() || !is_small(&made_from.0) {
+            (&mut disk).await;
         }
+        let Some((shim, gate)) = shim else { return };
+        self.head_starts.lock().insert(vm, HeadStart { disk, made_from, shim, gate });
+        // No start follows if the VM is stopped meanwhile, or its network fails.
+        let head_starts = Arc::downgrade(&self.head_starts);
+        task::spawn(async move {
+            tokio::time::sleep(GATE_PATIENCE).await;
+            if let Some(head_starts) = head_starts.upgrade() {
+                head_starts.lock().remove(&vm);
+            }
+        });
     }
 
     fn spawn_gated_shim(&self, vm: VmId) -> io::Result<(Child, Opener)> {
@@ -71,22 +85,26 @@ impl CloudHypervisor {
         spec: &StartSpec,
         host: &Host,
     ) -> Result<bool, Error> {
-        let HeadStart { disk, made_from, shim, mut gate } = head_start;
+        let HeadStart { mut disk, made_from, shim, mut gate } = head_start;
         let dir = self.dir(spec.vm);
         let forked = if is_plain_first_run(&dir, spec) {
             self.fork_vmm(&dir, spec, host, &mut gate).await.ok()
         } else {
             None
         };
-        // The VM may have been resized since the copy began.
-        let has_disk = matches!(disk.await, Ok(Ok(()))) && made_from == (spec.boot.clone(), spec.disk_gib);
-        let may_begin =
-            has_disk && forked.is_some_and(|user| confinement::grant_run(&dir, spec.vm, false, user).is_ok());
+        let _ = timeout(GATE_PATIENCE, &mut disk).await;
+        // The VM may have been resized since the copy began, or bound to a lease since the shim's check.
+        let has_disk =
+            matches!(disk, MaybeDone::Done(Ok(Ok(())))) && made_from == (spec.boot.clone(), spec.disk_gib);
+        let may_begin = has_disk
+            && is_unbound(&dir, spec)
+            && forked.is_some_and(|user| confinement::grant_run(&dir, spec.vm, false, user).is_ok());
         if may_begin && open(&mut gate).await.is_ok() {
             return shim_result(shim).await.map(|()| true);
         }
         drop(gate);
         let _ = shim_result(shim).await;
+        disk.await;
         match vm_files::lock_ends(&dir).await.map_err(io_error("cannot read", dir.path()))? {
             true => Ok(false),
             false => Err(Error::Unknown("the shim of a cancelled start has not exited yet".to_owned())),
@@ -117,7 +135,7 @@ fn is_small(boot: &Boot) -> bool {
     match boot {
         Boot::Kernel { .. } => true,
         Boot::Disk { source, .. } => {
-            source.metadata().is_ok_and(|image| image.blocks() * BLOCK_BYTES <= IMAGE_BYTES_MAX)
+            source.metadata().is_ok_and(|image| image.blocks() * BLOCK_BYTES <= SMALL_IMAGE_BYTES)
         }
     }
 }
@@ -128,7 +146,11 @@ fn is_plain_first_run(dir: &VmDir, spec: &StartSpec) -> bool {
         && spec.volumes.is_empty()
         && !spec.is_replicated
         && !dir.file("spec.json").exists()
-        && matches!(dir.epoch(), Ok(Some(mark)) if mark.epoch == spec.epoch)
+        && is_unbound(dir, spec)
+}
+
+fn is_unbound(dir: &VmDir, spec: &StartSpec) -> bool {
+    matches!(dir.epoch(), Ok(Some(mark)) if mark.epoch == spec.epoch && !mark.bound)
 }
 
 async fn open(gate: &mut Opener) -> io::Result<()> {
