@@ -14,7 +14,7 @@ use crate::nic::Nic;
 
 const LABEL: [u8; 11] = *b"CIDATA     ";
 const MIB: usize = 1 << 20;
-const BLOCK: usize = 4096;
+const SECTOR: usize = 512;
 
 /// Replaces the seed disk at `path`. Only its owner may read it.
 pub fn write(path: &Path, seed: &Seed, vm: VmId, name: &str, nics: &[Nic]) -> io::Result<()> {
@@ -27,24 +27,25 @@ fn contents(files: &Files) -> Vec<(&str, &[u8])> {
 
 /// Replaces the file at `path` with a FAT file system that contains `files`.
 pub(crate) fn write_fat(path: &Path, label: [u8; 11], files: &[(&str, &[u8])]) -> io::Result<()> {
-    let image = image(label, files)?;
+    let (used, size) = image(label, files)?;
     let temporary = path.with_extension("tmp");
     // A file that a crash left may belong to another user by now.
     let _ = std::fs::remove_file(&temporary);
     let mut file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&temporary)?;
     // Most of the disk is unused, and stays a hole.
-    let used =
-        image.chunks(BLOCK).rposition(|block| block != [0; BLOCK]).map_or(0, |last| (last + 1) * BLOCK);
-    file.write_all(&image[..used])?;
-    file.set_len(image.len() as u64)?;
+    file.write_all(&used)?;
+    file.set_len(size as u64)?;
     std::fs::rename(&temporary, path)
 }
 
-fn image(label: [u8; 11], files: &[(&str, &[u8])]) -> io::Result<Vec<u8>> {
+/// Returns the beginning of the disk, after which it has only zeros, and its size.
+fn image(label: [u8; 11], files: &[(&str, &[u8])]) -> io::Result<(Vec<u8>, usize)> {
     let content: usize = files.iter().map(|(_, content)| content.len()).sum();
     // Tables, the root directory and unused ends of clusters take less than half of a MiB.
-    let mut disk = Cursor::new(vec![0; (content + MIB / 2).next_multiple_of(MIB)]);
-    fatfs::format_volume(&mut disk, FormatVolumeOptions::new().volume_label(label))?;
+    let size = (content + MIB / 2).next_multiple_of(MIB);
+    let sectors = u32::try_from(size / SECTOR).map_err(io::Error::other)?;
+    let mut disk = Cursor::new(Vec::new());
+    fatfs::format_volume(&mut disk, FormatVolumeOptions::new().total_sectors(sectors).volume_label(label))?;
     disk.set_position(0);
     {
         let system = FileSystem::new(&mut disk, FsOptions::new())?;
@@ -56,7 +57,7 @@ fn image(label: [u8; 11], files: &[(&str, &[u8])]) -> io::Result<Vec<u8>> {
             root.create_file(path)?.write_all(content)?;
         }
     }
-    Ok(disk.into_inner())
+    Ok((disk.into_inner(), size))
 }
 
 #[cfg(test)]
@@ -74,7 +75,16 @@ mod tests {
     }
 
     fn seed_image(files: &Files) -> io::Result<Vec<u8>> {
-        image(LABEL, &contents(files))
+        let (mut bytes, size) = image(LABEL, &contents(files))?;
+        bytes.resize(size, 0);
+        Ok(bytes)
+    }
+
+    #[test]
+    fn only_the_used_part_of_a_disk_is_built() {
+        let (used, size) = image(LABEL, &[("a/b/c", b"text".as_slice())]).expect("image");
+        assert!(used.len() < size / 10, "{}", used.len());
+        assert_eq!(read(used, "a/b/c"), "text");
     }
 
     #[test]
