@@ -108,12 +108,19 @@ fn in_namespace(programs: &Programs, parent: &Path, rounds: usize, times: &mut T
     let alone = Alone::prepare(cluster.scratch(), guest)?;
     process::capture(cluster.holm(&["image", "import", "--name", "disk"])?.arg(&alone.disk))?;
 
+    // These come before the first VM, because Holm still cleans up after it has reported a deletion.
+    alone.start()?;
+    for _ in 0..rounds {
+        times.bare_ms.push(alone.start()?.as_secs_f64() * 1e3);
+    }
+
     let events = creates::listen(&client)?;
     // The first one also makes the network.
     create(&client, &events, "warm")?;
     for round in 0..rounds {
         times.holm_ms.push(create(&client, &events, &format!("devices-{round}"))?.as_secs_f64() * 1e3);
-        times.bare_ms.push(alone.start()?.as_secs_f64() * 1e3);
+        // Keeps the distance between creates with which earlier releases were measured.
+        alone.start()?;
     }
     cluster.down()
 }
