@@ -5,6 +5,7 @@
 
 use std::io;
 use std::os::fd::AsFd;
+use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
@@ -14,7 +15,7 @@ use nix::sys::socket::{setsockopt, sockopt};
 use parking_lot::Mutex;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, DuplexStream, duplex, split};
 use tokio::sync::{Notify, watch};
-use tokio::time::{Instant, sleep_until};
+use tokio::time::{Instant, sleep_until, timeout_at};
 use tokio_util::sync::CancellationToken;
 
 const BEAT: u16 = 0;
@@ -24,6 +25,8 @@ const HEAD_BYTES: usize = 2;
 /// A frame fits into one TLS record.
 const FRAME_BYTES: usize = 16 << 10;
 const BUFFER_BYTES: usize = 64 << 10;
+/// The time between two beats of an end that is receiving data. Well below the time limit of a ping.
+const RECEIPT_PERIOD: Duration = Duration::from_secs(3);
 /// The silence that a connection survives at least, so that a transfer outlasts a short outage.
 pub const SILENCE_LIMIT: Duration = Duration::from_secs(120);
 
@@ -115,7 +118,7 @@ impl Frames {
                     let mut data = vec![0; length.into()];
                     peer.read_exact(&mut data).await?;
                     self.is_listening.store(false, Relaxed);
-                    if http.write_all(&data).await.is_err() {
+                    if self.deliver(&data, &mut http).await.is_err() {
                         // The refusal of an upload may still have to be sent.
                         return Ok(());
                     }
@@ -128,6 +131,19 @@ impl Frames {
                 Err(error) => return Err(error),
             }
             self.heard_at.send_replace(Instant::now());
+        }
+    }
+
+    /// Sends beats meanwhile, because a slow link or reader can keep a ping behind the data for any time.
+    async fn deliver(&self, data: &[u8], mut http: impl AsyncWrite + Unpin) -> io::Result<()> {
+        let mut written = pin!(http.write_all(data));
+        loop {
+            if self.sent_at().elapsed() >= RECEIPT_PERIOD {
+                self.beat();
+            }
+            if let Ok(outcome) = timeout_at(self.sent_at() + RECEIPT_PERIOD, written.as_mut()).await {
+                return outcome;
+            }
         }
     }
 
@@ -160,6 +176,25 @@ impl Frames {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[tokio::test]
+    async fn ping_returns_while_a_reader_blocks_the_connection() {
+        let (near, far) = duplex(1_000);
+        let (frames, mut cell, cell_driver) = Frames::over(Box::new(near));
+        let (_, mut top, top_driver) = Frames::over(Box::new(far));
+        // This fills the buffers of both ends.
+        let sent = vec![7; 2 * BUFFER_BYTES + 1];
+        let download = async move {
+            cell.write_all(&sent).await.unwrap();
+            timeout_at(Instant::now() + RECEIPT_PERIOD * 3, frames.ping()).await.unwrap();
+            drop(cell);
+            let mut received = Vec::new();
+            top.read_to_end(&mut received).await.unwrap();
+            assert_eq!(received, sent);
+        };
+        let ((), ended) = tokio::join!(download, try_join(cell_driver, top_driver));
+        ended.unwrap();
+    }
 
     #[tokio::test]
     async fn bytes_pass_between_beats_and_after_a_half_close() {
