@@ -2,6 +2,8 @@
 //!
 //! A router may forget a connection within the agreed interval. So if a connection is lost after a silence that none has
 //! survived, the cell shortens its silences. The cause may also have been an outage, so that limit expires.
+//!
+//! The top's requests fail from the loss until the next beat. To keep that time short, long silences are reached in steps.
 
 use std::time::Duration;
 
@@ -13,6 +15,8 @@ use uuid::Uuid;
 pub const ROUTER_PERIOD: Duration = Duration::from_secs(25);
 /// Silences that differ by less count as equal.
 const TOLERANCE: Duration = Duration::from_secs(2);
+/// The longest first silence of a session. Each later one is at most twice as long as one that was survived.
+const FIRST_STEP: Duration = Duration::from_secs(120);
 /// The limit is this many times shorter than the silence that failed.
 const SHORTENING: u32 = 3;
 /// This doubles whenever an expired limit is needed again.
@@ -58,7 +62,7 @@ impl Heartbeat {
 
     /// The longest silence of a connection.
     pub fn period(&self, is_polled: bool, now: Instant) -> Duration {
-        let interval = self.interval.unwrap_or(DEFAULT_INTERVAL);
+        let interval = self.interval.unwrap_or(DEFAULT_INTERVAL).min(FIRST_STEP.max(self.survived * 2));
         let period = if is_polled { interval } else { interval.max(ROUTER_PERIOD) };
         self.limit.filter(|it| it.holds(now)).map_or(period, |it| it.period.min(period))
     }
@@ -107,7 +111,17 @@ mod tests {
                 heartbeat.note_survival(silence);
             }
         }
-        assert_eq!(days, [0, 0, 1, 1, 3, 3, 7, 7, 15, 15]);
+        assert_eq!(days, [0, 1, 3, 7, 15]);
+    }
+
+    #[test]
+    fn long_interval_is_reached_in_steps() {
+        let mut heartbeat = agreed();
+        for expected_s in [120, 240, 300, 300] {
+            let silence = heartbeat.period(true, Instant::now());
+            assert_eq!(silence.as_secs(), expected_s);
+            heartbeat.note_survival(silence);
+        }
     }
 
     #[test]
@@ -115,6 +129,7 @@ mod tests {
         let (mut heartbeat, now) = (agreed(), Instant::now());
         heartbeat.note_survival(INTERVAL);
         assert_eq!(heartbeat.note_loss(INTERVAL, Uuid::nil(), now), None);
+        heartbeat.note_survival(INTERVAL / 2);
         assert_eq!(heartbeat.period(true, now), INTERVAL);
     }
 }
