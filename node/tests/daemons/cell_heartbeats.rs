@@ -46,6 +46,24 @@ async fn changes_and_requests_do_not_wait_for_a_heartbeat() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn new_leader_of_the_top_does_not_wait_for_a_heartbeat() {
+    let (mut tops, cell) = (Daemon::three().await, Daemon::first().await);
+    join(&cell, &tops[0], "berlin").await;
+    let up_since = agree(&tops[0], 3_600).await;
+    let leader =
+        async |top: &Daemon| top.try_get("/health").await?.json["leader"].as_str().map(str::to_owned);
+    let former = tops[0].until("there is a leader", leader).await;
+    let index = ["n1", "n2", "n3"].iter().position(|name| *name == former).unwrap();
+    // Its connections stay open, as after a power failure.
+    tops[index].signal(Signal::SIGSTOP);
+    let top = &tops[(index + 1) % tops.len()];
+    top.until("another node leads", async |top| leader(top).await.filter(|name| *name != former)).await;
+    report_vm(top, &cell).await;
+    assert_eq!(agree(top, 5).await, up_since);
+    tops[index].kill();
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn released_clients_neither_see_nor_reset_the_interval() {
     let node = Daemon::first().await;
     node.put("/v1/link", json!({"interval_s": 120})).await.expect(200);
@@ -94,6 +112,8 @@ async fn cell_adapts_to_a_nat_that_forgets_idle_connections() {
     join(&cell, &top, "berlin").await;
     let up_since = agree(&top, 15).await;
     top.until("the NAT forgets", async |_| (nat.forgotten.load(SeqCst) > 0).then_some(())).await;
+    top.until("a request passes again", async |top| top.get(LINK).await.status.is_success().then_some(()))
+        .await;
     nat.until_more_beats(&top, 3).await;
     let forgotten = nat.forgotten.load(SeqCst);
     nat.until_more_beats(&top, 12).await;

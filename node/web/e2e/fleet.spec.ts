@@ -47,6 +47,12 @@ test('a cell joins, gets a rollout, and shows its health, backups and revision @
   await field(site, 'Name of this cell').fill('harbour');
   await submit(site, 'Join');
   await expect(site.getByRole('region', { name: 'This site' })).toContainText('as its cell harbour');
+  await link(site, 'Limit the link').click();
+  await expect(field(site, 'Heartbeat interval')).toHaveValue('5 s');
+  await field(site, 'Heartbeat interval').fill('2m');
+  await expect(site.locator('body')).toContainText('--interval 2min');
+  await submit(site, 'Save');
+  await expect(site.getByRole('region', { name: 'This site' })).toContainText('Every 2 min');
   await site.close();
 
   await expect(row(page, 'harbour')).toContainText(/connected.*1 of 1 up.*1 VM has none.*No rollout/);

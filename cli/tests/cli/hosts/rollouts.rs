@@ -191,3 +191,23 @@ fn rollout_reboots_only_the_hosts_that_need_it() {
     until_reported(&top, "north", "pending_reboots", &[]);
     assert!(!publisher.path("n3").exists());
 }
+
+#[test]
+#[ignore = "slow: waits for timers or retries"]
+fn top_grants_no_long_interval_during_its_own_trial() {
+    let Some(publisher) = Publisher::new("the heartbeats during a trial") else { return };
+    publisher.release("9.1.0");
+    let top = Site::new(&publisher, 1);
+    let ship = join(&publisher, &top, "ship");
+    let agreed = || top.read("cell show ship").map(|cell| cell["interval_s"].clone());
+    ship.good("cluster link --interval 2m");
+    until_equal(&Some(json!(120)), agreed);
+
+    top.good("cluster upgrade --to @/9.1.0.tar.zst --settle 0s --soak 1h --no-wait");
+    let status = || top.read("cluster upgrade --status");
+    until_some("the release is on trial", || status().filter(|it| it["phase"] == "soaking"));
+    until_equal(&Some(Value::Null), agreed);
+    // The return to the earlier release may interrupt this command.
+    top.run("cluster upgrade --cancel");
+    until_equal(&Some(json!(120)), agreed);
+}

@@ -193,7 +193,7 @@ function LinkPanel({ link, intervalS }: { link: SiteLink; intervalS: number | un
         window: body.window,
         'time-zone': body.time_zone,
         'no-window': !body.window,
-        interval: body.interval_s ? exactDuration(body.interval_s) : undefined,
+        interval: body.interval_s ? exactDuration(body.interval_s).replace(' ', '') : undefined,
       })}
     >
       <p>These limits apply to images from the top, and to backups to S3 buckets.</p>
