@@ -6,7 +6,7 @@ mod install;
 
 use std::time::{Duration, Instant};
 
-use holm_api::check::{CheckReport, Finding, Level, TOP_CHECK};
+use holm_api::check::{CheckReport, Finding, Level, TOP_CHECK, statement};
 use holm_api::{Consistency, ListQuery, Node, Top};
 use holm_check::evaluate;
 use tokio::time::sleep;
@@ -31,7 +31,9 @@ impl Record for Finding {
             Level::Wrong if self.unknown => "UNKNOWN",
             Level::Wrong => "WRONG",
         };
-        vec![self.check.clone(), level.into(), self.message.clone()]
+        // Release 0.5.0 leaves it to the client to add the headline.
+        let stated = self.problem.as_ref().map(|it| statement(&it.kind, &it.headline, &self.message));
+        vec![self.check.clone(), level.into(), stated.unwrap_or_else(|| self.message.clone())]
     }
 
     fn detail(&self, now: Now) -> String {

@@ -106,7 +106,7 @@ fn canary_of_a_release_proves_nothing_if_its_only_vm_was_already_in_error() {
     break_till(&north);
     until_some("the cell has found the cause", || {
         String::from_utf8_lossy(&north.run("check").stdout)
-            .contains("VM till is missing a disk")
+            .contains("the root disk of VM `till` is missing")
             .then_some(())
     });
     top.good(&format!("{ROLL_OUT} --trial-soak 1s"));

@@ -135,7 +135,8 @@ impl Site {
             self.perform(case.cure);
             for it in &listed {
                 let alert = self.hook.wait(&it.kind, &it.name, Resolved).1;
-                self.mail.wait(&[&format!("The alert was: {}", first_clause(&alert.message))]);
+                let resolved = format!("RESOLVED: {}", alert.resolution.unwrap());
+                self.mail.wait(&[&resolved, &format!("The alert was: {}", first_clause(&alert.message))]);
                 until_some("the end in the check", || self.check(&it.headline).0.is_none().then_some(()));
             }
         }

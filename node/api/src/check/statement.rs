@@ -4,15 +4,15 @@ use holm_model::alert::AlertKind;
 use holm_model::condition::problem_kind;
 
 /// The messages of these kinds restate the headline, even if they do not name its subject in the same way.
-const SELF_EXPLANATORY: [AlertKind; 5] = [
+const SELF_EXPLANATORY: [AlertKind; 4] = [
     AlertKind::AlertsFailing,
-    AlertKind::DiskMissing,
     AlertKind::CertificateExpiring,
     AlertKind::CertificateExpired,
     AlertKind::UpgradeFailed,
 ];
 
 /// One text for a problem of this `kind`. A headline begins with its subject, such as `node n1`.
+/// A message that is already such a text stays the same.
 pub fn statement(kind: &str, headline: &str, message: &str) -> String {
     let mut words = headline.split(' ');
     let (Some(noun), Some(name)) = (words.next(), words.next()) else { return message.to_owned() };
@@ -23,6 +23,11 @@ pub fn statement(kind: &str, headline: &str, message: &str) -> String {
         format!("{headline}: {}", without_implied_condition(cause))
     } else if names(message, noun, name) {
         message.to_owned()
+    } else if let Some((_, bare)) = name.split_once('/')
+        && let Some((before, rest)) = message.split_once(&format!("{noun} `{bare}`"))
+        && !before.contains(". ")
+    {
+        format!("{before}{noun} `{name}`{rest}")
     } else if let Some(predicate) = after(format!("{name} ")) {
         format!("{headline}: it {predicate}")
     } else {
@@ -61,6 +66,18 @@ mod tests {
             ("node n10 is silent", "node n1 is ill: node n10 is silent"),
         ] {
             assert_eq!(statement("other", "node n1 is ill", message), expected);
+            assert_eq!(statement("other", "node n1 is ill", expected), expected);
+        }
+    }
+
+    #[test]
+    fn missing_disk_names_its_vm_and_project() {
+        let stated = |message| statement("disk-missing", "VM shop/db is missing a disk", message);
+        for (message, expected) in [
+            ("the root disk of VM `db` is missing", "the root disk of VM `shop/db` is missing"),
+            ("volume `data` has no file", "VM shop/db is missing a disk: volume `data` has no file"),
+        ] {
+            assert_eq!([message, expected].map(stated), [expected; 2]);
         }
     }
 }

@@ -87,3 +87,16 @@ fn events_are_printed_in_all_formats() {
         all_formats(&events) + "--- stream\n" + &events.map(|event| event_line(&event)).concat()
     );
 }
+
+#[test]
+fn finding_of_0_5_0_gets_its_headline() {
+    let finding = serde_json::json!({
+        "check": "disks", "level": "wrong", "message": "volume `data` has no file",
+        "problem": {
+            "kind": "disk-missing", "severity": "critical", "check": "disks", "subject_kind": "vm", "subject_id": "1",
+            "name": "db", "headline": "VM db is missing a disk", "message": "", "action": {"command": [], "page": []},
+        },
+    });
+    let finding: holm_api::check::Finding = serde_json::from_value(finding).unwrap();
+    assert_eq!(finding.row(NOW)[2], "VM db is missing a disk: volume `data` has no file");
+}
