@@ -115,6 +115,12 @@ impl Etcd {
         numbers.map(writer).collect()
     }
 
+    /// As [`Self::writers`], but each client puts two values in turn.
+    pub fn updaters(&self, numbers: Range<usize>) -> Vec<Script> {
+        let requests = |n: usize| vec![put(n, VALUE_BYTES), put(n, VALUE_BYTES + 1)];
+        numbers.map(|n| Script { server: self.server(n), requests: requests(n) }).collect()
+    }
+
     /// Writes `count` keys whose values have `bytes` bytes, and checks that etcd returns them.
     ///
     /// # Errors

@@ -19,6 +19,20 @@ const CLIENTS: [usize; 3] = [1, 64, 256];
 /// Each round moves the clients on by one node, so a single client meets the leader once, whichever node leads.
 const ROUNDS: u32 = 3;
 
+/// The same kind of writes for Holm and for etcd.
+struct Workload {
+    /// Added to the names of its rows.
+    suffix: &'static str,
+    holm: fn(&DevCluster, Range<usize>) -> anyhow::Result<Vec<Script>>,
+    etcd: fn(&Etcd, Range<usize>) -> Vec<Script>,
+}
+
+/// Half of the first workload's writes are deletions, which since 0.6.0 also wait for the copies of their audit records.
+const WORKLOADS: [Workload; 2] = [
+    Workload { suffix: "", holm: writers, etcd: Etcd::writers },
+    Workload { suffix: ", updates only", holm: updaters, etcd: Etcd::updaters },
+];
+
 /// Measures writes of Holm, etcd and the baseline for `time` each, in alternating rounds, so that all meet the machine in the same state.
 ///
 /// # Errors
@@ -36,38 +50,35 @@ pub fn measure(
         report.note("etcd is not on PATH, so the writes are not compared with it".to_owned());
     }
     let baseline = baseline.map(|programs| DevCluster::up(programs, parent, 3, "simulated")).transpose()?;
-    for clients in CLIENTS {
+    for (workload, clients) in WORKLOADS.iter().flat_map(|it| CLIENTS.map(|clients| (it, clients))) {
+        let case = format!("{clients} clients{}", workload.suffix);
         let (mut ours, mut theirs, mut earlier) = (Rounds::default(), Rounds::default(), Rounds::default());
         for first in 0..ROUNDS as usize {
-            ours.run_holm(cluster, first..first + clients, time / ROUNDS).context("Holm")?;
+            ours.run_holm(cluster, workload, first..first + clients, time / ROUNDS).context("Holm")?;
             if let Some(baseline) = &baseline {
-                earlier.run_holm(baseline, first..first + clients, time / ROUNDS).context("the baseline")?;
+                earlier
+                    .run_holm(baseline, workload, first..first + clients, time / ROUNDS)
+                    .context("the baseline")?;
             }
             if let Some(etcd) = &etcd {
                 theirs
-                    .run(etcd.writers(first..first + clients), &etcd.pids(), time / ROUNDS)
+                    .run((workload.etcd)(etcd, first..first + clients), &etcd.pids(), time / ROUNDS)
                     .context("etcd")?;
             }
         }
-        let ours = ours.measurement(&format!("Holm, replicated writes, {clients} clients"), time)?;
+        let ours = ours.measurement(&format!("Holm, replicated writes, {case}"), time)?;
         let rate = ours.value;
         report.add([ours]);
         if baseline.is_some() {
-            let earlier =
-                earlier.measurement(&format!("baseline, replicated writes, {clients} clients"), time)?;
-            let name = format!("Holm / baseline, {clients} clients");
+            let earlier = earlier.measurement(&format!("baseline, replicated writes, {case}"), time)?;
+            let name = format!("Holm / baseline, {case}");
             let ratio = Measurement::number(&name, "×", rate / earlier.value, "target ≥ 1");
             report.add([earlier, ratio]);
         }
         if let Some(etcd) = &etcd {
-            let theirs = theirs.measurement(&format!("etcd, replicated writes, {clients} clients"), time)?;
+            let theirs = theirs.measurement(&format!("etcd, replicated writes, {case}"), time)?;
             let note = format!("target > 1, then 2; {} through gRPC", etcd.version);
-            let ratio = Measurement::number(
-                &format!("Holm / etcd, {clients} clients"),
-                "×",
-                rate / theirs.value,
-                &note,
-            );
+            let ratio = Measurement::number(&format!("Holm / etcd, {case}"), "×", rate / theirs.value, &note);
             report.add([theirs, ratio]);
         }
     }
@@ -87,11 +98,12 @@ impl Rounds {
     fn run_holm(
         &mut self,
         cluster: &DevCluster,
+        workload: &Workload,
         clients: Range<usize>,
         time: Duration,
     ) -> anyhow::Result<()> {
         let daemons: Vec<i32> = cluster.nodes()?.iter().map(|node| node.process.pid).collect();
-        self.run(writers(cluster, clients)?, &daemons, time)
+        self.run((workload.holm)(cluster, clients)?, &daemons, time)
     }
 
     fn run(&mut self, writers: Vec<Script>, servers: &[i32], time: Duration) -> anyhow::Result<()> {
@@ -135,4 +147,25 @@ pub fn writers(cluster: &DevCluster, numbers: Range<usize>) -> anyhow::Result<Ve
         }
     };
     Ok(numbers.map(writer).collect())
+}
+
+/// As [`writers`], but each client gets a flavor beforehand, and sets an extra spec of it to two values in turn.
+fn updaters(cluster: &DevCluster, numbers: Range<usize>) -> anyhow::Result<Vec<Script>> {
+    let nodes = cluster.nodes()?;
+    let round = format!("{}-{}", numbers.start, numbers.end);
+    let updater = |n: usize| -> anyhow::Result<Script> {
+        let name = format!("update-{round}-{n}");
+        let creation = Script {
+            server: Server::new(&nodes[n % nodes.len()].endpoint(), cluster.token()),
+            requests: vec![Request::post(
+                "/v1/flavors",
+                &json!({ "name": name, "vcpus": 1, "memory_mib": 16 }),
+            )],
+        };
+        load::response_sizes(&creation)?;
+        let path = format!("/v1/flavors/{name}");
+        let update = |value: &str| Request::patch(&path, &json!({ "extra_specs": { "bench": value } }));
+        Ok(Script { server: creation.server, requests: vec![update("a"), update("b")] })
+    };
+    numbers.map(updater).collect()
 }

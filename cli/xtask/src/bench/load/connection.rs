@@ -59,6 +59,10 @@ impl Request {
         Self { method: Method::POST, path: path.to_owned(), body: body.to_string().into() }
     }
 
+    pub fn patch(path: &str, body: &Value) -> Self {
+        Self { method: Method::PATCH, ..Self::post(path, body) }
+    }
+
     /// A call of a gRPC method, with a [`grpc::message`].
     pub fn grpc(method: &str, message: Bytes) -> Self {
         Self { method: Method::POST, path: method.to_owned(), body: message }
