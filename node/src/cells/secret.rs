@@ -22,11 +22,8 @@ const PAUSE_AFTER_REFUSAL: Duration = Duration::from_secs(300);
 
 /// Runs on the leader of a cell until the daemon stops.
 pub async fn renew(app: &App) {
-    let mut states = app.raft.watch();
     loop {
-        if states.wait_for(|published| has_work(&published.state)).await.is_err() {
-            return std::future::pending().await;
-        }
+        app.raft.until_state(has_work).await;
         let published = app.raft.state();
         let pause = match next_change(&published.state).await {
             Ok(change) => match app.raft.propose_here(Command::ChangeTopLink(change), ACTOR).await {
