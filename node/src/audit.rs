@@ -16,6 +16,7 @@ pub mod notes;
 mod object;
 pub mod options;
 mod read;
+mod recent;
 mod record;
 mod store;
 mod stream;
@@ -80,8 +81,6 @@ struct Parts {
     copied_to_nodes: watch::Sender<Copied>,
     copied_to_top: watch::Sender<Copied>,
     urgency: watch::Sender<()>,
-    /// The start and the result of the latest request for a round. Deletions that wait together share one.
-    requested: tokio::sync::Mutex<(Instant, u64)>,
     clock: Clock,
     writes: Log,
     refusals: Log,
@@ -127,7 +126,6 @@ impl Audit {
             copied_to_nodes: watch::channel(Copied::default()).0,
             copied_to_top: watch::channel(Copied::default()).0,
             urgency: watch::channel(()).0,
-            requested: tokio::sync::Mutex::new((Instant::now(), 0)),
             clock,
             writes: Log::default(),
             refusals: Log::default(),
@@ -213,28 +211,23 @@ impl Audit {
     }
 
     /// Writes the queued records and requests a round of copying. Returns the change that the round must reach.
-    async fn request_round(&self) -> io::Result<u64> {
-        let called_at = Instant::now();
-        let mut requested = self.0.requested.lock().await;
-        if requested.0 > called_at {
-            return Ok(requested.1);
+    async fn request_round(&self) -> u64 {
+        self.settle();
+        for log in [&self.0.writes, &self.0.refusals] {
+            let _ = tokio::time::timeout(FLUSH_TIMEOUT, log.flushed()).await;
         }
-        let (audit, started_at) = (self.clone(), Instant::now());
-        let change = self.on_disk(move |store| {
-            audit.flush(FLUSH_TIMEOUT);
-            store.changes.send_modify(|changes| *changes += 1);
-            audit.0.urgency.send_replace(());
-            Ok(*store.changes.borrow())
-        });
-        *requested = (started_at, change.await?);
-        Ok(requested.1)
+        let change = *self.0.store.changes.borrow();
+        self.0.urgency.send_replace(());
+        change
     }
 
     /// Waits briefly until the destination has all records so far, and returns whether it has them.
     pub async fn hand_over(&self, destination: Destination) -> bool {
         let mut copied = self.copied(destination).subscribe();
         let confirmed = async {
-            let Ok(change) = self.request_round().await else { return false };
+            // This needs a new round even without new records, because the receivers may have changed.
+            self.0.store.changes.send_modify(|changes| *changes += 1);
+            let change = self.request_round().await;
             copied.wait_for(|copied| copied.is_complete && copied.change >= change).await.is_ok()
         };
         tokio::time::timeout(HAND_OVER_TIMEOUT, confirmed).await.unwrap_or(false)
@@ -243,7 +236,7 @@ impl Audit {
     /// Waits briefly until all records so far are written and copied. It skips destinations that are absent or failing.
     pub async fn wait_for_copies(&self) {
         let rounds = async {
-            let Ok(change) = self.request_round().await else { return };
+            let change = self.request_round().await;
             for destination in [Destination::Nodes, Destination::Top] {
                 let mut copied = self.copied(destination).subscribe();
                 let _ = copied.wait_for(|copied| !copied.is_complete || copied.change >= change).await;

@@ -259,3 +259,19 @@ fn restored_node_with_a_slow_clock_is_copied() {
     copy(&restored, &keeper);
     assert_eq!(ids(&read(&[&keeper], &all())), [3, 2, 1]);
 }
+
+#[test]
+fn batches_from_memory_equal_those_from_the_files() {
+    let (_dir, store) = new_store(1);
+    store.write(Class::Writes, &lines(1..=5000)).unwrap();
+    let (stream, after) = store.positions().remove(0);
+    store.write(Class::Writes, &lines(5001..=5002)).unwrap();
+    store.write(Class::Writes, &lines(5003..=5600)).unwrap();
+    for bytes in [1, BATCH_BYTES, 8 * BATCH_BYTES] {
+        let stored = store.lines_after(&stream, after, bytes).unwrap();
+        assert_eq!(store.recent_lines_after(&stream, after, bytes), Some(stored));
+    }
+    assert_eq!(store.recent_lines_after(&stream, Position::default(), 1), None);
+    assert!(store.overtake(&stream, Position { run: after.run + 1, number: 1 }).unwrap());
+    assert_eq!(store.recent_lines_after(&stream, after, 1), None);
+}

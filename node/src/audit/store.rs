@@ -15,6 +15,7 @@ use parking_lot::Mutex;
 use tokio::sync::watch;
 
 use super::files::{self, Files, size};
+use super::recent::Recent;
 use super::record::{Record, line};
 use super::stream::{Batch, Class, Position, Receipt, Source, Stream, TIME_BYTES, time};
 use crate::host::clock::{self, timestamp};
@@ -42,6 +43,8 @@ pub(super) struct Journal {
     writing: Mutex<()>,
     /// Never locked during I/O, so tasks can read it while the disk hangs.
     pub progress: Mutex<Progress>,
+    /// Only of this node's writes. Never locked during I/O either.
+    recent: Mutex<Recent>,
 }
 
 #[derive(Clone, Default)]
@@ -55,7 +58,12 @@ pub(super) struct Progress {
 
 impl Journal {
     fn new(path: PathBuf) -> Arc<Self> {
-        Arc::new(Self { files: Files::new(path), writing: Mutex::default(), progress: Mutex::default() })
+        Arc::new(Self {
+            files: Files::new(path),
+            writing: Mutex::default(),
+            progress: Mutex::default(),
+            recent: Mutex::default(),
+        })
     }
 }
 
@@ -116,6 +124,7 @@ impl Store {
             && files.first_after(Position { number: 0, ..copied })?.is_none_or(|it| it.run != copied.run);
         if is_behind {
             let run = self.run.load(Ordering::Relaxed);
+            *journal.recent.lock() = Recent::default();
             files.move_to_run(run)?;
             journal.progress.lock().last.run = run;
         }
@@ -143,6 +152,11 @@ impl Store {
     /// When a file cannot be read.
     pub fn lines_after(&self, stream: &Stream, after: Position, bytes: usize) -> io::Result<String> {
         self.journal(stream).files.lines_after(after, bytes)
+    }
+
+    /// As [`Self::lines_after`], if the lines are still in memory.
+    pub fn recent_lines_after(&self, stream: &Stream, after: Position, bytes: usize) -> Option<String> {
+        self.journal(stream).recent.lock().lines_after(after, bytes)
     }
 
     /// Numbers and stores records of this node.
@@ -196,14 +210,23 @@ impl Store {
         Receipt { last: progress.last, failure }
     }
 
-    /// The copies of removed nodes and cells that do not fit into `most_bytes`. Refusals go first, then the oldest copies.
-    pub fn excess(&self, state: &State, most_bytes: u64) -> Vec<Stream> {
+    fn of_removed(&self, state: &State) -> Vec<(Stream, Arc<Journal>)> {
         let is_present = |source: &Source| match source.cell_id() {
             Some(cell) => state.cells.cells.contains_key(&cell),
             None => *source == self.own || state.nodes.contains_key(&source.node),
         };
-        let mut removed: Vec<_> =
-            self.journals().into_iter().filter(|(stream, _)| !is_present(&stream.source)).collect();
+
+        self.journals().into_iter().filter(|(stream, _)| !is_present(&stream.source)).collect()
+    }
+
+    /// Whether there are copies of removed nodes or cells. It reads no file.
+    pub fn has_removed_sources(&self, state: &State) -> bool {
+        !self.of_removed(state).is_empty()
+    }
+
+    /// The copies of removed nodes and cells that do not fit into `most_bytes`. Refusals go first, then the oldest copies.
+    pub fn excess(&self, state: &State, most_bytes: u64) -> Vec<Stream> {
+        let mut removed = self.of_removed(state);
         removed.sort_by_cached_key(|(stream, journal)| {
             (
                 stream.class != Class::Refusals,
@@ -266,6 +289,10 @@ impl Store {
             files.rotate()?;
         }
         files.append(lines, if stream.source == self.own { Sync::No } else { Sync::Yes })?;
+        if stream.source == self.own && stream.class == Class::Writes {
+            let before = journal.progress.lock().last;
+            journal.recent.lock().extend(before, lines);
+        }
         journal.progress.lock().last = last;
         self.changes.send_modify(|changes| *changes += 1);
         Ok(())

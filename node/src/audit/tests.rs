@@ -72,13 +72,12 @@ async fn simultaneous_deletions_share_a_round_that_has_their_records() {
     let (audit, file) = (started(dir.path()), dir.path().join("audit.log"));
     let delete = async |name: &str| {
         audit.write(record(name, 204));
-        let change = audit.request_round().await.expect("a round");
+        let change = audit.request_round().await;
         assert!(std::fs::read_to_string(&file).expect("the file").contains(name));
         change
     };
-    let earlier_round = audit.0.requested.lock().await;
-    let (first, second, ()) =
-        tokio::join!(delete("/first"), delete("/second"), async { drop(earlier_round) });
+    audit.write(record("/first", 204));
+    let (first, second) = tokio::join!(delete("/second"), audit.request_round());
     assert_eq!(first, second);
     assert!(delete("/third").await > second);
 }

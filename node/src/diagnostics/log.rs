@@ -96,6 +96,7 @@ struct Queue {
     lines: Mutex<Lines>,
     changed: Condvar,
     flush_requested: Condvar,
+    written: tokio::sync::Notify,
 }
 
 #[derive(Default)]
@@ -138,11 +139,28 @@ impl Log {
 
     /// Waits until all lines so far are written, but no longer than `limit`.
     pub fn flush(&self, limit: Duration) {
+        let needed = self.request_flush();
+        self.0.changed.wait_while_for(&mut self.lines(), |lines| lines.writes < needed, limit);
+    }
+
+    /// As [`Self::flush`], for a task and without a limit.
+    pub async fn flushed(&self) {
+        let needed = self.request_flush();
+        loop {
+            let written = self.0.written.notified();
+            if self.lines().writes >= needed {
+                return;
+            }
+            written.await;
+        }
+    }
+
+    /// Returns the number of writes after which all lines so far are written.
+    fn request_flush(&self) -> u64 {
         let mut lines = self.lines();
         lines.is_urgent = !lines.waiting.is_empty();
-        let needed = lines.writes + u64::from(lines.is_writing) + u64::from(lines.is_urgent);
         self.0.flush_requested.notify_one();
-        self.0.changed.wait_while_for(&mut lines, |lines| lines.writes < needed, limit);
+        lines.writes + u64::from(lines.is_writing) + u64::from(lines.is_urgent)
     }
 
     fn take(&self, line: Vec<u8>) {
@@ -171,6 +189,7 @@ impl Log {
             lines.is_writing = false;
             lines.writes += 1;
             self.0.changed.notify_all();
+            MutexGuard::unlocked(&mut lines, || self.0.written.notify_waiters());
             self.0.flush_requested.wait_while_for(&mut lines, |lines| !lines.is_urgent, GATHER);
         }
     }

@@ -67,16 +67,20 @@ impl Peer<'_> {
         mut request: Request<Body>,
         timeouts: Timeouts,
     ) -> io::Result<Response<Incoming>> {
+        self.add_headers(&mut request)?;
+        let mut sender = start_http(stream).await?;
+        let response = tokio::time::timeout(timeouts.response, sender.send_request(request)).await;
+        response.map_err(|_| timed_out("the request timed out"))?.map_err(io::Error::other)
+    }
+
+    pub(super) fn add_headers(self, request: &mut Request<Body>) -> io::Result<()> {
         let value = |text: &str| HeaderValue::from_str(text).map_err(io::Error::other);
         let (Self::Member { address, .. } | Self::Top { address, .. }) = self;
         request.headers_mut().insert(HOST, value(address)?);
         if let Self::Top { secret, .. } = self {
             request.headers_mut().insert(AUTHORIZATION, value(&format!("Bearer {TOKEN_PREFIX}{secret}"))?);
         }
-        let (mut sender, driver) = handshake(Box::new(TokioIo::new(stream))).await?;
-        holm_vmm::task::spawn(driver);
-        let response = tokio::time::timeout(timeouts.response, sender.send_request(request)).await;
-        response.map_err(|_| timed_out("the request timed out"))?.map_err(io::Error::other)
+        Ok(())
     }
 
     async fn connect(self, address: &str) -> io::Result<Stream<TcpStream>> {
@@ -117,6 +121,13 @@ pub(super) async fn handshake(
     let (sender, connection) = http1::handshake(transport).await.map_err(io::Error::other)?;
     // An error of the connection also fails the request that uses it.
     Ok((sender, Box::pin(async { drop(connection.with_upgrades().await) })))
+}
+
+/// As [`handshake`], with a task that drives the connection.
+pub(super) async fn start_http(stream: Stream<TcpStream>) -> io::Result<SendRequest<Body>> {
+    let (sender, driver) = handshake(Box::new(TokioIo::new(stream))).await?;
+    holm_vmm::task::spawn(driver);
+    Ok(sender)
 }
 
 /// Reads a response body of at most `max_bytes`.

@@ -82,6 +82,13 @@ fn request(
 
 async fn read(peer: Peer<'_>, request: Request<Body>, max_bytes: usize) -> io::Result<Bytes> {
     let response = peer.send(request, Timeouts { response: Duration::MAX, ..Timeouts::DEFAULT }).await?;
+    successful_body(response, max_bytes).await
+}
+
+pub(super) async fn successful_body(
+    response: hyper::Response<hyper::body::Incoming>,
+    max_bytes: usize,
+) -> io::Result<Bytes> {
     if response.status() != StatusCode::OK {
         let is_missing = response.status() == StatusCode::NOT_FOUND;
         let kind = if is_missing { io::ErrorKind::NotFound } else { io::ErrorKind::Other };

@@ -133,6 +133,9 @@ pub async fn prepare_leave(app: &App, state: &State) -> Option<String> {
 /// Keeps the copies of removed nodes and cells within their space.
 pub async fn limit_copies(app: &App) {
     let known = app.raft.state();
+    if !app.audit.store().has_removed_sources(&known.state) {
+        return;
+    }
     let excess = app.audit.on_disk(move |store| Ok(store.excess(&known.state, REMOVED_MAX_BYTES))).await;
     if excess.unwrap_or_default().is_empty() {
         return;
