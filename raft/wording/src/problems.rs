@@ -92,8 +92,12 @@ fn describe(kind: AlertKind) -> (&'static str, &'static str, Action) {
 pub fn with_subject_once(text: String) -> String {
     let mut words = text.split(' ');
     let (Some(noun @ ("VM" | "node")), Some(name)) = (words.next(), words.next()) else { return text };
-    let subject = format!("{noun} `{}`", name.rsplit('/').next().unwrap_or(name));
-    text.replace(&format!(". {subject}"), &format!(". The {noun}")).replace(&subject, &format!("the {noun}"))
+    // Only some causes include the project in the name.
+    [name, name.rsplit('/').next().unwrap_or(name)].iter().fold(text.clone(), |text, name| {
+        let subject = format!("{noun} `{name}`");
+        text.replace(&format!(". {subject}"), &format!(". The {noun}"))
+            .replace(&subject, &format!("the {noun}"))
+    })
 }
 
 /// A problem and the name of its subject.

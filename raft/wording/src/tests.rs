@@ -102,8 +102,10 @@ fn amounts_get_the_largest_unit() {
 
 #[test]
 fn cause_does_not_repeat_the_subject_of_its_alert() {
-    let alert =
-        codes::alert_vm_failed(&"shop/db", &"the disk of VM `db` is missing. VM `db` waits for VM `db2`");
+    let alert = codes::alert_vm_failed(
+        &"shop/db",
+        &"the disk of VM `shop/db` is missing. VM `db` waits for VM `db2`",
+    );
     let expected = "VM shop/db has failed: the disk of the VM is missing. The VM waits for VM `db2`. Run `holm vm show shop/db`";
     assert_eq!(alert.worded(), expected);
 }

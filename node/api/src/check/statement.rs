@@ -23,11 +23,6 @@ pub fn statement(kind: &str, headline: &str, message: &str) -> String {
         format!("{headline}: {}", without_implied_condition(cause))
     } else if names(message, noun, name) {
         message.to_owned()
-    } else if let Some((_, bare)) = name.split_once('/')
-        && let Some((before, rest)) = message.split_once(&format!("{noun} `{bare}`"))
-        && !before.contains(". ")
-    {
-        format!("{before}{noun} `{name}`{rest}")
     } else if let Some(predicate) = after(format!("{name} ")) {
         format!("{headline}: it {predicate}")
     } else {
@@ -74,7 +69,7 @@ mod tests {
     fn missing_disk_names_its_vm_and_project() {
         let stated = |message| statement("disk-missing", "VM shop/db is missing a disk", message);
         for (message, expected) in [
-            ("the root disk of VM `db` is missing", "the root disk of VM `shop/db` is missing"),
+            ("the root disk of VM `shop/db` is missing", "the root disk of VM `shop/db` is missing"),
             ("volume `data` has no file", "VM shop/db is missing a disk: volume `data` has no file"),
         ] {
             assert_eq!([message, expected].map(stated), [expected; 2]);
