@@ -100,23 +100,27 @@ impl Cli {
 /// Builds only the subcommands that `line` names. Building all of them takes longer than most commands do, and only help
 /// and errors need it.
 fn parse(version: &'static str, line: &[OsString]) -> Result<(Command, ArgMatches), clap::Error> {
-    let unbuilt = || with_negative_values(Cli::command().version(version));
     let attempt =
         |mut command: Command| command.try_get_matches_from_mut(line).map(|matches| (command, matches));
-    attempt(unbuilt()).or_else(|_| attempt(with_brief_help(unbuilt())))
+    attempt(unbuilt(version)).or_else(|_| attempt(with_brief_help(unbuilt(version))))
+}
+
+fn unbuilt(version: &'static str) -> Command {
+    fn on_demand(command: Command) -> Command {
+        command.mut_args(allow_negative).mut_subcommands(|below| below.defer(on_demand))
+    }
+    on_demand(Cli::command().version(version))
 }
 
 /// Passes a negative number, size or duration to the parser of its option. clap would take `-1G` for an unknown option.
-fn with_negative_values(command: Command) -> Command {
-    let allow = |arg: clap::Arg| match arg.get_value_names().and_then(<[_]>::first).map(|name| name.as_str())
-    {
+fn allow_negative(arg: clap::Arg) -> clap::Arg {
+    match arg.get_value_names().and_then(<[_]>::first).map(|name| name.as_str()) {
         Some("SIZE" | "DURATION") if arg.get_num_args().is_none() => arg.allow_hyphen_values(true),
         Some(_) if !arg.is_positional() && arg.get_action().takes_values() => {
             arg.allow_negative_numbers(true)
         }
         _ => arg,
-    };
-    command.mut_args(allow).mut_subcommands(|below| below.defer(with_negative_values))
+    }
 }
 
 /// The command line with shorter help: commands leave the options of every command to the help of `holm` itself, and
@@ -501,6 +505,10 @@ mod tests;
 #[cfg(test)]
 #[path = "args/advice_tests.rs"]
 mod advice_tests;
+
+#[cfg(test)]
+#[path = "args/lazy_tests.rs"]
+mod lazy_tests;
 
 #[cfg(test)]
 #[path = "args/manual_tests.rs"]
