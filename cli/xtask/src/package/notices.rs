@@ -12,6 +12,8 @@ use crate::workspace::{self, SHIPPED};
 
 /// A file whose name begins with one of these, in any case, is a notice.
 const NAMES: [&str; 6] = ["license", "licence", "unlicense", "copying", "copyright", "notice"];
+/// `cargo deny` allows no other source of crates.
+const REGISTRY: &str = "https://crates.io/api/v1/crates";
 
 #[derive(Deserialize)]
 struct Metadata {
@@ -76,6 +78,11 @@ fn render(packages: &[Package]) -> anyhow::Result<String> {
             "the dependency {name} states no licence, so it cannot be distributed"
         );
         list += &format!("{name}: {}\n", package.license.as_deref().unwrap_or("see its notice"));
+        // The MPL requires that recipients of a program learn where to get the source.
+        if package.license.as_deref().is_some_and(|license| license.contains("MPL-")) {
+            let Package { name, version, .. } = package;
+            list += &format!("    Its unchanged source: {REGISTRY}/{name}/{version}/download\n");
+        }
         if files.is_empty() {
             list += "    Its published source contains no licence file.\n";
             list.extend(package.authors.iter().map(|author| format!("    Author: {author}\n")));
@@ -153,6 +160,16 @@ mod tests {
         assert!(text.contains(
             "c 1.0.0: ISC\n    Its published source contains no licence file.\n    Author: Anna\n"
         ));
+    }
+
+    #[test]
+    fn crate_under_the_mpl_points_to_its_source() {
+        let root = tempfile::tempdir().unwrap();
+        let packages = [("a", "MPL-2.0+"), ("b", "MIT")]
+            .map(|(name, license)| package(root.path(), name, Some(license), &[("LICENSE", "terms")]));
+        let text = render(&packages).unwrap();
+        let expected = "source: https://crates.io/api/v1/crates/a/1.0.0/download\nb 1.0.0: MIT\n\n";
+        assert!(text.contains(expected), "{text}");
     }
 
     #[test]
