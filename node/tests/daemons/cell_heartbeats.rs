@@ -91,7 +91,6 @@ async fn either_side_can_run_0_5_0() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "slow: waits for several heartbeats"]
 async fn idle_cell_sends_only_beats() {
     let ((nat, top), cell) = (Nat::with_top(PATIENCE).await, Daemon::first().await);
     join(&cell, &top, "berlin").await;
@@ -105,7 +104,6 @@ async fn idle_cell_sends_only_beats() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "slow: waits for several heartbeats"]
 async fn cell_adapts_to_a_nat_that_forgets_idle_connections() {
     let ((nat, top), cell) = (Nat::with_top(Duration::from_secs(9)).await, Daemon::first().await);
     top.make_guest().await;

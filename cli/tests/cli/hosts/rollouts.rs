@@ -116,7 +116,6 @@ fn canary_of_a_release_proves_nothing_if_its_only_vm_was_already_in_error() {
 }
 
 #[test]
-#[ignore = "slow: waits for timers or retries"]
 fn canary_of_a_release_fails_for_a_vm_in_error_but_not_for_one_power_off() {
     let Some(publisher) = Publisher::new("the canary of a release") else { return };
     publisher.release("9.1.0");

@@ -72,7 +72,6 @@ fn wave_waits_for_a_new_problem_but_not_for_an_earlier_one() {
 }
 
 #[test]
-#[ignore = "slow: runs several rollouts"]
 fn cancelled_rollout_is_dropped_by_a_cell_that_waits_for_its_window() {
     let Some((top, cell)) = shop() else { return };
     top.good(&format!(
