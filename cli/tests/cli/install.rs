@@ -82,7 +82,7 @@ impl Site {
 
     /// Puts programs and units on a machine. The package would be installed in `/usr`, which the machines share with the host.
     fn install(&self, at: usize) {
-        let blocks = manual::read("installation.md", "Install without the package");
+        let blocks = manual::read("reference/hosts.md", "Install without the package");
         // The programs are built already, by `cargo test`.
         for line in
             blocks[0].iter().flat_map(|place| &place.lines).filter(|line| !line.command.starts_with("cargo "))
