@@ -2,7 +2,7 @@
 
 use holm_model::actions::{Condition, Requirement, Row, TABLE, VmPhase};
 
-const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/changing-vms.md");
+const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/reference/vms.md");
 const HEADER: &str = "| Action | Allowed in these states | Allowed during | Also needs |\n";
 
 fn condition(condition: Condition) -> &'static str {
