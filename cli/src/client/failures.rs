@@ -69,6 +69,16 @@ impl FailureLog {
             };
         }
         let any = |wanted: fn(&Failure) -> bool| self.failures.iter().any(|(_, failure)| wanted(failure));
+        if let Some(detail) = self.failures.iter().find_map(|(_, failure)| silent_cell(failure)) {
+            let unchanged = if look.is_empty() { "" } else { "the cell was not changed. Try again, or " };
+            return Error::Unreachable {
+                detail: detail.to_owned(),
+                hint: Some(format!(
+                    "{unchanged}check the site's link and power, and that a majority of its voters is up. \
+                     `holm cell list` shows the cell's last known status"
+                )),
+            };
+        }
         if any(|failure| matches!(failure, Failure::Unavailable(_) | Failure::Unknown(_))) {
             return Error::Unreachable {
                 detail: format!("the cluster is unavailable ({listed})"),
@@ -142,6 +152,12 @@ impl FailureLog {
         };
         Error::Unreachable { detail: format!("cannot reach Holm ({listed})"), hint: Some(hint.into()) }
     }
+}
+
+/// The message of a top that cannot reach a cell. Its code is the same as for a lost quorum, so only the text differs.
+fn silent_cell(failure: &Failure) -> Option<&str> {
+    let Failure::Unavailable(detail) = failure else { return None };
+    (detail.starts_with("cell `") && detail.contains("` does not respond")).then_some(detail.as_str())
 }
 
 /// Why the daemon behind a Unix socket did not start, as it wrote down beside the socket.
