@@ -205,6 +205,11 @@ pub async fn link(cx: &Context, typed: args::Link) -> Result<(), Error> {
         }
         link = cx.client.write(Method::PUT, "/v1/link", &link, "holm cluster link").await?;
     }
+    if typed.interval.is_some() && matches!(cx.client.find::<serde_json::Value>("/v1/top").await, Ok(None)) {
+        let warning = "the interval has no effect until this cluster joins a top. To set it for one of this \
+                       cluster's cells, add --in-cell NAME";
+        output::warn(&[warning.to_owned()]);
+    }
     link.interval_s = link.interval_s.or(present_s);
     cx.output.one(&link)
 }
