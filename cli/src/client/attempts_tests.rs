@@ -108,7 +108,7 @@ async fn silent_cell_is_not_reported_as_a_lost_quorum() {
     const DETAIL: &str = "cell `ship` does not respond: the cell has no connection to this node";
     let server = TestServer::start(|_, _| Act::problem(503, "unavailable", DETAIL)).await;
     let error = impatient_client(&[server.address]).get::<Value>("/v1/vms").await.unwrap_err();
-    let crate::error::Error::Unreachable { detail, hint: Some(hint) } = &error else { panic!("{error}") };
+    let Error::Unreachable { detail, hint: Some(hint) } = &error else { panic!("{error}") };
     assert_eq!(detail, DETAIL);
     assert!(hint.contains("the site's link") && !hint.contains("--stale"), "{hint}");
 }
