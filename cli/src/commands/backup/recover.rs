@@ -98,7 +98,7 @@ fn save(
     replace(&typed.to, &sealed)?;
     let (content, output) = (Content::of(&backup, &typed.to, sealed.len()), Output::new(global.output));
     output.done(&content, &format!("saved {}", content.sentence()))?;
-    output.tell(&format!("Next, run `holmd init --restore {}` on the first new machine", typed.to.display()));
+    output.tell(&format!("Next, run `holmd init --restore {} --name NEW_NAME --address ADDRESS --install-hypervisor --start` on the first new machine", typed.to.display()));
     if snapshot.holm.is_none() {
         output.tell(&format!("This repository is a copy, which the restored cluster does not know. Add it there with `holm backup repository \
              create copy {} --existing`, and run `holm backup restore --all --repository copy`", shell_word(&typed.location)));

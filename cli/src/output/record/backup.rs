@@ -3,6 +3,7 @@
 use std::path::Path;
 use std::time::{SystemTime, UNIX_EPOCH};
 
+use holm_api::text::count;
 use holm_backup::Backup;
 use serde::Serialize;
 
@@ -56,8 +57,9 @@ impl Content {
     pub fn sentence(&self) -> String {
         let Self { cluster, revision, file, vms, nodes, .. } = self;
         format!(
-            "cluster {cluster} at revision {revision}, with {vms} VMs and {} nodes, to {file} ({}){}",
-            nodes.len(),
+            "cluster {cluster} at revision {revision}, with {} and {}, to {file} ({}){}",
+            count(*vms, "VM"),
+            count(nodes.len(), "node"),
             bytes(self.bytes),
             deletions(&self.deleted)
         )

@@ -105,7 +105,11 @@ fn creation_names_the_node_that_cannot_use_the_store() {
     let socket = format!("--endpoint unix:{}/api.sock", site.dev.nodes()[0]["run_dir"].as_str().unwrap());
     let created = site.run(&format!("backup repository create nas /proc/self/cwd/nas {socket}"));
     let warnings = String::from_utf8_lossy(&created.stderr).into_owned();
-    assert!(succeeded("create", created).contains("Holm recovery sheet"));
+    let sheet = succeeded("create", created);
+    assert!(
+        sheet.contains("Holm recovery sheet") && sheet.contains("--install-hypervisor --start"),
+        "{sheet}"
+    );
     let problem = "node n3 cannot use the repository: there is no repository";
     assert!(warnings.contains(problem) && !warnings.contains("node n2"), "{warnings}");
     let test = format!("backup repository test nas {socket}");

@@ -32,7 +32,7 @@ export function recoverySheet(repository: BackupRepository, cluster: string, pas
   const commands = [
     ...variables,
     `holm backup recover ${quote(location)} --to cluster.holm`,
-    'holmd init --restore cluster.holm --name NEW_NAME --address ADDRESS --start',
+    'holmd init --restore cluster.holm --name NEW_NAME --address ADDRESS --install-hypervisor --start',
     'holm node token create  # for each further machine',
     'holm node remove OLD_NODE --confirm-node-off  # for each old node',
     'holm backup restore --all',

@@ -67,7 +67,7 @@ impl Record for RecoverySheet {
         format!(
             "Holm recovery sheet\n\n{}\nPrint this sheet, and keep it away from the site. Holm cannot show the passphrase again.\n\
              After the loss of all nodes, install Holm on a new machine, and run:\n\n\
-             {variables}  holm backup recover {} --to cluster.holm\n  holmd init --restore cluster.holm --name NEW_NAME --address ADDRESS --start\n  \
+             {variables}  holm backup recover {} --to cluster.holm\n  holmd init --restore cluster.holm --name NEW_NAME --address ADDRESS --install-hypervisor --start\n  \
              holm node token create                          # for each further machine\n  \
              holm node remove OLD_NODE --confirm-node-off    # for each old node\n  holm backup restore --all\n  holm backup repository take-over {name}\n{versions}\n\
              To confirm this sheet now, run this command and type the passphrase from your copy:\n\n  \
