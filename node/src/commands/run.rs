@@ -103,6 +103,10 @@ fn configuration(args: Run) -> Result<Config> {
         }
     }
     // Also while the cluster is being closed, and after it was opened again: no node may fail to start for that.
-    checked.check(holm_raft::encrypts(&args.data_dir)?).map_err(|error| error.naming(options))?;
+    if let Err(error) = checked.check(holm_raft::encrypts(&args.data_dir)?) {
+        // A refused `init` leaves settings without a node. The missing node is then the cause.
+        holm_raft::Identity::load(&args.data_dir)?;
+        return Err(error.naming(options).into());
+    }
     Ok(config)
 }

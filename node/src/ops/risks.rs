@@ -125,7 +125,7 @@ fn lost_data(prospect: &Prospect, now: Timestamp) -> String {
     match (prospect.exposure.data, age) {
         (DataAtRisk::Nothing, _) => "keeps its data".to_owned(),
         (DataAtRisk::SinceBackup, Some(age)) => format!("loses {age}"),
-        (DataAtRisk::Unknown, Some(age)) => format!("loses {age} or all"),
+        (DataAtRisk::Unknown, Some(age)) => format!("loses the last {age} or all data"),
         (DataAtRisk::SomeDisks, _) => "loses a disk or more".to_owned(),
         (DataAtRisk::SinceBackup | DataAtRisk::Unknown, None) => "loses an unknown amount".to_owned(),
         (DataAtRisk::All, _) => "loses all".to_owned(),

@@ -57,7 +57,7 @@ pub const TEXTS: &[(&str, &str)] = &[
     ),
     (
         "alert_scheduled_backup_late",
-        "VM {vm} needs a backup: it has none from the last {max_age_s|duration}. \
+        "VM {vm} needs a backup: it has none newer than {max_age_s|duration}. \
          Run `holm backup create {vm} --repository {repository}`, \
          and check its schedule with `holm backup schedule show {schedule}`",
     ),

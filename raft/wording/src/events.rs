@@ -28,10 +28,19 @@ pub fn event_summary(kind: Kind, name: &str, what: &str) -> String {
         Kind::Rollout => format!("the rollout of {name}"),
         _ => format!("{kind} {name}"),
     };
+    sentence(kind, name, &subject, what)
+}
+
+/// For example, "The backup-check operation on nas has started".
+pub fn operation_summary(work: &str, name: &str, what: &str) -> String {
+    sentence(Kind::Operation, name, &format!("the {work} operation on {name}"), what)
+}
+
+fn sentence(kind: Kind, name: &str, subject: &str, what: &str) -> String {
     let key = what.replace(' ', "-");
     let find = |section: &str| SENTENCES.get(section)?.get(key.as_str()).copied();
     capitalised(&match find(&kind.to_string()).or_else(|| find(ANY_KIND)) {
-        Some(sentence) => sentence.replace("{name}", name).replace("{subject}", &subject),
+        Some(sentence) => sentence.replace("{name}", name).replace("{subject}", subject),
         None => format!("{subject}: {what}"),
     })
 }
@@ -47,6 +56,14 @@ mod tests {
             Ok(entries) => entries.map(|entry| sources(&entry.unwrap().path())).collect(),
             Err(_) => std::fs::read_to_string(path).unwrap(),
         }
+    }
+
+    #[test]
+    fn operation_is_named_by_its_kind() {
+        assert_eq!(
+            operation_summary("backup-check", "nas", "started"),
+            "The backup-check operation on nas has started"
+        );
     }
 
     #[test]

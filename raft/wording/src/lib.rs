@@ -51,7 +51,7 @@ use holm_model::message::Templates;
 use holm_model::version::rules_of;
 use holm_model::{Message, State};
 
-pub use self::events::event_summary;
+pub use self::events::{event_summary, operation_summary};
 pub use self::field_text::{amount, continues_name, with_units};
 pub use self::problems::Topic;
 pub use self::styles::shell_word;

@@ -74,7 +74,7 @@ async fn restore(app: &Shared, site: &SiteRestore, mut vm: SiteVm) -> Result<Sit
     match Box::pin(restores::of_backup(app, &intent, &reference, &options)).await {
         Ok(begun) => {
             let name = qualified_name(&vm.project, &vm.name);
-            vm.messages.extend(begun.warnings.iter().map(|warning| format!("{name}: {warning}")));
+            vm.messages.extend(begun.warnings.iter().map(|warning| survey::about(&name, warning)));
             Ok(SiteVm {
                 vm: Some(begun.vm),
                 operation: Some(begun.operation),

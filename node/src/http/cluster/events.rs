@@ -167,6 +167,15 @@ fn text(state: &Model, project: &Project, event: &holm_model::Event) -> String {
     }
 }
 
+/// An event lacks the kind of its operation, so the kind is known only while the operation has a record.
+fn summary(state: &Model, event: &holm_model::Event) -> String {
+    let id = event.id.parse().ok().filter(|_| event.kind == Kind::Operation).map(holm_model::OperationId);
+    match id.and_then(|id| state.operations.get(&id)) {
+        Some(operation) => holm_wording::operation_summary(operation.work.kind(), &event.name, &event.what),
+        None => holm_wording::event_summary(event.kind, &event.name, &event.what),
+    }
+}
+
 fn shown(state: &Model, project: &Project, event: &holm_model::Event) -> Event {
     Event {
         revision: event.revision.0,
@@ -221,7 +230,7 @@ fn shown(state: &Model, project: &Project, event: &holm_model::Event) -> Event {
             }
             _ => event.what.clone(),
         },
-        summary: Some(holm_wording::event_summary(event.kind, &event.name, &event.what)),
+        summary: Some(summary(state, event)),
         message: text(state, project, event),
         message_code: message::code(&event.message),
         message_args: message::arguments(&event.message),

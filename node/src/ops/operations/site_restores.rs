@@ -92,7 +92,11 @@ fn result(site: &SiteRestore, end: &SiteEnd) -> api::OperationResult {
         }
         SiteEnd::Finished { awaiting } => {
             let names = awaiting.iter().map(String::as_str).collect::<Vec<_>>().join(", ");
-            let message = format!("{done}, but not these: {names}. Fix the causes in the warnings. {REPEAT}");
+            let outcome = match restored {
+                0 => "Holm could not restore these VMs".to_owned(),
+                _ => format!("{done}, but not these"),
+            };
+            let message = format!("{outcome}: {names}. Fix the causes in the warnings. {REPEAT}");
             ("vms_not_restored", Some(("vms", names)), message)
         }
         SiteEnd::Failed { reason } => ("failed", Some(("reason", reason.clone())), reason.clone()),

@@ -8,12 +8,14 @@ use holm_model::{State, lost_disks};
 use holm_wording::Worded;
 
 use super::survey::{self, failed};
+use crate::ops::node_name;
 use crate::ops::operations::result_message;
 
 /// The restores share the link to the repository.
 const RESTORES_AT_ONCE: usize = 4;
 /// It limits the size of a log entry.
 const VMS_PER_ENTRY: usize = 100;
+const REFUSALS_SHOWN: usize = 3;
 
 pub enum Next {
     Propose(SiteRestoreStep),
@@ -92,6 +94,10 @@ fn obstacle(state: &State, entry: &SiteVm) -> Option<String> {
     let vm = state.vms.get(&entry.vm?)?;
     if lost_disks::needs_node(state, vm) || vm.waits() && !vm.refusals.is_empty() {
         let cause = vm.fault.as_ref().map_or_else(|| "it has no node".to_owned(), |it| it.message.worded());
+        let refusals = vm.refusals.iter().take(REFUSALS_SHOWN);
+        let reasons =
+            refusals.map(|it| format!("Node {}: {}", node_name(state, it.node), it.message.worded()));
+        let cause = std::iter::once(cause).chain(reasons).collect::<Vec<_>>().join(". ");
         return Some(format!("{cause}. See `holm vm explain {}`", qualified_name(&vm.project, &vm.name)));
     }
     survey::down_node(state, vm)

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use holm_api::backups::PLACE_PREFIX;
+use holm_api::restore::import_command;
 use holm_model::backup::{Backup, SiteRestore, SiteVm, SiteVmState};
 use holm_model::backups::{covers, is_backup_of, known_time, lineage, newest};
 use holm_model::disk_series::{in_backup, is_displaced, lost_root, of_disk, retirement};
@@ -133,12 +134,19 @@ fn of_vm(state: &State, vm: &Vm, own: &[&Backup], namesake: Option<&Missing<'_>>
         return Some(with_backup(state, entry, backups));
     }
     let name = qualified_name(&vm.project, &vm.name);
-    let message = loss.unwrap_or_else(|| {
-        format!(
-            "VM {name} has no backup, and had no data. `holm vm start {name}` builds it again from its image"
-        )
-    });
+    let message = loss.unwrap_or_else(|| rebuild_advice(state, vm, &name));
     lost_disks::awaits_restore(state, vm).then(|| noted(entry, SiteVmState::NoBackup, message))
+}
+
+fn rebuild_advice(state: &State, vm: &Vm, name: &str) -> String {
+    let mut sentences = vec![format!("VM {name} has no backup, and had no data")];
+    let images = vm.spec.images().filter_map(|id| state.images.get(&id));
+    sentences.extend(images.filter(|it| !state.holds_image(it)).map(|it| {
+        let import = import_command(&it.name, &it.project);
+        format!("No running node has its image {}, so first import the same file with `{import}`", it.name)
+    }));
+    sentences.push(format!("`holm vm start {name}` builds it again from its image"));
+    sentences.join(". ")
 }
 
 /// Names a backup with other data than that of a VM which awaits none.
@@ -175,7 +183,7 @@ fn with_backup(state: &State, mut entry: SiteVm, backups: &[&Backup]) -> SiteVm 
     }
     let mut warnings = choice::passed_over(state, chosen, backups);
     warnings.extend(choice::of_namesakes(state, chosen, backups));
-    entry.messages.extend(warnings.iter().map(|it| format!("{name}: {it}")));
+    entry.messages.extend(warnings.iter().map(|it| about(&name, it)));
     entry
 }
 
@@ -200,6 +208,15 @@ fn entry(project: &str, name: &str, vm: Option<VmId>) -> SiteVm {
     }
 }
 
+/// Puts the VM's name before a message that does not begin with it.
+pub fn about(name: &str, message: &str) -> String {
+    if message.starts_with(&format!("VM {name} ")) {
+        message.to_owned()
+    } else {
+        format!("{name}: {message}")
+    }
+}
+
 fn noted(mut entry: SiteVm, state: SiteVmState, message: String) -> SiteVm {
     entry.messages.push(message);
     SiteVm { state, ..entry }
@@ -215,6 +232,17 @@ pub fn following(mut entry: SiteVm, operation: &Operation) -> SiteVm {
     let name = qualified_name(&entry.project, &entry.name);
     let completion = operation.restore().and_then(|restore| restore.request.completion.as_ref());
     let notes = completion.into_iter().flat_map(|it| &it.notes);
-    entry.messages.extend(notes.map(|note| format!("{name}: {}", note.worded())));
+    entry.messages.extend(notes.map(|note| about(&name, &note.worded())));
     SiteVm { vm: operation.vm(), operation: Some(operation.id), state: SiteVmState::Restoring, ..entry }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn message_names_its_vm_once() {
+        assert_eq!(about("db", "VM db stays off"), "VM db stays off");
+        assert_eq!(about("db", "VM db2 has its address"), "db: VM db2 has its address");
+    }
 }
