@@ -2,7 +2,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 
-/** The writing routes that the page does not use, by their reason. docs/web.md lists the same limits for users. */
+/** The writing routes that the page does not use, by their reason. docs/reference/web.md lists the same limits for users. */
 const EXEMPT: Record<string, RegExp> = {
   'The page of a cell sends all its requests through these.': /^\w+ \/v1\/cells\/\{cell\}\/api\//,
   'Only nodes and cells call these.': /^POST \/v1\/from-(cells|nodes|top)\//,
