@@ -26,6 +26,7 @@ use crate::commands::wait::{Fallback, Lines, Wait};
 use crate::error::Error;
 use crate::output;
 use crate::output::record::Record;
+use crate::output::record::site::LinkStatus;
 
 pub async fn run(cx: &Context, verb: Verb) -> Result<(), Error> {
     match verb {
@@ -186,11 +187,8 @@ pub async fn apply(cx: &Context, typed: &args::Apply) -> Result<(), Error> {
 
 pub async fn link(cx: &Context, typed: args::Link) -> Result<(), Error> {
     let mut link: Link = cx.client.get("/v1/link").await?;
-    let present_s = match cx.client.get::<LinkInterval>("/v1/link/interval").await {
-        Err(Error::Problem(problem)) if problem.code == Code::NoSuchRoute => None,
-        found => Some(found?.interval_s),
-    };
-    if typed.interval.is_some() && present_s.is_none() {
+    let mut interval = read_heartbeat(cx).await?;
+    if typed.interval.is_some() && interval.is_none() {
         return Err(Error::Failed {
             detail: "--interval needs release 0.6.0, and the node runs an older one".to_owned(),
             hint: Some("upgrade the nodes of that cluster".to_owned()),
@@ -210,6 +208,19 @@ pub async fn link(cx: &Context, typed: args::Link) -> Result<(), Error> {
                        cluster's cells, add --in-cell NAME";
         output::warn(&[warning.to_owned()]);
     }
-    link.interval_s = link.interval_s.or(present_s);
-    cx.output.one(&link)
+    if let Some(interval_s) = link.interval_s.take() {
+        // The setting is saved, even if this read fails.
+        let reason = Some("run `holm cluster link` to check".to_owned());
+        interval =
+            read_heartbeat(cx).await.unwrap_or(Some(LinkInterval { interval_s, in_use_s: None, reason }));
+    }
+    cx.output.one(&LinkStatus { link, interval })
+}
+
+/// None for a release that has no such setting.
+async fn read_heartbeat(cx: &Context) -> Result<Option<LinkInterval>, Error> {
+    match cx.client.get("/v1/link/interval").await {
+        Err(Error::Problem(problem)) if problem.code == Code::NoSuchRoute => Ok(None),
+        found => found.map(Some),
+    }
 }

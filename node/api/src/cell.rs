@@ -25,7 +25,7 @@ pub struct Cell {
     /// Whether the cell is responding. If false, its VMs are shown as they were at `up_changed_at`.
     pub up: bool,
     pub up_changed_at: Timestamp,
-    /// The agreed time between the cell's heartbeats. Absent for the default of 5 seconds.
+    /// The longest agreed time between the cell's heartbeats. The cell may use a shorter one. Absent for the default of 5 seconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub interval_s: Option<u32>,
     /// Total number of nodes. `nodes_up` counts the nodes that are up.

@@ -230,10 +230,15 @@ pub struct Link {
     pub interval_s: Option<u32>,
 }
 
-/// The setting for the time between two heartbeats of a cell to its top.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+/// The time between two heartbeats of a cell to its top.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct LinkInterval {
+    /// The setting.
     pub interval_s: u32,
+    /// The interval that the cell uses now. Null if that is not confirmed.
+    pub in_use_s: Option<u32>,
+    /// Why `in_use_s` is null or differs from the setting.
+    pub reason: Option<String>,
 }
 
 /// One record of a section in words, such as `security group` for `security_groups`.

@@ -3,8 +3,9 @@
 use std::ops::RangeBounds;
 
 use axum::Json;
-use axum::extract::{Path, State};
+use axum::extract::{Path, Request, State};
 use axum::http::StatusCode;
+use axum::response::{IntoResponse, Response};
 use holm_api::site::{ApplySite, ExportQuery, Link, LinkInterval, SiteExport, SitePlan, SiteStatus};
 use holm_api::{Consistency, Deleted, List, ListQuery, ReadQuery};
 use holm_macros::documented;
@@ -15,10 +16,10 @@ use holm_model::{State as Model, VmId};
 use crate::app::Shared;
 use crate::http::server::{
     Answer, Change, DeleteRequest, Keys, LargeChange, ListRequest, Listed, Named, NoBody, ProjectHeader,
-    Query, Record, Route, ShowRequest, View, WriteHeaders, changed, route,
+    Query, Record, Route, ShowRequest, View, WriteHeaders, changed, proxy, route,
 };
 use crate::ops::sites::readiness::{Verdict, check_here};
-use crate::ops::sites::{self, link};
+use crate::ops::sites::{self, link, link_interval};
 use crate::ops::{Caller, Project, Result, Snapshot, check_is_own, run_blocking};
 
 pub fn routes() -> Vec<Route> {
@@ -147,10 +148,20 @@ async fn show_link(State(app): State<Shared>, Query(query): Query<ReadQuery>) ->
 async fn show_link_interval(
     State(app): State<Shared>,
     Query(query): Query<ReadQuery>,
-) -> Result<Answer<LinkInterval>> {
+    request: Request,
+) -> Result<Response> {
     let snapshot = Snapshot::take(&app.raft, query.consistency).await?;
-    let interval_s = snapshot.state().fleet.link_interval_s.unwrap_or(holm_model::link::DEFAULT_INTERVAL_S);
-    Ok(Answer::read(&snapshot, LinkInterval { interval_s }))
+    let state = snapshot.state();
+    let leader = app.raft.status().borrow().leader.filter(|id| *id != app.raft.node_id());
+    if state.top.is_some()
+        && let Some(leader) = leader.and_then(|id| state.nodes.get(&id))
+        && let Ok(response) = proxy::forward(&app, leader, request).await
+        && response.status().is_success()
+    {
+        return Ok(response);
+    }
+    let interval: LinkInterval = link_interval::read(&app, state).await;
+    Ok(Answer::read(&snapshot, interval).into_response())
 }
 
 /// Replace the limits of the site's link.

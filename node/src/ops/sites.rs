@@ -10,6 +10,7 @@ pub mod export;
 pub mod from_top;
 pub mod late_changes;
 pub mod link;
+pub mod link_interval;
 pub mod live;
 pub mod missing_images;
 pub mod newer_disks;

@@ -67,6 +67,11 @@ impl Heartbeat {
         self.limit.filter(|it| it.holds(now)).map_or(period, |it| it.period.min(period))
     }
 
+    /// Whether a loss has shortened the silences.
+    pub fn is_limited(&self, now: Instant) -> bool {
+        self.limit.is_some_and(|it| it.holds(now))
+    }
+
     pub fn is_untested(&self, silence: Duration) -> bool {
         silence > self.survived.max(DEFAULT_INTERVAL) + TOLERANCE
     }

@@ -27,6 +27,27 @@ async fn agree(top: &Daemon, interval_s: u32) -> Value {
     .await
 }
 
+/// Returns the reason for a difference from the setting.
+async fn until_in_use(node: &Daemon, link: &str, seconds: u32) -> String {
+    node.until("the interval is in use", async |node| {
+        let shown = node.get(&format!("{link}/interval")).await.json;
+        (shown["in_use_s"] == seconds).then(|| shown["reason"].as_str().unwrap_or_default().to_owned())
+    })
+    .await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn every_node_shows_the_interval_in_use() {
+    let (top, nodes) = (Daemon::first().await, Daemon::three().await);
+    join(&nodes[0], &top, "berlin").await;
+    agree(&top, 60).await;
+    for node in &nodes {
+        assert_eq!(until_in_use(node, "/v1/link", 60).await, "");
+    }
+    agree(&top, 3_600).await;
+    assert!(until_in_use(&top, LINK, 120).await.contains("in steps"));
+}
+
 /// Creates a VM in the cell, and waits until the top lists it.
 async fn report_vm(top: &Daemon, cell: &Daemon) {
     has_flavor(cell).await;
@@ -73,7 +94,7 @@ async fn released_clients_neither_see_nor_reset_the_interval() {
     let limits = json!({"bandwidth_bytes_per_s": null, "window": null, "time_zone": null});
     assert_eq!(node.get("/v1/link").await.json, limits);
     assert_eq!(node.put("/v1/link", limits.clone()).await.json, limits);
-    assert_eq!(node.get("/v1/link/interval").await.json, json!({"interval_s": 120}));
+    assert_eq!(node.get("/v1/link/interval").await.json["interval_s"], 120);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -87,6 +108,9 @@ async fn either_side_can_run_0_5_0() {
         join(&cell, &top, "berlin").await;
         report_vm(&top, &cell).await;
         assert_eq!(top.get(CELL).await.json["interval_s"], Value::Null);
+        if is_top_old {
+            assert!(until_in_use(&cell, "/v1/link", 5).await.contains("version 9"));
+        }
     }
 }
 
@@ -116,6 +140,7 @@ async fn cell_adapts_to_a_nat_that_forgets_idle_connections() {
     let forgotten = nat.forgotten.load(SeqCst);
     nat.until_more_beats(&top, 12).await;
     top.get(LINK).await.expect(200);
+    assert!(until_in_use(&top, LINK, 5).await.contains("router"));
     report_vm(&top, &cell).await;
     assert_eq!(nat.forgotten.load(SeqCst), forgotten);
     assert_eq!(top.get(CELL).await.json["up_changed_at"], up_since);

@@ -55,7 +55,15 @@ impl Record for Cell {
             field("Name", &self.name),
             field("Id", self.id),
             field("Status", status(self, now)),
-            optional("Heartbeat", self.interval_s.map(|seconds| format!("every {seconds}s"))),
+            optional(
+                "Heartbeat",
+                self.interval_s.map(|seconds| {
+                    format!(
+                        "up to {seconds}s agreed (in use: see `holm --in-cell {} cluster link`)",
+                        self.name
+                    )
+                }),
+            ),
             optional("Drain waits", self.drain_waits_for.as_ref()),
             field("Problems", problems(self)),
             field("Site files", Vec::from_iter(self.sites.iter().map(revision)).join("\n")),

@@ -1,6 +1,6 @@
 //! The output for site files, their plans, and the site's link.
 
-use holm_api::site::{Action, Effect, Link, SiteChange, SitePlan, SiteStatus, label};
+use holm_api::site::{Action, Effect, Link, LinkInterval, SiteChange, SitePlan, SiteStatus, label};
 
 use super::{Record, field, optional, project};
 use crate::output::table;
@@ -91,7 +91,24 @@ impl Record for SiteStatus {
     }
 }
 
-impl Record for Link {
+#[derive(Debug, serde::Serialize)]
+pub struct LinkStatus {
+    #[serde(flatten)]
+    pub link: Link,
+    #[serde(flatten)]
+    pub interval: Option<LinkInterval>,
+}
+
+fn interval_text(interval: &LinkInterval) -> String {
+    let in_use =
+        interval.in_use_s.map_or_else(|| "not confirmed".to_owned(), |seconds| format!("{seconds}s"));
+    match &interval.reason {
+        Some(reason) => format!("{in_use} (set to {}s): {reason}", interval.interval_s),
+        None => in_use,
+    }
+}
+
+impl Record for LinkStatus {
     const COLUMNS: &'static [&'static str] = &["BANDWIDTH", "WINDOW", "INTERVAL"];
 
     fn name(&self) -> String {
@@ -100,13 +117,14 @@ impl Record for Link {
 
     fn row(&self, _: Now) -> Vec<String> {
         let window = self
+            .link
             .window
             .as_ref()
-            .map(|window| format!("{window} {}", self.time_zone.as_deref().unwrap_or("UTC")));
+            .map(|window| format!("{window} {}", self.link.time_zone.as_deref().unwrap_or("UTC")));
         vec![
-            self.bandwidth_bytes_per_s.map_or_else(|| "unlimited".to_owned(), text::rate),
+            self.link.bandwidth_bytes_per_s.map_or_else(|| "unlimited".to_owned(), text::rate),
             window.unwrap_or_else(|| "any time".to_owned()),
-            self.interval_s.map_or_else(|| "-".to_owned(), |seconds| format!("{seconds}s")),
+            self.interval.as_ref().map_or_else(|| "-".to_owned(), interval_text),
         ]
     }
 

@@ -206,6 +206,8 @@ fn top_grants_no_long_interval_during_its_own_trial() {
     let status = || top.read("cluster upgrade --status");
     until_some("the release is on trial", || status().filter(|it| it["phase"] == "soaking"));
     until_equal(&Some(Value::Null), agreed);
+    let shown = || ship.good("cluster link --interval 2m");
+    until_some("the short interval is shown", || shown().contains("5s (set to 120s): the top").then_some(()));
     // The return to the earlier release may interrupt this command.
     top.run("cluster upgrade --cancel");
     until_equal(&Some(json!(120)), agreed);

@@ -63,7 +63,7 @@ export function TopSection(): VNode {
                   ]
                     .filter(Boolean)
                     .join(', ') || 'None',
-                ...(top && interval ? { Heartbeat: `Every ${exactDuration(interval.interval_s)}` } : {}),
+                ...(top && interval ? { Heartbeat: heartbeatText(interval) } : {}),
               }}
             />
             {top && <p class="muted">This cell looks for its top at {top.addresses.join(', ')}.</p>}
@@ -82,6 +82,11 @@ export function TopSection(): VNode {
       </Loaded>
     </Section>
   );
+}
+
+function heartbeatText(interval: { interval_s: number; in_use_s?: number | null; reason?: string | null }): string {
+  const inUse = interval.in_use_s ? `Every ${exactDuration(interval.in_use_s)}` : 'Not confirmed';
+  return interval.reason ? `${inUse} (set to ${exactDuration(interval.interval_s)}): ${interval.reason}` : inUse;
 }
 
 function JoinPanel(): VNode {
