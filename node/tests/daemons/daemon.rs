@@ -13,7 +13,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use holm_harness::http::Endpoint;
 pub use holm_harness::http::HttpResponse;
-use holm_harness::{Setup, address, binary, http};
+use holm_harness::{Setup, address, binary, http, process};
 pub use holm_testing::PATIENCE;
 use holm_testing::Wait;
 use holm_vmm::test_guest;
@@ -477,6 +477,16 @@ impl Drop for Daemon {
     fn drop(&mut self) {
         if std::thread::panicking() {
             eprintln!("---- log of {} ----\n{}", self.name, self.process.log());
+        }
+        // Guests outlive their daemon, and end with their shims. Each shim has a folder in the run directory.
+        if std::fs::read_dir(self.run_dir()).into_iter().flatten().flatten().any(|it| it.path().is_dir()) {
+            let mut found = process::of_folder(self.path());
+            found.retain(|it| it.command.contains("holmd"));
+            // The daemon ends first, so that it restarts no guest.
+            found.sort_by_key(|it| it.command.contains(" shim "));
+            for process in found {
+                let _ = process.kill();
+            }
         }
     }
 }

@@ -1,22 +1,9 @@
 //! Nodes with `hypervisor.kind = "auto"` whose hypervisor is missing.
 
-use std::path::PathBuf;
-
-use holm_harness::process::{self, Process};
+use holm_harness::process::Process;
 use serde_json::{Value, json};
 
 use crate::daemon::Daemon;
-
-/// Ends the shims and VMMs in these folders, because they outlive their daemons.
-struct Guests([PathBuf; 2]);
-
-impl Drop for Guests {
-    fn drop(&mut self) {
-        for process in self.0.iter().flat_map(|folder| process::of_folder(folder)) {
-            let _ = process.kill();
-        }
-    }
-}
 
 async fn create(node: &Daemon, name: &str, availability: &str) -> Value {
     let vm = json!({
@@ -62,7 +49,6 @@ async fn vms_leave_or_await_a_lost_hypervisor() {
     let mut n1 = Daemon::auto("n1", &["init"], true).await;
     let n2 = Daemon::auto("n2", &["join", "--seed", &n1.peer], true).await;
     let witness = Daemon::auto("n3", &["join", "--seed", &n1.peer, "--witness"], false).await;
-    let _guests = Guests([n1.path().to_owned(), n2.path().to_owned()]);
     n1.until("all three vote", async |node| {
         let members = node.get("/v1/cluster").await.json["members"].clone();
         members.as_array()?.iter().all(|it| it["role"] == "voter" || it["role"] == "leader").then_some(())
