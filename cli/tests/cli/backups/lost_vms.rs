@@ -115,6 +115,34 @@ fn accepted_loss_is_restored_without_deleting_the_vm() {
 }
 
 #[test]
+fn advice_for_a_vm_without_data_names_its_lost_image() {
+    let Some(mut site) = Site::new(1) else { return };
+    site.use_directory();
+    let holmd = site.dev.holm.with_file_name("holmd");
+    assert!(
+        std::process::Command::new(holmd)
+            .arg("test-guest")
+            .arg(site.path("kiosk.elf"))
+            .output()
+            .unwrap()
+            .status
+            .success()
+    );
+    for line in [
+        "image import @/kiosk.elf --name kiosk --kind kernel",
+        "vm create kiosk --image kiosk --memory 64M --disk 0 --tag no-backup",
+        "backup create --all",
+        "dev down",
+        "backup recover @/nas --to @/state",
+    ] {
+        site.good(line);
+    }
+    let _node = new_node(&mut site);
+    site.good("node remove n1 --confirm-node-off");
+    site.bad("backup restore --all", &["No running node has its image kiosk", "`holm vm start kiosk`"]);
+}
+
+#[test]
 fn advice_for_a_missing_disk_restores_it() {
     let Some(site) = Site::new(1) else { return };
     site.use_directory();
