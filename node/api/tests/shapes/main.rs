@@ -20,6 +20,7 @@ mod scheduling;
 mod session;
 mod settings;
 mod ssh_key;
+mod statement;
 mod text;
 mod usage;
 mod user_data;
