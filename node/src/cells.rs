@@ -21,6 +21,7 @@ mod site_exchange;
 pub mod supervisor;
 pub mod take_back;
 pub mod tasks;
+pub mod top_actor;
 pub mod top_client;
 pub mod updates;
 mod wanted_image;

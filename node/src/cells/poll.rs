@@ -16,7 +16,7 @@ use tokio::time::{Instant, sleep, sleep_until};
 use super::client::CellClient;
 use super::dial::RECONNECT_PAUSE_MAX;
 use super::exchange::{CellUpdate, HOLD_MAX, UPDATES, UpdateQuery};
-use super::supervisor::{fingerprint, propose};
+use super::top_actor::{fingerprint, propose};
 use super::updates::{UpdateTracker, empty_report};
 use crate::app::{App, Shared};
 

@@ -15,11 +15,10 @@ use tokio_util::sync::CancellationToken;
 use super::client::CellClient;
 use super::outcome::TaskOutcome;
 use super::poll;
-use crate::app::{App, Shared};
+use super::top_actor::propose;
+use crate::app::Shared;
 use crate::tasks::{Attempt, Backoff, Setback, Supervisor};
 
-/// The actor of what the top does about its cells.
-const ACTOR: &str = "controller/cells";
 /// Pause before a task is tried again.
 const PAUSE: Duration = Duration::from_secs(1);
 const BACKOFF: Backoff = Backoff::new(PAUSE, Duration::from_secs(5));
@@ -62,23 +61,6 @@ pub async fn run(app: Shared, stop: CancellationToken) {
 async fn supervise(app: Shared, cell: ClusterId) {
     let client = CellClient::new(&app, cell);
     tokio::join!(poll::run(&app, &client), run_tasks(&app, &client));
-}
-
-/// Fingerprint of this cluster's authority, if cells must speak TLS.
-pub fn fingerprint(app: &App, state: &State) -> Option<holm_model::secret::Digest> {
-    let authority = state.access.authority.as_ref().filter(|_| app.raft.trust().encrypts());
-    authority.map(|authority| authority.certificate.fingerprint())
-}
-
-pub(super) async fn propose(app: &Shared, command: Command) -> bool {
-    let name = command.name();
-    match app.raft.propose_here(command, ACTOR).await {
-        Ok(committed) => matches!(committed.reply, holm_model::Reply::Done(_)),
-        Err(error) => {
-            tracing::debug!(command = name, %error, "cannot record a report about a cell");
-            false
-        }
-    }
 }
 
 /// Runs the tasks in the cell.

@@ -11,7 +11,7 @@ use uuid::Uuid;
 use super::recovery::await_own_report;
 use super::{Accepted, Basis, Failure, Intent, Result, nodes, perform};
 use crate::app::App;
-use crate::cells::supervisor::fingerprint;
+use crate::cells::top_actor::fingerprint;
 
 /// Validity of a token unless the request gives another, in seconds.
 const TTL_S: u64 = 3_600;
