@@ -24,8 +24,6 @@ use crate::host::{hypervisor, release};
 pub const FILE: &str = "test-guest.json";
 /// How often the files are compared. The node's own VMs get the same head start after a boot.
 const PERIOD: Duration = Duration::from_secs(3);
-/// How often the remains of interrupted tests are removed.
-const SWEEP_PERIOD: Duration = Duration::from_secs(30);
 /// The pauses after failures, whose cause can be outside those files.
 const RETRY_MIN: Duration = Duration::from_secs(15);
 const RETRY_MAX: Duration = Duration::from_secs(600);
@@ -91,7 +89,7 @@ impl GuestTest {
             return std::future::pending().await;
         }
         let (mut retry_at, mut pause) = (Instant::now(), RETRY_MIN);
-        let (mut head_start, mut sweep_at) = (Some(PERIOD), Instant::now());
+        let mut head_start = Some(PERIOD);
         loop {
             tokio::time::sleep(head_start.take().unwrap_or_else(|| cadence::pause(PERIOD))).await;
             // The release has just passed `check-release`, and its hypervisor is selected only when the trial ends.
@@ -102,10 +100,7 @@ impl GuestTest {
                 self.publish(None);
                 continue;
             };
-            if Instant::now() >= sweep_at {
-                drop(spawn_blocking(boot_test::sweep).await);
-                sweep_at = Instant::now() + SWEEP_PERIOD;
-            }
+            drop(spawn_blocking(boot_test::sweep).await);
             let firmware = firmware::find(self.config.firmware.as_deref()).ok();
             let inputs = inputs(&test, firmware.as_deref());
             let is_new = inputs != self.record.inputs;
