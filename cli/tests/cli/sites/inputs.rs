@@ -61,6 +61,7 @@ fn apply_checks_its_sources_and_asks_before_it_prunes_every_vm() {
     assert!(site.good("cluster link").contains("not confirmed (set to 120s): this cluster has no top"));
     site.put("metered.yaml", "version: 1\nname: line\nlink: {bandwidth: 10Mbit, interval: '${every}'}\n");
     site.good("diff -f @/metered.yaml --set every=120s --exit-code");
+    assert_warns(&site, "apply -f @/metered.yaml --set every=1m", "no effect until this cluster joins a top");
     site.good("apply -f @/metered.yaml --set every=5s");
     assert_eq!(site.json("cluster link")["interval_s"], 5);
 }

@@ -107,6 +107,7 @@ pub async fn assess(
     warnings.extend(Box::pin(config::passphrase_warnings(state, &site)).await);
     warnings.extend(cautions::blank_disks(state, project.name(), &changes, order.is_from_top));
     warnings.extend(cautions::screens(state, project.name(), &site));
+    warnings.extend(cautions::unused_interval(state, &site));
     warnings.extend(cautions::adoptions(&site, &adopted, order.is_from_top, expects_imports));
     let project = project.name().to_owned();
     Ok(SitePlan {

@@ -1,4 +1,4 @@
-//! The warnings of a plan about data and guests that already exist.
+//! The warnings of a plan about data and guests that already exist, and about settings without an effect.
 
 use std::collections::BTreeSet;
 
@@ -71,6 +71,15 @@ pub fn screens(state: &State, project: &str, site: &Site) -> Vec<String> {
         screen_setting::of_run(vm)?.message.filter(|_| vm.spec.has_screen == wanted.request.screen)
     };
     site.records.iter().filter_map(|it| difference(&it.record)).collect()
+}
+
+/// A top's own interval does not apply to its cells.
+pub fn unused_interval(state: &State, site: &Site) -> Option<String> {
+    let is_set =
+        site.records.iter().any(|it| matches!(&it.record, Record::Link(link) if link.interval_s.is_some()));
+    (is_set && state.top.is_none()).then(|| {
+        "`link.interval` has no effect until this cluster joins a top. To set it in cells, use `holm rollout start`".to_owned()
+    })
 }
 
 #[cfg(test)]
