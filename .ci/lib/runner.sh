@@ -114,6 +114,18 @@ stop_lanes() {
     done
 } 2>/dev/null
 
+# Repeats the panics of failed Rust tests and the end of each failed step, because a hosted log may show only its last lines.
+print_failures() {
+    local name
+    for name in "${started[@]}"; do
+        [[ $(result_of "$name") == FAILED* ]] || continue
+        {
+            sed -n '/^---- .* stdout ----$/,/^failures:$/p' "$logs/$name.log" | grep -a -m 4 -A 5 'panicked at'
+            tail -n 12 "$logs/$name.log"
+        } | cut -c 1-300 | sed "s/^/$name: /"
+    done
+}
+
 print_row() {
     printf '%-22s %4d:%02d %4d:%02d  %s\n' "$1" $(($2 / 60)) $(($2 % 60)) $(($3 / 60)) $(($3 % 60)) "$4"
 }
@@ -148,6 +160,7 @@ end_run() {
         has_succeeded "$name" || status=$((status ? status : 1))
     done
     [ "$status" = 0 ] || result=FAILED
+    print_failures
     print_table "$result"
     exit "$status"
 }

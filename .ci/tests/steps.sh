@@ -14,3 +14,9 @@ step_hanging() {
     echo $! >"${logs:?}/daemon"
     sleep 300
 }
+
+step_failed_test() {
+    printf '%s\n' '---- a::b stdout ----' "thread 'a::b' panicked at a.rs:1:1:" 'the cause' 'failures:'
+    seq 100
+    false
+}
