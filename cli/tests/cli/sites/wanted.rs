@@ -61,21 +61,28 @@ pub(super) fn restore_stopped(cluster: &Cluster) -> String {
 }
 
 #[test]
-#[ignore = "slow: runs several rollouts"]
 fn restored_cell_fetches_its_unused_image_again() {
     let Some(top) = Cluster::up(1) else { return };
     let cell = join(&top, "north", None);
-    top.good("image import @/v2.raw");
+    top.good("image import @/v1.raw --name private");
+    top.good("image import @/v2.raw --property holm:from_vm=false");
     top.good("cell label north region=north");
-    top.good("image push v2 --selector region=north");
-    top.good("image push v2 --selector region=north --cancel");
+    for image in ["private", "v2"] {
+        top.good(&format!("image push {image} --selector region=north"));
+        top.good(&format!("image push {image} --selector region=north --cancel"));
+    }
     back_up(&cell);
 
     restore(&cell);
     cell.good("node remove n1 --confirm-node-off");
-    until_some("the new node has the image", || {
-        cell.json("image show v2")["holders"].to_string().contains("restored").then_some(())
-    });
+    let holds =
+        |image: &str| cell.json(&format!("image show {image}"))["holders"].to_string().contains("restored");
+    until_some("the new node has the image", || holds("v2").then_some(()));
+
+    // The cell tried the older image first. The cancellation has ended its right to that one.
+    assert!(!holds("private"));
+    top.good("image push private --selector region=north");
+    until_some("the new node has the private image", || holds("private").then_some(()));
 }
 
 #[test]
