@@ -40,7 +40,9 @@ pub fn case(kind: Kind) -> Result<Case, &'static str> {
         Kind::Snapshot => {
             Case { hold: Hold::Hypervisor, reveal: revert, ..of(db, "snapshot create db before") }
         }
-        Kind::SnapshotRestore => of(changed_after_snapshot, "snapshot restore db before"),
+        Kind::SnapshotRestore => {
+            Case { hold: Hold::Hypervisor, ..of(changed_after_snapshot, "snapshot restore db before") }
+        }
         Kind::Clone => Case { vms: &[DB, "copy ACTIVE n1 first"], ..of(db, "vm clone db copy") },
         Kind::Rebuild => Case { vms: &["db ACTIVE n1 image"], ..of(db, "vm rebuild db --image debian") },
         Kind::Image => of(db, "image create golden --vm db"),
