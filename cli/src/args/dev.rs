@@ -38,6 +38,10 @@ pub struct Up {
     /// The hypervisor of the nodes [default: the current one, or `auto` for a new cluster].
     #[arg(long, value_enum)]
     pub hypervisor: Option<Hypervisor>,
+    /// The port at which new nodes begin to look for free ones [default: derived from the directory].
+    #[arg(long, value_name = "PORT", env = "HOLM_DEV_FIRST_PORT", hide_env_values = true)]
+    #[arg(value_parser = super::value::between(1_024, 31_000_u16))]
+    pub first_port: Option<u16>,
 }
 
 /// The hypervisor of the nodes.

@@ -139,8 +139,7 @@ async fn a_login_is_kept_and_used_until_it_is_forgotten() {
 
 /// A login of `cluster` that also names an address at which no node listens.
 fn login_with_dead_address(cluster: &Closed, live: &[String]) -> (String, String) {
-    let unused =
-        std::net::TcpListener::bind("127.0.0.1:0").and_then(|listener| listener.local_addr()).unwrap();
+    let unused = holm_harness::address::pick(1).unwrap()[0].api;
     let endpoints = [live, &[format!("https://{unused}")]].concat();
     (
         login(&json!({"a": endpoints, "f": cluster.authority.fingerprint(), "t": "holm_anna"})),

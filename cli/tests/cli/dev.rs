@@ -3,6 +3,7 @@
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use holm_testing::{DaemonSlot, PATIENCE, Wait, send_signal, skip};
@@ -14,8 +15,15 @@ use tempfile::TempDir;
 /// A local cluster that is removed when the test ends, even if it fails.
 pub struct Dev {
     pub holm: PathBuf,
+    pub first_port: u32,
     dir: TempDir,
     slot: DaemonSlot,
+}
+
+/// The port of a stopped daemon looks free, so each cluster needs its own block. The blocks lie below the default ports.
+fn next_port_block() -> u32 {
+    static GIVEN: AtomicU32 = AtomicU32::new(0);
+    10_000 + (std::process::id() * 37 + GIVEN.fetch_add(1, Ordering::Relaxed)) % 600 * 12
 }
 
 impl Dev {
@@ -30,7 +38,7 @@ impl Dev {
             .prefix("hd")
             .tempdir_in(holm_testing::short_temp_dir())
             .expect("there is a temporary directory");
-        Some(Self { holm, dir, slot: DaemonSlot::take() })
+        Some(Self { holm, first_port: next_port_block(), dir, slot: DaemonSlot::take() })
     }
 
     pub fn path(&self) -> PathBuf {
@@ -60,6 +68,7 @@ impl Dev {
             .env_clear()
             .env("HOLMD_NETWORKS", "false")
             .env("HOLM_DEV_DIR", self.path())
+            .env("HOLM_DEV_FIRST_PORT", self.first_port.to_string())
             .envs(variables.iter().copied())
             .env("HOLM_ENDPOINTS", endpoints.collect::<Vec<_>>().join(","));
         command
@@ -160,6 +169,7 @@ fn a_local_cluster_comes_up_works_loses_a_daemon_comes_back_and_goes_without_a_t
     let shown = dev.good(&up);
     assert!(shown.contains("\nexport HOLM_ENDPOINTS=127.0.0.1:"), "{shown}");
     let api = dev.nodes()[0]["api"].as_str().expect("an address").to_owned();
+    assert!((0..12).any(|offset| api == format!("127.0.0.1:{}", dev.first_port + offset)), "{api}");
     assert!(shown.contains(&format!("\nWeb page: http://{api}/ui/\n")), "{shown}");
     assert!(shown.contains("simulated: no guest runs on n1, n2, n3: "), "{shown}");
 

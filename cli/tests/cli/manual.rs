@@ -137,6 +137,7 @@ impl Site {
             .env("HOLMD_SIMULATE_DISKS", "true")
             .env("HOLMD_NETWORKS", "false")
             .env("HOLM_DEV_DIR", self.cluster.path())
+            .env("HOLM_DEV_FIRST_PORT", self.cluster.first_port.to_string())
             .env("HOLM_BACKUP_PASSPHRASE", "a passphrase for the manual")
             .stdin(Stdio::null())
             .stdout(file.try_clone().expect("a file can be shared"))

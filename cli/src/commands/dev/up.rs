@@ -37,7 +37,7 @@ pub async fn run(output: &Output, typed: &Up) -> Result<(), Error> {
     let _lock = Lock::take(&dir)?;
     let mut cluster = DevCluster::read(&dir)?.unwrap_or_default();
     let wanted = adopt(&mut cluster, typed)?;
-    plan(&mut cluster, &dir, wanted)?;
+    plan(&mut cluster, &dir, wanted, typed.first_port.unwrap_or_else(|| first_port(&dir)))?;
     cluster.write(&dir)?;
     let progress = Progress::new();
     // A restarted cluster has a leader only when most nodes are back: start all before waiting for any.
@@ -88,11 +88,10 @@ fn adopt(cluster: &mut DevCluster, typed: &Up) -> Result<usize, Error> {
     Ok(wanted)
 }
 
-/// Adds nodes up to `wanted`, with free addresses.
-fn plan(cluster: &mut DevCluster, dir: &Path, wanted: usize) -> Result<(), Error> {
+/// Adds nodes up to `wanted`, with free ports from `first` on.
+fn plan(cluster: &mut DevCluster, dir: &Path, wanted: usize, first: u16) -> Result<(), Error> {
     let taken = cluster.nodes.iter().flat_map(|node| [&node.api, &node.peer]);
     let taken: BTreeSet<u16> = taken.filter_map(|address| address.rsplit_once(':')?.1.parse().ok()).collect();
-    let first = first_port(dir);
     let mut ports =
         (first..PORTS.end).chain(PORTS.start..first).filter(|port| !taken.contains(port) && is_free(*port));
     for number in cluster.nodes.len() + 1..=wanted {
