@@ -45,7 +45,7 @@ test('a VM is paused, renamed, cloned, imaged, rescued and rebuilt', async ({ pa
   await expect.poll(isIdle).toBe(true);
 
   await link(page, 'History').click();
-  await expect(row(page, 'placed')).toContainText(/on n\d/);
+  await expect(row(page, 'VM web was placed on a node')).toContainText(/on n\d/);
   await expect(page.getByRole('table')).not.toContainText(/epoch|node\/\d|[0-9a-f]{8}-[0-9a-f]{4}/);
 });
 

@@ -96,7 +96,7 @@ test('a VM is stopped, resized, started, edited and deleted', async ({ page, clu
   await expect(page.getByRole('region', { name: 'Machine' })).toContainText('site=berlin');
 
   await link(page, 'History').click();
-  await expect(row(page, 'created')).toContainText('admin');
+  await expect(row(page, 'VM web was created')).toContainText('admin');
 
   await chooseAction(page, 'Delete');
   await expect(page.getByRole('dialog')).toContainText('This deletes 1 VM and 1 root disk (2 GiB).');
