@@ -133,13 +133,13 @@ impl Client {
         Ok(response.body_mut().read_to_vec()?)
     }
 
-    /// Sends a GET whose answer is read as it arrives.
+    /// Sends a GET whose answer is read as it arrives, without a time limit.
     ///
     /// # Errors
     /// As [`Client::get`].
     pub fn stream(&self, path: &str) -> anyhow::Result<impl std::io::Read + use<>> {
-        let response =
-            self.agent.get(format!("{}{path}", self.base)).call().with_context(|| path.to_owned())?;
+        let request = self.agent.get(format!("{}{path}", self.base)).config().timeout_global(None).build();
+        let response = request.call().with_context(|| path.to_owned())?;
         if !response.status().is_success() {
             bail!("{path}: {}", response.status());
         }

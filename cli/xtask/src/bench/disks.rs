@@ -155,7 +155,8 @@ impl Site {
     }
 
     fn delete(&self, path: &str) -> anyhow::Result<()> {
-        self.client.delete(path)?;
+        let query = if path.contains("/snapshots/") { "" } else { "?purge=true" };
+        self.client.delete(&format!("{path}{query}"))?;
         interrupt::wait_for("a deletion", LIMIT, || Ok(self.client.get(path).is_err().then_some(())))
     }
 }

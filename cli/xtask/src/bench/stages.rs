@@ -127,7 +127,12 @@ impl Stages<'_> {
         self.on_cluster(nodes, |cluster| {
             growth::make_room(cluster)?;
             prepare(&self.build.programs()?, cluster)?;
-            work(cluster)
+            let result = work(cluster);
+            // Running daemons would first delete thousands of simulated VMs. The work may already have stopped one.
+            for node in cluster.nodes()? {
+                drop(cluster.kill(&node));
+            }
+            result
         })
     }
 
