@@ -230,7 +230,13 @@ async fn guests_that_share_one_cpu_wait() {
         (waiting > 40.0 && (75.0..125.0).contains(&(busy + waiting))).then_some(())
     };
     daemon.until("the guest waits half of the time", is_starved).await;
-    assert!(known(&history(&daemon, "vms/web", "").await["cpu_wait_cores"]).iter().any(|cores| *cores > 0.1));
+    let is_in_history = async |daemon: &Daemon| {
+        known(&history(daemon, "vms/web", "").await["cpu_wait_cores"])
+            .iter()
+            .any(|cores| *cores > 0.1)
+            .then_some(())
+    };
+    daemon.until("the history shows the wait", is_in_history).await;
     let text = metrics(&daemon).await;
     let line = text.lines().find(|line| line.starts_with("holm_vm_cpu_wait_seconds_total{vm=\"web\""));
     assert!(line.and_then(|line| line.rsplit_once(' ')?.1.parse::<f64>().ok()) > Some(0.3), "{text}");

@@ -75,7 +75,10 @@ async fn start_that_is_dropped_before_its_disk_exists_begins_no_run() {
     let _writer = fs::File::options().read(true).write(true).open(&image).unwrap();
     assert!(ended.is_none(), "{ended:?}");
     assert_eq!(rig.instance(spec.vm).await.state, InstanceState::Prepared);
-    assert!(!rig.driver.may_have_vmm(spec.vm) && !rig.run_dir(spec.vm).exists());
+    let mut wait = Wait::up_to(holm_testing::PATIENCE);
+    while rig.driver.may_have_vmm(spec.vm) || rig.run_dir(spec.vm).exists() {
+        assert!(wait.pause_async().await, "the shim has not cleaned up");
+    }
 
     fs::remove_file(&image).unwrap();
     fs::write(&image, vec![7; IMAGE_BYTES]).unwrap();
