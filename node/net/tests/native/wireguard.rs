@@ -1,6 +1,7 @@
 //! A WireGuard mesh of two nodes. On a kernel without WireGuard, `wireguard-go` provides the interfaces.
 
 use std::net::SocketAddr;
+use std::os::unix::net::UnixStream;
 use std::path::Path;
 use std::process::{Child, Stdio};
 
@@ -72,8 +73,14 @@ impl Userspace {
         let mut command = namespace.command("wireguard-go");
         command.args(["--foreground", &interface]).stdout(Stdio::null()).stderr(Stdio::null());
         let process = Self(command.spawn().expect("wireguard-go starts"), interface);
+        // `wg` deletes a socket that exists but does not listen yet, and `wireguard-go` then exits.
+        until("wireguard-go listens", || UnixStream::connect(process.socket()).is_ok());
         until("wireguard-go serves its interface", || namespace.succeeds(&format!("wg show {}", process.1)));
         process
+    }
+
+    fn socket(&self) -> String {
+        format!("/var/run/wireguard/{}.sock", self.1)
     }
 }
 
@@ -81,6 +88,6 @@ impl Drop for Userspace {
     fn drop(&mut self) {
         let _ = self.0.kill();
         let _ = self.0.wait();
-        let _ = std::fs::remove_file(format!("/var/run/wireguard/{}.sock", self.1));
+        let _ = std::fs::remove_file(self.socket());
     }
 }
