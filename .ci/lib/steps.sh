@@ -54,6 +54,7 @@ step_page() {
     "$programs/holmd" web-licenses >/dev/null
 }
 
+step_space() { df --block-size=1M --output=size,avail,file "$TMPDIR" "$target" | .ci/space; }
 step_check_deps() { "$programs/xtask" check-deps; }
 step_patches() { "$programs/xtask" mutants --check; }
 
