@@ -86,11 +86,23 @@ fn release_reaches_a_cell_that_was_off_and_one_that_loses_its_link() {
     top.bad("rollout undo", &["cannot be undone", "--allow-downgrade"]);
 }
 
+/// Makes a start fail for lack of the root disk. If the node reports the loss first, the start is refused and the VM stays off.
 fn break_till(cell: &Site) {
     cell.good("vm stop till --force");
-    cell.hosts[0].shell(&format!("rm data/vms/{}/root.img", cell.json("vm show till")["id"]));
-    cell.run("vm start till");
-    assert_eq!(cell.json("vm show till")["status"], "ERROR");
+    let till = || cell.json("vm show till");
+    let disk = cell.hosts[0].path(&format!("data/vms/{}/root.img", till()["id"].as_str().unwrap()));
+    let aside = cell.hosts[0].path("root.img");
+    until("the start is accepted", PATIENCE, || {
+        fs::rename(&disk, &aside).unwrap();
+        cell.run("vm start till");
+        let was_refused = till()["status"] == "SHUTOFF";
+        if was_refused {
+            fs::rename(&aside, &disk).unwrap();
+            until("the disk is back", PATIENCE, || till()["fault"].is_null());
+        }
+        !was_refused
+    });
+    assert_eq!(till()["status"], "ERROR");
 }
 
 #[test]
