@@ -54,6 +54,10 @@ impl Site {
         self.list(path).await.iter().map(|it| text(&it["name"])).collect()
     }
 
+    pub async fn has_corrected_clock(&self) -> bool {
+        self.list("/v1/events?follow=false&limit=1000").await.iter().any(|it| it["what"] == "clock-moved")
+    }
+
     pub async fn token_names(&self) -> BTreeSet<String> {
         self.names("/v1/access-tokens?limit=1000").await
     }

@@ -145,7 +145,13 @@ pub async fn run(fleet: &Fleet, ways: &[Way]) {
             for &(route, release) in rows.iter().skip(index % stride).step_by(stride) {
                 if column.way.reaches(route) {
                     let expected = verdict(column.way, release, route, column.holder);
-                    let (response, is_right) = column.attempt(route, expected).await;
+                    let (mut response, mut is_right) = column.attempt(route, expected).await;
+                    // A step of the host's clock ends all OpenStack sessions, and clients then log in again.
+                    let site = if column.way == Way::Cell { &fleet.cell } else { &fleet.top };
+                    if !is_right && response.status == 401 && site.has_corrected_clock().await {
+                        column.client.log_in(&column.name).await;
+                        (response, is_right) = column.attempt(route, expected).await;
+                    }
                     let class = format!("{:?} {expected:?}", column.way);
                     let request = format!("{} {}", route.method, route.path);
                     tally.borrow_mut().add(class, &request, &column.name, &response, is_right);
