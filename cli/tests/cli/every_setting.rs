@@ -63,7 +63,10 @@ fn real_vm_without_a_seed_keeps_its_settings_and_is_adopted_as_it_booted() {
     let home = site.disk("web").parent().unwrap().to_owned();
     let aside = home.parent().unwrap().with_file_name("aside");
     assert!(std::process::Command::new("cp").arg("-a").args([&home, &aside]).status().unwrap().success());
-    delete(site, "web", " --purge");
+    // The trash does not list a pending `--purge`, which would also delete the files that return too early.
+    delete(site, "web", "");
+    until("the files are in the trash", || site.good("trash list -o json").contains("stored"));
+    site.good("trash empty");
     until("the deletion has ended", || !home.exists() && site.list("trash list").is_empty());
     fs::rename(&aside, &home).unwrap();
     until("the VM is an orphan", || site.list("orphan list").len() == 1);
