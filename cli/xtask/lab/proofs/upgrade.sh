@@ -1,5 +1,5 @@
 #!/bin/bash
-# The package of 0.5.0 upgrades to an archive of this tree under a running guest, and reaches cluster version 9. Both releases
+# The package of 0.5.0 upgrades to an archive of this tree under a running guest, and reaches cluster version 10. Both releases
 # refuse an archive with empty firmware. A later package takes over, and VMs start after a cold boot.
 #
 # Give it three files with `--file`: holm_0.5.0….deb, the later holm_….deb, and archives.tar from sign.sh.
@@ -105,7 +105,7 @@ if [ ! -e /root/rebooted ]; then
     until_so 90 "the daemon's own test guest has booted" jq -e '.failure == null' /var/lib/holm/test-guest.json
     release=$(readlink -e /opt/holm/good) || fail "no release is permanent"
     same "program after the upgrade" "$(program)" "$release/holmd"
-    same "cluster version" "$(status .version)" 9
+    same "cluster version" "$(status .version)" 10
     same "VMM after the upgrade" "$(vmm first)" "$first"
     has_screen_rom "$release"
     start_vm second

@@ -16,9 +16,10 @@
 //! | 7 | 8 | the record of each root disk, the trash, and the comparison of records with files |
 //! | 8 | 9 | the grace period of backups, and retention for each disk |
 //! | 9 | 10 | see [`Feature`] |
+//! | 10 | 11 | see [`Feature`] |
 
 /// The highest cluster version that this binary knows, and the version of new clusters that it creates.
-pub const CLUSTER_VERSION: u32 = 9;
+pub const CLUSTER_VERSION: u32 = 10;
 
 /// The highest rules by which apply judges. Every entry names its rules and is always judged by them, so that a replica
 /// that replays the log reaches the same state as a replica that restored a snapshot. A rule that refuses more than a
@@ -36,7 +37,8 @@ pub const CLUSTER_VERSION: u32 = 9;
 /// | 8 | Cluster version 7. |
 /// | 9 | Cluster version 8. A failed check of a repository expires no backup. |
 /// | 10 | Cluster version 9. |
-pub const RULES: u32 = 10;
+/// | 11 | Cluster version 10. |
+pub const RULES: u32 = 11;
 
 /// A change to the log or to apply since cluster version 9. Test for it with `State::supports`, or `Cx::supports` in apply.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -131,6 +133,7 @@ pub const fn rules_of(version: u32) -> u32 {
         6 => 7,
         7 => 8,
         8 => 9,
+        9 => 10,
         _ => RULES,
     }
 }
@@ -146,6 +149,7 @@ pub const fn version_of(rules: u32) -> u32 {
         7 => 6,
         8 => 7,
         9 => 8,
+        10 => 9,
         _ => CLUSTER_VERSION,
     }
 }
