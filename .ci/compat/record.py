@@ -15,8 +15,8 @@ from cluster import PASSPHRASE, Cluster, Failure, temporary
 # The routes below /v1 whose responses are recorded.
 ROUTES = """
     access access-tokens aggregates alert-policy alert-targets backups cells cluster flavors images keypairs networks
-    nodes openstack policy projects quotas rollouts scheduler security-groups server-groups sites snapshot-schedules
-    snapshots vms volumes
+    nodes openstack people policy projects quotas rollouts scheduler security-groups server-groups session-limits sites
+    snapshot-schedules snapshots vms volumes
 """.split()
 ARCHIVES = {
     releases.LATEST_CLUSTER: "n1 n2 n3 n4 config responses".split(),

@@ -33,6 +33,8 @@ if [ "$1" = stored ]; then
     else
         echo 'SKIPPED: stored trash: the trash of the latest release expires after a year'
     fi
+    holm access audit --actor hotline --vm kiosk -o json | jq -e 'length > 0'
+    holm access group list -o json | jq -e 'any(.name == "north")'
     holm site show annex
     holm rollout status
     timeout 60 sh -c 'until holm --in-cell berlin network show branch; do sleep 1; done'
@@ -55,3 +57,4 @@ holm backup repository set nas --location "$PWD/repository"
 holm backup restore app --name from-repository --off
 was_written after from-repository from-repository-files
 holm backup restore imported --name imported-again --off
+holm vm show imported-again -o json | jq -e '.screen and .readiness.path == "/ready"'
