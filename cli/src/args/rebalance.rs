@@ -13,7 +13,8 @@ pub struct Rebalance {
     #[arg(long, value_name = "N", default_value_t = 10)]
     #[arg(value_parser = super::value::between(1, 100_u32))]
     pub max_moves: u32,
-    /// Move VMs only if all moves together gain at least this many percentage points.
+    /// Move VMs only if all moves together gain at least this many percentage points. A move that discards a root disk
+    /// must gain that much by itself.
     #[arg(long, value_name = "POINTS", default_value = "1", value_parser = decimal)]
     pub min_gain: f64,
     /// Migrate VMs with their disks: running VMs live, and stopped VMs cold. Pinned VMs can then move too. With

@@ -173,7 +173,7 @@ async fn rebalance_asks_an_older_cluster_for_the_move_that_needed_freed_capacity
 }
 
 #[test]
-fn partly_started_rebalance_prints_the_command_that_completes_it() {
+fn rebalance_never_advises_a_lower_threshold_for_discarding_disks() {
     let Some(site) = Site::new() else { return };
     good(&site, "group create apart --policy soft-anti-affinity");
     good(&site, "node cordon n2");
@@ -183,6 +183,25 @@ fn partly_started_rebalance_prints_the_command_that_completes_it() {
         good(&site, &format!("vm stop {name} --force"));
     }
     good(&site, "node uncordon n2");
-    let advice = stderr(&holm(&site, "cluster rebalance --apply --max-moves 2 --min-gain 0.02"));
-    assert!(advice.contains("`holm cluster rebalance --apply --max-moves 1 --min-gain 0.01`"), "{advice}");
+    let begun = holm(&site, "cluster rebalance --apply --max-moves 2 --min-gain 0.02");
+    let printed = String::from_utf8_lossy(&begun.stdout).into_owned() + &stderr(&begun);
+    assert!(printed.contains("1 of 2 moves started") && !printed.contains("--min-gain"), "{printed}");
+}
+
+#[test]
+fn move_that_discards_a_disk_must_reach_the_threshold_alone() {
+    let Some(site) = Site::new() else { return };
+    good(&site, "node cordon n2");
+    for name in ["a", "b", "c", "d", "e", "f"] {
+        good(&site, &format!("vm create {name} --image debian --memory 256M --disk 1G --disk-loss recreate"));
+        good(&site, &format!("vm stop {name} --force"));
+    }
+    good(&site, "node uncordon n2");
+    let moves = |options: &str| {
+        let plan = good(&site, &format!("cluster rebalance {options} -o json"));
+        serde_json::from_str::<serde_json::Value>(&plan).unwrap()["moves"].as_array().unwrap().clone()
+    };
+    let threshold = 1.5 * moves("--min-gain 0.01")[0]["gain"].as_f64().unwrap();
+    assert!(moves(&format!("--min-gain {threshold:.2} --migrate")).len() > 1);
+    assert_eq!(moves(&format!("--min-gain {threshold:.2} --apply")).len(), 0);
 }

@@ -77,7 +77,8 @@ pub struct StartRebalance {
     /// Maximum number of moves, from 1 to 100. The default is 10.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub max_moves: Option<u32>,
-    /// Minimum gain of all moves together, in percentage points. The default is 1.
+    /// Minimum gain of all moves together, in percentage points. A move that discards a root disk must reach it by itself.
+    /// The default is 1.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub min_gain: Option<f64>,
     /// Migrate the VMs with their disks: running VMs live, and stopped VMs cold. Pinned VMs can then move too.
@@ -100,7 +101,8 @@ pub struct RebalanceQuery {
     /// Maximum number of moves, from 1 to 100. The default is 10.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub max_moves: Option<u32>,
-    /// Minimum gain of all moves together, in percentage points. The default is 1.
+    /// Minimum gain of all moves together, in percentage points. A move that discards a root disk must reach it by itself.
+    /// The default is 1.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub min_gain: Option<f64>,
     /// Plan migrations, which keep guests running and move their disks.

@@ -9,7 +9,8 @@
 //!
 //! Greedy: the move that gains most, then the next on the picture it leaves; each VM once. Every move gains something,
 //! so a plan ends, and no later plan undoes it. The threshold applies to the whole plan, because each of many small VMs
-//! gains little. VMs that are on their way by an earlier plan count where they go.
+//! gains little. Only a move that discards a disk must reach it alone.
+//! VMs that are on their way by an earlier plan count where they go.
 
 mod balance;
 mod due;

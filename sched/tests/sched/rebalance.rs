@@ -161,6 +161,22 @@ fn groups_stay_apart_and_the_bounds_hold() {
 }
 
 #[test]
+fn only_moves_that_keep_their_disks_add_up_to_the_threshold() {
+    let mut cluster = by_cpu(1000);
+    (0..4).for_each(|_| _ = on(&mut cluster, 1, Size { disk_gib: 1, ..ONE }, failover));
+    let policy = Policy::of(&cluster.state.scheduler);
+    let moves = |cluster: &Cluster, min_gain| {
+        rebalance(&cluster.state, &policy, Bounds { max_moves: 10, min_gain }).moves
+    };
+    let largest = |cluster: &Cluster| moves(cluster, 1).iter().map(|it| it.gain).max().unwrap();
+    assert_eq!(moves(&cluster, largest(&cluster) + 1), []);
+
+    let diskless: Vec<VmId> = (0..2).map(|_| on(&mut cluster, 1, ONE, failover)).collect();
+    let moved: Vec<VmId> = moves(&cluster, largest(&cluster) + 1).iter().map(|it| it.vm).collect();
+    assert_eq!(moved, diskless);
+}
+
+#[test]
 fn node_that_takes_no_vms_loses_only_its_excess() {
     let mut cluster = by_cpu(1000);
     (0..6).for_each(|_| _ = on(&mut cluster, 1, ONE, failover));

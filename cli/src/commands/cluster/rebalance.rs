@@ -31,11 +31,11 @@ pub async fn run(cx: &Context, typed: &rebalance::Rebalance) -> Result<(), Error
 /// The threshold applies to a whole plan, so its remaining moves may not reach it by themselves.
 fn continuation(typed: &rebalance::Rebalance, begun: &Rebalance) -> Option<String> {
     let left = begun.planned.saturating_sub(begun.moves.len() as u64);
-    let migrate = if typed.migrate { " --migrate" } else { "" };
-    (left > 0 && !begun.moves.is_empty()).then(|| {
+    // Without --migrate, a lower threshold would discard disks that this plan has spared.
+    (typed.migrate && left > 0 && !begun.moves.is_empty()).then(|| {
         format!(
             "the rest of this plan may gain less than --min-gain. To complete it, run `holm cluster rebalance \
-             --apply{migrate} --max-moves {left} --min-gain 0.01`"
+             --apply --migrate --max-moves {left} --min-gain 0.01`"
         )
     })
 }

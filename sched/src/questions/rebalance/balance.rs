@@ -132,17 +132,17 @@ impl<'a> LoadModel<'a> {
         if mean < 0 { -root } else { root }
     }
 
-    /// The move that gains most: which of `vms`, to which host, how much.
-    pub fn best(&self, vms: &[&Vm]) -> Option<(usize, usize, u64)> {
+    /// The move that gains most: which of `vms`, to which host, how much. It must gain the `least` of its VM.
+    pub fn best(&self, vms: &[&Vm], least: &dyn Fn(&Vm) -> u64) -> Option<(usize, usize, u64)> {
         let now = self.imbalance();
         let mut best: Option<(usize, usize, u64)> = None;
         for (at, vm) in vms.iter().enumerate() {
             let Some(claim) = &vm.claim else { continue };
             let Some(from) = self.place_of(claim.node) else { continue };
-            let (mut asked, moved) = (None, self.moved_with(vm, claim));
+            let (mut asked, moved, least) = (None, self.moved_with(vm, claim), least(vm));
             for to in (0..self.hosts.len()).filter(|to| *to != from && self.takes[*to]) {
                 let gain = u64::try_from(now - self.after(&moved, Some(from), to)).unwrap_or(0);
-                if gain == 0 || best.is_some_and(|(.., most)| gain <= most) {
+                if gain < least || best.is_some_and(|(.., most)| gain <= most) {
                     continue;
                 }
                 let request = asked.get_or_insert_with(|| self.request(vm));

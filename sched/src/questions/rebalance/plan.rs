@@ -17,7 +17,7 @@ use crate::rules::policy::Policy;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Bounds {
     pub max_moves: usize,
-    /// The least that all moves together must gain, in millionths.
+    /// The least that all moves together must gain, in millionths. A move that discards a disk must gain it by itself.
     pub min_gain: u64,
 }
 
@@ -99,9 +99,11 @@ pub fn rebalance_by(state: &State, policy: &Policy, bounds: Bounds, method: Meth
     let (min_gain, mut gained) = (bounds.min_gain.max(1), 0);
     // Once the plan has reached its threshold, a move must be worth the disturbance of its guest.
     let worthwhile = min_gain.div_ceil(10);
+    let least = |vm: &Vm, usual: u64| if discards_disk(vm, method) { min_gain } else { usual };
     let mut staying = movable.clone();
     while plan.moves.len() < bounds.max_moves {
-        let best = picture.best(&staying).filter(|(.., gain)| gained < min_gain || *gain >= worthwhile);
+        let usual = if gained < min_gain { 1 } else { worthwhile };
+        let best = picture.best(&staying, &|vm| least(vm, usual));
         let Some((at, to, gain)) = best else { break };
         let (vm, to) = (staying.remove(at), picture.hosts[to].id());
         let Some(from) = vm.claim.as_ref().map(|claim| claim.node) else { break };
@@ -112,9 +114,15 @@ pub fn rebalance_by(state: &State, policy: &Policy, bounds: Bounds, method: Meth
     if gained < min_gain {
         (plan.moves, picture, staying) = (Vec::new(), unchanged(), movable);
     }
-    plan.fixed.extend(staying.into_iter().filter_map(|vm| unmovable(vm, &picture.refusal(vm, worthwhile)?)));
+    let refused = |vm| unmovable(vm, &picture.refusal(vm, least(vm, worthwhile))?);
+    plan.fixed.extend(staying.into_iter().filter_map(refused));
     plan.after = picture.imbalance();
     plan
+}
+
+/// A VM that has never started counts too, because it can start before it leaves.
+fn discards_disk(vm: &Vm, method: Method) -> bool {
+    method == Method::Recreate && vm.spec.size.disk_gib > 0 && !vm.keeps_disks()
 }
 
 fn unmovable(vm: &Vm, why: &Message) -> Option<UnmovableVm> {
