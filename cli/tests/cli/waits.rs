@@ -4,6 +4,7 @@ use std::process::Stdio;
 
 use nix::sys::signal::{Signal, kill};
 
+use crate::cluster::Cluster;
 use crate::lost_disks::{run, until};
 use crate::program::{code, stderr};
 use crate::vm_backup::Site;
@@ -18,6 +19,55 @@ fn resize_of_a_vm_without_its_disk_fails() {
     site.dev.bad(&["vm", "start", "web"]);
     let refusal = site.dev.bad(&["vm", "resize", "web", "--memory", "192M"]);
     assert!(refusal.contains("The change is recorded, but") && refusal.contains("is missing"), "{refusal}");
+}
+
+/// A VM in ERROR, whose volumes `one` and `two` have lost their files.
+fn without_volumes() -> Option<Cluster> {
+    let site = Cluster::up(1)?;
+    for line in ["image import @/v1.raw", "volume create one --size 1G", "volume create two --size 1G"] {
+        site.good(line);
+    }
+    site.good("vm create db --image v1 --memory 64M --disk 1G --volume one --volume two");
+    site.good("vm stop db --force");
+    let volumes = site.data_dir(&site.json("vm show db")["node"]).join("vms/volumes");
+    for name in ["one", "two"] {
+        let id = site.json(&format!("volume show {name}"))["id"].as_str().unwrap().to_owned();
+        std::fs::remove_file(volumes.join(id + ".img")).unwrap();
+    }
+    site.bad("vm start db", &["is missing"]);
+    Some(site)
+}
+
+#[test]
+fn detach_of_a_missing_volume_succeeds() {
+    let Some(site) = without_volumes() else { return };
+    for name in ["one", "two"] {
+        let warnings = site.warnings(&format!("vm detach db {name}"));
+        assert!(warnings.contains("is in ERROR") && !warnings.contains("detach"), "{warnings}");
+    }
+    site.good("vm start db");
+}
+
+#[test]
+fn resize_is_not_failed_by_a_missing_volume() {
+    let Some(site) = without_volumes() else { return };
+    site.good("vm resize db --memory 128M");
+    assert_eq!(site.json("vm show db")["flavor"]["memory_mib"], 128);
+}
+
+#[test]
+fn failed_start_names_the_next_attempt() {
+    let Some(site) = Cluster::up(1) else { return };
+    site.good("image import @/v1.raw");
+    site.good("vm create db --image v1 --memory 64M --disk 1G");
+    site.good("vm stop db --force");
+    // The VM's disk cannot be opened.
+    let disk = site.disk("db");
+    std::fs::remove_file(&disk).unwrap();
+    std::fs::create_dir(&disk).unwrap();
+    site.bad("vm start db", &["Holm will try again", "holm vm stop db"]);
+    site.good("vm stop db");
+    assert_eq!(site.json("vm show db")["starts_again"], serde_json::Value::Null);
 }
 
 #[test]

@@ -104,8 +104,15 @@ pub fn of_vm(vm: &Vm, goal: VmGoal) -> Option<WaitStatus> {
     })
 }
 
+/// The sentences for a VM whose start has failed, if Holm will try again.
+pub fn retry_notice(vm: &Vm) -> Option<String> {
+    (vm.status == VmStatus::Error && vm.starts_again && vm.recovery.next_restart_at.is_some()).then(|| {
+        format!("Holm will try again to start the VM. To keep it off, run `holm vm stop {}`", typed_name(vm))
+    })
+}
+
 /// The name of `vm` in a command.
-fn typed_name(vm: &Vm) -> String {
+pub fn typed_name(vm: &Vm) -> String {
     match vm.project.as_str() {
         "default" => vm.full_name(),
         project => format!("{} --project {project}", vm.full_name()),

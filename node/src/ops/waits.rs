@@ -16,6 +16,7 @@ use holm_api::{Code, OperationState};
 use holm_model::workflow::{Ending, MovedVm, Task};
 use holm_model::{Epoch, NodeId, Outcome, Revision, SnapshotId, State, VmId, VolumeId, workflows};
 use holm_sched::drain_outlook::is_done;
+use holm_wording::Worded;
 use serde::{Deserialize, Serialize};
 
 pub use self::pushes::Push;
@@ -98,7 +99,17 @@ pub async fn check(
                 "superseded",
                 "A later request replaced this change",
             ),
-            _ => Box::pin(vms::current(app, state, id, show(state, project, id), setting.goal())).await,
+            vm => {
+                let status =
+                    Box::pin(vms::current(app, state, id, show(state, project, id), setting.goal())).await;
+                match vm.and_then(|vm| setting.missing_disk(state, vm)) {
+                    Some(missing) if status.state == OperationState::Succeeded => WaitStatus::failed(
+                        "failed",
+                        format!("The change is recorded, but {}", missing.worded()),
+                    ),
+                    _ => status,
+                }
+            }
         }),
         Goal::Batch => batch(state, project, show, revision),
         Goal::SnapshotGone(id) => Some(records::snapshot_gone(state, project, id)),

@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use holm_api::Vm;
+use holm_api::wait::{retry_notice, typed_name};
+use holm_api::{Vm, VmStatus};
 
 use super::wait::{Goal, follow};
 use crate::args::Format;
@@ -29,6 +30,12 @@ pub async fn wait(cx: &Context, vm: Vm, ticket: Ticket, limit: Option<Duration>)
 /// # Errors
 /// When stdout cannot be written.
 pub fn done(cx: &Context, vm: &Vm, sentence: &str) -> Result<(), Error> {
+    if vm.status == VmStatus::Error && vm.node.is_some() {
+        let name = vm.full_name();
+        let next = retry_notice(vm)
+            .unwrap_or_else(|| format!("To start it, run `holm vm start {}`", typed_name(vm)));
+        output::warn(&[format!("VM {name} is in ERROR, so the change applies from its next start. {next}")]);
+    }
     let Some(notice) = notice(vm) else { return cx.output.done(vm, sentence) };
     if cx.output.format != Format::Table
         && vm.pending.as_ref().is_some_and(|pending| pending.obstacle.is_some())

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use holm_api::operation::WaitStatus;
 pub use holm_api::wait::VmGoal as Goal;
-use holm_api::wait::{of_vm, step};
+use holm_api::wait::{of_vm, retry_notice, step};
 use holm_api::{OperationState, Vm, VmStatus};
 
 use crate::client::Ticket;
@@ -125,7 +125,8 @@ fn cause(vm: &Vm, goal: Goal, verdict: &WaitStatus) -> String {
         (VmStatus::Active | VmStatus::Paused, _) if goal == Goal::Off => "was started again".to_owned(),
         (VmStatus::Error | VmStatus::Shutoff | VmStatus::Paused, _) if is_about_status => {
             let fault = vm.fault.as_ref().map(|fault| format!(": {}", fault.message)).unwrap_or_default();
-            format!("is {}{fault}", vm.status)
+            let retry = retry_notice(vm).map(|notice| format!(". {notice}")).unwrap_or_default();
+            format!("is {}{fault}{retry}", vm.status)
         }
         _ => format!("did not reach the requested state. {}", verdict.message()),
     }

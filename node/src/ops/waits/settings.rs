@@ -3,7 +3,7 @@
 use holm_api::wait::{System, VmGoal};
 use holm_model::screen::Drive;
 use holm_model::vm::Vm;
-use holm_model::{ImageId, NetworkId, Revision, State, VolumeId};
+use holm_model::{ImageId, Message, NetworkId, Revision, State, VolumeId, disk_faults};
 use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -37,6 +37,16 @@ impl Setting {
             Self::Size { .. } | Self::Volume { .. } | Self::Interface { .. } => VmGoal::Reconfigured,
             Self::Rescue(_) => VmGoal::Booted(System::Rescue),
             Self::Cd { drive, .. } => VmGoal::Cd(drive.number()),
+        }
+    }
+
+    /// The missing disk that this setting concerns. Other faults of the VM do not fail the request.
+    pub fn missing_disk(self, state: &State, vm: &Vm) -> Option<Message> {
+        match self {
+            // The token does not show whether the root disk grows.
+            Self::Size { .. } => vm.root.is_missing.then(|| disk_faults::root_missing(state, vm)),
+            Self::Volume { id, is_attached: true } => disk_faults::missing_volume_with_id(state, vm, id),
+            Self::Volume { .. } | Self::Interface { .. } | Self::Rescue(_) | Self::Cd { .. } => None,
         }
     }
 

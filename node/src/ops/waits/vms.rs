@@ -6,9 +6,7 @@ use holm_api::OperationState;
 use holm_api::operation::WaitStatus;
 use holm_api::wait::{self, System, VmGoal, step};
 use holm_api::{Vm, VmStatus};
-use holm_model::disk_faults::missing_disk;
 use holm_model::{State, VmId, VolumeId};
-use holm_wording::Worded;
 
 use crate::app::Shared;
 use crate::cells::client::CellClient;
@@ -29,15 +27,15 @@ struct Facts {
     wants_pause: bool,
     lacks_node: bool,
     failed_change: Option<String>,
-    missing_disk: Option<String>,
+    retry: Option<String>,
 }
 
 /// The top's record of a cell's VM can be older than the request, so this reads the VM from its cell.
 pub async fn current(app: &Shared, state: &State, id: VmId, shown: Option<Vm>, goal: VmGoal) -> WaitStatus {
-    let Some(shown) = shown else { return compare(state, id, None, goal) };
+    let Some(shown) = shown else { return compare(id, None, goal) };
     let in_cell = state.cells.vms().get(&id).filter(|vm| vm.is_built() && goal != VmGoal::Gone);
     let Some(cell) = in_cell.and_then(|vm| vm.cell) else {
-        let mut status = compare(state, id, Some(&shown), goal);
+        let mut status = compare(id, Some(&shown), goal);
         if let Some(progress) = status.progress.as_mut().filter(|it| it.step == step::FILLING_COPY)
             && let Some(resync) = shown.replication.and_then(|it| it.operation)
             && let Some(copied) = operations::show(&app.raft, state, resync).await.and_then(|it| it.progress)
@@ -49,7 +47,6 @@ pub async fn current(app: &Shared, state: &State, id: VmId, shown: Option<Vm>, g
     let (client, path) = (CellClient::new(app, cell), format!("/v1/vms/{id}"));
     match tokio::time::timeout(CELL_TIMEOUT, client.find::<Vm>(&path)).await {
         Ok(Ok(Some(vm))) => compare(
-            state,
             id,
             Some(&Vm { cell: shown.cell, name_with_cell: shown.name_with_cell, cell_up: Some(true), ..vm }),
             goal,
@@ -69,7 +66,7 @@ pub fn all_built(
 ) -> WaitStatus {
     let each: Vec<_> = created
         .iter()
-        .map(|id| compare(state, *id, show(state, project, *id).as_ref(), VmGoal::Protected))
+        .map(|id| compare(*id, show(state, project, *id).as_ref(), VmGoal::Protected))
         .collect();
     let first = |wanted: OperationState| each.iter().find(|it| it.state == wanted).cloned();
     first(OperationState::Running).or_else(|| first(OperationState::Failed)).unwrap_or_else(
@@ -92,11 +89,11 @@ pub fn obstacle_of_user(
 ) -> Option<WaitStatus> {
     let id = state.users_of_volume(volume).next()?.id;
     let vm = show(state, project, id).filter(|vm| vm.pending.is_some() && vm.status != VmStatus::Deleting)?;
-    Some(compare(state, id, Some(&vm), VmGoal::Reconfigured))
+    Some(compare(id, Some(&vm), VmGoal::Reconfigured))
         .filter(|it| it.state == OperationState::Failed || it.step() == step::NEEDS_RESTART)
 }
 
-fn compare(state: &State, id: VmId, vm: Option<&Vm>, goal: VmGoal) -> WaitStatus {
+fn compare(id: VmId, vm: Option<&Vm>, goal: VmGoal) -> WaitStatus {
     let Some(vm) = vm else { return judge(id, &Facts::default(), goal) };
     wait::of_vm(vm, goal).unwrap_or_else(|| {
         let facts = Facts {
@@ -109,7 +106,7 @@ fn compare(state: &State, id: VmId, vm: Option<&Vm>, goal: VmGoal) -> WaitStatus
                 VmGoal::Cd(drive) => vm.pending_cd(drive).and_then(|change| change.failure.clone()),
                 _ => vm.pending.as_ref().and_then(|change| change.reason.clone()),
             },
-            missing_disk: state.vms.get(&id).and_then(|own| missing_disk(state, own)).map(|it| it.worded()),
+            retry: wait::retry_notice(vm),
         };
         judge(id, &facts, goal)
     })
@@ -137,13 +134,11 @@ fn judge(id: VmId, vm: &Facts, goal: VmGoal) -> WaitStatus {
             let reason = vm.failed_change.as_deref().unwrap_or_default();
             failed(format!("The VM could not be changed: {reason}. Its node keeps trying"))
         }
-        (VmGoal::Reconfigured, _) if vm.missing_disk.is_some() => {
-            failed(format!("The change is recorded, but {}", vm.missing_disk.as_deref().unwrap_or_default()))
-        }
         // A VM that fits no node is in ERROR, and a change is the remedy.
         (VmGoal::Reconfigured | VmGoal::Cd(_), _) if vm.lacks_node => WaitStatus::recorded(),
+        // The fault is not that of this request, which may be its remedy.
         (VmGoal::Reconfigured | VmGoal::Cd(_), VmStatus::Error) => {
-            failed(format!("The change is recorded, but the VM is {status}{fault}"))
+            WaitStatus::succeeded(format!("The change applies from the next start. The VM is {status}"))
         }
         // A full disk also pauses a guest.
         (VmGoal::Paused, VmStatus::Paused) if vm.wants_pause => WaitStatus::succeeded("The VM is PAUSED"),
@@ -164,7 +159,10 @@ fn judge(id: VmId, vm: &Facts, goal: VmGoal) -> WaitStatus {
             VmGoal::Settled | VmGoal::Reconfigured | VmGoal::Reported | VmGoal::Protected,
             VmStatus::Active | VmStatus::Paused | VmStatus::Shutoff,
         ) => WaitStatus::succeeded(format!("The VM is {status}")),
-        _ => failed(format!("The VM is {status}{fault}")),
+        _ => {
+            let retry = vm.retry.as_ref().map(|notice| format!(". {notice}")).unwrap_or_default();
+            failed(format!("The VM is {status}{fault}{retry}"))
+        }
     }
 }
 
@@ -185,16 +183,6 @@ mod tests {
             let facts = Facts { status: Some(VmStatus::Active), failed_change: failure, ..Facts::default() };
             assert_eq!(judge(VmId::default(), &facts, VmGoal::Cd(2)).state.as_str(), expected);
         }
-    }
-
-    #[test]
-    fn change_of_a_vm_without_its_disk_is_no_success() {
-        let facts = Facts {
-            status: Some(VmStatus::Shutoff),
-            missing_disk: Some("its disk is missing".into()),
-            ..Facts::default()
-        };
-        assert_eq!(judge(VmId::default(), &facts, VmGoal::Reconfigured).state.as_str(), "failed");
     }
 
     #[test]
@@ -219,6 +207,7 @@ mod tests {
             (VmGoal::Running, Some(VmStatus::Active), "succeeded"),
             (VmGoal::Running, Some(VmStatus::Shutoff), "failed"),
             (VmGoal::Settled, Some(VmStatus::Error), "failed"),
+            (VmGoal::Reconfigured, Some(VmStatus::Error), "succeeded"),
             (VmGoal::Off, None, "failed"),
             (VmGoal::Paused, Some(VmStatus::Paused), "failed"),
             (VmGoal::Gone, None, "succeeded"),

@@ -81,7 +81,17 @@ pub fn shown_fault(state: &State, vm: &Vm) -> Option<Fault> {
 }
 
 fn missing_volume(state: &State, vm: &Vm) -> Option<Message> {
-    let (volume, disk) = state.local_volumes_of(vm).find(|(volume, _)| is_missing(volume))?;
+    describe_missing_volume(state, vm, &|_| true)
+}
+
+/// Describes the volume `id` of `vm`, if its node has reported it as missing.
+pub fn missing_volume_with_id(state: &State, vm: &Vm, id: VolumeId) -> Option<Message> {
+    describe_missing_volume(state, vm, &|volume| volume.id == id)
+}
+
+fn describe_missing_volume(state: &State, vm: &Vm, counts: &dyn Fn(&Volume) -> bool) -> Option<Message> {
+    let (volume, disk) =
+        state.local_volumes_of(vm).find(|(volume, _)| is_missing(volume) && counts(volume))?;
     (state.has_trash() && !vm.mirrors(disk.id)).then(|| volume_missing(state, volume, disk))
 }
 
