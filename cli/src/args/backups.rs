@@ -51,6 +51,16 @@ pub enum Verb {
         /// The id of the backup, from `holm backup list --deleted`.
         backup: String,
     },
+    /// Let a VM succeed a deleted VM, whose backups then count as its own.
+    ///
+    /// Use this if you have replaced a VM by hand. Its backups then expire as usual, except for the last one of each disk.
+    Inherit {
+        /// The id of a backup of the deleted VM.
+        backup: String,
+        /// The VM that has replaced it.
+        #[arg(long, value_name = "VM")]
+        vm: String,
+    },
     /// Read the cluster state from a repository, after the loss of all nodes. This needs no cluster.
     Recover(Recover),
 }

@@ -79,6 +79,7 @@ const REQUESTS: &[(&str, &str, &str)] = &[
     ("vm copies keep", "post /v1/vms/{}/copies/keep", ""),
     ("vm create", "post /v1/vms", "default_ssh_keys restore"),
     ("vm delete", "delete /v1/vms/{}", ""),
+    ("backup inherit", "post /v1/backups/{}/inherit", ""),
     ("backup schedule set", "patch /v1/backup-schedules/{}", ""),
     ("vm detach", "post /v1/vms/{}/detach", ""),
     ("vm evacuate", "post /v1/vms/{}/evacuate", ""),

@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use futures::FutureExt;
 use holm_api::backups::{
-    Backup, BackupListQuery, BackupStatus, CheckRepository, CreateBackup, DeleteBackupQuery,
+    Backup, BackupListQuery, BackupStatus, CheckRepository, CreateBackup, DeleteBackupQuery, InheritBackups,
 };
 use holm_api::{Deleted, Operation};
 use hyper::Method;
@@ -76,6 +76,11 @@ pub async fn run(cx: &Context, verb: Verb) -> Result<(), Error> {
                 it.damage.as_ref().map(|damage| format!("the backup is damaged: {damage}")).as_slice(),
             );
             cx.output.done(&it, &format!("backup {} is back, and stays until you delete it", it.short_id()))
+        }
+        Verb::Inherit { backup, vm } => {
+            let (target, body) = (path::of("backups", &backup, "/inherit")?, InheritBackups { vm });
+            let it: Backup = cx.client.write(Method::POST, &target, &body, "holm backup list").await?;
+            cx.output.done(&it, &format!("VM {} continues the history of backup {}", body.vm, it.short_id()))
         }
         Verb::Recover(_) => unreachable!("handled without a cluster"),
     }

@@ -17,6 +17,7 @@ mod sheets;
 mod site_loss;
 mod space;
 mod stores;
+mod succession;
 mod unattended;
 mod way_back;
 

@@ -120,6 +120,15 @@ pub const TEXTS: &[(&str, &str)] = &[
     ("alert_backups_not_failing", "the backups of VM {vm} are no longer failing"),
     ("alert_drills_not_failing", "the drills of VM {vm} are no longer failing"),
     (
+        "succession_foreign",
+        "backup {backup} is not of a VM that this cluster had in project {project}. Choose a backup from `holm backup \
+         list --project {project}`",
+    ),
+    (
+        "succession_taken",
+        "backup {backup} belongs to VM {vm}. A VM can inherit only the backups of a deleted VM without another successor",
+    ),
+    (
         "lost_vm_empty",
         "VM {vm} has lost its disks, and awaits its restore. {advice}. To give the data up instead, run \
          `holm vm accept-loss {vm}`",

@@ -162,6 +162,14 @@ pub struct CreateBackup {
     pub max_pause_s: Option<u32>,
 }
 
+/// Body of `POST /v1/backups/{backup}/inherit`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct InheritBackups {
+    /// Name or id of the VM that has replaced the VM of the backup.
+    pub vm: String,
+}
+
 /// Query of `DELETE /v1/backups/{backup}`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, IntoParams)]
 #[serde(deny_unknown_fields, default)]

@@ -12,11 +12,12 @@ use holm_api::Code;
 use holm_api::site::{Action, label};
 use holm_model::command::{SiteChange, SiteReport};
 use holm_model::site::{IDS_VERSION, Owned, Progress, Stage, Watched};
+use holm_model::version::Feature;
 use holm_model::vm::WantPower;
 use holm_model::{Revision, State};
 use holm_site_file::{Plan, Site, Step, VmStep, Work};
 
-use super::account::Account;
+use super::account::{Account, creates_vm};
 use super::failure;
 use super::handle::{Handle, is_transient, overtaken};
 use super::progress::Application;
@@ -149,6 +150,7 @@ impl Application<'_> {
                     format!("changing {} (step {} of {})", label(&step.record), at + 1, plan.steps.len()),
                 )
                 .await?;
+                self.record_replacement(step, &plan).await?;
                 match Box::pin(self.make_journaled(step, &canonical, &plan)).await {
                     Ok(()) => self.account.made.push(step.clone()),
                     Err(failure) if is_transient(&failure) => return Err(failure),
@@ -157,6 +159,19 @@ impl Application<'_> {
                     Err(cause) => return Err(failure::of_step(step, cause)),
                 }
             }
+        }
+    }
+
+    /// Records the approval before the deletion, so that it outlasts an interruption of the replacement.
+    async fn record_replacement(&self, step: &Step, plan: &Plan) -> Result<()> {
+        let state = self.state();
+        let is_replaced = matches!(step.work, Work::Vm(VmStep::Delete))
+            && plan.steps.iter().any(|other| other.record == step.record && creates_vm(other));
+        match state.find_vm(self.site.project.name(), step.name()) {
+            Some(vm) if is_replaced && state.supports(Feature::Successions) => {
+                self.report(SiteReport::Replacing { key: step.record.clone(), vm: vm.id }).await
+            }
+            _ => Ok(()),
         }
     }
 

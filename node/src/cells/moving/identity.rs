@@ -52,7 +52,13 @@ impl Arrival<'_> {
     }
 
     fn has_booted(&self) -> bool {
-        self.record.run > 0 || self.record.origin.is_some()
+        // A VM that has only replaced another has an origin too. One that has moved is its own predecessor.
+        let has_used_disk = |it: &Origin| {
+            it.instance_id.is_some()
+                || it.skips_user_data
+                || it.predecessors.iter().any(|it| it.vm == self.record.id)
+        };
+        self.record.run > 0 || self.record.origin.as_ref().is_some_and(has_used_disk)
     }
 
     /// Whether the guest may have stored a network configuration that does not fit `copy`.

@@ -7,6 +7,7 @@ use axum::extract::State;
 use axum::http::StatusCode;
 use holm_api::backups::{
     Backup, BackupChoice, BackupChoiceQuery, BackupListQuery, BackupStatus, CreateBackup, DeleteBackupQuery,
+    InheritBackups,
 };
 use holm_api::{Consistency, Deleted, List, Operation, ProjectListQuery, ReadQuery};
 use holm_macros::documented;
@@ -30,6 +31,7 @@ pub fn routes() -> Vec<Route> {
         route!(choose_backup, Reader, Project),
         route!(delete_backup, Administrator, Cluster),
         route!(undelete_backup, Administrator, Cluster),
+        route!(inherit_backups, Operator, Project),
         route!(drill_backup, Operator, Project),
         route!(list_status, Reader, Project),
     ]
@@ -111,6 +113,25 @@ async fn undelete_backup(
     change: Change<NoBody>,
 ) -> Result<Answer<Backup>> {
     let accepted = catalog::undelete(&app, &change.intent, &name).await?;
+    let state = &accepted.published.state;
+    let backup = render::backup(state, catalog::find(state, &change.intent.project, &name)?);
+    Ok(Answer::accepted(StatusCode::OK, &accepted, backup))
+}
+
+/// Let a VM succeed the deleted VM of a backup.
+///
+/// The backups of the deleted VM then count as backups of its successor, and expire with them. The last one of each disk
+/// stays. Needs cluster version 10.
+#[documented(post, path = "/v1/backups/{backup}/inherit", tag = "backups",
+    params(("backup" = String, Path, description = "Id or its first digits, optionally after `REPOSITORY:`"), WriteHeaders),
+    request_body = InheritBackups,
+    responses((status = 200, body = Backup)))]
+async fn inherit_backups(
+    State(app): State<Shared>,
+    name: Named,
+    change: Change<InheritBackups>,
+) -> Result<Answer<Backup>> {
+    let accepted = catalog::inherit(&app, &change.intent, &name, &change.body).await?;
     let state = &accepted.published.state;
     let backup = render::backup(state, catalog::find(state, &change.intent.project, &name)?);
     Ok(Answer::accepted(StatusCode::OK, &accepted, backup))

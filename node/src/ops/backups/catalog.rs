@@ -1,7 +1,7 @@
 //! Finds, makes, deletes and drills single backups. A caller that is limited to a project sees only the backups of its VMs.
 
 use holm_api::Code;
-use holm_api::backups::{BackupListQuery, CreateBackup};
+use holm_api::backups::{BackupListQuery, CreateBackup, InheritBackups};
 use holm_model::access::AccessRole;
 use holm_model::backup::{Backup, SavedVm};
 use holm_model::backups::lineage;
@@ -196,6 +196,18 @@ pub async fn undelete(app: &App, intent: &Intent, reference: &str) -> Result<Acc
             ),
         })?;
         Ok(command(BackupChange::Undelete { repository: backup.repository, backup: backup.id }))
+    })
+    .await
+}
+
+/// Lets a VM succeed the deleted VM of a backup.
+pub async fn inherit(app: &App, intent: &Intent, reference: &str, body: &InheritBackups) -> Result<Accepted> {
+    intent.require(AccessRole::Operator)?;
+    intent.refuse_if_match()?;
+    perform(&app.raft, intent, Basis::Fresh, |state| {
+        let backup = find(state, &intent.project, reference)?;
+        let vm = intent.project.find_vm(state, &body.vm)?.id;
+        Ok(command(BackupChange::Inherit { vm, repository: backup.repository, backup: backup.id }))
     })
     .await
 }

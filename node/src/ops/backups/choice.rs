@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 
 use holm_api::Code;
 use holm_api::backups::{BackupChoiceQuery, BackupListQuery};
-use holm_model::backup::Backup;
-use holm_model::backups::{known_time, lineage, newest};
-use holm_model::disk_series::{in_backup, is_displaced, is_last_of_disk, of_disk};
+use holm_model::backup::{Backup, Retirement};
+use holm_model::backups::{known_time, lineage, newest, restored_from};
+use holm_model::disk_series::{in_backup, is_displaced, is_last_of_disk, of_disk, retirement};
 use holm_model::lost_disks::is_of_new_disk;
 use holm_model::vm::Vm;
 use holm_model::{State, codes};
@@ -44,6 +44,15 @@ pub fn choose<'a>(
         let mut hint = advice_to_replace(state, vm, other);
         if !own.is_empty() {
             hint = format!("{hint}. For the newer data instead, give the id of backup {}", dated(chosen));
+        }
+        if catalog::is_local(state, other) && !is_own(&other) {
+            hint = format!(
+                "{hint}. If VM {0} has replaced that VM on purpose, record this with `holm backup inherit {1} --vm {0} \
+                 --project {2}`",
+                vm.name,
+                other.short_id(),
+                vm.project
+            );
         }
         if query.replace_disk {
             let named: Vec<&Backup> = own.iter().copied().chain([other]).collect();
@@ -135,7 +144,22 @@ pub fn passed_over(state: &State, chosen: &Backup, backups: &[&Backup]) -> Vec<S
             warnings.push(last_of(other, what));
         }
     }
+    warnings.extend(before_rebuild(state, chosen, backups).map(|other| {
+        let last = last_of(other, "a disk that a rebuild has replaced");
+        format!("backup {} has the VM's new root disk, and {last}", chosen.short_id())
+    }));
     warnings
+}
+
+/// The newest backup with a root disk that a rebuild has replaced before `chosen` was made.
+fn before_rebuild<'a>(state: &State, chosen: &Backup, backups: &[&'a Backup]) -> Option<&'a Backup> {
+    let is_rebuilt = |it: &&Backup| {
+        matches!(retirement(state, it), Some(Retirement::Rebuilt { .. }))
+            && it.vm() == chosen.vm()
+            && in_backup(it).first() != in_backup(chosen).first()
+    };
+    let last = newest(state, backups.iter().copied().filter(is_rebuilt))?;
+    newest(state, [last, chosen].into_iter()).filter(|it| it.id == chosen.id).map(|_| last)
 }
 
 /// Names the last backup of each other deleted VM of this cluster that had the name in `chosen`. `known` are left out.
@@ -198,16 +222,19 @@ pub fn is_of_namesake(state: &State, vm: &Vm, backup: &Backup) -> bool {
     })
 }
 
-/// The best of `backups` that is of an earlier VM with the name of `vm`. None once a user has chosen the VM's predecessor.
+/// The best of `backups` that is of an earlier VM with the name of `vm`. None once the VM was restored from another.
+/// The VMs that it has replaced with a user's approval do not count.
 pub fn of_earlier_vm<'a>(
     state: &State,
     vm: &Vm,
     backups: impl Iterator<Item = &'a Backup>,
 ) -> Option<&'a Backup> {
-    if lineage(state, vm.id).count() > 1 {
+    if restored_from(state, vm).next().is_some() {
         return None;
     }
-    let named: Vec<&Backup> = backups.filter(|it| is_of_namesake(state, vm, it)).collect();
+    let is_replaced = |it: &Backup| it.vm().is_some_and(|id| state.vault.replaced.get(&id) == Some(&vm.id));
+    let named: Vec<&Backup> =
+        backups.filter(|it| is_of_namesake(state, vm, it) && !is_replaced(it)).collect();
     let local: Vec<&Backup> = named.iter().copied().filter(|it| catalog::is_local(state, it)).collect();
     // Another site may still run its own VM with this name.
     let foreign =

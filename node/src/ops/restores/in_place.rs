@@ -35,6 +35,12 @@ pub fn plan(state: &State, request: &Request, vm: &Vm, notes: &mut Vec<String>) 
             earlier.short_id()
         ));
     }
+    if state.vault.replaced.get(&VmId(record.id)) == Some(&vm.id) {
+        notes.push(format!(
+            "this backup is of a VM that VM {name} has replaced. The VM keeps its settings, but gets the root disk and the \
+             volumes of that VM"
+        ));
+    }
     if let Some(node) = &options.node {
         notes.push(format!("VM {name} keeps its placement rules, so it is not restricted to node {node}"));
     }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use holm_api::Code;
 use holm_model::State;
-use holm_model::backups::lineage;
+use holm_model::backups::restored_from;
 use holm_model::site::Owned;
 use holm_site_file::Site;
 
@@ -38,7 +38,7 @@ pub fn take_ownership(state: &mut State, project: &str, file: &Site) -> Result<B
     }
     for (key, record) in &mut owned {
         if let Some(vm) = key.strip_prefix("vms/").and_then(|name| state.find_vm(project, name))
-            && lineage(state, vm.id).any(|id| record.id == Some(id.to_string()))
+            && restored_from(state, vm).any(|id| record.id == Some(id.to_string()))
         {
             record.id = Some(vm.id.to_string());
         }

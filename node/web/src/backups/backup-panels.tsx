@@ -79,6 +79,24 @@ export function DrillPanel({ backup }: { backup: Backup }): VNode {
   );
 }
 
+export function InheritPanel({ backup, vm }: { backup: Backup; vm: Vm }): VNode {
+  return (
+    <ConfirmPanel
+      action="Inherit backups"
+      command={holm('backup inherit', [referenceOf(backup)], { vm: vm.name, project: vm.project })}
+      notice={`${vm.name} has inherited the backups of the earlier VM.`}
+      request={() =>
+        write('post', '/v1/backups/{backup}/inherit', { ...ofBackup(backup), project: vm.project, body: { vm: vm.id } })
+      }
+    >
+      <p>
+        Do this only if {vm.name} has replaced the earlier VM on purpose. The backups of that VM then expire as usual,
+        except for the last one of each disk.
+      </p>
+    </ConfirmPanel>
+  );
+}
+
 /** Promises a grace period only if the page has read it. */
 function graceText(graceS: number | undefined): string {
   if (graceS === undefined) return 'You may not be able to bring it back.';

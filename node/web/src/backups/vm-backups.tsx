@@ -13,7 +13,7 @@ import { ButtonLink, Empty, Loaded, Section } from '../widgets/page';
 import { Prose, Time } from '../widgets/prose';
 import { SearchedTable } from '../widgets/searched-table';
 import { RowAction } from '../widgets/table';
-import { DeleteBackupPanel, DrillPanel, referenceOf } from './backup-panels';
+import { DeleteBackupPanel, DrillPanel, InheritPanel, referenceOf } from './backup-panels';
 import { DeletedBackups } from './deleted-backups';
 import { FilesPanel } from './files-panel';
 import { RestoreBackupPanel } from './restore-panel';
@@ -95,6 +95,10 @@ function State({ backup }: { backup: Backup }): VNode {
   );
 }
 
+function isOfNamesake({ vm_id }: Backup, vm: Vm | undefined): boolean {
+  return vm !== undefined && vm_id !== vm.id && !vm.origin?.predecessors?.some((earlier) => earlier.vm === vm_id);
+}
+
 /** The backups under one name. `vm` is the VM that has this name now. */
 export function VmBackups({ project, name, vm }: { project: string; name: string; vm?: Vm }): VNode {
   // The backups of another cluster can belong to a project that does not exist here.
@@ -115,6 +119,7 @@ export function VmBackups({ project, name, vm }: { project: string; name: string
           items={[
             { label: 'Get single files', href: panelHref('files', target) },
             { label: 'Test with a drill', href: panelHref('drill', target) },
+            isOfNamesake(backup, vm) && { label: 'Inherit from the earlier VM', href: panelHref('inherit', target) },
             may('DELETE /v1/backups/{backup}') && {
               label: 'Delete',
               href: panelHref('delete-backup', target),
@@ -192,6 +197,7 @@ export function VmBackups({ project, name, vm }: { project: string; name: string
       {chosen && panel === 'restore-backup' && <RestoreBackupPanel backup={chosen} name={name} vm={vm} />}
       {chosen && panel === 'files' && <FilesPanel backup={chosen} />}
       {chosen && panel === 'drill' && <DrillPanel backup={chosen} />}
+      {chosen && vm && panel === 'inherit' && <InheritPanel backup={chosen} vm={vm} />}
       {chosen && panel === 'delete-backup' && may('DELETE /v1/backups/{backup}') && (
         <DeleteBackupPanel backup={chosen} />
       )}

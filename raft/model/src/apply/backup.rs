@@ -10,6 +10,7 @@ mod run;
 mod schedule;
 mod series;
 mod site;
+mod succession;
 mod turn;
 
 pub(super) use self::repository::check_limits;
@@ -85,6 +86,9 @@ impl Cx<'_> {
                 self.put_repository(repository, "sheet-issued")
             }
             BackupChange::AcceptLoss { vm, expected } => self.accept_loss(*vm, *expected),
+            &BackupChange::Inherit { vm, repository, backup } => {
+                self.inherit_on_request(vm, (repository, backup))
+            }
             BackupChange::RestoreSite(change) => self.change_site_restore(change),
             BackupChange::BeginTurn { operation, node } => self.begin_backup_turn(*operation, *node),
             BackupChange::ReportTurn { operation, sequence, report } => {

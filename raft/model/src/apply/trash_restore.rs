@@ -262,6 +262,10 @@ impl Cx<'_> {
             }
             return;
         }
+        if job.creates_vm {
+            let has_own_name = self.state.trash.get(&job.item).is_some_and(|item| item.name == vm.name);
+            self.reverse_succession(vm, has_own_name);
+        }
         self.discard_item(job.item);
         if let Some(former) = &job.former {
             (vm.origin, vm.restored) = (former.origin.clone(), None);

@@ -90,6 +90,12 @@ pub enum BackupChange {
         expected: Option<Revision>,
     },
     RestoreSite(SiteRestoreChange),
+    /// Lets `vm` succeed the deleted VM of a backup. It needs `Feature::Successions`.
+    Inherit {
+        vm: VmId,
+        repository: RepositoryId,
+        backup: Digest,
+    },
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
-use super::site::SiteChange;
+use super::site::{SiteChange, SiteReport};
 use crate::records::backup::Limits;
 use crate::records::cell::AsOf;
 use crate::records::rollout::{Follow, PresentState, Proof};
@@ -65,6 +65,9 @@ impl FleetChange {
         match self {
             Self::SetOpenRollouts(_) => Some(Feature::TrashHolds),
             Self::SetLinkWithInterval { .. } => Some(Feature::LinkInterval),
+            Self::Site {
+                change: SiteChange::Report { report: SiteReport::Replacing { .. }, .. }, ..
+            } => Some(Feature::Successions),
             Self::Rollout {
                 change:
                     RolloutChange::Cancel

@@ -77,6 +77,11 @@ pub enum SiteReport {
     Watch(Vec<(String, Watched)>),
     /// Reverses the takeover in the rollout's journal. It is the last change of an undo.
     GiveBack,
+    /// The file deletes `vm`, its record `key`, in order to create it again. It needs `Feature::Successions`.
+    Replacing {
+        key: String,
+        vm: VmId,
+    },
 }
 
 impl SiteChange {

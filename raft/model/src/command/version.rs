@@ -1,7 +1,7 @@
 //! The cluster version that each command needs. A leader accepts no command beyond the cluster's version: a binary that
 //! knows only that version would stop at an unknown command, and silently skip an unknown field.
 
-use crate::command::{CellVmReport, Command, CreateVm, FleetChange, MoveStep, NewPort};
+use crate::command::{BackupChange, CellVmReport, Command, CreateVm, FleetChange, MoveStep, NewPort};
 use crate::records::cell_vm::MovePhase;
 use crate::records::network::NetworkKind;
 use crate::records::operation::JobResult;
@@ -21,6 +21,9 @@ impl Command {
             return feature.version();
         }
         match self {
+            Self::ChangeBackups(it) if matches!(**it, BackupChange::Inherit { .. }) => {
+                Feature::Successions.version()
+            }
             Self::SetCd(_) | Self::ReportScreen(_) => Feature::Screen.version(),
             Self::ReserveQuota(_) => Feature::RestoreQuota.version(),
             Self::RestoreTrash(it) if it.is_reserved => Feature::RestoreQuota.version(),

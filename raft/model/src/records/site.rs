@@ -11,6 +11,7 @@ use uuid::Uuid;
 use crate::records::cell::AsOf;
 pub use crate::records::readiness::Readiness;
 use crate::records::site_journal::Journal;
+use crate::records::vm::Predecessor;
 use crate::values::id::{ClusterId, ImageId, NodeId, Revision, Timestamp, VmId};
 use crate::values::secret::Secret;
 
@@ -43,6 +44,9 @@ pub struct Site {
     /// The latest order from the top.
     pub assignment: Option<Assignment>,
     pub revision: Revision,
+    /// By key, each VM that is being replaced, followed by its predecessors. It needs `Feature::Successions`.
+    #[serde(default, skip_serializing_if = "OrdMap::is_empty")]
+    pub replacing: OrdMap<String, Vec<Predecessor>>,
 }
 
 /// The state in which a file has left a record.
@@ -189,6 +193,7 @@ impl Site {
             update: None,
             assignment: None,
             revision,
+            replacing: OrdMap::new(),
         }
     }
 

@@ -147,6 +147,11 @@ pub fn lineage(state: &State, vm: VmId) -> impl Iterator<Item = VmId> {
     std::iter::once(vm).chain(state.vms.get(&vm).into_iter().flat_map(|vm| predecessors(state, vm)))
 }
 
+/// The predecessors whose root disk `vm` has got. It has merely replaced its other ones.
+pub fn restored_from(state: &State, vm: &Vm) -> impl Iterator<Item = VmId> {
+    predecessors(state, vm).filter(|id| state.vault.replaced.get(id) != Some(&vm.id))
+}
+
 fn predecessors(state: &State, vm: &Vm) -> impl Iterator<Item = VmId> {
     let earlier = vm.origin.iter().flat_map(|origin| &origin.predecessors).map(|earlier| earlier.vm);
     earlier.filter(|id| !state.vms.contains_key(id))

@@ -37,6 +37,9 @@ pub struct Backups {
     /// By the series of the root disk. It needs `Feature::RetiredDisks`.
     #[serde(default, skip_serializing_if = "is_default")]
     pub retired: OrdMap<DiskId, Retirement>,
+    /// The latest successor of each VM that was replaced by one without its root disk. It needs `Feature::Successions`.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub replaced: OrdMap<VmId, VmId>,
 }
 
 impl Backups {

@@ -2,7 +2,7 @@
 
 use crate::records::description::VmDescription;
 use crate::records::disk_snapshot::VmSnapshots;
-use crate::records::vm::{Power, Vm, WantPower};
+use crate::records::vm::{Origin, Power, Vm, WantPower};
 use crate::state::replicated::State;
 
 impl State {
@@ -66,7 +66,14 @@ impl State {
             snapshot_schedule: schedule.as_ref().map(|schedule| schedule.settings()),
             origin: origin.as_deref().cloned().unwrap_or_default(),
             is_on: *want == WantPower::On || vm.recovery.retry_at.is_some(),
-            has_booted: *run > 0 || origin.is_some(),
+            has_booted: *run > 0 || origin.as_deref().is_some_and(|origin| !self.is_mere_succession(origin)),
         }
+    }
+
+    /// Whether a VM has `origin` only because it has replaced others, and not because it got a used disk.
+    fn is_mere_succession(&self, origin: &Origin) -> bool {
+        let is_replaced =
+            origin.predecessors.first().is_some_and(|it| self.vault.replaced.contains_key(&it.vm));
+        is_replaced && origin.instance_id.is_none() && !origin.skips_user_data
     }
 }

@@ -89,6 +89,8 @@ pub enum Feature {
     Screen,
     /// A cell can send its heartbeats less often.
     LinkInterval,
+    /// A VM that replaces another with a user's approval continues its history of backups.
+    Successions,
 }
 
 impl Feature {
@@ -118,6 +120,7 @@ impl Feature {
             | Self::People
             | Self::LinkInterval
             | Self::Screen => 9,
+            Self::Successions => 10,
         }
     }
 }

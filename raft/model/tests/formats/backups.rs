@@ -3,6 +3,7 @@
 mod full_stores;
 mod off_site;
 mod restore_records;
+mod successions;
 mod version_8;
 
 use holm_model::alert::{AlertKind, Subject};

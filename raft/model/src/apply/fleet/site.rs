@@ -96,6 +96,7 @@ impl Cx<'_> {
             }
             SiteReport::Own { records, changing } if has_begun => {
                 for (key, owned) in records {
+                    self.follow_replacement(site, key, owned.as_ref());
                     match owned {
                         Some(owned) => site.owned.insert(key.clone(), owned.clone()),
                         None => site.owned.remove(key),
@@ -112,6 +113,7 @@ impl Cx<'_> {
             SiteReport::Watch(vms) if has_begun && site.application.is_from_top => {
                 site.assignment.as_mut().ok_or(Reason::StaleReport)?.watched.extend(vms.iter().cloned())
             }
+            SiteReport::Replacing { key, vm } if has_begun => self.approve_replacement(site, key, *vm),
             SiteReport::GiveBack if has_begun => self.give_back_site(site)?,
             SiteReport::Verified(names) => names.iter().for_each(|name| _ = site.unverified.remove(name)),
             SiteReport::Stopped(vm) => site.stopped = *vm,
@@ -199,6 +201,9 @@ impl Cx<'_> {
     }
 
     pub(super) fn set_progress(&mut self, site: &mut Site, progress: Progress) {
+        if progress.stage.has_ended() {
+            self.drop_unused_approvals(site);
+        }
         let application = &mut site.application;
         if progress.stage != application.progress.stage {
             self.event(

@@ -55,4 +55,6 @@ codes! {
     advice_root_from_backup(vm, advice);
     advice_volume_from_backup(vm, volume, advice);
     site_restore_running(operation);
+    succession_foreign(backup, project);
+    succession_taken(backup, vm);
 }

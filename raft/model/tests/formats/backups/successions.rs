@@ -1,0 +1,25 @@
+//! The records of cluster version 10 about VMs that replace others.
+
+use holm_model::command::{FleetChange, SiteChange, SiteReport};
+
+use super::*;
+
+#[test]
+fn successions_are_written_unchanged() {
+    let inherit = command(BackupChange::Inherit { vm: vm(), repository: REPOSITORY, backup: ID });
+    let report = SiteReport::Replacing { key: "vms/db".into(), vm: vm() };
+    let change = SiteChange::Report { number: Revision(4), report };
+    let replacing = Command::ChangeFleet(Box::new(FleetChange::Site { name: "shop".into(), change }));
+    for (file, command) in
+        [("entry-ChangeBackups-inherit.mp", inherit), ("entry-ChangeFleet-replacing.mp", replacing)]
+    {
+        assert_eq!(command.needs_version(), 10);
+        let entry = Entry { rules: 11, ..entry(command) };
+        let committed = committed(file, &entry.encode());
+        assert_eq!((Entry::decode(&committed).unwrap(), entry.encode()), (entry, committed));
+    }
+
+    let mut state = state_under(11, crate::samples().into_iter().take(1));
+    state.vault.replaced.insert(VmId(uuid(207)), vm());
+    check("snapshot-backups-replaced.mp", &state);
+}
