@@ -129,7 +129,7 @@ fn advice_for_a_vm_without_data_names_its_lost_image() {
             .success()
     );
     for line in [
-        "image import @/kiosk.elf --name kiosk --kind kernel",
+        "image import @/kiosk.elf --name kiosk",
         "vm create kiosk --image kiosk --memory 64M --disk 0 --tag no-backup",
         "backup create --all",
         "dev down",
@@ -139,7 +139,12 @@ fn advice_for_a_vm_without_data_names_its_lost_image() {
     }
     let _node = new_node(&mut site);
     site.good("node remove n1 --confirm-node-off");
-    site.bad("backup restore --all", &["No running node has its image kiosk", "`holm vm start kiosk`"]);
+    let warnings = site.warnings("backup restore --all");
+    for advice in ["No running node has its image kiosk", "`holm vm start kiosk`"] {
+        assert!(warnings.contains(advice), "{warnings}");
+    }
+    site.good("image import @/kiosk.elf --name kiosk");
+    site.good("vm start kiosk");
 }
 
 #[test]

@@ -134,8 +134,11 @@ fn of_vm(state: &State, vm: &Vm, own: &[&Backup], namesake: Option<&Missing<'_>>
         return Some(with_backup(state, entry, backups));
     }
     let name = qualified_name(&vm.project, &vm.name);
+    // A root disk may have got its data after the cluster state was saved.
+    let is_diskless = loss.is_none() && vm.spec.size.disk_gib == 0;
+    let result = if is_diskless { SiteVmState::Skipped } else { SiteVmState::NoBackup };
     let message = loss.unwrap_or_else(|| rebuild_advice(state, vm, &name));
-    lost_disks::awaits_restore(state, vm).then(|| noted(entry, SiteVmState::NoBackup, message))
+    lost_disks::awaits_restore(state, vm).then(|| noted(entry, result, message))
 }
 
 fn rebuild_advice(state: &State, vm: &Vm, name: &str) -> String {

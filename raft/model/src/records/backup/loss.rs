@@ -96,7 +96,7 @@ pub enum SiteVmState {
     Pending,
     Restoring,
     Restored,
-    /// The VM awaits no data, but has a backup that its user may want.
+    /// The VM awaits no data, but has a backup that its user may want, or has no disk and must be started.
     Skipped,
     NewDisk,
     NoBackup,
