@@ -14,6 +14,6 @@ pub mod links;
 
 pub use self::client::{Peer, Timeouts, read_body};
 pub use self::health::read_health;
-pub use self::image::{REFUSED, open_distant_image, open_image};
+pub use self::image::{Denial, REFUSED, open_distant_image, open_image};
 pub use self::json::{Header, exchange_json, post_for_json, read_json};
 pub use self::kept::KeptConnection;

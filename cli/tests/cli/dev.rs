@@ -133,7 +133,7 @@ impl Dev {
         }
     }
 
-    fn logs(&self) -> String {
+    pub fn logs(&self) -> String {
         let log =
             |node: &Value| std::fs::read_to_string(node["log"].as_str().unwrap_or("")).unwrap_or_default();
         self.nodes().iter().map(log).collect()

@@ -16,6 +16,8 @@ pub struct Fetch {
     pub asked_at: Instant,
     /// When a VM last waited for the image.
     pub needed_at: Option<Instant>,
+    /// Whether the latest request has met a final refusal of the top.
+    pub is_denied: bool,
 }
 
 impl Fetches {

@@ -18,7 +18,7 @@ use crate::app::Shared;
 use crate::app::fetches::Fetch;
 use crate::diagnostics::error_chain::chain;
 use crate::host::time_window::is_open;
-use crate::peer::{Peer, REFUSED, open_distant_image};
+use crate::peer::{Denial, Peer, REFUSED, open_distant_image};
 use crate::tasks::Backoff;
 
 /// How long the record of a fetched image may take.
@@ -117,7 +117,9 @@ pub(super) fn transfer(app: &Shared, wanted: &WantedImage) -> Result<ImageState,
     if wanted.is_prefetch && !is_window_open(app) {
         return Ok(ImageState::Waiting);
     }
-    fetches.by_digest.insert(wanted.sha256.clone(), Fetch { state: Ok(0), asked_at: now, needed_at });
+    fetches
+        .by_digest
+        .insert(wanted.sha256.clone(), Fetch { state: Ok(0), asked_at: now, needed_at, is_denied: false });
     let (app, wanted) = (app.clone(), wanted.clone());
     holm_vmm::task::spawn(async move {
         let fetched = fetch(&app, &wanted).await;
@@ -197,6 +199,15 @@ async fn fetch_from(
     let path = format!("/v1/images/{}/data?consistency=stale", wanted.id);
     let secret = String::from_utf8_lossy(top.secret.reveal());
     let peer = Peer::Top { address, fingerprint: top.fingerprint, secret: &secret };
+    let count_refusal = |error: Option<&io::Error>| {
+        match error {
+            None => refusals.store(0, Relaxed),
+            Some(error) => _ = refusals.fetch_add(u32::from(error.kind() == REFUSED), Relaxed),
+        }
+        if let Some(fetch) = app.fetches.lock().by_digest.get_mut(&wanted.sha256) {
+            fetch.is_denied = error.and_then(io::Error::get_ref).is_some_and(|it| it.is::<Denial>());
+        }
+    };
     let open = |offset| {
         let (app, sha256) = (app.clone(), wanted.sha256.clone());
         open_distant_image(
@@ -205,10 +216,7 @@ async fn fetch_from(
             offset,
             Box::new(move |bytes| pace(app.clone(), sha256.clone(), bytes).boxed()),
         )
-        .inspect(|opened| match opened {
-            Ok(_) => refusals.store(0, Relaxed),
-            Err(error) => _ = refusals.fetch_add(u32::from(error.kind() == REFUSED), Relaxed),
-        })
+        .inspect(move |opened| count_refusal(opened.as_ref().err()))
     };
     let progress = |bytes| {
         app.fetches

@@ -1,6 +1,7 @@
 //! On the leader of a top, has cells fetch the images that were pushed to them. On the leader of a cell, evicts the images from
 //! the top that are no longer used, and fetches those again that no node has.
 
+use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
@@ -24,8 +25,8 @@ const REST: Duration = Duration::from_secs(30);
 const REST_WHEN_HELD: Duration = Duration::from_secs(3_600);
 /// The same for a cell with a long interval.
 const LONG_REST_WHEN_HELD: Duration = Duration::from_secs(12 * 3_600);
-/// The pause after the top has refused a lost image, which it may have deleted.
-const REST_WHEN_REFUSED: Duration = Duration::from_secs(600);
+/// The pause after the transfer of a lost image has failed.
+const REST_WHEN_FAILED: Duration = Duration::from_secs(600);
 const EVICTION_PERIOD: Duration = Duration::from_secs(600);
 const UNUSED_MS_MAX: u64 = 30 * DAY_MS;
 
@@ -74,9 +75,29 @@ async fn ask(app: &Shared, state: &State, (image, cell): (ImageId, ClusterId)) -
     }
 }
 
+/// Why a lost image is not requested now.
+#[derive(Clone, Copy)]
+enum Setback {
+    Failed(Instant),
+    /// The top has deleted the image, or does not give it to this cell. A push or a rollout needs no request.
+    Denied {
+        was_in_use: bool,
+    },
+}
+
+impl Setback {
+    /// A VM that begins to use an image can give the cell the right to it.
+    fn lasts(self, now: Instant, is_in_use: bool) -> bool {
+        match self {
+            Self::Failed(at) => now < at + REST_WHEN_FAILED,
+            Self::Denied { was_in_use } => was_in_use || !is_in_use,
+        }
+    }
+}
+
 /// Fetches one lost image at a time, within the limits of the link.
 async fn refill(app: &Shared) {
-    let mut refused: BTreeMap<ImageId, Instant> = BTreeMap::new();
+    let mut setbacks: BTreeMap<ImageId, Setback> = BTreeMap::new();
     loop {
         app.raft.until_state(|state| !state.fleet.fetched.is_empty()).await;
         cadence::tick(PERIOD).await;
@@ -85,7 +106,10 @@ async fn refill(app: &Shared) {
         if !leads || state.top.is_none() {
             continue;
         }
-        refused.retain(|_, at| at.elapsed() < REST_WHEN_REFUSED);
+        let in_use = LazyCell::new(|| image_holders::in_use(state));
+        setbacks.retain(|id, it| {
+            state.images.get(id).is_some_and(fetch::is_lost) && it.lasts(Instant::now(), in_use.contains(id))
+        });
         // The restore of a VM brings its images from the backup, which spares the link.
         let awaits_restore = |image: ImageId| {
             let mut waiting = state.vault.lost.keys().filter_map(|vm| state.vms.get(vm));
@@ -97,11 +121,20 @@ async fn refill(app: &Shared) {
         };
         let mut fetched = state.fleet.fetched.keys().filter_map(|id| state.images.get(id));
         let next =
-            fetched.find(|it| fetch::is_lost(it) && !refused.contains_key(&it.id) && !awaits_restore(it.id));
-        if let Some(image) = next
-            && fetch::transfer(app, &WantedImage { is_prefetch: true, ..WantedImage::of(image) }).is_err()
-        {
-            refused.insert(image.id, Instant::now());
+            fetched.find(|it| fetch::is_lost(it) && !setbacks.contains_key(&it.id) && !awaits_restore(it.id));
+        let Some(image) = next else { continue };
+        let is_denied = app.fetches.lock().by_digest.get(&image.sha256).is_some_and(|it| it.is_denied);
+        match fetch::transfer(app, &WantedImage { is_prefetch: true, ..WantedImage::of(image) }) {
+            Ok(_) => {}
+            Err(why) if is_denied => {
+                tracing::warn!(
+                    image = image.name,
+                    why,
+                    "the cell stops requesting this image. To get it, run `holm image push` on the top"
+                );
+                setbacks.insert(image.id, Setback::Denied { was_in_use: in_use.contains(&image.id) });
+            }
+            Err(_) => _ = setbacks.insert(image.id, Setback::Failed(Instant::now())),
         }
     }
 }
@@ -127,4 +160,18 @@ fn evictions(state: &State, now: Timestamp) -> Vec<Command> {
     let expired = unused.into_iter().filter(|(_, at)| now.since_ms(**at) > UNUSED_MS_MAX);
     let keep = (!kept.is_empty()).then(|| Command::ChangeFleet(Box::new(FleetChange::KeepFetched(kept))));
     expired.map(|(id, _)| Command::DeleteImage(DeleteImage { id: *id, expected: None })).chain(keep).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn denied_image_is_requested_again_only_for_a_new_use() {
+        let (now, unused) = (Instant::now(), Setback::Denied { was_in_use: false });
+        let next_day = now + Duration::from_secs(86_400);
+        assert!(!Setback::Failed(now).lasts(next_day, false));
+        assert!(unused.lasts(next_day, false) && !unused.lasts(now, true));
+        assert!(Setback::Denied { was_in_use: true }.lasts(next_day, true));
+    }
 }

@@ -22,6 +22,11 @@ const PROBLEM_MAX_BYTES: usize = 1 << 20;
 /// The kind of an error that is the peer's response, and not a failure of the link.
 pub const REFUSED: io::ErrorKind = io::ErrorKind::NotFound;
 
+/// A refusal that a repeated request would meet again, because the image is deleted or not meant for this peer.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+pub struct Denial(String);
+
 type Pieces = BoxStream<'static, io::Result<Piece>>;
 /// Gets the size of each part that has arrived. It delays the next part, or ends the transfer.
 pub type Pace = Box<dyn Fn(usize) -> BoxFuture<'static, io::Result<()>> + Send + Sync>;
@@ -67,13 +72,15 @@ async fn open(
     let starts_at_offset = status == StatusCode::PARTIAL_CONTENT || status == StatusCode::OK && offset == 0;
     if !starts_at_offset {
         let body = unless_idle(idle, read_body(response, PROBLEM_MAX_BYTES)).await??;
-        return Err(io::Error::new(
-            REFUSED,
-            match serde_json::from_slice::<holm_api::Problem>(&body) {
-                Ok(problem) => problem.detail,
-                Err(_) => format!("the server responded with {status} and does not appear to be a Holm node"),
-            },
-        ));
+        let is_final = matches!(status, StatusCode::FORBIDDEN | StatusCode::NOT_FOUND);
+        return Err(match serde_json::from_slice::<holm_api::Problem>(&body) {
+            Ok(problem) if is_final => io::Error::new(REFUSED, Denial(problem.detail)),
+            Ok(problem) => io::Error::new(REFUSED, problem.detail),
+            Err(_) => io::Error::new(
+                REFUSED,
+                format!("the server responded with {status} and does not appear to be a Holm node"),
+            ),
+        });
     }
     let header = |name: &str| response.headers().get(name).and_then(|value| value.to_str().ok());
     let is_sparse = header(CONTENT_TYPE.as_str()) == Some(SPARSE);

@@ -81,6 +81,7 @@ fn restored_cell_fetches_its_unused_image_again() {
 
     // The cell tried the older image first. The cancellation has ended its right to that one.
     assert!(!holds("private"));
+    assert!(cell.dev.logs().contains("stops requesting this image"));
     top.good("image push private --selector region=north");
     until_some("the new node has the private image", || holds("private").then_some(()));
 }
