@@ -235,8 +235,9 @@ fn every_kind_has_a_case() {
     let all = holm_api::check::AlertKind::ALL.iter().map(|kind| kind.as_str());
     // The first needs DRBD, so the lab's proof `no-kvm` has its case. The second needs a restored top. The third needs a
     // service manager, so `hosts::upgrades` has its case.
-    // Only a cell has `rollout-disk-lost`, so `sites::holds` has its case.
-    let elsewhere = ["vm-unprotected", "cell-ahead", "upgrade-failed", "rollout-disk-lost"];
+    // Only a cell has `rollout-disk-lost`, so `sites::holds` has its case. `sites::people` has the last one.
+    let elsewhere =
+        ["vm-unprotected", "cell-ahead", "upgrade-failed", "rollout-disk-lost", "cell-ignores-tokens"];
     assert_eq!(Vec::from_iter(all.filter(|kind| !covered.contains(kind))), elsewhere);
 }
 

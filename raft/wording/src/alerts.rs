@@ -169,6 +169,11 @@ pub const TEXTS: &[(&str, &str)] = &[
          restored. The cell stays unchanged until you start a new rollout. Compare your latest file with `holm rollout plan`",
     ),
     (
+        "problem_cell_ignores_tokens",
+        "cell {cell} has seen a later recovery of this top, and ignores its changes to tokens, projects, flavors and quotas. \
+         Deleted tokens still work there. Run `holm cell leave` in that cell, join it again, and check its tokens",
+    ),
+    (
         "problem_target_failing",
         "alert target {target} is failing: {cause}. Run `holm alert target show {target}`",
     ),

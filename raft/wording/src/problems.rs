@@ -70,6 +70,9 @@ fn describe(kind: AlertKind) -> (&'static str, &'static str, Action) {
             ("has deleted disks of a rollout", "had deleted disks of a rollout", Run("trash list"))
         }
         AlertKind::CellAhead => ("is ahead of its top", "was ahead of its top", Show),
+        AlertKind::CellIgnoresTokens => {
+            ("ignores the tokens of its top", "ignored the tokens of its top", Show)
+        }
         AlertKind::CertificateExpiring => (
             "has a web certificate that expires soon",
             "had an expiring web certificate",

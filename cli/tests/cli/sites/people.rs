@@ -227,10 +227,16 @@ fn restored_top_of_a_lower_generation_names_the_cell_that_must_rejoin() {
         top.good("access token create probe --role reader");
         top.warnings("access token delete probe").contains("holm cell leave")
     });
+    let receiver = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    top.good(&format!("alert target create ops --webhook http://{}/", receiver.local_addr().unwrap()));
+    top.good("alert policy set --delay 0");
+    let is_firing = || top.good("alert list").contains("cell-ignores-tokens");
+    until("the alert has begun", is_firing);
     top.good("access token delete anna");
     cell.good("cell leave");
     join(&top, &cell);
     until_tokens(&cell, &[]);
+    until("the alert has ended", || !is_firing());
 }
 
 #[test]

@@ -111,7 +111,7 @@ impl Search<'_> {
         let is_confirmed = self.confirms(cell).await;
         let tokens = self.tokens_in(cell).await;
         let mut warnings = self.describe(&place, &holm, tokens.as_deref().unwrap_or_default());
-        if cell.common.generation > self.state.generation() {
+        if self.state.is_ignored_by(cell) {
             warnings.push(format!(
                 "{place} has seen a later recovery of this top and ignores its tokens, so {} may still have access \
                  there. Run `holm cell leave` in that cell, join it again, and check `{holm} access token list`",

@@ -103,4 +103,5 @@ kinds! {
     CertificateExpiring: "certificate-expiring", Warning, "web", 9;
     CertificateExpired: "certificate-expired", Critical, "web", 9;
     WebUnavailable: "web-unavailable", Warning, "web", 9;
+    CellIgnoresTokens: "cell-ignores-tokens", Warning, "cells", 10;
 }

@@ -80,6 +80,7 @@ fn rules(kind: AlertKind) -> &'static [Rule] {
         Kind::CellDown => &[Rule::Cell(cells::down)],
         Kind::CellUnhealthy => &[Rule::Cell(cells::unhealthy)],
         Kind::CellWarning => &[Rule::Cell(cells::warnings)],
+        Kind::CellIgnoresTokens => &[Rule::Cell(cells::ignores_tokens)],
         Kind::RolloutFailed => &[Rule::Listed(rollouts::failed)],
         Kind::RolloutDiskLost => &[Rule::Node(rollouts::disk_lost)],
         Kind::CellAhead => &[Rule::Listed(rollouts::ahead)],

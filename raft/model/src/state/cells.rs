@@ -344,6 +344,11 @@ impl State {
         AsOf { generation: self.generation(), revision: self.cells.common_changed }
     }
 
+    /// Whether `cell` has seen a later recovery of this top, and so takes no changes of the shared records.
+    pub fn is_ignored_by(&self, cell: &Cell) -> bool {
+        cell.common.generation > self.generation()
+    }
+
     /// Cells that may have built a VM whose request this cluster still has: changes were lost when the cluster was recovered, and they
     /// have not reported since.
     pub fn may_have_built<'a>(&'a self, vm: &CellVm) -> impl Iterator<Item = &'a Cell> {

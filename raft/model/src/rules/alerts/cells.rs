@@ -26,6 +26,10 @@ pub fn down(_: &State, cell: &Cell) -> Verdict {
     }
 }
 
+pub fn ignores_tokens(state: &State, cell: &Cell) -> Verdict {
+    state.is_ignored_by(cell).then(|| codes::problem_cell_ignores_tokens(&cell.name)).into()
+}
+
 pub fn unhealthy(state: &State, cell: &Cell) -> Verdict {
     let Some(summary) = cell.summary.as_ref().filter(|_| cell.up) else { return Verdict::Undecided };
     let Some(problems) = &summary.problems else {

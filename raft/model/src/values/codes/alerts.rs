@@ -68,6 +68,7 @@ codes! {
     problem_web_settings(node, cause);
     problem_rollout_failed(rollout, cell, cause);
     problem_cell_ahead(cell, site);
+    problem_cell_ignores_tokens(cell);
     problem_target_failing(target, cause);
     problem_causes(causes);
     problem_ended(name);
