@@ -59,10 +59,13 @@ fn undo_brings_the_disks_back_and_refuses_when_they_are_gone() {
 
     roll_out(SECOND, "--prune --allow-rebuild --allow-replace");
     assert!(!has_own_disk(&cell, "rebuilt") && !has_own_disk(&cell, "replaced"));
+    let successor = cell.vm("replaced");
     cell.good("vm migrate rebuilt");
     top.good("rollout undo");
     top.good("rollout wait");
     assert_eq!(NAMES.map(|name| has_own_disk(&cell, name)), [true; 3]);
+    assert_eq!(cell.vm("replaced")["origin"]["predecessors"][0]["vm"], successor["id"]);
+    assert_eq!(successor["origin"]["predecessors"][0]["vm"], cell.vm("replaced")["id"]);
     assert_eq!((summary(), cell.list("vm list").len()), (before, 4));
 
     roll_out(FIRST.split_once('\n').unwrap().1, "--prune");
