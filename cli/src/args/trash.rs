@@ -14,6 +14,8 @@ pub enum Verb {
     /// A deleted VM returns with its settings and its snapshots, and starts if it was running.
     Restore(Restore),
     /// Delete items permanently.
+    ///
+    /// An item that an open rollout holds is deleted only by its id. One that may be the only copy of a disk needs its name or id.
     Empty(Empty),
 }
 

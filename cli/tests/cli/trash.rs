@@ -124,3 +124,18 @@ fn restore_of_a_volume_ends_when_its_item_has_given_way() {
     until("the item is gone", || items(&site).is_empty());
     assert_eq!(run(&site, "volume list -o name"), "");
 }
+
+#[test]
+fn emptying_keeps_the_last_copy_of_a_missing_disk() {
+    let Some(site) = Site::new() else { return };
+    run(&site, "vm rebuild web --image debian");
+    let item = stored(&site, "rebuilt");
+    run(&site, "vm stop web");
+    std::fs::remove_file(site.disk("web")).unwrap();
+    until("the item no longer expires", || items(&site)[0]["expires_at"].is_null());
+
+    let emptied = run(&site, "trash empty -o json");
+    assert!(emptied.contains("it may be the only copy of a disk"), "{emptied}");
+    assert_eq!(stored(&site, "rebuilt"), item);
+    assert_eq!(run(&site, "trash empty web"), "1 item deleted permanently\n");
+}

@@ -35,6 +35,9 @@ pub struct TrashItem {
     /// The number of the open rollout that keeps the item from expiring.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub held_by_rollout: Option<u32>,
+    /// Whether emptying the trash keeps the item. It is being restored, a rollout holds it, or it may be the only copy of a disk.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_kept: bool,
     pub revision: u64,
 }
 

@@ -56,6 +56,8 @@ struct Work {
 
 struct Contact {
     work: Vec<Work>,
+    /// The open rollouts. A change leads to a visit at once, because they hold items in the cell's trash.
+    query: StatesQuery,
     since: Instant,
     visited_at: Option<Instant>,
     last: Arc<Mutex<LastVisit>>,
@@ -74,7 +76,7 @@ impl Contact {
         let last = self.last.lock();
         let is_current = last.unchanged.as_ref().is_some_and(|(began, query)| {
             app.links.sites_unchanged_since(cell).is_some_and(|since| since.into_std() < *began)
-                && *query == visits::query(state, cell)
+                && *query == self.query
                 && wanted::to_follow(state, cell).is_empty()
         });
         let grown = self.since.elapsed() / 10;
@@ -155,8 +157,9 @@ fn present_contacts(
             progress: target.progress.clone(),
         }));
         if !work.is_empty() || state.version() >= WANTED_VERSION {
-            let known = earlier.remove(&cell.id).filter(|contact| contact.work == work);
-            let new = || Contact { work, since: Instant::now(), visited_at: None, last: Arc::default() };
+            let query = visits::query(state, cell.id);
+            let known = earlier.remove(&cell.id).filter(|it| it.work == work && it.query == query);
+            let new = || Contact { work, query, since: Instant::now(), visited_at: None, last: Arc::default() };
             contacts.insert(cell.id, known.unwrap_or_else(new));
         }
     }

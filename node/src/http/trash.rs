@@ -12,6 +12,7 @@ use holm_macros::documented;
 use holm_model::disk_snapshot::SnapshotState;
 use holm_model::operation::Job;
 use holm_model::reply::Outcome;
+use holm_model::trash_removal::{Removal, obstacle};
 use holm_model::vm::VmStatus;
 use holm_model::volume::Volume;
 use holm_model::{State as Model, trash};
@@ -98,6 +99,8 @@ async fn restore(
 }
 
 /// Delete one item permanently.
+///
+/// An item that an open rollout holds needs its id.
 #[documented(delete, path = "/v1/trash/{item}", tag = "trash",
     params(("item" = String, Path, description = "Name or id"), WriteHeaders),
     responses((status = 202, body = TrashEmptied)))]
@@ -108,7 +111,7 @@ async fn delete(request: DeleteRequest) -> Result<Answer<TrashEmptied>> {
 
 /// Delete all items of the project permanently.
 ///
-/// Items with the cause `lost` are kept, and named in `warnings`.
+/// Items with `is_kept` stay, and are named in `warnings`.
 #[documented(delete, path = "/v1/trash", tag = "trash", params(EmptyTrashQuery, WriteHeaders),
     responses((status = 202, body = TrashEmptied)))]
 async fn empty(
@@ -143,6 +146,7 @@ fn shown(state: &Model, item: &trash::TrashItem) -> TrashItem {
         created_at: timestamp(item.since),
         expires_at: state.expiry_of(item).map(timestamp),
         held_by_rollout: if let Some(trash::Hold::Open(number)) = item.hold { Some(number) } else { None },
+        is_kept: obstacle(state, item, Removal::Emptying).is_some(),
         revision: item.began.0,
     }
 }

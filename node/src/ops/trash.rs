@@ -10,6 +10,7 @@ use holm_model::disk_snapshot::{Snapshot, SnapshotState};
 use holm_model::names::split_cell;
 use holm_model::reply::Kind;
 use holm_model::trash::{Cause, Stage, TrashItem};
+use holm_model::trash_removal::{Obstacle, Removal, obstacle};
 use holm_model::{Command, ImageId, State, TrashId, command};
 
 use super::admission::{Admitted, perform_admitted};
@@ -20,6 +21,8 @@ use crate::app::{App, Shared};
 
 /// How long a restore waits for the node to move the files of a new item.
 const PENDING_PATIENCE: Duration = Duration::from_secs(5);
+/// How long a deletion waits for the end of a hold. A cell learns shortly after its top that a rollout has ended.
+const HOLD_PATIENCE: Duration = Duration::from_secs(5);
 
 /// How long the trash keeps new items, if it keeps any.
 pub fn keeps_ms(state: &State) -> Option<u64> {
@@ -167,45 +170,71 @@ pub async fn restore(
 
 /// Deletes one item permanently.
 pub async fn delete(app: &App, intent: &Intent, name: &str) -> Result<(TrashEmptied, Accepted)> {
-    let one =
-        |state: &State| Ok((vec![find(state, &intent.caller, &intent.project, name, false)?.id], Vec::new()));
-    delete_items(app, intent, &one).await
+    let one = |state: &State| {
+        let item = find(state, &intent.caller, &intent.project, name, false)?;
+        let is_id = state.local_name(name).parse::<TrashId>().is_ok_and(|id| id == item.id);
+        Ok(vec![(item.id, if is_id { Removal::ById } else { Removal::ByName })])
+    };
+    delete_items(app, intent, &one, true).await
 }
 
-/// Deletes the items of the request's project, or of all projects. Items that no record explained need their own request.
+/// Deletes the items of the request's project, or of all projects, and names those that stay.
 pub async fn empty(app: &App, intent: &Intent, all_projects: bool) -> Result<(TrashEmptied, Accepted)> {
     let all = |state: &State| {
         let project = Some(intent.project.known(state)?).filter(|_| !all_projects);
-        let (mut ids, mut warnings) = (Vec::new(), Vec::new());
-        for TrashItem { id, name, stage, cause, project: owner, .. } in
-            state.trash.values().filter(|it| is_listed(it, &intent.caller, project))
-        {
-            match (stage, cause) {
-                (Stage::Restoring, _) => warnings.push(format!("`{name}` is kept, because it is being restored")),
-                (_, Cause::Lost) => warnings.push(format!(
-                    "`{name}` is kept, because it may be the only copy of a disk. To delete it, run `holm trash empty {id}`"
-                )),
-                _ if owner.is_empty() && !all_projects => warnings.push(format!(
-                    "`{name}` is kept, because it belongs to no project. To delete it, run `holm trash empty {id}`"
-                )),
-                _ => ids.push(*id),
-            }
-        }
-        Ok((ids, warnings))
+        let listed = state.trash.values().filter(|it| is_listed(it, &intent.caller, project));
+        Ok(listed.map(|item| (item.id, Removal::Emptying)).collect())
     };
-    delete_items(app, intent, &all).await
+    delete_items(app, intent, &all, all_projects).await
 }
 
-/// Chooses the items to delete, and describes those that stay.
-type Choice<'a> = dyn Fn(&State) -> Result<(Vec<TrashId>, Vec<String>)> + Sync + 'a;
+/// Lists the items that a request is about.
+type Choice<'a> = dyn Fn(&State) -> Result<Vec<(TrashId, Removal)>> + Sync + 'a;
 
-async fn delete_items(app: &App, intent: &Intent, choose: &Choice<'_>) -> Result<(TrashEmptied, Accepted)> {
+async fn delete_items(
+    app: &App,
+    intent: &Intent,
+    choose: &Choice<'_>,
+    includes_unowned: bool,
+) -> Result<(TrashEmptied, Accepted)> {
     intent.require(AccessRole::Operator)?;
     intent.refuse_if_match()?;
+    let has_hold = |state: &State| {
+        choose(state).unwrap_or_default().iter().any(|(id, removal)| {
+            matches!(obstacle(state, &state.trash[id], *removal), Some(Obstacle::Rollout(_)))
+        })
+    };
+    let mut states = app.raft.watch();
+    let released = states.wait_for(|now| !has_hold(&now.state));
+    let _ = tokio::time::timeout(HOLD_PATIENCE, async { released.await.is_ok() }).await;
     let chosen = parking_lot::Mutex::default();
     let accepted = perform(&app.raft, intent, Basis::Fresh, |state| {
         require_trash(state)?;
-        let (items, warnings) = choose(state)?;
+        let (mut items, mut warnings) = (Vec::new(), Vec::new());
+        for (id, removal) in choose(state)? {
+            let item = &state.trash[&id];
+            let why = match obstacle(state, item, removal) {
+                // Apply refuses this.
+                Some(Obstacle::Restoring) if removal != Removal::Emptying => None,
+                Some(Obstacle::Restoring) => {
+                    warnings.push(format!("`{}` is kept, because it is being restored", item.name));
+                    continue;
+                }
+                Some(Obstacle::Rollout(number)) => Some(format!("rollout {number} is open and needs it for an undo")),
+                Some(Obstacle::OnlyCopy) => Some("it may be the only copy of a disk".to_owned()),
+                None => (item.project.is_empty() && !includes_unowned).then(|| "it belongs to no project".to_owned()),
+            };
+            match why.map(|why| format!("`{}` is kept, because {why}", item.name)) {
+                None => items.push(id),
+                Some(kept) if removal == Removal::Emptying => {
+                    warnings.push(format!("{kept}. To delete it, run `holm trash empty {id}`"))
+                }
+                Some(kept) => {
+                    let hint = format!("to delete it, run `holm trash empty {id}`");
+                    return Err(Failure::new(Code::WrongState, kept).hint(hint));
+                }
+            }
+        }
         *chosen.lock() = (items.iter().map(|id| id.0).collect(), warnings);
         Ok(Command::EmptyTrash(command::EmptyTrash { items }))
     })

@@ -28,6 +28,7 @@ pub use records::{
 pub use rules::lost_disks;
 pub use rules::readiness;
 pub use rules::screen;
+pub use rules::trash_removal;
 pub use rules::wanted;
 pub use rules::web_service;
 pub use rules::{actions, extra_specs, feasible, migration, names, quota, required_node, resize};

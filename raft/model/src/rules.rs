@@ -35,6 +35,7 @@ pub mod rollouts;
 pub mod screen;
 pub mod snapshot_schedule;
 pub mod switch_off;
+pub mod trash_removal;
 pub mod wanted;
 pub mod web_service;
 pub mod workflows;

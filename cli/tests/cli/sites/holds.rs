@@ -96,3 +96,31 @@ fn undo_that_waits_for_its_window_holds_the_disk_and_can_be_cancelled_or_hurried
     top.good("rollout wait");
     assert_eq!(cell.vm("till-north")["image"]["name"], "v1");
 }
+
+#[test]
+fn held_disk_is_deleted_only_by_its_id() {
+    let Some((top, cell)) = shop() else { return };
+    roll_out(&top, UPDATE);
+    top.good("rollout pause");
+    let id = until_some("the disk is held", || {
+        let item = cell.list("trash list").into_iter().find(|it| it["held_by_rollout"] == 2)?;
+        Some(item["id"].as_str()?.to_owned())
+    });
+    cell.good("vm create other --image v1 --memory 64M --disk 1G");
+    cell.good("vm delete other");
+    let kept = "`till-north` is kept, because rollout 2 is open";
+    let warnings = cell.warnings("trash empty --all-projects");
+    assert!(warnings.contains(kept) && warnings.contains(&id), "{warnings}");
+    top.bad("trash empty till-north@north", &[kept, &format!("holm --in-cell north trash empty {id}")]);
+    let items = cell.list("trash list");
+    assert!(items.len() == 1 && items[0]["is_kept"] == true, "{items:?}");
+    top.good(&format!("trash empty {id}@north"));
+    assert_eq!(cell.list("trash list").len(), 0);
+}
+
+#[test]
+fn trash_can_be_emptied_as_soon_as_the_rollout_has_ended() {
+    let Some((top, cell)) = shop() else { return };
+    roll_out(&top, UPDATE);
+    assert_eq!(cell.good("trash empty"), "1 item deleted permanently\n");
+}

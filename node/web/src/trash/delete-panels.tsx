@@ -11,18 +11,23 @@ import { DeletePanel } from '../widgets/delete-panel';
 import { choicesOf, SelectField } from '../widgets/fields';
 import { FormPanel } from '../widgets/panel';
 
-export function DeleteItemPanel({ item: { id, name, project, cause, size_gib } }: { item: TrashItem }): VNode {
-  const doubt =
-    cause === 'lost' ? ' The cluster had no record of this item, so it may be the only copy of a disk.' : '';
+export function DeleteItemPanel({ item }: { item: TrashItem }): VNode {
+  const { id, name, project, size_gib } = item;
   return (
     <DeletePanel
       noun="item"
       name={name}
-      cost={`This permanently deletes the disks (${gibibytes(size_gib)}) and snapshots in this item. You cannot undo it.${doubt}`}
+      cost={`This permanently deletes the disks (${gibibytes(size_gib)}) and snapshots in this item. You cannot undo it.${doubtAbout(item)}`}
       command={holm('trash empty', [id], { project })}
       request={() => write('delete', '/v1/trash/{item}', { path: { item: id }, project })}
     />
   );
+}
+
+function doubtAbout({ cause, held_by_rollout, is_kept }: TrashItem): string {
+  if (held_by_rollout) return ` Rollout ${held_by_rollout} is open, and its undo needs these disks.`;
+  if (cause === 'lost') return ' The cluster had no record of this item, so it may be the only copy of a disk.';
+  return is_kept ? ' This item may be the only copy of a disk.' : '';
 }
 
 export function EmptyTrashPanel({ items }: { items: TrashItem[] }): VNode {
@@ -31,8 +36,9 @@ export function EmptyTrashPanel({ items }: { items: TrashItem[] }): VNode {
   const [projects] = useState(() => [...new Set(items.flatMap((item) => item.project || []))].sort());
   // An item without an owner is in the trash of every project.
   const chosen = items.filter((item) => !project || !item.project || item.project === project);
+  // A cell before 0.7.0 does not report `is_kept`.
   const isKept = (item: TrashItem): boolean =>
-    item.cause === 'lost' || item.status === 'restoring' || (project !== '' && !item.project);
+    item.is_kept || item.cause === 'lost' || item.status === 'restoring' || (project !== '' && !item.project);
   const doomed = chosen.filter((item) => !isKept(item));
   const kept = chosen.filter((item) => !doomed.includes(item));
   const names = (some: TrashItem[]): string => listed(some.map((item) => item.name));
@@ -70,7 +76,7 @@ export function EmptyTrashPanel({ items }: { items: TrashItem[] }): VNode {
         <Callout
           tone="warn"
           title={`${count(kept.length, 'item')} will be kept`}
-          text={`Holm keeps items that are being restored, had no record or belong to no project: ${names(kept)}.`}
+          text={`Holm keeps items that are being restored, are held by a rollout, may be the only copy of a disk or belong to no project: ${names(kept)}.`}
         />
       )}
     </FormPanel>

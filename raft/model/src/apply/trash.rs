@@ -5,6 +5,7 @@ use crate::command::{DeleteVm, DeleteVolume, EmptyTrash, PurgeVm, ReportTrash, T
 use crate::records::guest::GuestSeed;
 use crate::records::trash::{Cause, ITEMS_MAX, SEED_BYTES_MAX, Source, Stage, TrashItem};
 use crate::records::vm::VmStatus;
+use crate::rules::trash_removal::{Removal, obstacle};
 use crate::values::codes;
 use crate::values::id::{DiskId, NodeId, TrashId, VolumeId};
 use crate::values::message::Message;
@@ -37,7 +38,7 @@ impl Cx<'_> {
     pub(super) fn empty_trash(&mut self, c: &EmptyTrash) -> Result<Outcome, Reason> {
         for id in &c.items {
             let item = self.state.trash.get(id).ok_or_else(|| not_found(Kind::Trash, id))?;
-            if item.stage == Stage::Restoring {
+            if obstacle(self.state, item, Removal::ById).is_some() {
                 return Err(wrong_state(codes::trash_item_restoring(&item.name)));
             }
         }

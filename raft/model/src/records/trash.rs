@@ -160,7 +160,7 @@ impl TrashItem {
         !self.keeps && self.cause == Cause::Left && matches!(self.source, Source::Placement { .. })
     }
 
-    /// Whether Holm may delete the item without a request, because of its age or for lack of space.
+    /// Whether Holm may evict the item for lack of space. Every other deletion asks `trash_removal::obstacle`.
     pub fn gives_way(&self) -> bool {
         self.stage == Stage::Stored && self.cause != Cause::Lost
     }
@@ -168,16 +168,6 @@ impl TrashItem {
     /// The lowest item gives way first: the oldest one, and those of rollouts last.
     pub fn rank(&self) -> (u8, Revision) {
         (self.hold.map_or(0, |hold| if matches!(hold, Hold::Open(_)) { 2 } else { 1 }), self.began)
-    }
-
-    /// When a trash that keeps items for `trash_ms` deletes this one.
-    pub fn expires_at(&self, trash_ms: u64) -> Option<Timestamp> {
-        let since = match self.hold {
-            Some(Hold::Open(_)) => return None,
-            Some(Hold::Undoable(at) | Hold::Ended(at)) => at.max(self.since),
-            None => self.since,
-        };
-        self.gives_way().then(|| Timestamp(since.0.saturating_add(trash_ms)))
     }
 }
 

@@ -3,11 +3,11 @@
 use crate::records::disk_snapshot::{Snapshot, SnapshotState};
 use crate::records::mirror::record::CopyState;
 use crate::records::operation::Operation;
-use crate::records::trash::{Cause, Hold, Stage, TrashItem, TrashedDisk};
+use crate::records::trash::{Cause, Hold, Stage, TrashItem};
 use crate::records::vm::Vm;
-use crate::records::volume::FileProblem;
+use crate::rules::trash_removal::{Removal, obstacle};
 use crate::state::replicated::State;
-use crate::values::id::{DiskId, Epoch, NodeId, Revision, SnapshotId, Timestamp, TrashId, VmId, VolumeId};
+use crate::values::id::{DiskId, Epoch, NodeId, Revision, SnapshotId, Timestamp, TrashId, VmId};
 
 /// The first cluster version that records root disks and has a trash.
 pub const TRASH_VERSION: u32 = 7;
@@ -83,16 +83,14 @@ impl State {
         self.trash_on(node).filter(|item| item.stage == Stage::Pending)
     }
 
-    /// When Holm deletes `item` because of its age. One that has a disk which is missing elsewhere may be its last copy.
+    /// When Holm deletes `item` because of its age.
     pub fn expiry_of(&self, item: &TrashItem) -> Option<Timestamp> {
-        let is_missing = |disk: &TrashedDisk| {
-            self.vms.get(&VmId(disk.id.0)).is_some_and(|vm| vm.root.is_missing)
-                || self
-                    .volumes
-                    .get(&VolumeId(disk.id.0))
-                    .is_some_and(|it| it.file.problem == Some(FileProblem::Missing))
+        let since = match item.hold {
+            Some(Hold::Undoable(at) | Hold::Ended(at)) => at.max(item.since),
+            Some(Hold::Open(_)) | None => item.since,
         };
-        item.expires_at(self.policy.trash_ms).filter(|_| !item.disks.iter().any(is_missing))
+        (item.stage == Stage::Stored && obstacle(self, item, Removal::Expiry).is_none())
+            .then(|| Timestamp(since.0.saturating_add(self.policy.trash_ms)))
     }
 
     pub fn has_expired(&self, item: &TrashItem, now: Timestamp) -> bool {

@@ -5,11 +5,9 @@ use std::collections::BTreeSet;
 use uuid::Uuid;
 
 use crate::apply::context::Cx;
-use crate::records::site::{Site, Undo};
-use crate::records::site_journal::JournalEntry;
-use crate::records::trash::{Cause, Hold, TrashItem};
+use crate::records::trash::Hold;
 use crate::rules::rollouts::open_rollout;
-use crate::state::replicated::State;
+use crate::rules::trash_removal::remover;
 use crate::values::id::TrashId;
 use crate::values::version::Feature;
 
@@ -55,20 +53,4 @@ impl Cx<'_> {
         }
         self.put_site(site);
     }
-}
-
-/// The site file whose latest rollout, or the undo of that, has removed the disks of `item`.
-fn remover<'a>(state: &'a State, item: &TrashItem) -> Option<&'a Site> {
-    let is_removed = matches!(item.cause, Cause::Deleted | Cause::Rebuilt | Cause::Restored);
-    let vm = item.vm.as_ref().filter(|_| is_removed)?.id.to_string();
-    let covers = |entry: &JournalEntry| {
-        let disk = entry.earlier.as_ref().filter(|it| it.id == vm).and_then(|it| it.disk);
-        disk.is_some_and(|it| item.began > it.since) || entry.created.as_ref().is_some_and(|it| it.id == vm)
-    };
-    let sites = state.fleet.sites.values().filter(|site| {
-        let undo = site.assignment.as_ref().map(|it| &it.undo);
-        matches!(undo, Some(Undo::Journal(journal)) if journal.entries.values().any(covers))
-    });
-    // The earlier name of a renamed file keeps its journal.
-    sites.max_by_key(|site| site.application.number)
 }

@@ -179,7 +179,7 @@ fn files_in_the_trash_without_a_record_never_expire() {
     store(&mut state, item);
     let lost = &state.trash[&item];
     assert_eq!(
-        (lost.cause, lost.name.as_str(), lost.expires_at(0), lost.gives_way()),
+        (lost.cause, lost.name.as_str(), state.expiry_of(lost), lost.gives_way()),
         (Cause::Lost, "vm1", None, false)
     );
 }

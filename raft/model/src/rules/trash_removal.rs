@@ -1,0 +1,70 @@
+//! Decides whether an item may leave the trash. Only eviction, which [`TrashItem::gives_way`] describes, ignores this.
+
+use crate::records::site::{Site, Undo};
+use crate::records::site_journal::JournalEntry;
+use crate::records::trash::{Cause, Hold, Stage, TrashItem, TrashedDisk};
+use crate::records::volume::FileProblem;
+use crate::rules::rollouts::open_rollout;
+use crate::state::replicated::State;
+use crate::values::id::{VmId, VolumeId};
+use crate::values::version::Feature;
+
+/// How an item was chosen for its deletion.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Removal {
+    Expiry,
+    /// A request for all items.
+    Emptying,
+    ByName,
+    ById,
+}
+
+/// Why an item stays.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Obstacle {
+    Restoring,
+    /// The open rollout with this number needs the item for its undo.
+    Rollout(u32),
+    /// The item had no record, or has a disk that is missing from its VM or volume.
+    OnlyCopy,
+}
+
+/// None if the item may go.
+pub fn obstacle(state: &State, item: &TrashItem, removal: Removal) -> Option<Obstacle> {
+    let rollout = match item.hold {
+        Some(Hold::Open(number)) => Some(number),
+        // A new item gets its hold with the next report. Apply stores the holds before it lets an item expire.
+        _ if removal != Removal::Expiry && state.supports(Feature::TrashHolds) => {
+            remover(state, item).and_then(|site| open_rollout(state, site))
+        }
+        _ => None,
+    };
+    let is_only_copy = || item.cause == Cause::Lost || item.disks.iter().any(|disk| is_missing(state, disk));
+    match (removal, rollout) {
+        _ if item.stage == Stage::Restoring => Some(Obstacle::Restoring),
+        (Removal::ById, _) | (Removal::ByName, None) => None,
+        (_, Some(number)) => Some(Obstacle::Rollout(number)),
+        (Removal::Expiry | Removal::Emptying, None) => is_only_copy().then_some(Obstacle::OnlyCopy),
+    }
+}
+
+fn is_missing(state: &State, disk: &TrashedDisk) -> bool {
+    state.vms.get(&VmId(disk.id.0)).is_some_and(|vm| vm.root.is_missing)
+        || state.volumes.get(&VolumeId(disk.id.0)).is_some_and(|it| it.file.problem == Some(FileProblem::Missing))
+}
+
+/// The site file whose latest rollout, or the undo of that, has removed the disks of `item`.
+pub(crate) fn remover<'a>(state: &'a State, item: &TrashItem) -> Option<&'a Site> {
+    let is_removed = matches!(item.cause, Cause::Deleted | Cause::Rebuilt | Cause::Restored);
+    let vm = item.vm.as_ref().filter(|_| is_removed)?.id.to_string();
+    let covers = |entry: &JournalEntry| {
+        let disk = entry.earlier.as_ref().filter(|it| it.id == vm).and_then(|it| it.disk);
+        disk.is_some_and(|it| item.began > it.since) || entry.created.as_ref().is_some_and(|it| it.id == vm)
+    };
+    let sites = state.fleet.sites.values().filter(|site| {
+        let undo = site.assignment.as_ref().map(|it| &it.undo);
+        matches!(undo, Some(Undo::Journal(journal)) if journal.entries.values().any(covers))
+    });
+    // The earlier name of a renamed file keeps its journal.
+    sites.max_by_key(|site| site.application.number)
+}
