@@ -159,7 +159,8 @@ fn present_contacts(
         if !work.is_empty() || state.version() >= WANTED_VERSION {
             let query = visits::query(state, cell.id);
             let known = earlier.remove(&cell.id).filter(|it| it.work == work && it.query == query);
-            let new = || Contact { work, query, since: Instant::now(), visited_at: None, last: Arc::default() };
+            let new =
+                || Contact { work, query, since: Instant::now(), visited_at: None, last: Arc::default() };
             contacts.insert(cell.id, known.unwrap_or_else(new));
         }
     }

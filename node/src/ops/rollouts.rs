@@ -192,7 +192,7 @@ pub fn shown(state: &State, project: &Project, rollout: &Rollout) -> api::Rollou
     api::Rollout {
         id: rollout.number.to_string(),
         uuid: rollout.id().map(|id| id.to_string()),
-        follow: rollout.follow.is_some(),
+        follow: rollout.follow.is_some() && rollout.cancelled_by.is_none(),
         site: rollout.site.clone(),
         release: hosts.release.map(|release| release.version),
         reboot: hosts.reboot,
@@ -234,7 +234,9 @@ pub fn cell_sites(state: &State, cell: ClusterId) -> Vec<CellSite> {
             project: file.0.to_owned(),
             site: file.1.to_owned(),
             state: site_state,
-            wanted: wanted::revisions(state, cell, file).next().map(|(it, _)| it.number),
+            wanted: wanted::revisions(state, cell, file)
+                .find(|part| wanted::counts(state, *part))
+                .map(|(it, _)| it.number),
             present: wanted::lost_rollout(state, cell, file).or(taken),
             local_edits: present.map(|it| it.local_edits.clone()),
         });

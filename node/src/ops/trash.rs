@@ -220,9 +220,12 @@ async fn delete_items(
                     warnings.push(format!("`{}` is kept, because it is being restored", item.name));
                     continue;
                 }
-                Some(Obstacle::Rollout(number)) => Some(format!("rollout {number} is open and needs it for an undo")),
+                Some(Obstacle::Rollout(number)) => {
+                    Some(format!("rollout {number} is open and needs it for an undo"))
+                }
                 Some(Obstacle::OnlyCopy) => Some("it may be the only copy of a disk".to_owned()),
-                None => (item.project.is_empty() && !includes_unowned).then(|| "it belongs to no project".to_owned()),
+                None => (item.project.is_empty() && !includes_unowned)
+                    .then(|| "it belongs to no project".to_owned()),
             };
             match why.map(|why| format!("`{}` is kept, because {why}", item.name)) {
                 None => items.push(id),

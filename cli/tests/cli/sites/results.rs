@@ -86,3 +86,35 @@ fn cancelled_rollout_is_dropped_by_a_cell_that_waits_for_its_window() {
     assert_eq!(cell.vm("till-north")["description"], "none");
     roll_out(&top, "--set store=Market");
 }
+
+#[test]
+fn cancelled_rollout_leaves_its_variables_only_where_it_was_applied() {
+    let Some((top, north)) = shop() else { return };
+    let south = join(&top, "south", None);
+    top.put("sites.csv", "cell,store\nnorth,Harbour\nsouth,Market\n");
+    roll_out(&top, "--cells @/sites.csv --waves 100%");
+    top.put("sites.csv", "cell,store\nnorth,Pier\nsouth,Mistake\n");
+    top.good("rollout start -f @/site.yaml --cells @/sites.csv --soak 1h");
+    until_stage(&top, "north", "succeeded");
+    top.good("rollout cancel");
+
+    let warnings = top.warnings("rollout start -f @/site.yaml --waves 100%");
+    top.good("rollout wait");
+    assert_eq!(north.vm("till-north")["description"], "Pier");
+    assert_eq!(south.vm("till-south")["description"], "Market");
+    assert!(warnings.contains("a cancelled rollout do not apply in cell south"), "{warnings}");
+}
+
+#[test]
+fn new_cell_follows_the_file_from_before_a_cancelled_rollout() {
+    let Some((top, _north)) = shop() else { return };
+    roll_out(&top, "--set store=Harbour --follow");
+    let closed = window_until(now_s() / 60 - 60);
+    top.good(&format!("rollout start -f @/site.yaml --set store=Mistake --follow {closed}"));
+    until_stage(&top, "north", "waiting");
+    top.good("rollout cancel");
+    let south = join(&top, "south", None);
+    let vm = until_some("the new cell has the file", || south.list("vm list").pop());
+    assert_eq!(vm["description"], "Harbour");
+    assert_eq!(top.json("rollout status 3")["follow"], false);
+}

@@ -8,7 +8,7 @@ use holm_api::site::{ApplyOptions, ApplySite, LocalEdits, SiteSource};
 use holm_model::backup::TimeWindow;
 use holm_model::image::Image;
 use holm_model::rollout::{Rollout, TARGETS_MAX};
-use holm_model::{ClusterId, Kind, Revision, State};
+use holm_model::{ClusterId, Kind, Revision, State, wanted};
 use holm_site_file::{Parsed, Record, Site};
 use serde::{Deserialize, Serialize};
 
@@ -69,7 +69,8 @@ pub(super) fn host_work(rollout: &Rollout) -> HostOrder {
 
 /// Whether the rollout's file gives this image of the top to the cell. A file that cannot be read gives none.
 pub fn declares_image(state: &State, rollout: &Rollout, cell: ClusterId, image: &Image) -> bool {
-    let Some(target) = rollout.targets.get(&cell).filter(|_| !rollout.is_for_hosts()) else { return false };
+    let target = rollout.targets.get(&cell).filter(|it| wanted::counts(state, (rollout, *it)));
+    let Some(target) = target.filter(|_| !rollout.is_for_hosts()) else { return false };
     let is_it =
         |name: &str| state.find_usable_image(&rollout.project, name).is_some_and(|it| it.id == image.id);
     let Ok(stored) = unpack::<Stored>(&rollout.order) else { return false };

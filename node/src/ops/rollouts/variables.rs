@@ -1,8 +1,9 @@
-//! The variables that a top stores for each cell and file. They are part of the cell's latest rollout that was not undone.
+//! The variables that a top stores for each cell and file. They are part of the latest rollout that counts in the cell.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use holm_api::rollout::{RolloutVariables, StartRollout};
+use holm_model::rollout::Rollout;
 use holm_model::{ClusterId, State, wanted};
 
 pub use super::orders::Variables;
@@ -18,11 +19,19 @@ pub(super) fn of_cells(
     names: &[String],
     cells: &[ClusterId],
 ) -> Result<BTreeMap<ClusterId, Variables>> {
+    let latest =
+        |cell| names.iter().find_map(|name| wanted::with_variables(state, cell, (project, name.as_str())));
+    stored_in(state, cells, &latest)
+}
+
+fn stored_in<'a>(
+    state: &State,
+    cells: &[ClusterId],
+    rollout_of: &dyn Fn(ClusterId) -> Option<&'a Rollout>,
+) -> Result<BTreeMap<ClusterId, Variables>> {
     let mut by_rollout = BTreeMap::<u32, Vec<ClusterId>>::new();
     for &cell in cells {
-        if let Some(rollout) =
-            names.iter().find_map(|name| wanted::with_variables(state, cell, (project, name.as_str())))
-        {
+        if let Some(rollout) = rollout_of(cell) {
             by_rollout.entry(rollout.number).or_default().push(cell);
         }
     }
@@ -50,10 +59,11 @@ pub(super) fn inherit(
     cells: &[ClusterId],
     new: &mut Stored,
 ) -> Result<Vec<String>> {
-    let (earlier, known) = {
+    let (files, known) = {
         let orders = Orders::new(new)?;
-        (of_cells(state, project.name(), &orders.names(), cells)?, orders.variable_names()?)
+        (orders.names(), orders.variable_names()?)
     };
+    let earlier = of_cells(state, project.name(), &files, cells)?;
     new.is_inherited = body.cells.is_empty() && !body.reset;
     let mut effects = BTreeMap::<&str, (BTreeSet<&str>, BTreeSet<&str>)>::new();
     for (cell, variables) in &earlier {
@@ -76,7 +86,33 @@ pub(super) fn inherit(
         warnings.push(format!("these stored variables of {cells} {effect}: {names}"));
     }
     if new.is_inherited {
+        warnings.extend(cancellation_warning(state, project.name(), &files, cells, &earlier)?);
         new.variables = earlier;
     }
     Ok(warnings)
+}
+
+/// Names the cells whose latest rollout was cancelled, and had other variables than those in effect.
+fn cancellation_warning(
+    state: &State,
+    project: &str,
+    files: &[String],
+    cells: &[ClusterId],
+    in_effect: &BTreeMap<ClusterId, Variables>,
+) -> Result<Option<String>> {
+    let cancelled = |cell| {
+        let latest =
+            files.iter().find_map(|name| wanted::history(state, cell, (project, name.as_str())).next());
+        latest.filter(|part| !part.0.is_undo && !wanted::counts(state, *part)).map(|(it, _)| it)
+    };
+    let unused = stored_in(state, cells, &cancelled)?;
+    let differing = unused.iter().filter(|(cell, own)| !own.is_empty() && in_effect.get(*cell) != Some(*own));
+    let mut names = Vec::from_iter(differing.map(|(cell, _)| state.cells.cells[cell].name.as_str()));
+    names.sort_unstable();
+    Ok((!names.is_empty()).then(|| {
+        format!(
+            "the variables of a cancelled rollout do not apply in {}. To use them, give --cells again",
+            named_cells(&names)
+        )
+    }))
 }

@@ -50,7 +50,10 @@ pub fn obstacle(state: &State, item: &TrashItem, removal: Removal) -> Option<Obs
 
 fn is_missing(state: &State, disk: &TrashedDisk) -> bool {
     state.vms.get(&VmId(disk.id.0)).is_some_and(|vm| vm.root.is_missing)
-        || state.volumes.get(&VolumeId(disk.id.0)).is_some_and(|it| it.file.problem == Some(FileProblem::Missing))
+        || state
+            .volumes
+            .get(&VolumeId(disk.id.0))
+            .is_some_and(|it| it.file.problem == Some(FileProblem::Missing))
 }
 
 /// The site file whose latest rollout, or the undo of that, has removed the disks of `item`.

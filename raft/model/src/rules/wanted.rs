@@ -17,6 +17,7 @@ use crate::records::site::Stage;
 use crate::rules::rollouts::is_watched;
 use crate::state::replicated::State;
 use crate::values::id::ClusterId;
+use crate::values::version::Feature;
 
 /// A rollout, and the part of one cell in it.
 pub type Part<'a> = (&'a Rollout, &'a Target);
@@ -96,9 +97,18 @@ pub fn due(state: &State, cell: ClusterId) -> Vec<Part<'_>> {
     parts
 }
 
-/// The rollout that stores the cell's variables, even if its wave was never released.
+/// Whether the rollout is in effect in a cell: it gives the cell its variables and images, and takes the place of earlier rollouts.
+///
+/// That is so from its start, even before the cell's wave. An undo ends it in all cells. A cancellation ends it in the cells that
+/// are not known to keep its changes.
+pub fn counts(state: &State, (rollout, target): Part<'_>) -> bool {
+    let is_cancelled = rollout.cancelled_by.is_some() && state.supports(Feature::CancelledRollouts);
+    !rollout.is_undo && (!is_cancelled || matches!(target.progress.stage, Stage::Applying | Stage::Succeeded))
+}
+
+/// The rollout that stores the cell's variables.
 pub fn with_variables<'a>(state: &'a State, cell: ClusterId, file: FileName<'_>) -> Option<&'a Rollout> {
-    history(state, cell, file).map(|(it, _)| it).find(|it| !it.is_undo)
+    history(state, cell, file).find(|part| counts(state, *part)).map(|(it, _)| it)
 }
 
 /// The rollouts with numbers below `before` whose approvals the cell has yet to use, oldest first.

@@ -91,6 +91,8 @@ pub enum Feature {
     LinkInterval,
     /// A VM that replaces another with a user's approval continues its history of backups.
     Successions,
+    /// A cancelled rollout counts only in the cells that have carried it out.
+    CancelledRollouts,
 }
 
 impl Feature {
@@ -120,7 +122,7 @@ impl Feature {
             | Self::People
             | Self::LinkInterval
             | Self::Screen => 9,
-            Self::Successions => 10,
+            Self::Successions | Self::CancelledRollouts => 10,
         }
     }
 }

@@ -409,3 +409,81 @@ fn paused_order_holds_disks_only_while_its_top_can_resume_it() {
         assert_eq!(rollouts::open_rollout(&state, state.fleet.site(FILE.0, FILE.1).unwrap()), open, "{case}");
     }
 }
+
+/// Cells 1 and 2 have rollout 1, which cell 3 is to follow.
+fn followed(version: u32) -> State {
+    let mut state = top();
+    state.cluster.as_mut().unwrap().version = version;
+    start_followed(&mut state, "shop", &[&[1, 2]]);
+    set_link(&mut state, 2, false);
+    end(&mut state, 1, 2, Stage::Succeeded);
+    succeed(&mut state, 1);
+    set_link(&mut state, 2, true);
+    state
+}
+
+fn start_followed(state: &mut State, site: &str, waves: &[&[u128]]) {
+    let follow = Some(Follow { selector: Vec::new(), excluded: [].into() });
+    let renamed_from = (site != FILE.1).then(|| FILE.1.to_owned());
+    let new = NewRollout { follow, site: site.into(), renamed_from, ..request(state, waves) };
+    change(state, FleetChange::StartRollout(new)).unwrap();
+}
+
+fn to_follow(state: &State, number: u128) -> Vec<u32> {
+    wanted::to_follow(state, cell(number)).iter().map(|it| it.number).collect()
+}
+
+fn variables(state: &State) -> [u32; 2] {
+    [1, 2].map(|number| wanted::with_variables(state, cell(number), FILE).unwrap().number)
+}
+
+#[test]
+fn cancelled_rollout_counts_only_where_its_changes_stay() {
+    for (version, stage, counting, following) in [
+        (10, Stage::Waiting, [1, 1], vec![1]),
+        (10, Stage::Failed, [1, 1], vec![1]),
+        (10, Stage::Applying, [2, 1], vec![1]),
+        (10, Stage::Succeeded, [2, 1], vec![1]),
+        (9, Stage::Waiting, [2, 2], vec![]),
+    ] {
+        let mut state = followed(version);
+        start_followed(&mut state, "shop", &[&[1], &[2]]);
+        end(&mut state, 2, 1, stage);
+        steer(&mut state, 2, RolloutChange::Cancel).unwrap();
+        assert_eq!((variables(&state), to_follow(&state, 3)), (counting, following), "{version}, {stage:?}");
+    }
+}
+
+#[test]
+fn cancelled_rename_does_not_end_the_following() {
+    let mut state = followed(10);
+    start_followed(&mut state, "store", &[&[1, 2]]);
+    steer(&mut state, 2, RolloutChange::Cancel).unwrap();
+    assert_eq!(to_follow(&state, 3), [1]);
+}
+
+#[test]
+fn cell_follows_after_dropping_a_rollout_but_not_a_copy() {
+    let mut state = followed(10);
+    start(&mut state, &[&[3]]).unwrap();
+    steer(&mut state, 2, RolloutChange::Cancel).unwrap();
+    assert!(to_follow(&state, 3).is_empty());
+    end(&mut state, 2, 3, Stage::Skipped);
+    let copy = NewRollout { copy_of: Some(1), ..request(&state, &[&[3]]) };
+    change(&mut state, FleetChange::StartRollout(copy)).unwrap();
+    steer(&mut state, 3, RolloutChange::Cancel).unwrap();
+    end(&mut state, 3, 3, Stage::Skipped);
+    assert!(to_follow(&state, 3).is_empty());
+}
+
+#[test]
+fn variables_outlive_fifty_cancelled_rollouts() {
+    let mut state = followed(10);
+    start(&mut state, &[&[1], &[2]]).unwrap();
+    steer(&mut state, 2, RolloutChange::Pause).unwrap();
+    for number in 3..60 {
+        start(&mut state, &[&[1], &[2]]).unwrap();
+        steer(&mut state, number, RolloutChange::Cancel).unwrap();
+    }
+    assert_eq!(variables(&state), [2, 2]);
+}

@@ -2,18 +2,21 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{history, lost_rollout, with_variables};
+use super::{assignment, counts, history, lost_rollout, with_variables};
 use crate::records::rollout::{Follow, Rollout, RolloutState};
 use crate::state::replicated::State;
 use crate::values::id::ClusterId;
+use crate::values::version::Feature;
 
 /// The finished rollouts that the cell is to get a copy of, at most one per file.
 pub fn to_follow(state: &State, cell: ClusterId) -> Vec<&Rollout> {
     let (none, mut files) = (BTreeMap::new(), BTreeSet::new());
     let labels = state.fleet.labels.get(&cell).unwrap_or(&none);
     let selects = |it: &Follow| !it.excluded.contains(&cell) && it.selector.iter().all(|it| it.holds(labels));
+    let is_cancelled = |it: &Rollout| it.cancelled_by.is_some() && state.supports(Feature::CancelledRollouts);
     let mut due = Vec::new();
-    for rollout in state.fleet.rollouts.values().rev() {
+    // A cancelled rollout is never done, so no cell must wait for it.
+    for rollout in state.fleet.rollouts.values().rev().filter(|it| !is_cancelled(it)) {
         let file = rollout.file();
         if !(rollout.follow.as_ref().is_some_and(selects) && is_in_use(state, rollout) && files.insert(file))
         {
@@ -24,9 +27,12 @@ pub fn to_follow(state: &State, cell: ClusterId) -> Vec<&Rollout> {
             RolloutState::Failed => !it.is_undo,
             RolloutState::Done | RolloutState::Replaced => false,
         });
-        // A copy that was undone is not made again.
-        let last =
-            history(state, cell, file).find(|(it, _)| !it.is_undo || it.copy_of == Some(rollout.number));
+        // The cell may have carried out a cancelled rollout while it was away.
+        let is_unknown =
+            assignment(state, cell, file).is_some_and(|(it, target)| is_cancelled(it) && target.is_open());
+        // A copy that was undone or cancelled is not made again.
+        let last = history(state, cell, file)
+            .find(|part| counts(state, *part) || part.0.copy_of == Some(rollout.number));
         let is_outdated = last.is_none_or(|(last, _)| {
             let origin = last.copy_of.unwrap_or(last.number);
             let follow = state.fleet.rollouts.get(&origin).and_then(|it| it.follow.as_ref());
@@ -35,6 +41,7 @@ pub fn to_follow(state: &State, cell: ClusterId) -> Vec<&Rollout> {
         if rollout.state == RolloutState::Done
             && is_outdated
             && !is_busy
+            && !is_unknown
             && lost_rollout(state, cell, file).is_none()
         {
             due.push(rollout);
@@ -48,6 +55,8 @@ fn is_in_use(state: &State, rollout: &Rollout) -> bool {
     let mut cells = rollout.targets.keys().filter(|cell| state.cells.cells.contains_key(*cell));
     cells.any(|cell| {
         with_variables(state, *cell, rollout.file()).is_some_and(|it| it.number == rollout.number)
-            && !state.fleet.rollouts.values().any(|it| it.renames(rollout) && it.targets.contains_key(cell))
+            && !state.fleet.rollouts.values().any(|it| {
+                it.renames(rollout) && it.targets.get(cell).is_some_and(|target| counts(state, (it, target)))
+            })
     })
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::{files, history, present, revisions, since_missed};
+use super::{counts, files, history, present, revisions, since_missed};
 use crate::records::rollout::{KEPT_MAX, ROLLOUTS_MAX, RolloutState};
 use crate::records::site::Stage;
 use crate::state::replicated::State;
@@ -20,7 +20,7 @@ pub(crate) fn to_retire(state: &State) -> Option<Vec<u32>> {
             // An undo returns to the revision and the variables before the latest ones.
             let parts = revisions(state, cell, file)
                 .take(2)
-                .chain(all().filter(|(it, _)| !it.is_undo).take(2))
+                .chain(all().filter(|part| counts(state, *part)).take(2))
                 .chain(all().filter(|(it, target)| {
                     it.is_undo && it.state != RolloutState::Replaced && target.is_open()
                 }))
