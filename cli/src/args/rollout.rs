@@ -20,7 +20,13 @@ pub enum Verb {
     /// Show the progress of each cell.
     Status(Target),
     /// Wait until a rollout is done, paused or failed. The command fails if no cell has succeeded.
-    Wait(Target),
+    Wait {
+        #[command(flatten)]
+        target: Target,
+        /// Fail if a cell still has a new problem this long after the end of a soak. The rollout keeps running [default: 5m].
+        #[arg(long, value_name = "DURATION", value_parser = seconds)]
+        problem_timeout: Option<u32>,
+    },
     /// Keep the cells that have not begun from beginning.
     Pause(Target),
     /// Continue a paused or failed rollout. The failed cells are tried again.
@@ -30,6 +36,9 @@ pub enum Verb {
         /// Leave the failed cells out instead.
         #[arg(long)]
         skip_failed: bool,
+        /// Continue despite the new problems that the cells have reported, also in a running rollout.
+        #[arg(long)]
+        accept_problems: bool,
     },
     /// End a rollout or an undo permanently. Cells that have begun finish, and keep their changes.
     Cancel(Target),

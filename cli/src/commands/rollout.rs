@@ -7,6 +7,7 @@ mod target;
 
 use std::time::Duration;
 
+use holm_api::operation::WaitQuery;
 use holm_api::rollout::{
     ResumeRollout, Rollout, RolloutPlan, RolloutState, RolloutVariables, StartRollout, UndoRollout,
 };
@@ -41,7 +42,7 @@ pub async fn run(cx: &Context, verb: Verb) -> Result<(), Error> {
             cx.output.list(&cx.client.list::<Rollout>("/v1/rollouts", &ListQuery::default()).await?)
         }
         Verb::Status(typed) => cx.output.one(&target::to_read(cx, &typed).await?),
-        Verb::Wait(typed) => wait(cx, &typed).await,
+        Verb::Wait { target, problem_timeout } => wait(cx, &target, problem_timeout).await,
         Verb::Pause(typed) => {
             steer(
                 cx,
@@ -52,9 +53,9 @@ pub async fn run(cx: &Context, verb: Verb) -> Result<(), Error> {
             )
             .await
         }
-        Verb::Resume { target, skip_failed } => {
+        Verb::Resume { target, skip_failed, accept_problems } => {
             let number = target::to_change(cx, &target).await?;
-            steer(cx, &number, "/resume", &ResumeRollout { skip_failed }, "continues").await
+            steer(cx, &number, "/resume", &ResumeRollout { skip_failed, accept_problems }, "continues").await
         }
         Verb::Cancel(typed) => {
             let result = "is cancelled. Cells that have begun, or that have their order and cannot be reached, continue";
@@ -135,11 +136,13 @@ fn announce_start(cx: &Context, rollout: &Rollout) -> Result<(), Error> {
     )
 }
 
-async fn wait(cx: &Context, typed: &Target) -> Result<(), Error> {
+async fn wait(cx: &Context, typed: &Target, problem_timeout_s: Option<u32>) -> Result<(), Error> {
     let first = target::to_read(cx, typed).await?;
     let (target, look) =
         (path::of("rollouts", &first.id, "")?, format!("run `holm rollout status {}`", first.id));
-    let (ticket, name) = (first.wait.map(Ticket::at).unwrap_or_default(), format!("rollout {}", first.id));
+    let query = WaitQuery { problem_timeout_s, ..WaitQuery::default() };
+    let ticket = first.wait.map(|wait| Ticket::at(path::with_query(&wait, &query, &[])));
+    let (ticket, name) = (ticket.unwrap_or_default(), format!("rollout {}", first.id));
     let mut wait = Wait::new(cx, ticket, &name, &look)
         .lines(Lines::Messages)
         .stop_at("paused", Duration::ZERO)
@@ -150,7 +153,11 @@ async fn wait(cx: &Context, typed: &Target) -> Result<(), Error> {
     if status.state == OperationState::Succeeded {
         return Ok(());
     }
-    let state = if status.code() == "incomplete" { "incomplete" } else { ended.state_name() };
+    let state = match status.code() {
+        "incomplete" => "incomplete",
+        "cell_problem" => "held up",
+        _ => ended.state_name(),
+    };
     let detail = match state {
         // The table has each cell's reason, with commands that are adapted to the top.
         "failed" | "paused" => format!("{name} is {state}"),

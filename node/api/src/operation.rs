@@ -220,6 +220,9 @@ pub struct WaitQuery {
     /// The cell that does the work. `Holm-Wait` includes it where it is needed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cell: Option<String>,
+    /// The wait for a rollout fails if a cell still has a new problem this long after the end of a soak. The default is 300.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub problem_timeout_s: Option<u32>,
 }
 
 /// Body of `POST /v1/operations/{operation}/cancel`.

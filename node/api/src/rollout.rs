@@ -129,6 +129,9 @@ pub struct RolloutCell {
     /// Why the cell's success does not show that the changed VMs work. Null if it does, or before the check.
     #[serde(default)]
     pub unproven: Option<String>,
+    /// The new problem of the cell that holds up the present wave.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub problem: Option<String>,
 }
 
 /// Body of `POST /v1/rollouts/{rollout}/resume`.
@@ -137,6 +140,9 @@ pub struct RolloutCell {
 pub struct ResumeRollout {
     /// Leaves the failed cells out, instead of trying them again.
     pub skip_failed: bool,
+    /// Continues despite the new problems that the cells have reported, also in a running rollout. Later ones hold it up again.
+    #[serde(skip_serializing_if = "Not::not")]
+    pub accept_problems: bool,
 }
 
 /// Body of `POST /v1/rollouts/{rollout}/undo` and `POST /v1/rollouts/{rollout}/undo-plan`.

@@ -251,7 +251,7 @@ async fn ask(
     match reply {
         Ok(Some(reply)) if call.wants_evidence => match list_problems(client).await {
             Ok(list) => {
-                let problem = problems::first_new(&rollout.targets[&cell], &list);
+                let problem = problems::new(state, &rollout.targets[&cell], &list);
                 visits::changes(cell, rollout, &call, reply, problem)
             }
             Err(error) => refused(cell, &call, &error),

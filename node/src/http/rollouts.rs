@@ -141,7 +141,12 @@ async fn resume(
     name: Named,
     change: Change<ResumeRollout>,
 ) -> Result<Answer<Rollout>> {
-    steer(&app, &change.intent, &name, RolloutChange::Resume { skips_failed: change.body.skip_failed }).await
+    let ResumeRollout { skip_failed: skips_failed, accept_problems } = change.body;
+    let resume = match accept_problems {
+        true => RolloutChange::AcceptProblems { skips_failed },
+        false => RolloutChange::Resume { skips_failed },
+    };
+    steer(&app, &change.intent, &name, resume).await
 }
 
 /// Reverse the changes that the rollout has made in each cell.

@@ -51,7 +51,8 @@ async fn wait(
 ) -> Result<Answer<WaitStatus>> {
     refuse_cell(query.cell.as_deref())?;
     let snapshot = Snapshot::take(&app.raft, Consistency::Linearizable).await?;
-    let status = waits::check(&app, snapshot.state(), &project, show_vm, &token).await?;
+    let status =
+        waits::check(&app, snapshot.state(), &project, show_vm, &token, query.problem_timeout_s).await?;
     Ok(Answer::read(&snapshot, status))
 }
 

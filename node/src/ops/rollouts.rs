@@ -13,6 +13,7 @@ pub mod visits;
 pub mod waiting;
 mod wording;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -25,6 +26,7 @@ use holm_model::command::{FleetChange, RolloutChange};
 use holm_model::reply::Kind;
 use holm_model::rollout::{Proof, Rollout, is_for_hosts};
 use holm_model::site::Stage;
+use holm_model::version::Feature;
 use holm_model::{ClusterId, Revision, State, wanted};
 use serde::Serialize;
 use uuid::Uuid;
@@ -36,7 +38,7 @@ use super::cell_limit::covers_rollout;
 use super::sites::command;
 use super::waits::{Goal, token};
 use super::{
-    Accepted, Basis, Intent, Project, READ_TIMEOUT, Result, cells, perform, run_blocking, timestamp,
+    Accepted, Basis, Failure, Intent, Project, READ_TIMEOUT, Result, cells, perform, run_blocking, timestamp,
 };
 use crate::app::App;
 use crate::cells::client::{CellClient, RequestError, is_final};
@@ -128,7 +130,13 @@ pub async fn change(app: &App, intent: &Intent, name: &str, change: RolloutChang
     intent.refuse_if_match()?;
     perform(&app.raft, intent, Basis::Fresh, |state| {
         let rollout = find_to_change(state, intent, name)?;
-        if matches!(change, RolloutChange::Resume { .. }) {
+        let accepts_problems = matches!(change, RolloutChange::AcceptProblems { .. });
+        if accepts_problems && !state.supports(Feature::AcceptedProblems) {
+            let detail = "a rollout cannot accept problems until the upgrade of the top is finished";
+            return Err(Failure::new(Code::WrongState, detail)
+                .hint("upgrade every node, and run `holm cluster upgrade`"));
+        }
+        if accepts_problems || matches!(change, RolloutChange::Resume { .. }) {
             approvals::require_current(state, rollout)?;
         }
         Ok(command(FleetChange::Rollout { number: rollout.number, change: change.clone() }))
@@ -159,6 +167,7 @@ fn removal(state: &State, cell: ClusterId) -> Option<String> {
 
 /// The rollout with the cells that the caller has access to.
 pub fn shown(state: &State, project: &Project, rollout: &Rollout) -> api::Rollout {
+    let problems: BTreeMap<_, _> = holm_model::rollouts::problems(state, rollout).collect();
     let cell = |(id, target): (&ClusterId, &holm_model::rollout::Target)| api::RolloutCell {
         cell: target.name.clone(),
         wave: target.wave,
@@ -173,7 +182,9 @@ pub fn shown(state: &State, project: &Project, rollout: &Rollout) -> api::Rollou
             .cloned()
             .chain(lost_order(state, *id, rollout))
             .chain(removal(state, *id))
+            .chain(target.accepted_problems.iter().map(|it| format!("this problem was accepted: {it}")))
             .collect(),
+        problem: problems.get(id).map(|it| (*it).to_owned()),
         unproven: match target.proof.as_ref().filter(|_| target.progress.stage == Stage::Succeeded) {
             None | Some(Proof::Given) => None,
             Some(Proof::Missing(why) | Proof::Pending(why) | Proof::Problem(why)) => Some(why.clone()),

@@ -24,6 +24,7 @@ pub use self::settings::Setting;
 use self::vms::ShowVm;
 use super::cell_limit::covers_task;
 use super::operations::workflow_status::status;
+use super::rollouts::waiting::overdue;
 use super::{Failure, Project, Result};
 use crate::app::Shared;
 
@@ -71,6 +72,7 @@ pub async fn check(
     project: &Project,
     show: ShowVm,
     token: &str,
+    problem_timeout_s: Option<u32>,
 ) -> Result<WaitStatus> {
     let bytes = BASE64_URL_SAFE_NO_PAD.decode(token).unwrap_or_default();
     let wait =
@@ -124,7 +126,10 @@ pub async fn check(
         Goal::TrashEmptied => Some(records::trash_emptied(state, project, revision)),
         Goal::Rollout { number, is_undo } => (!project.is_only()).then(|| {
             let end = workflows::of_rollout(state, number, is_undo);
-            status(state, Task::Rollout { number, is_undo }, revision, &[], end.as_ref())
+            let running = state.fleet.rollouts.get(&number).filter(|_| end.is_none());
+            running.and_then(|it| overdue(state, it, app.raft.now(), problem_timeout_s)).unwrap_or_else(
+                || status(state, Task::Rollout { number, is_undo }, revision, &[], end.as_ref()),
+            )
         }),
         Goal::Workflow(task) => workflow(state, project, task, revision, &[]),
         Goal::Trashed | Goal::StorageAccepted(_) | Goal::Pushed(_) if project.is_only() => None,

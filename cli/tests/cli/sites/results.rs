@@ -71,6 +71,60 @@ fn wave_waits_for_a_new_problem_but_not_for_an_earlier_one() {
     assert_eq!(south.list("vm list").len(), 1);
 }
 
+/// As [`shop`], with a second cell. The first wave of rollout 2 waits for a problem of `north`.
+fn held_up() -> Option<[Cluster; 3]> {
+    let (top, north) = shop()?;
+    let south = join(&top, "south", None);
+    top.good("rollout start -f @/site.yaml --set store=Harbour --waves 1,100% --soak 4s");
+    until_stage(&top, "north", "succeeded");
+    top.good("rollout pause");
+    north.good(&format!("vm create late {STUCK}"));
+    until_problem(&north, "VM late is stuck");
+    top.good("rollout resume");
+    until_waiting_for(&top, "VM late is stuck");
+    Some([top, north, south])
+}
+
+fn until_waiting_for(top: &Cluster, words: &str) {
+    until_some(words, || top.json("rollout status")["waiting"].as_str()?.contains(words).then_some(()));
+}
+
+#[test]
+#[ignore = "slow: waits for timers or retries"]
+fn wait_fails_five_minutes_after_a_problem_but_the_rollout_continues() {
+    let Some([top, north, south]) = held_up() else { return };
+    top.bad("rollout wait", &["more than 5m", "VM late is stuck"]);
+    north.good("vm delete late");
+    until_stage(&top, "south", "succeeded");
+    top.good("rollout wait");
+    assert_eq!(south.list("vm list").len(), 1);
+}
+
+#[test]
+fn wait_names_a_problem_that_only_the_option_of_resume_accepts() {
+    let Some([top, north, south]) = held_up() else { return };
+    let output = top.run("rollout wait --problem-timeout 1s");
+    let errors = String::from_utf8_lossy(&output.stderr);
+    assert_eq!(output.status.code(), Some(1), "{errors}");
+    for words in ["rollout 2 is held up", "VM late is stuck", "holm rollout resume 2 --accept-problems"] {
+        assert!(errors.contains(words), "{errors}");
+    }
+    top.bad("rollout resume", &["rollout 2 is running"]);
+
+    // The top has not seen this problem, so it is not accepted.
+    top.good("rollout pause");
+    north.good(&format!("vm create later {STUCK}"));
+    until_problem(&north, "VM later is stuck");
+    top.good("rollout resume --accept-problems");
+    until_waiting_for(&top, "VM later is stuck");
+    assert_eq!(south.list("vm list").len(), 0);
+
+    top.good("rollout resume --accept-problems");
+    top.good("rollout wait");
+    assert_eq!(south.list("vm list").len(), 1);
+    assert!(top.good("rollout status").contains("this problem was accepted: VM late is stuck"));
+}
+
 #[test]
 fn cancelled_rollout_is_dropped_by_a_cell_that_waits_for_its_window() {
     let Some((top, cell)) = shop() else { return };

@@ -1,5 +1,7 @@
 //! Compares the problems of a cell before and after its part of a rollout. The top does this, so it covers cells of 0.5.0 too.
 
+use std::collections::BTreeSet;
+
 use holm_api::check::{HealthProblem, ProblemList, Severity};
 use holm_model::command::{FleetChange, RolloutChange};
 use holm_model::limits::clip;
@@ -27,11 +29,24 @@ pub fn note(rollout: &Rollout, cell: ClusterId, list: &ProblemList) -> FleetChan
     FleetChange::Rollout { number: rollout.number, change: RolloutChange::NoteProblems { cell, problems } }
 }
 
-/// The headline of the first failing problem that the cell did not have before.
-pub fn first_new(target: &Target, list: &ProblemList) -> Option<String> {
+/// The failing problems that a cell did not have before.
+pub struct NewProblems {
+    pub description: String,
+    /// Empty before cluster version 10.
+    pub keys: BTreeSet<String>,
+}
+
+pub fn new(state: &State, target: &Target, list: &ProblemList) -> Option<NewProblems> {
     let known = target.known_problems.as_ref()?;
-    let new = list.problems.iter().find(|it| it.severity.fails_check() && !known.contains(&key(it)))?;
-    Some(clip(&new.headline))
+    let new = list.problems.iter().filter(|it| it.severity.fails_check() && !known.contains(&key(it)));
+    let new = Vec::from_iter(new.take(KNOWN_MAX));
+    let headline = &new.first()?.headline;
+    let description = match new.len() - 1 {
+        0 => clip(headline),
+        others => clip(&format!("{headline} (and {others} more)")),
+    };
+    let keys = new.into_iter().map(key).filter(|_| state.supports(Feature::AcceptedProblems)).collect();
+    Some(NewProblems { description, keys })
 }
 
 /// A release can change the wording, and a site file can replace a VM, so neither headlines nor ids would do.

@@ -15,6 +15,7 @@ use uuid::Uuid;
 
 use super::approvals::{Approvals, of_missed_rollout};
 use super::orders::{Orders, Stored, seen_revisions};
+use super::problems::NewProblems;
 use super::variables;
 use super::wording::AHEAD;
 use crate::cells::exchange::{Evidence, Expected, SiteCall, SiteOrder, SiteReply, SiteStates, StatesQuery};
@@ -181,14 +182,13 @@ fn report(cell: ClusterId, ticket: Ticket, progress: Progress) -> FleetChange {
     }
 }
 
-/// The commands that store a reply. `rollout` is the record from which the call was made, and `problem` is a new
-/// failing problem of the cell.
+/// The commands that store a reply. `rollout` is the record from which the call was made.
 pub fn changes(
     cell: ClusterId,
     rollout: &Rollout,
     call: &SiteCall,
     mut reply: SiteReply,
-    problem: Option<String>,
+    problems: Option<NewProblems>,
 ) -> Vec<FleetChange> {
     let (target, mut changes) = (&rollout.targets[&cell], Vec::new());
     // The reply to a dropped undo can be about the rollout itself, so the next visit reads the result.
@@ -208,13 +208,15 @@ pub fn changes(
         Some(Evidence::Pending(why)) => Proof::Pending(clip(&why)),
         None => Proof::Unsupported,
     };
-    let proof = problem.map_or(proof, Proof::Problem);
-    if let Some(soak_since) =
-        rollout.soak_since.filter(|_| is_checked && target.proof.as_ref() != Some(&proof))
-    {
+    let (proof, problems) = match problems {
+        Some(new) => (Proof::Problem(new.description), new.keys),
+        None => (proof, Default::default()),
+    };
+    let is_news = target.proof.as_ref() != Some(&proof) || target.new_problems != problems;
+    if let Some(soak_since) = rollout.soak_since.filter(|_| is_checked && is_news) {
         changes.push(FleetChange::Rollout {
             number: rollout.number,
-            change: RolloutChange::Prove { cell, soak_since, proof },
+            change: RolloutChange::Prove { cell, soak_since, proof, problems },
         });
     }
     changes

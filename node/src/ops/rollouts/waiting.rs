@@ -1,12 +1,51 @@
 //! Describes the progress of a rollout, and explains why it waits.
 
+use std::time::Duration;
+
 use holm_api::operation::WaitStatus;
+use holm_api::text;
 use holm_model::rollout::{Proof, Rollout, RolloutState, Target};
+use holm_model::rollouts::problems;
 use holm_model::site::Stage;
-use holm_model::{ClusterId, State};
+use holm_model::{ClusterId, State, Timestamp};
 
 use super::wording::named_cells;
 use crate::ops::timestamp;
+
+/// How long after the end of a soak a wait tolerates a new problem, unless its request has another time.
+const PROBLEM_TIMEOUT_S: u32 = 300;
+
+/// The end of a wait whose rollout is still held up by a problem. The rollout itself keeps running.
+pub fn overdue(
+    state: &State,
+    rollout: &Rollout,
+    now: Timestamp,
+    timeout_s: Option<u32>,
+) -> Option<WaitStatus> {
+    let timeout_s = u64::from(timeout_s.unwrap_or(PROBLEM_TIMEOUT_S));
+    rollout.soak_until().filter(|until| until.after_ms(timeout_s * 1_000) <= now)?;
+    let (problem, remedy) = first_problem(state, rollout)?;
+    let time = text::span(Duration::from_secs(timeout_s));
+    let message = format!("Wave {} has waited for more than {time}, because {problem}", rollout.wave);
+    Some(WaitStatus::failed("cell_problem", message).advise(Some(remedy)))
+}
+
+/// The problem that holds up the wave, and the next step.
+fn first_problem(state: &State, rollout: &Rollout) -> Option<(String, String)> {
+    let mut all = problems(state, rollout).map(|(cell, text)| (rollout.targets[&cell].name.as_str(), text));
+    let ((cell, description), number) = (all.next()?, rollout.number);
+    let others = Vec::from_iter(all.map(|(cell, _)| cell));
+    let others = if others.is_empty() {
+        String::new()
+    } else {
+        format!(". New problems are also reported by {}", named_cells(&others))
+    };
+    let remedy = format!(
+        "Run `holm --in-cell {cell} check`. The rollout continues when you remove the cause. To continue despite it, run \
+         `holm rollout resume {number} --accept-problems`. To end the rollout, run `holm rollout cancel {number}`"
+    );
+    Some((format!("cell {cell} has a new problem: {description}{others}"), remedy))
+}
 
 pub fn progress(state: &State, rollout: &Rollout) -> WaitStatus {
     let (number, targets) = (rollout.number, &rollout.targets);
@@ -38,16 +77,8 @@ pub(super) fn reason(state: &State, rollout: &Rollout) -> Option<String> {
     if rollout.state != RolloutState::Running || rollout.is_undo || reachable().any(Target::is_open) {
         return None;
     }
-    for target in
-        rollout.targets.values().filter(|it| (it.wave, it.progress.stage) == (rollout.wave, Stage::Succeeded))
-    {
-        if let Some(Proof::Problem(headline)) = &target.proof {
-            let (cell, number) = (&target.name, rollout.number);
-            return Some(format!(
-                "cell {cell} has a new problem: {headline}. Run `holm --in-cell {cell} check` and remove the cause, or run \
-                 `holm rollout cancel {number}`"
-            ));
-        }
+    if let Some((problem, remedy)) = first_problem(state, rollout) {
+        return Some(format!("{problem}. {remedy}"));
     }
     let witnesses =
         || reachable().filter(|it| (it.wave, it.progress.stage) == (rollout.wave, Stage::Succeeded));

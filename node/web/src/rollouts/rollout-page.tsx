@@ -33,6 +33,9 @@ export function RolloutPage({ id }: { id: string }): VNode {
       {(current.state === 'paused' || current.state === 'failed') && (
         <ButtonLink href={panelHref('resume')} label="Resume" />
       )}
+      {current.state === 'running' && current.cells.some(({ problem }) => problem) && (
+        <ButtonLink href={panelHref('accept')} label="Accept problems" />
+      )}
       {isOpen(current) && <ButtonLink href={panelHref('cancel')} label="Cancel rollout" />}
       {canUndo(current) && <ButtonLink href={panelHref('undo')} label="Undo" />}
     </>
@@ -152,6 +155,20 @@ function SteerPanel({ rollout }: { rollout: Rollout }): VNode | null {
           <p>The rollout continues with the remaining cells.</p>
           {state === 'failed' && (
             <CheckField label="Leave out the failed cells" {...option} help="Otherwise Holm tries them again." />
+          )}
+        </ConfirmPanel>
+      );
+    case 'accept':
+      return (
+        <ConfirmPanel
+          action="Accept problems"
+          command={holm('rollout resume', [id], { 'accept-problems': true })}
+          notice={`Rollout ${id} continues.`}
+          request={() => write('post', '/v1/rollouts/{rollout}/resume', { path, body: { accept_problems: true } })}
+        >
+          <p>The rollout continues despite these problems. A later problem holds it up again.</p>
+          {rollout.cells.map(
+            ({ cell, problem }) => problem && <Callout key={cell} tone="warn" text={`${cell}: ${problem}`} />,
           )}
         </ConfirmPanel>
       );

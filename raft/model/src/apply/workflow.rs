@@ -112,7 +112,9 @@ impl Cx<'_> {
                     **c,
                     FleetChange::StartRollout(_)
                         | FleetChange::Rollout {
-                            change: RolloutChange::Resume { .. } | RolloutChange::Undo { .. },
+                            change: RolloutChange::Resume { .. }
+                                | RolloutChange::AcceptProblems { .. }
+                                | RolloutChange::Undo { .. },
                             ..
                         },
                 ) =>

@@ -68,6 +68,12 @@ impl FleetChange {
             Self::Site {
                 change: SiteChange::Report { report: SiteReport::Replacing { .. }, .. }, ..
             } => Some(Feature::Successions),
+            Self::Rollout { change: RolloutChange::AcceptProblems { .. }, .. } => {
+                Some(Feature::AcceptedProblems)
+            }
+            Self::Rollout { change: RolloutChange::Prove { problems, .. }, .. } if !problems.is_empty() => {
+                Some(Feature::AcceptedProblems)
+            }
             Self::Rollout {
                 change:
                     RolloutChange::Cancel
@@ -146,6 +152,9 @@ pub enum RolloutChange {
         cell: ClusterId,
         soak_since: Timestamp,
         proof: Proof,
+        /// Identifies the problems that `proof` describes.
+        #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+        problems: BTreeSet<String>,
     },
     /// Ends a rollout or an undo. The cells that have not begun drop their orders.
     Cancel,
@@ -153,6 +162,10 @@ pub enum RolloutChange {
     NoteProblems {
         cell: ClusterId,
         problems: BTreeSet<String>,
+    },
+    /// Stops waiting for the problems that the cells have reported. It also resumes a paused or failed rollout.
+    AcceptProblems {
+        skips_failed: bool,
     },
 }
 

@@ -96,7 +96,7 @@ pub enum Proof {
     /// The wave waits for this reason.
     Pending(String),
     Away,
-    /// The cell has this new failing problem. The wave waits, even while the cell is away.
+    /// The cell has these new failing problems. The wave waits, even while the cell is away.
     Problem(String),
 }
 
@@ -181,6 +181,12 @@ pub struct Target {
     /// The problems that the cell had before it first got the order. None before cluster version 9.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub known_problems: Option<BTreeSet<String>>,
+    /// The problems that [`Proof::Problem`] describes, in the form of `known_problems`.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub new_problems: BTreeSet<String>,
+    /// The descriptions of the problems that a user has accepted.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub accepted_problems: BTreeSet<String>,
 }
 
 impl Target {

@@ -20,12 +20,7 @@ pub enum Move {
 /// A wave has passed when all its reachable cells are finished, and at least one has proved the file at the end of the soak.
 pub fn next_move(state: &State, rollout: &Rollout, now: Timestamp) -> Option<Move> {
     let is_up = |cell: &ClusterId| state.cells.cells.get(cell).is_some_and(|cell| cell.up);
-    // Such a cell sends no more reports for this rollout.
-    let has_moved_on = |cell: &ClusterId| {
-        state.version() >= WANTED_VERSION
-            && !rollout.is_undo
-            && assignment(state, *cell, rollout.file()).is_some_and(|(it, _)| it.number > rollout.number)
-    };
+    let has_moved_on = |cell: &ClusterId| has_later_order(state, rollout, *cell);
     let responds = |cell: &ClusterId| is_up(cell) && !has_moved_on(cell);
     let open = || rollout.targets.iter().filter(|(_, target)| target.is_open());
     if rollout.state != RolloutState::Running || open().any(|(cell, _)| responds(cell)) {
@@ -38,11 +33,7 @@ pub fn next_move(state: &State, rollout: &Rollout, now: Timestamp) -> Option<Mov
     if is_proved && rollout.needs_proof() {
         let Some(until) = rollout.soak_until() else { return Some(Move::BeginSoak) };
         let witnesses = || of_wave().filter(|(cell, _)| responds(cell)).map(|(_, target)| target);
-        let has_problem = of_wave().any(|(cell, it)| {
-            matches!(it.proof, Some(Proof::Problem(_)))
-                && state.cells.cells.contains_key(cell)
-                && !has_moved_on(cell)
-        });
+        let has_problem = problems(state, rollout).next().is_some();
         if now < until || has_problem || witnesses().any(lacks_proof) {
             return None;
         }
@@ -63,6 +54,26 @@ pub fn next_move(state: &State, rollout: &Rollout, now: Timestamp) -> Option<Mov
         Some(since) if now.since_ms(since) < rollout.soak_ms => None,
         _ => Some(Move::ReleaseWave),
     }
+}
+
+/// Such a cell sends no more reports for this rollout.
+fn has_later_order(state: &State, rollout: &Rollout, cell: ClusterId) -> bool {
+    state.version() >= WANTED_VERSION
+        && !rollout.is_undo
+        && assignment(state, cell, rollout.file()).is_some_and(|(it, _)| it.number > rollout.number)
+}
+
+/// The cells whose new problems hold up the present wave, each with the description of those.
+pub fn problems<'a>(state: &'a State, rollout: &'a Rollout) -> impl Iterator<Item = (ClusterId, &'a str)> {
+    rollout.targets.iter().filter_map(move |(cell, target)| {
+        let Some(Proof::Problem(description)) = &target.proof else { return None };
+        let holds_up = rollout.needs_proof()
+            && rollout.state != RolloutState::Replaced
+            && (target.wave, target.progress.stage) == (rollout.wave, Stage::Succeeded)
+            && state.cells.cells.contains_key(cell)
+            && !has_later_order(state, rollout, *cell);
+        holds_up.then_some((*cell, description.as_str()))
+    })
 }
 
 pub(crate) fn lacks_proof(target: &Target) -> bool {

@@ -93,6 +93,8 @@ pub enum Feature {
     Successions,
     /// A cancelled rollout counts only in the cells that have carried it out.
     CancelledRollouts,
+    /// A user can accept the new problems for which a rollout waits.
+    AcceptedProblems,
 }
 
 impl Feature {
@@ -122,7 +124,7 @@ impl Feature {
             | Self::People
             | Self::LinkInterval
             | Self::Screen => 9,
-            Self::Successions | Self::CancelledRollouts => 10,
+            Self::Successions | Self::CancelledRollouts | Self::AcceptedProblems => 10,
         }
     }
 }

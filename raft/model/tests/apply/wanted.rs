@@ -36,7 +36,12 @@ fn start(state: &mut State, waves: &[&[u128]]) -> Result<Outcome, String> {
 
 fn prove(state: &mut State, rollout: u32, number: u128, proof: Proof) {
     let soak_since = state.fleet.rollouts[&rollout].soak_since.unwrap();
-    steer(state, rollout, RolloutChange::Prove { cell: cell(number), soak_since, proof }).unwrap();
+    steer(
+        state,
+        rollout,
+        RolloutChange::Prove { cell: cell(number), soak_since, proof, problems: [].into() },
+    )
+    .unwrap();
     while steer(state, rollout, RolloutChange::Advance).is_ok() {}
 }
 
@@ -486,4 +491,19 @@ fn variables_outlive_fifty_cancelled_rollouts() {
         steer(&mut state, number, RolloutChange::Cancel).unwrap();
     }
     assert_eq!(variables(&state), [2, 2]);
+}
+
+#[test]
+fn problem_of_an_absent_canary_can_be_accepted() {
+    let (mut state, accept) = (top(), RolloutChange::AcceptProblems { skips_failed: false });
+    state.cluster.as_mut().unwrap().version = 10;
+    start(&mut state, &[&[1], &[2]]).unwrap();
+    end(&mut state, 1, 1, Stage::Succeeded);
+    assert!(steer(&mut state, 1, accept.clone()).unwrap_err().contains("not waiting for a problem"));
+    prove(&mut state, 1, 1, Proof::Problem("node n1 is down".into()));
+    set_link(&mut state, 1, false);
+    steer(&mut state, 1, RolloutChange::Advance).unwrap_err();
+    steer(&mut state, 1, accept).unwrap();
+    steer(&mut state, 1, RolloutChange::Advance).unwrap();
+    assert_eq!(due(&state, 2), [1]);
 }

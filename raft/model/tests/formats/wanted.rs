@@ -61,7 +61,12 @@ fn every_change_needs_version_8_and_is_written_unchanged() {
     ];
     let changes = proofs
         .into_iter()
-        .map(|proof| RolloutChange::Prove { cell: CELL, soak_since: Timestamp(5), proof })
+        .map(|proof| RolloutChange::Prove {
+            cell: CELL,
+            soak_since: Timestamp(5),
+            proof,
+            problems: [].into(),
+        })
         .chain([RolloutChange::Undo { is_urgent: true, accepts_data_loss: true }])
         .map(|change| FleetChange::Rollout { number: 1, change })
         .chain([start(Some(1)), observe(), rename()]);
@@ -98,7 +103,12 @@ fn cancellations_problems_and_open_rollouts_need_version_9_and_are_written_uncha
     let changes = [
         RolloutChange::NoteProblems { cell: CELL, problems: ["node-down /n1".into()].into() },
         RolloutChange::Cancel,
-        RolloutChange::Prove { cell: CELL, soak_since: Timestamp(5), proof: Proof::Problem("text".into()) },
+        RolloutChange::Prove {
+            cell: CELL,
+            soak_since: Timestamp(5),
+            proof: Proof::Problem("text".into()),
+            problems: [].into(),
+        },
     ];
     let mut commands = vec![command(FleetChange::SetOpenRollouts(Some([uuid(7)].into())))];
     commands.extend(changes.map(|change| command(FleetChange::Rollout { number: 1, change })));
@@ -124,4 +134,27 @@ fn link_interval_needs_version_9() {
     assert_eq!((Entry::decode(&committed).unwrap(), entry.encode()), (entry, committed));
     let history = Vec::from_iter(super::samples().into_iter().take(1).chain([set]));
     check("snapshot-link-interval.mp", &state_under(10, history));
+}
+
+#[test]
+fn accepted_problems_need_version_10_and_are_written_unchanged() {
+    let (proof, problems) = (Proof::Problem("text".into()), ["node-down /n1".into()].into());
+    let changes = [
+        RolloutChange::Prove { cell: CELL, soak_since: Timestamp(5), proof, problems },
+        RolloutChange::AcceptProblems { skips_failed: true },
+    ];
+    for (number, change) in changes.into_iter().enumerate() {
+        let command = command(FleetChange::Rollout { number: 1, change });
+        assert_eq!(command.needs_version(), 10);
+        let (name, entry) = (format!("entry-ChangeFleet-problems-{number}.mp"), entry(command));
+        let committed = committed(&name, &entry.encode());
+        assert_eq!((Entry::decode(&committed).unwrap(), entry.encode()), (entry, committed), "{name}");
+    }
+    let mut history = Vec::from_iter(super::samples().into_iter().take(1));
+    history.extend([cells::token(), cells::commands().remove(0), command(start(None))]);
+    let mut state = state_under(11, history);
+    let target = state.fleet.rollouts.get_mut(&1).unwrap().targets.get_mut(&CELL).unwrap();
+    (target.new_problems, target.accepted_problems) =
+        (["node-down /n1".into()].into(), ["text".into()].into());
+    check("snapshot-accepted-problems.mp", &state);
 }

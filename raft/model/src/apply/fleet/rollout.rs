@@ -6,7 +6,7 @@ use crate::command::RolloutChange;
 use crate::records::cell::AsOf;
 use crate::records::rollout::{Proof, Rollout, RolloutState, Target};
 use crate::records::site::{Progress, Stage};
-use crate::rules::rollouts::{Move, is_watched, lacks_proof, next_move, overtaken_by, wants_proof};
+use crate::rules::rollouts::{self, Move, is_watched, lacks_proof, next_move, overtaken_by, wants_proof};
 use crate::values::codes;
 use crate::values::id::ClusterId;
 use crate::values::reply::{Kind, Outcome, Reason};
@@ -23,11 +23,12 @@ impl Cx<'_> {
             (RolloutChange::Report { cell, issued, progress }, ..) => {
                 self.report_target(&mut rollout, *cell, *issued, progress)?
             }
-            (RolloutChange::Prove { cell, soak_since, proof }, ..) => {
+            (RolloutChange::Prove { cell, soak_since, proof, problems }, ..) => {
                 let is_wanted = rollout.soak_since == Some(*soak_since)
                     && rollout.targets.get(cell).is_some_and(|it| wants_proof(&rollout, it, self.at));
                 let target =
                     rollout.targets.get_mut(cell).filter(|_| is_wanted).ok_or(Reason::StaleReport)?;
+                target.new_problems.clone_from(problems);
                 let has_waited = target.proof.replace(proof.clone()).is_some() && !lacks_proof(target);
                 // The other cells may have got new problems in the meantime.
                 if has_waited && self.supports(Feature::RolloutResults) {
@@ -55,6 +56,19 @@ impl Cx<'_> {
                 self.rollout_event(&rollout, "paused");
             }
             (RolloutChange::Resume { skips_failed }, RolloutState::Paused | RolloutState::Failed, _) => {
+                self.resume_rollout(&mut rollout, *skips_failed)
+            }
+            (RolloutChange::AcceptProblems { .. }, RolloutState::Running, _) => {
+                if !self.accept_problems(&mut rollout) {
+                    return refusal("not waiting for a problem");
+                }
+            }
+            (
+                RolloutChange::AcceptProblems { skips_failed },
+                RolloutState::Paused | RolloutState::Failed,
+                _,
+            ) => {
+                self.accept_problems(&mut rollout);
                 self.resume_rollout(&mut rollout, *skips_failed)
             }
             (RolloutChange::Undo { .. }, ..) if rollout.is_for_hosts() => {
@@ -159,6 +173,30 @@ impl Cx<'_> {
             }
         });
         self.rollout_event(rollout, "wave-released");
+    }
+
+    /// Returns whether the wave has waited for any problem.
+    fn accept_problems(&mut self, rollout: &mut Rollout) -> bool {
+        let found: Vec<_> =
+            rollouts::problems(self.state, rollout).map(|(cell, text)| (cell, text.to_owned())).collect();
+        if found.is_empty() {
+            return false;
+        }
+        for (cell, description) in found {
+            let target = rollout.targets.get_mut(&cell).expect("the problem names a target");
+            let message = codes::rollout_cell(&target.name, &description);
+            target.known_problems.get_or_insert_default().append(&mut target.new_problems);
+            target.accepted_problems.insert(description);
+            self.event(Kind::Rollout, rollout.number, &rollout.site, "problems-accepted", message);
+        }
+        // All cells of the wave are checked again, because they may have got other problems in the meantime.
+        let wave = rollout.wave;
+        self.change_targets(rollout, |target, _| {
+            if target.wave == wave {
+                target.proof = None;
+            }
+        });
+        true
     }
 
     fn resume_rollout(&mut self, rollout: &mut Rollout, skips_failed: bool) {
