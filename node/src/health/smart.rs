@@ -4,6 +4,7 @@
 
 mod devices;
 mod history;
+mod life;
 mod reading;
 mod smartctl;
 

@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
+use super::life;
+
 /// The bit of NVMe's critical warning that many disks also set when only their rated wear is used up.
 const RELIABILITY: u64 = 0x04;
 const TEMPERATURE: &str = "its temperature is out of range (check the cooling first)";
@@ -66,6 +68,7 @@ impl Reading {
             }
             for attribute in attributes.into_iter().flatten() {
                 reading.add_threshold(attribute);
+                reading.is_worn |= life::is_used_up(attribute);
             }
         } else {
             return Err(match text(&output["smartctl"]["messages"][0]["string"]) {
