@@ -51,9 +51,8 @@ impl Guest {
             (0..used_pages).map(|page| page as u8 | 1).chain(std::iter::repeat_n(0, used_pages)).collect();
         let mut guest = Self { options, pages, ..Self::default() };
         guest.open(config)?;
-        if guest.options.text("broadcast") == Some("1") {
-            guest.nics =
-                config["net"].as_array().into_iter().flatten().map(Nic::open).collect::<Result<_>>()?;
+        for net in config["net"].as_array().into_iter().flatten() {
+            guest.plug(net)?;
         }
         let time_ns = now_ns()?;
         let disk = guest.inspect_disk()?;
@@ -81,6 +80,18 @@ impl Guest {
         Ok(())
     }
 
+    /// Begins to send on the interface `net`, if the guest broadcasts.
+    pub fn plug(&mut self, net: &Value) -> Result<()> {
+        if self.options.text("broadcast") == Some("1") {
+            self.nics.push(Nic::open(net)?);
+        }
+        Ok(())
+    }
+
+    pub fn unplug(&mut self, id: &Value) {
+        self.nics.retain(|nic| *id != nic.id);
+    }
+
     pub fn keeps_devices(&self) -> bool {
         self.options.text("keep") == Some("1")
     }
@@ -93,7 +104,7 @@ impl Guest {
 
     /// Sends its frames, writes and syncs the next block, and changes a page. Every third page becomes zeros.
     pub fn write(&mut self) -> Result<()> {
-        self.nics.iter().for_each(Nic::broadcast);
+        self.nics.iter_mut().for_each(Nic::broadcast);
         let Some(files) = &self.files else { return Ok(()) };
         match Layout::of(&self.options).write(&files.disk, self.counter + 1) {
             Err(_) if self.options.text("ignore_errors") == Some("1") => return Ok(()),

@@ -14,7 +14,7 @@
 //! | --- | --- | --- |
 //! | `witness` | Keep writing to the root disk, and report to this file. The VMM's user must be able to append to it. | |
 //! | `hold` | With `1`, all disks of the boot stay open, even after their removal. | |
-//! | `broadcast` | With `1`, each interface of the boot sends ARP requests that end with `stand-in PID`, at the `rate`. | |
+//! | `broadcast` | With `1`, each interface that was booted or attached here sends ARP requests that end with `stand-in PID`, at the `rate`. | |
 //! | `ignore_errors` | With `1`, the guest survives a failed write. | |
 //! | `rate` | Writes per second | 100 |
 //! | `blocks` | The number of 4 KiB blocks that are overwritten in turn, in scattered order | 256 |

@@ -1,8 +1,10 @@
-//! The guest's network interface, which only sends.
+//! The guest's network interface, which only sends. As in the real VMM, its worker ends when the tap refuses a frame.
 
 use std::fs::{File, OpenOptions};
 use std::io::Write;
 use std::os::fd::AsRawFd;
+use std::sync::mpsc;
+use std::time::SystemTime;
 
 use anyhow::{Context, Result};
 use nix::libc;
@@ -12,6 +14,9 @@ use serde_json::Value;
 const ARP_REQUEST: [u8; 10] = [8, 6, 0, 1, 8, 0, 6, 4, 0, 1];
 
 pub struct Nic {
+    pub id: String,
+    /// A thread with the worker's name lives as long as this.
+    worker: Option<mpsc::Sender<()>>,
     tap: File,
     frame: Vec<u8>,
 }
@@ -32,14 +37,27 @@ impl Nic {
         nix::errno::Errno::result(result).with_context(|| format!("cannot open {name}"))?;
         let mac = mac.split(':').map(|byte| u8::from_str_radix(byte, 16)).collect::<Result<Vec<_>, _>>()?;
         let padding = format!("stand-in {}", std::process::id());
+        let id = net["id"].as_str().context("no id")?.to_owned();
+        let (worker, end) = mpsc::channel::<()>();
+        std::thread::Builder::new().name(format!("{id}_qp0")).spawn(move || end.recv())?;
         Ok(Self {
+            id,
+            worker: Some(worker),
             tap,
             frame: [&[0xff; 6][..], &mac, &ARP_REQUEST, &mac, &[0; 14], padding.as_bytes()].concat(),
         })
     }
 
-    pub fn broadcast(&self) {
-        // A tap that is down refuses the frame, and a guest does not notice that.
-        let _ = (&self.tap).write_all(&self.frame);
+    pub fn broadcast(&mut self) {
+        if self.worker.is_some()
+            && let Err(error) = self.tap.write_all(&self.frame)
+        {
+            let (id, time) = (&self.id, SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default());
+            log!(
+                "cloud-hypervisor: {time:?}: <{id}_qp0> WARN: -- Corrupted request detected ({id}_qp0: {error}). Setting device \
+                 status to 'NEEDS_RESET'"
+            );
+            self.worker = None;
+        }
     }
 }

@@ -177,6 +177,7 @@ impl Machine {
             "vm.add-net" => {
                 let is_taken = |net: &Value| net["id"] == body["id"] || net["tap"] == body["tap"];
                 ensure!(!nets.iter().any(is_taken), "the id or the tap is in use");
+                self.guest.plug(&body)?;
                 nets.push(body);
             }
             "vm.remove-device" => {
@@ -186,6 +187,8 @@ impl Machine {
                 nets.retain(|net| net["id"] != body["id"]);
                 if is_present && self.guest.keeps_devices() {
                     self.kept_devices.push(body["id"].clone());
+                } else if is_present {
+                    self.guest.unplug(&body["id"]);
                 }
             }
             "vm.resize-disk" => {
