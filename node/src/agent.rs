@@ -4,6 +4,7 @@
 pub mod adopt;
 mod execute;
 pub mod executor;
+mod failed_devices;
 pub mod fence;
 pub mod file_report;
 mod guest_hardware;

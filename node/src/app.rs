@@ -105,6 +105,8 @@ pub struct App {
     pub disk_levels: tokio::sync::Mutex<disk_levels::DiskLevels>,
     /// The node's conditions that concern its addresses.
     pub address_conditions: watch::Sender<std::collections::BTreeMap<&'static str, String>>,
+    /// The problem of each VM here that has a failed device.
+    pub failed_devices: Mutex<std::collections::BTreeMap<VmId, String>>,
     /// The node's conditions that concern its power.
     pub power: watch::Sender<std::collections::BTreeMap<&'static str, String>>,
     /// The host's power supply. A change also wakes the receivers of `power`.
@@ -173,6 +175,7 @@ impl App {
             checks: tokio::sync::Mutex::default(),
             disk_levels: tokio::sync::Mutex::default(),
             address_conditions: watch::Sender::default(),
+            failed_devices: Mutex::default(),
             power: watch::Sender::default(),
             power_status: watch::Sender::default(),
             settings: std::sync::OnceLock::new(),

@@ -14,7 +14,7 @@ mod smart;
 mod trial;
 mod watchdog;
 
-pub use evaluate::{NIC_DOWN, conditions, evaluate};
+pub use evaluate::{NIC_DOWN, VM_DEVICE_FAILED, conditions, evaluate};
 pub use facts::{Facts, Watchdog};
 pub use links::{HostAddress, host_addresses};
 pub use probe::{HostProbe, ProbePaths};

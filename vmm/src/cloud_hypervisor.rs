@@ -6,6 +6,7 @@ mod arm;
 mod boot_files;
 pub mod boot_test;
 mod departure;
+mod failed_devices;
 pub mod firmware;
 mod freeze;
 mod head_start;
@@ -37,6 +38,7 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 use holm_model::node::{HypervisorFacts, HypervisorKind};
+use holm_model::port::Mac;
 use holm_model::vm::{DEFAULT_STOP_TIMEOUT_S, Hardware, StopMode};
 use holm_model::{BootId, Disposal, Epoch, VmId};
 use parking_lot::Mutex;
@@ -46,6 +48,7 @@ use tokio::sync::mpsc;
 pub use self::settings::{Settings, ShimCommand};
 use crate::confinement::{self, shared_devices, sockets};
 use crate::durable;
+use crate::failed_device::FailedDevice;
 use crate::guest_agent::GuestInterface;
 use crate::host;
 use crate::hypervisor::{
@@ -322,6 +325,14 @@ impl Hypervisor for CloudHypervisor {
 
     fn hardware(&self, vm: VmId) -> BoxFuture<'_, Result<Option<Hardware>, Error>> {
         Box::pin(async move { Ok(reconfigure::present_run(&self.dir(vm))?.map(|run| run.hardware())) })
+    }
+
+    fn failed_devices(&self, vm: VmId) -> BoxFuture<'_, Result<Vec<FailedDevice>, Error>> {
+        Box::pin(self.find_failed_devices(vm))
+    }
+
+    fn replace_failed_interfaces(&self, vm: VmId) -> BoxFuture<'_, Result<Vec<Mac>, Error>> {
+        Box::pin(self.replace_interfaces(vm))
     }
 
     fn seal(&self, vm: VmId, epoch: Epoch, to: Epoch) -> BoxFuture<'_, Result<(), Error>> {

@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 use holm_model::node::HypervisorFacts;
+use holm_model::port::Mac;
 use holm_model::vm::{DEFAULT_STOP_TIMEOUT_S, GuestProfile, Hardware, StopMode, WINDOWS_STOP_TIMEOUT_S};
 use holm_model::{BootId, ClusterId, Disposal, Epoch, VmId};
 use nix::errno::Errno;
@@ -19,6 +20,7 @@ use tokio::net::UnixStream;
 use tokio::sync::mpsc;
 
 pub use self::outgoing::{Outgoing, SendOptions};
+use crate::failed_device::FailedDevice;
 use crate::guest_agent::GuestInterface;
 pub use crate::hardware::{HostSize, LocalVolume, Reconfigured, WantedHardware};
 pub use crate::lease::{Lease, LeaseId};
@@ -142,6 +144,17 @@ pub trait Hypervisor: Send + Sync + 'static {
     /// The hardware of the present run, as of its start or of the last completed [`reconfigure`](Self::reconfigure).
     /// Reads one file and does not contact the VMM. `None` if the VM is not running.
     fn hardware(&self, vm: VmId) -> BoxFuture<'_, Result<Option<Hardware>, Error>>;
+
+    /// The devices of the present run that have stopped working. Such a guest is neither paused nor sent.
+    fn failed_devices(&self, _vm: VmId) -> BoxFuture<'_, Result<Vec<FailedDevice>, Error>> {
+        Box::pin(async { Ok(Vec::new()) })
+    }
+
+    /// Unplugs the failed network interfaces, whose taps must be up, and plugs them in again. Returns those that this call
+    /// has plugged in. Repeat it while an interface is failed, but not concurrently with [`reconfigure`](Self::reconfigure).
+    fn replace_failed_interfaces(&self, _vm: VmId) -> BoxFuture<'_, Result<Vec<Mac>, Error>> {
+        Box::pin(async { Ok(Vec::new()) })
+    }
 
     /// Marks `epoch` durably as possibly handed over to the reservation `to`. Afterwards [`start`](Self::start) refuses
     /// it. Does not stop the guest. Refused if the epoch is sealed for a later reservation.

@@ -14,6 +14,7 @@ mod disk_journal;
 mod disposal;
 pub mod drbd;
 pub mod durable;
+pub mod failed_device;
 pub mod guest_agent;
 mod hardware;
 pub mod host;

@@ -26,6 +26,7 @@
 //!   lock          held by shim and VMM for as long as either lives
 //!   console.log   what the guest printed (+ console.log.1)
 //!   vmm.log       stderr of the VMM;   shim.log  of the shim
+//!   failed-devices.json  the devices whose workers have ended, and their repair   written by the daemon
 //!   simulated.json  the latest run of the simulated driver
 //!   *.sock        the screen of a simulated run
 //!

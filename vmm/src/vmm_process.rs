@@ -15,3 +15,4 @@ pub mod process;
 pub mod program;
 pub mod relocate;
 pub mod validate;
+pub mod workers;

@@ -23,6 +23,7 @@ use holm_vmm::drbd::Drbd;
 use holm_vmm::host;
 use tokio_util::sync::CancellationToken;
 
+use super::failed_devices;
 use super::host_facts::{self, Cpu};
 use super::host_parts::{DedicatedParts, DetectedParts};
 use super::host_topology::Topology;
@@ -254,6 +255,9 @@ async fn next_report(
         found.insert(if known.state.has_trash() { STORAGE_UNRECOGNISED } else { DISK_READ_ONLY }, problem);
     }
     found.extend(here.guest_failure.borrow().clone().map(|failure| (TEST_GUEST_FAILED, failure)));
+    found.extend(
+        failed_devices::condition(app, &known.state).map(|problem| (health::VM_DEVICE_FAILED, problem)),
+    );
     found.extend(app.power.borrow().clone());
     found.extend(app.address_conditions.borrow().clone());
     found.extend(app.storage.unreadable_files.lock().clone().map(|problem| (FILES_UNREADABLE, problem)));

@@ -202,7 +202,10 @@ pub async fn work(context: Arc<WorkerContext>, vm: VmId, wake: Arc<Notify>) {
                 }
                 last = None;
                 attempts.record(Ok(()));
-                wake.notified().await;
+                tokio::select! {
+                    () = wake.notified() => {}
+                    () = Box::pin(executor.tend_devices(vm, &observed)) => wake.notified().await,
+                }
                 continue;
             }
             step @ (Step::Wait(_) | Step::WaitForTurn) => {

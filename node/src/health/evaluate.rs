@@ -19,6 +19,8 @@ pub const OUT_OF_MEMORY: &str = "OutOfMemory";
 pub const CLOCK_JUMP: &str = "ClockJump";
 pub const CLOCK_WRONG: &str = "ClockWrong";
 pub const NIC_DOWN: &str = "NicDown";
+/// A device of a running guest has stopped working.
+pub const VM_DEVICE_FAILED: &str = "VmDeviceFailed";
 pub const VMM_SLOW: &str = "VmmSlow";
 /// The host keeps guests off that should run.
 pub const GUESTS_HELD: &str = "GuestsHeld";

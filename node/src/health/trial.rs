@@ -5,16 +5,17 @@ use holm_model::condition::{DISK_FAILING, DISK_WORN, TEST_GUEST_FAILED};
 use holm_model::node::NodeReport;
 use holm_model::{NodeId, State};
 
-use super::evaluate::WATCHDOG_LOST;
+use super::evaluate::{VM_DEVICE_FAILED, WATCHDOG_LOST};
 use crate::host::ups::command::UPS_CYCLE_UNAVAILABLE;
 
 /// A cluster of the given version has already run a release that detects all these faults.
-const DETECTED_SINCE: [(&str, u32); 5] = [
+const DETECTED_SINCE: [(&str, u32); 6] = [
     (TEST_GUEST_FAILED, 9),
     (DISK_FAILING, 9),
     (WATCHDOG_LOST, 9),
     (UPS_CYCLE_UNAVAILABLE, 9),
     (DISK_WORN, 10),
+    (VM_DEVICE_FAILED, 10),
 ];
 
 pub fn defer_during_trial(report: &mut NodeReport, state: &State, me: NodeId) {

@@ -28,6 +28,7 @@ mod disk_hung;
 mod disk_smart;
 mod disk_unwritable;
 mod drain;
+mod failed_devices;
 mod guest_test;
 mod help_desk;
 mod host_health;

@@ -95,10 +95,10 @@ impl Guest {
         self.change(Endpoint::AddDisk, json!(disk)).await
     }
 
-    pub async fn add_net(&self, nic: &Nic, vcpus: u32) -> Result<(), Setback> {
+    pub async fn add_net(&self, nic: &Nic, net: &Net) -> Result<(), Setback> {
         confinement::give_tap(nic, self.user)
             .map_err(|error| Obstacle::Failed { reason: error.to_string() })?;
-        self.change(Endpoint::AddNet, json!(Net::added(nic, vcpus))).await
+        self.change(Endpoint::AddNet, json!(net)).await
     }
 
     /// Asks the guest to release the devices `ids`, and returns its devices when it has done so or its time is over. A guest

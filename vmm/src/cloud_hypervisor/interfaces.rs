@@ -4,6 +4,7 @@ use holm_model::vm::Obstacle;
 
 use super::hotplug::{Guest, Setback};
 use crate::hypervisor::{Nic, WantedHardware};
+use crate::vmm_process::config::Net;
 use crate::vmm_process::info::{Info, Interface};
 use crate::vmm_process::validate::validate_nics;
 
@@ -35,7 +36,7 @@ impl Interfaces {
         }
         for nic in wanted.nics.iter().filter(|nic| !is_configured(nic, &info)) {
             validate_nics(std::slice::from_ref(nic)).map_err(|reason| Obstacle::Failed { reason })?;
-            guest.add_net(nic, info.vcpus).await?;
+            guest.add_net(nic, &Net::added(nic, info.vcpus)).await?;
             self.nics.push(nic.clone());
         }
         Ok(())

@@ -28,6 +28,9 @@ impl CloudHypervisor {
             return Err(Error::Refused("the VM is not running".to_owned()));
         }
         self.refuse_migrating(vm, record.epoch)?;
+        if paused {
+            self.refuse_failed_device(vm).await?;
+        }
         let changed = tokio::time::timeout(USER_PAUSE_PATIENCE, set_paused(&record.control_socket, paused));
         changed.await.unwrap_or_else(|_| Err(Error::Unknown("the pause is waiting for the disks".to_owned())))
     }
@@ -36,6 +39,7 @@ impl CloudHypervisor {
         let dir = self.dir(vm);
         let record = dir.shim().map_err(io_error("cannot read", dir.path()))?.ok_or(Error::NotHere)?;
         self.refuse_migrating(vm, record.epoch)?;
+        self.refuse_failed_device(vm).await?;
         let no_answer = |error: io::Error| {
             Error::Unknown(format!("the VM's shim (process {}) is not responding: {error}", record.shim.pid))
         };

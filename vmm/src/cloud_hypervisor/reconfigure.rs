@@ -315,6 +315,8 @@ async fn keep_devices(run_dir: PathBuf, kept: Vec<VolumeId>) -> Result<(), Error
     .await?
 }
 
-async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T, Error> {
+pub(super) async fn blocking<T: Send + 'static>(
+    work: impl FnOnce() -> T + Send + 'static,
+) -> Result<T, Error> {
     crate::task::spawn_blocking(work).await.map_err(|error| Error::Unknown(error.to_string()))
 }

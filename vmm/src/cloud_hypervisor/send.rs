@@ -98,6 +98,7 @@ impl CloudHypervisor {
         let vmm = self.vmm_of(&record).map_err(unreadable())?.ok_or_else(not_running)?;
         let status = client::call(&record.control_socket, Op::Watch, TIMEOUT).await;
         check_sendable(&run, &status.map_err(|e| failure(format!("the VM's shim is not responding: {e}")))?)?;
+        self.refuse_failed_device(vm).await?;
         let (hardware, profile) = (Some((run.hardware(), run.headroom())), run.start.profile);
         let offer = Offer { vm, run: record.run, is_simulated: false, hardware, profile };
         let cached = run.start.volumes.iter().filter(|volume| !volume.read_only && !volume.is_direct());

@@ -45,6 +45,15 @@ impl VmmLog {
         }
     }
 
+    /// The end of the file, at least as far as a trim would leave it untouched. Empty if there is no file.
+    pub fn recent(&self) -> io::Result<String> {
+        match File::open(&self.path) {
+            Ok(file) => Ok(String::from_utf8_lossy(&read_tail(&file, LIMIT_BYTES)).into_owned()),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(String::new()),
+            Err(error) => Err(error),
+        }
+    }
+
     /// The last lines that tell of trouble, ready to be quoted; empty when there is none.
     pub fn last_words(&self) -> String {
         let Ok(file) = File::open(&self.path) else { return String::new() };

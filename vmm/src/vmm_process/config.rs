@@ -188,6 +188,9 @@ pub struct Net {
     /// Counts receive and transmit queues separately.
     #[serde(skip_serializing_if = "Option::is_none", default)]
     num_queues: Option<u32>,
+    /// The PCI slot, unless the first free one will do.
+    #[serde(skip_serializing_if = "Option::is_none", default)]
+    pci_device_id: Option<u8>,
 }
 
 impl Net {
@@ -196,9 +199,20 @@ impl Net {
         Self::new(nic.mac.replace(':', ""), nic, vcpus)
     }
 
+    /// An interface for `vm.add-net` that takes the place of the removed device `id`.
+    pub fn replacing(id: String, slot: Option<u8>, nic: &Nic, vcpus: u32) -> Self {
+        Self { id, pci_device_id: slot, ..Self::added(nic, vcpus) }
+    }
+
     fn new(name: impl std::fmt::Display, nic: &Nic, vcpus: u32) -> Self {
         let num_queues = nic.is_multi_queue.then(|| 2 * vcpus.min(disks::MAX_QUEUES));
-        Self { tap: nic.tap.clone(), mac: nic.mac.clone(), id: format!("{NET_PREFIX}{name}"), num_queues }
+        Self {
+            tap: nic.tap.clone(),
+            mac: nic.mac.clone(),
+            id: format!("{NET_PREFIX}{name}"),
+            num_queues,
+            pci_device_id: None,
+        }
     }
 }
 

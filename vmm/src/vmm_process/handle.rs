@@ -43,6 +43,12 @@ impl Handle {
         send_signal(self.pidfd.as_fd(), libc::SIGKILL)
     }
 
+    /// The names of the threads, as far as Linux keeps them.
+    pub fn thread_names(&self) -> procfs::ProcResult<Vec<String>> {
+        let threads = procfs::process::Process::new(self.process.pid as i32)?.tasks()?;
+        Ok(threads.filter_map(|thread| Some(thread.ok()?.stat().ok()?.comm)).collect())
+    }
+
     /// Whether a signal has stopped every thread.
     pub fn is_stopped(&self) -> bool {
         let Ok(threads) = procfs::process::Process::new(self.process.pid as i32).and_then(|p| p.tasks())

@@ -3,12 +3,14 @@
 //! `vm.remove-device` deletes a device from the configuration at once. It stays in the device tree, and open, until
 //! the guest releases it or resets.
 
+use std::collections::BTreeMap;
+
 use holm_model::VolumeId;
 use holm_model::port::Mac;
 use serde_json::Value;
 
 use super::config::NET_PREFIX;
-use super::disks;
+use super::{disks, workers};
 
 /// The devices of a running guest.
 #[derive(Debug, PartialEq, Eq)]
@@ -28,6 +30,10 @@ pub struct Info {
     pub interfaces: Vec<Interface>,
     /// The device ids of the interfaces that the guest was asked to release. The VMM no longer reports their details.
     pub leaving_interfaces: Vec<String>,
+    /// The PCI slots, by device id.
+    pub slots: BTreeMap<String, u8>,
+    /// The names of the threads that serve the disks and interfaces while the guest uses all their queues.
+    pub workers: Vec<String>,
 }
 
 /// A network interface in the configuration of a running guest.
@@ -57,7 +63,14 @@ impl Info {
         let interfaces: Vec<_> = nets.filter_map(Interface::parse).collect();
         let is_leaving =
             |id: &&String| id.starts_with(NET_PREFIX) && interfaces.iter().all(|net| net.id != **id);
+        // An address has the form 0000:00:SLOT.0. That of a virtio device is stored in its parent.
+        let slot = |(id, node): (&String, &Value)| {
+            let node = node["parent"].as_str().and_then(|parent| devices.get(parent)).unwrap_or(node);
+            Some((id.clone(), u8::from_str_radix(node["pci_bdf"].as_str()?.get(8..10)?, 16).ok()?))
+        };
         Some(Self {
+            slots: devices.iter().filter_map(slot).collect(),
+            workers: workers::configured(config),
             leaving_interfaces: devices.keys().filter(is_leaving).cloned().collect(),
             interfaces,
             vcpus: config["cpus"]["boot_vcpus"].as_u64()?.try_into().ok()?,

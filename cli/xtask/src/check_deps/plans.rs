@@ -77,6 +77,7 @@ pub const PLANS: &[Plan] = &[
                 "host",
                 "image_check",
                 "link",
+                "failed_device",
                 "nic",
                 "pci",
                 "progress",
