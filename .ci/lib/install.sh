@@ -55,7 +55,7 @@ install_for_tests() {
     [[ $(rclone serve s3 --help 2>/dev/null) == *--auth-key* ]] || try_install conda_install rclone
     # The restic of Debian 12 cannot restore sparse files.
     [[ $(restic restore --help 2>/dev/null) == *--sparse* ]] || try_install conda_install restic
-    try_install install_promtool
+    try_install install_prometheus
     try_install install_venv schemathesis
     try_install install_venv openstack
     check_installs

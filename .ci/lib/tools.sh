@@ -45,13 +45,14 @@ install_venv() {
 
 # Unpacks Debian's package instead of installing it, so no service starts. Up to Debian 12, promtool is part of the
 # package `prometheus`. The package of that name in conda-forge lacks it.
-install_promtool() (
-    ! has promtool && [ ! -x "$tools/promtool" ] || exit 0
+install_prometheus() (
+    PATH=$PATH:$tools
+    ! { has prometheus && has promtool; } || exit 0
     work=$(mktemp -d) || exit
     trap 'rm -rf "$work"' EXIT
     cd "$work" || exit
     ! can_install_packages || apt-get -qq -o Acquire::Retries=3 update || exit
     timeout --verbose 120 apt-get download '?exact-name(promtool)' '?exact-name(prometheus)' || exit
     for package in *.deb; do dpkg-deb --extract "$package" . || exit; done
-    install -D usr/bin/promtool "$tools/promtool"
+    install -D -t "$tools" usr/bin/prometheus usr/bin/promtool
 )

@@ -6,6 +6,7 @@ mod attachments;
 mod console;
 mod create;
 mod flavors;
+mod floating_ips;
 mod history;
 mod hosts;
 mod keypairs;
@@ -29,6 +30,7 @@ pub fn routes() -> Vec<Route> {
         attachments::routes(),
         create::routes(),
         flavors::routes(),
+        floating_ips::routes(),
         history::routes(),
         hosts::routes(),
         super::image::compute_routes(),

@@ -104,6 +104,11 @@ fn hypervisor_summary(call: &Call, node: &Node) -> Value {
     json!({"id": id(call, node), "hypervisor_hostname": node.name, "status": status, "state": state})
 }
 
+/// The advertised address without its port. It can be a DNS name, because Prometheus cannot use a hypervisor without one.
+fn host_address(node: &Node) -> Option<&str> {
+    node.api_addr.rsplit_once(':').map(|(host, _)| host.trim_matches(['[', ']']))
+}
+
 fn hypervisor(call: &Call, state: &State, node: &Node) -> Value {
     let amounts = |class| (node.inventory.get(&class).map_or(0, |it| it.total), node.allocated.get(&class));
     let [cpus, memory, disk] =
@@ -115,7 +120,7 @@ fn hypervisor(call: &Call, state: &State, node: &Node) -> Value {
     let cpu = json!({"arch": capability("arch"), "model": capability("cpu_model")});
     let (status, up) = status(node);
     json!({"id": id(call, node), "hypervisor_hostname": node.name, "status": status, "state": up,
-        "host_ip": node.api_addr.parse::<std::net::SocketAddr>().ok().map(|address| address.ip()),
+        "host_ip": host_address(node),
         "hypervisor_type": kind.unwrap_or_default(), "hypervisor_version": facts.map_or(0, |it| version_number(&it.version)),
         "cpu_info": if call.version >= 28 { cpu } else { cpu.to_string().into() },
         "vcpus": cpus.0, "vcpus_used": cpus.1,
