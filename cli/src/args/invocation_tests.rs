@@ -131,8 +131,7 @@ fn fields(document: &Value, request: &str) -> Vec<String> {
     let query = operation["parameters"].as_array().into_iter().flatten().filter(|it| it["in"] == "query");
     let mut fields: Vec<String> = query.filter_map(|it| Some(it["name"].as_str()?.to_owned())).collect();
     let schema = &operation["requestBody"]["content"]["application/json"]["schema"];
-    let choices = schema["oneOf"].as_array().into_iter().flatten().chain([schema]);
-    for reference in choices.filter_map(|choice| choice["$ref"].as_str()) {
+    if let Some(reference) = schema["$ref"].as_str() {
         let body = document.pointer(&format!("{}/properties", &reference[1..])).and_then(Value::as_object);
         fields.extend(body.expect("a body has fields").keys().cloned());
     }

@@ -60,6 +60,7 @@ mod names;
 mod network_conflicts;
 mod networks;
 mod no_hypervisor;
+mod openapi;
 mod openstack_discovery;
 mod operations;
 mod orphans;

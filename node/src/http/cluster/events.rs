@@ -35,8 +35,11 @@ pub fn routes() -> Vec<Route> {
 ///
 /// In a stream, each `id` is a revision that you can resume from with `Last-Event-ID`. If the revision is in the
 /// future, the stream waits for it.
+///
+/// A stream has no end, so pass `follow=false` from a generated client that reads whole responses.
 #[documented(get, path = "/v1/events", tag = "events", params(EventsQuery),
-    responses((status = 200, content((Event = "text/event-stream"), (List<Event> = "application/json")))))]
+    // Generated clients parse only the first media type.
+    responses((status = 200, content((List<Event> = "application/json"), (Event = "text/event-stream")))))]
 async fn since(
     State(app): State<Shared>,
     caller: Caller,

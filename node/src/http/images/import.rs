@@ -32,7 +32,7 @@ pub fn routes() -> Vec<Route> {
     params(CreateImageQuery, WriteHeaders,
         ("property" = Option<Vec<String>>, Query, description = "KEY=VALUE, once for each property"),
         ("Holm-Sha256" = Option<String>, Header, description = "The expected SHA-256 of the file, in hex")),
-    request_body(content = Vec<u8>, content_type = "application/octet-stream"),
+    request_body(content = Option<Vec<u8>>, content_type = "application/octet-stream"),
     responses((status = 201, body = Image)))]
 async fn create(
     State(app): State<Shared>,

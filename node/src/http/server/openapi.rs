@@ -1,7 +1,9 @@
 //! Builds the OpenAPI 3.1 document from the handlers, and adds the parts that all operations share. This module exists
 //! only in tests, which keep `node/openapi.json` equal to its result. The daemon serves that file.
 
+mod bodies;
 mod bounds;
+mod security;
 
 use axum::http::StatusCode;
 use holm_api::Problem;
@@ -31,10 +33,13 @@ pub fn document(routes: &[Route]) -> OpenApi {
         let Some(describe) = route.describe else { continue };
         let (methods, mut operation) = describe(&mut schemas);
         complete(&mut operation);
+        bodies::correct(&mut operation);
         add_rights(&mut operation, route.rights);
         document.paths.add_path_operation(&route.path, methods, operation);
     }
-    document.components.get_or_insert_default().schemas.extend(schemas);
+    let components = document.components.get_or_insert_default();
+    components.schemas.extend(schemas);
+    security::declare(components);
     bounds::describe(&mut document);
     document
 }
@@ -62,8 +67,11 @@ fn complete(operation: &mut Operation) {
     operation.responses.responses.insert("default".to_owned(), RefOr::T(problem));
 }
 
-/// States the rights in the description, and in `x-holm-rights` for programs.
+/// States the rights in the description, and in `security` and `x-holm-rights` for programs.
 fn add_rights(operation: &mut Operation, rights: Rights) {
+    if rights.scope != Scope::Public {
+        security::require(operation);
+    }
     let role = rights.role.as_str();
     let sentence = match rights.scope {
         Scope::Public => "Requires no credential.".to_owned(),
