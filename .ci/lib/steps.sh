@@ -20,10 +20,10 @@ step_shell() {
 
 step_python() {
     install_venv python-lints || skip 'Python lints' 'ruff or mypy is not installed'
-    local bin=$tools/python-lints/bin folders=(.ci/compat node/tests/openstack)
+    local bin=$tools/python-lints/bin folders=(.ci/api .ci/compat node/tests/openstack)
     "$bin/ruff" check --no-cache "${folders[@]}"
     "$bin/ruff" format --no-cache --check "${folders[@]}"
-    "$bin/mypy" --strict --cache-dir "$target/ci/mypy" .ci/compat
+    "$bin/mypy" --strict --cache-dir "$target/ci/mypy" .ci/api .ci/compat
     "$bin/python" -B -m unittest discover .ci/compat
 }
 
@@ -71,6 +71,7 @@ step_test() {
 
 step_known_bug() { nice -n 19 "$programs/xtask" mutants --quick --only read-without-quorum; }
 step_api() { .ci/api/run; }
+step_client() { .ci/api/client "$programs"; }
 step_monitoring() { .ci/monitoring "$programs"; }
 step_openstack() { .ci/openstack "$programs"; }
 step_demo() { "$programs/xtask" demo --programs "$programs"; }

@@ -31,6 +31,7 @@ install_venv() {
     case $1 in
     python-lints) packages=(ruff mypy) ;;
     schemathesis) packages=(schemathesis==4.32.5) ;;
+    client) packages=(openapi-python-client==0.29.1) ;;
     openstack) packages=("${openstack[@]}") ;;
     openstack-long) packages=("${openstack[@]}" tempest==47.0.0 ansible) ;;
     esac
@@ -46,8 +47,8 @@ install_venv() {
 # Unpacks Debian's package instead of installing it, so no service starts. Up to Debian 12, promtool is part of the
 # package `prometheus`. The package of that name in conda-forge lacks it.
 install_prometheus() (
-    PATH=$PATH:$tools
-    ! { has prometheus && has promtool; } || exit 0
+    is_present() { has "$1" || [ -x "$tools/$1" ]; }
+    ! { is_present prometheus && is_present promtool; } || exit 0
     work=$(mktemp -d) || exit
     trap 'rm -rf "$work"' EXIT
     cd "$work" || exit
