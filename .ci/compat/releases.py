@@ -14,12 +14,16 @@ LATEST_CLUSTER = "closed-with-cell.tar.xz"
 BACKUPS = "backups.tar.xz"
 
 
+def order(version: str) -> list[int]:
+    return [int(number) for number in version.split(".")]
+
+
 def folders() -> list[Path]:
     """Returns the releases, oldest first. The version in development counts as soon as it has a folder."""
     current = tomllib.loads((ROOT / "Cargo.toml").read_text())["workspace"]["package"]["version"]
     versions = set(re.findall(r"^## (\d+\.\d+\.\d+)", (ROOT / "CHANGELOG.md").read_text(), re.MULTILINE)) - {current}
     versions |= {folder.name for folder in RELEASES.glob("*.*.*")}
-    return [RELEASES / name for name in sorted(versions, key=lambda name: [int(n) for n in name.split(".")])]
+    return [RELEASES / name for name in sorted(versions, key=order)]
 
 
 def clusters(releases: list[Path]) -> list[Path]:

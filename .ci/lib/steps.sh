@@ -96,13 +96,25 @@ step_browser() {
     .ci/browser "$programs" "${selection[@]}"
 }
 
-# A check next to the checkout takes precedence, because it can keep the stored data of every release.
+# A check next to the checkout can keep the stored data of every release. It replaces ours, except in a full run.
 step_compat() {
-    local check=.ci/compat/check.py unpacker=xz
-    [ ! -e ../shared/compat ] || check=../shared/compat/check unpacker=zstd
-    require 'compatibility with earlier releases' python3 jq "$unpacker"
-    echo "running $check"
-    "$check" "$programs"
+    require 'compatibility with earlier releases' python3 jq xz
+    local status=0
+    if [ -e ../shared/compat ]; then
+        require 'compatibility with earlier releases' zstd
+        echo 'running ../shared/compat/check'
+        ../shared/compat/check "$programs" || status=$?
+    fi
+    if [ ! -e ../shared/compat ] || [ "${HOLM_TEST_FULL:-}" = 1 ]; then
+        echo 'running .ci/compat/check.py'
+        .ci/compat/check.py "$programs" || status=$?
+    fi
+    return "$status"
+}
+
+step_previous() {
+    require 'tests of the previous release' python3 git
+    .ci/compat/previous.py "$programs"
 }
 
 # Three faults on real DRBD. Each system call of User-Mode Linux wakes another process, so its hosts lose their leases
