@@ -102,8 +102,18 @@ pub fn due(state: &State, cell: ClusterId) -> Vec<Part<'_>> {
 /// That is so from its start, even before the cell's wave. An undo ends it in all cells. A cancellation ends it in the cells that
 /// are not known to keep its changes.
 pub fn counts(state: &State, (rollout, target): Part<'_>) -> bool {
-    let is_cancelled = rollout.cancelled_by.is_some() && state.supports(Feature::CancelledRollouts);
-    !rollout.is_undo && (!is_cancelled || matches!(target.progress.stage, Stage::Applying | Stage::Succeeded))
+    !rollout.is_undo
+        && (matches!(target.progress.stage, Stage::Applying | Stage::Succeeded)
+            || !is_cancelled(state, rollout))
+}
+
+/// The cancellation of a rollout also ends the unfinished ones that it has replaced.
+fn is_cancelled(state: &State, rollout: &Rollout) -> bool {
+    let is_later =
+        |it: &&Rollout| it.number > rollout.number && it.copy_of.is_none() && it.file() == rollout.file();
+    let mut chain = std::iter::once(rollout).chain(state.fleet.rollouts.values().filter(is_later));
+    let last = chain.find(|it| it.state != RolloutState::Replaced || it.cancelled_by.is_some());
+    last.is_some_and(|it| it.cancelled_by.is_some()) && state.supports(Feature::CancelledRollouts)
 }
 
 /// The rollout that stores the cell's variables.

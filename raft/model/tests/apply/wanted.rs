@@ -490,7 +490,16 @@ fn variables_outlive_fifty_cancelled_rollouts() {
         start(&mut state, &[&[1], &[2]]).unwrap();
         steer(&mut state, number, RolloutChange::Cancel).unwrap();
     }
-    assert_eq!(variables(&state), [2, 2]);
+    assert_eq!((variables(&state), to_follow(&state, 3)), ([1, 1], vec![1]));
+}
+
+#[test]
+fn following_outlives_a_cancelled_rollout_that_all_own_cells_have() {
+    let mut state = followed(10);
+    start_followed(&mut state, "shop", &[&[1, 2]]);
+    [1, 2].into_iter().for_each(|cell| end(&mut state, 2, cell, Stage::Succeeded));
+    steer(&mut state, 2, RolloutChange::Cancel).unwrap();
+    assert_eq!((variables(&state), to_follow(&state, 3)), ([2, 2], vec![1]));
 }
 
 #[test]
