@@ -50,6 +50,15 @@ fn only_the_last_backup_of_a_replaced_vm_stays() {
 }
 
 #[test]
+fn last_backup_stays_if_a_rebuild_precedes_the_replacement() {
+    let Some((site, _, last)) = declared(1) else { return };
+    site.good("vm rebuild db --image debian");
+    apply(&site, 2, "--allow-replace");
+    let newest = site.run_nightly();
+    assert_eq!(site.backups("db"), [newest, last]);
+}
+
+#[test]
 fn restore_from_before_a_replacement_warns() {
     let Some((site, data, _)) = declared(1) else { return };
     apply(&site, 2, "--allow-replace");
@@ -105,8 +114,12 @@ fn user_records_a_replacement_that_was_made_by_hand() {
     let data = site.write("db", 3 << 20, 5000);
     site.run_nightly();
     site.bad("backup restore db --replace-disk --stop", &[&format!("`holm {advice}`")]);
+    site.good("snapshot create db before");
     site.good(&advice);
     site.good(&advice);
+    site.good("vm stop db --force");
+    site.good("snapshot restore db before");
+    assert_eq!(site.json("vm show db")["origin"]["predecessors"].as_array().unwrap().len(), 1);
     assert_restores_in_place(&site, &data);
     assert!(site.backups("db").contains(&earlier));
 }

@@ -10,6 +10,7 @@ use holm_model::command::{BackupChange, BackupRequest};
 use holm_model::names::split_cell;
 use holm_model::reply::Kind;
 use holm_model::secret::Digest;
+use holm_model::version::Feature;
 use holm_model::{RepositoryId, State, VmId};
 
 use super::{choose_repository, command};
@@ -207,6 +208,13 @@ pub async fn inherit(app: &App, intent: &Intent, reference: &str, body: &Inherit
     perform(&app.raft, intent, Basis::Fresh, |state| {
         let backup = find(state, &intent.project, reference)?;
         let vm = intent.project.find_vm(state, &body.vm)?.id;
+        if !state.supports(Feature::Successions) {
+            return Err(Failure::new(
+                Code::WrongState,
+                "a VM can inherit backups only from cluster version 10",
+            )
+            .hint("upgrade every node, and run `holm cluster upgrade`"));
+        }
         Ok(command(BackupChange::Inherit { vm, repository: backup.repository, backup: backup.id }))
     })
     .await

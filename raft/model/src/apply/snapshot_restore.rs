@@ -63,7 +63,7 @@ impl Cx<'_> {
         let snapshot = self.state.snapshots[&id].clone();
         if snapshot.disks.iter().any(|disk| disk.volume.is_none()) {
             // The root disk may predate a rebuild or the restore of a backup. With another identity, cloud-init would run again.
-            (vm.origin, vm.restored) = (snapshot.origin, None);
+            (vm.origin, vm.restored) = (self.origin_after_revert(vm, snapshot.origin), None);
             if let Some(image) =
                 self.state.images.get(&snapshot.image).filter(|image| image.id != vm.spec.image)
             {

@@ -268,7 +268,7 @@ impl Cx<'_> {
         }
         self.discard_item(job.item);
         if let Some(former) = &job.former {
-            (vm.origin, vm.restored) = (former.origin.clone(), None);
+            (vm.origin, vm.restored) = (self.origin_after_revert(vm, former.origin.clone()), None);
             if let Some(image) =
                 self.state.images.get(&former.image).filter(|image| image.id != vm.spec.image)
             {

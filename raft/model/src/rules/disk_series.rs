@@ -63,6 +63,12 @@ pub(crate) fn of_root_image(state: &State, vm: &Vm) -> Option<DiskId> {
 /// Whether `series` in `backup` is the root disk or the image that a rebuild of `vm` has replaced.
 fn is_released(state: &State, vm: &Vm, backup: &Backup, series: DiskId) -> bool {
     let Some(Retirement::Rebuilt { image }) = retirement(state, backup) else { return false };
+    // The last backup of a replaced VM stays in any case.
+    if let Some(id) = backup.vm().filter(|id| state.vault.replaced.contains_key(id))
+        && state.vault.newest_intact(backup.repository, Some(id)).is_some_and(|it| it.id == backup.id)
+    {
+        return false;
+    }
     in_backup(backup).first() == Some(&series) || image == Some(series) && image != of_root_image(state, vm)
 }
 

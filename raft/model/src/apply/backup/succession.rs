@@ -7,14 +7,16 @@ use std::collections::BTreeSet;
 use crate::apply::context::{Cx, invalid, not_found, wrong_state};
 use crate::records::backup::Retirement;
 use crate::records::site::{Owned, Site};
-use crate::records::vm::{PREDECESSORS_MAX, Predecessor, Vm, VmStatus};
+use crate::records::vm::{Origin, PREDECESSORS_MAX, Predecessor, Vm, VmStatus};
 use crate::rules::backups::{is_backup_of, lineage};
 use crate::rules::disk_series::{in_backup, of_disk};
 use crate::rules::names::qualified_name;
 use crate::values::codes;
+use crate::values::defaults::is_default;
 use crate::values::id::{DiskId, RepositoryId, VmId};
 use crate::values::reply::{Kind, Outcome, Reason};
 use crate::values::secret::Digest;
+use crate::values::version::Feature;
 
 impl Cx<'_> {
     /// Notes the VM that `site` is about to delete in order to create it again.
@@ -93,9 +95,28 @@ impl Cx<'_> {
             self.succeed(vm, earlier);
         }
         for mut other in heirs {
+            vm.origin.iter_mut().for_each(|origin| origin.predecessors.retain(|it| it.vm != other.id));
             other.origin.iter_mut().for_each(|origin| origin.predecessors.retain(|it| it.vm != vm.id));
             self.put_vm(other);
         }
+    }
+
+    /// The origin of `vm` when it gets back a root disk from the time of `former`. Its successions outlast that.
+    pub(in crate::apply) fn origin_after_revert(
+        &self,
+        vm: &Vm,
+        former: Option<Box<Origin>>,
+    ) -> Option<Box<Origin>> {
+        if !self.supports(Feature::Successions) {
+            return former;
+        }
+        let is_replaced = |it: &Predecessor| self.state.vault.replaced.get(&it.vm) == Some(&vm.id);
+        let present = vm.origin.as_ref().map(|it| it.predecessors.as_slice()).unwrap_or_default();
+        let mut origin = former.unwrap_or_default();
+        origin.predecessors.retain(|it| present.contains(it));
+        let later = present.iter().filter(|it| is_replaced(it) && !origin.predecessors.contains(it));
+        origin.predecessors = later.chain(&origin.predecessors).cloned().collect();
+        (!is_default(&*origin)).then_some(origin)
     }
 
     fn predecessor(&self, vm: VmId) -> Predecessor {
