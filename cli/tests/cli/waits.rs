@@ -1,5 +1,6 @@
 //! Commands report the verdict of the daemon.
 
+use std::path::PathBuf;
 use std::process::Stdio;
 
 use nix::sys::signal::{Signal, kill};
@@ -21,26 +22,34 @@ fn resize_of_a_vm_without_its_disk_fails() {
     assert!(refusal.contains("The change is recorded, but") && refusal.contains("is missing"), "{refusal}");
 }
 
-/// A VM in ERROR, whose volumes `one` and `two` have lost their files.
-fn without_volumes() -> Option<Cluster> {
+fn volume_file(site: &Cluster, name: &str) -> PathBuf {
+    let volume = site.json(&format!("volume show {name}"));
+    site.data_dir(&volume["node"]).join(format!("vms/volumes/{}.img", volume["id"].as_str().unwrap()))
+}
+
+/// A VM whose volumes `one` and `two` have lost their files, and the error of its start.
+fn without_volumes() -> Option<(Cluster, String)> {
     let site = Cluster::up(1)?;
     for line in ["image import @/v1.raw", "volume create one --size 1G", "volume create two --size 1G"] {
         site.good(line);
     }
     site.good("vm create db --image v1 --memory 64M --disk 1G --volume one --volume two");
     site.good("vm stop db --force");
-    let volumes = site.data_dir(&site.json("vm show db")["node"]).join("vms/volumes");
     for name in ["one", "two"] {
-        let id = site.json(&format!("volume show {name}"))["id"].as_str().unwrap().to_owned();
-        std::fs::remove_file(volumes.join(id + ".img")).unwrap();
+        std::fs::rename(volume_file(&site, name), site.path(name)).unwrap();
     }
-    site.bad("vm start db", &["is missing"]);
-    Some(site)
+    let refusal = site.dev.bad(&["vm", "start", "db"]);
+    for name in ["one", "two"] {
+        until("the node has reported it", || {
+            site.json(&format!("volume show {name}"))["problem"].is_string()
+        });
+    }
+    Some((site, refusal))
 }
 
 #[test]
 fn detach_of_a_missing_volume_succeeds() {
-    let Some(site) = without_volumes() else { return };
+    let Some((site, _)) = without_volumes() else { return };
     for name in ["one", "two"] {
         let warnings = site.warnings(&format!("vm detach db {name}"));
         assert!(warnings.contains("is in ERROR") && !warnings.contains("detach"), "{warnings}");
@@ -50,24 +59,20 @@ fn detach_of_a_missing_volume_succeeds() {
 
 #[test]
 fn resize_is_not_failed_by_a_missing_volume() {
-    let Some(site) = without_volumes() else { return };
+    let Some((site, _)) = without_volumes() else { return };
     site.good("vm resize db --memory 128M");
     assert_eq!(site.json("vm show db")["flavor"]["memory_mib"], 128);
+    assert!(!volume_file(&site, "one").exists());
 }
 
 #[test]
-fn failed_start_names_the_next_attempt() {
-    let Some(site) = Cluster::up(1) else { return };
-    site.good("image import @/v1.raw");
-    site.good("vm create db --image v1 --memory 64M --disk 1G");
-    site.good("vm stop db --force");
-    // The VM's disk cannot be opened.
-    let disk = site.disk("db");
-    std::fs::remove_file(&disk).unwrap();
-    std::fs::create_dir(&disk).unwrap();
-    site.bad("vm start db", &["Holm will try again", "holm vm stop db"]);
-    site.good("vm stop db");
-    assert_eq!(site.json("vm show db")["starts_again"], serde_json::Value::Null);
+fn failed_start_announces_the_next_attempt() {
+    let Some((site, refusal)) = without_volumes() else { return };
+    assert!(refusal.contains("Holm will try again") && refusal.contains("`holm vm stop db`"), "{refusal}");
+    for name in ["one", "two"] {
+        std::fs::rename(site.path(name), volume_file(&site, name)).unwrap();
+    }
+    until("the VM runs without another command", || site.json("vm show db")["status"] == "ACTIVE");
 }
 
 #[test]

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use holm_model::command::{Command, ReportHardware};
 use holm_model::vm::{Hardware, Obstacle, Vm};
-use holm_model::{State, VmId, limits};
+use holm_model::{State, VmId, disk_faults, limits};
 use holm_vmm::hypervisor::{Error, Reconfigured};
 
 use super::executor::Executor;
@@ -119,6 +119,7 @@ impl Executor {
             }
         }
         volumes::record_detachment(&self.app, record).await?;
+        let record = &without_missing_volumes(state, record, target.guest);
         volumes::prepare(&self.app, &self.images, state, record).await?;
         if record.keeps_disks() && target.guest != Guest::Off {
             gate::enter(&self.app, record.id, Use::Change, MIRROR_PATIENCE).await.map_err(Error::NotYet)?;
@@ -168,4 +169,13 @@ impl Executor {
 
 fn is_transient(error: &Error) -> bool {
     matches!(error, Error::Unknown(_) | Error::NotYet(_) | Error::NotHere)
+}
+
+/// A guest that is off uses no files, so a missing volume fails its next start, but no change of its other hardware.
+fn without_missing_volumes(state: &State, record: &Vm, guest: Guest) -> Vm {
+    let mut vm = record.clone();
+    vm.spec.volumes.retain(|id| {
+        guest != Guest::Off || disk_faults::missing_volume_with_id(state, record, *id).is_none()
+    });
+    vm
 }
