@@ -50,7 +50,9 @@ impl Executor {
             return Ok(());
         }
         // This brings a tap up again, or creates it.
-        self.prepare_interfaces(state, record).await?;
+        if self.prepare_interfaces(state, record).await?.nics.is_empty() {
+            return Err(Error::NotYet("the VM's taps are not ready".to_owned()));
+        }
         for mac in self.app.hypervisor.replace_failed_interfaces(record.id).await? {
             tracing::warn!(vm = %record.name, %mac, "replaced a network interface that had stopped working");
             // Holm cannot see whether the guest configures the new interface.

@@ -175,8 +175,7 @@ impl CloudHypervisor {
 
     /// Cloud Hypervisor stops the vCPUs for a pause or a migration, and then waits for ever for a worker that has ended.
     pub(super) async fn refuse_failed_device(&self, vm: VmId) -> Result<(), Error> {
-        // The caller's own request reports a shim or a VMM that does not respond.
-        let found = self.examine_workers(vm).await.ok().flatten();
+        let found = self.examine_workers(vm).await?;
         match found.and_then(|found| found.record.failed_devices().pop()) {
             Some(FailedDevice { device, .. }) => Err(Error::Refused(format!(
                 "the guest's {device} has stopped working, and a pause would freeze the guest permanently. Reboot the VM first"
@@ -202,6 +201,7 @@ impl CloudHypervisor {
         };
         self.refuse_migrating(vm, shim.epoch)?;
         let guest = Guest::new(shim.control_socket, &dir, run.vmm_user);
+        guest.withdraw_reminders(&info).await;
         let before = record.clone();
         record.plan_replacements();
         if record != before {
