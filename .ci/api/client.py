@@ -110,6 +110,7 @@ class GeneratedClient(unittest.TestCase):
                 with self.subTest(name):
                     path = [records.get(key, "absent") for key in re.findall(r"{(\w+)}", read["path"])]
                     response = module(name).sync_detailed(*path, client=CLIENT)
+                    self.assertNotEqual(response.status_code, 500)
                     self.assertEqual(isinstance(response.parsed, models.Problem), response.status_code >= 400)
 
 

@@ -78,6 +78,8 @@ def failed_tests(output: str) -> set[str]:
 def run_tests(tree: Path, programs: Path, selection: list[str]) -> tuple[set[str], set[str]]:
     """Runs the release's CLI tests against `programs`. Returns the tests that passed, and those that failed."""
     command = [str(tree / KEPT / TESTS), "--include-ignored", *selection]
+    if bytes(tree / "target/debug/holm") not in (tree / KEPT / TESTS).read_bytes():
+        raise Failure(f"the tests in {tree} were built in another folder, and would run the programs there")
     listed = set(re.findall(r"^(\S+): test$", subprocess.check_output([*command, "--list"], text=True), re.MULTILINE))
     if not listed:
         raise Failure("no test of the release matches the selection")
