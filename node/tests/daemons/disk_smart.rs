@@ -103,6 +103,7 @@ async fn sata_life_indicators_are_judged_by_their_normalised_value() {
         ("SK hynix", (173, wear, 0x33, 1, 3100), "Unlisted SandForce", (233, wearout, 0x32, 0, 7311)),
         ("Crucial M500", (202, used, 0x31, 0, 104), "ATP", (202, used, 0, 1, 1)),
         ("Kingston A400", (231, left, 0, 1, 1), "Kingston, counting up", (231, left, 0, 1, 99)),
+        ("Kingston A400 at 0", (231, left, 0, 0, 0), "Kingston, new", (231, left, 0, 0, 100)),
         ("Seagate Nytro", (231, left, 0x13, 1, 0), "SandForce", (231, left, 0x13, 100, 0)),
         ("Transcend", (169, remaining, 0, 1, 1), "Innodisk", (169, remaining, 0, 0, 100)),
         ("Micron M600", (202, used, 0x30, 1, 99), "Hard disk", (202, "Data_Address_Mark_Errs", 0x32, 1, 500)),

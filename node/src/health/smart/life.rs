@@ -23,7 +23,7 @@ pub fn is_used_up(attribute: &Value) -> bool {
         (202, name) if name.contains("life") => raw >= 99,
         // Some firmware counts up here, and has the remaining percentage in the raw value.
         (_, name) if name.contains("life") && (name.contains("left") || name.contains("remain")) => {
-            is_normalised && !(2..=100).contains(&raw)
+            !(2..=100).contains(&raw)
         }
         _ => false,
     }
