@@ -43,7 +43,8 @@ impl Site {
         .await;
         daemon.make_guest().await;
         let cmdline = format!("stand-in.broadcast=1 {options}");
-        let till = json!({"name": "till", "flavor": "tiny", "image": "guest", "cmdline": cmdline});
+        let till =
+            json!({"name": "till", "memory_mib": 16, "disk_gib": 1, "image": "guest", "cmdline": cmdline});
         daemon.post("/v1/vms", till).await.expect(202);
         let vm = daemon.until_status("till", "ACTIVE").await;
         Some(Self { daemon, vm, tap: interfaces("ht").remove(0), _scratch: scratch })
