@@ -9,6 +9,7 @@ use holm_vmm::failed_device::{Device, FailedDevice};
 use holm_vmm::hypervisor::{Error, Instance, InstanceState, Observation};
 
 use super::executor::Executor;
+use super::network::FRESH;
 use super::plan::{Report, alive};
 use crate::app::App;
 use crate::diagnostics::error_chain::chain;
@@ -46,10 +47,10 @@ impl Executor {
                 tracing::error!(cause = %lasting[0].cause, "{problem}");
             }
         }
-        if here.state != InstanceState::Running || !failed.iter().any(is_interface) {
-            return Ok(());
-        }
-        // This brings a tap up again, or creates it.
+        let youngest = failed.iter().filter(|it| is_interface(it)).map(|it| it.age).min();
+        let Some(age) = youngest.filter(|_| here.state == InstanceState::Running) else { return Ok(()) };
+        // A check of the networks brings a tap up again, or creates it. One from before the failure must not count.
+        tokio::time::sleep(FRESH.saturating_sub(age)).await;
         if self.prepare_interfaces(state, record).await?.nics.is_empty() {
             return Err(Error::NotYet("the VM's taps are not ready".to_owned()));
         }

@@ -26,7 +26,7 @@ const SOON: Duration = Duration::from_secs(1);
 /// Records change in bursts; one check serves all changes of a burst.
 const BURST: Duration = Duration::from_millis(200);
 /// Greatest age of a check that a starting VM may rely on.
-const FRESH: Duration = Duration::from_secs(1);
+pub(super) const FRESH: Duration = Duration::from_secs(1);
 
 /// Keeps the networks of this host, until cancelled. Networks of running guests stay when it ends. Without settings, or
 /// with only simulated guests, the host is left unchanged.

@@ -101,7 +101,7 @@ impl Record {
             (failure.cause, failure.resets) = (death.cause.to_owned(), *resets);
             failure.workers.insert(worker);
             if failure.repair == Repair::Added {
-                failure.repair = Repair::NotBegun;
+                (failure.repair, failure.since) = (Repair::NotBegun, uptime());
             }
             new.insert(id);
         }
