@@ -2,6 +2,7 @@
 
 use std::fs;
 
+use super::site_loss::{assert_disk, new_node};
 use super::{Site, used};
 
 fn apply(site: &Site, revision: u32, options: &str) {
@@ -85,7 +86,23 @@ fn vm_that_returns_from_the_trash_succeeds_its_replacement() {
     site.good("vm delete db --purge");
     site.good("trash restore db");
     let warnings = assert_restores_in_place(&site, &data);
-    assert!(warnings.contains(&rejected[..8]), "{warnings}");
+    assert!(warnings.contains(&rejected[..8]) && warnings.contains("is newer than"), "{warnings}");
+}
+
+#[test]
+fn state_from_before_a_replacement_learns_of_it_from_the_backup() {
+    let Some((mut site, ..)) = declared(1) else { return };
+    site.good("backup recover @/nas --to @/state");
+    apply(&site, 2, "--allow-replace");
+    let data = site.write("db", 3 << 20, 5000);
+    site.run_nightly();
+    site.good("dev down");
+    let _node = new_node(&mut site);
+    site.good("node remove n1 --confirm-node-off");
+    let warnings = site.warnings("backup restore --all");
+    assert!(!warnings.contains("lacks the data"), "{warnings}");
+    site.good("backup restore db --replace-disk --stop");
+    assert_disk(&site, "db", &data);
 }
 
 #[test]

@@ -124,8 +124,18 @@ pub fn passed_over(state: &State, chosen: &Backup, backups: &[&Backup]) -> Vec<S
         newest(state, backups.iter().copied().filter(|other| other.vm() == it.vm()))
             .is_some_and(|last| last.id == it.id)
     };
+    // A VM can have been replaced many times, and a long list would hide the warning that matters.
+    let is_replaced = |it: &Backup| {
+        it.vm() != chosen.vm() && it.vm().is_some_and(|id| state.vault.replaced.contains_key(&id))
+    };
+    let last_replaced =
+        newest(state, backups.iter().copied().filter(|it| is_replaced(it))).and_then(Backup::vm);
     let mut warnings = Vec::new();
-    for other in backups.iter().copied().filter(|it| it.id != chosen.id) {
+    for other in backups
+        .iter()
+        .copied()
+        .filter(|it| it.id != chosen.id && (!is_replaced(it) || it.vm() == last_replaced))
+    {
         let is_newer = || newest(state, [other, chosen].into_iter()).is_some_and(|it| it.id == other.id);
         let has_other_disk = in_backup(other).iter().any(|series| !in_backup(chosen).contains(series));
         if let Some(damage) = other.damage.as_ref().filter(|_| is_newer()) {
@@ -141,7 +151,14 @@ pub fn passed_over(state: &State, chosen: &Backup, backups: &[&Backup]) -> Vec<S
                 true => "a disk that was lost, replaced or detached",
                 false => "an earlier VM with this name",
             };
-            warnings.push(last_of(other, what));
+            warnings.push(match is_newer() {
+                true => format!(
+                    "{}. It is newer than the chosen backup {}, so it may also have later data of the volumes",
+                    last_of(other, what),
+                    dated(chosen)
+                ),
+                false => last_of(other, what),
+            });
         }
     }
     warnings.extend(before_rebuild(state, chosen, backups).map(|other| {

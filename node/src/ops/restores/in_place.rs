@@ -13,9 +13,12 @@ pub fn plan(state: &State, request: &Request, vm: &Vm, notes: &mut Vec<String>) 
     let (Request { record, options, .. }, name) = (request, &vm.name);
     let is_own = target::is_backup_of(state, vm, record);
     let is_empty = lost_disks::is_empty(state, vm) || lost_disks::needs_node(state, vm);
-    let is_earlier =
-        !is_own && matches!(&request.disks, Disks::Repository(it) if choice::is_of_namesake(state, vm, it));
-    if !is_own && !is_earlier && options.from_vm.is_none() {
+    let is_namesake =
+        matches!(&request.disks, Disks::Repository(it) if choice::is_of_namesake(state, vm, it));
+    // A restored cluster state can be older than the VM's successor, whose backups must count from now on.
+    let is_of_successor = record.id != vm.id.0 && record.predecessors.iter().any(|it| it.vm == vm.id.0);
+    let joins_history = is_namesake && (!is_own || is_of_successor);
+    if !is_own && !joins_history && options.from_vm.is_none() {
         let detail = format!("the backup is of another VM than `{name}`");
         return Err(Failure::new(Code::WrongState, detail).hint("restore it as a new VM with another name"));
     }
@@ -29,7 +32,7 @@ pub fn plan(state: &State, request: &Request, vm: &Vm, notes: &mut Vec<String>) 
             "VM {name} gets the disk of another VM: {} of cluster {}",
             record.id, record.cluster
         ));
-    } else if let Some(earlier) = choice::of_earlier_local_vm(state, vm) {
+    } else if let Some(earlier) = choice::of_earlier_local_vm(state, vm).filter(|_| !joins_history) {
         notes.push(format!(
             "this backup lacks the data of the earlier VM {name}, which is in backup {}",
             earlier.short_id()
@@ -45,10 +48,11 @@ pub fn plan(state: &State, request: &Request, vm: &Vm, notes: &mut Vec<String>) 
         notes.push(format!("VM {name} keeps its placement rules, so it is not restricted to node {node}"));
     }
     let (mut origin, new_machine) = identity::for_disk(state, request, vm, is_own);
-    if is_earlier {
+    if joins_history {
         let nearer = record.predecessors_of_successor(target::is_local(state, record));
         origin.predecessors.retain(|it| !nearer.contains(it));
-        origin.predecessors = nearer.into_iter().chain(origin.predecessors).take(PREDECESSORS_MAX).collect();
+        let nearer = nearer.into_iter().filter(|it| it.vm != vm.id.0);
+        origin.predecessors = nearer.chain(origin.predecessors).take(PREDECESSORS_MAX).collect();
     }
     let obstacle = warnings::boot_obstacle(state, request, &images_of(vm));
     let mut awaited = request.awaited(state, origin);
