@@ -84,6 +84,8 @@ fn site_restore_fails_until_no_vm_awaits_its_data() {
     assert_eq!(site.backups("db"), saved);
     fs::create_dir(site.path("files")).unwrap();
     site.bad("vm backup db --to @/files", &["awaits its restore"]);
+    // The advice changes when the node reports the new disk.
+    until_some("the VM runs", || (site.json("vm show started")["status"] == "ACTIVE").then_some(()));
     site.good("vm stop started --force");
     site.good(advised(&site.json("vm show started")["lost_disks"]["message"]));
     assert_disk(&site, "started", &started);
