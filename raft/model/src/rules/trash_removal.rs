@@ -6,7 +6,7 @@ use crate::records::trash::{Cause, Hold, Stage, TrashItem, TrashedDisk};
 use crate::records::volume::FileProblem;
 use crate::rules::rollouts::open_rollout;
 use crate::state::replicated::State;
-use crate::values::id::{VmId, VolumeId};
+use crate::values::id::{Timestamp, VmId, VolumeId};
 use crate::values::version::Feature;
 
 /// How an item was chosen for its deletion.
@@ -45,6 +45,29 @@ pub fn obstacle(state: &State, item: &TrashItem, removal: Removal) -> Option<Obs
         (Removal::ById, _) | (Removal::ByName, None) => None,
         (_, Some(number)) => Some(Obstacle::Rollout(number)),
         (Removal::Expiry | Removal::Emptying, None) => is_only_copy().then_some(Obstacle::OnlyCopy),
+    }
+}
+
+impl State {
+    /// When Holm deletes `item` because of its age.
+    pub fn expiry_of(&self, item: &TrashItem) -> Option<Timestamp> {
+        let since = match item.hold {
+            Some(Hold::Undoable(at) | Hold::Ended(at)) => at.max(item.since),
+            Some(Hold::Open(_)) | None => item.since,
+        };
+        (item.stage == Stage::Stored && obstacle(self, item, Removal::Expiry).is_none())
+            .then(|| Timestamp(since.0.saturating_add(self.policy.trash_ms)))
+    }
+
+    pub fn has_expired(&self, item: &TrashItem, now: Timestamp) -> bool {
+        !matches!(item.hold, Some(Hold::Undoable(_))) && self.expiry_of(item).is_some_and(|at| at <= now)
+    }
+
+    /// The items that expire as soon as the top confirms that their rollouts are not open.
+    pub fn trash_awaiting_top(&self, now: Timestamp) -> impl Iterator<Item = &TrashItem> {
+        self.trash.values().filter(move |item| {
+            matches!(item.hold, Some(Hold::Undoable(_))) && self.expiry_of(item).is_some_and(|at| at <= now)
+        })
     }
 }
 

@@ -3,11 +3,10 @@
 use crate::records::disk_snapshot::{Snapshot, SnapshotState};
 use crate::records::mirror::record::CopyState;
 use crate::records::operation::Operation;
-use crate::records::trash::{Cause, Hold, Stage, TrashItem};
+use crate::records::trash::{Cause, Stage, TrashItem};
 use crate::records::vm::Vm;
-use crate::rules::trash_removal::{Removal, obstacle};
 use crate::state::replicated::State;
-use crate::values::id::{DiskId, Epoch, NodeId, Revision, SnapshotId, Timestamp, TrashId, VmId};
+use crate::values::id::{DiskId, Epoch, NodeId, Revision, SnapshotId, TrashId, VmId};
 
 /// The first cluster version that records root disks and has a trash.
 pub const TRASH_VERSION: u32 = 7;
@@ -81,27 +80,6 @@ impl State {
     /// The items on `node` whose files have not been moved or deleted yet.
     pub fn pending_trash_on(&self, node: NodeId) -> impl Iterator<Item = &TrashItem> {
         self.trash_on(node).filter(|item| item.stage == Stage::Pending)
-    }
-
-    /// When Holm deletes `item` because of its age.
-    pub fn expiry_of(&self, item: &TrashItem) -> Option<Timestamp> {
-        let since = match item.hold {
-            Some(Hold::Undoable(at) | Hold::Ended(at)) => at.max(item.since),
-            Some(Hold::Open(_)) | None => item.since,
-        };
-        (item.stage == Stage::Stored && obstacle(self, item, Removal::Expiry).is_none())
-            .then(|| Timestamp(since.0.saturating_add(self.policy.trash_ms)))
-    }
-
-    pub fn has_expired(&self, item: &TrashItem, now: Timestamp) -> bool {
-        !matches!(item.hold, Some(Hold::Undoable(_))) && self.expiry_of(item).is_some_and(|at| at <= now)
-    }
-
-    /// The items that expire as soon as the top confirms that their rollouts are not open.
-    pub fn trash_awaiting_top(&self, now: Timestamp) -> impl Iterator<Item = &TrashItem> {
-        self.trash.values().filter(move |item| {
-            matches!(item.hold, Some(Hold::Undoable(_))) && self.expiry_of(item).is_some_and(|at| at <= now)
-        })
     }
 
     /// The item for the files that `epoch` of `vm` has on `node`.
