@@ -220,6 +220,14 @@ fn moved_while_off() -> (Cluster, VmId, u64) {
     (cluster, vm, to)
 }
 
+#[test]
+fn vm_that_was_moved_while_off_counts_on_its_destination() {
+    let (mut cluster, vm, to) = moved_while_off();
+    let expected = plan(&cluster).before;
+    assert_eq!(start(&mut cluster, vm), Some(to));
+    assert_eq!(plan(&cluster).before, expected);
+}
+
 fn start(cluster: &mut Cluster, vm: VmId) -> Option<u64> {
     assert!(matches!(cluster.power(vm, WantPower::On, None), Reply::Done(_)));
     cluster.placed_on(vm)

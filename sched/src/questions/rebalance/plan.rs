@@ -81,7 +81,7 @@ pub fn rebalance_by(state: &State, policy: &Policy, bounds: Bounds, method: Meth
     let state = &complete_migrations(state);
     let unchanged = || {
         let mut picture = LoadModel::of(state, policy, method);
-        under_way(state).for_each(|(vm, to)| _ = picture.make(vm, to));
+        under_way(state).chain(moved_while_off(state)).for_each(|(vm, to)| _ = picture.make(vm, to));
         picture
     };
     let mut picture = unchanged();
@@ -118,6 +118,12 @@ pub fn rebalance_by(state: &State, policy: &Policy, bounds: Bounds, method: Meth
     plan.fixed.extend(staying.into_iter().filter_map(refused));
     plan.after = picture.imbalance();
     plan
+}
+
+/// The VMs that get the node of an earlier move only at their next start. Without them, each plan would fill that node again.
+fn moved_while_off(state: &State) -> impl Iterator<Item = (&Vm, NodeId)> {
+    let unplaced = state.vms.values().filter(|vm| vm.claim.is_none() && !state.waiting.contains(&vm.id));
+    unplaced.filter_map(|vm| Some((vm, vm.recovery.move_to?)))
 }
 
 /// A VM that has never started counts too, because it can start before it leaves.
