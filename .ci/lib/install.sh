@@ -43,12 +43,21 @@ install_for_static_checks() {
     check_installs
 }
 
-install_for_tests() {
+install_missing_packages() {
     local package proof missing=()
     while read -r package proof; do
         [[ $proof == /* && -e $proof ]] || has "$proof" || missing+=("$package")
     done < <(grep -v '^#' .ci/packages)
-    try_install apt_install "${missing[@]}"
+    apt_install "${missing[@]}"
+}
+
+install_packages() {
+    # apt can remove a package that was present. For example, qemu-system-x86 displaces a backport of qemu-utils.
+    install_missing_packages && install_missing_packages
+}
+
+install_for_tests() {
+    try_install install_packages
     [ -d "$HOLM_CLOUD_INIT" ] || try_install .ci/cloud-init "$tools/cloud-init"
     has minio || try_install conda_install minio-server
     # The rclone of Debian has no S3 server.
