@@ -28,6 +28,8 @@ pub struct WantedHardware {
     pub disk_gib: u64,
     pub shared_volumes: Vec<SharedVolume>,
     pub local_volumes: Vec<LocalVolume>,
+    /// Those of `local_volumes` that have lost their files. A guest that has one open keeps it, and no file is created.
+    pub missing_volumes: Vec<VolumeId>,
     /// The network interfaces that the guest may have. All others are detached.
     pub interfaces: Vec<Mac>,
     /// The taps for those of `interfaces` that are to be attached if the guest lacks them.
@@ -35,6 +37,11 @@ pub struct WantedHardware {
 }
 
 impl WantedHardware {
+    /// The local volumes whose files may be created or grown.
+    pub(crate) fn provided_volumes(&self) -> impl Iterator<Item = &LocalVolume> {
+        self.local_volumes.iter().filter(|volume| !self.missing_volumes.contains(&volume.id))
+    }
+
     /// The hardware of a guest that has all of this.
     pub fn as_hardware(&self) -> Hardware {
         let shared = self.shared_volumes.iter().map(|volume| AttachedVolume { id: volume.id, size_gib: 0 });

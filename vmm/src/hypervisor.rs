@@ -381,6 +381,7 @@ impl StartSpec {
             disk_gib: self.disk_gib,
             shared_volumes: self.volumes.clone(),
             local_volumes: self.local_volumes.clone(),
+            missing_volumes: Vec::new(),
             interfaces: crate::nic::macs(&self.nics),
             nics: self.nics.clone(),
         }

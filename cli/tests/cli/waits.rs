@@ -27,24 +27,48 @@ fn volume_file(site: &Cluster, name: &str) -> PathBuf {
     site.data_dir(&volume["node"]).join(format!("vms/volumes/{}.img", volume["id"].as_str().unwrap()))
 }
 
-/// A VM whose volumes `one` and `two` have lost their files, and the error of its start.
-fn without_volumes() -> Option<(Cluster, String)> {
+/// A running VM with the volumes `one` and `two`.
+fn with_volumes() -> Option<Cluster> {
     let site = Cluster::up(1)?;
     for line in ["image import @/v1.raw", "volume create one --size 1G", "volume create two --size 1G"] {
         site.good(line);
     }
     site.good("vm create db --image v1 --memory 64M --disk 1G --volume one --volume two");
-    site.good("vm stop db --force");
+    Some(site)
+}
+
+fn lose_volumes(site: &Cluster) {
     for name in ["one", "two"] {
-        std::fs::rename(volume_file(&site, name), site.path(name)).unwrap();
+        std::fs::rename(volume_file(site, name), site.path(name)).unwrap();
     }
-    let refusal = site.dev.bad(&["vm", "start", "db"]);
+}
+
+fn await_reports(site: &Cluster) {
     for name in ["one", "two"] {
         until("the node has reported it", || {
             site.json(&format!("volume show {name}"))["problem"].is_string()
         });
     }
+}
+
+/// A VM whose volumes have lost their files, and the error of its start.
+fn without_volumes() -> Option<(Cluster, String)> {
+    let site = with_volumes()?;
+    site.good("vm stop db --force");
+    lose_volumes(&site);
+    let refusal = site.dev.bad(&["vm", "start", "db"]);
+    await_reports(&site);
     Some((site, refusal))
+}
+
+#[test]
+fn running_vm_releases_one_of_two_missing_volumes() {
+    let Some(site) = with_volumes() else { return };
+    lose_volumes(&site);
+    await_reports(&site);
+    site.good("vm detach db one");
+    assert!(site.json("vm show db")["pending"].is_null());
+    assert!(!volume_file(&site, "two").exists());
 }
 
 #[test]

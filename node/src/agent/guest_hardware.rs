@@ -32,7 +32,17 @@ pub fn wanted(state: &State, vm: &Vm, nics: Vec<Nic>) -> Result<WantedHardware, 
     }
     let (vcpus, memory_mib, disk_gib) = (size.vcpus, size.memory_mib, size.disk_gib);
     let interfaces = macs(state, vm);
-    Ok(WantedHardware { vcpus, memory_mib, disk_gib, shared_volumes, local_volumes, interfaces, nics })
+    let missing_volumes = Vec::new();
+    Ok(WantedHardware {
+        vcpus,
+        memory_mib,
+        disk_gib,
+        shared_volumes,
+        local_volumes,
+        missing_volumes,
+        interfaces,
+        nics,
+    })
 }
 
 /// The MAC addresses of the VM's ports.

@@ -6,9 +6,9 @@
 use std::time::{Duration, Instant};
 
 use holm_model::command::{Command, ReportHardware};
-use holm_model::vm::{Hardware, Obstacle, Vm};
-use holm_model::{State, VmId, disk_faults, limits};
-use holm_vmm::hypervisor::{Error, Reconfigured};
+use holm_model::vm::{AttachedVolume, Hardware, Obstacle, Vm};
+use holm_model::{State, VmId, VolumeId, disk_faults, limits};
+use holm_vmm::hypervisor::{Error, Reconfigured, WantedHardware};
 
 use super::executor::Executor;
 use super::hardware_attempt::Attempt;
@@ -119,13 +119,16 @@ impl Executor {
             }
         }
         volumes::record_detachment(&self.app, record).await?;
-        let record = &without_missing_volumes(state, record, target.guest);
-        volumes::prepare(&self.app, &self.images, state, record).await?;
+        let missing_volumes = self.harmless_losses(state, record, target.guest).await?;
+        let mut intact = record.clone();
+        intact.spec.volumes.retain(|id| !missing_volumes.contains(id));
+        volumes::prepare(&self.app, &self.images, state, &intact).await?;
         if record.keeps_disks() && target.guest != Guest::Off {
             gate::enter(&self.app, record.id, Use::Change, MIRROR_PATIENCE).await.map_err(Error::NotYet)?;
         }
         let Interfaces { nics, lacks } = self.prepare_interfaces(state, record).await?;
-        let wanted = guest_hardware::wanted(state, record, nics.clone())?;
+        let wanted =
+            WantedHardware { missing_volumes, ..guest_hardware::wanted(state, record, nics.clone())? };
         let Reconfigured { mut has, obstacle } = hypervisor.reconfigure(record.id, wanted).await?;
         let ports = state.ports_of(record.id);
         let is_complete = ports.iter().all(|port| has.interfaces.contains(&port.mac));
@@ -144,6 +147,20 @@ impl Executor {
             }
             Some(obstacle) => Outcome::Incomplete(obstacle, Some(has)),
         })
+    }
+
+    /// The missing volumes that prevent no other change, because the guest is off or still has them open at their full size.
+    async fn harmless_losses(&self, state: &State, vm: &Vm, guest: Guest) -> Result<Vec<VolumeId>, Error> {
+        let mut missing = vm.spec.volumes.clone();
+        missing.retain(|id| disk_faults::missing_volume_with_id(state, vm, *id).is_some());
+        if guest != Guest::Off && !missing.is_empty() {
+            let open = self.app.hypervisor.hardware(vm.id).await?.map(|has| has.volumes).unwrap_or_default();
+            let is_whole = |it: &&AttachedVolume| {
+                state.disk_of_volume(it.id).is_some_and(|disk| it.size_gib >= disk.size_gib)
+            };
+            missing.retain(|id| open.iter().filter(is_whole).any(|it| it.id == *id));
+        }
+        Ok(missing)
     }
 
     /// A report that is lost or refused is repeated by the next attempt.
@@ -169,13 +186,4 @@ impl Executor {
 
 fn is_transient(error: &Error) -> bool {
     matches!(error, Error::Unknown(_) | Error::NotYet(_) | Error::NotHere)
-}
-
-/// A guest that is off uses no files, so a missing volume fails its next start, but no change of its other hardware.
-fn without_missing_volumes(state: &State, record: &Vm, guest: Guest) -> Vm {
-    let mut vm = record.clone();
-    vm.spec.volumes.retain(|id| {
-        guest != Guest::Off || disk_faults::missing_volume_with_id(state, record, *id).is_none()
-    });
-    vm
 }

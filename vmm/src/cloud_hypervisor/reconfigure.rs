@@ -110,7 +110,7 @@ struct Change<'a> {
     interfaces: Interfaces,
     /// The first obstacle that was found.
     obstacle: Option<Obstacle>,
-    /// The reason why the first replicated disk is not ready.
+    /// The reason why the first disk is not ready.
     awaited_device: Option<String>,
 }
 
@@ -136,11 +136,15 @@ impl Change<'_> {
         let outcome = self.detach(&leaving).await;
         self.note(outcome)?;
         leaving.retain(|id| self.has.has_volume(*id));
+        // The caller's next attempt names the volume.
+        if wanted.missing_volumes.iter().any(|id| !self.has.has_volume(*id)) {
+            self.awaited_device.get_or_insert("the guest has released a missing volume".to_owned());
+        }
         for volume in &wanted.shared_volumes {
             let outcome = self.attach_shared(volume).await;
             self.note(outcome)?;
         }
-        for volume in wanted.local_volumes.iter().filter(|volume| !leaving.contains(&volume.id)) {
+        for volume in wanted.provided_volumes().filter(|volume| !leaving.contains(&volume.id)) {
             let outcome = self.attach_or_grow(volume).await;
             self.note(outcome)?;
         }

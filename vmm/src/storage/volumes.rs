@@ -62,7 +62,7 @@ impl Storage {
 
     /// Gives a VM that is off the disks in `wanted`: creates missing volumes, and grows all files that are too small.
     pub(crate) fn provide(&self, vm: VmId, wanted: &WantedHardware) -> Result<(), Error> {
-        for volume in &wanted.local_volumes {
+        for volume in wanted.provided_volumes() {
             self.ensure_volume(volume.id.into(), volume.size_gib)?;
         }
         match self.grow_root(vm, wanted.disk_gib) {
