@@ -68,13 +68,13 @@ impl Executor {
             self.until_copies_allow_start(record, epoch, retry).await?;
         }
         let is_lost = self.lacks_root_disk(&published.state, record);
+        if is_lost && !record.root.is_missing {
+            self.report_lost_disk(vm).await?;
+        }
         if is_lost && !may_create_root_disk(&published.state, record) {
             self.app.storage.compare_files.notify_one();
             let reason = limits::clip(&root_missing(&published.state, record).worded());
             return self.report_state(vm, epoch, run, ObservedState::Failed { reason }).await;
-        }
-        if is_lost && !record.root.is_missing {
-            self.report_lost_disk(vm).await?;
         }
         let booted = match self.boots(&published.state, record, epoch).await {
             Ok(boots) => match self.start_with_networks(vm, epoch, run, boots).await {
@@ -116,11 +116,11 @@ impl Executor {
             && matches!(file_gib(&storage, state, vm, vm.id.into()), Ok(None))
     }
 
-    /// Records the loss of a root disk that the start is about to recreate, so that it is never silent.
+    /// Records the loss of a root disk before the start fails or recreates it, so that every later request sees the loss.
     async fn report_lost_disk(&self, vm: VmId) -> Result<(), Failure> {
         let (published, node) = (self.app.raft.state(), self.app.raft.node_id());
         let state = &published.state;
-        tracing::warn!(%vm, "the root disk of a VM is missing, and --disk-loss recreate allows a new one");
+        tracing::warn!(%vm, "the root disk of a VM is missing");
         let Some(boot_id) = holm_vmm::host::boot_id().ok().filter(|_| state.has_trash()) else {
             return Ok(());
         };
