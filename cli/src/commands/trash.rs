@@ -29,7 +29,11 @@ pub async fn choose_cell(global: &mut Global, verb: &Verb) -> Result<(), Error> 
         Verb::Restore(typed) => Some(typed.item.as_str()),
         Verb::Empty(typed) => typed.item.as_deref(),
     };
-    let Some(cell) = name.and_then(|name| split_cell(name).1) else { return Ok(()) };
+    let Some((item, Some(cell))) = name.map(split_cell) else { return Ok(()) };
+    if item.is_empty() && !matches!(verb, Verb::List(_)) {
+        let hint = format!("write NAME@{cell}. `holm trash list @{cell}` shows the names");
+        return Err(Error::usage(format!("`@{cell}` names a cell, but no item"), hint));
+    }
     if let Some(chosen) = global.in_cell.as_deref().filter(|chosen| *chosen != cell) {
         let detail = format!("the command runs in cell `{chosen}`, but the name has @{cell}");
         return Err(Error::usage(detail, "name only one cell"));

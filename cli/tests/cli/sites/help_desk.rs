@@ -41,6 +41,7 @@ fn support_restores_and_reboots_only_in_its_own_cell() {
     assert!(!top.good("cell show berlin").contains("FREE"));
     assert_eq!(top.list("trash list other@berlin").len(), 0);
     top.bad("trash empty till@berlin", &["requires the role operator"]);
+    top.bad("trash empty @berlin", &["no item", "holm trash list @berlin"]);
     top.bad("trash restore till@paris", &["no access to a cell named `paris`"]);
     assert!(top.good("trash restore till@berlin").contains("VM till@berlin was restored"));
     until_some("the top knows the VM", || top.run("vm show till@berlin").status.success().then_some(()));
