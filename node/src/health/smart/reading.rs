@@ -68,8 +68,8 @@ impl Reading {
             }
             for attribute in attributes.into_iter().flatten() {
                 reading.add_threshold(attribute);
-                reading.is_worn |= life::is_used_up(attribute);
             }
+            reading.is_worn |= life::is_used_up(&output);
         } else {
             return Err(match text(&output["smartctl"]["messages"][0]["string"]) {
                 Some(message) => format!("smartctl reports \"{message}\""),
