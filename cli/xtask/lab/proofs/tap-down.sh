@@ -10,6 +10,7 @@ source /lab/proof.sh
 explain() {
     holm vm show till || true
     ip -brief link
+    ps -L -p "$(vmm_pids | xargs)" -o tid,stat,time,wchan:32,comm || true
     tail -v -n 12 /var/lib/holm/vms/*/{{shim,vmm,console}.log,failed-devices.json} /lab/out/holmd.log
 }
 
