@@ -22,6 +22,15 @@ fn resize_of_a_vm_without_its_disk_fails() {
     assert!(refusal.contains("The change is recorded, but") && refusal.contains("is missing"), "{refusal}");
 }
 
+#[test]
+fn resize_notices_a_root_disk_that_has_just_gone() {
+    let Some(site) = Site::new() else { return };
+    run(&site, "vm stop web");
+    std::fs::remove_file(site.disk("web")).unwrap();
+    let refusal = site.dev.bad(&["vm", "resize", "web", "--memory", "192M"]);
+    assert!(refusal.contains("is missing"), "{refusal}");
+}
+
 fn volume_file(site: &Cluster, name: &str) -> PathBuf {
     let volume = site.json(&format!("volume show {name}"));
     site.data_dir(&volume["node"]).join(format!("vms/volumes/{}.img", volume["id"].as_str().unwrap()))
@@ -43,21 +52,12 @@ fn lose_volumes(site: &Cluster) {
     }
 }
 
-fn await_reports(site: &Cluster) {
-    for name in ["one", "two"] {
-        until("the node has reported it", || {
-            site.json(&format!("volume show {name}"))["problem"].is_string()
-        });
-    }
-}
-
 /// A VM whose volumes have lost their files, and the error of its start.
 fn without_volumes() -> Option<(Cluster, String)> {
     let site = with_volumes()?;
     site.good("vm stop db --force");
     lose_volumes(&site);
     let refusal = site.dev.bad(&["vm", "start", "db"]);
-    await_reports(&site);
     Some((site, refusal))
 }
 
@@ -65,7 +65,6 @@ fn without_volumes() -> Option<(Cluster, String)> {
 fn running_vm_releases_one_of_two_missing_volumes() {
     let Some(site) = with_volumes() else { return };
     lose_volumes(&site);
-    await_reports(&site);
     site.good("vm detach db one");
     assert!(site.json("vm show db")["pending"].is_null());
     assert!(!volume_file(&site, "two").exists());

@@ -63,6 +63,14 @@ pub async fn run(app: Shared, boot_id: BootId, stop: CancellationToken) {
     }
 }
 
+/// Reports the differences now, for a step whose result depends on them. A failure is left to the next regular pass.
+pub(super) async fn report_now(app: &Shared) {
+    let Ok(boot_id) = holm_vmm::host::boot_id() else { return };
+    if let Ok(Some(report)) = Box::pin(compare(app, boot_id, &mut None)).await {
+        propose(&app.raft, Command::ReportFiles(report)).await;
+    }
+}
+
 /// Only a failure that lasts becomes a condition of the node, because a step can move a file during a comparison.
 fn publish_failure(app: &App, failure: Option<String>, since: &mut Option<Instant>) {
     *since = failure.is_some().then(|| since.unwrap_or_else(Instant::now));

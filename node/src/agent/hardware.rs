@@ -14,7 +14,7 @@ use super::executor::Executor;
 use super::hardware_attempt::Attempt;
 use super::mirror::gate::{self, Use};
 use super::plan::{Guest, HardwareTarget, satisfies};
-use super::{guest_hardware, hardware_interfaces, volumes};
+use super::{file_report, guest_hardware, hardware_interfaces, volumes};
 use crate::app::networks::Interfaces;
 use crate::consensus::propose::propose;
 use crate::diagnostics::error_chain::chain;
@@ -119,6 +119,10 @@ impl Executor {
             }
         }
         volumes::record_detachment(&self.app, record).await?;
+        // The wait for this change reads the record, so a loss must be recorded before the result.
+        if !record.root.is_missing && self.lacks_root_disk(state, record) {
+            file_report::report_now(&self.app).await;
+        }
         let missing_volumes = self.harmless_losses(state, record, target.guest).await?;
         let mut intact = record.clone();
         intact.spec.volumes.retain(|id| !missing_volumes.contains(id));
@@ -153,6 +157,7 @@ impl Executor {
     async fn harmless_losses(&self, state: &State, vm: &Vm, guest: Guest) -> Result<Vec<VolumeId>, Error> {
         let mut missing = vm.spec.volumes.clone();
         missing.retain(|id| disk_faults::missing_volume_with_id(state, vm, *id).is_some());
+        missing.extend(volumes::report_new_losses(&self.app, state, vm).await);
         if guest != Guest::Off && !missing.is_empty() {
             let open = self.app.hypervisor.hardware(vm.id).await?.map(|has| has.volumes).unwrap_or_default();
             let is_whole = |it: &&AttachedVolume| {

@@ -109,7 +109,7 @@ impl Executor {
     }
 
     /// Whether the cluster records a root disk of which this node has no file. DRBD checks the files of a copy.
-    fn lacks_root_disk(&self, state: &State, vm: &Vm) -> bool {
+    pub(super) fn lacks_root_disk(&self, state: &State, vm: &Vm) -> bool {
         let storage = self.app.hypervisor.storage();
         vm.mirror.is_none()
             && has_root_disk(state, vm)

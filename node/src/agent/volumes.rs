@@ -308,6 +308,31 @@ pub(super) async fn prepare(
     Ok(())
 }
 
+/// Reports the VM's volumes that have lost their files since the last pass, and returns those that the cluster has recorded.
+pub(super) async fn report_new_losses(app: &App, state: &State, vm: &Vm) -> Vec<VolumeId> {
+    let mut lost = Vec::new();
+    if !app.caught_up() || !state.has_trash() || app.storage_problem().is_some() || vm.destination.is_some() {
+        return lost;
+    }
+    for (volume, disk) in state.local_volumes_of(vm) {
+        let (storage, id) = (app.hypervisor.storage(), disk.id);
+        if vm.mirrors(id) || volume.file.from_trash.is_some() {
+            continue;
+        }
+        let found = holm_vmm::task::spawn_blocking(move || file_gib(&storage, id)).await;
+        if matches!(found, Ok(Ok(None)))
+            && plan(&volume.file, disk.size_gib, true, None) == Step::ReportMissing
+            && send(app, volume.id, VolumeReport::Missing)
+                .await
+                .is_some_and(|it| !matches!(it, Reply::Rejected(_)))
+        {
+            tracing::error!(volume = %volume.name, "the file of a local volume is missing");
+            lost.push(volume.id);
+        }
+    }
+    lost
+}
+
 /// Makes a pending detachment durable on this host. Another VM may get the volume as soon as this node has confirmed it.
 pub(super) async fn record_detachment(app: &App, vm: &Vm) -> Result<(), hypervisor::Error> {
     let detaches =
