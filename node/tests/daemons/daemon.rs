@@ -487,6 +487,19 @@ impl Drop for Daemon {
             for process in found {
                 let _ = process.kill();
             }
+            // A killed shim leaves its cgroup.
+            for vm in std::fs::read_dir(self.data_dir().join("vms")).into_iter().flatten().flatten() {
+                for root in ["/sys/fs/cgroup/holm-guests", "/sys/fs/cgroup/unified/holm-guests"] {
+                    let group = std::path::Path::new(root).join(vm.file_name());
+                    let is_busy = |error: std::io::Error| error.kind() == std::io::ErrorKind::ResourceBusy;
+                    let deadline = std::time::Instant::now() + std::time::Duration::from_secs(5);
+                    while std::fs::remove_dir(&group).is_err_and(is_busy)
+                        && std::time::Instant::now() < deadline
+                    {
+                        std::thread::yield_now();
+                    }
+                }
+            }
         }
     }
 }
