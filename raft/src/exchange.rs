@@ -5,14 +5,12 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 use holm_model::NodeId;
+use holm_model::version::Feature;
 
 use crate::handle::Handle;
 use crate::leadership::loads::Load;
 use crate::log_clock::boot_ms;
 use crate::peers::Lane;
-
-/// Members of the first release do not know this call, and would end the connection.
-const KNOWN_SINCE: u32 = 2;
 
 impl Handle {
     /// Reports the load of this host to the leader, and learns the loads of the others. If no reply comes in time, the
@@ -22,7 +20,9 @@ impl Handle {
             let core = self.core();
             core.loads.report(core.node(), thousandths, boot_ms());
             let leader = core.leader().filter(|leader| *leader != core.node());
-            let Some(leader) = leader.filter(|_| core.state().state.version() >= KNOWN_SINCE) else { return };
+            let Some(leader) = leader.filter(|_| core.state().state.supports(Feature::PeerCalls)) else {
+                return;
+            };
             let answer =
                 core.peers.call(leader, Lane::Calls, timeout, |client, context, caller| async move {
                     client.loads(context, caller, thousandths).await

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use holm_model::version::Feature;
 use holm_model::{NodeId, Reason};
 use openraft::raft::AppendEntriesRequest;
 use tokio::sync::oneshot;
@@ -25,8 +26,6 @@ const SHARING: usize = 64;
 const SHARING_BYTES: usize = 4 << 10;
 /// Least time that a proposal must have left to share a call, which may cost it a second of that time.
 const SHARING_TIME: Duration = Duration::from_secs(2);
-/// From this cluster version on, a leader that does not know the shared call refuses it; the first release ends the connection.
-const REFUSES_UNKNOWN_CALLS: u32 = 3;
 
 impl Core {
     /// Makes one attempt. An older leader would skip fields that it does not know, so the call names the version that it `needs`.
@@ -57,7 +56,7 @@ impl Core {
 
     fn may_share_call(&self, needs: u32, proposal: &[u8], deadline: Instant) -> bool {
         // A proposal that raises the cluster's version would keep the others waiting.
-        self.state().state.version() >= needs.max(REFUSES_UNKNOWN_CALLS)
+        self.state().state.version() >= needs.max(Feature::SharedCalls.version())
             && proposal.len() <= SHARING_BYTES
             && left(deadline) >= SHARING_TIME
             && self.older_leader.lock().is_none_or(|vote| Some(vote) != self.store.vote())

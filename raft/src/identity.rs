@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 
 use holm_model::command::InitCluster;
 use holm_model::version::CLUSTER_VERSION;
+use holm_model::version::Feature;
 use holm_model::{ClusterId, NodeId};
 use serde::{Deserialize, Serialize};
 
@@ -14,8 +15,6 @@ use crate::advice::REJOIN;
 use crate::host::{durable, files};
 
 pub(crate) const FILE: &str = "node.json";
-/// The cluster version that knows generations.
-pub(crate) const GENERATIONS_SINCE: u32 = 4;
 const MACHINE_ID: &str = "/etc/machine-id";
 
 /// Content of `node.json`.
@@ -112,7 +111,7 @@ impl Identity {
     pub(crate) fn of_generation(mut self, generation: Generation) -> Self {
         self.generation = (generation.group != self.cluster).then_some(generation);
         // Binaries of earlier versions would take the node for one of the first generation.
-        self.require(GENERATIONS_SINCE);
+        self.require(Feature::Generations.version());
         Self { bootstrap: None, bounds: Bounds::default(), ..self }
     }
 

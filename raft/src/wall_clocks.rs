@@ -6,6 +6,7 @@ use std::time::Duration;
 use futures::future::join_all;
 use holm_model::command::SetClock;
 use holm_model::token_expiry::{ClockStep, Expiry};
+use holm_model::version::Feature;
 use holm_model::{Actor, Command, Proposal, Timestamp};
 use tokio::time::Instant;
 
@@ -120,7 +121,7 @@ impl Core {
         let here = wall();
         let published = self.state();
         // Members of the first release do not know the call.
-        let knows = published.state.version() >= 2;
+        let knows = published.state.supports(Feature::PeerCalls);
         let others = published.state.nodes.keys().copied().filter(|node| knows && *node != self.node());
         let asked = others.map(|node| async move {
             let clock = self.peers.call(node, Lane::Calls, ASK, |client, context, caller| async move {

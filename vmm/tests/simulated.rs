@@ -192,7 +192,7 @@ async fn killed_run_can_begin_again() {
 }
 
 #[tokio::test]
-async fn a_vm_is_armed_and_disarmed_as_it_runs_and_a_restart_of_the_daemon_knows() {
+async fn arming_and_disarming_a_running_vm_outlasts_the_daemon() {
     let dir = tempfile::tempdir().expect("temporary directory");
     let file = lease_file(&dir);
     let (first, spec) = (driver(&dir), spec(1));

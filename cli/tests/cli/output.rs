@@ -8,7 +8,7 @@ use crate::program::{cluster, code, holm, run, stderr, stdout, vm};
 use serde_json::json;
 
 #[tokio::test]
-async fn the_shell_completes_names_that_the_cluster_knows() {
+async fn the_shell_completes_names_from_the_cluster() {
     let (_server, endpoint) = cluster(|got| match got.target.split('?').next() {
         Some("/v1/vms") => {
             Act::json(200, &json!({"items": [{"name": "web"}, {"name": "db"}], "next": null, "revision": 3}))

@@ -73,7 +73,7 @@ async fn stop_reports_at_once_that_the_node_is_down() {
 }
 
 #[tokio::test]
-async fn a_stale_read_asks_for_what_the_node_knows() {
+async fn a_stale_read_requests_the_local_state() {
     let (server, endpoint) = cluster(|_| Act::json(200, &vm("ACTIVE", None))).await;
     let output = run(&["vm", "show", "web", "--stale", "--endpoint", &endpoint]).await;
     assert_eq!(code(&output), 0, "{}", stderr(&output));

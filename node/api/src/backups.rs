@@ -7,7 +7,7 @@ mod restore;
 mod schedule;
 mod site;
 
-pub use holm_model::backup::{GRACE_VERSION, Protection, RemovalCause, Retention};
+pub use holm_model::backup::{Protection, RemovalCause, Retention};
 
 pub use self::catalog::*;
 pub use self::files::*;

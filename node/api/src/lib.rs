@@ -112,6 +112,7 @@ pub use explain::{
 pub use flavor::{CreateFlavor, Flavor, PatchFlavor};
 pub use group::{CreateServerGroup, GroupMember, GroupPolicy, PatchServerGroup, ServerGroup};
 pub use health::Health;
+pub use holm_model::version::Feature;
 pub use image::{Image, ImageDisk, ImageKind, PatchImage, QueueImage, QueuedImage, Upload};
 pub use keep::{Availability, DiskLoss, EvacuateVm, PatchVm, RestartPolicy};
 pub use keypair::{CreateKeypair, Keypair};

@@ -13,9 +13,6 @@ pub use self::incomplete::{import_command, loss_warning};
 use crate::backup::VmBackup;
 use crate::time::Timestamp;
 
-/// The first cluster version that tracks restores.
-pub const CLUSTER_VERSION: u32 = 6;
-
 /// Body of `PUT /v1/vms/{vm}/restore`, and `restore` in a request that creates a VM. The VM cannot be started until
 /// `PUT /v1/vms/{vm}/disk` has stored the disks.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]

@@ -6,6 +6,7 @@
 use std::time::{Duration, Instant};
 
 use holm_model::command::{Command, ReportHardware};
+use holm_model::version::Feature;
 use holm_model::vm::{AttachedVolume, Hardware, Obstacle, Vm};
 use holm_model::{State, VmId, VolumeId, disk_faults, limits};
 use holm_vmm::hypervisor::{Error, Reconfigured, WantedHardware};
@@ -25,8 +26,6 @@ const BACKOFF: Backoff = Backoff::new(Duration::from_secs(2), Duration::from_sec
 const PATIENT_ATTEMPTS: u32 = 3;
 /// How long an attempt waits until DRBD has the new disks and sizes.
 const MIRROR_PATIENCE: Duration = Duration::from_secs(20);
-/// The first cluster version in which hardware can change.
-const FIRST_VERSION: u32 = 6;
 
 /// The result of an attempt.
 enum Outcome {
@@ -77,7 +76,7 @@ impl Executor {
     }
 
     async fn attempt(&self, state: &State, record: &Vm, target: HardwareTarget, count: u32) -> Outcome {
-        if state.version() < FIRST_VERSION {
+        if !state.supports(Feature::Resizing) {
             return Outcome::Unchanged;
         }
         match self.change_hardware(state, record, target).await {

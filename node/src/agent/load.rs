@@ -5,6 +5,7 @@
 use std::time::Duration;
 
 use holm_model::policy::multiplier_key;
+use holm_model::version::Feature;
 use holm_model::{NodeId, State};
 use holm_raft::{RaftStatus, cadence};
 use holm_vmm::host;
@@ -55,7 +56,7 @@ pub fn thousandths(cpus: u64) -> u64 {
 /// first release, which read it only there, may be members.
 pub fn is_replicated(state: &State) -> bool {
     let key = multiplier_key(WEIGHER);
-    state.version() < 2
+    !state.supports(Feature::PeerCalls)
         || state.scheduler.multiplier(WEIGHER) != 0
         || state.aggregates.values().any(|aggregate| aggregate.metadata.contains_key(&key))
 }

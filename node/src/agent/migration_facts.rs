@@ -7,13 +7,12 @@ use std::time::Duration;
 
 use holm_model::migration_facts::MigrationFacts;
 use holm_model::network::{Network, NetworkKind};
+use holm_model::version::Feature;
 use holm_model::{NetworkId, NodeId, State};
 
 use super::peer_addresses;
 use crate::app::Shared;
 
-/// The first cluster version whose reports have these facts.
-const FIRST_VERSION: u32 = 6;
 /// A disk or a check of the networks that hangs must not hold back the report that names the problem.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -63,7 +62,7 @@ impl MigrationProbe {
         let state = &published.state;
         let ipv6_address = ipv6_address(state, app.raft.node_id()).await;
         let lacks_mesh = app.replication_links.mesh_health().problem.is_some();
-        (state.version() >= FIRST_VERSION).then(|| MigrationFacts {
+        (state.supports(Feature::Migrations)).then(|| MigrationFacts {
             lacks_filtering,
             ipv6_address,
             cpu_features: self.cpu_features.clone(),

@@ -17,6 +17,7 @@ use holm_model::node_profile::NodeProfile;
 use holm_model::reply::Done;
 use holm_model::resources::PCPU;
 use holm_model::screen;
+use holm_model::version::Feature;
 use holm_model::{BootId, Inventory, Outcome, Reason, Reply, ResourceClass, Revision, VmId, rolling_reboot};
 use holm_vmm::cloud_hypervisor::{firmware, landlock};
 use holm_vmm::drbd::Drbd;
@@ -318,7 +319,7 @@ async fn next_report(
         profile: here
             .profile
             .clone()
-            .filter(|_| known.state.version() >= holm_model::upgrade::VERSION)
+            .filter(|_| known.state.supports(Feature::ReleaseArchives))
             .map(Box::new),
     };
     report.clip();

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use holm_model::access::AccessMode;
 use holm_model::mirror::{MeshKey, ReplicationFacts};
+use holm_model::version::Feature;
 use holm_model::{Message, State};
 use holm_net::mesh::{self, PrivateKey};
 use holm_vmm::drbd::Drbd;
@@ -12,15 +13,13 @@ use ipnet::IpNet;
 
 use crate::app::{App, Shared};
 
-/// The first cluster version whose reports have these facts.
-const FIRST_VERSION: u32 = 6;
 /// A disk that hangs must not hold back the report that names the problem.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The facts for the next report. None while a member of the cluster may be unable to store them.
 pub async fn facts(app: &Shared, drbd: &Drbd) -> Option<Box<ReplicationFacts>> {
     let published = app.raft.state();
-    if published.state.version() < FIRST_VERSION {
+    if !published.state.supports(Feature::TwoCopies) {
         return None;
     }
     let node = published.state.nodes.get(&app.raft.node_id());

@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 
 use holm_model::command::{Command, ReportTrash};
 use holm_model::trash::{Source, Stage, TrashItem};
+use holm_model::version::Feature;
 use holm_model::{DiskId, Epoch, NodeId, OperationId, State, Timestamp, TrashId, VmId, VolumeId};
 use holm_raft::cadence;
 use holm_vmm::Storage;
@@ -26,8 +27,6 @@ const EMPTY_PERIOD: Duration = Duration::from_secs(30);
 const BURST: Duration = Duration::from_millis(50);
 /// Most entries in each list of one report.
 const BATCH: usize = 256;
-/// The first cluster version in which an item can be gone during its restore.
-const ABANDONS_RESTORES_VERSION: u32 = 8;
 
 /// Runs until cancelled.
 pub async fn run(app: Shared, stop: CancellationToken) {
@@ -150,7 +149,7 @@ fn is_awaited_in_vain(storage: &Storage, state: &State, item: TrashId) -> bool {
         .values()
         .filter(|it| it.file.from_trash.is_some_and(|file| file.item == item))
         .peekable();
-    state.version() >= ABANDONS_RESTORES_VERSION
+    state.supports(Feature::AbandonedRestores)
         && waiting.peek().is_some()
         && waiting.all(|it| matches!(storage.volume_path(it.id.into()).try_exists(), Ok(false)))
 }

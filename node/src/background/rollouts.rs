@@ -12,9 +12,10 @@ use holm_api::Code;
 use holm_api::check::ProblemList;
 use holm_model::cell::AsOf;
 use holm_model::command::{FleetChange, RolloutChange};
-use holm_model::rollout::{Rollout, WANTED_VERSION};
+use holm_model::rollout::Rollout;
 use holm_model::rollouts::{next_move, wants_proof};
 use holm_model::site::Progress;
+use holm_model::version::Feature;
 use holm_model::{ClusterId, State, Timestamp, wanted};
 use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
@@ -156,7 +157,7 @@ fn present_contacts(
             wants_problems: problems::are_wanted(state, rollout, target),
             progress: target.progress.clone(),
         }));
-        if !work.is_empty() || state.version() >= WANTED_VERSION {
+        if !work.is_empty() || state.supports(Feature::WantedStates) {
             let query = visits::query(state, cell.id);
             let known = earlier.remove(&cell.id).filter(|it| it.work == work && it.query == query);
             let new =

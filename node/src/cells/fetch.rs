@@ -9,7 +9,8 @@ use holm_model::backup::DAY_MS;
 use holm_model::cell::Top;
 use holm_model::command::{CreateImage, FleetChange, ReportImage, UpdateImage};
 use holm_model::image::{FROM_VM, Image};
-use holm_model::{Actor, Command, ImageId, Proposal, Reply, link, site};
+use holm_model::version::Feature;
+use holm_model::{Actor, Command, ImageId, Proposal, Reply, link};
 use holm_vmm::image_store::Error;
 use holm_wording::Worded;
 
@@ -269,7 +270,7 @@ async fn record(app: &Shared, wanted: &WantedImage, holder: holm_model::NodeId) 
     });
     propose(app, wanted, command).await?;
     // A fetch must not raise the cluster's version.
-    match app.raft.state().state.version() >= site::VERSION {
+    match app.raft.state().state.supports(Feature::SiteFiles) {
         true => {
             propose(app, wanted, Command::ChangeFleet(Box::new(FleetChange::KeepFetched(vec![wanted.id]))))
                 .await

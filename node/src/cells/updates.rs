@@ -146,9 +146,9 @@ impl UpdateTracker {
             update.ids.as_ref().map(|ids| compare(&state.cells, self.cell, ids).0).unwrap_or_default();
         let gone: BTreeSet<VmId> = update.deleted.iter().chain(&absent).filter(is_known).copied().collect();
         // A report must not raise the version of the top.
-        let backups = update.summary.backups.filter(|_| state.version() >= holm_model::backup::VERSION);
-        let problems = update.summary.problems.as_ref().filter(|_| state.version() >= CellProblems::VERSION);
-        let hosts = update.summary.hosts.as_ref().filter(|_| state.version() >= holm_model::upgrade::VERSION);
+        let backups = update.summary.backups.filter(|_| state.supports(Feature::Repositories));
+        let problems = update.summary.problems.as_ref().filter(|_| state.supports(Feature::Problems));
+        let hosts = update.summary.hosts.as_ref().filter(|_| state.supports(Feature::ReleaseArchives));
         let report = ReportCell {
             up: cell.up || !update.has_more,
             known,
@@ -190,7 +190,7 @@ impl UpdateTracker {
             }
             waits
         });
-        let can_store = state.version() >= CellVmReport::DETAILS_SINCE;
+        let can_store = state.supports(Feature::CellVmDetails);
         if can_store && update.has_details && !update.has_more && !self.has_checked_details {
             self.has_checked_details = true;
             // VMs that have not changed since the top or the cell was upgraded.
@@ -248,7 +248,7 @@ fn has_changes(state: &State, cell: ClusterId, report: &CellVmReport) -> bool {
         || (vm.status, vm.task_state, vm.size) != (report.status, report.task_state, report.size)
         || (vm.hypervisor, &vm.ports) != (report.hypervisor, &report.ports)
         || vm.metadata != report.metadata
-        || state.version() >= CellVmReport::DETAILS_SINCE && vm.name() != report.name
+        || state.supports(Feature::CellVmDetails) && vm.name() != report.name
         || (text(&vm.node), vm.fault.as_ref().map(|fault| fault.worded()))
             != (report.node.clone(), report.fault.clone())
 }

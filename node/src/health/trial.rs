@@ -3,19 +3,20 @@
 
 use holm_model::condition::{DISK_FAILING, DISK_WORN, TEST_GUEST_FAILED};
 use holm_model::node::NodeReport;
+use holm_model::version::Feature;
 use holm_model::{NodeId, State};
 
 use super::evaluate::{VM_DEVICE_FAILED, WATCHDOG_LOST};
 use crate::host::ups::command::UPS_CYCLE_UNAVAILABLE;
 
-/// A cluster of the given version has already run a release that detects all these faults.
-const DETECTED_SINCE: [(&str, u32); 6] = [
-    (TEST_GUEST_FAILED, 9),
-    (DISK_FAILING, 9),
-    (WATCHDOG_LOST, 9),
-    (UPS_CYCLE_UNAVAILABLE, 9),
-    (DISK_WORN, 10),
-    (VM_DEVICE_FAILED, 10),
+/// A cluster with the given feature has already run a release that detects all these faults.
+const DETECTED_SINCE: [(&str, Feature); 6] = [
+    (TEST_GUEST_FAILED, Feature::HardwareChecks),
+    (DISK_FAILING, Feature::HardwareChecks),
+    (WATCHDOG_LOST, Feature::HardwareChecks),
+    (UPS_CYCLE_UNAVAILABLE, Feature::HardwareChecks),
+    (DISK_WORN, Feature::DeviceChecks),
+    (VM_DEVICE_FAILED, Feature::DeviceChecks),
 ];
 
 pub fn defer_during_trial(report: &mut NodeReport, state: &State, me: NodeId) {
@@ -28,7 +29,7 @@ pub fn defer_during_trial(report: &mut NodeReport, state: &State, me: NodeId) {
 }
 
 fn is_newly_detected(condition: &str, version: u32) -> bool {
-    DETECTED_SINCE.iter().any(|(name, since)| *name == condition && version < *since)
+    DETECTED_SINCE.iter().any(|(name, since)| *name == condition && version < since.version())
 }
 
 #[cfg(test)]

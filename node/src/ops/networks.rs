@@ -13,6 +13,7 @@ use holm_api::{Code, CreateNetwork, PatchNetwork, Port};
 use holm_model::access::AccessRole;
 use holm_model::network::{self, Bridge, NetworkKind, NetworkLabels, NetworkSettings, SubnetLabel};
 use holm_model::reply::Kind;
+use holm_model::version::Feature;
 use holm_model::vm::{Vm, WantPower};
 use holm_model::{Command, NetworkId, SecurityGroupId, State as Model, VmId, command, port};
 use ipnet::Ipv4Net;
@@ -67,7 +68,7 @@ pub async fn create_from(
         let kind = match &wanted {
             Some(NetworkKind::Bridge(bridge)) => {
                 // Creating a network must not raise the cluster's version, or wait for the upgrade of all nodes.
-                let unmanaged_only = !body.force && state.version() >= 6;
+                let unmanaged_only = !body.force && state.supports(Feature::NetworkSettings);
                 NetworkKind::Bridge(Bridge { unmanaged_only, ..bridge.clone() })
             }
             Some(kind) => kind.clone(),

@@ -6,6 +6,7 @@ use holm_model::access::AccessRole;
 use holm_model::disk_faults::orphan_name;
 use holm_model::node_files::{Orphan, OrphanKind};
 use holm_model::reply::Kind;
+use holm_model::version::Feature;
 use holm_model::{Command, NodeId, State, VmId, command};
 
 use super::admission::{Admitted, perform_admitted};
@@ -103,7 +104,8 @@ fn new_vm(
     // A seed could replace the guest's identity, whereas a guest that has had one only misses later changes.
     let is_existing_system =
         state.images.get(&vm.image).is_some_and(|it| holm_model::guests::is_set(&it.properties, OVA_NO_SEED));
-    let has_no_seed = body.no_seed || boot.has_no_seed || is_existing_system && state.version() >= 8;
+    let has_no_seed =
+        body.no_seed || boot.has_no_seed || is_existing_system && state.supports(Feature::BootOptions);
     Ok(Some(command::CreateVm { has_no_seed, ..vm }))
 }
 

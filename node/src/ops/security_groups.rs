@@ -7,6 +7,7 @@ use holm_model::access::AccessRole;
 use holm_model::reply::Kind;
 use holm_model::security_group::{Direction, Rule};
 use holm_model::security_group::{Remote, protocol_name};
+use holm_model::version::Feature;
 use holm_model::{Command, SecurityGroupId, State as Model, command, limits};
 use uuid::Uuid;
 
@@ -63,10 +64,7 @@ pub async fn update_spelled(
         let id = find(state, &intent.project, name)?;
         let project = state.security_groups.get(&id).map_or("", |group| &group.project);
         let group = |name: &str| reference(state, project, "remote_group", name);
-        let spelling = spelling
-            .filter(|_| state.version() >= holm_model::security_group::SPELLING_SINCE)
-            .cloned()
-            .map(Box::new);
+        let spelling = spelling.filter(|_| state.supports(Feature::RuleSpellings)).cloned().map(Box::new);
         let rules = read_rules("add_rules", &body.add_rules, &group)?;
         Ok(Command::UpdateSecurityGroup(command::UpdateSecurityGroup {
             id,

@@ -8,7 +8,8 @@ use holm_api::release::InstallRelease;
 use holm_model::access::AccessRole;
 use holm_model::command::{ChangeUpgrade, UpgradeStep};
 use holm_model::image::{Image, RELEASE_SIGNATURE};
-use holm_model::upgrade::{Upgrade, UpgradeOptions, UpgradeOrder, VERSION};
+use holm_model::upgrade::{Upgrade, UpgradeOptions, UpgradeOrder};
+use holm_model::version::Feature;
 use holm_model::{Command, Reason, State, codes};
 use holm_release::version;
 use uuid::Uuid;
@@ -99,11 +100,12 @@ pub fn find_release<'a>(state: &'a State, project: &Project, name: &str) -> Resu
 
 /// Raising the version for the record of an upgrade would take away the way back from the previous one.
 pub fn require_version(state: &State) -> Result<()> {
-    if state.version() >= VERSION {
+    if state.supports(Feature::ReleaseArchives) {
         return Ok(());
     }
     let detail = format!(
-        "release archives need cluster version {VERSION}, but this cluster has version {}",
+        "release archives need cluster version {}, but this cluster has version {}",
+        Feature::ReleaseArchives.version(),
         state.version()
     );
     Err(Failure::new(Code::WrongState, detail)

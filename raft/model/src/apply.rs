@@ -108,6 +108,7 @@ use crate::values::id::{Revision, Timestamp};
 use crate::values::limits;
 use crate::values::reply::{Done, Outcome, Reason, Reply};
 use crate::values::shared::Shared;
+use crate::values::version::Feature;
 
 /// The reply to one applied entry, and the events that it made.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -143,7 +144,7 @@ pub fn apply(state: &mut State, entry: &Entry) -> Applied {
         state.cells.common_changed = revision;
     }
     // A snapshot omits the revision while there are no cells, so a replica that kept it would differ from one that restored.
-    if rules >= 7 && state.cells.is_empty() {
+    if Feature::CellVmDetails.is_in_rules(rules) && state.cells.is_empty() {
         state.cells.common_changed = Revision::default();
     }
     for event in &events {

@@ -44,4 +44,4 @@ pub mod window;
 pub mod workflows;
 
 pub use replicated::{Cluster, Leadership, State};
-pub use trash::{Disposal, TRASH_VERSION};
+pub use trash::Disposal;

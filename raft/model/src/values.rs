@@ -3,6 +3,7 @@
 pub mod codes;
 pub mod decimal;
 pub mod defaults;
+mod feature;
 pub mod id;
 pub mod legacy;
 pub mod limits;

@@ -6,6 +6,7 @@ use std::time::Duration;
 use holm_model::NodeId;
 use holm_model::message_pack;
 use holm_model::version::CLUSTER_VERSION;
+use holm_model::version::Feature;
 use holm_trust::token::Invitation;
 use holm_trust::{Members, NodeKey, connect_pinned};
 use tarpc::client::RpcError;
@@ -16,7 +17,7 @@ use crate::core::deadline_after;
 use crate::data_dir;
 use crate::generation::survey::Survey;
 use crate::host::wire::Stream;
-use crate::identity::{self, GENERATIONS_SINCE, Generation};
+use crate::identity::{self, Generation};
 use crate::membership::credentials;
 use crate::peers::rpc::{
     CallRefusal, Caller, ClusterHypervisor, InvitedRequest, JoinAccepted, JoinOptions, JoinRefused,
@@ -28,8 +29,6 @@ use crate::peers::{context, open, within};
 const TRY: Duration = Duration::from_secs(12);
 const CONNECT: Duration = Duration::from_secs(1);
 const PAUSE: Duration = Duration::from_millis(200);
-/// From this cluster version on, members know [`JoinOptions`].
-const KNOWS_WISHES: u32 = 4;
 
 /// Why a node did not join.
 #[derive(Debug, thiserror::Error)]
@@ -182,7 +181,9 @@ async fn join(
     wishes: JoinOptions,
 ) -> Result<Result<JoinAccepted, JoinRefused>, RpcError> {
     match client.standing(context(left), Caller::stranger()).await? {
-        Err(CallRefusal::Protocol(known)) if known < KNOWS_WISHES && wishes != JoinOptions::default() => {
+        Err(CallRefusal::Protocol(known))
+            if known < Feature::JoinOptions.version() && wishes != JoinOptions::default() =>
+        {
             Ok(Err(JoinRefused::Rejected(
                 "this member runs a release that does not support witnesses or replacements. Upgrade the \
                  members first"
@@ -203,7 +204,7 @@ async fn join(
 /// The generation of the cluster that admitted the node; none of a member whose version knows only the first.
 async fn generation(client: &PeerClient, admitted: &JoinAccepted) -> Result<Option<Generation>, RpcError> {
     // Members of the first release end the connection at a call that they do not know.
-    if admitted.version < GENERATIONS_SINCE {
+    if admitted.version < Feature::Generations.version() {
         return Ok(None);
     }
     let JoinedCluster { cluster, node } = admitted.joined;

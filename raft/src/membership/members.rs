@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use holm_model::command::RecordVoters;
+use holm_model::version::Feature;
 use holm_model::{Actor, Command, NodeId, Proposal};
 use openraft::async_runtime::WatchReceiver;
 use tokio::time::{Instant, sleep, timeout};
@@ -31,10 +32,6 @@ const PACE: Duration = Duration::from_millis(20);
 const PERIOD: Duration = Duration::from_millis(500);
 /// Pause before the data of this node is prepared again for the cluster's version: the disk may be full.
 const RETRY: Duration = Duration::from_secs(10);
-/// From this cluster version on, the state records which nodes vote.
-const KNOWS_VOTERS: u32 = 4;
-/// From this cluster version on, every binary knows [`moved`](crate::peers::rpc::Peer::moved).
-const KNOWS_MOVED: u32 = 2;
 
 /// Makes Raft's membership match the state, while this process leads. The vote of a member that is silent for `patience` goes to
 /// another.
@@ -86,7 +83,7 @@ pub(crate) async fn run(core: Arc<Core>, patience: Duration) {
 /// Records which nodes vote, if that changed: people read of it in the events.
 async fn record_voters(core: &Arc<Core>, published: &Published, metrics: &Metrics) {
     let state = &published.state;
-    let Some(leadership) = state.leadership.filter(|_| state.version() >= KNOWS_VOTERS) else { return };
+    let Some(leadership) = state.leadership.filter(|_| state.supports(Feature::Voters)) else { return };
     let configs = metrics.membership_config.membership().get_joint_config();
     // A change that is under way has two sets.
     let ([voters], true) = (configs.as_slice(), is_settled(metrics)) else { return };
@@ -167,7 +164,7 @@ async fn ask_around(core: &Core) {
         {
             core.peers.learn_from_member(leader, &addr);
         }
-        if has_moved(core) && core.version_known_by(node).await >= Some(KNOWS_MOVED) {
+        if has_moved(core) && core.version_known_by(node).await >= Some(Feature::PeerCalls.version()) {
             let addr = core.advertise.clone();
             let told = core.peers.call(node, Lane::Calls, 2 * PERIOD, |client, context, caller| async move {
                 client.moved(context, caller, addr).await

@@ -3,18 +3,18 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
+use holm_model::version::Feature;
+
 use crate::host::files;
 
 /// Directory of the log within the data directory.
 pub(crate) const DIR: &str = "wal";
 /// Directory of the first release's log.
 pub(crate) const FIRST_DIR: &str = "log";
-/// From this cluster version on the log is in segments.
-const SEGMENTS_SINCE: u32 = 2;
 
 /// Whether the log of a node is in segments that `node.json` marks with cluster `version`.
 pub(super) const fn is_in_segments(version: u32) -> bool {
-    version >= SEGMENTS_SINCE
+    version >= Feature::LogSegments.version()
 }
 
 /// The directory of the segments in `data_dir`.

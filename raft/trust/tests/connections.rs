@@ -250,7 +250,7 @@ async fn connection_of_a_node_counts_for_nothing_once_its_key_is_replaced() {
 
 /// Node 2 was away while node 1 made a new key.
 #[tokio::test]
-async fn nodes_show_each_other_the_key_that_the_other_knows() {
+async fn each_node_shows_the_key_that_the_other_has_stored() {
     let keys = Keys::new();
     let members = keys.members(&new_authority(cluster()));
     let next = Arc::new(NodeKey::generate());

@@ -46,9 +46,8 @@ mod upgrade;
 mod vms;
 mod volumes;
 
-use holm_model::legacy::FIRST_CODED_RULES;
 use holm_model::message::Templates;
-use holm_model::version::rules_of;
+use holm_model::version::Feature;
 use holm_model::{Message, State};
 
 pub use self::events::{event_summary, operation_summary};
@@ -116,5 +115,5 @@ impl Worded for Message {
 /// `message` as a controller may put it into a command. A cluster before version 6 gets the text, because its members may
 /// be unable to decode a code.
 pub fn for_cluster(state: &State, message: Message) -> Message {
-    if rules_of(state.version()) < FIRST_CODED_RULES { message.worded().into() } else { message }
+    if state.supports(Feature::CodedMessages) { message } else { message.worded().into() }
 }

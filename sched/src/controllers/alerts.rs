@@ -61,7 +61,7 @@ impl AlertWatch {
 /// An alert must not finish an upgrade. A failing target can be reported only to another one.
 fn can_raise(state: &State, (kind, subject): AlertKey) -> bool {
     let is_of_cell = matches!(subject, Subject::Vm(vm) if state.vms.get(&vm).is_none());
-    kind.version() <= state.version()
+    state.supports(kind.feature())
         && (!is_of_cell || state.supports(Feature::CellWarnings))
         && (kind != AlertKind::AlertsFailing || state.alerts.targets.len() > 1)
 }

@@ -7,6 +7,7 @@ use holm_model::guests::stop_timeout_s;
 use holm_model::node::Node;
 use holm_model::power::{LOST_IS_OVER_MS, Status, Supply, has_pending_cycle};
 use holm_model::shutdown::{POWER_OFF_MS, Shutdown, ShutdownPhase};
+use holm_model::version::Feature;
 use holm_model::vm::{StopMode, Vm, VmStatus, WantPower};
 use holm_model::{State, Timestamp, VmId};
 
@@ -175,7 +176,10 @@ impl<'a> View<'a> {
     fn running(&self) -> impl Iterator<Item = &'a Vm> {
         let (state, began) = (self.state, self.shutdown.began);
         state.vms.values().filter(move |vm| match state.migration_of(vm) {
-            Some((it, _)) => !it.is_committing && (vm.is_on() || state.version() >= 8 && it.began < began),
+            Some((it, _)) => {
+                !it.is_committing
+                    && (vm.is_on() || state.supports(Feature::ShutdownPerHost) && it.began < began)
+            }
             None => vm.is_on(),
         })
     }

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use holm_model::command::BatchFit;
 use holm_model::feasible::{no_batch_fits, no_node_fits};
 use holm_model::replication::waiting_reason;
+use holm_model::version::Feature;
 use holm_model::version::rules_of;
 use holm_model::vm::{HostReason, Vm};
 use holm_model::{Message, State, legacy};
@@ -47,7 +48,7 @@ impl Reasons {
     pub(crate) fn differ_from_record(&self, state: &State, vm: &Vm) -> bool {
         let rules = rules_of(state.version());
         // Before version 6 the record holds sentences, and each release words them differently.
-        let has_sentences = rules < legacy::FIRST_CODED_RULES;
+        let has_sentences = !state.supports(Feature::CodedMessages);
         let is_same = |(a, b): (&HostReason, &HostReason)| {
             (a.node, &a.by) == (b.node, &b.by)
                 && (has_sentences || a.message.equals_except_numbers(&b.message))

@@ -206,7 +206,7 @@ fn context_switches(pid: u32) -> u64 {
 }
 
 #[tokio::test]
-async fn a_running_vm_is_armed_and_disarmed_and_the_next_daemon_knows() {
+async fn arming_and_disarming_a_running_vm_outlasts_the_daemon() {
     let Some(mut rig) = Rig::real("arm and disarm").await else { return };
     let file = rig.lease_file();
     let spec = rig.spec(Variant::Banner);

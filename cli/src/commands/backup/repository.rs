@@ -2,6 +2,7 @@
 
 use std::io::{self, BufRead, IsTerminal, Write};
 
+use holm_api::Feature;
 use holm_api::backups::{
     BackupRepository, BackupWindow, CreateBackupRepository, IssueRecoverySheet, PatchBackupRepository,
     S3Settings,
@@ -26,8 +27,6 @@ use crate::store;
 
 const COLLECTION: &str = "backup-repositories";
 const LOOK: &str = "holm backup repository list";
-/// The first cluster version that records whether a repository is off site.
-const OFF_SITE_VERSION: u32 = 9;
 const REVOKED: &str = "Earlier sheets are revoked, but the master key is unchanged. An earlier sheet still works with a copy or \
                        an earlier version of its key file. If a sheet was stolen, create a new repository.";
 
@@ -83,7 +82,7 @@ async fn create(cx: &Context, typed: &Create) -> Result<(), Error> {
     if body.off_site.is_none()
         && is_generated
         && cx.output.format == Format::Table
-        && cluster.version >= OFF_SITE_VERSION
+        && cluster.version >= Feature::OffSite.version()
     {
         body.off_site = prompt_for_off_site(&typed.location)?;
     }

@@ -118,7 +118,7 @@ pub fn check(
         let (mut seen, mut seen_images) = (HashSet::new(), HashSet::new());
         let mut visit = |index: &Index, kind, id| find_copy(repository, index, &bad_blobs, kind, id);
         // A prune keeps a damaged pack that any snapshot needs, so a finding must be traced to the unrecorded ones too.
-        let unrecorded = snapshots.keys().filter(|id| !checked.findings.is_empty() && !records.knows(id));
+        let unrecorded = snapshots.keys().filter(|id| !checked.findings.is_empty() && !records.contains(id));
         for id in backups.iter().chain(unrecorded) {
             log.progress(Step::Checking, total_bytes, total_bytes)?;
             let has_images = match (snapshots.contains_key(id), checked.damaged_files.contains(id)) {

@@ -37,7 +37,7 @@ impl Records {
         self.backups.contains(id) || self.removed.contains(id)
     }
 
-    pub fn knows(&self, id: &Id) -> bool {
+    pub fn contains(&self, id: &Id) -> bool {
         self.keeps(id) || self.forgotten.contains(id)
     }
 }

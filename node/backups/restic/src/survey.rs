@@ -56,7 +56,7 @@ impl Survey {
         let expected = [&records.backups, &records.removed, &records.forgotten, &survey.unlisted];
         survey.present = repository
             .list_confirmed(Folder::Snapshots, expected.into_iter().flatten().chain(listed.keys()))?;
-        let unknown: Vec<Id> = survey.present.keys().copied().filter(|id| !records.knows(id)).collect();
+        let unknown: Vec<Id> = survey.present.keys().copied().filter(|id| !records.contains(id)).collect();
         let absent: Vec<Id> = records
             .backups
             .union(&records.removed)
@@ -97,7 +97,7 @@ impl Survey {
             repository.read_named(LATEST, FILE_BYTES_MAX)?.and_then(|sealed| repository.key.open(&sealed));
         if let Some(it) = plain.and_then(|plain| serde_json::from_slice::<Latest>(&plain).ok()) {
             survey.last_sequence = it.sequence;
-            if !records.knows(&it.snapshot)
+            if !records.contains(&it.snapshot)
                 && !repository.deleted_snapshots()?.is_some_and(|all| all.contains(&it.snapshot))
             {
                 survey.add(records, it.snapshot, &it.writer, (it.sequence, it.began_ms));
@@ -132,7 +132,7 @@ impl Repository {
     /// Adds the forgotten snapshots to the list of the deleted ones.
     pub(crate) fn announce_deletions(&self, records: &Records) -> Result<()> {
         let before = self.deleted_snapshots()?;
-        let earlier = before.iter().flatten().filter(|id| !records.knows(id));
+        let earlier = before.iter().flatten().filter(|id| !records.contains(id));
         let ids: Vec<Id> = records.forgotten.iter().chain(earlier).take(REMOVED_MAX).copied().collect();
         if before.as_ref() == Some(&ids) {
             return Ok(());

@@ -5,7 +5,8 @@ use std::collections::{BTreeSet, VecDeque};
 use holm_api::Code;
 use holm_model::Revision;
 use holm_model::command::{SiteChange, SiteReport};
-use holm_model::site::{self, IDS_VERSION, Progress, Stage, Watched};
+use holm_model::site::{self, Progress, Stage, Watched};
+use holm_model::version::Feature;
 use holm_node::ops::sites::order::{Order, pack, unpack};
 use holm_node::ops::sites::undo::{self, StepResult};
 use holm_node::ops::sites::{assess, evidence, file_failure, live, refuse_obstacles, site_command};
@@ -102,7 +103,7 @@ impl Application {
     }
 
     fn plan_and_own(&mut self, cell: &mut Cluster, has_begun: bool) -> Result<Turn> {
-        let (project, is_old) = (Project::default(), cell.state().version() < IDS_VERSION);
+        let (project, is_old) = (Project::default(), !cell.state().supports(Feature::SiteJournals));
         let (plan, canonical) = match is_old {
             true => old_rules::planned(cell, &self.order, &self.file)?,
             false => assess::planned(cell.state(), &self.order, &project, self.file.clone())?,

@@ -41,9 +41,13 @@ pub fn find(app: &App, state: &State) -> Result<Vec<Orphan>, Error> {
             size: found.size,
             volumes: found.volumes.iter().map(|(id, _)| *id).collect(),
             snapshots: found.snapshots,
-            boot: found.boot.filter(|_| state.version() >= 8 && !state.vms.contains_key(&vm)).map(|boot| {
-                OrphanBoot { has_screen: boot.has_screen && state.supports(Feature::Screen), ..boot }
-            }),
+            boot: found
+                .boot
+                .filter(|_| state.supports(Feature::BootOptions) && !state.vms.contains_key(&vm))
+                .map(|boot| OrphanBoot {
+                    has_screen: boot.has_screen && state.supports(Feature::Screen),
+                    ..boot
+                }),
         });
         orphans.push(Orphan { name: found.name, ..orphan(vm.0, kind, disks) });
         serials.extend(found.volumes);

@@ -26,7 +26,7 @@ fn scan(turn: &Turn, repository: &Repository, writer: Option<WriterId>) -> Resul
         ));
     }
     turn.record_survey(&survey)?;
-    let unknown: Vec<Id> = survey.present.keys().copied().filter(|id| !records.knows(id)).collect();
+    let unknown: Vec<Id> = survey.present.keys().copied().filter(|id| !records.contains(id)).collect();
     let (found, mut saved_vms) = read(turn, repository, &unknown)?;
     for backups in found.chunks(TEXTS_MAX) {
         let report = BackupReport::Found { backups: backups.to_vec(), saved_vms: saved_vms.take() };

@@ -5,10 +5,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
-use holm_model::backup::{GRACE_VERSION, Repository, Run, Task};
+use holm_model::backup::{Repository, Run, Task};
 use holm_model::command::{BackupChange, BackupReport, BackupRequest, TurnEnd};
 use holm_model::operation::{Progress, Step};
 use holm_model::secret::Digest;
+use holm_model::version::Feature;
 use holm_model::{OperationId, Reason, Reply, State, codes};
 use holm_raft::{ProgressTracker, Published};
 use holm_restic::{Error, Id, Log, Records, Survey};
@@ -136,7 +137,7 @@ impl Turn {
 
     /// Whether reports may use cluster version 8. A node must never raise the version.
     pub fn has_version_8(&self) -> bool {
-        self.state().version() >= GRACE_VERSION
+        self.state().supports(Feature::BackupSeries)
     }
 
     /// Has the log record a survey that differs from its records.

@@ -11,7 +11,7 @@ use std::time::Instant;
 use holm_api::Code;
 use holm_api::site::{Action, label};
 use holm_model::command::{SiteChange, SiteReport};
-use holm_model::site::{IDS_VERSION, Owned, Progress, Stage, Watched};
+use holm_model::site::{Owned, Progress, Stage, Watched};
 use holm_model::version::Feature;
 use holm_model::vm::WantPower;
 use holm_model::{Revision, State};
@@ -235,7 +235,7 @@ impl Application<'_> {
             }
             None => published,
         };
-        let before = (self.order.is_from_top && published.state.version() < IDS_VERSION)
+        let before = (self.order.is_from_top && !published.state.supports(Feature::SiteJournals))
             .then(|| pack(&live::before(&published.state, project, file)))
             .transpose()?;
         self.report(SiteReport::Begin { before }).await?;

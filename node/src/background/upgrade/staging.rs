@@ -8,6 +8,7 @@ use holm_model::command::UpgradeReport;
 use holm_model::image::RELEASE_SIGNATURE;
 use holm_model::node::HypervisorKind;
 use holm_model::upgrade::Upgrade;
+use holm_model::version::Feature;
 use holm_release::{Installation, archive, launch, version};
 use holm_vmm::task::spawn_blocking;
 
@@ -17,8 +18,6 @@ use crate::host::release;
 
 /// A first start from a slow disk, with a test guest, can take longer than a short timeout of the upgrade.
 const CHECK_S_MIN: u32 = 60;
-/// Programs without this cluster version would test the hypervisor that they leave behind, so a bad one would block their return.
-const TESTS_EARLIER_HYPERVISOR: u32 = 9;
 
 /// None if the archive cannot be fetched at the moment.
 pub async fn stage(
@@ -92,7 +91,10 @@ async fn check(
     };
     let returns = installation.needs_earlier_hypervisor(release).map_err(|error| error.to_string())?;
     let boots = runs_guests
-        && (!returns || release::run_check(command_for(TESTS_EARLIER_HYPERVISOR), &[], limit).await.is_ok());
+        && (!returns
+            || release::run_check(command_for(Feature::EarlierHypervisor.version()), &[], limit)
+                .await
+                .is_ok());
     let mut command = command_for(state.version());
     command
         .args(boots.then_some("--boot-guest"))

@@ -5,7 +5,6 @@
 
 use std::time::{Duration, Instant};
 
-use holm_api::restore::CLUSTER_VERSION;
 use holm_api::{BeginRestore, Cluster, Code, Vm, VmBackup, header as holm};
 use holm_model::cell_vm::{CellMove, CellVm};
 use holm_model::version::Feature;
@@ -40,7 +39,7 @@ impl CellClient {
         let arrival = Arrival { record, recipe };
         // A restore would raise the version of an older cell.
         let version = there.find::<Cluster>("/v1/cluster").await?.map_or(0, |cluster| cluster.version);
-        if version < CLUSTER_VERSION {
+        if version < Feature::Restores.version() {
             return Err(MoveError::abandon(codes::move_target_outdated()));
         }
         if recipe.screen && version < Feature::Screen.version() {

@@ -11,8 +11,8 @@ use axum::response::Response;
 use holm_api::Code;
 use holm_api::vm::{PatchVm, RenameVm};
 use holm_model::cell_vm::CellVm;
-use holm_model::command::CellVmReport;
 use holm_model::names::qualified_name;
+use holm_model::version::Feature;
 use holm_model::{Kind, Reason, State as Model};
 use serde_json::json;
 
@@ -29,7 +29,7 @@ const BODY_MAX: usize = 4096;
 /// Passes a rename on, unless the top or another cell has a VM with the new name. A caller that is limited to cells must not
 /// learn those names, so only its cell checks the name.
 pub async fn rename(app: &Shared, state: &Model, vm: &CellVm, request: Request) -> Result<Response> {
-    if state.version() < CellVmReport::DETAILS_SINCE {
+    if !state.supports(Feature::CellVmDetails) {
         let name = qualified_name(vm.project(), vm.name());
         let detail = format!(
             "VM `{name}` was not renamed, because the top cannot record a new name before it is upgraded"
@@ -75,7 +75,7 @@ async fn change(app: &Shared, state: &Model, vm: &CellVm, rest: &str, request: R
         wanted = fields.collect::<Option<serde_json::Value>>();
     })
     .await?;
-    if let Some(wanted) = wanted.filter(|_| state.version() >= CellVmReport::DETAILS_SINCE) {
+    if let Some(wanted) = wanted.filter(|_| state.supports(Feature::CellVmDetails)) {
         let is_recorded = |now: &CellVm| {
             json!([now.name(), now.metadata.description, now.metadata.tags, now.metadata.protected]) == wanted
         };

@@ -5,6 +5,7 @@ use axum::http::StatusCode;
 use holm_api::{Deleted, JoinTop, LeaveTopQuery, ReadQuery, Top};
 use holm_macros::documented;
 use holm_model::State as Model;
+use holm_model::version::Feature;
 
 use crate::app::Shared;
 use crate::http::server::{Answer, Change, NoBody, Query, Route, WriteHeaders, route};
@@ -37,8 +38,7 @@ pub(super) fn shown(state: &Model) -> Option<Top> {
         name: top.name.clone(),
         cell: top.cell.clone(),
         addresses: top.addresses.clone(),
-        needs_new_secret: (state.version() >= holm_model::top_link::VERSION)
-            .then(|| state.top_link.renewal.is_pending()),
+        needs_new_secret: (state.supports(Feature::TopLink)).then(|| state.top_link.renewal.is_pending()),
         revision: state.revision.0,
     })
 }

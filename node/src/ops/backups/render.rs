@@ -3,8 +3,9 @@
 use holm_api::backups as api;
 use holm_api::text;
 use holm_model::alert::{AlertKind, NO_BACKUP_TAG};
-use holm_model::backup::{Backup, GRACE_VERSION, Location, Repository, Schedule};
+use holm_model::backup::{Backup, Location, Repository, Schedule};
 use holm_model::backups::covers;
+use holm_model::version::Feature;
 use holm_model::vm::Vm;
 use holm_model::{State, Timestamp, backup_alerts, disk_series, lost_disks};
 use holm_wording::Worded;
@@ -37,7 +38,7 @@ pub fn repository(state: &State, it: &Repository, now: Timestamp) -> api::Backup
         checked_at: it.checked_at.map(timestamp),
         pruned_at: it.pruned_at.map(timestamp),
         problems: repository_problems(state, it, now),
-        grace_s: if state.version() < GRACE_VERSION { 0 } else { it.grace_s() },
+        grace_s: if !state.supports(Feature::BackupSeries) { 0 } else { it.grace_s() },
         sheet_confirmed: it.is_sheet_confirmed,
         off_site: it.off_site,
         deleted_backups: state.vault.removed_from(it.id).count() as u64,
@@ -131,7 +132,7 @@ pub fn all_warnings(state: &State) -> Vec<String> {
 /// The risks that block nothing, each with the next step.
 fn warnings(state: &State, it: &Repository) -> Vec<String> {
     let (name, mut warnings) = (&it.name, Vec::new());
-    if state.version() < GRACE_VERSION {
+    if !state.supports(Feature::BackupSeries) {
         warnings.push(format!("repository {name} has no grace period, and an empty disk can displace the backups of a lost one, until you \
              run `holm cluster upgrade`"));
     } else if !it.is_sheet_confirmed {

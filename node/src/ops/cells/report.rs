@@ -7,6 +7,7 @@ use holm_model::alerts::Readings;
 use holm_model::cell::Top;
 use holm_model::command::{SetTop, TopLinkChange};
 use holm_model::secret::Digest;
+use holm_model::version::Feature;
 use holm_model::{Actor, Command, Proposal, State as Model, Timestamp, link};
 use holm_raft::Published;
 use serde::Serialize;
@@ -154,7 +155,7 @@ fn follow_top(app: &Shared, query: &UpdateQuery) -> bool {
 fn change_of_top(state: &Model, query: &UpdateQuery) -> Option<Command> {
     let top = state.top.as_ref().filter(|_| !query.addresses.is_empty())?;
     let (standby, fingerprint) = (query.standby.clone(), query.fingerprint);
-    if state.version() < holm_model::top_link::VERSION {
+    if !state.supports(Feature::TopLink) {
         let now = Top { addresses: query.addresses.clone(), fingerprint, ..top.clone() };
         return (now != *top).then_some(Command::SetTop(SetTop { top: Some(now) }));
     }

@@ -8,7 +8,8 @@ use holm_model::access::AccessRole;
 use holm_model::cell::Top;
 use holm_model::command::TopLinkChange;
 use holm_model::secret::{Digest, Secret};
-use holm_model::{ClusterId, Command, State, top_link};
+use holm_model::version::Feature;
+use holm_model::{ClusterId, Command, State};
 use holm_trust::token::new_secret;
 use serde::de::IgnoredAny;
 
@@ -106,11 +107,14 @@ fn not_connected(address: &str, error: &DialError) -> Failure {
 }
 
 fn require_version(state: &State) -> Result<()> {
-    if state.version() >= top_link::VERSION {
+    if state.supports(Feature::TopLink) {
         return Ok(());
     }
-    let detail =
-        format!("this needs cluster version {}, but the cluster has {}", top_link::VERSION, state.version());
+    let detail = format!(
+        "this needs cluster version {}, but the cluster has {}",
+        Feature::TopLink.version(),
+        state.version()
+    );
     Err(Failure::new(Code::WrongState, detail).hint("upgrade every node, and run `holm cluster upgrade`"))
 }
 

@@ -5,6 +5,7 @@ mod layout;
 use holm_api::{Code, CreateImageQuery};
 use holm_model::image::ImageKind;
 use holm_model::reply::Kind;
+use holm_model::version::Feature;
 use holm_model::{Reason, State, limits};
 use holm_vmm::disk_image::{Appliance, ApplianceDisk};
 
@@ -13,11 +14,6 @@ use super::inspect::{Inspected, Inspection, inspect};
 use super::uploads::store_failure;
 use crate::app::App;
 use crate::ops::{Failure, Project, READ_TIMEOUT, Result, checked_name};
-
-/// The first cluster version in which properties can have long lists.
-const LONG_LISTS_SINCE: u32 = 8;
-/// The first cluster version in which a VM can have no seed.
-const NO_SEED_SINCE: u32 = 8;
 
 pub(super) struct Split {
     /// Its properties and warnings describe the VM.
@@ -72,7 +68,7 @@ pub(super) async fn split(
         first.warnings.push(format!("a VM named `{name}` exists, so the new one is named after its image"));
     }
     let mut properties = layout.properties(&appliance);
-    if state.version() < LONG_LISTS_SINCE && limits::map("properties", &properties).is_err() {
+    if !state.supports(Feature::LongLists) && limits::map("properties", &properties).is_err() {
         let detail = format!("the {archive} has more disks or interfaces than this cluster can record");
         let hint = "upgrade all nodes, run `holm cluster upgrade`, and import it again";
         if !is_lenient {
@@ -97,7 +93,7 @@ fn obstacles(state: &State, project: &str, layout: &Layout, appliance: &Applianc
     let volumes = layout.volume_names().filter(|name| state.find_volume(project, name).is_some()).map(|name| {
         format!("a volume named `{name}` exists, so the command fails. Delete that volume first, or change its name in the command")
     });
-    let upgrade = (state.version() < NO_SEED_SINCE && !machine.expects_seed).then(|| {
+    let upgrade = (!state.supports(Feature::BootOptions) && !machine.expects_seed).then(|| {
         "--no-seed needs this release on every node. It finishes the cluster's upgrade, after which you cannot roll back".to_owned()
     });
     macs.chain(volumes).chain(upgrade).collect()

@@ -8,10 +8,11 @@ use std::sync::Arc;
 use holm_api::image_download::ImageDownload;
 use holm_model::access::AccessRole;
 use holm_model::command::{ChangeDownload, DownloadChange};
-use holm_model::download::{self, Download, DownloadJob};
+use holm_model::download::{Download, DownloadJob};
 use holm_model::image::{ISO, ISO_UEFI, Image, ImageKind};
 use holm_model::reply::{Done, Kind};
 use holm_model::secret::Digest;
+use holm_model::version::Feature;
 use holm_model::{Command, ImageId, OperationId, Outcome, Proposal, Reason, Reply, State};
 use holm_raft::{ProgressView, Published};
 use holm_store::download::hide_secrets;
@@ -130,7 +131,7 @@ async fn check_vm(app: &App, intent: &Intent, state: &State, order: &Order, id: 
 /// Changes the record of a download. A download never raises the cluster's version.
 pub async fn change(app: &App, intent: &Intent, id: OperationId, change: DownloadChange) -> Result<Accepted> {
     let (command, published) = (Command::ChangeDownload(ChangeDownload { id, change }), app.raft.state());
-    if published.state.version() >= download::VERSION && !app.image_downloads.contains(id) {
+    if published.state.supports(Feature::Downloads) && !app.image_downloads.contains(id) {
         return perform(&app.raft, intent, Basis::Local, move |_| Ok(command.clone())).await;
     }
     let proposal = Proposal { key: None, seen: published.state.revision, actor: intent.actor(), command };

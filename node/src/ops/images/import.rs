@@ -7,6 +7,7 @@ use holm_api::image::ARCHIVE_SHA256;
 use holm_api::{Code, CreateImageQuery};
 use holm_model::access::AccessRole;
 use holm_model::reply::Kind;
+use holm_model::version::Feature;
 use holm_model::{Command, ImageId, Reason, command, image, limits};
 use holm_vmm::disk_image::Appliance;
 use holm_vmm::image_store::{Upload, UploadLock, VerifiedUpload};
@@ -208,7 +209,7 @@ async fn record(
             disk: disk.clone(),
         };
         Ok(match same_name.filter(|it| it.sha256 == stored.sha256 && !state.holds_image(it)) {
-            Some(lost) if lost.is_placeholder() && state.version() < image::PLACEHOLDER_VERSION => {
+            Some(lost) if lost.is_placeholder() && !state.supports(Feature::Placeholders) => {
                 return Err(Failure::new(
                     Code::WrongState,
                     format!("image `{name}` can get its file only after the upgrade"),

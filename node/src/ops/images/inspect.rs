@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use holm_api::{Code, CreateImageQuery};
 use holm_model::image::{self, ImageDisk, ImageKind};
+use holm_model::version::Feature;
 use holm_vmm::disk_image::{
     Appliance, Format, GuestOs, Iso, Packing, PreparedDisk, Refusal, guest_os, is_initramfs, open_vm_archive,
 };
@@ -14,12 +15,6 @@ use super::uploads::store_failure;
 use crate::app::{App, chain};
 use crate::ops::{Failure, Result, run_blocking};
 
-/// The first cluster version whose records describe the disk of an image.
-const DISKS_SINCE: u32 = 2;
-/// The first cluster version in which every node reads sparse files in PAX archives.
-const PAX_SPARSE_SINCE: u32 = 6;
-/// The first cluster version in which every node reads lzo files and has the boot helper.
-const BOOT_HELPER_SINCE: u32 = 7;
 const NO_HELPER_YET: &str = "it needs the boot helper, which this cluster does not have yet. Run `holm cluster upgrade`, and import it again";
 
 /// The content of an uploaded file.
@@ -54,8 +49,8 @@ pub(super) async fn inspect(
     let kind = query.kind;
     let state = &app.raft.state().state;
     let (records_disks, reads_pax_sparse) =
-        (state.version() >= DISKS_SINCE, state.version() >= PAX_SPARSE_SINCE);
-    let has_boot_helper = state.version() >= BOOT_HELPER_SINCE;
+        (state.supports(Feature::ImageDisks), state.supports(Feature::SparseArchives));
+    let has_boot_helper = state.supports(Feature::BootHelper);
     // After a restore of the cluster, the same file brings back the bytes of an image that was accepted earlier.
     let recorded =
         state.images.values().find(|it| it.name == query.name && it.sha256 == verified.stored().sha256);

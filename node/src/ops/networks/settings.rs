@@ -5,15 +5,13 @@ use std::net::{IpAddr, Ipv6Addr};
 use holm_api::PatchNetwork;
 use holm_model::access::AccessMode;
 use holm_model::network::{Network, NetworkKind, NetworkLabels, NetworkSettings};
+use holm_model::version::Feature;
 use holm_model::{NetworkId, State as Model, firewall, limits};
 use holm_wording::Worded;
 use ipnet::Ipv6Net;
 use sha2::{Digest, Sha256};
 
 use crate::ops::{Failure, Result};
-
-/// The first cluster version whose networks have settings.
-const FIRST_VERSION: u32 = 6;
 
 /// The settings `present` of network `id`, with the changes of the request.
 pub fn changed(
@@ -61,7 +59,7 @@ pub fn encrypts_by_default(state: &Model, name: &str) -> std::result::Result<boo
     if state.access.mode != AccessMode::Closed {
         return Ok(false);
     }
-    let obstacle = match state.version() >= FIRST_VERSION {
+    let obstacle = match state.supports(Feature::NetworkSettings) {
         true => firewall::check_mesh(state).err().map(|cause| cause.worded()),
         false => Some("the cluster has not been upgraded with `holm cluster upgrade`".to_owned()),
     };

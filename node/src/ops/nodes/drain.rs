@@ -4,8 +4,9 @@ use holm_api::{BeginMaintenance, Code, DrainNode};
 use holm_model::access::AccessRole;
 use holm_model::command::{DrainRequest, SetNodeDrain, SetNodeMaintenance, WorkflowChange};
 use holm_model::reply::Kind;
+use holm_model::version::Feature;
 use holm_model::vm::{Availability, Vm};
-use holm_model::{Command, State as Model, limits, node, workflow};
+use holm_model::{Command, State as Model, limits, node};
 use holm_sched::drain_outlook::may_run;
 
 use super::find;
@@ -101,7 +102,7 @@ pub async fn return_vms(app: &App, intent: &Intent, name: &str) -> Result<Accept
     intent.refuse_if_match()?;
     perform(&app.raft, intent, Basis::Fresh, |state| {
         let node = find(state, name)?;
-        if state.version() < workflow::VERSION {
+        if !state.supports(Feature::Workflows) {
             let detail = "a cluster before version 8 has no record of the VMs that could return";
             let hint = format!(
                 "run `holm node maintenance {0} off`, and then `holm vm migrate VM --node {0}`",

@@ -6,8 +6,9 @@ use holm_api::operation::OperationKind;
 use holm_api::{Operation, OperationProgress, OperationResult, OperationTarget};
 use holm_model::access::AccessRole;
 use holm_model::command::{ChangeDownload, DownloadChange};
-use holm_model::download::{Download, VERSION};
+use holm_model::download::Download;
 use holm_model::operation::Step;
+use holm_model::version::Feature;
 use holm_model::{Command, OperationId, State};
 use holm_raft::ProgressView;
 use uuid::Uuid;
@@ -52,7 +53,7 @@ fn render(state: &State, view: &ProgressView, download: &Download) -> Operation 
         progress: download.is_running().then(|| progress(state, view, download)),
         next_step: None,
         continue_command: None,
-        may_cancel: download.is_running() && !download.is_committing && state.version() >= VERSION,
+        may_cancel: download.is_running() && !download.is_committing && state.supports(Feature::Downloads),
         result: end.map(|end| shown::result(download, end)).map(|(code, message)| OperationResult {
             code: code.to_owned(),
             args: BTreeMap::new(),

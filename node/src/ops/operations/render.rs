@@ -7,6 +7,7 @@ use holm_model::State;
 use holm_model::backup::Location;
 use holm_model::mirror::MirrorWork;
 use holm_model::operation::{Operation, OperationResult, Progress, Step, Work};
+use holm_model::version::Feature;
 use holm_raft::{Handle, ProgressView};
 use holm_wording::Worded;
 
@@ -120,7 +121,7 @@ impl<'a> Renderer<'a> {
             }
             Some(node) if is_resync(operation) => Some(format!("Node `{node}` is down. Start it")),
             Some(node) => Some(format!("Node `{node}` is down. Start it, {cancel}")),
-            None if self.stays_without_node(operation) && self.state.version() >= 8 => Some(
+            None if self.stays_without_node(operation) && self.state.supports(Feature::LostDisks) => Some(
                 "The VM has lost its node and its disk. Repeat the restore to place it on another node"
                     .to_owned(),
             ),

@@ -8,6 +8,7 @@ use holm_model::access::AccessRole;
 use holm_model::command::{MoveVms, Relocation};
 use holm_model::operation::{DEFAULT_MAX_PAUSE_MS, MAX_PAUSE_MS_MAX, MigrationCause, MigrationRequest};
 use holm_model::reply::Outcome;
+use holm_model::version::Feature;
 use holm_model::vm::StopMode;
 use holm_model::{Command, NodeId, Reason, State as Model, VmId};
 use holm_sched::Policy;
@@ -169,7 +170,7 @@ fn migration(body: &StartRebalance) -> Result<Option<MigrationRequest>> {
 }
 
 fn supports_whole_plan(state: &Model, method: Method) -> bool {
-    method == Method::Migrate && state.version() >= holm_model::workflow::VERSION
+    method == Method::Migrate && state.supports(Feature::Workflows)
 }
 
 fn planned(state: &Model, bounds: Bounds, method: Method) -> Plan {

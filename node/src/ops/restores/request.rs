@@ -17,9 +17,6 @@ use crate::ops::snapshots::schedule_settings;
 use crate::ops::vms::restore::to_request;
 use crate::ops::{Failure, Intent, Result, checked_name};
 
-/// The first cluster version that completes a restore itself.
-const COMPLETION_VERSION: u32 = 8;
-
 pub struct Request {
     /// The description of the VM.
     pub record: VmBackup,
@@ -197,7 +194,8 @@ impl Request {
             completion.avoided =
                 self.unreadable.iter().map(|(node, cause)| (*node, cause.as_str().into())).collect();
         }
-        let completes = !self.is_move() && (state.version() >= COMPLETION_VERSION || completion.stops_vm);
+        let completes =
+            !self.is_move() && (state.supports(Feature::RestoreCompletion) || completion.stops_vm);
         let unattended = Unattended {
             protects: completion.protects && !completes,
             snapshot_schedule: completion.snapshot_schedule.filter(|_| !completes),

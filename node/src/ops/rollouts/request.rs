@@ -5,8 +5,9 @@ use std::collections::BTreeSet;
 use holm_api::Code;
 use holm_api::rollout::{self as api, StartRollout};
 use holm_model::command::{FleetChange, NewRollout};
-use holm_model::rollout::{Follow, WANTED_VERSION};
+use holm_model::rollout::Follow;
 use holm_model::scheduling::Requirement;
+use holm_model::version::Feature;
 use holm_model::{ClusterId, State, wanted};
 use uuid::Uuid;
 
@@ -80,7 +81,7 @@ pub fn check(state: &State, project: &Project, body: &StartRollout, keeps_orders
             named_cells(&ahead)
         ));
     }
-    if state.version() < WANTED_VERSION && !body.follow {
+    if !state.supports(Feature::WantedStates) && !body.follow {
         warnings.push(
             "the top's upgrade is not finished, so it repeats no readiness check after a soak, and does not notice a \
              restored cell. Run `holm cluster upgrade` first"
@@ -109,7 +110,7 @@ impl Checked {
             .chunk_by(|a, b| a.1 == b.1)
             .map(|wave| wave.iter().map(|(cell, ..)| *cell).collect())
             .collect();
-        let is_current = body.follow || state.version() >= WANTED_VERSION;
+        let is_current = body.follow || state.supports(Feature::WantedStates);
         Ok(FleetChange::StartRollout(NewRollout {
             id: is_current.then_some(id),
             renamed_from: self.renamed_from.clone().filter(|_| is_current),

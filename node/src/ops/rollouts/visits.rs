@@ -5,11 +5,10 @@ use holm_api::site::{ApplyOptions, ApplySite};
 use holm_model::cell::AsOf;
 use holm_model::command::{FleetChange, NewRollout, RolloutChange};
 use holm_model::limits::clip;
-use holm_model::rollout::{
-    KEPT_MAX, PresentFile, PresentState, Proof, Rollout, RolloutState, WANTED_VERSION,
-};
+use holm_model::rollout::{KEPT_MAX, PresentFile, PresentState, Proof, Rollout, RolloutState};
 use holm_model::rollouts::wants_proof;
 use holm_model::site::{NOTES_MAX, Progress, Stage, Ticket};
+use holm_model::version::Feature;
 use holm_model::{ClusterId, State, Timestamp, wanted};
 use uuid::Uuid;
 
@@ -44,7 +43,7 @@ pub fn query(state: &State, cell: ClusterId) -> StatesQuery {
 
 /// The command that stores the cell's report. None if the report has nothing new.
 pub fn observation(state: &State, cell: ClusterId, states: &SiteStates) -> Option<FleetChange> {
-    let top = state.cluster.as_ref().filter(|_| state.version() >= WANTED_VERSION)?.id;
+    let top = state.cluster.as_ref().filter(|_| state.supports(Feature::WantedStates))?.id;
     let now = AsOf { generation: state.generation(), revision: state.revision };
     let (mut files, mut bytes) = (Vec::new(), 0);
     for site in &states.sites {
@@ -97,7 +96,7 @@ pub fn next(
     let site = sites.find(|it| it.project == rollout.project && it.site == rollout.site);
     let held = site.and_then(|it| it.ticket);
     // Without stored reports and ids, only its time shows that a rollout is from before the restore.
-    let is_ahead_without_ids = state.version() < WANTED_VERSION
+    let is_ahead_without_ids = !state.supports(Feature::WantedStates)
         && held.is_some_and(|it| it.top == ticket.top && wanted::is_lost_moment(state, it.issued))
         && state.generations.last().is_some_and(|it| rollout.started_at < it.at);
     if is_ahead_without_ids || wanted::is_ahead_of(state, cell, rollout) {
@@ -114,7 +113,7 @@ pub fn next(
     if cancels_undo && !drops_undo && !held.is_some_and(|it| it.is_same(ticket)) {
         return Next::Record(Box::new(failure(cell, ticket, "the undo was cancelled".to_owned())));
     }
-    let expected = match states.is_some() && state.version() >= WANTED_VERSION {
+    let expected = match states.is_some() && state.supports(Feature::WantedStates) {
         true => Expected::of(held),
         false => Expected::Unknown,
     };

@@ -15,7 +15,7 @@ use holm_model::flavor::Size;
 use holm_site_file::{Config, ConfigKind, ConfigStep, Live, Record, Site};
 use serde_json::json;
 
-pub use self::access::{VERSION, check_access, keep_ownership};
+pub use self::access::{check_access, keep_ownership};
 pub use self::policies::drop_defaults;
 pub use self::repositories::passphrase_warnings;
 pub use self::spelling::canonical;

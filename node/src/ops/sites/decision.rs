@@ -10,7 +10,8 @@ use holm_api::Code;
 use holm_model::command::SiteChange;
 use holm_model::event::Since;
 use holm_model::secret::Secret;
-use holm_model::site::{Assignment, IDS_VERSION, Progress, Site, Stage, Ticket, Undo};
+use holm_model::site::{Assignment, Progress, Site, Stage, Ticket, Undo};
+use holm_model::version::Feature;
 use holm_model::{ClusterId, Kind, State, Timestamp};
 use holm_site_file::{Approval, can_destroy_disks};
 
@@ -216,7 +217,7 @@ fn is_one_rollout(held: Ticket, new: Ticket) -> bool {
 fn take(state: &State, site: Option<&Site>, ticket: Ticket, order: Option<Secret>) -> Decision {
     let expected = site.and_then(|site| site.assignment.as_ref()).map(|it| it.ticket);
     let continues = expected.is_some_and(|held| is_one_rollout(held, ticket));
-    if state.version() >= IDS_VERSION {
+    if state.supports(Feature::SiteJournals) {
         return Decision::Write(vec![SiteChange::Take { order, ticket, expected, continues }]);
     }
     let ticket = Ticket { id: None, ..ticket };

@@ -10,6 +10,7 @@ use holm_model::State;
 use holm_model::access::AccessRole;
 use holm_model::network::NetworkKind;
 use holm_model::project::DEFAULT;
+use holm_model::version::Feature;
 use holm_site_file::{Config, ConfigKind, Declared, Live, Record, Site, to_yaml};
 
 use self::omissions::{Omission, Omissions};
@@ -99,7 +100,7 @@ impl Export<'_> {
     }
 
     fn without_secrets(&mut self, key: &str, mut it: Config, is_owned: bool) -> Option<Record> {
-        if self.state.version() < config::VERSION {
+        if !self.state.supports(Feature::SiteAccess) {
             return self.omit(Omission::Version, label(key));
         }
         let secrets = it.take_secrets();

@@ -2,7 +2,8 @@
 
 use holm_api::Code;
 use holm_api::site::SitePlan;
-use holm_model::site::{IDS_VERSION, Stage};
+use holm_model::site::Stage;
+use holm_model::version::Feature;
 
 use super::decision::{self, Decision};
 use super::order::Order;
@@ -17,7 +18,7 @@ pub async fn plan(app: &Shared, intent: &Intent, body: &SiteOrder) -> Result<Sit
         (Order::of_top(intent, body), super::read(&body.request.source, &intent.project).await?);
     let published = app.raft.read(READ_TIMEOUT).await?;
     let mut plan = assess::assess(app, &published.state, &order, &intent.project, site, true).await?;
-    if published.state.version() < IDS_VERSION {
+    if !published.state.supports(Feature::SiteJournals) {
         plan.warnings.push(
             "the cell's upgrade is not finished, so it repeats no readiness check after a soak, and an undo can reverse \
              less. Run `holm cluster upgrade` in the cell first"

@@ -10,6 +10,7 @@ use holm_model::image::{Image, ImageKind};
 use holm_model::network::{DEFAULT_NETWORK, NetworkKind};
 use holm_model::port::{Port, Publish};
 use holm_model::reply::Kind;
+use holm_model::version::Feature;
 
 use super::restore::to_request;
 use super::{port_options, publish};
@@ -69,7 +70,7 @@ pub fn guest(state: &Model, project: &str, body: &CreateVm, image: &Image) -> Re
     let mut ssh_keys = keys(state, project, body)?;
     // Default keys are no reason to refuse the VM, nor to raise the version of the cluster: the user did not ask for
     // them.
-    if ssh_keys.is_empty() && image.kind != ImageKind::Kernel && state.version() >= 2 {
+    if ssh_keys.is_empty() && image.kind != ImageKind::Kernel && state.supports(Feature::GuestSettings) {
         ssh_keys =
             body.default_ssh_keys.iter().filter_map(|key| read_ssh_key("ssh_keys", key).ok()).collect();
     }

@@ -10,6 +10,7 @@ use holm_model::command::BackupChange;
 use holm_model::disk_faults::has_root_disk;
 use holm_model::image::ImageKind;
 use holm_model::reply::{Kind, Outcome};
+use holm_model::version::Feature;
 use holm_model::vm::{Vm, WantPower};
 use holm_model::{Command, State, lost_disks};
 use holm_wording::Worded;
@@ -109,7 +110,7 @@ pub fn with_warnings(mut admitted: Admitted) -> Admitted {
 }
 
 fn lost_data(state: &State, vm: &Vm) -> Option<String> {
-    if state.version() >= 8 {
+    if state.supports(Feature::LostDisks) {
         return lost_disks::describe(state, vm).map(|message| message.worded());
     }
     // An earlier cluster version has no record of the loss.

@@ -12,6 +12,7 @@ use holm_model::command::BeginMigration;
 use holm_model::node::Node;
 use holm_model::operation::{DEFAULT_MAX_PAUSE_MS, MigrationRequest};
 use holm_model::reply::Kind;
+use holm_model::version::Feature;
 use holm_model::vm::Vm;
 use holm_model::{Command, State};
 
@@ -20,9 +21,6 @@ use super::disk_cost;
 use crate::app::App;
 use crate::ops::placement::dry_run::state_after;
 use crate::ops::{Accepted, Basis, Failure, Intent, Project, Result, Snapshot, perform, run_blocking};
-
-/// The first cluster version with migrations.
-const FIRST_VERSION: u32 = 6;
 
 /// The outcome of a request to migrate a VM.
 pub enum Migrated {
@@ -93,14 +91,14 @@ pub async fn dry_run(
 /// The node that should serve a dry run, if that is another one. Only the VM's node can measure its disks.
 pub fn measuring_node(app: &App, project: &Project, name: &str) -> Option<Node> {
     let local = app.raft.state();
-    let state = Some(&local.state).filter(|state| state.version() >= FIRST_VERSION)?;
+    let state = Some(&local.state).filter(|state| state.supports(Feature::Migrations))?;
     let node = state.nodes.get(&project.find_vm(state, name).ok()?.claim.as_ref()?.node)?;
     (node.up && node.id != app.raft.node_id()).then(|| node.clone())
 }
 
 /// The plan of a migration without options. None if the VM has no node, or the cluster has no migrations yet.
 pub fn explain(state: &State, project: &Project, vm: &Vm) -> Option<MigrationPlan> {
-    let vm = Some(vm).filter(|_| state.version() >= FIRST_VERSION)?;
+    let vm = Some(vm).filter(|_| state.supports(Feature::Migrations))?;
     plan::assess(state, project, vm, &MigrationRequest::default()).map(|assessment| assessment.plan)
 }
 
@@ -132,11 +130,12 @@ async fn assess(
 /// Other new commands raise the cluster version. Requests that migrate VMs do not, because nodes report the facts that their
 /// checks need only after that.
 pub(crate) fn check_version(version: u32) -> Result<()> {
-    if version >= FIRST_VERSION {
+    let needed = Feature::Migrations.version();
+    if version >= needed {
         return Ok(());
     }
     let detail =
-        format!("a migration needs cluster version {FIRST_VERSION}, but this cluster has version {version}");
+        format!("a migration needs cluster version {needed}, but this cluster has version {version}");
     Err(Failure::new(Code::WrongState, detail)
         .hint("install this release on every node, and run `holm cluster upgrade`"))
 }

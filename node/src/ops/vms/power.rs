@@ -2,6 +2,7 @@
 
 use holm_api::{Code, RebootVm, StopVm};
 use holm_model::access::AccessRole;
+use holm_model::version::Feature;
 use holm_model::vm::{DEFAULT_STOP_TIMEOUT_S, StopMode, Vm, WantPower};
 use holm_model::{Command, State, command, limits, lost_disks};
 
@@ -58,7 +59,11 @@ pub async fn set_paused(app: &Shared, intent: &Intent, name: &str, paused: bool)
 fn refuse_stop_before_upgrade(state: &State, intent: &Intent, name: &str) -> Result<()> {
     let is_held = |vm: &&Vm| vm.recovery.stopped_for.is_some() || state.migration_of(vm).is_some();
     match intent.project.find_vm(state, name).ok().filter(is_held) {
-        Some(vm) if state.version() < 7 && state.starts_again(vm) && vm.task_state.is_none() => {
+        Some(vm)
+            if !state.supports(Feature::CancelledStarts)
+                && state.starts_again(vm)
+                && vm.task_state.is_none() =>
+        {
             let detail = format!("VM `{}` is off only until its migration or its node's drain ends", vm.name);
             Err(Failure::new(Code::WrongState, detail)
                 .hint("stop it after that, or run `holm cluster upgrade` first"))

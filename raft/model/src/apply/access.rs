@@ -55,7 +55,7 @@ impl Cx<'_> {
         }
         let nodes = self.state.nodes.keys().copied().collect();
         self.state.access.rotation = Some(Rotation { needs_authority: true, nodes });
-        if self.knows(9) && self.state.top.is_some() {
+        if self.supports(Feature::TopLink) && self.state.top.is_some() {
             self.state.top_link.renewal.is_due = true;
         }
         self.cluster_event("rotation-begun", Message::default());
@@ -147,7 +147,9 @@ impl Cx<'_> {
         }
         self.check_no_network_is_encrypted()?;
         let needs_authority = |rotation: &Rotation| rotation.needs_authority;
-        if self.state.access.rotation.as_ref().is_some_and(needs_authority) && self.knows(5) {
+        if self.state.access.rotation.as_ref().is_some_and(needs_authority)
+            && self.supports(Feature::KeyRotation)
+        {
             return Err(wrong_state(codes::authority_being_replaced()));
         }
         let before = self.state.access.mode.as_str();
@@ -273,7 +275,9 @@ impl Cx<'_> {
         }
         // Secrets are random, certificates are not.
         let is_same = |token: &&AccessToken| token.secret == c.secret && token.name != c.name;
-        if let Some(same) = tokens.values().find(is_same).filter(|_| self.knows(5)) {
+        if let Some(same) =
+            tokens.values().find(is_same).filter(|_| self.supports(Feature::DistinctCertificates))
+        {
             let message = codes::certificate_in_use(&same.name);
             return Err(invalid("certificate", message));
         }

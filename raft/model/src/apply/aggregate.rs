@@ -14,6 +14,7 @@ use crate::values::id::NodeId;
 use crate::values::limits;
 use crate::values::message::Message;
 use crate::values::reply::{Kind, Outcome, Reason};
+use crate::values::version::Feature;
 
 impl Cx<'_> {
     pub(super) fn create_aggregate(&mut self, c: &CreateAggregate) -> Result<Outcome, Reason> {
@@ -157,7 +158,8 @@ impl Cx<'_> {
                 continue;
             }
             let leaves = zone_before != DEFAULT_ZONE;
-            let is_older = |vm: &Vm| self.knows(7) && vm.created_at < after.created_at;
+            let is_older =
+                |vm: &Vm| self.supports(Feature::ZonesOfOlderVms) && vm.created_at < after.created_at;
             let asked = |vm: &&Vm| leaves && !is_older(vm) || vm.spec.scheduling.availability_zone.is_some();
             let by = some_names(self.state.vms_on(id).filter(asked).map(|vm| vm.name.as_str()));
             if !by.is_empty() {

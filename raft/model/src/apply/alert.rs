@@ -42,7 +42,7 @@ impl Cx<'_> {
     pub(super) fn record_backup(&mut self, c: &RecordBackup) -> Result<Outcome, Reason> {
         let vm = self.vm(c.vm)?;
         self.state.backups.insert(vm.id, self.at);
-        if self.knows(9) {
+        if self.supports(Feature::BackupSeries) {
             self.state.vault.exported_at.insert(vm.id, self.at);
         }
         self.event(Kind::Vm, vm.id, &vm.name, "backed-up", "");

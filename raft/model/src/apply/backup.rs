@@ -51,7 +51,7 @@ impl Cx<'_> {
                 repository.off_site = off_site.or(repository.off_site.filter(|_| stays));
                 repository.location = location.clone().unwrap_or(repository.location);
                 repository.key_file = key_file.unwrap_or(repository.key_file);
-                repository.is_sheet_confirmed |= key_file.is_some() && self.knows(9);
+                repository.is_sheet_confirmed |= key_file.is_some() && self.supports(Feature::BackupSeries);
                 repository.limits = limits.clone().unwrap_or(repository.limits);
                 if let Some(accepted) = *protection {
                     repository.protection = Some(accepted);
@@ -122,7 +122,9 @@ impl Cx<'_> {
     /// Lets the backups from which a VM was restored count as its latest one.
     pub(super) fn inherit_backups(&mut self, vm: &Vm) {
         let own = self.state.vault.catalog.values().filter(|it| is_backup_of(self.state, it, vm));
-        let own = own.filter(|it| it.damage.is_none() || !self.knows(9)).filter(|it| self.has_known_age(it));
+        let own = own
+            .filter(|it| it.damage.is_none() || !self.supports(Feature::BackupSeries))
+            .filter(|it| self.has_known_age(it));
         if let Some(at) = own.map(|it| it.content.taken_at.min(self.at)).max()
             && self.state.vms.contains_key(&vm.id)
         {

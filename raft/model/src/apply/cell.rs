@@ -222,14 +222,14 @@ impl Cx<'_> {
             _ => Shared::new(text.clone()),
         };
         let of_before = before.as_ref();
-        let details = Some(report).filter(|_| self.knows(7));
+        let details = Some(report).filter(|_| self.supports(Feature::CellVmDetails));
         let delete_asked = of_before.is_some_and(|vm| vm.delete_asked);
         let is_protected =
             details.is_some_and(|report| report.metadata.protected && report.status != VmStatus::Deleting);
         let vm = CellVm {
             id: report.id,
             name: of_before
-                .filter(|vm| !self.knows(7) || vm.name() == report.name)
+                .filter(|vm| !self.supports(Feature::CellVmDetails) || vm.name() == report.name)
                 .map(|vm| vm.name.clone())
                 .unwrap_or_else(|| Scoped::of(&report.project, &report.name)),
             cell: Some(cell),

@@ -9,6 +9,7 @@ use crate::values::limits;
 use crate::values::message::Message;
 use crate::values::reply::{Kind, Outcome, Reason};
 use crate::values::shared::Shared;
+use crate::values::version::Feature;
 
 impl Cx<'_> {
     pub(super) fn move_cell_vm(&mut self, c: &MoveCellVm) -> Result<Outcome, Reason> {
@@ -36,7 +37,7 @@ impl Cx<'_> {
             }
         }
         let refusals = vm.moving.as_ref().map(|moving| moving.refusals.clone()).unwrap_or_default();
-        let is_preparing = self.knows(7);
+        let is_preparing = self.supports(Feature::CellVmDetails);
         let moving = CellMove {
             to: c.to,
             phase: MovePhase::Copying { done_bytes: 0, total_bytes: 0 },
@@ -103,7 +104,7 @@ impl Cx<'_> {
 
     /// Makes the copy in the new cell the VM.
     fn finish_move(&mut self, mut vm: CellVm, moving: CellMove, report: &CellVmReport) {
-        if self.knows(7) {
+        if self.supports(Feature::CellVmDetails) {
             vm.move_changes = moving.changes;
             vm.move_changes.extend(report.fault.as_deref().map(limits::clip));
             (vm.hypervisor, vm.ports) = (report.hypervisor, report.ports.clone());

@@ -40,7 +40,8 @@ impl Cx<'_> {
     fn create_cell_vm(&mut self, c: &NewCellVm) -> Result<(), Reason> {
         limits::name("name", &c.name)?;
         limits::size(&c.size)?;
-        let metadata = if self.knows(7) { c.metadata.clone() } else { VmMetadata::default() };
+        let metadata =
+            if self.supports(Feature::Metadata) { c.metadata.clone() } else { VmMetadata::default() };
         metadata.check()?;
         let project = self.actor.project.clone();
         self.check_project(&project)?;

@@ -14,13 +14,14 @@ use crate::records::vm::Vm;
 use crate::values::codes;
 use crate::values::id::Timestamp;
 use crate::values::reply::{Kind, Outcome, Reason};
+use crate::values::version::Feature;
 
 impl Cx<'_> {
     /// Moves the clock. `is_agreed`: most members' clocks show the new time.
     pub(super) fn set_clock(&mut self, c: &SetClock, is_agreed: bool) -> Result<Outcome, Reason> {
         self.check_leadership(c.leadership)?;
         let now = moved(self.at, c.by_ms);
-        if self.knows(7) {
+        if self.supports(Feature::AgreedClock) {
             self.step_tokens(ClockStep { from: self.at, to: now, is_agreed });
             // The event records the new time, from which a node continues after a restart.
             self.at = now;
@@ -33,7 +34,7 @@ impl Cx<'_> {
         }
         let vms: Vec<Vm> = self.state.vms.values().cloned().collect();
         for mut vm in vms {
-            if self.knows(3) {
+            if self.supports(Feature::FixedPastTimes) {
                 // Past times stay, however long all nodes were off. A time after `now` was stamped by a clock that was
                 // ahead.
                 vm.created_at = vm.created_at.min(now);
@@ -58,7 +59,9 @@ impl Cx<'_> {
             }
             self.state.nodes.insert(node.id, node);
         }
-        if let Some(freeze) = self.state.freeze.as_mut().filter(|_| self.rules >= 3) {
+        if self.supports(Feature::FixedPastTimes)
+            && let Some(freeze) = &mut self.state.freeze
+        {
             freeze.since = moved(freeze.since, c.by_ms);
         }
         if let Some(turn) = self.state.reboot.as_mut().and_then(|run| run.turn.as_mut()) {

@@ -6,6 +6,7 @@ use crate::state::replicated::{Cluster, Leadership};
 use crate::values::codes;
 use crate::values::limits;
 use crate::values::reply::{Kind, Outcome, Reason};
+use crate::values::version::Feature;
 use crate::values::version::version_of;
 
 impl Cx<'_> {
@@ -22,7 +23,7 @@ impl Cx<'_> {
             version: version_of(self.rules),
         });
         self.event(Kind::Cluster, c.cluster, &c.name, "created", "");
-        if self.knows(3) {
+        if self.supports(Feature::Networks) {
             self.create_default_network();
         }
         Ok(outcome)

@@ -10,7 +10,7 @@ use crate::values::id::{Revision, Timestamp};
 use crate::values::legacy;
 use crate::values::message::Message;
 use crate::values::reply::{Kind, Reason};
-use crate::values::version::{Feature, rules_of};
+use crate::values::version::Feature;
 
 /// Context of one entry while it is applied.
 pub struct Cx<'a> {
@@ -29,12 +29,7 @@ pub struct Cx<'a> {
 impl Cx<'_> {
     /// Whether the cluster had `feature` when the entry was accepted.
     pub fn supports(&self, feature: Feature) -> bool {
-        self.knows(rules_of(feature.version()))
-    }
-
-    /// The gate of changes up to cluster version 8. `rules` is one more than the version. New gates use [`Self::supports`].
-    pub fn knows(&self, rules: u32) -> bool {
-        self.rules >= rules
+        feature.is_in_rules(self.rules)
     }
 
     /// `message` in the form in which this entry stores it. Every message that goes into a record must pass through here.
@@ -58,7 +53,7 @@ impl Cx<'_> {
     fn push_event(&mut self, kind: Kind, id: String, name: &str, what: &str, message: Message) {
         let n = u32::try_from(self.events.len()).expect("an entry makes fewer than 2^32 events");
         let message = self.stored(message);
-        let project = self.knows(5).then(|| self.project_of(kind, &id)).flatten();
+        let project = self.supports(Feature::ProjectPrivacy).then(|| self.project_of(kind, &id)).flatten();
         self.events.push(Event {
             revision: self.revision,
             n,
@@ -95,7 +90,11 @@ impl Cx<'_> {
 
     /// The name of a VM in a text that the project `reader` gets. VMs of other projects are named by their ids only.
     pub fn vm_name_for(&self, reader: &str, vm: &Vm) -> String {
-        if vm.project == reader || !self.knows(5) { vm.name.clone() } else { vm.id.to_string() }
+        if vm.project == reader || !self.supports(Feature::ProjectPrivacy) {
+            vm.name.clone()
+        } else {
+            vm.id.to_string()
+        }
     }
 
     /// Names of VMs that use what the actor wants to delete, as [`some_names`].
@@ -107,7 +106,7 @@ impl Cx<'_> {
     /// Checks that the [table of actions](actions::TABLE) allows `action` in the VM's phase. Entries of earlier rules pass,
     /// so the handlers of released commands also keep their own checks.
     pub fn check_action(&self, action: VmAction, vm: &Vm) -> Result<(), Reason> {
-        if self.knows(7) { actions::check(self.state, action, vm) } else { Ok(()) }
+        if self.supports(Feature::ActionTable) { actions::check(self.state, action, vm) } else { Ok(()) }
     }
 
     /// Decisions are accepted from the current leader only (FENCING.md, rule 4).

@@ -21,6 +21,7 @@ use crate::values::defaults::is_default;
 use crate::values::id::{FlavorId, Revision, VmId};
 use crate::values::message::Message;
 use crate::values::reply::Reason;
+use crate::values::version::Feature;
 
 /// The VM to create from a description.
 pub(super) struct Described {
@@ -120,7 +121,11 @@ impl Cx<'_> {
             id: new.id,
             name: new.name.clone(),
             // Earlier rules take the extra specs from the flavor as it is now.
-            flavor: if has_flavor && !self.knows(8) { *flavor } else { FlavorId::default() },
+            flavor: if has_flavor && !self.supports(Feature::KeptFlavors) {
+                *flavor
+            } else {
+                FlavorId::default()
+            },
             image: *image,
             kernel: *kernel,
             initramfs: *initramfs,
@@ -148,7 +153,7 @@ impl Cx<'_> {
             from_top: new.from_top,
         })?;
         let mut vm = self.vm(new.id)?;
-        if self.knows(8) {
+        if self.supports(Feature::KeptFlavors) {
             if has_flavor {
                 (vm.spec.flavor, vm.spec.flavor_name) = (*flavor, spec.flavor_name.clone());
             }

@@ -11,6 +11,7 @@ use crate::records::vm::Vm;
 use crate::rules::actions::VmAction;
 use crate::values::id::{NodeId, SnapshotId};
 use crate::values::reply::{Kind, Outcome, Reason};
+use crate::values::version::Feature;
 use crate::values::{codes, limits};
 
 impl Cx<'_> {
@@ -73,8 +74,10 @@ impl Cx<'_> {
     ) -> Outcome {
         let prefix = if is_scheduled { "auto" } else { "snap" };
         let name = c.name.clone().unwrap_or_else(|| self.next_snapshot_name(&mut vm, prefix));
-        let volumes =
-            vm.used_volumes().filter_map(|id| self.state.volumes.get(&id)).filter(|_| self.knows(8));
+        let volumes = vm
+            .used_volumes()
+            .filter_map(|id| self.state.volumes.get(&id))
+            .filter(|_| self.supports(Feature::KeptSerials));
         let kept_serials = volumes.filter_map(|volume| Some((volume.id.into(), volume.kept_serial.clone()?)));
         let snapshot = Snapshot {
             id: c.id,

@@ -37,7 +37,7 @@ impl Cx<'_> {
     }
 
     fn begin_drain(&mut self, node: &mut Node, request: &DrainRequest) {
-        if self.knows(9) {
+        if self.supports(Feature::Workflows) {
             // A repeated request, or a maintenance after a drain, keeps the VMs that have already left.
             if node.drain.is_none() && node.maintenance.is_none() {
                 node.drained_vms.clear();

@@ -12,6 +12,7 @@ use crate::values::codes;
 use crate::values::id::VmId;
 use crate::values::message::Message;
 use crate::values::reply::{Kind, Outcome, Reason};
+use crate::values::version::Feature;
 
 impl Cx<'_> {
     pub(super) fn fence_node(&mut self, c: &FenceNode) -> Result<Outcome, Reason> {
@@ -21,7 +22,7 @@ impl Cx<'_> {
         node.fence = Some(Fence { at: self.at, revision: self.revision, lost: Default::default() });
         node.fenced_at = Some(self.at);
         // A node that is already down has been so since an earlier time.
-        if node.up || !self.knows(8) {
+        if node.up || !self.supports(Feature::DownSince) {
             node.up_changed_at = self.at;
         }
         node.up = false;

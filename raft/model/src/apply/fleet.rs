@@ -13,7 +13,7 @@ use crate::apply::backup::check_limits;
 use crate::apply::context::{Cx, invalid, not_found};
 use crate::command::{FleetChange, ReportImage, RestoreSnapshot};
 use crate::records::backup::Limits;
-use crate::records::rollout::{RolloutState, WANTED_VERSION};
+use crate::records::rollout::RolloutState;
 use crate::records::site::{ORDER_BYTES_MAX, Progress, Stage};
 use crate::rules::image_holders::may_evict;
 use crate::rules::link::{DEFAULT_INTERVAL_S, INTERVAL_S};
@@ -21,6 +21,7 @@ use crate::rules::wanted::revisions;
 use crate::values::id::{ClusterId, ImageId, Timestamp};
 use crate::values::reply::{Kind, Outcome, Reason};
 use crate::values::secret::Secret;
+use crate::values::version::Feature;
 use crate::values::{codes, limits};
 
 impl Cx<'_> {
@@ -145,7 +146,7 @@ impl Cx<'_> {
             self.interrupt_site(site);
         }
         for mut rollout in self.state.fleet.rollouts.values().cloned().collect::<Vec<_>>() {
-            let is_done = self.state.version() >= WANTED_VERSION
+            let is_done = self.state.supports(Feature::WantedStates)
                 && rollout.state == RolloutState::Done
                 && !rollout.is_undo;
             let has_caught_up = |cell: ClusterId| {
@@ -170,7 +171,7 @@ impl Cx<'_> {
         for key in self.state.fleet.sites.keys().filter(|key| key.0 == project).cloned().collect::<Vec<_>>() {
             self.state.fleet.sites.remove(&key);
         }
-        if self.knows(9) {
+        if self.supports(Feature::WantedStates) {
             let rollouts = self.state.fleet.rollouts.values().filter(|it| it.project == project);
             let numbers: Vec<u32> = rollouts.map(|it| it.number).collect();
             self.retire_rollouts(&numbers);

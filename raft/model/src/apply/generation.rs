@@ -15,10 +15,9 @@ use crate::values::id::{NodeId, Revision, Timestamp};
 use crate::values::message::Message;
 use crate::values::reply::{Kind, Reason};
 use crate::values::secret::Digest;
+use crate::values::version::Feature;
 use crate::values::version::rules_of;
 
-/// The first cluster version whose binaries know generations.
-const KNOWS_GENERATIONS: u32 = 4;
 /// More nodes than lost entries can have admitted.
 const LOST_NODES: u64 = 1_000;
 /// More alerts than lost entries can have raised. Receivers must not see their ids again.
@@ -35,8 +34,8 @@ pub fn begin_generation(
 ) {
     let (kept, number) = (state.revision, state.generation() + 1);
     let actor = Actor { name: "recovery".to_owned(), project: String::new() };
-    if state.version() < KNOWS_GENERATIONS {
-        let command = Command::RaiseVersion(RaiseVersion { to: KNOWS_GENERATIONS });
+    if !state.supports(Feature::Generations) {
+        let command = Command::RaiseVersion(RaiseVersion { to: Feature::Generations.version() });
         let proposal = Proposal { key: None, seen: kept, actor: actor.clone(), command };
         apply(state, &Entry::accepted(state, at, proposal));
     }
@@ -169,10 +168,10 @@ impl Cx<'_> {
 
     /// Refuses to place a VM that may run already, on a host that lost entries gave it. `off` was stated to be off.
     pub(super) fn check_runs_nowhere(&self, vm: &Vm, off: Option<NodeId>) -> Result<(), Reason> {
-        if self.knows(7) {
+        if self.supports(Feature::ActionTable) {
             return self.state.second_run_risk(vm, off).map_or(Ok(()), |risk| Err(wrong_state(risk)));
         }
-        if !self.knows(5) {
+        if !self.supports(Feature::Generations) {
             return Ok(());
         }
         let runs_on = |node: &&crate::records::node::Node| {

@@ -7,6 +7,7 @@ use crate::records::image::{Image, ImageKind};
 use crate::values::codes;
 use crate::values::limits;
 use crate::values::reply::{Kind, Outcome, Reason};
+use crate::values::version::Feature;
 
 impl Cx<'_> {
     pub(super) fn create_keypair(&mut self, c: &CreateKeypair) -> Result<Outcome, Reason> {
@@ -66,7 +67,7 @@ pub(super) fn check_seed(seed: &GuestSeed, image: &Image, rules: u32) -> Result<
         return Err(invalid("user_data", message));
     }
     // Later rules leave it to the guest, because a kernel can contain a cloud-init that reads the seed disk.
-    if image.kind == ImageKind::Kernel && rules < 7 {
+    if image.kind == ImageKind::Kernel && !Feature::KernelUserData.is_in_rules(rules) {
         let message = codes::user_data_without_disk(&image.name);
         return Err(invalid("user_data", message));
     }

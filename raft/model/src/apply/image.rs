@@ -13,6 +13,7 @@ use crate::values::id::ImageId;
 use crate::values::limits;
 use crate::values::message::Message;
 use crate::values::reply::{Kind, Outcome, Reason};
+use crate::values::version::Feature;
 
 impl Cx<'_> {
     pub(super) fn create_image(&mut self, c: &CreateImage) -> Result<Outcome, Reason> {
@@ -22,7 +23,7 @@ impl Cx<'_> {
         }
         check_sha256("sha256", &c.sha256)?;
         self.check_properties(&c.properties)?;
-        if let Some(disk) = c.disk.as_ref().filter(|_| self.knows(3)) {
+        if let Some(disk) = c.disk.as_ref().filter(|_| self.supports(Feature::ImageDisks)) {
             check_disk(c.kind, disk)?;
         }
         self.check_project(&self.actor.project)?;
@@ -40,7 +41,7 @@ impl Cx<'_> {
                 size_bytes: c.size_bytes,
                 sha256: c.sha256.clone(),
                 properties: c.properties.clone(),
-                disk: c.disk.clone().filter(|_| self.knows(3)),
+                disk: c.disk.clone().filter(|_| self.supports(Feature::ImageDisks)),
                 holders: OrdSet::unit(c.holder),
                 created_at: self.at,
                 revision: self.revision,
@@ -132,7 +133,7 @@ impl Cx<'_> {
 }
 
 pub(super) fn check_properties(properties: &BTreeMap<String, String>, rules: u32) -> Result<(), Reason> {
-    let check = if rules >= 9 { limits::properties } else { limits::map };
+    let check = if Feature::LongLists.is_in_rules(rules) { limits::properties } else { limits::map };
     check("properties", properties)?;
     properties.iter().try_for_each(|(key, value)| limits::trait_demand("properties", key, value))?;
     let mut traits = properties.keys().filter_map(|key| key.strip_prefix(extra_specs::TRAIT));

@@ -8,6 +8,7 @@ use crate::apply::image::{check_disk, check_properties};
 use crate::command::{CreateImage, DeleteImage, QueueImage, ReportImage, UpdateImage};
 use crate::records::image::{MIN_DISK_GIB, MIN_MEMORY_MIB, PROTECTED, QueuedImage};
 use crate::values::reply::{Kind, Outcome, Reason};
+use crate::values::version::Feature;
 use crate::values::{codes, limits};
 
 type Properties = BTreeMap<String, String>;
@@ -38,7 +39,7 @@ impl Cx<'_> {
             .get(&c.id)
             .filter(|it| it.sha256 == c.sha256 && it.project == self.actor.project);
         if let Some(disk) = &c.disk
-            && self.knows(9)
+            && self.supports(Feature::Placeholders)
             && same.is_some_and(|image| image.is_placeholder())
         {
             check_disk(c.kind, disk)?;
@@ -101,14 +102,15 @@ impl Cx<'_> {
     }
 
     pub(super) fn check_image_unprotected(&self, name: &str, properties: &Properties) -> Result<(), Reason> {
-        let is_protected = self.knows(7) && properties.get(PROTECTED).is_some_and(|value| value == "true");
+        let is_protected = self.supports(Feature::Metadata)
+            && properties.get(PROTECTED).is_some_and(|value| value == "true");
         if is_protected { Err(wrong_state(codes::image_protected(&name))) } else { Ok(()) }
     }
 
     /// Checks the properties of an image, including the values of those that Holm interprets.
     pub(super) fn check_properties(&self, properties: &Properties) -> Result<(), Reason> {
         check_properties(properties, self.rules)?;
-        for (key, value) in properties.iter().filter(|_| self.knows(7)) {
+        for (key, value) in properties.iter().filter(|_| self.supports(Feature::Metadata)) {
             match key.as_str() {
                 MIN_MEMORY_MIB | MIN_DISK_GIB if value.parse::<u64>().is_err() => {
                     return Err(invalid("properties", codes::property_needs_number(key, value)));

@@ -9,6 +9,7 @@ use crate::rules::guests::stop_timeout_s;
 use crate::values::id::OperationId;
 use crate::values::limits;
 use crate::values::reply::{Kind, Outcome, Reason};
+use crate::values::version::Feature;
 
 impl Cx<'_> {
     /// Begins `job` on a VM that has no running operation. The caller stores the VM.
@@ -92,7 +93,7 @@ impl Cx<'_> {
         let mut vm = self.target_vm(operation);
         if let Some(job @ Job::RestoreTrash(_)) = operation.job()
             && result == OperationResult::Succeeded
-            && self.knows(9)
+            && self.supports(Feature::AbandonedRestores)
         {
             vm.operation = None;
             self.record_job_result(&mut vm, job, &result);

@@ -19,9 +19,7 @@ use crate::values::codes;
 use crate::values::id::{Epoch, NodeId, OperationId};
 use crate::values::message::Message;
 use crate::values::reply::{Kind, Outcome, Reason};
-
-/// The first cluster version that records the address width of a migrated guest.
-const KEEPS_WIDTH_SINCE: u32 = 7;
+use crate::values::version::Feature;
 
 impl Cx<'_> {
     pub(super) fn begin_migration(&mut self, c: &BeginMigration) -> Result<Outcome, Reason> {
@@ -108,7 +106,7 @@ impl Cx<'_> {
         let is_live =
             self.state.operations.get(&id).and_then(|it| it.migration()).is_some_and(|it| it.is_live);
         let bits =
-            self.state.nodes.get(&from).filter(|_| is_live && self.state.version() >= KEEPS_WIDTH_SINCE);
+            self.state.nodes.get(&from).filter(|_| is_live && self.state.supports(Feature::KeptAddressWidth));
         vm.kept_width =
             bits.and_then(|node| vm.address_bits(node)).map(|bits| KeptWidth { run: vm.power.run, bits });
         // The drain that stopped the VM does not concern its new node.

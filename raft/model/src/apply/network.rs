@@ -12,6 +12,7 @@ use crate::values::codes;
 use crate::values::id::NetworkId;
 use crate::values::limits;
 use crate::values::reply::{Kind, Outcome, Reason};
+use crate::values::version::Feature;
 
 /// Prefix lengths of a subnet: no site owns a larger subnet, and a smaller one holds no VM beside the gateway.
 const PREFIXES: std::ops::RangeInclusive<u8> = 8..=29;
@@ -100,7 +101,7 @@ impl Cx<'_> {
             NetworkKind::Nat { subnet: taken }
                 if taken.contains(&subnet.network()) || subnet.contains(&taken.network()) =>
             {
-                let is_known = other.project == self.actor.project || !self.knows(5);
+                let is_known = other.project == self.actor.project || !self.supports(Feature::ProjectPrivacy);
                 Some((taken, if is_known { other.name.clone() } else { other.id.to_string() }))
             }
             _ => None,

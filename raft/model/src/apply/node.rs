@@ -15,6 +15,7 @@ use crate::values::limits;
 use crate::values::message::Message;
 use crate::values::reply::{Kind, Outcome, Reason};
 use crate::values::resources::Resources;
+use crate::values::version::Feature;
 
 /// Longest `host:port`, in bytes.
 const ADDRESS_MAX: usize = 261;
@@ -342,7 +343,7 @@ impl Cx<'_> {
             self.state.waiting.remove(&id);
             (vm.waiting_since, vm.reserved, vm.recovery.failing_over) = (None, None, false);
         }
-        if self.knows(5) && vm.spec.node == Some(node.id) {
+        if self.supports(Feature::Unbinding) && vm.spec.node == Some(node.id) {
             // Started again, it would wait for that node for ever.
             vm.spec.node = None;
         }

@@ -9,6 +9,7 @@ use crate::rules::disk_faults::{has_run_with_root_disk, lacks_storage, may_creat
 use crate::values::codes;
 use crate::values::id::{DiskId, VmId, VolumeId};
 use crate::values::reply::{Kind, Outcome, Reason};
+use crate::values::version::Feature;
 
 impl Cx<'_> {
     pub(super) fn report_files(&mut self, c: &ReportFiles) -> Result<Outcome, Reason> {
@@ -73,7 +74,10 @@ impl Cx<'_> {
 
     /// Records that the node of `vm` has just written these disks. The caller stores the VM.
     pub(super) fn confirm_disks(&mut self, vm: &mut Vm, disks: impl IntoIterator<Item = DiskId>) {
-        for id in disks.into_iter().filter(|_| self.rules >= 8) {
+        if !self.supports(Feature::Trash) {
+            return;
+        }
+        for id in disks {
             if id == vm.id.into() && vm.spec.size.disk_gib > 0 {
                 vm.root.confirm();
             }

@@ -10,6 +10,7 @@ use crate::records::vm::{Vm, WantPower};
 use crate::values::codes;
 use crate::values::id::{NodeId, OperationId, Revision};
 use crate::values::reply::{Kind, Outcome, Reason};
+use crate::values::version::Feature;
 
 impl Cx<'_> {
     /// Begins an operation on `vm`, in place of any that is running there. The caller stores the VM.
@@ -71,7 +72,7 @@ impl Cx<'_> {
             (_, Work::Migration(_) | Work::Mirror(_) | Work::Backup(_)) => return Err(Reason::StaleReport),
             (Milestone::Commit, _) => {
                 self.change_operation(c.operation).is_committing = true;
-                if self.knows(9)
+                if self.supports(Feature::RestoreCompletion)
                     && let Work::Restore(restore) = &mut self.change_operation(c.operation).work
                 {
                     restore.losses.clone_from(&c.losses);

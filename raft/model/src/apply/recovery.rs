@@ -65,7 +65,7 @@ impl Cx<'_> {
         if c.availability.is_some_and(|wanted| wanted != vm.spec.availability) {
             self.check_not_migrating(&vm)?;
         }
-        let change = c.metadata.as_deref().filter(|_| self.knows(7));
+        let change = c.metadata.as_deref().filter(|_| self.supports(Feature::Metadata));
         let metadata = change.map(|change| changed_metadata(&vm.metadata, change)).transpose()?;
         if let Some(check) = &c.readiness {
             self.set_readiness(&mut vm, check)?;
@@ -188,7 +188,7 @@ impl Cx<'_> {
         let name = node
             .and_then(|node| self.state.nodes.get(&node))
             .map_or_else(codes::its_node, |node| node.name.as_str().into());
-        let cause = stranded(self.state, &vm).filter(|_| self.knows(9));
+        let cause = stranded(self.state, &vm).filter(|_| self.supports(Feature::LostDisks));
         let message = cause.unwrap_or_else(|| codes::task_overdue(&name, &c.task_state.as_str()));
         vm.fault = Some(Fault { message: self.stored(message.clone()), node, at: self.at });
         // Only the node can end a run, and only the node finishes a build or gives it back.

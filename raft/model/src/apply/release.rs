@@ -17,6 +17,7 @@ use crate::values::codes;
 use crate::values::id::VmId;
 use crate::values::limits;
 use crate::values::reply::{Kind, Outcome, Reason};
+use crate::values::version::Feature;
 
 impl Cx<'_> {
     pub(super) fn released(&mut self, c: &Released) -> Result<Outcome, Reason> {
@@ -91,7 +92,7 @@ impl Cx<'_> {
 
     /// Ends the VM's claim on its node, and the moves and restarts planned there. The caller stores the VM.
     pub(super) fn end_claim(&mut self, vm: &mut Vm) {
-        if self.knows(9) {
+        if self.supports(Feature::LostDisks) {
             vm.recovery.was_real = is_real(self.state, vm);
         }
         let disk_epoch = vm.disk_epoch();
@@ -200,7 +201,7 @@ impl Cx<'_> {
         self.record_root_disk(&vm);
         self.settle_mirror(&mut vm);
         self.trash_copies(&vm, vm.mirror.as_deref());
-        if self.knows(8) {
+        if self.supports(Feature::Trash) {
             // DRBD notices a lost file of a copy, and takes the data from the other one.
             if vm.keeps_disks() && vm.spec.size.disk_gib > 0 {
                 vm.root.confirm();

@@ -11,6 +11,7 @@ use crate::values::codes;
 use crate::values::limits;
 use crate::values::message::Message;
 use crate::values::reply::{Kind, Outcome, Reason};
+use crate::values::version::Feature;
 
 impl Cx<'_> {
     pub(super) fn report_vms(&mut self, c: &ReportVms) -> Result<Outcome, Reason> {
@@ -59,7 +60,7 @@ impl Cx<'_> {
         let has_run =
             matches!(state, ObservedState::Running | ObservedState::Paused | ObservedState::GuestOff);
         // A guest keeps running after its file was removed, so this does not end `is_missing`.
-        vm.root.exists |= has_run && self.knows(8) && vm.spec.size.disk_gib > 0;
+        vm.root.exists |= has_run && self.supports(Feature::Trash) && vm.spec.size.disk_gib > 0;
         // A report about an earlier run says nothing about the current run.
         if vm.status != VmStatus::Deleting && report.run == vm.power.run {
             if is_up(&state) && vm.recovery.failed_starts > 0 && vm.recovery.restarts >= RESTARTS_MAX {

@@ -21,6 +21,7 @@ use crate::values::codes;
 use crate::values::id::{OperationId, Revision};
 use crate::values::message::Message;
 use crate::values::reply::{Kind, Reason};
+use crate::values::version::Feature;
 
 impl Cx<'_> {
     /// Continues a restore with a completion whose disks have just arrived. The caller stores the VM.
@@ -159,7 +160,7 @@ impl Cx<'_> {
 
     /// Passes the duty to start the VM again to the restore that has just replaced another.
     pub(super) fn inherit_start(&mut self, vm: &Vm, was_stopped: bool) {
-        if let Some(id) = vm.operation.filter(|_| was_stopped && self.knows(9)) {
+        if let Some(id) = vm.operation.filter(|_| was_stopped && self.supports(Feature::RestoreCompletion)) {
             self.change_operation(id).starts_vm = true;
         }
     }

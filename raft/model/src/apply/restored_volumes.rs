@@ -14,6 +14,7 @@ use crate::records::volume::{SERIAL_MAX, Volume};
 use crate::values::id::{VmId, VolumeId};
 use crate::values::reply::Reason;
 use crate::values::secret::Digest;
+use crate::values::version::Feature;
 use crate::values::{codes, limits};
 
 impl Cx<'_> {
@@ -28,7 +29,7 @@ impl Cx<'_> {
                 && volumes.any(|volume| volume.name == one.name && !self.can_attach_local(vm, volume))
         };
         // A second copy needs capacity on another node, which only an attachment checks.
-        let may_replace = self.knows(8) && vm.mirror.is_none();
+        let may_replace = self.supports(Feature::KeptSerials) && vm.mirror.is_none();
         let replaced: Vec<_> = saved.iter().filter(|_| may_replace).filter(is_replaced).cloned().collect();
         self.check_takes_volumes(vm, saved, &replaced)?;
         let mut new = self.volumes_to_restore(vm, &replaced);

@@ -10,6 +10,7 @@ use crate::values::id::VmId;
 use crate::values::limits;
 use crate::values::message::Message;
 use crate::values::reply::{Kind, Outcome, Reason};
+use crate::values::version::Feature;
 
 impl Cx<'_> {
     pub(super) fn check_scheduling(&self, scheduling: &Scheduling) -> Result<(), Reason> {
@@ -118,7 +119,11 @@ impl Cx<'_> {
         }
         let before = c.atomic.then(|| (self.state.clone(), self.events.len()));
         let (mut created, mut refused) = (Vec::new(), Vec::new());
-        let seed = c.items.first().and_then(|first| first.guest.seed.as_ref()).filter(|_| self.knows(3));
+        let seed = c
+            .items
+            .first()
+            .and_then(|first| first.guest.seed.as_ref())
+            .filter(|_| self.supports(Feature::GuestSettings));
         for item in &c.items {
             let with_seed = seed.filter(|_| item.guest.seed.is_none()).map(|seed| {
                 let guest = NewGuest { seed: Some(seed.clone()), ..item.guest.clone() };

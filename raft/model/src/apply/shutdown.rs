@@ -14,6 +14,7 @@ use crate::values::codes;
 use crate::values::id::{BootId, NodeId, Timestamp, VmId};
 use crate::values::message::Message;
 use crate::values::reply::{Kind, Outcome, Reason};
+use crate::values::version::Feature;
 
 /// The leader powers a guest off, so that this is recorded. The node does it this much later if the leader does not.
 const NODE_MARGIN_S: u32 = 3;
@@ -38,7 +39,7 @@ impl Cx<'_> {
                 });
                 shutdown.deadline = shutdown.deadline.min(deadline);
                 // Each host now decides by its own UPS.
-                shutdown.powers_off |= !self.knows(9);
+                shutdown.powers_off |= !self.supports(Feature::ShutdownPerHost);
                 shutdown.on_battery.insert(node);
                 shutdown
             }
@@ -77,7 +78,9 @@ impl Cx<'_> {
         let is_off = vm.power.want == WantPower::Off;
         let listing = self.state.shutdown.as_deref().filter(|it| it.stopped.contains_key(&vm.id));
         // The stop of any other VM is refused, and must change nothing.
-        let Some(mut shutdown) = listing.filter(|_| self.knows(9) && (is_off || vm.is_on())).cloned() else {
+        let Some(mut shutdown) =
+            listing.filter(|_| self.supports(Feature::ShutdownPerHost) && (is_off || vm.is_on())).cloned()
+        else {
             return false;
         };
         shutdown.stopped.remove(&vm.id);
@@ -177,7 +180,11 @@ impl Cx<'_> {
 
     /// Skips a VM whose migration can no longer be cancelled. The leader stops it when it has arrived.
     fn stop_for_shutdown(&mut self, shutdown: &mut Shutdown, id: VmId, timeout_s: u32) {
-        let Some(vm) = self.state.vms.get(&id).filter(|vm| vm.is_on() || self.knows(9)) else { return };
+        let Some(vm) =
+            self.state.vms.get(&id).filter(|vm| vm.is_on() || self.supports(Feature::ShutdownPerHost))
+        else {
+            return;
+        };
         let (is_on, force_at) = (vm.is_on(), self.at.after_ms(u64::from(timeout_s) * 1000));
         if let Some((operation, starts_vm)) = self.state.migration_of(vm).map(|(it, _)| (it.id, it.starts_vm))
         {

@@ -8,12 +8,13 @@ use crate::values::codes;
 use crate::values::id::NodeId;
 use crate::values::reply::{Kind, Reason};
 use crate::values::resources::Resources;
+use crate::values::version::Feature;
 
 #[allow(dead_code)]
 impl Cx<'_> {
     /// Makes the record of the VM's root disk match the VM.
     pub(super) fn record_root_disk(&mut self, vm: &Vm) {
-        if self.state.version() < 6 {
+        if !self.state.supports(Feature::LocalVolumes) {
             return;
         }
         if let Some(disk) = Disk::root_of(vm).filter(|disk| self.state.disks.get(&disk.id) != Some(disk)) {

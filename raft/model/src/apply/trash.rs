@@ -10,6 +10,7 @@ use crate::values::codes;
 use crate::values::id::{DiskId, NodeId, TrashId, VolumeId};
 use crate::values::message::Message;
 use crate::values::reply::{Kind, Outcome, Reason};
+use crate::values::version::Feature;
 
 impl Cx<'_> {
     pub(super) fn purge_vm(&mut self, c: &PurgeVm) -> Result<Outcome, Reason> {
@@ -78,7 +79,9 @@ impl Cx<'_> {
             }
         }
         for id in &c.gone {
-            if self.knows(9) && self.state.trash.get(id).is_some_and(|it| it.node == c.node) {
+            if self.supports(Feature::AbandonedRestores)
+                && self.state.trash.get(id).is_some_and(|it| it.node == c.node)
+            {
                 self.abandon_volume_restores(*id);
             }
             let item =

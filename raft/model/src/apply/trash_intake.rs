@@ -25,7 +25,7 @@ impl Cx<'_> {
     /// Records the item for the files of a claim or a reservation. Call it while `vm` still has its snapshots.
     pub(super) fn trash_placement(&mut self, vm: &Vm, claim: &Claim, leaving: &Leaving) {
         // The disks of a VM with two copies are in the copy.
-        if self.knows(8) && !vm.keeps_disks() {
+        if self.supports(Feature::Trash) && !vm.keeps_disks() {
             let id = TrashItem::id_of_placement(vm.id, claim.node, claim.epoch);
             let source = Source::Placement { vm: vm.id, epoch: claim.epoch };
             self.record_trash(self.item_of_vm(id, claim.node, source, vm, leaving));
@@ -47,8 +47,12 @@ impl Cx<'_> {
 
     /// Records the items for the copies and the volumes that have left the stored mirror of `vm`. `now` is its new mirror.
     pub(super) fn trash_copies(&mut self, vm: &Vm, now: Option<&Mirror>) {
-        let Some(stored) =
-            self.state.vms.get(&vm.id).filter(|it| self.knows(8) && it.mirror.is_some()).cloned()
+        let Some(stored) = self
+            .state
+            .vms
+            .get(&vm.id)
+            .filter(|it| self.supports(Feature::Trash) && it.mirror.is_some())
+            .cloned()
         else {
             return;
         };
@@ -96,7 +100,7 @@ impl Cx<'_> {
 
     /// Records the item for the file that a volume has on `node`.
     pub(super) fn trash_volume(&mut self, id: VolumeId, node: NodeId, keeps: bool) {
-        let Some(disk) = self.trashed_volume(id).filter(|_| self.knows(8)) else { return };
+        let Some(disk) = self.trashed_volume(id).filter(|_| self.supports(Feature::Trash)) else { return };
         let item = TrashId(Operation::id_for(Operation::id_for(id.0, self.revision).0, Revision(node.0)).0);
         let Volume { project, name, .. } = self.state.volumes[&id].clone();
         let item = self.new_item(item, node, Cause::Deleted, Source::Volumes);
@@ -106,7 +110,7 @@ impl Cx<'_> {
     /// Records the item for the disks that `operation` is about to replace.
     pub(super) fn trash_replaced(&mut self, operation: &Operation) {
         let (vm, id) = (self.target_vm(operation), TrashId(operation.id.0));
-        let Some(node) = operation.node.filter(|_| self.knows(8)) else { return };
+        let Some(node) = operation.node.filter(|_| self.supports(Feature::Trash)) else { return };
         if self.state.disposal_by(operation).trash().is_none() {
             return;
         }

@@ -22,6 +22,7 @@ use crate::values::codes;
 use crate::values::id::{DiskId, NodeId, SnapshotId, TrashId, VmId, VolumeId};
 use crate::values::message::Message;
 use crate::values::reply::{Kind, Outcome, Reason};
+use crate::values::version::Feature;
 
 impl Cx<'_> {
     pub(super) fn restore_trash(&mut self, c: &RestoreTrash) -> Result<Outcome, Reason> {
@@ -97,7 +98,7 @@ impl Cx<'_> {
         } else if !self.state.images.contains_key(&described.spec.image) {
             return Err(wrong_state(codes::trashed_vm_lacks_image(&item.name)));
         }
-        if self.knows(9) {
+        if self.supports(Feature::BootOptions) {
             described.spec.kernel = c.kernel.or(described.spec.kernel);
             described.spec.initramfs = c.initramfs.or(described.spec.initramfs);
         }

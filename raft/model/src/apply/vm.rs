@@ -41,18 +41,18 @@ impl Cx<'_> {
             return Err(Reason::Limit { message: codes::too_many_vms(&limits::VMS_MAX) });
         }
         // Entries under earlier rules have no guest data, even if a later binary reads some in them.
-        let guest = if self.knows(3) { c.guest.clone() } else { NewGuest::default() };
+        let guest = if self.supports(Feature::GuestSettings) { c.guest.clone() } else { NewGuest::default() };
         let ports = self.new_ports(c.id, &self.actor.project, &guest.ports)?;
         spec.scheduling.network_needs = self.state.network_needs(&ports);
         if let Some(seed) = &guest.seed {
             check_seed(seed, self.image(c.image)?, self.rules)?;
             self.check_seeds_fit(seed)?;
         }
-        let restore = guest.restore.filter(|_| self.knows(7));
+        let restore = guest.restore.filter(|_| self.supports(Feature::Restores));
         restore.as_deref().map(check_request).transpose()?;
-        let metadata = if self.knows(7) { guest.metadata } else { VmMetadata::default() };
+        let metadata = if self.supports(Feature::Metadata) { guest.metadata } else { VmMetadata::default() };
         metadata.check()?;
-        let iso = guest.iso.filter(|_| self.knows(8));
+        let iso = guest.iso.filter(|_| self.supports(Feature::Installers));
         iso.map(|iso| self.image(iso)).transpose()?;
         let second_iso = guest.second_iso.filter(|_| self.supports(Feature::Screen));
         if second_iso.map(|iso| self.image(iso)).transpose()?.is_some() && !spec.has_screen {
@@ -66,7 +66,7 @@ impl Cx<'_> {
             self.check_lent(&usage)?;
         }
         let stop = StopMode::Graceful { timeout_s: DEFAULT_STOP_TIMEOUT_S };
-        let is_off = guest.off && self.knows(5) || restore.is_some();
+        let is_off = guest.off && self.supports(Feature::CreatedOff) || restore.is_some();
         let want = if is_off { WantPower::Off } else { WantPower::On };
         let mut vm = Vm {
             id: c.id,
@@ -152,7 +152,7 @@ impl Cx<'_> {
                 return Err(invalid("kernel", codes::image_not_a_kernel(&kernel.name)));
             }
         }
-        let initramfs = c.initramfs.filter(|_| self.knows(9));
+        let initramfs = c.initramfs.filter(|_| self.supports(Feature::BootOptions));
         if let Some(initramfs) = initramfs {
             if image.kind != ImageKind::Kernel && c.kernel.is_none() {
                 return Err(invalid("initramfs", codes::cmdline_without_kernel()));
@@ -181,7 +181,7 @@ impl Cx<'_> {
             image: c.image,
             kernel: c.kernel,
             initramfs,
-            has_no_seed: c.has_no_seed && self.knows(9),
+            has_no_seed: c.has_no_seed && self.supports(Feature::BootOptions),
             has_screen: c.has_screen && self.supports(Feature::Screen),
             cmdline: c.cmdline.clone(),
             node: c.node,
@@ -193,7 +193,11 @@ impl Cx<'_> {
             extra_specs: flavor.map(|flavor| flavor.extra_specs.clone()).unwrap_or_default(),
             image_properties: image.properties.clone(),
             volumes: c.volumes.clone(),
-            profile: if self.knows(7) { GuestProfile::Current } else { GuestProfile::Original },
+            profile: if self.supports(Feature::CurrentProfile) {
+                GuestProfile::Current
+            } else {
+                GuestProfile::Original
+            },
         };
         self.check_policies(&spec)?;
         Ok(spec)
@@ -206,11 +210,11 @@ impl Cx<'_> {
             return Ok(());
         }
         let (name, least) = (&image.name, needed.div_ceil(1 << 30));
-        if self.knows(3) && c.size.is_some() {
+        if self.supports(Feature::GuestSettings) && c.size.is_some() {
             let message = codes::disk_smaller_than_image(&disk_gib, &name, &least, &needed);
             return Err(invalid("disk_gib", message));
         }
-        let message = match self.knows(3) {
+        let message = match self.supports(Feature::GuestSettings) {
             true => codes::flavor_smaller_than_image(&disk_gib, name, &needed, &least),
             false => codes::flavor_smaller_than_image_v1(&disk_gib, name, &needed),
         };
@@ -219,7 +223,7 @@ impl Cx<'_> {
 
     /// The VM's flavor, if it has one, and its sizes: the sizes given for the VM, or the flavor's.
     fn flavor_and_size(&self, c: &CreateVm) -> Result<(Option<&Flavor>, Size), Reason> {
-        let size = c.size.filter(|_| self.knows(3));
+        let size = c.size.filter(|_| self.supports(Feature::GuestSettings));
         if let Some(size) = &size {
             limits::size(size)?;
         }
@@ -281,7 +285,7 @@ impl Cx<'_> {
     /// Cancels the start that would follow the VM's operation, its node's drain, a shutdown or a failure. Returns whether there was one.
     fn cancel_planned_start(&mut self, vm: &mut Vm, stop: StopMode) -> bool {
         let operation = self.state.operation_on(vm).filter(|operation| operation.starts_vm).map(|it| it.id);
-        let by_drain = vm.recovery.stopped_for.take_if(|_| self.knows(8));
+        let by_drain = vm.recovery.stopped_for.take_if(|_| self.supports(Feature::CancelledStarts));
         if let Some(id) = operation {
             self.cancel_start_after(id);
         }
@@ -302,7 +306,7 @@ impl Cx<'_> {
             return Err(wrong_state(codes::start_while_leaving(&vm.name)));
         }
         if vm.claim.is_none() && vm.status == VmStatus::Build {
-            if vm.power.want == WantPower::Off && self.knows(5) {
+            if vm.power.want == WantPower::Off && self.supports(Feature::CreatedOff) {
                 // It was created to stay off.
                 (vm.power.want, vm.power.run) = (WantPower::On, vm.power.run + 1);
                 return Ok("starting");
@@ -373,7 +377,7 @@ impl Cx<'_> {
         }
         self.end_operation(&mut vm, OperationResult::VmDeleted);
         self.trash_deleted_vm(&vm);
-        vm.root.was_on = self.knows(8) && vm.should_run();
+        vm.root.was_on = self.supports(Feature::Trash) && vm.should_run();
         vm.restored = None;
         vm.status = VmStatus::Deleting;
         vm.task_state = Some(TaskState::Deleting);

@@ -9,12 +9,13 @@ use crate::command::{
 };
 use crate::records::operation::{MigrationRequest, Operation, OperationResult, Target};
 use crate::records::vm::Vm;
-use crate::records::workflow::{Ending, FINISHED_MAX, MoveStage, MovedVm, Task, VERSION, Workflow};
+use crate::records::workflow::{Ending, FINISHED_MAX, MoveStage, MovedVm, Task, Workflow};
 use crate::rules::workflows::{advanced, displaced, drained, ending, notes, rebalancing, site_of};
 use crate::state::replicated::State;
 use crate::state::table::Table;
 use crate::values::id::{NodeId, Revision, VmId};
 use crate::values::reply::{Kind, Outcome, Reason};
+use crate::values::version::Feature;
 
 /// The VMs before an entry, if an evacuation is running. Hundreds of evacuations can wait for capacity, so an entry examines only
 /// those whose VM it changes.
@@ -35,7 +36,7 @@ impl Cx<'_> {
         outcome: &Outcome,
         vms_before: Option<&Table<VmId, Vm>>,
     ) {
-        if !self.knows(9) || self.state.version() < VERSION {
+        if !self.supports(Feature::Workflows) || !self.state.supports(Feature::Workflows) {
             return;
         }
         if let Some((task, vms)) = self.requested_workflow(command, outcome) {

@@ -72,9 +72,3 @@ pub struct Delivered {
 pub struct RecordBackup {
     pub vm: VmId,
 }
-
-impl ChangeAlerts {
-    pub(super) fn version(&self) -> u32 {
-        self.raise.iter().chain(&self.resolve).map(|((kind, _), _)| kind.version()).max().unwrap_or(6)
-    }
-}

@@ -129,44 +129,6 @@ pub enum SiteRestoreStep {
     Fail(String),
 }
 
-impl BackupChange {
-    pub(super) fn needs_full_stores(&self) -> bool {
-        matches!(self, Self::ReportTurn { report: BackupReport::End(TurnEnd::DoesNotFit(_)), .. })
-    }
-
-    pub(super) fn sets_off_site(&self) -> bool {
-        matches!(
-            self,
-            Self::CreateRepository(NewRepository { off_site: Some(_), .. })
-                | Self::UpdateRepository { off_site: Some(_), .. }
-        )
-    }
-
-    pub(super) fn needs_version_8(&self) -> bool {
-        let Self::ReportTurn { report, .. } = self else {
-            return matches!(
-                self,
-                Self::Undelete { .. }
-                    | Self::SetGrace { .. }
-                    | Self::IssueSheet { .. }
-                    | Self::ChangeSchedule { .. }
-                    | Self::AcceptLoss { .. }
-                    | Self::RestoreSite(_)
-            );
-        };
-        match report {
-            BackupReport::Surveyed { .. } | BackupReport::End(TurnEnd::StoreFull(_)) => true,
-            BackupReport::End(TurnEnd::Saved { content, .. }) => !content.series.is_empty(),
-            BackupReport::Found { backups, .. } => backups.iter().any(|it| !it.content.series.is_empty()),
-            BackupReport::Index(_) | BackupReport::ReplaceIndexes { .. } | BackupReport::End(_) => false,
-        }
-    }
-
-    pub(super) fn is_restore_by_operator(&self) -> bool {
-        matches!(self, Self::RestoreSite(SiteRestoreChange::BeginAs { .. }))
-    }
-}
-
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NewRepository {
     pub id: RepositoryId,

@@ -16,6 +16,7 @@ use crate::values::id::{ClusterId, JoinTokenId, Revision, Timestamp, VmId};
 use crate::values::message::Message;
 use crate::values::resources::{ResourceClass, Resources, Size};
 use crate::values::secret::Digest;
+use crate::values::version::Feature;
 
 /// Admits a cluster as a cell. A cluster that is a cell already gets the new name and secret.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -161,17 +162,14 @@ pub struct CellVmReport {
 }
 
 impl CellVmReport {
-    /// The first cluster version that stores `hypervisor`, `ports` and `metadata`, and that follows a change of `name`.
-    pub const DETAILS_SINCE: u32 = 6;
-
-    /// Whether the report has fields that need [`Self::DETAILS_SINCE`].
+    /// Whether the report has fields that need `Feature::CellVmDetails`.
     pub fn has_details(&self) -> bool {
         self.hypervisor.is_some() || !self.ports.is_empty() || !self.metadata.is_empty()
     }
 
     /// The report without the fields that a cluster of `version` cannot store.
     pub fn for_version(self, version: u32) -> Self {
-        match version >= Self::DETAILS_SINCE {
+        match version >= Feature::CellVmDetails.version() {
             true => self,
             false => Self { hypervisor: None, ports: Vec::new(), metadata: VmMetadata::default(), ..self },
         }

@@ -5,14 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
-use super::site::{SiteChange, SiteReport};
+use super::site::SiteChange;
 use crate::records::backup::Limits;
 use crate::records::cell::AsOf;
 use crate::records::rollout::{Follow, PresentState, Proof};
 use crate::records::site::Progress;
 use crate::values::id::{ClusterId, ImageId, NodeId, SnapshotId, Timestamp};
 use crate::values::secret::Secret;
-use crate::values::version::Feature;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum FleetChange {
@@ -58,51 +57,6 @@ pub enum FleetChange {
         limits: Limits,
         interval_s: u32,
     },
-}
-
-impl FleetChange {
-    pub(super) fn feature(&self) -> Option<Feature> {
-        match self {
-            Self::SetOpenRollouts(_) => Some(Feature::TrashHolds),
-            Self::SetLinkWithInterval { .. } => Some(Feature::LinkInterval),
-            Self::Site {
-                change: SiteChange::Report { report: SiteReport::Replacing { .. }, .. }, ..
-            } => Some(Feature::Successions),
-            Self::Rollout { change: RolloutChange::AcceptProblems { .. }, .. } => {
-                Some(Feature::AcceptedProblems)
-            }
-            Self::Rollout { change: RolloutChange::Prove { problems, .. }, .. } if !problems.is_empty() => {
-                Some(Feature::AcceptedProblems)
-            }
-            Self::Rollout {
-                change:
-                    RolloutChange::Cancel
-                    | RolloutChange::NoteProblems { .. }
-                    | RolloutChange::Prove { proof: Proof::Problem(_), .. },
-                ..
-            } => Some(Feature::RolloutResults),
-            _ => None,
-        }
-    }
-
-    pub(crate) fn needs_wanted_version(&self) -> bool {
-        match self {
-            Self::Observe { .. } => true,
-            Self::StartRollout(new) => {
-                new.id.is_some()
-                    || new.follow.is_some()
-                    || new.copy_of.is_some()
-                    || new.renamed_from.is_some()
-            }
-            Self::Rollout { change, .. } => {
-                matches!(
-                    change,
-                    RolloutChange::Prove { .. } | RolloutChange::Undo { accepts_data_loss: true, .. }
-                )
-            }
-            _ => false,
-        }
-    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -167,10 +121,4 @@ pub enum RolloutChange {
     AcceptProblems {
         skips_failed: bool,
     },
-}
-
-impl FleetChange {
-    pub(super) fn is_takeover(&self) -> bool {
-        matches!(self, Self::Site { change: SiteChange::TakeOver { .. }, .. })
-    }
 }

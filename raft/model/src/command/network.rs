@@ -130,11 +130,3 @@ pub struct PutEmptyNetwork {
     /// The revision of the existing record, or none for a new one.
     pub expected: Option<Revision>,
 }
-
-impl NewGuest {
-    pub(super) fn needs_version_7(&self) -> bool {
-        self.iso.is_some()
-            || self.seed.as_ref().is_some_and(|seed| seed.password_hash.is_some())
-            || self.restore.as_ref().is_some_and(|restore| restore.unattended.is_some())
-    }
-}

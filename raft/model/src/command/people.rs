@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use crate::command::Command;
-use crate::records::access::{AccessRole, Grant, Identity, SessionLimits, Sso, needs_people};
+use crate::records::access::{Grant, Identity, SessionLimits, Sso};
 use crate::values::secret::Digest;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -50,20 +50,5 @@ pub struct SignIn {
 impl From<PeopleChange> for Command {
     fn from(change: PeopleChange) -> Self {
         Self::ChangePeople(Box::new(change))
-    }
-}
-
-impl Command {
-    /// Whether an older command has a field or a value that came with people.
-    pub(super) fn has_people_fields(&self) -> bool {
-        match self {
-            Self::CreateAccessToken(token) => needs_people(&token.name, token.role, &token.cells),
-            Self::CreateCredential(credential) => credential.role == AccessRole::Support,
-            Self::CopyCommon(copy) => {
-                copy.access_tokens.iter().any(|it| it.needs_people() || it.creator.is_some())
-            }
-            Self::ReportCell(report) => report.summary.as_ref().is_some_and(|it| it.version.is_some()),
-            _ => false,
-        }
     }
 }

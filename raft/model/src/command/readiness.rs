@@ -2,7 +2,6 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::command::{Command, FleetChange, SiteChange, SiteReport};
 use crate::records::readiness::Readiness;
 use crate::values::id::{Epoch, VmId};
 
@@ -28,26 +27,4 @@ pub enum ReadinessResult {
         cause: String,
         wants_reboot: bool,
     },
-}
-
-impl Command {
-    pub(super) fn needs_readiness(&self) -> bool {
-        match self {
-            Self::CreateVm(vm) => vm.readiness.is_some(),
-            Self::CreateVms(vms) => vms.items.iter().any(|vm| vm.readiness.is_some()),
-            Self::AdoptOrphan(adopt) => adopt.vm.as_ref().is_some_and(|vm| vm.readiness.is_some()),
-            Self::SetVmPolicies(change) => change.readiness.is_some(),
-            Self::ChangeFleet(change) => match &**change {
-                FleetChange::Site { change: SiteChange::Report { report, .. }, .. } => match report {
-                    SiteReport::BeginUpdate { readiness, .. } => readiness.iter().any(Readiness::is_extended),
-                    SiteReport::Watch(vms) => {
-                        vms.iter().flat_map(|(_, it)| &it.readiness).any(Readiness::is_extended)
-                    }
-                    _ => false,
-                },
-                _ => false,
-            },
-            _ => false,
-        }
-    }
 }

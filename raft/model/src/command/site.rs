@@ -83,19 +83,3 @@ pub enum SiteReport {
         vm: VmId,
     },
 }
-
-impl SiteChange {
-    /// Whether the change depends on [`IDS_VERSION`](crate::records::site::IDS_VERSION).
-    pub fn needs_ids(&self) -> bool {
-        match self {
-            Self::Take { .. } => true,
-            Self::Request { ticket: Some(ticket), .. }
-            | Self::Hold { ticket, .. }
-            | Self::Withdraw(ticket) => ticket.id.is_some(),
-            Self::Report { report, .. } => {
-                matches!(report, SiteReport::Journal { .. } | SiteReport::Watch(_) | SiteReport::GiveBack)
-            }
-            _ => false,
-        }
-    }
-}

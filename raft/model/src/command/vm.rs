@@ -64,14 +64,6 @@ pub struct CreateVm {
     pub from_top: bool,
 }
 
-impl CreateVm {
-    pub(super) fn needs_version_8(&self) -> bool {
-        self.initramfs.is_some()
-            || self.has_no_seed
-            || self.guest.restore.as_ref().is_some_and(|restore| restore.needs_version_8())
-    }
-}
-
 /// Creates several VMs in one entry. `atomic`: all are created or none.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CreateVms {

@@ -2,6 +2,7 @@
 
 use crate::records::disk::{Disk, DiskOwner};
 use crate::state::replicated::State;
+use crate::values::version::Feature;
 
 /// Every disk has its owner, and from cluster version 6 on every root disk has a record that matches its VM.
 pub fn check(state: &State) -> Result<(), String> {
@@ -14,7 +15,7 @@ pub fn check(state: &State) -> Result<(), String> {
             return Err(format!("disk {}: its owner does not exist", disk.id));
         }
     }
-    for vm in state.vms.values().filter(|_| state.version() >= 6) {
+    for vm in state.vms.values().filter(|_| state.supports(Feature::LocalVolumes)) {
         if state.disks.get(&vm.id.into()) != Disk::root_of(vm).as_ref() {
             return Err(format!("VM {}: the record of its root disk differs", vm.name));
         }

@@ -22,10 +22,6 @@ pub use self::schedule::{Retention, Retry, Schedule, ScheduleSettings};
 use crate::values::id::{ClusterId, DiskId, RepositoryId, Timestamp, VmId};
 use crate::values::secret::Digest;
 
-/// The cluster version that introduced these records.
-pub const VERSION: u32 = 7;
-/// The cluster version that added the grace period, the series of disks, and the surveys of a store.
-pub const GRACE_VERSION: u32 = 8;
 pub const REPOSITORIES_MAX: usize = 16;
 pub const SCHEDULES_MAX: usize = 64;
 /// Most backups in all repositories together. Schedules and scans may exceed it.

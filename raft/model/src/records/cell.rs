@@ -106,7 +106,6 @@ pub struct CellProblems {
 }
 
 impl CellProblems {
-    pub const VERSION: u32 = 8;
     pub const HEADLINES_MAX: usize = 10;
     pub const NODES_DOWN_MAX: usize = 100;
 

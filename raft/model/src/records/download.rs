@@ -11,8 +11,6 @@ use crate::records::operation::OperationState;
 use crate::values::id::{ImageId, NodeId, OperationId, Revision, Timestamp, VmId};
 use crate::values::secret::{Digest, Secret};
 
-/// The cluster version from which the state holds downloads.
-pub const VERSION: u32 = 8;
 pub const RUNNING_MAX: usize = 64;
 /// This includes the running downloads.
 pub const KEPT_MAX: usize = 128;

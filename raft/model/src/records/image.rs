@@ -37,8 +37,6 @@ pub const OS_TYPE: &str = "os_type";
 /// and existing VMs may have it.
 pub const GUEST_AGENT: &str = "holm:guest_agent";
 
-/// The first cluster version in which `FillImage` completes a placeholder.
-pub const PLACEHOLDER_VERSION: u32 = 8;
 const UNKNOWN_FORMAT: &str = "unknown";
 
 /// An image whose file has not arrived. It reserves the id and the name, and no VM can use it.

@@ -92,10 +92,6 @@ pub struct FoundDisk {
 }
 
 impl NodeFiles {
-    pub(crate) fn needs_version_8(&self) -> bool {
-        self.orphans.iter().any(|orphan| matches!(&orphan.kind, OrphanKind::Vm(vm) if vm.boot.is_some()))
-    }
-
     pub fn orphan(&self, id: Uuid) -> Option<&Orphan> {
         self.orphans.iter().find(|orphan| orphan.id == id)
     }

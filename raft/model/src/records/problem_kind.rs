@@ -2,6 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::values::version::Feature;
+
 /// How much a problem matters. The worst comes first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
@@ -32,7 +34,7 @@ impl Severity {
 }
 
 macro_rules! kinds {
-    ($($kind:ident: $name:literal, $severity:ident, $check:literal, $version:literal;)*) => {
+    ($($kind:ident: $name:literal, $severity:ident, $check:literal, $feature:ident;)*) => {
         /// The kind of a problem, and of the alert that reports it.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
         pub enum AlertKind {
@@ -56,9 +58,9 @@ macro_rules! kinds {
                 match self { $(Self::$kind => $check,)* }
             }
 
-            /// The first cluster version that can store its alert.
-            pub fn version(self) -> u32 {
-                match self { $(Self::$kind => $version,)* }
+            /// The feature that a cluster needs to store its alert.
+            pub fn feature(self) -> Feature {
+                match self { $(Self::$kind => Feature::$feature,)* }
             }
         }
     };
@@ -66,42 +68,42 @@ macro_rules! kinds {
 
 // Snapshots store alerts in this order, so add kinds at the end.
 kinds! {
-    NoQuorum: "no-quorum", Critical, "quorum", 6;
-    NodeDown: "node-down", Critical, "nodes", 6;
-    NodeUnusable: "node-unusable", Critical, "conditions", 6;
-    CellDown: "cell-down", Critical, "cells", 6;
-    DiskFilling: "disk-filling", Warning, "disks", 6;
-    VmFailed: "vm-failed", Critical, "vms", 6;
-    VmFailedOver: "vm-failed-over", Warning, "failover", 6;
-    VmUnprotected: "vm-unprotected", Critical, "copies", 6;
-    BackupTooOld: "backup-too-old", Warning, "backups", 6;
-    DiskMissing: "disk-missing", Critical, "disks", 7;
-    SnapshotsFailing: "snapshots-failing", Critical, "snapshots", 7;
-    BackupFailed: "backup-failed", Critical, "backups", 7;
-    BackupCheckFailed: "backup-check-failed", Critical, "backups", 7;
-    DrillFailed: "drill-failed", Critical, "backups", 7;
-    OnBattery: "on-battery", Critical, "conditions", 7;
-    NodeDegraded: "node-degraded", Critical, "conditions", 8;
-    DiskFailing: "disk-failing", Critical, "conditions", 8;
-    DiskWorn: "disk-worn", Warning, "conditions", 8;
-    DiskUnrecorded: "disk-unrecorded", Critical, "disks", 8;
-    UpsUnreadable: "ups-unreadable", Unknown, "conditions", 8;
-    UpsBatteryWorn: "ups-battery-worn", Critical, "conditions", 8;
-    PowerAtRisk: "power-at-risk", Warning, "power", 8;
-    VmStuck: "vm-stuck", Critical, "vms", 8;
-    FailoverImpaired: "failover-impaired", Critical, "failover", 8;
-    CellUnhealthy: "cell-unhealthy", Critical, "cells", 8;
-    AlertsFailing: "alerts-failing", Critical, "alerts", 8;
-    TaskFailing: "task-failing", Critical, "conditions", 8;
-    RolloutFailed: "rollout-failed", Critical, "rollouts", 8;
-    CellAhead: "cell-ahead", Warning, "rollouts", 8;
-    UpgradeFailed: "upgrade-failed", Critical, "versions", 8;
-    CellWarning: "cell-warning", Warning, "cells", 9;
-    VmImpaired: "vm-impaired", Critical, "vms", 9;
-    VmNotReady: "vm-not-ready", Critical, "vms", 9;
-    RolloutDiskLost: "rollout-disk-lost", Warning, "rollouts", 9;
-    CertificateExpiring: "certificate-expiring", Warning, "web", 9;
-    CertificateExpired: "certificate-expired", Critical, "web", 9;
-    WebUnavailable: "web-unavailable", Warning, "web", 9;
-    CellIgnoresTokens: "cell-ignores-tokens", Warning, "cells", 10;
+    NoQuorum: "no-quorum", Critical, "quorum", Alerts;
+    NodeDown: "node-down", Critical, "nodes", Alerts;
+    NodeUnusable: "node-unusable", Critical, "conditions", Alerts;
+    CellDown: "cell-down", Critical, "cells", Alerts;
+    DiskFilling: "disk-filling", Warning, "disks", Alerts;
+    VmFailed: "vm-failed", Critical, "vms", Alerts;
+    VmFailedOver: "vm-failed-over", Warning, "failover", Alerts;
+    VmUnprotected: "vm-unprotected", Critical, "copies", Alerts;
+    BackupTooOld: "backup-too-old", Warning, "backups", Alerts;
+    DiskMissing: "disk-missing", Critical, "disks", Trash;
+    SnapshotsFailing: "snapshots-failing", Critical, "snapshots", Trash;
+    BackupFailed: "backup-failed", Critical, "backups", Repositories;
+    BackupCheckFailed: "backup-check-failed", Critical, "backups", Repositories;
+    DrillFailed: "drill-failed", Critical, "backups", Repositories;
+    OnBattery: "on-battery", Critical, "conditions", Shutdowns;
+    NodeDegraded: "node-degraded", Critical, "conditions", Problems;
+    DiskFailing: "disk-failing", Critical, "conditions", Problems;
+    DiskWorn: "disk-worn", Warning, "conditions", Problems;
+    DiskUnrecorded: "disk-unrecorded", Critical, "disks", Problems;
+    UpsUnreadable: "ups-unreadable", Unknown, "conditions", Problems;
+    UpsBatteryWorn: "ups-battery-worn", Critical, "conditions", Problems;
+    PowerAtRisk: "power-at-risk", Warning, "power", Problems;
+    VmStuck: "vm-stuck", Critical, "vms", Problems;
+    FailoverImpaired: "failover-impaired", Critical, "failover", Problems;
+    CellUnhealthy: "cell-unhealthy", Critical, "cells", Problems;
+    AlertsFailing: "alerts-failing", Critical, "alerts", Problems;
+    TaskFailing: "task-failing", Critical, "conditions", Problems;
+    RolloutFailed: "rollout-failed", Critical, "rollouts", Problems;
+    CellAhead: "cell-ahead", Warning, "rollouts", Problems;
+    UpgradeFailed: "upgrade-failed", Critical, "versions", Problems;
+    CellWarning: "cell-warning", Warning, "cells", CellWarnings;
+    VmImpaired: "vm-impaired", Critical, "vms", FitNodes;
+    VmNotReady: "vm-not-ready", Critical, "vms", Readiness;
+    RolloutDiskLost: "rollout-disk-lost", Warning, "rollouts", TrashHolds;
+    CertificateExpiring: "certificate-expiring", Warning, "web", WebName;
+    CertificateExpired: "certificate-expired", Critical, "web", WebName;
+    WebUnavailable: "web-unavailable", Warning, "web", WebName;
+    CellIgnoresTokens: "cell-ignores-tokens", Warning, "cells", IgnoredTokens;
 }

@@ -12,8 +12,6 @@ use crate::records::site::{Progress, Stage, Ticket};
 use crate::values::id::{ClusterId, Revision, Timestamp};
 use crate::values::secret::Secret;
 
-/// The cluster version that introduced the ids of rollouts, evidence, and the present state of cells.
-pub const WANTED_VERSION: u32 = 8;
 /// These stand in place of the name of a site file, which cannot have them. They differ, because a later rollout replaces a missed
 /// one of the same name.
 pub const RELEASES: &str = "(release)";
@@ -47,7 +45,7 @@ pub struct Rollout {
     pub actor: String,
     pub started_at: Timestamp,
     pub revision: Revision,
-    /// None if it began before [`WANTED_VERSION`].
+    /// None if it began before `Feature::WantedStates`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub identity: Option<Identity>,
     #[serde(default, skip_serializing_if = "Option::is_none")]

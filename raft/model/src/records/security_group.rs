@@ -67,9 +67,6 @@ pub struct Rule {
     pub spelling: Option<Box<Spelling>>,
 }
 
-/// The first cluster version whose rules can have a [`Spelling`].
-pub const SPELLING_SINCE: u32 = 7;
-
 /// The texts that an OpenStack client has sent for a rule. Terraform replaces a rule that it reads back in other words.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Spelling {

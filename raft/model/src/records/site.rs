@@ -15,10 +15,6 @@ use crate::records::vm::Predecessor;
 use crate::values::id::{ClusterId, ImageId, NodeId, Revision, Timestamp, VmId};
 use crate::values::secret::Secret;
 
-/// The cluster version that introduced site files, rollouts and the eviction of images.
-pub const VERSION: u32 = 7;
-/// The cluster version that introduced the ids of rollouts, their journals and their watched VMs.
-pub const IDS_VERSION: u32 = 8;
 /// Most site files of a project. Before cluster version 8, this is also the limit of the cluster.
 pub const PROJECT_SITES_MAX: usize = 100;
 /// Most site files of a cluster.

@@ -6,8 +6,6 @@ use serde::{Deserialize, Serialize};
 
 use crate::values::secret::Secret;
 
-/// The first cluster version that stores a [`TopLink`].
-pub const VERSION: u32 = 8;
 pub const STANDBY_MAX: usize = 8;
 /// Most former DNS names, and most former secrets, that a cell keeps.
 pub const FORMER_MAX: usize = 4;

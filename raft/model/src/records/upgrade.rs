@@ -21,8 +21,6 @@ use crate::records::vm::{ObservedState, Vm};
 use crate::values::id::{ImageId, NodeId, Revision, Timestamp, VmId};
 use crate::values::message::Message;
 
-/// The first cluster version with upgrades from archives, and with the profiles of nodes.
-pub const VERSION: u32 = 8;
 /// The capability with the release that the node runs.
 pub const RELEASE: &str = "release";
 /// The capability that explains why the node cannot install releases. It is absent if the node can.

@@ -11,8 +11,6 @@ use crate::values::id::{ClusterId, Epoch, NodeId, OperationId, Revision, Timesta
 use crate::values::message::Message;
 use crate::values::reply::Reason;
 
-/// The first cluster version that records workflows.
-pub const VERSION: u32 = 8;
 /// Number of finished workflows that the state keeps.
 pub const FINISHED_MAX: usize = 500;
 

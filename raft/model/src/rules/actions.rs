@@ -17,6 +17,7 @@ use crate::state::replicated::State;
 use crate::values::codes;
 use crate::values::message::Message;
 use crate::values::reply::Reason;
+use crate::values::version::Feature;
 
 /// A fact about a VM that its basic phase leaves open.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -87,16 +88,21 @@ impl Condition {
         match self {
             Self::On => !is_off || vm.task_state == Some(TaskState::PoweringOff),
             Self::Off => is_off,
-            Self::OffOrStranded => is_off || state.version() >= 8 && stranded(state, vm).is_some(),
+            Self::OffOrStranded => {
+                is_off || state.supports(Feature::LostDisks) && stranded(state, vm).is_some()
+            }
             Self::OffOrLost => is_off || needs_node(state, vm),
             Self::Booted => matches!(vm.status, VmStatus::Active | VmStatus::Paused),
             Self::CanRetry => is_off || !vm.excluded.is_empty(),
             Self::AwaitsRetry => vm.recovery.retry_at.is_some(),
             Self::InError => vm.status == VmStatus::Error,
             Self::StartsAfterJob => state.operation_on(vm).is_some_and(|operation| operation.starts_vm),
-            Self::StartsAfterMigration => state.version() >= 7 && Self::StartsAfterJob.holds(state, vm),
+            Self::StartsAfterMigration => {
+                state.supports(Feature::CancelledStarts) && Self::StartsAfterJob.holds(state, vm)
+            }
             Self::StartsAfterDrain => {
-                state.version() >= 7 && vm.recovery.stopped_for.is_some() || state.is_off_for_shutdown(vm)
+                state.supports(Feature::CancelledStarts) && vm.recovery.stopped_for.is_some()
+                    || state.is_off_for_shutdown(vm)
             }
         }
     }

@@ -14,6 +14,7 @@ use crate::state::replicated::State;
 use crate::values::codes;
 use crate::values::id::{DiskId, NodeId, VmId, VolumeId};
 use crate::values::message::Message;
+use crate::values::version::Feature;
 
 /// One difference between the records and the files of a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -114,9 +115,11 @@ pub fn missing(state: &State, vm: &Vm, disk: &Disk) -> Message {
 /// Describes the missing root disk of `vm`, with the ways out.
 pub fn root_missing(state: &State, vm: &Vm) -> Message {
     let node = vm.claim.as_ref().map_or("", |claim| node_name(state, claim.node));
-    let next = where_found(state, vm.id.into(), |_| true).unwrap_or_else(|| match state.version() >= 8 {
-        true => codes::advice_root_from_backup(&name(vm), &advice(state, vm)),
-        false => codes::advice_root_missing(&name(vm)),
+    let next = where_found(state, vm.id.into(), |_| true).unwrap_or_else(|| {
+        match state.supports(Feature::LostDisks) {
+            true => codes::advice_root_from_backup(&name(vm), &advice(state, vm)),
+            false => codes::advice_root_missing(&name(vm)),
+        }
     });
     codes::root_disk_missing(&name(vm), &node, &next)
 }
@@ -130,7 +133,7 @@ fn volume_missing(state: &State, volume: &Volume, disk: &Disk) -> Message {
         };
     };
     // The file of an attached volume can be taken back only on the node of its VM.
-    let detach = || match state.version() >= 8 {
+    let detach = || match state.supports(Feature::LostDisks) {
         true => codes::advice_volume_from_backup(&name(user), &volume.name, &advice(state, user)),
         false => codes::advice_volume_missing(&name(user), &volume.name),
     };

@@ -6,6 +6,7 @@ use crate::records::image::{BOOT_HELPER, GUEST_AGENT, ImageKind, OS_TYPE};
 use crate::records::vm::{DEFAULT_STOP_TIMEOUT_S, GUEST_AGENT_TAG, Vm, WINDOWS_STOP_TIMEOUT_S};
 use crate::state::replicated::State;
 use crate::values::id::ImageId;
+use crate::values::version::Feature;
 
 pub fn is_windows(state: &State, vm: &Vm) -> bool {
     let os_type = state.images.get(&vm.spec.image).and_then(|image| image.properties.get(OS_TYPE));
@@ -16,7 +17,7 @@ pub fn is_windows(state: &State, vm: &Vm) -> bool {
 
 /// The time that the guest gets to shut down, unless a request names another one.
 pub fn stop_timeout_s(state: &State, vm: &Vm) -> u32 {
-    if state.version() >= 7 && is_windows(state, vm) {
+    if state.supports(Feature::GuestAgent) && is_windows(state, vm) {
         WINDOWS_STOP_TIMEOUT_S
     } else {
         DEFAULT_STOP_TIMEOUT_S
@@ -40,14 +41,14 @@ pub fn initramfs(state: &State, vm: &Vm) -> Option<ImageId> {
 /// Whether the disk that the VM boots now needs the boot helper.
 pub fn needs_boot_helper(state: &State, vm: &Vm) -> bool {
     let rescue = vm.rescue.and_then(|rescue| state.images.get(&rescue.image));
-    state.version() >= 7
+    state.supports(Feature::BootHelper)
         && vm.spec.kernel.is_none()
         && is_set(rescue.map_or(&vm.spec.image_properties, |image| &image.properties), BOOT_HELPER)
 }
 
 /// A node of an earlier release could not receive a guest with the agent's device.
 pub fn has_guest_agent(state: &State, vm: &Vm) -> bool {
-    state.version() >= 7
+    state.supports(Feature::GuestAgent)
         && (vm.metadata.tags.contains(GUEST_AGENT_TAG)
             || is_set(&vm.spec.image_properties, GUEST_AGENT)
             || vm.spec.readiness.as_ref().is_some_and(|check| check.agent))

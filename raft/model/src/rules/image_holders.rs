@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 
 use crate::records::image::{Image, ImageKind};
-use crate::records::site::VERSION;
 use crate::records::vm::{Availability, DiskLoss};
 use crate::state::replicated::State;
 use crate::values::id::{ImageId, NodeId};
 use crate::values::secret::Digest;
+use crate::values::version::Feature;
 
 const COPIES: usize = 3;
 
@@ -25,7 +25,7 @@ pub fn keepers(state: &State, image: &Image) -> Vec<NodeId> {
 /// The images that `node` must hold.
 pub fn needed_on(state: &State, node: NodeId) -> BTreeSet<ImageId> {
     // Earlier releases expect every node to hold every image.
-    if state.version() < VERSION || state.nodes.values().all(|node| node.witness) {
+    if !state.supports(Feature::SiteFiles) || state.nodes.values().all(|node| node.witness) {
         return state.images.keys().copied().collect();
     }
     if state.nodes.get(&node).is_none_or(|node| node.witness) {

@@ -1,6 +1,6 @@
 //! Decides whether a VM awaits its restore, and which backup has its data.
 
-use crate::records::backup::{Backup, GRACE_VERSION, SiteEnd};
+use crate::records::backup::{Backup, SiteEnd};
 use crate::records::operation::OperationState;
 use crate::records::vm::{Vm, VmStatus, WantPower};
 use crate::rules::backups::{is_backup_of, newest, newest_of_each};
@@ -19,7 +19,7 @@ pub fn awaits_restore(state: &State, vm: &Vm) -> bool {
 
 /// Whether a restore must first place the VM.
 pub fn needs_node(state: &State, vm: &Vm) -> bool {
-    state.version() >= GRACE_VERSION
+    state.supports(Feature::BackupSeries)
         && vm.claim.is_none()
         && !vm.keeps_disks()
         && (!vm.waits() || awaits_restore(state, vm) && state.awaited_restore(vm).is_none())

@@ -7,6 +7,7 @@ use crate::rules::power::{CycleCommand, Status, ups_of};
 use crate::state::State;
 use crate::values::codes;
 use crate::values::message::Message;
+use crate::values::version::Feature;
 
 /// Each risk with its remedy. A cluster without a UPS has none.
 pub fn risks(state: &State) -> Vec<Message> {
@@ -37,7 +38,7 @@ pub fn risks(state: &State) -> Vec<Message> {
             });
         }
     }
-    if !all_ups.is_empty() && state.version() < 7 {
+    if !all_ups.is_empty() && !state.supports(Feature::Shutdowns) {
         risks.push(codes::power_needs_upgrade());
     }
     risks

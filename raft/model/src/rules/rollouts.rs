@@ -2,11 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use crate::records::rollout::{Proof, Rollout, RolloutState, Target, WANTED_VERSION};
+use crate::records::rollout::{Proof, Rollout, RolloutState, Target};
 use crate::records::site::{Site, Stage};
 use crate::rules::wanted::assignment;
 use crate::state::replicated::State;
 use crate::values::id::{ClusterId, Timestamp};
+use crate::values::version::Feature;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Move {
@@ -58,7 +59,7 @@ pub fn next_move(state: &State, rollout: &Rollout, now: Timestamp) -> Option<Mov
 
 /// Such a cell sends no more reports for this rollout.
 fn has_later_order(state: &State, rollout: &Rollout, cell: ClusterId) -> bool {
-    state.version() >= WANTED_VERSION
+    state.supports(Feature::WantedStates)
         && !rollout.is_undo
         && assignment(state, cell, rollout.file()).is_some_and(|(it, _)| it.number > rollout.number)
 }
@@ -93,7 +94,7 @@ pub fn overlapping<'a>(state: &'a State, rollout: &'a Rollout) -> impl Iterator<
     state.fleet.rollouts.values().filter(move |other| {
         other.number != rollout.number
             && other.has_file_of(rollout)
-            && (state.version() < WANTED_VERSION
+            && (!state.supports(Feature::WantedStates)
                 || other.targets.keys().any(|cell| rollout.targets.contains_key(cell)))
     })
 }

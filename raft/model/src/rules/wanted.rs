@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 pub use self::following::to_follow;
 pub(crate) use self::retention::to_retire;
 use crate::records::cell::{AsOf, Cell};
-use crate::records::rollout::{FileName, PresentFile, Rollout, RolloutState, Target, WANTED_VERSION};
+use crate::records::rollout::{FileName, PresentFile, Rollout, RolloutState, Target};
 use crate::records::site::Stage;
 use crate::rules::rollouts::is_watched;
 use crate::state::replicated::State;
@@ -87,7 +87,7 @@ pub fn due(state: &State, cell: ClusterId) -> Vec<Part<'_>> {
         let undo =
             history(state, cell, file).find(|(it, target)| it.is_undo && !it.is_held() && target.is_open());
         let next =
-            undo.filter(|_| state.version() >= WANTED_VERSION).or_else(|| assignment(state, cell, file));
+            undo.filter(|_| state.supports(Feature::WantedStates)).or_else(|| assignment(state, cell, file));
         parts.extend(next.filter(|(it, target)| is_watched(it, target)));
     }
     let working =
@@ -263,7 +263,7 @@ pub fn site_state(state: &State, cell: ClusterId, file: FileName<'_>) -> Option<
 /// Each failed rollout, with its first failed cell that has no later order.
 pub fn failed_rollouts(state: &State) -> impl Iterator<Item = Part<'_>> {
     let is_failed =
-        move |it: &&Rollout| it.state == RolloutState::Failed && state.version() >= WANTED_VERSION;
+        move |it: &&Rollout| it.state == RolloutState::Failed && state.supports(Feature::WantedStates);
     state.fleet.rollouts.values().filter(is_failed).filter_map(move |rollout| {
         let failed = rollout.targets.iter().filter(|(cell, target)| {
             target.progress.stage == Stage::Failed

@@ -2,14 +2,12 @@
 
 use crate::state::replicated::State;
 use crate::values::id::Timestamp;
-
-/// The first cluster version in which tokens keep their date when the clock is set.
-const KEEPS_TOKEN_DATES: u32 = 6;
+use crate::values::version::Feature;
 
 impl State {
     /// Whether the cluster's version keeps the dates of tokens.
     pub fn keeps_token_dates(&self) -> bool {
-        self.version() >= KEEPS_TOKEN_DATES
+        self.supports(Feature::AgreedClock)
     }
 
     /// A time that the cluster's clock has reached: that of the latest event. None in earlier versions, which stamp the event of a

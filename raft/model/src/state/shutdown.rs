@@ -5,6 +5,7 @@ use crate::records::shutdown::{Shutdown, ShutdownPhase};
 use crate::records::vm::{TaskState, Vm, VmStatus, WantPower};
 use crate::state::replicated::State;
 use crate::values::message::Message;
+use crate::values::version::Feature;
 
 /// A VM that fails within this time after the end of a shutdown has not returned from it.
 const RETURN_MS: u64 = 600_000;
@@ -27,7 +28,7 @@ impl State {
     /// Whether a shutdown has stopped the VM, and a user can still cancel its start.
     pub fn is_off_for_shutdown(&self, vm: &Vm) -> bool {
         let is_listed = self.shutdown.as_ref().is_some_and(|it| it.stopped.contains_key(&vm.id));
-        is_listed && vm.power.want == WantPower::Off && self.version() >= 8
+        is_listed && vm.power.want == WantPower::Off && self.supports(Feature::ShutdownPerHost)
     }
 }
 

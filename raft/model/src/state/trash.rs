@@ -7,9 +7,7 @@ use crate::records::trash::{Cause, Stage, TrashItem};
 use crate::records::vm::Vm;
 use crate::state::replicated::State;
 use crate::values::id::{DiskId, Epoch, NodeId, Revision, SnapshotId, TrashId, VmId};
-
-/// The first cluster version that records root disks and has a trash.
-pub const TRASH_VERSION: u32 = 7;
+use crate::values::version::Feature;
 
 /// The permission to remove or replace guest data. It can only be derived from the cluster state, and a node needs one for
 /// every such file.
@@ -70,7 +68,7 @@ impl Snapshot {
 
 impl State {
     pub fn has_trash(&self) -> bool {
-        self.version() >= TRASH_VERSION
+        self.supports(Feature::Trash)
     }
 
     pub fn trash_on(&self, node: NodeId) -> impl Iterator<Item = &TrashItem> {

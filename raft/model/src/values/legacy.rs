@@ -15,9 +15,7 @@ mod scheduling;
 mod vms;
 
 use crate::values::message::{Message, Templates};
-
-/// The first rules that store codes.
-pub const FIRST_CODED_RULES: u32 = 7;
+use crate::values::version::Feature;
 
 pub const TEMPLATES: Templates = Templates {
     tables: &[
@@ -37,7 +35,11 @@ pub const TEMPLATES: Templates = Templates {
 
 /// `message` as an entry of these `rules` stores it.
 pub fn stored(message: Message, rules: u32) -> Message {
-    if rules < FIRST_CODED_RULES && message.is_coded() { TEMPLATES.render(&message).into() } else { message }
+    if !Feature::CodedMessages.is_in_rules(rules) && message.is_coded() {
+        TEMPLATES.render(&message).into()
+    } else {
+        message
+    }
 }
 
 /// Before cluster version 6, a node reports that an orphan runs only by this frozen suffix of its description.

@@ -2,12 +2,11 @@
 
 use holm_model::cell::AsOf;
 use holm_model::command::*;
-use holm_model::rollout::{
-    Follow, PresentFile, PresentState, Proof, REBOOTS, RELEASES, RolloutState, WANTED_VERSION,
-};
+use holm_model::rollout::{Follow, PresentFile, PresentState, Proof, REBOOTS, RELEASES, RolloutState};
 use holm_model::scheduling::{Operator, Requirement};
 use holm_model::secret::Secret;
 use holm_model::site::{Stage, Ticket};
+use holm_model::version::Feature;
 use holm_model::wanted::CellSiteState::{self, Ahead, Behind, Current, Unknown};
 use holm_model::*;
 use uuid::Uuid;
@@ -19,7 +18,7 @@ const UNDO: RolloutChange = RolloutChange::Undo { is_urgent: false, accepts_data
 
 fn top() -> State {
     let mut state = crate::fleet::top();
-    state.cluster.as_mut().unwrap().version = WANTED_VERSION;
+    state.cluster.as_mut().unwrap().version = Feature::WantedStates.version();
     state
 }
 

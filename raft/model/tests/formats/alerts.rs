@@ -106,7 +106,7 @@ fn problems_of_version_8_are_read_and_written_unchanged() {
     let (leadership, resolve) = (Revision(40), Vec::new());
     let raise = AlertKind::ALL
         .iter()
-        .filter(|kind| kind.version() == 8 && **kind <= AlertKind::TaskFailing)
+        .filter(|kind| kind.feature().version() == 8 && **kind <= AlertKind::TaskFailing)
         .map(|kind| ((*kind, Subject::Cluster), "cause".into()))
         .collect();
     let problems = Some(cell::CellProblems {

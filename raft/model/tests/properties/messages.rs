@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use holm_model::legacy::FIRST_CODED_RULES;
 use holm_model::version::{RULES, version_of};
 use holm_model::*;
 use proptest::prelude::*;
@@ -51,7 +50,7 @@ proptest! {
 
     #[test]
     fn earlier_rules_store_no_code(steps in proptest::collection::vec(step(), 100..200)) {
-        let (_, output) = run(&steps, FIRST_CODED_RULES - 1);
+        let (_, output) = run(&steps, 6);
         let coded = output.split_once("Coded(").map(|(_, rest)| rest.chars().take(100).collect::<String>());
         prop_assert_eq!(coded, None);
     }

@@ -5,10 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::{Ipv4Addr, Ipv6Addr};
 
 use holm_model::accepted_risk::{DataAtRisk, LossKind, Weakness};
-use holm_model::backup::{Backup, DAY_MS, GRACE_VERSION, Location, Repository};
+use holm_model::backup::{Backup, DAY_MS, Location, Repository};
 use holm_model::backups::{is_backup_of, is_misdated, lineage};
 use holm_model::disk_series::{in_backup, of_disk, of_image};
 use holm_model::names::qualified_name;
+use holm_model::version::Feature;
 use holm_model::vm::Vm;
 use holm_model::{State, Timestamp, VmId};
 
@@ -117,7 +118,7 @@ impl<'a> Catalog<'a> {
         let (state, name, content) = (self.state, &repository.name, &backup.content);
         if !repository.is_sheet_confirmed {
             let first =
-                if state.version() < GRACE_VERSION { "`holm cluster upgrade`, and then " } else { "" };
+                if !state.supports(Feature::BackupSeries) { "`holm cluster upgrade`, and then " } else { "" };
             let confirm = format!("`holm backup repository set {name} --test-passphrase`");
             let reason = format!(
                 "a restore would need the recovery sheet, which is not confirmed. Run {first}{confirm}"
@@ -150,7 +151,7 @@ impl<'a> Catalog<'a> {
 
     fn downloaded(&self, vm: &Vm, saved: &[&Backup]) -> Option<Prospect> {
         let state = self.state;
-        let at = if state.version() < GRACE_VERSION {
+        let at = if !state.supports(Feature::BackupSeries) {
             // Such a cluster has one time for both kinds of backup.
             state
                 .backups

@@ -1,5 +1,6 @@
 //! Chooses a backup by the id of its VM and by its cluster. Names decide nothing, because clusters and VMs reuse them.
 
+use holm_api::Feature;
 use holm_api::restore::shell_word;
 use holm_api::{Cluster, Vm, VmBackup};
 use uuid::Uuid;
@@ -26,7 +27,7 @@ impl Destination {
     pub async fn read(cx: &Context) -> Result<Self, Error> {
         let Cluster { id, name, version, upgrade, .. } = cx.client.get("/v1/cluster").await?;
         let possible = upgrade.filter(|it| it.waits_for.is_empty()).map_or(version, |it| it.version);
-        let tracks_restores = possible >= holm_api::restore::CLUSTER_VERSION;
+        let tracks_restores = possible >= Feature::Restores.version();
         Ok(Self { id, name, project: cx.project.clone(), tracks_restores })
     }
 

@@ -7,13 +7,11 @@ use holm_api::site::{ApplyOptions, label};
 use holm_model::State;
 use holm_model::access::AccessRole;
 use holm_model::site::Owned;
+use holm_model::version::Feature;
 use holm_site_file::{Config, ConfigKind, Declared, Live, Plan, Record, Site};
 
 use super::spelling::canonical;
 use crate::ops::{Caller, Failure, Result};
-
-/// From this cluster version, every possible leader can read these sections.
-pub const VERSION: u32 = 8;
 
 /// Checks the role and the cluster version for the records that the file has or owns. The caller may read the `visible` ones.
 pub fn check_access(
@@ -35,9 +33,10 @@ pub fn check_access(
         {
             return Err(refusal);
         }
-        if state.version() < VERSION {
+        if !state.supports(Feature::SiteAccess) {
             let detail = format!(
-                "{subject} needs cluster version {VERSION}, but the cluster has version {}",
+                "{subject} needs cluster version {}, but the cluster has version {}",
+                Feature::SiteAccess.version(),
                 state.version()
             );
             return Err(Failure::new(Code::WrongState, detail)

@@ -8,11 +8,12 @@ use crate::records::vm::{Vm, VmStatus};
 use crate::rules::backups::{is_backup_of, lineage};
 use crate::rules::names::qualified_name;
 use crate::values::id::VmId;
+use crate::values::version::Feature;
 
 impl Cx<'_> {
     /// Follows a change of the VM `id`, which is already stored.
     pub(in crate::apply) fn follow_in_backups(&mut self, id: VmId, before: Option<&Vm>) {
-        if !self.knows(9) {
+        if !self.supports(Feature::BackupSeries) {
             return;
         }
         let vm = &self.state.vms[&id];
@@ -30,7 +31,7 @@ impl Cx<'_> {
     /// Adds the VM to each schedule that names it, or names a VM that it was restored from.
     pub(super) fn follow_in_schedules(&mut self, id: VmId) {
         let state = &*self.state;
-        let Some(vm) = state.vms.get(&id).filter(|_| self.knows(9)) else { return };
+        let Some(vm) = state.vms.get(&id).filter(|_| self.supports(Feature::BackupSeries)) else { return };
         let follow = |schedule: &Schedule| {
             let name = qualified_name(&vm.project, &vm.name);
             let mut former: Vec<VmId> =
@@ -59,7 +60,7 @@ impl Cx<'_> {
     pub(super) fn recount_backups(&mut self, changed: impl IntoIterator<Item = VmId>) {
         let mut intact: BTreeMap<VmId, Vec<&Backup>> = BTreeMap::new();
         let changed: BTreeSet<VmId> = changed.into_iter().collect();
-        if !self.knows(9) || changed.is_empty() {
+        if !self.supports(Feature::BackupSeries) || changed.is_empty() {
             return;
         }
         let state = &*self.state;

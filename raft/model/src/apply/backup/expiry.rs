@@ -10,16 +10,19 @@ use crate::rules::retention::expired;
 use crate::state::replicated::State;
 use crate::values::id::VmId;
 use crate::values::secret::Digest;
+use crate::values::version::Feature;
 
 impl Cx<'_> {
     pub(super) fn expire_backups(&mut self, schedule: &Schedule) {
         let vault = &self.state.vault;
         let problems = &vault.repositories[&schedule.repository].problems;
         let has_damage = vault.in_repository(schedule.repository).any(|it| it.damage.is_some());
-        if self.knows(9) && (problems.check.is_some() || problems.is_ahead || has_damage) {
+        if self.supports(Feature::BackupSeries)
+            && (problems.check.is_some() || problems.is_ahead || has_damage)
+        {
             return;
         }
-        for id in doomed(self.state, schedule, self.knows(9)) {
+        for id in doomed(self.state, schedule, self.supports(Feature::BackupSeries)) {
             self.remove_backup(schedule.repository, id, RemovalCause::Expired);
         }
         self.release_due_backups(schedule.repository, false);

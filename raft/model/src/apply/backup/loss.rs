@@ -12,13 +12,18 @@ use crate::rules::lost_disks::{is_empty, needs_node};
 use crate::rules::required_node::{RequiredNode, required_node};
 use crate::values::id::{Revision, VmId, VolumeId};
 use crate::values::reply::{Kind, Outcome, Reason};
+use crate::values::version::Feature;
 use crate::values::{codes, limits};
 
 impl Cx<'_> {
     /// Records that an operator takes `vm` from the node that has its disks. Call it before the claim ends.
     pub(in crate::apply) fn record_loss(&mut self, vm: &Vm) {
         let is_temporary = vm.clone_of.is_some() || self.state.vault.drill_vms.contains_key(&vm.id);
-        if !self.knows(9) || vm.keeps_disks() || vm.status == VmStatus::Deleting || is_temporary {
+        if !self.supports(Feature::LostDisks)
+            || vm.keeps_disks()
+            || vm.status == VmStatus::Deleting
+            || is_temporary
+        {
             return;
         }
         let had_root =
@@ -98,7 +103,7 @@ impl Cx<'_> {
     /// Begins a restore. A VM without a node is first queued for one.
     pub(in crate::apply) fn begin_restore_in_place(&mut self, c: &BeginRestore) -> Result<Outcome, Reason> {
         let before = self.vm(c.vm)?;
-        if !self.knows(9) || !needs_node(self.state, &before) {
+        if !self.supports(Feature::LostDisks) || !needs_node(self.state, &before) {
             return self.begin_restore(c);
         }
         check_expected(c.expected, before.revision)?;

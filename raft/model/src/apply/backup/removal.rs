@@ -54,7 +54,7 @@ impl Cx<'_> {
     /// Begins the grace period of a backup. Earlier rules have none.
     pub(super) fn remove_backup(&mut self, repository: RepositoryId, id: Digest, cause: RemovalCause) {
         let Some(backup) = self.state.vault.catalog.remove(&(repository, id)) else { return };
-        if self.knows(9) {
+        if self.supports(Feature::BackupSeries) {
             let removed =
                 Removed { backup: (*backup).clone(), cause, since: self.at, removed_in: self.revision };
             self.state.vault.removed.insert((repository, id), removed);

@@ -9,6 +9,7 @@ use crate::records::backup::{
 use crate::records::operation::OperationResult;
 use crate::values::id::{RepositoryId, Revision};
 use crate::values::reply::{Kind, Outcome, Reason};
+use crate::values::version::Feature;
 use crate::values::{codes, limits};
 
 pub const MINUTES_OF_DAY: u16 = 24 * 60;
@@ -56,7 +57,7 @@ impl Cx<'_> {
             chosen_grace_s: None,
             off_site,
             // An existing repository was opened with its passphrase.
-            is_sheet_confirmed: self.knows(9) && writer.is_none(),
+            is_sheet_confirmed: self.supports(Feature::BackupSeries) && writer.is_none(),
             open_turns: Default::default(),
             unlisted: Default::default(),
             unchecked: Default::default(),

@@ -18,6 +18,7 @@ use crate::values::codes;
 use crate::values::id::{OperationId, RepositoryId, VmId};
 use crate::values::message::Message;
 use crate::values::reply::{Kind, Outcome, Reason};
+use crate::values::version::Feature;
 
 impl Cx<'_> {
     pub(super) fn begin_requested_run(
@@ -139,7 +140,7 @@ impl Cx<'_> {
     pub(super) fn begin_backup_run(&mut self, run: Run, project: Option<String>) -> OperationId {
         // One entry can begin a prune, a check, and a drill or a backup.
         let salt = match run.task {
-            Task::Prune if self.knows(9) => 2,
+            Task::Prune if self.supports(Feature::BackupSeries) => 2,
             Task::Prune | Task::Check { .. } => 1,
             _ => 0,
         };

@@ -17,7 +17,7 @@ use crate::values::version::Feature;
 impl Cx<'_> {
     /// Records that the contents of a disk no longer descend from those in its backups.
     pub(in crate::apply) fn begin_series(&mut self, disk: DiskId, is_restored: bool) {
-        if self.knows(9) {
+        if self.supports(Feature::BackupSeries) {
             // A log that was put back from a copy uses its revisions again.
             let seed = Uuid::from_u128(disk.0.as_u128() ^ u128::from(self.at.0));
             let id = DiskId(Operation::id_for(seed, self.revision).0);
@@ -70,7 +70,7 @@ impl Cx<'_> {
     /// Gives each restored disk the series of its source, if that is the whole and newest backup of it. Any other disk begins
     /// a new series, so that it does not displace a backup with data that it lacks. This also ends the wait of a lost VM.
     pub(in crate::apply) fn continue_series(&mut self, vm: &Vm, Restore { request, losses, .. }: &Restore) {
-        if !self.knows(9) {
+        if !self.supports(Feature::BackupSeries) {
             return;
         }
         let state = &*self.state;

@@ -12,6 +12,7 @@ use crate::values::id::{NodeId, OperationId, VmId};
 use crate::values::limits::clip;
 use crate::values::reply::{Kind, Outcome, Reason};
 use crate::values::secret::Digest;
+use crate::values::version::Feature;
 
 /// A repository remembers this many open turns, and this many unchecked files.
 const REMEMBERED_MAX: usize = 1_000;
@@ -29,7 +30,8 @@ impl Cx<'_> {
         if !is_next(true) && !is_next(false) {
             return Err(Reason::StaleReport);
         }
-        let opened_at = Some(self.at).filter(|_| self.knows(9) && matches!(run.task, Task::Save(_)));
+        let opened_at = Some(self.at)
+            .filter(|_| self.supports(Feature::BackupSeries) && matches!(run.task, Task::Save(_)));
         let repository = self.repository_mut(run.repository);
         repository.last_sequence = repository.last_sequence.saturating_add(1);
         repository.open_turns.extend(opened_at.map(|at| (repository.last_sequence, at)));
@@ -76,7 +78,9 @@ impl Cx<'_> {
     }
 
     fn mark_unchecked(&mut self, run: &Run, file: Digest) {
-        if self.knows(9) && self.repository_mut(run.repository).unchecked.len() < REMEMBERED_MAX {
+        if self.supports(Feature::BackupSeries)
+            && self.repository_mut(run.repository).unchecked.len() < REMEMBERED_MAX
+        {
             self.repository_mut(run.repository).unchecked.insert(file);
         }
     }

@@ -100,7 +100,7 @@ impl Cx<'_> {
             }
             (RolloutChange::Undo { .. }, RolloutState::Done, _)
                 if rollout.is_undo
-                    && self.knows(9)
+                    && self.supports(Feature::WantedStates)
                     && rollout.targets.values().all(|it| it.progress.stage.has_ended()) =>
             {
                 return refusal("already undone");
@@ -200,7 +200,7 @@ impl Cx<'_> {
     }
 
     fn resume_rollout(&mut self, rollout: &mut Rollout, skips_failed: bool) {
-        let is_partial = self.knows(9);
+        let is_partial = self.supports(Feature::WantedStates);
         self.change_targets(rollout, |target, now| match target.progress.stage {
             Stage::Failed if skips_failed => {
                 (target.progress.stage, target.is_partial) = (Stage::Skipped, is_partial)

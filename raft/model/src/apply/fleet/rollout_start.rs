@@ -11,6 +11,7 @@ use crate::records::rollout::{
 use crate::rules::rollouts::{assignments, overlapping};
 use crate::rules::wanted::{next_number, to_follow, to_retire};
 use crate::values::reply::{Outcome, Reason};
+use crate::values::version::Feature;
 use crate::values::{codes, limits};
 
 /// Most removed rollouts whose ids a top remembers.
@@ -18,7 +19,7 @@ const RETIRED_MAX: usize = 10_000;
 
 impl Cx<'_> {
     pub(super) fn start_rollout(&mut self, new: &NewRollout) -> Result<Outcome, Reason> {
-        if !(self.knows(9) && is_for_hosts(&new.site) && new.id.is_some()) {
+        if !(self.supports(Feature::WantedStates) && is_for_hosts(&new.site) && new.id.is_some()) {
             limits::name("name", &new.site)?;
         }
         new.renamed_from.iter().try_for_each(|name| limits::name("renamed_from", name))?;
@@ -58,7 +59,7 @@ impl Cx<'_> {
             cancelled_by: None,
         };
         let mut previous: Vec<Rollout> = overlapping(self.state, &rollout).cloned().collect();
-        if !self.knows(9) {
+        if !self.supports(Feature::WantedStates) {
             previous = Vec::from_iter(previous.pop());
         }
         if let Some(running) = previous.iter().find(|it| it.state == RolloutState::Running) {
@@ -66,7 +67,8 @@ impl Cx<'_> {
         }
         self.remove_old_rollout()?;
         for previous in previous {
-            let is_replaced = self.knows(9) && previous.state == RolloutState::Replaced;
+            let is_replaced =
+                self.supports(Feature::WantedStates) && previous.state == RolloutState::Replaced;
             if previous.is_held() && !is_replaced && self.state.fleet.rollouts.contains_key(&previous.number)
             {
                 self.put_rollout(Rollout { state: RolloutState::Replaced, ..previous });
@@ -79,7 +81,7 @@ impl Cx<'_> {
 
     /// Makes space for one more. A rollout stays while a cell still has to get it.
     fn remove_old_rollout(&mut self) -> Result<(), Reason> {
-        if self.knows(9) {
+        if self.supports(Feature::WantedStates) {
             let spent = to_retire(self.state)
                 .ok_or_else(|| Reason::Limit { message: codes::too_many_rollouts(&KEPT_MAX) })?;
             self.retire_rollouts(&spent);

@@ -5,12 +5,13 @@ mod orders;
 use super::clipped;
 use crate::apply::context::{Cx, not_found, wrong_state};
 use crate::command::{SiteChange, SiteReport};
-use crate::records::site::{IDS_VERSION, Progress, Site, Stage, Undo, Update, UpdatePhase};
+use crate::records::site::{Progress, Site, Stage, Undo, Update, UpdatePhase};
 use crate::records::site_journal::Journal;
 use crate::records::vm::WantPower;
 use crate::values::codes;
 use crate::values::id::Revision;
 use crate::values::reply::{Kind, Outcome, Reason};
+use crate::values::version::Feature;
 
 impl Cx<'_> {
     pub(super) fn change_site(&mut self, name: &str, change: &SiteChange) -> Result<Outcome, Reason> {
@@ -86,7 +87,7 @@ impl Cx<'_> {
                         Some(before) => assignment.undo = Undo::File(before.clone()),
                         // A new journal would lack the changes from before the local application.
                         None if assignment.undo == Undo::Overtaken => {}
-                        None if self.knows(9) && site.application.is_from_top => {
+                        None if self.supports(Feature::SiteJournals) && site.application.is_from_top => {
                             assignment.undo = Undo::Journal(Journal::new(&site.owned))
                         }
                         None => {}
@@ -178,7 +179,7 @@ impl Cx<'_> {
     pub(super) fn interrupt_site(&mut self, mut site: Site) {
         let (update, stopped) = (site.update.take().filter(|it| it.image.is_some()), site.stopped.take());
         let mut progress = Progress::new(Stage::Failed, "the cluster was recovered. Apply the file again");
-        if self.state.version() >= IDS_VERSION {
+        if self.state.supports(Feature::SiteJournals) {
             if let Some(update) = update
                 && let Some(vm) = self.state.vms.get(&update.vm)
             {

@@ -141,10 +141,6 @@ pub struct Predecessor {
 }
 
 impl RestoreRequest {
-    pub(crate) fn needs_version_8(&self) -> bool {
-        self.completion.is_some() || self.unattended.is_some_and(|it| it.salvages)
-    }
-
     pub fn avoids_nodes(&self) -> bool {
         self.completion.as_ref().is_some_and(|it| !it.avoided.is_empty())
     }

@@ -33,7 +33,7 @@ proptest! {
 
     /// Media differ by a shift of their contents. Completions arrive late, repeatedly and in any order.
     #[test]
-    fn guest_reads_only_the_medium_that_it_knows(steps in vec((0..20u8, 1..=MAX_TRANSFER_BYTES), 200)) {
+    fn guest_reads_only_the_medium_that_it_has_noticed(steps in vec((0..20u8, 1..=MAX_TRANSFER_BYTES), 200)) {
         let mut drive = loaded(CD_BYTES);
         drive.run(READY).unwrap();
         let (mut medium, mut known_medium) = (0, 0);

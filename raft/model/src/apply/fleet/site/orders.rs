@@ -7,6 +7,7 @@ use crate::records::site::{
 };
 use crate::values::reply::Reason;
 use crate::values::secret::Secret;
+use crate::values::version::Feature;
 use crate::values::{codes, limits};
 
 impl Cx<'_> {
@@ -59,7 +60,7 @@ impl Cx<'_> {
 
     fn check_site_count(&self) -> Result<(), Reason> {
         let (sites, project) = (&self.state.fleet.sites, &self.actor.project);
-        let max = if self.knows(9) { SITES_MAX } else { PROJECT_SITES_MAX };
+        let max = if self.supports(Feature::SiteJournals) { SITES_MAX } else { PROJECT_SITES_MAX };
         if sites.len() >= max {
             return Err(Reason::Limit { message: codes::too_many_sites(&max) });
         }
