@@ -2,4 +2,5 @@
 
 pub mod access_token;
 pub mod rate_limit;
+pub mod route_policy;
 pub mod web_origin;

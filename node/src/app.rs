@@ -35,6 +35,7 @@ use self::recognition::OwnStorage;
 use self::replication_links::ReplicationLinks;
 use self::transfers::Transfers;
 use crate::access::rate_limit::RateLimiter;
+use crate::access::route_policy::RouteTable;
 use crate::access::web_origin::OwnOrigins;
 use crate::audit::Audit;
 pub use crate::diagnostics::error_chain::chain;
@@ -52,6 +53,7 @@ pub struct App {
     pub hypervisor: Arc<dyn holm_vmm::hypervisor::Hypervisor>,
     pub images: Arc<holm_vmm::image_store::ImageStore>,
     pub audit: Audit,
+    pub routes: RouteTable,
     pub token_uses: Arc<token_uses::TokenUses>,
     pub started_at: Instant,
     /// The origins whose web pages may send requests.
@@ -132,6 +134,7 @@ pub type Shared = Arc<App>;
 
 impl App {
     /// Puts the parts together.
+    #[allow(clippy::too_many_arguments)]
     pub fn new(
         raft: holm_raft::Handle,
         hypervisor: Arc<dyn holm_vmm::hypervisor::Hypervisor>,
@@ -140,6 +143,7 @@ impl App {
         run_dir: &Path,
         origins: OwnOrigins,
         web: Web,
+        routes: RouteTable,
     ) -> Self {
         let drbd = holm_vmm::drbd::Drbd::new(hypervisor.vm_root(), run_dir);
         Self {
@@ -148,6 +152,7 @@ impl App {
             hypervisor,
             images,
             audit,
+            routes,
             token_uses: Arc::default(),
             started_at: Instant::now(),
             origins,

@@ -35,14 +35,14 @@ use std::sync::Arc;
 
 use axum::Router;
 use axum::extract::{DefaultBodyLimit, Request, State};
-use axum::http::header;
+use axum::http::{Method, header};
 use axum::middleware::{self, Next};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{MethodFilter, on};
 use futures::FutureExt;
 
-use self::server::route::RightsTable;
 use self::server::{Route, Traffic, edge, gate, route};
+use crate::access::route_policy::RouteTable;
 use crate::app::Shared;
 use crate::ops::Caller;
 
@@ -51,33 +51,36 @@ const DOCUMENT: &str = include_str!("../openapi.json");
 
 /// Every path of the REST API.
 pub fn router(app: Shared) -> Router {
-    let routes = routes();
-    let server = Server { app: app.clone(), traffic: Arc::default(), rights: RightsTable::new(&routes) };
+    let server = Server { app: app.clone(), traffic: Arc::default() };
     let mut router = Router::new();
-    for Route { method, path, handler, .. } in routes {
-        let method = MethodFilter::try_from(method).expect("routes have standard methods");
+    for Route { method, path, handler, .. } in routes() {
+        let method = method.parse::<Method>().ok().and_then(|it| MethodFilter::try_from(it).ok());
+        let method = method.expect("routes have standard methods");
         let handle = move |State(app): State<Shared>, request: Request| handler(request, app);
         router = router.route(&path, on(method, handle));
     }
     router.layer(middleware::from_fn_with_state(Arc::new(server), around)).with_state(app)
 }
 
+pub fn route_table() -> RouteTable {
+    RouteTable::new(routes().into_iter().map(|route| (route.method, route.path, route.policy)))
+}
+
 /// The data of the layer around all handlers.
 struct Server {
     app: Shared,
     traffic: Arc<Traffic>,
-    rights: RightsTable,
 }
 
 /// The steps round every handler, from the outside in. They are one layer, since each layer clones all layers within it for each
 /// request.
 async fn around(State(server): State<Arc<Server>>, mut request: Request, next: Next) -> Response {
-    let Server { app, traffic, rights } = &*server;
+    let Server { app, traffic } = &*server;
     request.extensions_mut().insert(Arc::clone(traffic));
     DefaultBodyLimit::disable().apply(&mut request);
     let handle = |mut request: Request| {
         server::take_project_from_path(&mut request);
-        let name_wait = server::wait::completion(&request);
+        let name_wait = server::wait::completion(&app.routes, &request);
         let has_cell_limit = request.extensions().get::<Caller>().is_some_and(|it| !it.cells.is_empty());
         let response = match app.raft.state().state.cells.is_empty() && !has_cell_limit {
             true => next.run(request).left_future(),
@@ -85,7 +88,7 @@ async fn around(State(server): State<Arc<Server>>, mut request: Request, next: N
         };
         response.map(name_wait)
     };
-    let gate = |request| Box::pin(gate::gate(app, rights, request, handle));
+    let gate = |request| Box::pin(gate::gate(app, request, handle));
     edge::edge(traffic, request, |request| openstack::around(request, gate)).await
 }
 
@@ -118,7 +121,7 @@ fn routes() -> Vec<Route> {
         cells::routes(),
         openstack::routes(),
         web_page::routes(),
-        vec![route!(GET, "/openapi.json", serve_document, Reader, Project)],
+        vec![route!(GET, "/openapi.json", serve_document, Reader, Project, OwnCells, Relayed)],
     ]
     .concat()
 }

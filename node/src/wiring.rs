@@ -101,8 +101,16 @@ pub async fn serve(
     let source = Source { cell: None, node: raft.node_id(), name: raft.identity().name.clone() };
     let audit = Audit::start(data_dir, source, move || clock.now()).context("cannot start the audit log")?;
     let (web, browsers) = web::open(&config, data_dir, page, lacks_address);
-    let app: Shared =
-        Arc::new(App::new(raft, hypervisor, images, audit, &config.run_dir, config.own_origins(), web));
+    let app: Shared = Arc::new(App::new(
+        raft,
+        hypervisor,
+        images,
+        audit,
+        &config.run_dir,
+        config.own_origins(),
+        web,
+        http::route_table(),
+    ));
     tracing::info!(
         node = %app.raft.node_id(),
         name = config.name,

@@ -36,9 +36,7 @@ fn endpoint(arguments: &TokenStream, handler: &TokenStream) -> Option<TokenStrea
     let [method, _, key, _, path] = &arguments[..] else { return None };
     let name = words(handler).skip_while(|word| word != "fn").nth(1)?.to_uppercase();
     let method = method.to_uppercase();
-    let constant = format!(
-        "const {name}_ENDPOINT: (axum::http::Method, &str) = (axum::http::Method::{method}, {path});"
-    );
+    let constant = format!("const {name}_ENDPOINT: (&str, &str) = ({method:?}, {path});");
     (key == "path").then(|| parse(&constant))
 }
 

@@ -15,6 +15,7 @@ use super::holding::Holding;
 use super::record::Record;
 use super::store::Store;
 use super::stream::{Class, Position, Source, TIME_BYTES, content, time};
+use crate::access::route_policy::RouteTable;
 
 /// Most notes about losses that one file adds to a page.
 const LOSSES_MAX: usize = 32;
@@ -75,6 +76,8 @@ pub struct Selection {
     /// The only cells whose records the reader may see. None for a reader without that limit.
     pub cells: Option<Vec<ClusterId>>,
     pub filter: Filter,
+    /// Supplies the words for records that have none.
+    pub routes: RouteTable,
 }
 
 impl Selection {
@@ -159,7 +162,7 @@ impl Page {
             if let Some(record) = parse(line, source).filter(|record| selection.has(record)) {
                 self.add(
                     Key::of(&record, line, source, selection),
-                    record.shown(&source.full_name()),
+                    record.shown(&source.full_name(), &selection.routes),
                     selection,
                 );
             }

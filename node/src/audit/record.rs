@@ -9,6 +9,7 @@ use uuid::Uuid;
 
 use super::action::Action;
 use super::bounds::{NAMES_MAX, VMS_MAX, without_secrets};
+use crate::access::route_policy::RouteTable;
 
 /// Longest recorded path, in bytes. No path of the API is longer.
 pub(super) const PATH_MAX: usize = 512;
@@ -88,18 +89,21 @@ impl Record {
     }
 
     /// For joins of nodes, and for records from releases before 0.6.0, which lack the options of their request.
-    fn summary_of_path(&self) -> Option<String> {
+    fn summary_of_path(&self, routes: &RouteTable) -> Option<String> {
         if self.method.is_empty() {
             return self.path.strip_prefix("join ").map(|node| format!("Add node {node}"));
         }
-        let mut parts = self.path.split('#');
-        let action = Action::of(&self.method, parts.next()?)?.variant(parts.next());
+        let (path, variant) =
+            self.path.split_once('#').map_or((&*self.path, None), |(path, it)| (path, Some(it)));
+        let (route, policy) =
+            routes.find(&self.method, holm_api::remote::split(path).map_or(path, |(_, it)| it))?;
+        let action = Action::new(route, policy.audit, path)?.variant(variant);
         action.summary(&self.names, self.cell.as_deref(), &["options not recorded".to_owned()])
     }
 
     /// The record as the API shows it. `node` has written it.
-    pub fn shown(self, node: &str) -> AuditRecord {
-        let summary = self.summary.clone().or_else(|| self.summary_of_path());
+    pub fn shown(self, node: &str, routes: &RouteTable) -> AuditRecord {
+        let summary = self.summary.clone().or_else(|| self.summary_of_path(routes));
         AuditRecord {
             id: self.request_id,
             at: Timestamp(self.at),

@@ -20,9 +20,9 @@ use crate::ops::{self, Result, Snapshot};
 
 pub fn routes() -> Vec<Route> {
     let own = vec![
-        route!(list, Reader, Cluster),
-        route!(show_policy, Reader, Cluster),
-        route!(patch_policy, Administrator, Cluster),
+        route!(list, Reader, Cluster, OwnCells, Relayed),
+        route!(show_policy, Reader, Cluster, AllCells, Relayed),
+        route!(patch_policy, Administrator, Cluster, AllCells, Relayed => "Change the alert policy", AtOnce),
     ];
     [own, targets::routes()].concat()
 }

@@ -34,7 +34,10 @@ const REUSE_MIN: Duration = Duration::from_secs(1);
 const REUSE_MAX: Duration = Duration::from_secs(10);
 
 pub fn routes() -> Vec<Route> {
-    vec![route!(check, Reader, Cluster), route!(list_problems, Reader, Cluster)]
+    vec![
+        route!(check, Reader, Cluster, OwnCells, Relayed),
+        route!(list_problems, Reader, Cluster, OwnCells, Relayed),
+    ]
 }
 
 /// Check the cluster, as `holm check` does.

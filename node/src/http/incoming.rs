@@ -23,14 +23,8 @@ const REPLICA_TIMEOUT: Duration = Duration::from_secs(5);
 
 pub fn routes() -> Vec<Route> {
     vec![
-        route!(POST, "/v1/from-nodes/{node}/incoming/{vm}/{epoch}/{channel}", connect, Reader, Cluster),
-        route!(
-            POST,
-            "/v1/from-nodes/{node}/copies/{vm}/snapshots/{snapshot}",
-            accept_snapshot,
-            Reader,
-            Cluster
-        ),
+        route!(POST, "/v1/from-nodes/{node}/incoming/{vm}/{epoch}/{channel}", connect, Reader, Cluster, AllCells, Internal => Step, AtOnce),
+        route!(POST, "/v1/from-nodes/{node}/copies/{vm}/snapshots/{snapshot}", accept_snapshot, Reader, Cluster, AllCells, Internal => Step, AtOnce),
     ]
 }
 

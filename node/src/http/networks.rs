@@ -22,11 +22,11 @@ use crate::ops::{self, Project, Result, timestamp};
 
 pub fn routes() -> Vec<Route> {
     let mut routes = vec![
-        route!(create, Operator, Project),
-        route!(list, Reader, Project),
-        route!(show, Reader, Project),
-        route!(update, Operator, Project),
-        route!(delete, Operator, Project),
+        route!(create, Operator, Project, AllCells, Relayed => "Create {network}", AtOnce),
+        route!(list, Reader, Project, AllCells, Relayed),
+        route!(show, Reader, Project, AllCells, Relayed),
+        route!(update, Operator, Project, AllCells, Relayed => "Change {network}", AtOnce),
+        route!(delete, Operator, Project, AllCells, Relayed => "Delete {network}", Recorded),
     ];
     routes.extend(empty::routes());
     routes.extend(hosts::routes());

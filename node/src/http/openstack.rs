@@ -1,13 +1,14 @@
 //! The OpenStack API: a translation of Keystone, Nova, Glance, Neutron and Cinder onto [`crate::ops`]. See
 //! `openstack/README.md`.
 
-/// Declares a route as [`route!`](super::server::route) does, for a handler that takes a [`call::Call`].
+/// Declares a route as [`route!`](super::server::route) does, for a handler that takes a [`call::Call`]. This API is closed to
+/// callers that are limited to cells, is not relayed, and has no `Holm-Wait`.
 macro_rules! endpoint {
-    ($method:ident, $path:expr, $handler:expr, $role:ident, $scope:ident) => {
+    ($method:ident, $path:expr, $handler:expr, $role:ident, $scope:ident $(=> $($audit:tt)*)?) => {
         $crate::http::server::Route::undocumented(
-            axum::http::Method::$method,
+            stringify!($method),
             $path,
-            $crate::http::server::route!(@rights $role, $scope),
+            $crate::http::server::route!(@policy stringify!($method), $role, $scope, AllCells, Local $(, $($audit)*, AtOnce)?),
             |request, app| $crate::http::openstack::call::serve(request, app, |call| Box::pin($handler(call))),
         )
     };

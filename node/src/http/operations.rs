@@ -19,7 +19,10 @@ use crate::http::server::{
 use crate::ops::{Accepted, Failure, Project, Result, Snapshot, operations};
 
 pub fn routes() -> Vec<Route> {
-    vec![route!(list, Reader, Project), route!(cancel, Operator, Project)]
+    vec![
+        route!(list, Reader, Project, OwnCells, Relayed),
+        route!(cancel, Operator, Project, OwnCells, Relayed => "Cancel {operation}", AtOnce),
+    ]
 }
 
 /// List running and recently finished operations, oldest first.

@@ -23,10 +23,10 @@ use crate::ops::{self, Failure, Result, node_name};
 
 pub fn routes() -> Vec<Route> {
     vec![
-        route!(list, Reader, Cluster),
-        route!(adopt, Administrator, Cluster),
-        route!(delete, Administrator, Cluster),
-        route!(accept_storage, Administrator, Cluster),
+        route!(list, Reader, Cluster, AllCells, Relayed),
+        route!(adopt, Administrator, Cluster, AllCells, Relayed => "Adopt {orphan}", AtOnce),
+        route!(delete, Administrator, Cluster, AllCells, Relayed => "Move {orphan} to the trash", Trashed),
+        route!(accept_storage, Administrator, Cluster, AllCells, Relayed => "Accept the storage of {node}", Ready),
     ]
 }
 

@@ -25,20 +25,20 @@ use crate::ops::{Intent, Project, READ_TIMEOUT, Result, Snapshot, images, run_bl
 
 pub fn routes() -> Vec<Route> {
     vec![
-        route!(start, Administrator, Cluster),
-        route!(plan, Administrator, Cluster),
-        route!(start_for_hosts, Administrator, Cluster),
-        route!(plan_for_hosts, Administrator, Cluster),
-        route!(list, Reader, Cluster),
-        route!(show, Reader, Cluster),
-        route!(pause, Administrator, Cluster),
-        route!(resume, Administrator, Cluster),
-        route!(cancel, Administrator, Cluster),
-        route!(undo, Administrator, Cluster),
-        route!(plan_undo, Administrator, Cluster),
-        route!(show_variables, Administrator, Cluster),
-        route!(push_image, Administrator, Cluster),
-        route!(show_pushes, Reader, Cluster),
+        route!(start, Administrator, Cluster, OwnCells, Relayed => "Start {rollout}", AtOnce),
+        route!(plan, Administrator, Cluster, OwnCells, Relayed => "Plan a rollout", AtOnce),
+        route!(start_for_hosts, Administrator, Cluster, OwnCells, Relayed => "Start a rollout to hosts", AtOnce),
+        route!(plan_for_hosts, Administrator, Cluster, OwnCells, Relayed => "Plan a rollout to hosts", AtOnce),
+        route!(list, Reader, Cluster, OwnCells, Relayed),
+        route!(show, Reader, Cluster, OwnCells, Relayed),
+        route!(pause, Administrator, Cluster, OwnCells, Relayed => "Pause {rollout}", AtOnce),
+        route!(resume, Administrator, Cluster, OwnCells, Relayed => "Resume {rollout}", AtOnce),
+        route!(cancel, Administrator, Cluster, OwnCells, Relayed => "Cancel {rollout}", AtOnce),
+        route!(undo, Administrator, Cluster, OwnCells, Relayed => "Undo {rollout}", AtOnce),
+        route!(plan_undo, Administrator, Cluster, OwnCells, Relayed => "Plan the undo of {rollout}", AtOnce),
+        route!(show_variables, Administrator, Cluster, OwnCells, Relayed),
+        route!(push_image, Administrator, Cluster, AllCells, Relayed => "Push {image} to cells", ByHandler),
+        route!(show_pushes, Reader, Cluster, AllCells, Relayed),
     ]
 }
 

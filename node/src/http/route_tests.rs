@@ -5,8 +5,10 @@ use std::{env, fs};
 
 use serde_json::Value;
 
-use super::server::{cell_limit, openapi};
-use super::{DOCUMENT, routes};
+use super::server::{Route, openapi};
+use super::{DOCUMENT, route_table, routes};
+use crate::access::route_policy::{CellLimit, Policy, Wait};
+use crate::audit::action::Action;
 
 #[test]
 fn served_openapi_document_matches_the_handlers() {
@@ -51,12 +53,17 @@ fn every_write_takes_an_idempotency_key_and_every_operation_can_fail() {
     }
 }
 
-/// A change of `route_rights.txt` changes who may do what. Its lines are: method, path, least role, scope, and `cells` if the
-/// secret of a cell is accepted.
+/// A change of `route_rights.txt` changes who may do what. Its lines are: method, path, least role, scope, `cells` if the
+/// secret of a cell is accepted, and `own-cells` if a caller that is limited to cells can use the route.
 #[test]
 fn every_route_declares_the_reviewed_rights() {
-    let declared: Vec<String> =
-        routes().iter().map(|route| format!("{} {} {}", route.method, route.path, route.rights)).collect();
+    let line = |Route { method, path, policy, .. }| {
+        let Policy { role, scope, for_cells, cell_limit, .. } = policy;
+        let cells = if for_cells { " cells" } else { "" };
+        let limit = if cell_limit == CellLimit::OwnCells { " own-cells" } else { "" };
+        format!("{method} {path} {} {}{cells}{limit}", role.as_str(), scope.as_str())
+    };
+    let declared: Vec<String> = routes().into_iter().map(line).collect();
     let declared: BTreeSet<&str> = declared.iter().map(String::as_str).collect();
     let reviewed: BTreeSet<&str> = include_str!("../../tests/route_rights.txt").lines().collect();
     let differences: Vec<_> = declared.symmetric_difference(&reviewed).collect();
@@ -64,10 +71,35 @@ fn every_route_declares_the_reviewed_rights() {
 }
 
 #[test]
-fn every_line_for_cell_limits_names_a_route() {
-    let routes = routes();
-    for line in cell_limit::listed() {
-        assert!(routes.iter().any(|route| cell_limit::matches(line, &route.method, &route.path)), "{line:?}");
+fn a_route_inherits_no_policy_from_a_prefix_or_another_method() {
+    let table = route_table();
+    assert!(table.get("GET", "/v1/vms/{vm}").is_some());
+    assert_eq!(table.get("HEAD", "/v1/vms/{vm}"), table.get("GET", "/v1/vms/{vm}"));
+    assert_eq!(table.get("PUT", "/v1/vms/{vm}"), None);
+    assert_eq!(table.find("GET", "/v1/vms/web").unwrap().0, "/v1/vms/{vm}");
+    assert_eq!(table.find("GET", "/v1/vms/web/download"), None);
+}
+
+#[test]
+fn audit_summary_names_the_objects_and_their_cell() {
+    let (table, names) = (route_table(), ["VM till".to_owned(), "backup repository nas".to_owned()]);
+    for (method, path, expected) in [
+        ("POST", "/v1/vms", "Create VM till"),
+        ("POST", "/v1/images", "Import an image"),
+        ("POST", "/v1/vms/00000000-0000-0000-0000-000000000007/stop", "Stop VM till"),
+        ("POST", "/v1/cells/berlin/api/v1/vms/till/reboot", "Reboot VM till@berlin"),
+        ("DELETE", "/v1/cells/berlin/api/v1/volumes/data", "Delete volume data in cell berlin"),
+        ("DELETE", "/v1/vms/till/snapshots/a", "Delete snapshot a of VM till"),
+        ("DELETE", "/v1/people/ben%40example.com", "Remove person ben@example.com"),
+        ("DELETE", "/v1/access-tokens/holm_Secret", "Delete access token holm_…"),
+        ("DELETE", "/v1/flavors/a%0Ab", r#"Delete flavor "a\nb""#),
+        ("PUT", "/volume/v3/own/os-quota-sets/shop", "Change the quota of project shop"),
+        ("POST", "/compute/v2.1/servers/web/action", "Purge VM web"),
+    ] {
+        let (route, policy) =
+            table.find(method, holm_api::remote::split(path).map_or(path, |it| it.1)).unwrap();
+        let action = Action::new(route, policy.audit, path).unwrap().variant(Some("forceDelete"));
+        assert_eq!(action.summary(&names, None, &[]).unwrap(), expected);
     }
 }
 
@@ -92,10 +124,17 @@ fn every_accepted_request_has_a_way_to_wait() {
         for (method, operation) in item.as_object().unwrap() {
             let Some(accepted) = operation["responses"].get("202") else { continue };
             assert!(accepted["headers"]["Holm-Wait"].is_object(), "{method} {path}");
+            let policy = route_table().get(&method.to_uppercase(), path).unwrap();
             let body = accepted["content"]["application/json"]["schema"]["$ref"].as_str().unwrap_or_default();
-            let is_operation = body.ends_with("/Operation") || body.ends_with("/ImageDownload");
-            let has_rule = super::server::wait::rule(&method.to_uppercase(), path).is_some();
-            assert!(is_operation || has_rule, "{method} {path} needs a rule in server/wait.rs");
+            let names_its_wait = body.ends_with("/Operation")
+                || body.ends_with("/ImageDownload")
+                || path.ends_with("/pushes")
+                || path.contains("/cds/");
+            let has_goal = ![Wait::AtOnce, Wait::ByHandler].contains(&policy.wait);
+            assert!(
+                has_goal || names_its_wait && policy.wait == Wait::ByHandler,
+                "{method} {path} needs a wait"
+            );
         }
     }
 }

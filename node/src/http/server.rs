@@ -5,7 +5,6 @@ pub mod answer;
 pub mod audit_entry;
 pub mod browser;
 pub mod caller;
-pub mod cell_limit;
 pub mod cross_site;
 #[cfg(test)]
 pub mod description;

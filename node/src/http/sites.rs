@@ -24,17 +24,25 @@ use crate::ops::{Caller, Project, Result, Snapshot, check_is_own, run_blocking};
 
 pub fn routes() -> Vec<Route> {
     vec![
-        route!(apply, Operator, Project),
-        route!(plan, Operator, Project),
-        route!(export, Operator, Project),
-        route!(list, Reader, Project),
-        route!(show, Reader, Project),
-        route!(cancel, Operator, Project),
-        route!(forget, Operator, Project),
-        route!(show_link, Reader, Cluster),
-        route!(show_link_interval, Reader, Cluster),
-        route!(set_link, Administrator, Cluster),
-        route!(GET, "/v1/from-nodes/{node}/readiness/{vm}", check_readiness, Administrator, Cluster),
+        route!(apply, Operator, Project, AllCells, Relayed => "Apply {site_file}", SiteApplication),
+        route!(plan, Operator, Project, AllCells, Relayed => "Plan a site file", AtOnce),
+        route!(export, Operator, Project, AllCells, Relayed => "Export a site file", AtOnce),
+        route!(list, Reader, Project, AllCells, Relayed),
+        route!(show, Reader, Project, AllCells, Relayed),
+        route!(cancel, Operator, Project, AllCells, Relayed => "Stop applying {site_file=site}", AtOnce),
+        route!(forget, Operator, Project, AllCells, Relayed => "Forget {site_file=site}", Recorded),
+        route!(show_link, Reader, Cluster, AllCells, Relayed),
+        route!(show_link_interval, Reader, Cluster, AllCells, Relayed),
+        route!(set_link, Administrator, Cluster, AllCells, Relayed => "Set the limits of the link", AtOnce),
+        route!(
+            GET,
+            "/v1/from-nodes/{node}/readiness/{vm}",
+            check_readiness,
+            Administrator,
+            Cluster,
+            AllCells,
+            Internal
+        ),
     ]
 }
 

@@ -33,8 +33,8 @@ type Files = BTreeMap<String, String>;
 
 pub fn routes() -> Vec<Route> {
     vec![
-        route!(support_bundle, Administrator, Cluster),
-        route!(GET, "/v1/from-nodes/{node}/support", own_files, Administrator, Cluster),
+        route!(support_bundle, Administrator, Cluster, AllCells, Relayed => Export("Download a support bundle"), AtOnce),
+        route!(GET, "/v1/from-nodes/{node}/support", own_files, Administrator, Cluster, AllCells, Internal),
     ]
 }
 

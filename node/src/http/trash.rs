@@ -31,10 +31,10 @@ use crate::ops::{self, Caller, Project, Result, Snapshot, node_name, timestamp};
 
 pub fn routes() -> Vec<Route> {
     vec![
-        route!(list, Reader, Project),
-        route!(empty, Operator, Project),
-        route!(delete, Operator, Project),
-        route!(restore, Support, Project),
+        route!(list, Reader, Project, AllCells, Relayed),
+        route!(empty, Operator, Project, AllCells, Relayed => "Empty the trash", TrashEmptied),
+        route!(delete, Operator, Project, AllCells, Relayed => "Purge {item} from the trash", TrashEmptied),
+        route!(restore, Support, Project, AllCells, Restore => "Restore {item} from the trash", FromTrash),
     ]
 }
 

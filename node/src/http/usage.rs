@@ -22,14 +22,14 @@ use crate::ops::{self, Project, Result, Snapshot, check_is_own};
 
 pub fn routes() -> Vec<Route> {
     vec![
-        route!(list_vm_usage, Reader, Project),
-        route!(show_vm_usage, Reader, Project),
-        route!(show_vm_usage_history, Reader, Project),
-        route!(list_node_usage, Reader, Cluster),
-        route!(show_node_usage, Reader, Cluster),
-        route!(show_node_usage_history, Reader, Cluster),
-        route!(GET, "/v1/from-nodes/{node}/usage", own_usage, Reader, Cluster),
-        route!(GET, "/v1/from-nodes/{node}/usage/history", own_history, Reader, Cluster),
+        route!(list_vm_usage, Reader, Project, OwnCells, Relayed),
+        route!(show_vm_usage, Reader, Project, OwnCells, Relayed),
+        route!(show_vm_usage_history, Reader, Project, OwnCells, Relayed),
+        route!(list_node_usage, Reader, Cluster, AllCells, Relayed),
+        route!(show_node_usage, Reader, Cluster, AllCells, Relayed),
+        route!(show_node_usage_history, Reader, Cluster, AllCells, Relayed),
+        route!(GET, "/v1/from-nodes/{node}/usage", own_usage, Reader, Cluster, AllCells, Internal),
+        route!(GET, "/v1/from-nodes/{node}/usage/history", own_history, Reader, Cluster, AllCells, Internal),
     ]
 }
 

@@ -22,11 +22,11 @@ use crate::ops::{self, Project, Result};
 pub fn routes() -> Vec<Route> {
     // The operations require an administrator for shared volumes.
     let mut routes = vec![
-        route!(create, Operator, Project),
-        route!(list, Reader, Project),
-        route!(show, Reader, Project),
-        route!(resize, Operator, Project),
-        route!(delete, Operator, Project),
+        route!(create, Operator, Project, AllCells, Relayed => "Create {volume}", AtOnce),
+        route!(list, Reader, Project, AllCells, Relayed),
+        route!(show, Reader, Project, AllCells, Relayed),
+        route!(resize, Operator, Project, AllCells, Relayed => "Resize {volume}", Ready),
+        route!(delete, Operator, Project, AllCells, Relayed => "Delete {volume}", Removed),
     ];
     routes.extend(disks::routes());
     routes

@@ -13,7 +13,7 @@ use crate::http::vms::convert;
 use crate::ops::{Project, Result, Snapshot, operations, waits};
 
 pub fn routes() -> Vec<Route> {
-    vec![route!(show, Reader, Project), route!(wait, Reader, Project)]
+    vec![route!(show, Reader, Project, OwnCells, Relayed), route!(wait, Reader, Project, OwnCells, Relayed)]
 }
 
 /// Show an operation with its progress or its result.

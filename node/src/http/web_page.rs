@@ -34,10 +34,10 @@ const FIXED_HEADERS: [(HeaderName, &str); 5] = [
 
 pub fn routes() -> Vec<Route> {
     vec![
-        route!(GET, "/", redirect, Reader, Public),
-        route!(GET, "/ui", redirect, Reader, Public),
-        route!(GET, ROOT, serve, Reader, Public),
-        route!(GET, "/ui/{*path}", serve, Reader, Public),
+        route!(GET, "/", redirect, Reader, Public, AllCells, Local),
+        route!(GET, "/ui", redirect, Reader, Public, AllCells, Local),
+        route!(GET, ROOT, serve, Reader, Public, AllCells, Local),
+        route!(GET, "/ui/{*path}", serve, Reader, Public, AllCells, Local),
     ]
 }
 

@@ -117,6 +117,7 @@ pub const PLANS: &[Plan] = &[
                 "diagnostics/problems",
                 "consensus/propose",
                 "access/rate_limit",
+                "access/route_policy",
                 "diagnostics/redact",
                 "host/release",
                 "host/reserved_ports",

@@ -22,11 +22,11 @@ use crate::ops::{self, Project, Result, timestamp};
 
 pub fn routes() -> Vec<Route> {
     vec![
-        route!(create, Administrator, Cluster),
-        route!(list, Administrator, Cluster),
-        route!(show, Administrator, Cluster),
-        route!(delete, Administrator, Cluster),
-        route!(GET, "/v1/from-nodes/{node}/token-uses", own_uses, Administrator, Cluster),
+        route!(create, Administrator, Cluster, OwnCells, Relayed => "Create {access_token}", AtOnce),
+        route!(list, Administrator, Cluster, OwnCells, Relayed),
+        route!(show, Administrator, Cluster, OwnCells, Relayed),
+        route!(delete, Administrator, Cluster, OwnCells, Relayed => "Delete {access_token=token}", Recorded),
+        route!(GET, "/v1/from-nodes/{node}/token-uses", own_uses, Administrator, Cluster, AllCells, Internal),
     ]
 }
 

@@ -19,11 +19,12 @@ use crate::ops::{Caller, Failure, Result};
 
 pub fn routes() -> Vec<Route> {
     vec![
-        route!(list, Administrator, Cluster),
-        route!(POST, READ, read_for_node, Reader, Cluster),
-        route!(POST, HAND_OVER, hand_over, Reader, Cluster),
-        route!(POST, COPY, copy_from_node, Reader, Cluster),
-        route!(POST, AUDIT, copy_from_cell, Reader, Cluster).also_for_cells(),
+        route!(list, Administrator, Cluster, OwnCells, Relayed),
+        route!(POST, READ, read_for_node, Reader, Cluster, AllCells, Internal => Step, AtOnce),
+        route!(POST, HAND_OVER, hand_over, Reader, Cluster, AllCells, Internal => Step, AtOnce),
+        route!(POST, COPY, copy_from_node, Reader, Cluster, AllCells, Internal => Step, AtOnce),
+        route!(POST, AUDIT, copy_from_cell, Reader, Cluster, AllCells, Internal => Step, AtOnce)
+            .also_for_cells(),
     ]
 }
 
@@ -61,7 +62,7 @@ fn check_nodes(app: &App, wanted: &str, request: &Request) -> Result<()> {
 async fn read_for_node(State(app): State<Shared>, node: Named, request: Request) -> Result<Json<Page>> {
     check_nodes(&app, &node, &request)?;
     let read = Change::<Read>::from_request(request, &()).await?.body;
-    let selection = read.selection(&app.raft.state().state)?;
+    let selection = read.selection(&app)?;
     Ok(Json(app.audit.read(selection, false).await))
 }
 

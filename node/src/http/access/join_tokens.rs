@@ -17,9 +17,9 @@ use crate::ops::{self, Project, Result, node_name, timestamp};
 
 pub fn routes() -> Vec<Route> {
     vec![
-        route!(create, Administrator, Cluster),
-        route!(list, Administrator, Cluster),
-        route!(delete, Administrator, Cluster),
+        route!(create, Administrator, Cluster, AllCells, Relayed => "Create {join_token}", AtOnce),
+        route!(list, Administrator, Cluster, AllCells, Relayed),
+        route!(delete, Administrator, Cluster, AllCells, Relayed => "Delete {join_token=token}", Recorded),
     ]
 }
 

@@ -20,9 +20,9 @@ use crate::ops::{self, Result, timestamp};
 
 pub fn routes() -> Vec<Route> {
     vec![
-        route!(list_people, Administrator, Cluster),
-        route!(remove_person, Administrator, Cluster),
-        route!(readmit_person, Administrator, Cluster),
+        route!(list_people, Administrator, Cluster, AllCells, Relayed),
+        route!(remove_person, Administrator, Cluster, AllCells, Relayed => "Remove {person}", Recorded),
+        route!(readmit_person, Administrator, Cluster, AllCells, Relayed => "Readmit {person}", AtOnce),
     ]
 }
 

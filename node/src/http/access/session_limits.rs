@@ -11,7 +11,10 @@ use crate::http::server::{Answer, Change, Query, Route, WriteHeaders, route};
 use crate::ops::{self, Result, Snapshot};
 
 pub fn routes() -> Vec<Route> {
-    vec![route!(show_session_limits, Reader, Project), route!(set_session_limits, Administrator, Cluster)]
+    vec![
+        route!(show_session_limits, Reader, Project, OwnCells, Relayed),
+        route!(set_session_limits, Administrator, Cluster, AllCells, Relayed => "Set the session limits", AtOnce),
+    ]
 }
 
 /// Show the idle limit and the total limit of sessions.

@@ -24,10 +24,10 @@ const SIGN_OUT_TIMEOUT: Duration = Duration::from_secs(3);
 
 pub fn routes() -> Vec<Route> {
     vec![
-        route!(sign_in, Reader, Project),
-        route!(sign_out, Reader, Project),
-        route!(create_link, Reader, Project),
-        route!(POST, "/v1/from-nodes/{node}/sessions", serve_node, Reader, Cluster),
+        route!(sign_in, Reader, Project, OwnCells, SignIn => "Sign in", AtOnce),
+        route!(sign_out, Reader, Project, OwnCells, SignIn => "Sign out", AtOnce),
+        route!(create_link, Reader, Project, OwnCells, SignIn => "Create a sign-in link", AtOnce),
+        route!(POST, "/v1/from-nodes/{node}/sessions", serve_node, Reader, Cluster, AllCells, Internal => Step, AtOnce),
     ]
 }
 

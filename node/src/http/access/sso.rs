@@ -13,12 +13,12 @@ use crate::ops::{Result, Snapshot};
 
 pub fn routes() -> Vec<Route> {
     vec![
-        route!(show_sso, Administrator, Cluster),
-        route!(set_sso, Administrator, Cluster),
-        route!(remove_sso, Administrator, Cluster),
-        route!(list_groups, Administrator, Cluster),
-        route!(set_group, Administrator, Cluster),
-        route!(delete_group, Administrator, Cluster),
+        route!(show_sso, Administrator, Cluster, AllCells, Relayed),
+        route!(set_sso, Administrator, Cluster, AllCells, Relayed => "Set up single sign-on", AtOnce),
+        route!(remove_sso, Administrator, Cluster, AllCells, Relayed => "Turn off single sign-on", AtOnce),
+        route!(list_groups, Administrator, Cluster, AllCells, Relayed),
+        route!(set_group, Administrator, Cluster, AllCells, Relayed => "Set the rights of {group}", AtOnce),
+        route!(delete_group, Administrator, Cluster, AllCells, Relayed => "Remove the rights of {group}", AtOnce),
     ]
 }
 

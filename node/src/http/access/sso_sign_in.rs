@@ -16,10 +16,10 @@ use crate::ops::{Caller, Result};
 
 pub fn routes() -> Vec<Route> {
     vec![
-        route!(sign_in_options, Reader, Public),
-        route!(begin_sso, Reader, Public),
-        route!(sso_callback, Reader, Public),
-        route!(finish_sso, Reader, Public),
+        route!(sign_in_options, Reader, Public, AllCells, Relayed),
+        route!(begin_sso, Reader, Public, AllCells, SignIn => Step, AtOnce),
+        route!(sso_callback, Reader, Public, AllCells, SignIn),
+        route!(finish_sso, Reader, Public, AllCells, SignIn => "Sign in with single sign-on", AtOnce),
     ]
 }
 

@@ -13,10 +13,10 @@ use crate::ops::{self, Caller, Result, Snapshot};
 
 pub fn routes() -> Vec<Route> {
     vec![
-        route!(show, Reader, Project),
-        route!(set, Administrator, Project),
-        route!(rotate, Administrator, Project),
-        route!(whoami, Reader, Project),
+        route!(show, Reader, Project, OwnCells, Relayed),
+        route!(set, Administrator, Project, AllCells, Relayed => "Change the access mode", AtOnce),
+        route!(rotate, Administrator, Project, AllCells, Relayed => "Replace the certificate authority and the keys of all nodes", KeyRotation),
+        route!(whoami, Reader, Project, OwnCells, Relayed),
     ]
 }
 

@@ -12,9 +12,9 @@ use crate::ops::{Result, Snapshot, web_name};
 
 pub fn routes() -> Vec<Route> {
     vec![
-        route!(show_web_name, Reader, Cluster),
-        route!(set_web_name, Administrator, Cluster),
-        route!(remove_web_name, Administrator, Cluster),
+        route!(show_web_name, Reader, Cluster, AllCells, Relayed),
+        route!(set_web_name, Administrator, Cluster, AllCells, Relayed => "Set the web name and certificate", AtOnce),
+        route!(remove_web_name, Administrator, Cluster, AllCells, Relayed => "Remove the web name and certificate", AtOnce),
     ]
 }
 

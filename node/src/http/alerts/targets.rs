@@ -22,11 +22,11 @@ use crate::ops::{self, Failure, Project, Result, Snapshot, timestamp};
 
 pub fn routes() -> Vec<Route> {
     vec![
-        route!(create_target, Administrator, Cluster),
-        route!(list_targets, Reader, Cluster),
-        route!(show_target, Reader, Cluster),
-        route!(delete_target, Administrator, Cluster),
-        route!(test_target, Administrator, Cluster),
+        route!(create_target, Administrator, Cluster, AllCells, Relayed => "Create {alert_target}", AtOnce),
+        route!(list_targets, Reader, Cluster, AllCells, Relayed),
+        route!(show_target, Reader, Cluster, AllCells, Relayed),
+        route!(delete_target, Administrator, Cluster, AllCells, Relayed => "Delete {alert_target=target}", Recorded),
+        route!(test_target, Administrator, Cluster, AllCells, Relayed => "Test {alert_target=target}", AtOnce),
     ]
 }
 

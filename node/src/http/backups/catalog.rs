@@ -25,15 +25,15 @@ use crate::ops::{Project, Result, Snapshot};
 
 pub fn routes() -> Vec<Route> {
     vec![
-        route!(create_backup, Operator, Project),
-        route!(list_backups, Reader, Project),
-        route!(show_backup, Reader, Project),
-        route!(choose_backup, Reader, Project),
-        route!(delete_backup, Administrator, Cluster),
-        route!(undelete_backup, Administrator, Cluster),
-        route!(inherit_backups, Operator, Project),
-        route!(drill_backup, Operator, Project),
-        route!(list_status, Reader, Project),
+        route!(create_backup, Operator, Project, AllCells, Relayed => "Back up VMs", ByHandler),
+        route!(list_backups, Reader, Project, AllCells, Relayed),
+        route!(show_backup, Reader, Project, AllCells, Relayed),
+        route!(choose_backup, Reader, Project, AllCells, Relayed),
+        route!(delete_backup, Administrator, Cluster, AllCells, Relayed => "Delete {backup}", Recorded),
+        route!(undelete_backup, Administrator, Cluster, AllCells, Relayed => "Undelete {backup}", AtOnce),
+        route!(inherit_backups, Operator, Project, AllCells, Relayed => "Let a VM succeed the VM of {backup}", AtOnce),
+        route!(drill_backup, Operator, Project, AllCells, Relayed => "Run a restore drill of {backup}", ByHandler),
+        route!(list_status, Reader, Project, AllCells, Relayed),
     ]
 }
 

@@ -19,10 +19,10 @@ use crate::ops::{Caller, Failure, Project, Result};
 pub fn routes() -> Vec<Route> {
     // All of these expose the guest's data.
     vec![
-        route!(record, Operator, Project),
-        route!(image, Operator, Project),
-        route!(file, Operator, Project),
-        route!(fetch_disks, Operator, Project),
+        route!(record, Operator, Project, AllCells, Relayed => "Read the VM settings in {backup}", AtOnce),
+        route!(image, Operator, Project, AllCells, Relayed => "Download an image from {backup}", AtOnce),
+        route!(file, Operator, Project, AllCells, Relayed => "Read files in {backup}", AtOnce),
+        route!(fetch_disks, Operator, Project, OwnCells, Relayed => Step, AtOnce),
     ]
 }
 

@@ -12,7 +12,9 @@ use crate::ops::backups::{description, files};
 use crate::ops::restores::images;
 
 pub fn routes() -> Vec<Route> {
-    vec![route!(restore_images, Operator, Project)]
+    vec![
+        route!(restore_images, Operator, Project, AllCells, Relayed => "Import the images of {backup}", AtOnce),
+    ]
 }
 
 /// Import the images of a backup that no node has.

@@ -26,31 +26,19 @@ use crate::ops::{Project, Result, Snapshot, check_is_own};
 
 pub fn routes() -> Vec<Route> {
     vec![
-        route!(create_repository, Administrator, Cluster),
-        route!(list_repositories, Reader, Cluster),
-        route!(show_repository, Reader, Cluster),
-        route!(patch_repository, Administrator, Cluster),
-        route!(delete_repository, Administrator, Cluster),
-        route!(check_repository, Administrator, Cluster),
-        route!(prune_repository, Administrator, Cluster),
-        route!(scan_repository, Administrator, Cluster),
-        route!(take_over_repository, Administrator, Cluster),
-        route!(issue_recovery_sheet, Administrator, Cluster),
-        route!(test_repository, Administrator, Cluster),
-        route!(
-            POST,
-            "/v1/from-nodes/{node}/backup-repositories/{repository}/test",
-            test_here,
-            Administrator,
-            Cluster
-        ),
-        route!(
-            POST,
-            "/v1/from-nodes/{node}/backup-repositories/{repository}/test-reading",
-            test_reading_here,
-            Administrator,
-            Cluster
-        ),
+        route!(create_repository, Administrator, Cluster, AllCells, Relayed => "Create {backup_repository}", AtOnce),
+        route!(list_repositories, Reader, Cluster, AllCells, Relayed),
+        route!(show_repository, Reader, Cluster, AllCells, Relayed),
+        route!(patch_repository, Administrator, Cluster, AllCells, Relayed => "Change {backup_repository=repository}", AtOnce),
+        route!(delete_repository, Administrator, Cluster, AllCells, Relayed => "Remove {backup_repository=repository}", Recorded),
+        route!(check_repository, Administrator, Cluster, AllCells, Relayed => "Check {backup_repository=repository}", ByHandler),
+        route!(prune_repository, Administrator, Cluster, AllCells, Relayed => "Prune {backup_repository=repository}", ByHandler),
+        route!(scan_repository, Administrator, Cluster, AllCells, Relayed => "Scan {backup_repository=repository}", ByHandler),
+        route!(take_over_repository, Administrator, Cluster, AllCells, Relayed => "Take over {backup_repository=repository}", ByHandler),
+        route!(issue_recovery_sheet, Administrator, Cluster, AllCells, Relayed => "Create a recovery sheet for {backup_repository=repository}", AtOnce),
+        route!(test_repository, Administrator, Cluster, AllCells, Relayed => "Test {backup_repository=repository}", AtOnce),
+        route!(POST, "/v1/from-nodes/{node}/backup-repositories/{repository}/test", test_here, Administrator, Cluster, AllCells, Internal => Step, AtOnce),
+        route!(POST, "/v1/from-nodes/{node}/backup-repositories/{repository}/test-reading", test_reading_here, Administrator, Cluster, AllCells, Internal => Step, AtOnce),
     ]
 }
 

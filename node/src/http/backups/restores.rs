@@ -21,10 +21,18 @@ use crate::ops::{Intent, Result, check_is_own, restores};
 
 pub fn routes() -> Vec<Route> {
     vec![
-        route!(create_restore, Operator, Project),
-        route!(restore_backup, Operator, Project),
-        route!(restore_in_place, Operator, Project),
-        route!(GET, "/v1/from-nodes/{node}/restore-space", own_space, Administrator, Cluster),
+        route!(create_restore, Operator, Project, AllCells, Relayed => "Restore {VM} from a backup", ByHandler),
+        route!(restore_backup, Operator, Project, AllCells, Relayed => "Restore {backup}", ByHandler),
+        route!(restore_in_place, Operator, Project, OwnCells, Relayed => "Replace the disks of {VM} with a backup", ByHandler),
+        route!(
+            GET,
+            "/v1/from-nodes/{node}/restore-space",
+            own_space,
+            Administrator,
+            Cluster,
+            AllCells,
+            Internal
+        ),
     ]
 }
 

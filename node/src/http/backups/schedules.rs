@@ -19,12 +19,12 @@ use crate::ops::{Project, Result};
 
 pub fn routes() -> Vec<Route> {
     vec![
-        route!(create_schedule, Administrator, Cluster),
-        route!(list_schedules, Reader, Cluster),
-        route!(show_schedule, Reader, Cluster),
-        route!(update_schedule, Administrator, Cluster),
-        route!(delete_schedule, Administrator, Cluster),
-        route!(run_schedule, Administrator, Cluster),
+        route!(create_schedule, Administrator, Cluster, AllCells, Relayed => "Create {backup_schedule}", AtOnce),
+        route!(list_schedules, Reader, Cluster, AllCells, Relayed),
+        route!(show_schedule, Reader, Cluster, AllCells, Relayed),
+        route!(update_schedule, Administrator, Cluster, AllCells, Relayed => "Change {backup_schedule=schedule}", AtOnce),
+        route!(delete_schedule, Administrator, Cluster, AllCells, Relayed => "Delete {backup_schedule=schedule}", Recorded),
+        route!(run_schedule, Administrator, Cluster, AllCells, Relayed => "Run {backup_schedule=schedule}", ByHandler),
     ]
 }
 

@@ -12,7 +12,10 @@ use crate::ops::backups::site;
 use crate::ops::{Project, Result, Snapshot};
 
 pub fn routes() -> Vec<Route> {
-    vec![route!(restore_site, Operator, Project), route!(show_site_restore, Reader, Project)]
+    vec![
+        route!(restore_site, Operator, Project, AllCells, Relayed => "Restore all lost VMs", ByHandler),
+        route!(show_site_restore, Reader, Project, AllCells, Relayed),
+    ]
 }
 
 /// Restore every VM that has lost its disks or is missing.

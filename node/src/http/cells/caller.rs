@@ -9,6 +9,7 @@ use holm_api::{Code, header as holm};
 use holm_model::access::AccessRole;
 use holm_model::cell::Cell;
 
+use crate::access::route_policy::{Relay, RouteTable};
 use crate::app::App;
 use crate::http::server::proxy::readdressed;
 use crate::ops::{Caller, Failure, Result};
@@ -27,8 +28,8 @@ pub fn for_cell(app: &App, cell: &Cell, mut request: Request, target: &str) -> R
     if !published.state.cell_knows_people(cell.id) {
         caller.person = None;
         if caller.role == AccessRole::Support {
-            caller.role =
-                released_role(request.method(), target).ok_or_else(|| too_old(cell, "this request"))?;
+            caller.role = released_role(&app.routes, request.method(), target)
+                .ok_or_else(|| too_old(cell, "this request"))?;
         }
     }
     request.extensions_mut().insert(caller);
@@ -39,16 +40,11 @@ pub fn for_cell(app: &App, cell: &Cell, mut request: Request, target: &str) -> R
 }
 
 /// The role that stands for support in an older cell.
-fn released_role(method: &Method, target: &str) -> Option<AccessRole> {
+fn released_role(routes: &RouteTable, method: &Method, target: &str) -> Option<AccessRole> {
     let path = target.split_once('?').map_or(target, |(path, _)| path);
-    let segments: Vec<&str> = path.split('/').skip(1).collect();
-    match (method.as_str(), &segments[..]) {
-        ("POST", ["v1", "vms", _, "start" | "stop" | "reboot" | "pause" | "resume"])
-        | ("GET" | "HEAD", ["v1", "vms", _, "console" | "screen" | "screenshot"]) => {
-            Some(AccessRole::Operator)
-        }
-        ("GET" | "HEAD", _) => Some(AccessRole::Reader),
-        _ => None,
+    match routes.find(method.as_str(), path) {
+        Some((_, policy)) if policy.relay == Relay::AsOperator => Some(AccessRole::Operator),
+        _ => matches!(*method, Method::GET | Method::HEAD).then_some(AccessRole::Reader),
     }
 }
 
@@ -71,17 +67,17 @@ mod tests {
 
     #[test]
     fn support_becomes_an_operator_only_on_its_own_routes() {
-        let mut raised = 0;
+        let (routes, mut raised) = (crate::http::route_table(), 0);
         for line in include_str!("../../../tests/route_rights.txt").lines() {
             let words: Vec<&str> = line.split(' ').collect();
             let target = format!("{}?next=/start", words[1]);
-            if released_role(&words[0].parse().unwrap(), &target) == Some(AccessRole::Operator) {
+            if released_role(&routes, &words[0].parse().unwrap(), &target) == Some(AccessRole::Operator) {
                 assert_eq!(words[2], "support", "{line}");
                 raised += 1;
             }
         }
         assert_eq!(raised, 8);
-        assert_eq!(released_role(&Method::GET, "/v1/vms/console"), Some(AccessRole::Reader));
-        assert_eq!(released_role(&Method::POST, "/v1/vms/till/snapshots"), None);
+        assert_eq!(released_role(&routes, &Method::GET, "/v1/vms/console"), Some(AccessRole::Reader));
+        assert_eq!(released_role(&routes, &Method::POST, "/v1/vms/till/snapshots"), None);
     }
 }

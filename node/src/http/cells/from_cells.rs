@@ -18,10 +18,10 @@ use crate::ops::{self, Caller, Result};
 /// They are not in the API's document: only another cluster calls them.
 pub fn routes() -> Vec<Route> {
     vec![
-        route!(POST, JOIN, join, Reader, Cluster).also_for_cells(),
-        route!(POST, CLASHES, clashes, Reader, Cluster).also_for_cells(),
-        route!(GET, LINK, link, Reader, Cluster).also_for_cells(),
-        route!(POST, LEAVE, leave, Reader, Cluster).also_for_cells(),
+        route!(POST, JOIN, join, Reader, Cluster, AllCells, Internal => "Add {cell}", AtOnce).also_for_cells(),
+        route!(POST, CLASHES, clashes, Reader, Cluster, AllCells, Internal => "Compare names with a joining cell", AtOnce).also_for_cells(),
+        route!(GET, LINK, link, Reader, Cluster, AllCells, Internal).also_for_cells(),
+        route!(POST, LEAVE, leave, Reader, Cluster, AllCells, Internal => "Remove {cell} at its own request", AtOnce).also_for_cells(),
     ]
 }
 

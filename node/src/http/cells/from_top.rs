@@ -30,22 +30,22 @@ const COMMON_MAX: usize = 32 << 20;
 /// They are not in the API's document: only another cluster calls them.
 pub fn routes() -> Vec<Route> {
     vec![
-        route!(POST, UPDATES, report_changes, Administrator, Cluster),
-        route!(POST, IMAGE, image, Administrator, Cluster),
-        route!(POST, COMMON, copy_common, Administrator, Cluster),
-        route!(POST, SITE, take_site, Administrator, Cluster),
-        route!(POST, SITE_PLAN, plan_site, Administrator, Cluster),
-        route!(POST, SITE_STATES, report_sites, Administrator, Cluster),
-        route!(POST, UNDO_PLAN, plan_undo, Administrator, Cluster),
-        route!(POST, HOSTS, take_hosts, Administrator, Cluster),
-        route!(POST, HOST_PLAN, plan_hosts, Administrator, Cluster),
-        route!(GET, &format!("{NEED_PATH}/{{item}}"), quota_for_restore, Reader, Project),
-        route!(GET, &format!("{VM}/{{vm}}"), describe, Operator, Project),
-        route!(POST, &format!("{VM}/{{vm}}"), create, Operator, Project),
-        route!(POST, &format!("{VM}/{{vm}}/restore"), restore_copy, Administrator, Cluster),
-        route!(POST, &format!("{VM}/{{vm}}/conflicts"), conflicts, Administrator, Cluster),
-        route!(POST, &format!("{VM}/{{vm}}/release"), release, Operator, Project),
-        route!(POST, &format!("{VM}/{{vm}}/take-back"), give_back, Operator, Project),
+        route!(POST, UPDATES, report_changes, Administrator, Cluster, AllCells, Internal => Step, AtOnce),
+        route!(POST, IMAGE, image, Administrator, Cluster, AllCells, Internal => "Fetch an image from the top", AtOnce),
+        route!(POST, COMMON, copy_common, Administrator, Cluster, AllCells, Internal => "Copy the top's shared records", AtOnce),
+        route!(POST, SITE, take_site, Administrator, Cluster, AllCells, Internal => "Apply the top's order for {site_file}", AtOnce),
+        route!(POST, SITE_PLAN, plan_site, Administrator, Cluster, AllCells, Internal => "Plan a site file", AtOnce),
+        route!(POST, SITE_STATES, report_sites, Administrator, Cluster, AllCells, Internal => Step, AtOnce),
+        route!(POST, UNDO_PLAN, plan_undo, Administrator, Cluster, AllCells, Internal => "Plan the undo of a rollout", AtOnce),
+        route!(POST, HOSTS, take_hosts, Administrator, Cluster, AllCells, Internal => "Carry out a rollout to hosts", AtOnce),
+        route!(POST, HOST_PLAN, plan_hosts, Administrator, Cluster, AllCells, Internal => "Plan a rollout to hosts", AtOnce),
+        route!(GET, &format!("{NEED_PATH}/{{item}}"), quota_for_restore, Reader, Project, AllCells, Internal),
+        route!(GET, &format!("{VM}/{{vm}}"), describe, Operator, Project, AllCells, Internal => "Describe {VM} to the top", AtOnce),
+        route!(POST, &format!("{VM}/{{vm}}"), create, Operator, Project, AllCells, Internal => "Place {VM} at the top's request", Vm(Settled)),
+        route!(POST, &format!("{VM}/{{vm}}/restore"), restore_copy, Administrator, Cluster, AllCells, Internal => "Receive {VM} from another cell", Vm(Settled)),
+        route!(POST, &format!("{VM}/{{vm}}/conflicts"), conflicts, Administrator, Cluster, AllCells, Internal => "Check the move of {VM}", Vm(Settled)),
+        route!(POST, &format!("{VM}/{{vm}}/release"), release, Operator, Project, AllCells, Internal => "Remove {VM} after its move", Vm(Settled)),
+        route!(POST, &format!("{VM}/{{vm}}/take-back"), give_back, Operator, Project, AllCells, Internal => "Withdraw the request for {VM}", Vm(Settled)),
     ]
 }
 

@@ -10,7 +10,7 @@ use crate::http::server::{Answer, Change, MatchHeader, Named, Route, WriteHeader
 use crate::ops::{self, Result};
 
 pub fn routes() -> Vec<Route> {
-    vec![route!(move_vm, Operator, Project)]
+    vec![route!(move_vm, Operator, Project, OwnCells, Relayed => "Move {VM}", Move)]
 }
 
 /// Move a VM with its disk from one cell to another.

@@ -20,11 +20,11 @@ use crate::ops::{self, Failure, Project, Result};
 
 pub fn routes() -> Vec<Route> {
     vec![
-        route!(list, Reader, Project),
-        route!(show, Reader, Project),
-        route!(patch, Administrator, Cluster),
-        route!(label, Administrator, Cluster),
-        route!(delete, Administrator, Cluster),
+        route!(list, Reader, Project, OwnCells, Relayed),
+        route!(show, Reader, Project, OwnCells, Relayed),
+        route!(patch, Administrator, Cluster, AllCells, Relayed => "Change {cell}", AtOnce),
+        route!(label, Administrator, Cluster, AllCells, Relayed => "Change {cell}", AtOnce),
+        route!(delete, Administrator, Cluster, AllCells, Relayed => "Remove {cell}", Recorded),
     ]
 }
 

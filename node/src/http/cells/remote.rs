@@ -18,11 +18,11 @@ use holm_model::access::AccessMode;
 use holm_model::cell::Cell;
 
 use self::request::{away, json_of, lookup, outcome_unknown, send};
-use self::rules::Handling;
 use super::bounds::ANSWER_TIMEOUT;
 use super::caller::outside_limit;
 use super::relay::probe;
 use super::resize;
+use crate::access::route_policy::Relay;
 use crate::app::Shared;
 use crate::http::server::{Route, route};
 use crate::listen::Origin;
@@ -33,11 +33,11 @@ const ACCESS: &str = "/v1/access";
 
 pub fn routes() -> Vec<Route> {
     vec![
-        route!(GET, PATH, serve, Reader, Project),
-        route!(POST, PATH, serve, Reader, Project),
-        route!(PUT, PATH, serve, Reader, Project),
-        route!(PATCH, PATH, serve, Reader, Project),
-        route!(DELETE, PATH, serve, Reader, Project),
+        route!(GET, PATH, serve, Reader, Project, OwnCells, Relayed => OfTarget, AtOnce),
+        route!(POST, PATH, serve, Reader, Project, OwnCells, Relayed => OfTarget, ByHandler),
+        route!(PUT, PATH, serve, Reader, Project, OwnCells, Relayed => OfTarget, ByHandler),
+        route!(PATCH, PATH, serve, Reader, Project, OwnCells, Relayed => OfTarget, ByHandler),
+        route!(DELETE, PATH, serve, Reader, Project, OwnCells, Relayed => OfTarget, ByHandler),
     ]
 }
 
@@ -48,7 +48,7 @@ async fn serve(State(app): State<Shared>, request: Request) -> Result<Response> 
     let caller = Caller::of(request.extensions())?;
     let cell = find(&app, &caller, name).await?;
     let path = rules::without_cell(path, &cell.name);
-    let handling = rules::handling(request.method(), &path, is_closed)?;
+    let relay = rules::relay(&app.routes, request.method(), &path, is_closed)?;
     probe(&app, &cell).await.map_err(|why| away(&app, &cell, &why))?;
     if !is_closed && request.extensions().get::<Origin>() != Some(&Origin::Local) {
         let sets_access = path == ACCESS && !request.method().is_safe();
@@ -61,11 +61,12 @@ async fn serve(State(app): State<Shared>, request: Request) -> Result<Response> 
     }
     let query = uri.query().map(|query| format!("?{query}")).unwrap_or_default();
     let is_older = !app.raft.state().state.cell_knows_people(cell.id);
-    match handling {
-        Handling::Pass if is_older => Box::pin(older::serve(&app, &cell, &path, &query, request)).await,
-        Handling::Pass => send(&app, &cell, &format!("{path}{query}"), request).await,
-        Handling::Restore(item) => Box::pin(restore::serve(app, cell, item, &query, request)).await,
-        Handling::Resize(vm) => Box::pin(send_resize(app, cell, vm, &query, request)).await,
+    let record = path.split('/').nth(3).unwrap_or_default();
+    match relay {
+        Relay::Restore => Box::pin(restore::serve(app, cell, record, &query, request)).await,
+        Relay::Resize => Box::pin(send_resize(app, cell, record, &query, request)).await,
+        _ if is_older => Box::pin(older::serve(&app, &cell, &path, &query, request)).await,
+        _ => send(&app, &cell, &format!("{path}{query}"), request).await,
     }
 }
 

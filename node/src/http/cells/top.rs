@@ -14,9 +14,9 @@ use crate::ops::{self, Failure, Result, Snapshot};
 
 pub fn routes() -> Vec<Route> {
     vec![
-        route!(show, Reader, Cluster),
-        route!(join, Administrator, Cluster),
-        route!(leave, Administrator, Cluster),
+        route!(show, Reader, Cluster, AllCells, Relayed),
+        route!(join, Administrator, Cluster, AllCells, EndsLink => "Join a top", AtOnce),
+        route!(leave, Administrator, Cluster, AllCells, EndsLink => "Leave the top", Recorded),
     ]
 }
 

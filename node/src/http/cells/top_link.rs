@@ -15,10 +15,10 @@ use crate::ops::{Failure, Result, Snapshot};
 
 pub fn routes() -> Vec<Route> {
     vec![
-        route!(show_standby, Reader, Cluster),
-        route!(set_standby, Administrator, Cluster),
-        route!(reconnect, Administrator, Cluster),
-        route!(POST, SECRET, replace_secret, Reader, Cluster).also_for_cells(),
+        route!(show_standby, Reader, Cluster, AllCells, Relayed),
+        route!(set_standby, Administrator, Cluster, AllCells, Relayed => "Set the standby addresses", AtOnce),
+        route!(reconnect, Administrator, Cluster, AllCells, EndsLink => "Reconnect to the top", AtOnce),
+        route!(POST, SECRET, replace_secret, Reader, Cluster, AllCells, Internal => "Replace the secret of {cell}", AtOnce).also_for_cells(),
     ]
 }
 

@@ -22,13 +22,13 @@ use crate::ops::{self, Failure, Project, Result, Snapshot, node_ref, timestamp};
 
 pub fn routes() -> Vec<Route> {
     vec![
-        route!(create, Administrator, Cluster),
-        route!(list, Reader, Cluster),
-        route!(show, Reader, Cluster),
-        route!(patch, Administrator, Cluster),
-        route!(delete, Administrator, Cluster),
-        route!(zones, Reader, Project),
-        route!(zone, Reader, Project),
+        route!(create, Administrator, Cluster, AllCells, Relayed => "Create {aggregate}", AtOnce),
+        route!(list, Reader, Cluster, AllCells, Relayed),
+        route!(show, Reader, Cluster, AllCells, Relayed),
+        route!(patch, Administrator, Cluster, AllCells, Relayed => "Change {aggregate}", AtOnce),
+        route!(delete, Administrator, Cluster, AllCells, Relayed => "Delete {aggregate}", Recorded),
+        route!(zones, Reader, Project, AllCells, Relayed),
+        route!(zone, Reader, Project, AllCells, Relayed),
     ]
 }
 

@@ -14,7 +14,7 @@ use crate::ops::{self, Caller, Result};
 pub fn routes() -> Vec<Route> {
     vec![
         // The backup contains the keys of the cluster.
-        route!(save, Administrator, Cluster),
+        route!(save, Administrator, Cluster, AllCells, IfClosed => Export("Download a cluster backup"), AtOnce),
     ]
 }
 

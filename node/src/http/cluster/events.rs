@@ -28,7 +28,7 @@ use crate::http::server::{Answer, Query, Route, checked_limit, route};
 use crate::ops::{Caller, Failure, Project, Result, Snapshot, timestamp};
 
 pub fn routes() -> Vec<Route> {
-    vec![route!(since, Reader, Project)]
+    vec![route!(since, Reader, Project, OwnCells, Relayed)]
 }
 
 /// List or stream the events after a revision.

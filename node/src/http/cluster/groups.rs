@@ -18,11 +18,11 @@ use crate::ops::{self, Project, Result, node_name, timestamp};
 
 pub fn routes() -> Vec<Route> {
     vec![
-        route!(create, Operator, Project),
-        route!(list, Reader, Project),
-        route!(show, Reader, Project),
-        route!(patch, Operator, Project),
-        route!(delete, Operator, Project),
+        route!(create, Operator, Project, AllCells, Relayed => "Create {server_group}", AtOnce),
+        route!(list, Reader, Project, AllCells, Relayed),
+        route!(show, Reader, Project, AllCells, Relayed),
+        route!(patch, Operator, Project, AllCells, Relayed => "Change {server_group=group}", AtOnce),
+        route!(delete, Operator, Project, AllCells, Relayed => "Delete {server_group=group}", Recorded),
     ]
 }
 

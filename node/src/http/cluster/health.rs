@@ -19,7 +19,10 @@ use crate::ops::{Caller, Project, Result, node_name};
 const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
 
 pub fn routes() -> Vec<Route> {
-    vec![route!(probe, Reader, Public), route!(metrics, Reader, Cluster)]
+    vec![
+        route!(probe, Reader, Public, AllCells, Relayed),
+        route!(metrics, Reader, Cluster, OwnCells, Relayed),
+    ]
 }
 
 /// Check whether this node is ready to serve requests.

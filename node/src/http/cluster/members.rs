@@ -21,9 +21,9 @@ use crate::ops::{self, Caller, Failure, Result, Snapshot, node_name, node_ref, r
 
 pub fn routes() -> Vec<Route> {
     vec![
-        route!(show, Reader, Project),
-        route!(upgrade, Administrator, Project),
-        route!(checkpoint, Reader, Public),
+        route!(show, Reader, Project, OwnCells, Relayed),
+        route!(upgrade, Administrator, Project, AllCells, Relayed => "Raise the cluster version", AtOnce),
+        route!(checkpoint, Reader, Public, AllCells, Relayed),
     ]
 }
 

@@ -18,11 +18,11 @@ use crate::ops::{self, Failure, Intent, Result, Snapshot, timestamp};
 
 pub fn routes() -> Vec<Route> {
     vec![
-        route!(show, Reader, Cluster),
-        route!(patch, Administrator, Cluster),
-        route!(show_freeze, Reader, Cluster),
-        route!(begin_freeze, Administrator, Cluster),
-        route!(end_freeze, Administrator, Cluster),
+        route!(show, Reader, Cluster, AllCells, Relayed),
+        route!(patch, Administrator, Cluster, AllCells, Relayed => "Change the cluster policy", AtOnce),
+        route!(show_freeze, Reader, Cluster, AllCells, Relayed),
+        route!(begin_freeze, Administrator, Cluster, AllCells, Relayed => "Freeze the cluster", AtOnce),
+        route!(end_freeze, Administrator, Cluster, AllCells, Relayed => "End the freeze", AtOnce),
     ]
 }
 

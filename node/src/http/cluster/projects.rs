@@ -19,11 +19,11 @@ use crate::ops::{self, Result, timestamp};
 
 pub fn routes() -> Vec<Route> {
     vec![
-        route!(create, Administrator, Cluster),
-        route!(list, Reader, Cluster),
-        route!(show, Reader, NamedProject),
-        route!(patch, Administrator, NamedProject),
-        route!(delete, Administrator, NamedProject),
+        route!(create, Administrator, Cluster, AllCells, Relayed => "Create {project}", AtOnce),
+        route!(list, Reader, Cluster, OwnCells, Relayed),
+        route!(show, Reader, NamedProject, OwnCells, Relayed),
+        route!(patch, Administrator, NamedProject, AllCells, Relayed => "Change {project}", AtOnce),
+        route!(delete, Administrator, NamedProject, AllCells, Relayed => "Delete {project}", Recorded),
     ]
 }
 

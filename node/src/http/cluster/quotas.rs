@@ -19,10 +19,10 @@ use crate::ops::{self, Result, Snapshot};
 
 pub fn routes() -> Vec<Route> {
     vec![
-        route!(list, Reader, Cluster),
-        route!(show, Reader, NamedProject),
-        route!(set, Administrator, NamedProject),
-        route!(lend, Administrator, NamedProject),
+        route!(list, Reader, Cluster, AllCells, Relayed),
+        route!(show, Reader, NamedProject, AllCells, Relayed),
+        route!(set, Administrator, NamedProject, AllCells, Relayed => "Change the quota of {project}", AtOnce),
+        route!(lend, Administrator, NamedProject, AllCells, Relayed => "Lend quota of {project} to {cell}", AtOnce),
     ]
 }
 

@@ -12,9 +12,9 @@ use crate::ops::{Result, Snapshot, reboot};
 
 pub fn routes() -> Vec<Route> {
     vec![
-        route!(show_reboot, Reader, Cluster),
-        route!(begin_reboot, Administrator, Cluster),
-        route!(cancel_reboot, Administrator, Cluster),
+        route!(show_reboot, Reader, Cluster, AllCells, Relayed),
+        route!(begin_reboot, Administrator, Cluster, AllCells, Relayed => "Reboot the hosts", Reboot),
+        route!(cancel_reboot, Administrator, Cluster, AllCells, Relayed => "Cancel the reboot of the hosts", AtOnce),
     ]
 }
 

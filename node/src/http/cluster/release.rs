@@ -13,9 +13,9 @@ use crate::ops::{Result, Snapshot, upgrade};
 
 pub fn routes() -> Vec<Route> {
     vec![
-        route!(show_release_upgrade, Reader, Cluster),
-        route!(install_release, Administrator, Cluster),
-        route!(cancel_release_upgrade, Administrator, Cluster),
+        route!(show_release_upgrade, Reader, Cluster, AllCells, Relayed),
+        route!(install_release, Administrator, Cluster, AllCells, Relayed => "Upgrade the nodes", Upgrade),
+        route!(cancel_release_upgrade, Administrator, Cluster, AllCells, Relayed => "Cancel the upgrade", AtOnce),
     ]
 }
 

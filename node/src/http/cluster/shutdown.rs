@@ -12,9 +12,9 @@ use crate::ops::{Result, Snapshot, shutdown};
 
 pub fn routes() -> Vec<Route> {
     vec![
-        route!(show_shutdown, Reader, Cluster),
-        route!(begin_shutdown, Administrator, Cluster),
-        route!(cancel_shutdown, Administrator, Cluster),
+        route!(show_shutdown, Reader, Cluster, AllCells, Relayed),
+        route!(begin_shutdown, Administrator, Cluster, AllCells, Relayed => "Shut down the cluster", Shutdown),
+        route!(cancel_shutdown, Administrator, Cluster, AllCells, Relayed => "Cancel the shutdown", AtOnce),
     ]
 }
 

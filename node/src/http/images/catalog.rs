@@ -7,7 +7,7 @@ use holm_macros::documented;
 use crate::http::server::{Route, route};
 
 pub fn routes() -> Vec<Route> {
-    vec![route!(list_catalog, Reader, Project)]
+    vec![route!(list_catalog, Reader, Project, OwnCells, Relayed)]
 }
 
 /// List the image catalogue.

@@ -13,10 +13,10 @@ use crate::ops::{Caller, Intent, Project, READ_TIMEOUT, Result};
 
 pub fn routes() -> Vec<Route> {
     vec![
-        route!(start_download, Operator, Project),
-        route!(list_downloads, Reader, Project),
-        route!(show_download, Reader, Project),
-        route!(delete_download, Operator, Project),
+        route!(start_download, Operator, Project, AllCells, Relayed => "Import {image} from a server", ByHandler),
+        route!(list_downloads, Reader, Project, AllCells, Relayed),
+        route!(show_download, Reader, Project, AllCells, Relayed),
+        route!(delete_download, Operator, Project, AllCells, Relayed => "Cancel or forget {download}", AtOnce),
     ]
 }
 

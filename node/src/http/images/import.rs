@@ -21,7 +21,7 @@ const WARNINGS_LOST: &str = "the request was repeated, so the warnings that name
      delete the image and import it again";
 
 pub fn routes() -> Vec<Route> {
-    vec![route!(create, Operator, Project)]
+    vec![route!(create, Operator, Project, AllCells, Relayed => "Import {image}", AtOnce)]
 }
 
 /// Import an image.

@@ -17,11 +17,11 @@ use crate::ops::{self, Project, Result, timestamp};
 
 pub fn routes() -> Vec<Route> {
     vec![
-        route!(create, Operator, Project),
-        route!(list, Reader, Project),
-        route!(show, Reader, Project),
-        route!(update, Operator, Project),
-        route!(delete, Operator, Project),
+        route!(create, Operator, Project, AllCells, Relayed => "Create {image}", AtOnce),
+        route!(list, Reader, Project, AllCells, Relayed),
+        route!(show, Reader, Project, AllCells, Relayed),
+        route!(update, Operator, Project, AllCells, Relayed => "Change {image}", AtOnce),
+        route!(delete, Operator, Project, AllCells, Relayed => "Delete {image}", Recorded),
     ]
 }
 

@@ -24,11 +24,11 @@ use crate::ops::{self, Caller, Failure, Project, Result, Snapshot};
 
 pub fn routes() -> Vec<Route> {
     vec![
-        route!(list, Reader, Project),
-        route!(show, Reader, Project),
-        route!(update, Operator, Project),
-        route!(delete, Operator, Project),
-        route!(data, Reader, Project).also_for_cells(),
+        route!(list, Reader, Project, OwnCells, Relayed),
+        route!(show, Reader, Project, OwnCells, Relayed),
+        route!(update, Operator, Project, AllCells, Relayed => "Change {image}", AtOnce),
+        route!(delete, Operator, Project, AllCells, Relayed => "Delete {image}", Recorded),
+        route!(data, Reader, Project, OwnCells, Relayed => "Download {image}", AtOnce).also_for_cells(),
     ]
 }
 

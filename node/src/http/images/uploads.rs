@@ -14,9 +14,9 @@ use crate::ops::{Caller, Failure, Result};
 
 pub fn routes() -> Vec<Route> {
     vec![
-        route!(append, Operator, Project),
-        route!(show, Operator, Project),
-        route!(delete, Operator, Project),
+        route!(append, Operator, Project, AllCells, Relayed => Step, AtOnce),
+        route!(show, Operator, Project, AllCells, Relayed => Step, AtOnce),
+        route!(delete, Operator, Project, AllCells, Relayed => Step, AtOnce),
     ]
 }
 

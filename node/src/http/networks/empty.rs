@@ -13,7 +13,11 @@ use crate::ops::networks::empty;
 use crate::ops::{Project, Result, timestamp};
 
 pub fn routes() -> Vec<Route> {
-    vec![route!(list, Reader, Project), route!(show, Reader, Project), route!(delete, Operator, Project)]
+    vec![
+        route!(list, Reader, Project, AllCells, Relayed),
+        route!(show, Reader, Project, AllCells, Relayed),
+        route!(delete, Operator, Project, AllCells, Relayed => "Delete {network}", Recorded),
+    ]
 }
 
 /// List the project's networks that have no subnet.

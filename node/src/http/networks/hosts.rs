@@ -16,7 +16,7 @@ use crate::ops::{Failure, Result};
 pub fn routes() -> Vec<Route> {
     vec![
         // This shows the host's own network configuration.
-        route!(list_interfaces, Administrator, Cluster),
+        route!(list_interfaces, Administrator, Cluster, AllCells, Relayed),
     ]
 }
 

@@ -9,7 +9,7 @@ use crate::http::server::{Answer, ProjectHeader, Query, Route, route};
 use crate::ops::{Project, Result, Snapshot, reachability};
 
 pub fn routes() -> Vec<Route> {
-    vec![route!(explain_connection, Reader, Project)]
+    vec![route!(explain_connection, Reader, Project, AllCells, Relayed)]
 }
 
 /// Explain whether a connection would pass, and which route, rule or node condition decides that.

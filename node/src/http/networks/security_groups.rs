@@ -20,11 +20,11 @@ use crate::ops::{Project, Result, security_groups, timestamp};
 
 pub fn routes() -> Vec<Route> {
     vec![
-        route!(create, Operator, Project),
-        route!(list, Reader, Project),
-        route!(show, Reader, Project),
-        route!(update, Operator, Project),
-        route!(delete, Operator, Project),
+        route!(create, Operator, Project, AllCells, Relayed => "Create {security_group}", AtOnce),
+        route!(list, Reader, Project, AllCells, Relayed),
+        route!(show, Reader, Project, AllCells, Relayed),
+        route!(update, Operator, Project, AllCells, Relayed => "Change {security_group=group}", AtOnce),
+        route!(delete, Operator, Project, AllCells, Relayed => "Delete {security_group=group}", Recorded),
     ]
 }
 

@@ -29,12 +29,12 @@ use crate::ops::{self, Failure, Result, Snapshot, run_blocking};
 
 pub fn routes() -> Vec<Route> {
     vec![
-        route!(drain, Administrator, Cluster),
-        route!(show_drain, Reader, Cluster),
-        route!(cancel_drain, Administrator, Cluster),
-        route!(begin_maintenance, Administrator, Cluster),
-        route!(end_maintenance, Administrator, Cluster),
-        route!(return_vms, Administrator, Cluster),
+        route!(drain, Administrator, Cluster, AllCells, Relayed => "Drain {node}", Drain),
+        route!(show_drain, Reader, Cluster, AllCells, Relayed),
+        route!(cancel_drain, Administrator, Cluster, AllCells, Relayed => "Cancel the drain of {node}", AtOnce),
+        route!(begin_maintenance, Administrator, Cluster, AllCells, Relayed => "Begin maintenance of {node}", Drain),
+        route!(end_maintenance, Administrator, Cluster, AllCells, Relayed => "End maintenance of {node}", AtOnce),
+        route!(return_vms, Administrator, Cluster, AllCells, Relayed => "Return the VMs of {node}", ByHandler),
     ]
 }
 

@@ -17,10 +17,10 @@ use crate::ops::{self, Project, Result};
 
 pub fn routes() -> Vec<Route> {
     vec![
-        route!(list, Reader, Cluster),
-        route!(show, Reader, Cluster),
-        route!(patch, Administrator, Cluster),
-        route!(remove, Administrator, Cluster),
+        route!(list, Reader, Cluster, AllCells, Relayed),
+        route!(show, Reader, Cluster, AllCells, Relayed),
+        route!(patch, Administrator, Cluster, AllCells, Relayed => "Change {node}", AtOnce),
+        route!(remove, Administrator, Cluster, AllCells, Relayed => "Remove {node}", Recorded),
     ]
 }
 

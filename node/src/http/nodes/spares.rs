@@ -14,10 +14,10 @@ use crate::ops::{Result, Snapshot, nodes, spares};
 
 pub fn routes() -> Vec<Route> {
     vec![
-        route!(list_spares, Administrator, Cluster),
-        route!(adopt_spare, Administrator, Cluster),
-        route!(show_adoption, Administrator, Cluster),
-        route!(show_setup, Administrator, Cluster),
+        route!(list_spares, Administrator, Cluster, AllCells, Relayed),
+        route!(adopt_spare, Administrator, Cluster, AllCells, Relayed => "Replace a node with a spare machine", AtOnce),
+        route!(show_adoption, Administrator, Cluster, AllCells, Relayed),
+        route!(show_setup, Administrator, Cluster, AllCells, Relayed),
     ]
 }
 

@@ -26,12 +26,12 @@ const SHARING: &str = "in Holm exactly the images of the project default are pub
 pub fn routes() -> Vec<Route> {
     let own = vec![
         endpoint!(GET, "/images", list, Reader, Project),
-        endpoint!(POST, "/images", create, Operator, Project),
+        endpoint!(POST, "/images", create, Operator, Project => "Create {image}"),
         endpoint!(GET, "/images/{id}", show, Reader, Project),
-        endpoint!(PATCH, "/images/{id}", update, Operator, Project),
-        endpoint!(DELETE, "/images/{id}", delete, Operator, Project),
-        endpoint!(PUT, "/images/{id}/tags/{key}", add_tag, Operator, Project),
-        endpoint!(DELETE, "/images/{id}/tags/{key}", delete_tag, Operator, Project),
+        endpoint!(PATCH, "/images/{id}", update, Operator, Project => "Change {image=id}"),
+        endpoint!(DELETE, "/images/{id}", delete, Operator, Project => "Delete {image=id}"),
+        endpoint!(PUT, "/images/{id}/tags/{key}", add_tag, Operator, Project => "Add a tag to {image=id}"),
+        endpoint!(DELETE, "/images/{id}/tags/{key}", delete_tag, Operator, Project => "Remove a tag from {image=id}"),
     ];
     [own, files::routes()].concat()
 }

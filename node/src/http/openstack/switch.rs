@@ -10,7 +10,10 @@ use crate::http::server::{Answer, Change, Query, Route, WriteHeaders, route};
 use crate::ops::{Result, Snapshot, openstack};
 
 pub fn routes() -> Vec<Route> {
-    vec![route!(show, Reader, Project), route!(set, Administrator, Cluster)]
+    vec![
+        route!(show, Reader, Project, AllCells, Relayed),
+        route!(set, Administrator, Cluster, AllCells, Relayed => "Change the OpenStack API", AtOnce),
+    ]
 }
 
 /// Show whether the nodes serve the OpenStack API.

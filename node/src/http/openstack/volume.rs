@@ -24,14 +24,14 @@ pub fn routes() -> Vec<Route> {
     let routes = vec![
         endpoint!(GET, "/volumes", list, Reader, Project),
         endpoint!(GET, "/volumes/detail", list, Reader, Project),
-        endpoint!(POST, "/volumes", create, Operator, Project),
+        endpoint!(POST, "/volumes", create, Operator, Project => "Create {volume}"),
         endpoint!(GET, "/volumes/{id}", show, Reader, Project),
-        endpoint!(PUT, "/volumes/{id}", update, Operator, Project),
-        endpoint!(DELETE, "/volumes/{id}", delete, Operator, Project),
-        endpoint!(POST, "/volumes/{id}/action", act, Operator, Project),
+        endpoint!(PUT, "/volumes/{id}", update, Operator, Project => "Change {volume=id}"),
+        endpoint!(DELETE, "/volumes/{id}", delete, Operator, Project => "Delete {volume=id}"),
+        endpoint!(POST, "/volumes/{id}/action", act, Operator, Project => "Resize {volume=id}"),
         endpoint!(GET, "/limits", show_limits, Reader, Project),
         endpoint!(GET, "/os-quota-sets/{id}", show_quota, Reader, Project),
-        endpoint!(PUT, "/os-quota-sets/{id}", update_quota, Administrator, Cluster),
+        endpoint!(PUT, "/os-quota-sets/{id}", update_quota, Administrator, Cluster => "Change the quota of {project=id}"),
         endpoint!(GET, "/os-availability-zone", list_zones, Reader, Project),
     ];
     let with_project =

@@ -30,7 +30,7 @@ use crate::ops::placement::explain::explanation_by;
 use crate::ops::{Failure, Project, Result, Snapshot, run_blocking};
 
 pub fn routes() -> Vec<Route> {
-    vec![route!(list, Reader, Cluster)]
+    vec![route!(list, Reader, Cluster, AllCells, Relayed)]
 }
 
 /// List the nodes that would accept a VM now.

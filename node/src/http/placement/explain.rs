@@ -11,7 +11,7 @@ use crate::ops::vms::migrate;
 use crate::ops::{Failure, Project, Result, Snapshot, run_blocking};
 
 pub fn routes() -> Vec<Route> {
-    vec![route!(explain, Reader, Project)]
+    vec![route!(explain, Reader, Project, OwnCells, Relayed)]
 }
 
 /// Explain a VM's placement, node by node.

@@ -13,7 +13,7 @@ use crate::ops::placement::convert;
 use crate::ops::{Result, Snapshot, node_name, run_blocking, vm_name};
 
 pub fn routes() -> Vec<Route> {
-    vec![route!(show, Reader, Cluster)]
+    vec![route!(show, Reader, Cluster, AllCells, Relayed)]
 }
 
 /// Check whether the cluster could lose any one node and still run its failover VMs.

@@ -11,7 +11,10 @@ use crate::ops::Result;
 use crate::ops::placement::rebalance::{self, Started};
 
 pub fn routes() -> Vec<Route> {
-    vec![route!(plan, Reader, Cluster), route!(start, Administrator, Cluster)]
+    vec![
+        route!(plan, Reader, Cluster, AllCells, Relayed),
+        route!(start, Administrator, Cluster, AllCells, Relayed => "Rebalance the VMs", Batch),
+    ]
 }
 
 /// Plan moves for a better balance, without starting them.

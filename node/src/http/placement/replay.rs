@@ -14,7 +14,7 @@ use crate::ops::placement::convert;
 use crate::ops::{Failure, Project, READ_TIMEOUT, Result, Snapshot, node_name, run_blocking};
 
 pub fn routes() -> Vec<Route> {
-    vec![route!(replay, Reader, Project)]
+    vec![route!(replay, Reader, Project, OwnCells, Relayed)]
 }
 
 /// Repeat the last placement decision about a VM, and compare the results.

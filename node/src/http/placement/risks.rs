@@ -19,10 +19,10 @@ use crate::ops::{Accepted, Failure, Project, Result, Snapshot, risks, run_blocki
 
 pub fn routes() -> Vec<Route> {
     vec![
-        route!(list, Reader, Project),
-        route!(show, Reader, Project),
-        route!(accept, Administrator, Project),
-        route!(revoke, Administrator, Project),
+        route!(list, Reader, Project, OwnCells, Relayed),
+        route!(show, Reader, Project, OwnCells, Relayed),
+        route!(accept, Administrator, Project, OwnCells, Relayed => "Accept the risks of {VM}", AtOnce),
+        route!(revoke, Administrator, Project, OwnCells, Relayed => "Revoke the accepted risks of {VM}", AtOnce),
     ]
 }
 

@@ -14,9 +14,9 @@ use crate::ops::{self, Intent, Result, Snapshot, admission};
 
 pub fn routes() -> Vec<Route> {
     vec![
-        route!(show, Reader, Cluster),
-        route!(set, Administrator, Cluster),
-        route!(reset, Administrator, Cluster),
+        route!(show, Reader, Cluster, AllCells, Relayed),
+        route!(set, Administrator, Cluster, AllCells, Relayed => "Set the scheduler policy", AtOnce),
+        route!(reset, Administrator, Cluster, AllCells, Relayed => "Reset the scheduler policy", AtOnce),
     ]
 }
 

@@ -18,7 +18,7 @@ use crate::ops::placement::convert;
 use crate::ops::{Failure, Result, Snapshot, node_name, run_blocking, vm_name};
 
 pub fn routes() -> Vec<Route> {
-    vec![route!(ask, Reader, Cluster)]
+    vec![route!(ask, Reader, Cluster, AllCells, Relayed)]
 }
 
 /// Show where VMs would be placed if their nodes were lost or drained.

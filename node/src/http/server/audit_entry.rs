@@ -20,8 +20,6 @@ use crate::audit::{Audit, Record, options};
 use crate::listen::Origin;
 use crate::ops::{Caller, Failure, timestamp};
 
-/// Reads that are recorded like changes.
-const EXPORTS: [&str; 2] = ["/v1/cluster/backup", "/v1/support-bundle"];
 /// Its refusals have fixed texts, and the name that the provider has confirmed.
 const SIGN_IN: &str = "/v1/sso/finish";
 /// The request header with the time and the id of the top's record.
@@ -84,6 +82,7 @@ impl Entry {
         origin: &Origin,
         request: &Request,
         caller: Option<Caller>,
+        mut action: Option<Action>,
         is_write: bool,
         notes: Arc<Mutex<Notes>>,
     ) -> Self {
@@ -92,13 +91,10 @@ impl Entry {
         let request_id = request.extensions().get::<RequestId>();
         let published = app.raft.state();
         let state = &published.state;
-        let mut action = Action::of(request.method().as_str(), request.uri().path());
         if let Some(action) = &mut action {
             let only = caller.as_ref().and_then(|caller| caller.project.as_deref());
             action.resolve(state, named.or(only).unwrap_or(DEFAULT), &mut notes.lock());
         }
-        let path = request.uri().path();
-        let is_export = EXPORTS.contains(&holm_api::remote::split(path).map_or(path, |(_, path)| path));
         let own_cell = state.cluster.as_ref().zip(state.top.as_ref());
         Self {
             audit: app.audit.clone(),
@@ -109,7 +105,7 @@ impl Entry {
             caller,
             project: named.map(str::to_owned),
             request_id: request_id.map(|id| id.0.clone()).unwrap_or_default(),
-            is_write: is_write || is_export,
+            is_write: is_write || action.as_ref().is_some_and(Action::is_export),
             is_preview: request.headers().contains_key(holm::PREVIEW),
             notes,
             top_request: None,

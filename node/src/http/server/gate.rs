@@ -6,10 +6,10 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use axum::extract::{MatchedPath, Request};
-use axum::http::{HeaderMap, Method, header};
+use axum::http::{HeaderMap, header};
 use axum::response::{IntoResponse, Response};
 use holm_api::{Code, header as holm};
-use holm_model::access::{AccessMode, AccessRole};
+use holm_model::access::AccessMode;
 use holm_model::{State, Timestamp};
 use holm_raft::Published;
 use parking_lot::Mutex;
@@ -18,11 +18,12 @@ use super::audit_entry::{Entry, exchange_notes};
 use super::caller::Credential;
 use super::extract::drain;
 use super::problem::{method_not_allowed, no_such_route};
-use super::rights::{Rights, Scope, check_in_cell};
-use super::route::RightsTable;
+use super::route::changes_something;
 use super::session::Session;
-use super::{browser, cell_limit, cross_site, openstack, relayed_problem};
+use super::{browser, cross_site, openstack, relayed_problem, rights};
+use crate::access::route_policy::Scope;
 use crate::app::{App, REQUESTS_A_SECOND};
+use crate::audit::action::Action;
 use crate::audit::notes::{self, Notes};
 use crate::listen::Origin;
 use crate::ops::{Caller, Failure, READ_TIMEOUT, Result};
@@ -33,7 +34,6 @@ const STARTING: Duration = Duration::from_secs(60);
 /// Wraps one request.
 pub async fn gate<F: Future<Output = Response>>(
     app: &App,
-    table: &RightsTable,
     mut request: Request,
     next: impl FnOnce(Request) -> F,
 ) -> Response {
@@ -42,18 +42,20 @@ pub async fn gate<F: Future<Output = Response>>(
     };
     let matched = request.extensions().get::<MatchedPath>().cloned();
     let route = matched.as_ref().map(MatchedPath::as_str);
-    let rights = route.and_then(|route| table.get(request.method(), route));
+    let method = request.method().as_str();
+    let policy = route.and_then(|route| app.routes.get(method, route));
     // A method that a public path does not have is refused without a credential too.
-    let is_public = rights
-        .or_else(|| table.get(&Method::GET, route?))
-        .is_some_and(|rights| rights.scope == Scope::Public);
+    let is_public =
+        policy.or_else(|| app.routes.get("GET", route?)).is_some_and(|policy| policy.scope == Scope::Public);
     let (mut credential, mut signed_in) = (Credential::of(&origin, request.headers()), None);
     // A request for a cell has the effect of the route that serves it there.
     let effect = match holm_api::remote::split(request.uri().path()) {
-        Some((_, path)) => table.of_path(request.method(), path),
-        None => rights,
+        Some((_, path)) => app.routes.find(method, path),
+        None => route.zip(policy),
     };
-    let is_write = route.is_some() && changes_something(request.method(), effect);
+    let action = effect.and_then(|(route, policy)| Action::new(route, policy.audit, request.uri().path()));
+    let effect = effect.map(|(_, policy)| policy);
+    let is_write = route.is_some() && changes_something(method, effect);
     // Browsers send `Origin` for the page's scripts. Under an unlisted address, the page must load to show the refusal.
     let is_page = is_public && !is_write && route.is_some_and(|route| route.starts_with("/ui"));
     let caller = if is_too_fast(app, &origin) {
@@ -85,19 +87,14 @@ pub async fn gate<F: Future<Output = Response>>(
     };
     let (known, allowed) = match caller {
         Ok(caller) => {
-            let checked = match rights {
-                Some(rights) => rights
-                    .check(&caller, request.method(), request.uri())
-                    .and_then(|()| check_in_cell(effect, &caller, request.method(), request.uri())),
+            let checked = match policy {
+                Some(policy) => rights::check(policy, effect, &caller, request.method(), request.uri()),
                 // No handler runs without declared rights.
                 None if route.is_some() => {
                     Err(method_not_allowed(request.method().as_str(), request.uri().path()))
                 }
                 None => Err(no_such_route(request.uri().path())),
             };
-            let checked = checked.and_then(|()| {
-                cell_limit::check(&caller, request.method(), route.unwrap_or_default(), request.uri().path())
-            });
             (Some(caller.clone()), checked.map(|()| caller))
         }
         Err(failure) => (None, Err(failure)),
@@ -106,7 +103,8 @@ pub async fn gate<F: Future<Output = Response>>(
     let was_forwarded = is_from_node(app, credential, &origin, request.headers())
         && request.headers().contains_key(holm::CALLER);
     let notes = Arc::new(Mutex::new(Notes::default()));
-    let entry = (!was_forwarded).then(|| Entry::new(app, &origin, &request, known, is_write, notes.clone()));
+    let entry =
+        (!was_forwarded).then(|| Entry::new(app, &origin, &request, known, action, is_write, notes.clone()));
     let entry = entry.map(|entry| entry.linked(request.headers_mut()));
     let is_admitted = allowed.is_ok();
     let passes_notes_on = is_admitted && (was_forwarded || matches!(origin, Origin::Top));
@@ -209,10 +207,4 @@ async fn state_and_time(app: &App, credential: Credential) -> (Arc<Published>, T
     let Some((_, expiry)) = expiry else { return (published, now) };
     let has_expired = app.raft.has_expired(expiry, app.started_at.elapsed() < STARTING).await;
     (published, if has_expired { now.max(expiry.at) } else { now })
-}
-
-/// Whether the request can change something. Consoles, screens and tunnels are opened by GET, and lead into a guest.
-fn changes_something(method: &Method, rights: Option<Rights>) -> bool {
-    !matches!(*method, Method::GET | Method::HEAD | Method::OPTIONS)
-        || rights.is_some_and(|rights| matches!(rights.role, AccessRole::Support | AccessRole::Operator))
 }

@@ -13,8 +13,8 @@ use utoipa::openapi::header::HeaderBuilder;
 use utoipa::openapi::path::Operation;
 use utoipa::openapi::{Content, OpenApi, Ref, RefOr, Response};
 
-use super::rights::{Rights, Scope};
 use super::route::Route;
+use crate::access::route_policy::{Policy, Scope};
 
 #[derive(utoipa::OpenApi)]
 #[openapi(
@@ -34,7 +34,7 @@ pub fn document(routes: &[Route]) -> OpenApi {
         let (methods, mut operation) = describe(&mut schemas);
         complete(&mut operation);
         bodies::correct(&mut operation);
-        add_rights(&mut operation, route.rights);
+        add_rights(&mut operation, route.policy);
         document.paths.add_path_operation(&route.path, methods, operation);
     }
     let components = document.components.get_or_insert_default();
@@ -68,7 +68,7 @@ fn complete(operation: &mut Operation) {
 }
 
 /// States the rights in the description, and in `security` and `x-holm-rights` for programs.
-fn add_rights(operation: &mut Operation, rights: Rights) {
+fn add_rights(operation: &mut Operation, rights: Policy) {
     if rights.scope != Scope::Public {
         security::require(operation);
     }

@@ -1,92 +1,65 @@
-//! The rights that a route requires. Each route declares them with `route!`, and the gate checks them.
-
-use std::fmt;
+//! Checks a caller against the policy of a route.
 
 use axum::http::{Method, Uri};
 use holm_api::Code;
 use holm_model::access::AccessRole;
 
+use super::openstack::Service;
+use crate::access::route_policy::{CellLimit, Policy, Scope};
 use crate::ops::{Caller, Failure, Result};
 
-/// The part of the cluster that a route shows or changes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Scope {
-    /// Only names, versions, a hash and the files of the web page. The route needs no credential, even in a closed cluster.
-    Public,
-    /// The project of the request, or records that all projects share. A token that is limited to one project can use the route.
-    Project,
-    /// The project in the third segment of the path. A token that is limited to that project can use the route.
-    NamedProject,
-    /// The whole cluster. A token that is limited to one project cannot use the route.
-    Cluster,
-}
-
-impl Scope {
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Public => "public",
-            Self::Project => "project",
-            Self::NamedProject => "named-project",
-            Self::Cluster => "cluster",
-        }
-    }
-}
-
-/// The requirements of one route.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Rights {
-    /// The least role of the caller.
-    pub role: AccessRole,
-    pub scope: Scope,
-    /// Whether the secret of a cell is accepted.
-    pub for_cells: bool,
-}
-
-impl Rights {
-    pub fn new(role: AccessRole, scope: Scope) -> Self {
-        Self { role, scope, for_cells: false }
-    }
-
-    /// Checks that `caller` may make the request.
-    ///
-    /// # Errors
-    /// `forbidden`.
-    pub fn check(self, caller: &Caller, method: &Method, uri: &Uri) -> Result<()> {
-        let request = format!("{method} {}", uri.path());
-        if !self.for_cells && (caller.cell().is_some() || caller.cell_token().is_some()) {
-            return Err(Failure::new(Code::Forbidden, format!("a cell cannot use {request}")));
-        }
-        caller.require(self.role, &request)?;
-        let Some(project) = &caller.project else { return Ok(()) };
-        match self.scope {
-            Scope::Project if asks_for_all_projects(uri) => {
-                caller.require_all_projects("listing all projects")
-            }
-            Scope::Public | Scope::Project => Ok(()),
-            Scope::NamedProject if uri.path().split('/').nth(3) == Some(project) => Ok(()),
-            Scope::NamedProject | Scope::Cluster => caller.require_all_projects(&request),
-        }
-    }
-}
-
-/// Checks a request for the API of a cell against `target`, the rights of the route that serves it there. Other requests pass.
-/// A route that this release does not know needs an administrator. The relay checks the caller's limit to cells.
+/// Checks that `caller` may make the request. If it is one for the API of a cell, `target` is the policy of the route that serves
+/// it there. A target that this release does not know needs an administrator. The relay checks the caller's limit to that cell.
 ///
 /// # Errors
 /// `forbidden`.
-pub fn check_in_cell(target: Option<Rights>, caller: &Caller, method: &Method, uri: &Uri) -> Result<()> {
-    let Some((_, path)) = holm_api::remote::split(uri.path()) else { return Ok(()) };
-    let inner = format!("{path}?{}", uri.query().unwrap_or_default()).parse::<Uri>();
-    let inner = inner.map_err(|_| Failure::new(Code::Forbidden, "the path in the cell is not valid"))?;
-    let rights = target.unwrap_or_else(|| Rights::new(AccessRole::Administrator, Scope::Cluster));
-    rights.check(&Caller { cells: Vec::new(), ..caller.clone() }, method, &inner)
+pub fn check(
+    policy: Policy,
+    target: Option<Policy>,
+    caller: &Caller,
+    method: &Method,
+    uri: &Uri,
+) -> Result<()> {
+    check_rights(policy, caller, method, uri)?;
+    if let Some((_, path)) = holm_api::remote::split(uri.path()) {
+        let inner = format!("{path}?{}", uri.query().unwrap_or_default()).parse::<Uri>();
+        let inner = inner.map_err(|_| Failure::new(Code::Forbidden, "the path in the cell is not valid"))?;
+        let target =
+            target.unwrap_or(Policy { role: AccessRole::Administrator, scope: Scope::Cluster, ..policy });
+        check_rights(target, &Caller { cells: Vec::new(), ..caller.clone() }, method, &inner)?;
+    }
+    match policy.cell_limit {
+        CellLimit::AllCells if !caller.cells.is_empty() => require_all_cells(caller, method, uri.path()),
+        _ => Ok(()),
+    }
 }
 
-impl fmt::Display for Rights {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let cells = if self.for_cells { " cells" } else { "" };
-        write!(f, "{} {}{cells}", self.role.as_str(), self.scope.as_str())
+fn check_rights(policy: Policy, caller: &Caller, method: &Method, uri: &Uri) -> Result<()> {
+    let request = format!("{method} {}", uri.path());
+    if !policy.for_cells && (caller.cell().is_some() || caller.cell_token().is_some()) {
+        return Err(Failure::new(Code::Forbidden, format!("a cell cannot use {request}")));
     }
+    caller.require(policy.role, &request)?;
+    let Some(project) = &caller.project else { return Ok(()) };
+    match policy.scope {
+        Scope::Project if asks_for_all_projects(uri) => caller.require_all_projects("listing all projects"),
+        Scope::Public | Scope::Project => Ok(()),
+        Scope::NamedProject if uri.path().split('/').nth(3) == Some(project) => Ok(()),
+        Scope::NamedProject | Scope::Cluster => caller.require_all_projects(&request),
+    }
+}
+
+fn require_all_cells(caller: &Caller, method: &Method, path: &str) -> Result<()> {
+    caller.require_all_cells(&format!("{method} {path}")).map_err(|failure| match Service::of(path) {
+        Some(_) => {
+            failure.hint("the OpenStack API of a top covers only its own nodes. Use the API of a cell")
+        }
+        // A removal with `--in-cell` would leave the person's access to the top.
+        None if method == Method::DELETE && path.starts_with("/v1/people/") => failure.hint(
+            "ask an administrator of all cells. To delete only a token, run `holm access token delete NAME`",
+        ),
+        None => failure,
+    })
 }
 
 /// Reads the query with the parser of the handlers, so that no other spelling gets past it.
@@ -100,13 +73,18 @@ mod tests {
     use holm_model::access::AccessRole::{Administrator, Operator, Reader};
 
     use super::*;
+    use crate::http::server::route;
 
     fn caller(role: AccessRole, project: Option<&str>) -> Caller {
         Caller::new("ci".to_owned(), role, project.map(str::to_owned))
     }
 
-    fn may(caller: &Caller, rights: Rights, target: &'static str) -> bool {
-        rights.check(caller, &Method::GET, &Uri::from_static(target)).is_ok()
+    fn policy(role: AccessRole, scope: Scope) -> Policy {
+        Policy { role, scope, ..route!(@policy "GET", Reader, Project, AllCells, Relayed) }
+    }
+
+    fn may(caller: &Caller, rights: Policy, target: &'static str) -> bool {
+        check(rights, None, caller, &Method::GET, &Uri::from_static(target)).is_ok()
     }
 
     #[test]
@@ -116,7 +94,7 @@ mod tests {
             (Operator, [false, true, true]),
             (Administrator, [false, false, true]),
         ] {
-            let rights = Rights::new(least, Scope::Project);
+            let rights = policy(least, Scope::Project);
             let roles = [Reader, Operator, Administrator];
             assert_eq!(roles.map(|role| may(&caller(role, None), rights, "/v1/vms")), allowed);
         }
@@ -134,7 +112,7 @@ mod tests {
             (Scope::NamedProject, "/v1/quotas/ship", false),
             (Scope::Cluster, "/v1/projects", false),
         ] {
-            assert_eq!(may(&till, Rights::new(Reader, scope), target), allowed, "{target}");
+            assert_eq!(may(&till, policy(Reader, scope), target), allowed, "{target}");
         }
     }
 
@@ -150,30 +128,37 @@ mod tests {
             (None, "/v1/novelties", false),
         ] {
             let uri: Uri = holm_api::remote::target("shop", path).parse().unwrap();
-            let target = scope.map(|scope| Rights::new(Reader, scope));
-            assert_eq!(check_in_cell(target, &till, &Method::GET, &uri).is_ok(), allowed, "{path}");
-            assert!(check_in_cell(target, &Caller::root(), &Method::GET, &uri).is_ok(), "{path}");
+            let target = scope.map(|scope| policy(Reader, scope));
+            assert_eq!(
+                check(policy(Reader, Scope::Project), target, &till, &Method::GET, &uri).is_ok(),
+                allowed,
+                "{path}"
+            );
+            assert!(
+                check(policy(Reader, Scope::Project), target, &Caller::root(), &Method::GET, &uri).is_ok(),
+                "{path}"
+            );
         }
     }
 
     #[test]
     fn a_public_route_accepts_an_anonymous_caller() {
-        assert!(may(&Caller::anonymous(), Rights::new(Reader, Scope::Public), "/health"));
+        assert!(may(&Caller::anonymous(), policy(Reader, Scope::Public), "/health"));
     }
 
     #[test]
     fn a_cell_can_use_only_the_routes_for_cells() {
         let cell =
             Caller { name: "cell/0192d3a0-0000-7000-8000-000000000001".to_owned(), ..caller(Reader, None) };
-        let rights = Rights::new(Reader, Scope::Project);
+        let rights = policy(Reader, Scope::Project);
         assert!(!may(&cell, rights, "/v1/vms"));
-        assert!(may(&cell, Rights { for_cells: true, ..rights }, "/v1/images/debian/data"));
+        assert!(may(&cell, Policy { for_cells: true, ..rights }, "/v1/images/debian/data"));
     }
 
     #[test]
     fn a_refusal_names_the_role_and_the_command_that_gives_it() {
-        let (rights, uri) = (Rights::new(Operator, Scope::Project), Uri::from_static("/v1/vms"));
-        let refused = rights.check(&caller(Reader, None), &Method::POST, &uri).unwrap_err();
+        let (rights, uri) = (policy(Operator, Scope::Project), Uri::from_static("/v1/vms"));
+        let refused = check(rights, None, &caller(Reader, None), &Method::POST, &uri).unwrap_err();
         assert_eq!(refused.detail, "POST /v1/vms requires the role operator, but `ci` has the role reader");
         assert!(
             refused

@@ -1,60 +1,93 @@
-//! Routes. The only way to create one is [`route!`], which requires a role and a scope.
+//! Routes. The only way to create one is [`route!`], which requires every part of its [`Policy`].
 //!
 //! A route holds its handler as a function pointer, so that axum's routing code is compiled once for all handlers.
 
-use std::collections::HashMap;
-
 use axum::extract::Request;
-use axum::http::Method;
 use axum::response::Response;
 use futures::future::BoxFuture;
+use holm_model::access::AccessRole;
 
-use super::rights::Rights;
+pub use crate::access::route_policy as policy;
+use crate::access::route_policy::{Audit, Policy};
 use crate::app::Shared;
 
-/// Declares a route with the least role and the [`Scope`](super::rights::Scope) that it requires.
+/// Declares a route with the least role, its scope, its limit to cells and its relay. After `=>` follow its words for the audit
+/// log and its wait. Only a read that needs neither support nor an operator compiles without them.
 ///
-/// `route!(start, Operator, Project)` takes the method and the path from the handler's `#[documented]`.
-/// `route!(POST, path, join, Reader, Cluster)` declares a route that is not in the OpenAPI document.
+/// `route!(start, Support, Project, OwnCells, AsOperator => "Start {VM}", Vm(Running))` takes the method and the path from the
+/// handler's `#[documented]`. `route!(GET, path, link, Reader, Cluster, AllCells, Internal)` is not in the OpenAPI document.
 macro_rules! route {
-    ($handler:ident, $role:ident, $scope:ident) => {
-        pastey::paste! {{
-            let (method, path) = [<$handler:upper _ENDPOINT>];
+    ($handler:ident, $role:ident, $scope:ident, $limit:ident, $relay:ident $(=> $($rest:tt)*)?) => {
+        pastey::paste! {
             $crate::http::server::route::Route {
-                method,
-                path: path.to_owned(),
-                rights: $crate::http::server::route!(@rights $role, $scope),
+                method: [<$handler:upper _ENDPOINT>].0,
+                path: [<$handler:upper _ENDPOINT>].1.to_owned(),
+                policy: $crate::http::server::route!(
+                    @policy [<$handler:upper _ENDPOINT>].0, $role, $scope, $limit, $relay $(, $($rest)*)?
+                ),
                 handler: |request, app| axum::handler::Handler::call($handler, request, app),
                 #[cfg(test)]
                 describe: Some($crate::http::server::description::describe::<[<__path_ $handler>]>),
             }
-        }}
+        }
     };
-    ($method:ident, $path:expr, $handler:ident, $role:ident, $scope:ident) => {
+    ($method:ident, $path:expr, $handler:ident, $role:ident, $scope:ident, $limit:ident, $relay:ident $(=> $($rest:tt)*)?) => {
         $crate::http::server::route::Route::undocumented(
-            axum::http::Method::$method,
+            stringify!($method),
             $path,
-            $crate::http::server::route!(@rights $role, $scope),
+            $crate::http::server::route!(@policy stringify!($method), $role, $scope, $limit, $relay $(, $($rest)*)?),
             |request, app| axum::handler::Handler::call($handler, request, app),
         )
     };
-    (@rights $role:ident, $scope:ident) => {
-        $crate::http::server::rights::Rights::new(
-            holm_model::access::AccessRole::$role,
-            $crate::http::server::rights::Scope::$scope,
-        )
+    (@policy $method:expr, $role:ident, $scope:ident, $limit:ident, $relay:ident) => {
+        $crate::http::server::route!(@policy $method, $role, $scope, $limit, $relay, Unrecorded, AtOnce)
+    };
+    (@policy $method:expr, $role:ident, $scope:ident, $limit:ident, $relay:ident, $phrase:literal, $wait:expr) => {
+        $crate::http::server::route!(@policy $method, $role, $scope, $limit, $relay, Phrase($phrase), $wait)
+    };
+    (@policy $method:expr, $role:ident, $scope:ident, $limit:ident, $relay:ident, $audit:expr, $wait:expr) => {
+        const {
+            #[allow(unused_imports)]
+            use holm_api::wait::{System, VmGoal::*};
+            use $crate::http::server::route::policy::{Audit::*, CellLimit, Policy, Relay, Scope, Wait::*};
+            let policy = Policy {
+                role: holm_model::access::AccessRole::$role,
+                scope: Scope::$scope,
+                cell_limit: CellLimit::$limit,
+                for_cells: false,
+                relay: Relay::$relay,
+                audit: $audit,
+                wait: $wait,
+            };
+            $crate::http::server::route::checked($method, policy)
+        }
     };
 }
 pub(crate) use route;
+
+/// Whether the request can change something. Consoles, screens and tunnels are opened by GET, and lead into a guest.
+pub const fn changes_something(method: &str, policy: Option<Policy>) -> bool {
+    !matches!(method.as_bytes(), b"GET" | b"HEAD" | b"OPTIONS")
+        || matches!(policy, Some(Policy { role: AccessRole::Support | AccessRole::Operator, .. }))
+}
+
+/// Runs in the compiler.
+pub const fn checked(method: &str, policy: Policy) -> Policy {
+    assert!(
+        !(changes_something(method, Some(policy)) && matches!(policy.audit, Audit::Unrecorded)),
+        "this route goes to the audit log, so it needs a phrase after `=>`"
+    );
+    policy
+}
 
 type Handler = fn(Request, Shared) -> BoxFuture<'static, Response>;
 
 /// One method of one path.
 #[derive(Clone)]
 pub struct Route {
-    pub method: Method,
+    pub method: &'static str,
     pub path: String,
-    pub rights: Rights,
+    pub policy: Policy,
     pub handler: Handler,
     /// Builds the route's part of the OpenAPI document.
     #[cfg(test)]
@@ -62,11 +95,11 @@ pub struct Route {
 }
 
 impl Route {
-    pub fn undocumented(method: Method, path: &str, rights: Rights, handler: Handler) -> Self {
+    pub fn undocumented(method: &'static str, path: &str, policy: Policy, handler: Handler) -> Self {
         Self {
             method,
             path: path.to_owned(),
-            rights,
+            policy,
             handler,
             #[cfg(test)]
             describe: None,
@@ -75,58 +108,7 @@ impl Route {
 
     /// Lets cells, and clusters that are joining as cells, use the route.
     pub fn also_for_cells(mut self) -> Self {
-        self.rights.for_cells = true;
+        self.policy.for_cells = true;
         self
-    }
-}
-
-/// The declared rights of all routes, by path and method.
-pub struct RightsTable(HashMap<String, Vec<(Method, Rights)>>);
-
-impl RightsTable {
-    pub fn new(routes: &[Route]) -> Self {
-        let mut paths: HashMap<_, Vec<_>> = HashMap::new();
-        for route in routes {
-            paths.entry(route.path.clone()).or_default().push((route.method.clone(), route.rights));
-        }
-        Self(paths)
-    }
-
-    /// The rights of exactly this route. HEAD runs the handler of GET, so it has the same rights.
-    pub fn get(&self, method: &Method, path: &str) -> Option<Rights> {
-        let method = if method == Method::HEAD { &Method::GET } else { method };
-        self.0.get(path)?.iter().find(|(declared, _)| declared == method).map(|(_, rights)| *rights)
-    }
-
-    /// The rights of the route that would serve `path`, which has names in place of the placeholders.
-    pub fn of_path(&self, method: &Method, path: &str) -> Option<Rights> {
-        let serves = |route: &&String| {
-            route.split('/').count() == path.split('/').count()
-                && route
-                    .split('/')
-                    .zip(path.split('/'))
-                    .all(|(own, part)| own == part || own.starts_with('{'))
-        };
-        let route = self.0.keys().filter(serves).min_by_key(|route| route.matches('{').count())?;
-        self.get(method, route)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_route_inherits_no_rights_from_a_prefix_or_another_method() {
-        let rights = route!(@rights Reader, Project);
-        let route =
-            Route::undocumented(Method::GET, "/v1/vms/{vm}", rights, |_, _| Box::pin(std::future::pending()));
-        let table = RightsTable::new(&[route]);
-        assert_eq!(table.get(&Method::GET, "/v1/vms/{vm}"), Some(rights));
-        assert_eq!(table.get(&Method::HEAD, "/v1/vms/{vm}"), Some(rights));
-        assert_eq!(table.get(&Method::DELETE, "/v1/vms/{vm}"), None);
-        assert_eq!(table.get(&Method::GET, "/v1/vms/{vm}/download"), None);
-        assert_eq!(table.of_path(&Method::GET, "/v1/vms/web"), Some(rights));
-        assert_eq!(table.of_path(&Method::GET, "/v1/vms/web/download"), None);
     }
 }

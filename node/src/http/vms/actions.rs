@@ -14,9 +14,9 @@ use crate::ops::vms::{metadata, power};
 
 pub fn routes() -> Vec<Route> {
     vec![
-        route!(pause_vm, Support, Project),
-        route!(resume_vm, Support, Project),
-        route!(rename_vm, Operator, Project),
+        route!(pause_vm, Support, Project, OwnCells, AsOperator => "Pause {VM}", Vm(Paused)),
+        route!(resume_vm, Support, Project, OwnCells, AsOperator => "Resume {VM}", Vm(Running)),
+        route!(rename_vm, Operator, Project, OwnCells, Relayed => "Rename {VM}", AtOnce),
     ]
 }
 

@@ -13,7 +13,10 @@ use crate::ops::waits::Setting;
 use crate::ops::{Intent, Result};
 
 pub fn routes() -> Vec<Route> {
-    vec![route!(attach, Operator, Project), route!(detach, Operator, Project)]
+    vec![
+        route!(attach, Operator, Project, OwnCells, Relayed => "Attach {volume} to {VM}", Vm(Reconfigured)),
+        route!(detach, Operator, Project, OwnCells, Relayed => "Detach {volume} from {VM}", Vm(Reconfigured)),
+    ]
 }
 
 /// Attach a local or shared volume to a VM.

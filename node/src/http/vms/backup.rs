@@ -19,8 +19,8 @@ use crate::ops::{self, Caller, Project, Result};
 pub fn routes() -> Vec<Route> {
     vec![
         // A backup contains the guest's data.
-        route!(backup, Operator, Project),
-        route!(backup_stored, Operator, Project),
+        route!(backup, Operator, Project, OwnCells, Relayed => "Download the disks of {VM}", AtOnce),
+        route!(backup_stored, Operator, Project, OwnCells, Relayed => "Record a stored backup of {VM}", AtOnce),
     ]
 }
 

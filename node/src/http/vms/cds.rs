@@ -17,7 +17,10 @@ use crate::ops::waits::Setting;
 use crate::ops::{Failure, Intent, Result};
 
 pub fn routes() -> Vec<Route> {
-    vec![route!(insert_cd, Operator, Project), route!(eject_cd, Operator, Project)]
+    vec![
+        route!(insert_cd, Operator, Project, OwnCells, Relayed => "Insert a CD into {VM}", ByHandler),
+        route!(eject_cd, Operator, Project, OwnCells, Relayed => "Eject a CD of {VM}", ByHandler),
+    ]
 }
 
 /// Insert or replace a CD, also while the VM runs.

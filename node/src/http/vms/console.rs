@@ -27,9 +27,9 @@ const LOG_BYTES_MAX: u64 = 16 * 1024 * 1024;
 
 pub fn routes() -> Vec<Route> {
     vec![
-        route!(log, Reader, Project),
+        route!(log, Reader, Project, OwnCells, Relayed),
         // The console leads into the guest.
-        route!(console, Support, Project),
+        route!(console, Support, Project, OwnCells, AsOperator => "Open the console of {VM}", AtOnce),
     ]
 }
 

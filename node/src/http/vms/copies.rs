@@ -12,7 +12,10 @@ use crate::http::server::{Answer, Change, MatchHeader, Named, NoBody, Route, Wri
 use crate::ops::{Result, replication};
 
 pub fn routes() -> Vec<Route> {
-    vec![route!(verify_copies, Operator, Project), route!(keep_copy, Operator, Project)]
+    vec![
+        route!(verify_copies, Operator, Project, OwnCells, Relayed => "Compare the copies of {VM}", ByHandler),
+        route!(keep_copy, Operator, Project, OwnCells, Relayed => "Choose the current copy of {VM}", Vm(Settled)),
+    ]
 }
 
 /// Compare the two copies of a VM's disks.

@@ -16,12 +16,12 @@ use crate::ops::{Intent, Result};
 
 pub fn routes() -> Vec<Route> {
     vec![
-        route!(clone_vm, Operator, Project),
-        route!(create_image, Operator, Project),
-        route!(rebuild, Operator, Project),
-        route!(rescue, Operator, Project),
-        route!(unrescue, Operator, Project),
-        route!(eject, Operator, Project),
+        route!(clone_vm, Operator, Project, OwnCells, Relayed => "Clone {VM}", ByHandler),
+        route!(create_image, Operator, Project, OwnCells, Relayed => "Create {image} from {VM}", ByHandler),
+        route!(rebuild, Operator, Project, OwnCells, Relayed => "Rebuild {VM}", ByHandler),
+        route!(rescue, Operator, Project, OwnCells, Relayed => "Rescue {VM}", Vm(Booted(System::Rescue))),
+        route!(unrescue, Operator, Project, OwnCells, Relayed => "End the rescue of {VM}", Vm(Booted(System::Own))),
+        route!(eject, Operator, Project, OwnCells, Relayed => "Eject the ISO of {VM}", Vm(Settled)),
     ]
 }
 

@@ -13,7 +13,7 @@ use crate::http::server::{Answer, Change, Query, Route, WriteHeaders, route};
 use crate::ops::{self, Failure, Project, Result};
 
 pub fn routes() -> Vec<Route> {
-    vec![route!(create, Operator, Project)]
+    vec![route!(create, Operator, Project, OwnCells, Relayed => "Create {VM}", Create)]
 }
 
 /// Create a VM, or `count` VMs.

@@ -15,7 +15,7 @@ use crate::ops::vms::location::{Place, place};
 use crate::ops::{ByteStream, Caller, Failure, Project, Result, discard};
 
 pub fn routes() -> Vec<Route> {
-    vec![route!(put, Operator, Project)]
+    vec![route!(put, Operator, Project, OwnCells, Relayed => "Replace the root disk of {VM}", AtOnce)]
 }
 
 /// Replace the root disk of a VM that is off. The body is a raw disk, compressed with zstd. If a restore awaits the disk, its

@@ -12,7 +12,7 @@ use crate::ops::vms::evacuations;
 use crate::ops::{Result, Snapshot};
 
 pub fn routes() -> Vec<Route> {
-    vec![route!(evacuate_several, Operator, Project)]
+    vec![route!(evacuate_several, Operator, Project, AllCells, Relayed => "Evacuate {VM}", AtOnce)]
 }
 
 /// Evacuate several VMs of this cluster from nodes that are down.

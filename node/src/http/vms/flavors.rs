@@ -16,11 +16,11 @@ use crate::ops::{self, Project, Result, timestamp};
 
 pub fn routes() -> Vec<Route> {
     vec![
-        route!(create, Administrator, Project),
-        route!(list, Reader, Project),
-        route!(show, Reader, Project),
-        route!(update, Administrator, Project),
-        route!(delete, Administrator, Project),
+        route!(create, Administrator, Project, AllCells, Relayed => "Create {flavor}", AtOnce),
+        route!(list, Reader, Project, OwnCells, Relayed),
+        route!(show, Reader, Project, OwnCells, Relayed),
+        route!(update, Administrator, Project, AllCells, Relayed => "Change {flavor}", AtOnce),
+        route!(delete, Administrator, Project, AllCells, Relayed => "Delete {flavor}", Recorded),
     ]
 }
 

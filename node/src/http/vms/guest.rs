@@ -16,7 +16,9 @@ use crate::ops::vms::location::{Place, place};
 use crate::ops::{Failure, Project, Result};
 
 pub fn routes() -> Vec<Route> {
-    vec![route!(show_guest, Operator, Project)]
+    vec![
+        route!(show_guest, Operator, Project, OwnCells, Relayed => "Read the guest settings of {VM}", AtOnce),
+    ]
 }
 
 /// Get the network interfaces and addresses that the guest's agent reports.

@@ -16,9 +16,9 @@ use crate::ops::{Intent, Result};
 
 pub fn routes() -> Vec<Route> {
     vec![
-        route!(attach_interface, Operator, Project),
-        route!(patch_interface, Operator, Project),
-        route!(detach_interface, Operator, Project),
+        route!(attach_interface, Operator, Project, OwnCells, Relayed => "Attach a network interface to {VM}", Vm(Reconfigured)),
+        route!(patch_interface, Operator, Project, OwnCells, Relayed => "Change the interface of {VM} on {network}", Vm(Reconfigured)),
+        route!(detach_interface, Operator, Project, OwnCells, Relayed => "Detach {VM} from {network}", Vm(Reconfigured)),
     ]
 }
 

@@ -18,10 +18,10 @@ use crate::ops::{self, Project, Result, timestamp};
 
 pub fn routes() -> Vec<Route> {
     vec![
-        route!(create, Operator, Project),
-        route!(list, Reader, Project),
-        route!(show, Reader, Project),
-        route!(delete, Operator, Project),
+        route!(create, Operator, Project, AllCells, Relayed => "Create {key_pair}", AtOnce),
+        route!(list, Reader, Project, OwnCells, Relayed),
+        route!(show, Reader, Project, OwnCells, Relayed),
+        route!(delete, Operator, Project, AllCells, Relayed => "Delete {key_pair=keypair}", Recorded),
     ]
 }
 

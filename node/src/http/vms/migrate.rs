@@ -15,7 +15,7 @@ use crate::ops::vms::migrate::{self, Migrated};
 use crate::ops::{Project, Result, node_name};
 
 pub fn routes() -> Vec<Route> {
-    vec![route!(migrate_vm, Operator, Project)]
+    vec![route!(migrate_vm, Operator, Project, OwnCells, Relayed => "Migrate {VM}", ByHandler)]
 }
 
 /// Migrate a VM with its local disks and snapshots to another node of its cluster.

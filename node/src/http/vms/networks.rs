@@ -11,7 +11,10 @@ use crate::ops::vms::networks::{self, PortsChanged};
 use crate::ops::{Intent, Result};
 
 pub fn routes() -> Vec<Route> {
-    vec![route!(set_networks, Operator, Project), route!(patch_networks, Operator, Project)]
+    vec![
+        route!(set_networks, Operator, Project, OwnCells, Relayed => "Change the networks or ports of {VM}", AtOnce),
+        route!(patch_networks, Operator, Project, OwnCells, Relayed => "Change the networks or ports of {VM}", AtOnce),
+    ]
 }
 
 /// Replace the networks or the published ports of a VM.

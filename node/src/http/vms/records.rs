@@ -26,12 +26,12 @@ use crate::ops::{self, Failure, Intent, Project, Result, Snapshot, run_blocking}
 
 pub fn routes() -> Vec<Route> {
     vec![
-        route!(list, Reader, Project),
-        route!(show, Reader, Project),
-        route!(delete, Operator, Project),
-        route!(start, Support, Project),
-        route!(stop, Support, Project),
-        route!(reboot, Support, Project),
+        route!(list, Reader, Project, OwnCells, Relayed),
+        route!(show, Reader, Project, OwnCells, Relayed),
+        route!(delete, Operator, Project, OwnCells, Relayed => "Delete {VM}", Vm(Gone)),
+        route!(start, Support, Project, OwnCells, AsOperator => "Start {VM}", Vm(Running)),
+        route!(stop, Support, Project, OwnCells, AsOperator => "Stop {VM}", Vm(Off)),
+        route!(reboot, Support, Project, OwnCells, AsOperator => "Reboot {VM}", Vm(Running)),
     ]
 }
 

@@ -17,10 +17,10 @@ use crate::ops::{Failure, Intent, Result};
 
 pub fn routes() -> Vec<Route> {
     vec![
-        route!(patch, Operator, Project),
-        route!(evacuate, Operator, Project),
-        route!(accept_loss, Operator, Project),
-        route!(reset_state, Operator, Project),
+        route!(patch, Operator, Project, OwnCells, Relayed => "Change {VM}", AtOnce),
+        route!(evacuate, Operator, Project, OwnCells, Relayed => "Evacuate {VM}", Vm(Settled)),
+        route!(accept_loss, Operator, Project, OwnCells, Relayed => "Give up the lost disks of {VM}", AtOnce),
+        route!(reset_state, Operator, Project, OwnCells, Relayed => "Reset the task state of {VM}", Vm(Reported)),
     ]
 }
 

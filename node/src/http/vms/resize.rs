@@ -17,7 +17,7 @@ use crate::ops::waits::Setting;
 use crate::ops::{self, Result};
 
 pub fn routes() -> Vec<Route> {
-    vec![route!(resize, Operator, Project)]
+    vec![route!(resize, Operator, Project, OwnCells, Resize => "Resize {VM}", Vm(Reconfigured))]
 }
 
 /// Change the vCPUs, the memory or the root disk of a VM.

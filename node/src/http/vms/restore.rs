@@ -14,7 +14,10 @@ use crate::ops::Result;
 use crate::ops::vms::restore;
 
 pub fn routes() -> Vec<Route> {
-    vec![route!(begin_restore, Operator, Project), route!(close_restore, Operator, Project)]
+    vec![
+        route!(begin_restore, Operator, Project, OwnCells, Relayed => "Replace the disks of {VM} with a backup", AtOnce),
+        route!(close_restore, Operator, Project, OwnCells, Relayed => "End the restore of {VM}", AtOnce),
+    ]
 }
 
 /// Begin the operation that restores the disk of a VM that is off. The VM cannot be started until `PUT /v1/vms/{vm}/disk` has

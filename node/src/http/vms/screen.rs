@@ -19,9 +19,9 @@ use crate::ops::{Project, Result};
 pub fn routes() -> Vec<Route> {
     vec![
         // Both expose the guest. The gate audits every read that needs the role support or operator.
-        route!(open_screen, Support, Project),
-        route!(screenshot, Support, Project),
-        route!(screen_status, Reader, Project),
+        route!(open_screen, Support, Project, OwnCells, AsOperator => "Open the screen of {VM}", AtOnce),
+        route!(screenshot, Support, Project, OwnCells, AsOperator => "Take a screenshot of {VM}", AtOnce),
+        route!(screen_status, Reader, Project, OwnCells, Relayed),
     ]
 }
 

@@ -18,9 +18,9 @@ use crate::ops::{Accepted, Failure, Result};
 
 pub fn routes() -> Vec<Route> {
     vec![
-        route!(list_schedules, Reader, Project),
-        route!(set_schedule, Operator, Project),
-        route!(remove_schedule, Operator, Project),
+        route!(list_schedules, Reader, Project, AllCells, Relayed),
+        route!(set_schedule, Operator, Project, OwnCells, Relayed => "Set the snapshot schedule of {VM}", AtOnce),
+        route!(remove_schedule, Operator, Project, OwnCells, Relayed => "Remove the snapshot schedule of {VM}", Recorded),
     ]
 }
 

@@ -24,12 +24,12 @@ use crate::ops::{self, Failure, Project, Result};
 
 pub fn routes() -> Vec<Route> {
     vec![
-        route!(create, Support, Project),
-        route!(list_all, Reader, Project),
-        route!(list, Reader, Project),
-        route!(show, Reader, Project),
-        route!(restore, Operator, Project),
-        route!(delete, Operator, Project),
+        route!(create, Support, Project, OwnCells, Relayed => "Take {snapshot} of {VM}", ByHandler),
+        route!(list_all, Reader, Project, AllCells, Relayed),
+        route!(list, Reader, Project, OwnCells, Relayed),
+        route!(show, Reader, Project, OwnCells, Relayed),
+        route!(restore, Operator, Project, OwnCells, Relayed => "Return {VM} to {snapshot}", ByHandler),
+        route!(delete, Operator, Project, OwnCells, Relayed => "Delete {snapshot} of {VM}", Removed),
     ]
 }
 

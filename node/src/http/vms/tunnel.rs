@@ -17,7 +17,7 @@ use crate::ops::{Caller, Failure, Project, Result};
 pub fn routes() -> Vec<Route> {
     vec![
         // The tunnel leads into the guest.
-        route!(tunnel, Operator, Project),
+        route!(tunnel, Operator, Project, OwnCells, Relayed => "Open a tunnel to {VM}", AtOnce),
     ]
 }
 

@@ -10,7 +10,7 @@ use crate::http::server::{Answer, Keys, ListRequest, Listed, ProjectHeader, Rout
 use crate::ops::Result;
 
 pub fn routes() -> Vec<Route> {
-    vec![route!(list, Reader, Project)]
+    vec![route!(list, Reader, Project, AllCells, Relayed)]
 }
 
 /// List root disks and local volumes, with the nodes that hold them.

@@ -7,7 +7,7 @@ use futures::future::join_all;
 use holm_api::list::MAX_LIMIT;
 use holm_api::{AuditLog, AuditQuery, AuditRecord, Code, UnreachableNode, header as holm};
 use holm_model::node::Node;
-use holm_model::{ClusterId, Kind, State};
+use holm_model::{ClusterId, Kind};
 use serde::{Deserialize, Serialize};
 
 use super::{READ, call};
@@ -30,7 +30,7 @@ pub struct Read {
 }
 
 impl Read {
-    pub fn selection(&self, state: &State) -> Result<Selection> {
+    pub fn selection(&self, app: &App) -> Result<Selection> {
         let before = self.query.marker.as_deref().map(|marker| {
             marker.parse::<Key>().map_err(|()| {
                 Failure::invalid_query("marker", format!("{marker:?} is not a valid marker"))
@@ -42,7 +42,8 @@ impl Read {
             before: before.transpose()?,
             node: self.query.node.clone(),
             cells: self.cells.clone(),
-            filter: Filter::of(&self.query, state)
+            routes: app.routes.clone(),
+            filter: Filter::of(&self.query, &app.raft.state().state)
                 .map_err(|(parameter, why)| Failure::invalid_query(parameter, why))?,
         })
     }
@@ -52,7 +53,7 @@ impl Read {
 pub async fn page(app: &App, read: &Read, only_own: bool) -> Result<AuditLog> {
     let (published, me) = (app.raft.state(), app.raft.node_id());
     let state = &published.state;
-    let selection = read.selection(state)?;
+    let selection = read.selection(app)?;
     let others: Vec<_> = state.nodes.values().filter(|node| node.id != me && !only_own).collect();
     let theirs = join_all(others.iter().map(|node| fetch(app, node, read, &selection)));
     let (mut page, theirs) = tokio::join!(app.audit.read(selection.clone(), only_own), theirs);

@@ -93,7 +93,7 @@ fn in_cluster(route: Route, holder: Option<Holder>) -> Verdict {
     let hides_cell = route.path == "/v1/cells/{cell}" && !holder.has_cell();
     let is_for_daemons = route.is_below(&["/v1/from-top", "/v1/from-cells"])
         || (route.is_below(&["/v1/from-nodes"]) && !route.is_read());
-    if !has_rights(route, holder) || (is_limited && !route.respects_cell_limit()) {
+    if !has_rights(route, holder) || (is_limited && !route.respects_cell_limit) {
         Verdict::Forbidden
     } else if hides_vm || hides_cell {
         Verdict::Hidden

@@ -1,7 +1,6 @@
-//! Reads the reviewed lists of routes, without the daemon's parsers.
+//! Reads the reviewed list of routes, without the daemon's parsers.
 
 const RIGHTS: &str = include_str!("../../route_rights.txt");
-const CELL_LIMIT: &str = include_str!("../../../src/http/server/cell_limit.txt");
 pub const VM: &str = "/v1/vms/{vm}";
 pub const SERVER: &str = "/compute/v2.1/servers/{id}";
 
@@ -11,6 +10,7 @@ pub struct Route {
     pub path: &'static str,
     pub role: &'static str,
     pub scope: &'static str,
+    pub respects_cell_limit: bool,
 }
 
 impl Route {
@@ -18,7 +18,13 @@ impl Route {
     pub fn all() -> Vec<Self> {
         let routes = RIGHTS.lines().map(|line| {
             let words: Vec<_> = line.split(' ').collect();
-            Self { method: words[0], path: words[1], role: words[2], scope: words[3] }
+            Self {
+                method: words[0],
+                path: words[1],
+                role: words[2],
+                scope: words[3],
+                respects_cell_limit: words.contains(&"own-cells"),
+            }
         });
         routes.filter(|route| !route.is_below(&["/v1/cells/{cell}/api"])).collect()
     }
@@ -35,13 +41,6 @@ impl Route {
 
     pub fn is_about_vm(self) -> bool {
         self.is_below(&[VM, SERVER])
-    }
-
-    pub fn respects_cell_limit(self) -> bool {
-        CELL_LIMIT.lines().filter_map(|line| line.split_once(' ')).any(|(method, path)| {
-            ["*", self.method].contains(&method)
-                && path.strip_suffix("/**").map_or(path == self.path, |parent| self.is_below(&[parent]))
-        })
     }
 
     pub fn is_relayed(self) -> bool {

@@ -21,17 +21,9 @@ test('support can reboot a VM but cannot change it', () => {
 });
 
 test('a limit to cells leaves the routes that the daemon lists', () => {
-  const lines = readFileSync(new URL('../../../src/http/server/cell_limit.txt', import.meta.url), 'utf8').split('\n');
-  const patterns = lines
-    .filter((line) => /^[A-Z*]/.test(line))
-    .map((line) =>
-      line
-        .replace(/^\*/, '\\w+')
-        .replace(/\/\*\*$/, '(/.+)?')
-        .replace(/[{*}]/g, '\\$&'),
-    );
-  const listed = new RegExp(`^(${patterns.join('|')})$`);
+  const lines = readFileSync(new URL('../../../tests/route_rights.txt', import.meta.url), 'utf8').split('\n');
+  const isListed = (route: string) => lines.some((line) => line.startsWith(`${route} `) && line.endsWith('own-cells'));
   const user: WhoAmI = { name: 'nora', role: 'administrator', cells: [{ key: 'north', operator: 'Exists' }] };
   const routes = Object.keys(RIGHTS) as Guarded[];
-  expect(routes.filter((route) => isAllowed(user, route))).toEqual(routes.filter((route) => listed.test(route)));
+  expect(routes.filter((route) => isAllowed(user, route))).toEqual(routes.filter(isListed));
 });

@@ -3,39 +3,36 @@
 use axum::http::{HeaderMap, HeaderValue, Method};
 use holm_api::{Code, header as holm, remote};
 
+use crate::access::route_policy::{Relay, RouteTable};
 use crate::ops::{Failure, Result};
 
-#[derive(Debug, PartialEq, Eq)]
-pub enum Handling<'a> {
-    Pass,
-    /// The top must first count the growth of this VM against its quota.
-    Resize(&'a str),
-    /// The restore of this item of the trash may need the top's quota.
-    Restore(&'a str),
-}
-
-/// `path` is not decoded, exactly as the cell's router will match it. `is_closed`: the top accepts only TLS.
-pub fn handling<'a>(method: &Method, path: &'a str, is_closed: bool) -> Result<Handling<'a>> {
-    let segments: Vec<&str> = path.split('/').skip(1).collect();
-    let hint = match segments[..] {
+/// How the top relays a request. `path` is not decoded, exactly as the cell's router will match it. `is_closed`: the top accepts
+/// only TLS.
+pub fn relay(routes: &RouteTable, method: &Method, path: &str, is_closed: bool) -> Result<Relay> {
+    let relay = match routes.find(method.as_str(), path) {
+        Some((_, policy)) => policy.relay,
+        // A later release in the cell can have more routes.
+        None if path.starts_with("/v1/from-") => Relay::Internal,
+        None if path.starts_with("/v1/") => Relay::Relayed,
+        None => Relay::Local,
+    };
+    let hint = match relay {
         _ if !is_canonical(path) => {
             "remove empty segments, `.` and `..` from the path, and encode only names"
         }
-        ["v1", first, ..] if first.starts_with("from-") => "only Holm's daemons use this route",
-        ["v1", "sessions" | "sign-in-links", ..] | ["v1", "sso", "begin" | "callback" | "finish"] => {
-            "sign in to the top instead"
-        }
-        ["v1", "top", ..] if !method.is_safe() => {
+        Relay::Internal => "only Holm's daemons use this route",
+        Relay::SignIn => "sign in to the top instead",
+        Relay::EndsLink => {
             "this would end the connection that carries the request. Send it to a node of the cell"
         }
-        ["v1", "cluster", "backup"] if !is_closed => {
+        Relay::IfClosed if !is_closed => {
             "a backup contains the cell's keys, and an open top does not encrypt its connections. Close the top \
              first, or make the backup on a node of the cell"
         }
-        ["v1", "vms", vm, "resize"] if *method == Method::POST => return Ok(Handling::Resize(vm)),
-        ["v1", "trash", item, "restore"] if *method == Method::POST => return Ok(Handling::Restore(item)),
-        ["v1", ..] | ["health" | "metrics" | "openapi.json"] => return Ok(Handling::Pass),
-        _ => "use a path below /v1, or /health, /metrics or /openapi.json",
+        Relay::Local => "use a path below /v1, or /health, /metrics or /openapi.json",
+        Relay::Relayed | Relay::AsOperator | Relay::IfClosed | Relay::Resize | Relay::Restore => {
+            return Ok(relay);
+        }
     };
     Err(Failure::new(Code::Forbidden, format!("the top does not relay {method} {path} to a cell")).hint(hint))
 }
@@ -72,14 +69,15 @@ pub fn prefix_paths(cell: &str, headers: &mut HeaderMap) {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::http::route_table;
 
     #[test]
     fn only_the_public_api_is_relayed() {
         for (method, path, expected) in [
-            (Method::GET, "/health", Some(Handling::Pass)),
-            (Method::GET, "/v1/top", Some(Handling::Pass)),
-            (Method::DELETE, "/v1/vms/from-top", Some(Handling::Pass)),
-            (Method::POST, "/v1/vms/shop%2Ftill/resize", Some(Handling::Resize("shop%2Ftill"))),
+            (Method::GET, "/health", Some(Relay::Relayed)),
+            (Method::GET, "/v1/top", Some(Relay::Relayed)),
+            (Method::DELETE, "/v1/vms/from-top", Some(Relay::Relayed)),
+            (Method::POST, "/v1/vms/shop%2Ftill/resize", Some(Relay::Resize)),
             (Method::DELETE, "/v1/top", None),
             (Method::POST, "/v1/from-top/common", None),
             (Method::GET, "/v1/from-nodes/1/support", None),
@@ -87,6 +85,8 @@ mod tests {
             (Method::POST, "/v1/sessions", None),
             (Method::POST, "/v1/sso/finish", None),
             (Method::GET, "/ui/", None),
+            (Method::POST, "/v1/novelties", Some(Relay::Relayed)),
+            (Method::POST, "/v1/from-top/novelties", None),
             (Method::GET, "/v1/cluster/backup", None),
             (Method::POST, "//v1/from-top/common", None),
             (Method::POST, "/v1//from-top/common", None),
@@ -96,9 +96,9 @@ mod tests {
             (Method::POST, "/v1/vms/till/resize/", None),
             (Method::POST, "/compute/v2.1/servers", None),
         ] {
-            assert_eq!(handling(&method, path, false).ok(), expected, "{method} {path}");
+            assert_eq!(relay(&route_table(), &method, path, false).ok(), expected, "{method} {path}");
         }
-        assert!(handling(&Method::GET, "/v1/cluster/backup", true).is_ok());
+        assert!(relay(&route_table(), &Method::GET, "/v1/cluster/backup", true).is_ok());
     }
 
     #[test]

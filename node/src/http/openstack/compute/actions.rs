@@ -21,25 +21,26 @@ use crate::http::server::openstack::Service;
 use crate::ops::vms::{self, confirmation, copy, power, reimage};
 use crate::ops::{Accepted, Failure, Result};
 
-const ACTIONS: [&str; 18] = [
-    "os-start",
-    "os-stop",
-    "reboot",
-    "pause",
-    "unpause",
-    "resize",
-    "confirmResize",
-    "revertResize",
-    "migrate",
-    "os-migrateLive",
-    "createImage",
-    "rebuild",
-    "rescue",
-    "unrescue",
-    "forceDelete",
-    "addSecurityGroup",
-    "removeSecurityGroup",
-    "os-getConsoleOutput",
+/// The name of each action, and its phrase in the audit log.
+const ACTIONS: [(&str, &str); 18] = [
+    ("os-start", "Start {VM=id}"),
+    ("os-stop", "Stop {VM=id}"),
+    ("reboot", "Reboot {VM=id}"),
+    ("pause", "Pause {VM=id}"),
+    ("unpause", "Resume {VM=id}"),
+    ("resize", "Resize {VM=id}"),
+    ("confirmResize", "Confirm the resize of {VM=id}"),
+    ("revertResize", "Revert the resize of {VM=id}"),
+    ("migrate", "Migrate {VM=id}"),
+    ("os-migrateLive", "Live-migrate {VM=id}"),
+    ("createImage", "Create {image} from {VM=id}"),
+    ("rebuild", "Rebuild {VM=id}"),
+    ("rescue", "Rescue {VM=id}"),
+    ("unrescue", "End the rescue of {VM=id}"),
+    ("forceDelete", "Purge {VM=id}"),
+    ("addSecurityGroup", "Add a security group to {VM=id}"),
+    ("removeSecurityGroup", "Remove a security group from {VM=id}"),
+    ("os-getConsoleOutput", "Read the console log of {VM=id}"),
 ];
 /// All other actions need an operator.
 const FOR_SUPPORT: [&str; 6] = ["os-start", "os-stop", "reboot", "pause", "unpause", "os-getConsoleOutput"];
@@ -54,12 +55,12 @@ const WHILE_UNCONFIRMED: [&str; 6] = [
 ];
 
 pub fn routes() -> Vec<Route> {
-    vec![endpoint!(POST, "/servers/{id}/action", act, Support, Project)]
+    vec![endpoint!(POST, "/servers/{id}/action", act, Support, Project => OneOf("Act on {VM=id}", &ACTIONS))]
 }
 
 async fn act(call: &Call) -> Reply {
     let (name, arguments) = Fields::of("the body", call.json().await?)?.action()?;
-    let known = ACTIONS.into_iter().find(|known| *known == name);
+    let known = ACTIONS.into_iter().map(|(known, _)| known).find(|known| *known == name);
     call.audited.lock().action = known;
     if let Some(action) = known.filter(|action| !FOR_SUPPORT.contains(action)) {
         call.caller.require(AccessRole::Operator, &format!("the action {action}"))?;

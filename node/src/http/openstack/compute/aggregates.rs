@@ -15,11 +15,11 @@ use crate::ops::{Failure, Result, aggregates, node_name};
 pub fn routes() -> Vec<Route> {
     vec![
         endpoint!(GET, "/os-aggregates", list, Reader, Cluster),
-        endpoint!(POST, "/os-aggregates", create, Administrator, Cluster),
+        endpoint!(POST, "/os-aggregates", create, Administrator, Cluster => "Create {aggregate}"),
         endpoint!(GET, "/os-aggregates/{id}", show, Reader, Cluster),
-        endpoint!(PUT, "/os-aggregates/{id}", update, Administrator, Cluster),
-        endpoint!(DELETE, "/os-aggregates/{id}", delete, Administrator, Cluster),
-        endpoint!(POST, "/os-aggregates/{id}/action", act, Administrator, Cluster),
+        endpoint!(PUT, "/os-aggregates/{id}", update, Administrator, Cluster => "Change {aggregate=id}"),
+        endpoint!(DELETE, "/os-aggregates/{id}", delete, Administrator, Cluster => "Delete {aggregate=id}"),
+        endpoint!(POST, "/os-aggregates/{id}/action", act, Administrator, Cluster => "Change the nodes or metadata of {aggregate=id}"),
     ]
 }
 

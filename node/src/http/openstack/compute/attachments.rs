@@ -24,13 +24,13 @@ pub fn routes() -> Vec<Route> {
     let (interfaces, interface) = ("/servers/{id}/os-interface", "/servers/{id}/os-interface/{key}");
     vec![
         endpoint!(GET, volumes, list_volumes, Reader, Project),
-        endpoint!(POST, volumes, attach_volume, Operator, Project),
+        endpoint!(POST, volumes, attach_volume, Operator, Project => "Attach {volume} to {VM=id}"),
         endpoint!(GET, volume, show_volume, Reader, Project),
-        endpoint!(DELETE, volume, detach_volume, Operator, Project),
+        endpoint!(DELETE, volume, detach_volume, Operator, Project => "Detach {volume=key} from {VM=id}"),
         endpoint!(GET, interfaces, list_interfaces, Reader, Project),
-        endpoint!(POST, interfaces, attach_interface, Operator, Project),
+        endpoint!(POST, interfaces, attach_interface, Operator, Project => "Attach a network interface to {VM=id}"),
         endpoint!(GET, interface, show_interface, Reader, Project),
-        endpoint!(DELETE, interface, detach_interface, Operator, Project),
+        endpoint!(DELETE, interface, detach_interface, Operator, Project => "Detach a network interface from {VM=id}"),
     ]
 }
 

@@ -22,7 +22,7 @@ use crate::ops::openstack::default_groups;
 use crate::ops::{Failure, Result, images, vms};
 
 pub fn routes() -> Vec<Route> {
-    vec![endpoint!(POST, "/servers", create, Operator, Project)]
+    vec![endpoint!(POST, "/servers", create, Operator, Project => "Create {VM}")]
 }
 
 /// A request whose networks are none if the client leaves the choice to the server.

@@ -24,14 +24,14 @@ pub fn routes() -> Vec<Route> {
     vec![
         endpoint!(GET, "/flavors", list, Reader, Project),
         endpoint!(GET, "/flavors/detail", list, Reader, Project),
-        endpoint!(POST, "/flavors", create, Administrator, Project),
+        endpoint!(POST, "/flavors", create, Administrator, Project => "Create {flavor}"),
         endpoint!(GET, "/flavors/{id}", show, Reader, Project),
-        endpoint!(DELETE, "/flavors/{id}", delete, Administrator, Project),
+        endpoint!(DELETE, "/flavors/{id}", delete, Administrator, Project => "Delete {flavor=id}"),
         endpoint!(GET, "/flavors/{id}/os-extra_specs", show_specs, Reader, Project),
-        endpoint!(POST, "/flavors/{id}/os-extra_specs", add_specs, Administrator, Project),
+        endpoint!(POST, "/flavors/{id}/os-extra_specs", add_specs, Administrator, Project => "Change the extra specs of {flavor=id}"),
         endpoint!(GET, "/flavors/{id}/os-extra_specs/{key}", show_spec, Reader, Project),
-        endpoint!(PUT, "/flavors/{id}/os-extra_specs/{key}", set_spec, Administrator, Project),
-        endpoint!(DELETE, "/flavors/{id}/os-extra_specs/{key}", delete_spec, Administrator, Project),
+        endpoint!(PUT, "/flavors/{id}/os-extra_specs/{key}", set_spec, Administrator, Project => "Change the extra specs of {flavor=id}"),
+        endpoint!(DELETE, "/flavors/{id}/os-extra_specs/{key}", delete_spec, Administrator, Project => "Change the extra specs of {flavor=id}"),
     ]
 }
 

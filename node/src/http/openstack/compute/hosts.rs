@@ -20,7 +20,7 @@ const BINARY: &str = "nova-compute";
 pub fn routes() -> Vec<Route> {
     vec![
         endpoint!(GET, "/os-services", list_services, Reader, Cluster),
-        endpoint!(PUT, "/os-services/{id}", update_service, Administrator, Cluster),
+        endpoint!(PUT, "/os-services/{id}", update_service, Administrator, Cluster => "Change {node}"),
         endpoint!(GET, "/os-hypervisors", list_hypervisors, Reader, Cluster),
         endpoint!(GET, "/os-hypervisors/detail", list_hypervisors, Reader, Cluster),
         endpoint!(GET, "/os-hypervisors/{id}", show_hypervisor, Reader, Cluster),

@@ -21,9 +21,9 @@ const OWNER: &str = "a key pair belongs to the project in Holm, not to a user";
 pub fn routes() -> Vec<Route> {
     vec![
         endpoint!(GET, "/os-keypairs", list, Reader, Project),
-        endpoint!(POST, "/os-keypairs", create, Operator, Project),
+        endpoint!(POST, "/os-keypairs", create, Operator, Project => "Create {key_pair}"),
         endpoint!(GET, "/os-keypairs/{id}", show, Reader, Project),
-        endpoint!(DELETE, "/os-keypairs/{id}", delete, Operator, Project),
+        endpoint!(DELETE, "/os-keypairs/{id}", delete, Operator, Project => "Delete {key_pair=id}"),
     ]
 }
 

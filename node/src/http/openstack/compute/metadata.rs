@@ -25,17 +25,17 @@ pub fn routes() -> Vec<Route> {
     let (tags, tag) = ("/servers/{id}/tags", "/servers/{id}/tags/{key}");
     vec![
         endpoint!(GET, all, show, Reader, Project),
-        endpoint!(POST, all, set, Operator, Project),
-        endpoint!(PUT, all, set, Operator, Project),
+        endpoint!(POST, all, set, Operator, Project => "Set metadata of {VM=id}"),
+        endpoint!(PUT, all, set, Operator, Project => "Set metadata of {VM=id}"),
         endpoint!(GET, one, show_item, Reader, Project),
-        endpoint!(PUT, one, set_item, Operator, Project),
-        endpoint!(DELETE, one, delete_item, Operator, Project),
+        endpoint!(PUT, one, set_item, Operator, Project => "Set metadata of {VM=id}"),
+        endpoint!(DELETE, one, delete_item, Operator, Project => "Remove metadata of {VM=id}"),
         endpoint!(GET, tags, show_tags, Reader, Project),
-        endpoint!(PUT, tags, set_tags, Operator, Project),
-        endpoint!(DELETE, tags, delete_tags, Operator, Project),
+        endpoint!(PUT, tags, set_tags, Operator, Project => "Set tags of {VM=id}"),
+        endpoint!(DELETE, tags, delete_tags, Operator, Project => "Remove tags of {VM=id}"),
         endpoint!(GET, tag, check_tag, Reader, Project),
-        endpoint!(PUT, tag, add_tag, Operator, Project),
-        endpoint!(DELETE, tag, delete_tag, Operator, Project),
+        endpoint!(PUT, tag, add_tag, Operator, Project => "Set tags of {VM=id}"),
+        endpoint!(DELETE, tag, delete_tag, Operator, Project => "Remove tags of {VM=id}"),
     ]
 }
 

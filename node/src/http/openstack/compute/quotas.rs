@@ -37,8 +37,8 @@ pub fn routes() -> Vec<Route> {
         endpoint!(GET, "/os-quota-sets/{id}", show, Reader, Project),
         endpoint!(GET, "/os-quota-sets/{id}/detail", show, Reader, Project),
         endpoint!(GET, "/os-quota-sets/{id}/defaults", show, Reader, Project),
-        endpoint!(PUT, "/os-quota-sets/{id}", update, Administrator, Cluster),
-        endpoint!(DELETE, "/os-quota-sets/{id}", delete, Administrator, Cluster),
+        endpoint!(PUT, "/os-quota-sets/{id}", update, Administrator, Cluster => "Change the quota of {project=id}"),
+        endpoint!(DELETE, "/os-quota-sets/{id}", delete, Administrator, Cluster => "Remove the quota of {project=id}"),
     ]
 }
 

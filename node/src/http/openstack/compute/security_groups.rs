@@ -19,12 +19,12 @@ use crate::ops::{Failure, security_groups};
 pub fn routes() -> Vec<Route> {
     vec![
         endpoint!(GET, "/os-security-groups", list, Reader, Project),
-        endpoint!(POST, "/os-security-groups", create, Operator, Project),
+        endpoint!(POST, "/os-security-groups", create, Operator, Project => "Create {security_group}"),
         endpoint!(GET, "/os-security-groups/{id}", show, Reader, Project),
-        endpoint!(PUT, "/os-security-groups/{id}", update, Operator, Project),
-        endpoint!(DELETE, "/os-security-groups/{id}", delete, Operator, Project),
-        endpoint!(POST, "/os-security-group-rules", create_rule, Operator, Project),
-        endpoint!(DELETE, "/os-security-group-rules/{id}", delete_rule, Operator, Project),
+        endpoint!(PUT, "/os-security-groups/{id}", update, Operator, Project => "Change {security_group=id}"),
+        endpoint!(DELETE, "/os-security-groups/{id}", delete, Operator, Project => "Delete {security_group=id}"),
+        endpoint!(POST, "/os-security-group-rules", create_rule, Operator, Project => "Add a rule to {security_group}"),
+        endpoint!(DELETE, "/os-security-group-rules/{id}", delete_rule, Operator, Project => "Remove a rule from {security_group}"),
         endpoint!(GET, "/servers/{id}/os-security-groups", list_of_server, Reader, Project),
     ]
 }

@@ -14,9 +14,9 @@ use crate::ops::{Failure, groups};
 pub fn routes() -> Vec<Route> {
     vec![
         endpoint!(GET, "/os-server-groups", list, Reader, Project),
-        endpoint!(POST, "/os-server-groups", create, Operator, Project),
+        endpoint!(POST, "/os-server-groups", create, Operator, Project => "Create {server_group}"),
         endpoint!(GET, "/os-server-groups/{id}", show, Reader, Project),
-        endpoint!(DELETE, "/os-server-groups/{id}", delete, Operator, Project),
+        endpoint!(DELETE, "/os-server-groups/{id}", delete, Operator, Project => "Delete {server_group=id}"),
     ]
 }
 

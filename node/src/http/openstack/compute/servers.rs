@@ -19,8 +19,8 @@ pub fn routes() -> Vec<Route> {
         endpoint!(GET, "/servers", list, Reader, Project),
         endpoint!(GET, "/servers/detail", list_details, Reader, Project),
         endpoint!(GET, "/servers/{id}", show, Reader, Project),
-        endpoint!(PUT, "/servers/{id}", update, Operator, Project),
-        endpoint!(DELETE, "/servers/{id}", delete, Operator, Project),
+        endpoint!(PUT, "/servers/{id}", update, Operator, Project => "Change {VM=id}"),
+        endpoint!(DELETE, "/servers/{id}", delete, Operator, Project => "Delete {VM=id}"),
         endpoint!(GET, "/servers/{id}/ips", addresses, Reader, Project),
         endpoint!(GET, "/servers/{id}/ips/{network}", addresses, Reader, Project),
     ]

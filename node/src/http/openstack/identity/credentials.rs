@@ -19,9 +19,9 @@ pub fn routes() -> Vec<Route> {
     let (all, one) = ("/users/{user}/application_credentials", "/users/{user}/application_credentials/{id}");
     vec![
         endpoint!(GET, all, list, Reader, Project),
-        endpoint!(POST, all, create, Operator, Project),
+        endpoint!(POST, all, create, Operator, Project => "Create {access_token} for an application"),
         endpoint!(GET, one, show, Reader, Project),
-        endpoint!(DELETE, one, delete, Operator, Project),
+        endpoint!(DELETE, one, delete, Operator, Project => "Delete {access_token} of an application"),
     ]
 }
 

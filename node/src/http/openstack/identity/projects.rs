@@ -18,10 +18,10 @@ pub fn routes() -> Vec<Route> {
         endpoint!(GET, "/projects", list, Reader, Project),
         endpoint!(GET, "/auth/projects", list, Reader, Project),
         endpoint!(GET, "/users/{user}/projects", list, Reader, Project),
-        endpoint!(POST, "/projects", create, Administrator, Cluster),
+        endpoint!(POST, "/projects", create, Administrator, Cluster => "Create {project}"),
         endpoint!(GET, "/projects/{id}", show, Reader, Project),
-        endpoint!(PATCH, "/projects/{id}", update, Administrator, Cluster),
-        endpoint!(DELETE, "/projects/{id}", delete, Administrator, Cluster),
+        endpoint!(PATCH, "/projects/{id}", update, Administrator, Cluster => "Change {project=id}"),
+        endpoint!(DELETE, "/projects/{id}", delete, Administrator, Cluster => "Delete {project=id}"),
     ]
 }
 

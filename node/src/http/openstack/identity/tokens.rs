@@ -19,9 +19,9 @@ const SUBJECT: &str = "x-subject-token";
 
 pub fn routes() -> Vec<Route> {
     vec![
-        endpoint!(POST, "/auth/tokens", create, Reader, Public),
+        endpoint!(POST, "/auth/tokens", create, Reader, Public => "Sign in to the OpenStack API"),
         endpoint!(GET, "/auth/tokens", show, Reader, Project),
-        endpoint!(DELETE, "/auth/tokens", revoke, Reader, Project),
+        endpoint!(DELETE, "/auth/tokens", revoke, Reader, Project => "Sign out of the OpenStack API"),
         endpoint!(GET, "/auth/catalog", show_catalog, Reader, Project),
     ]
 }

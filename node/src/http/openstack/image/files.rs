@@ -22,8 +22,8 @@ use crate::ops::images::import::{self, NewImage, Prepared};
 
 pub fn routes() -> Vec<Route> {
     vec![
-        endpoint!(PUT, "/images/{id}/file", upload, Operator, Project),
-        endpoint!(GET, "/images/{id}/file", download, Reader, Project),
+        endpoint!(PUT, "/images/{id}/file", upload, Operator, Project => "Upload {image=id}"),
+        endpoint!(GET, "/images/{id}/file", download, Reader, Project => "Download {image=id}"),
     ]
 }
 

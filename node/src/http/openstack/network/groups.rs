@@ -22,10 +22,10 @@ use crate::ops::{Failure, Result, security_groups};
 pub fn routes() -> Vec<Route> {
     vec![
         endpoint!(GET, "/security-groups", list, Reader, Project),
-        endpoint!(POST, "/security-groups", create, Operator, Project),
+        endpoint!(POST, "/security-groups", create, Operator, Project => "Create {security_group}"),
         endpoint!(GET, "/security-groups/{id}", show, Reader, Project),
-        endpoint!(PUT, "/security-groups/{id}", update, Operator, Project),
-        endpoint!(DELETE, "/security-groups/{id}", delete, Operator, Project),
+        endpoint!(PUT, "/security-groups/{id}", update, Operator, Project => "Change {security_group=id}"),
+        endpoint!(DELETE, "/security-groups/{id}", delete, Operator, Project => "Delete {security_group=id}"),
     ]
 }
 

@@ -19,10 +19,10 @@ use crate::ops::{Failure, Result};
 pub fn routes() -> Vec<Route> {
     vec![
         endpoint!(GET, "/networks", list, Reader, Project),
-        endpoint!(POST, "/networks", create, Operator, Project),
+        endpoint!(POST, "/networks", create, Operator, Project => "Create {network}"),
         endpoint!(GET, "/networks/{id}", show, Reader, Project),
-        endpoint!(PUT, "/networks/{id}", update, Operator, Project),
-        endpoint!(DELETE, "/networks/{id}", delete, Operator, Project),
+        endpoint!(PUT, "/networks/{id}", update, Operator, Project => "Change {network=id}"),
+        endpoint!(DELETE, "/networks/{id}", delete, Operator, Project => "Delete {network=id}"),
     ]
 }
 

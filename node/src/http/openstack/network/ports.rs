@@ -29,7 +29,7 @@ pub fn routes() -> Vec<Route> {
     vec![
         endpoint!(GET, "/ports", list, Reader, Project),
         endpoint!(GET, "/ports/{id}", show, Reader, Project),
-        endpoint!(PUT, "/ports/{id}", update, Operator, Project),
+        endpoint!(PUT, "/ports/{id}", update, Operator, Project => "Change a port of {VM}"),
     ]
 }
 

@@ -32,9 +32,9 @@ const NEUTRON_PROTOCOLS: [(&str, &str); 7] = [
 pub fn routes() -> Vec<Route> {
     vec![
         endpoint!(GET, "/security-group-rules", list, Reader, Project),
-        endpoint!(POST, "/security-group-rules", create, Operator, Project),
+        endpoint!(POST, "/security-group-rules", create, Operator, Project => "Add a rule to {security_group}"),
         endpoint!(GET, "/security-group-rules/{id}", show, Reader, Project),
-        endpoint!(DELETE, "/security-group-rules/{id}", delete, Operator, Project),
+        endpoint!(DELETE, "/security-group-rules/{id}", delete, Operator, Project => "Remove a rule from {security_group}"),
     ]
 }
 

@@ -24,10 +24,10 @@ const IPV6_MASK: u128 = 0x5b4e_7006_0000_0000_0000_0000_0000_0006;
 pub fn routes() -> Vec<Route> {
     vec![
         endpoint!(GET, "/subnets", list, Reader, Project),
-        endpoint!(POST, "/subnets", create, Operator, Project),
+        endpoint!(POST, "/subnets", create, Operator, Project => "Add a subnet to {network}"),
         endpoint!(GET, "/subnets/{id}", show, Reader, Project),
-        endpoint!(PUT, "/subnets/{id}", update, Operator, Project),
-        endpoint!(DELETE, "/subnets/{id}", delete, Operator, Project),
+        endpoint!(PUT, "/subnets/{id}", update, Operator, Project => "Change the subnet of {network}"),
+        endpoint!(DELETE, "/subnets/{id}", delete, Operator, Project => "Remove the subnet of {network}"),
     ]
 }
 
