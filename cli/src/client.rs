@@ -201,9 +201,17 @@ impl Client {
     /// # Errors
     /// The cluster's problem, or [`Error::Unreachable`].
     pub async fn get<T: DeserializeOwned>(&self, target: &str) -> Result<T, Error> {
+        Ok(self.get_with_ticket(target, None).await?.0)
+    }
+
+    /// As [`Client::get`], with the ticket for `goal`.
+    pub async fn get_with_ticket<T: DeserializeOwned>(
+        &self,
+        target: &str,
+        goal: Option<&'static str>,
+    ) -> Result<(T, Ticket), Error> {
         let target = if self.stale { path::stale(target) } else { target.to_owned() };
-        let answer = self.exchange(Call::read(&target)).await?;
-        self.parse(&answer)
+        self.with_ticket(Call { goal, ..Call::read(&target) }).await
     }
 
     /// Reads a record that may not be there.
@@ -280,7 +288,11 @@ impl Client {
         body: &impl Serialize,
         look: &str,
     ) -> Result<(T, Ticket), Error> {
-        let answer = self.exchange(write_call(method, target, body, look)).await?;
+        self.with_ticket(write_call(method, target, body, look)).await
+    }
+
+    async fn with_ticket<T: DeserializeOwned>(&self, call: Call) -> Result<(T, Ticket), Error> {
+        let answer = self.exchange(call).await?;
         let ApiResponse::Whole { ticket, .. } = &answer else {
             unreachable!("only opened calls leave the body unread");
         };

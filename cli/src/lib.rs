@@ -10,11 +10,13 @@ mod contexts;
 mod error;
 mod in_cell;
 mod login;
+mod older_daemons;
 mod output;
 mod progress;
 mod secrets;
 mod store;
 mod text_file;
+mod work;
 
 use std::io::Write;
 use std::process::ExitCode;

@@ -80,7 +80,7 @@ async fn around(State(server): State<Arc<Server>>, mut request: Request, next: N
     DefaultBodyLimit::disable().apply(&mut request);
     let handle = |mut request: Request| {
         server::take_project_from_path(&mut request);
-        let name_wait = server::wait::completion(&app.routes, &request);
+        let name_wait = server::wait::completion(app, &request);
         let has_cell_limit = request.extensions().get::<Caller>().is_some_and(|it| !it.cells.is_empty());
         let response = match app.raft.state().state.cells.is_empty() && !has_cell_limit {
             true => next.run(request).left_future(),

@@ -45,6 +45,8 @@ pub(super) struct Call {
     pub framed: bool,
     /// Whether this dry run only prepares another write.
     pub is_preview: bool,
+    /// The goal for which a read requests a ticket.
+    pub goal: Option<&'static str>,
 }
 
 /// A daemon's answer.
@@ -69,6 +71,7 @@ impl Call {
             upgrade: None,
             framed: false,
             is_preview: false,
+            goal: None,
         }
     }
 
@@ -91,6 +94,9 @@ impl Call {
         }
         if self.is_preview {
             request = request.header(header::PREVIEW, "true");
+        }
+        if let Some(goal) = self.goal {
+            request = request.header(header::GOAL, goal);
         }
         if self.framed {
             request = request.header(header::FRAMING, holm_api::frame::VERSION);

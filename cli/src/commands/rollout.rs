@@ -8,9 +8,7 @@ mod target;
 use std::time::Duration;
 
 use holm_api::operation::WaitQuery;
-use holm_api::rollout::{
-    ResumeRollout, Rollout, RolloutPlan, RolloutState, RolloutVariables, StartRollout, UndoRollout,
-};
+use holm_api::rollout::{ResumeRollout, Rollout, RolloutPlan, RolloutVariables, StartRollout, UndoRollout};
 use holm_api::{ListQuery, OperationState, text};
 use hyper::Method;
 use serde::Serialize;
@@ -19,7 +17,7 @@ use self::prepare::{Prepared, prepare, variables_path};
 use super::Context;
 use super::site::file::SiteFile;
 use super::site::{prune, sources};
-use super::wait::{Fallback, Lines, Wait, clause};
+use super::wait::{Lines, Wait, clause};
 use crate::args::Format;
 use crate::args::rollout::{Start, Target, Undo, Verb};
 use crate::client::{Ticket, path};
@@ -27,6 +25,7 @@ use crate::error::Error;
 use crate::output;
 use crate::output::record::Record;
 use crate::output::record::rollout::subject;
+use crate::work::Work;
 
 pub async fn run(cx: &Context, verb: Verb) -> Result<(), Error> {
     match verb {
@@ -143,10 +142,9 @@ async fn wait(cx: &Context, typed: &Target, problem_timeout_s: Option<u32>) -> R
     let query = WaitQuery { problem_timeout_s, ..WaitQuery::default() };
     let ticket = first.wait.map(|wait| Ticket::at(path::with_query(&wait, &query, &[])));
     let (ticket, name) = (ticket.unwrap_or_default(), format!("rollout {}", first.id));
-    let mut wait = Wait::new(cx, ticket, &name, &look)
+    let mut wait = Wait::new(cx, ticket, Work::Rollout(&target), &name, &look)
         .lines(Lines::Messages)
-        .stop_at("paused", Duration::ZERO)
-        .fallback(Fallback::new(target.as_str()).expecting("/state", RolloutState::Done));
+        .stop_at("paused", Duration::ZERO);
     let status = wait.follow().await?;
     let ended: Rollout = cx.client.get(&target).await?;
     output::Output::new(cx.output.format).one(&ended)?;

@@ -7,10 +7,8 @@ pub mod sources;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use holm_api::operation::WaitStatus;
 use holm_api::site::{
     ApplyOptions, ApplySite, ExportQuery, Link, LinkInterval, SiteExport, SitePlan, SiteSource, SiteStatus,
-    Stage,
 };
 use holm_api::{Code, Deleted, ListQuery, OperationState, text};
 use holm_site_file::Site;
@@ -22,11 +20,12 @@ use super::backup::time_zone;
 use crate::args::Format;
 use crate::args::site::{self as args, Verb};
 use crate::client::path;
-use crate::commands::wait::{Fallback, Lines, Wait};
+use crate::commands::wait::{Lines, Wait};
 use crate::error::Error;
 use crate::output;
 use crate::output::record::Record;
 use crate::output::record::site::LinkStatus;
+use crate::work::Work;
 
 pub async fn run(cx: &Context, verb: Verb) -> Result<(), Error> {
     match verb {
@@ -153,15 +152,10 @@ pub async fn apply(cx: &Context, typed: &args::Apply) -> Result<(), Error> {
             .done(&begun, &format!("site file {} is being applied. Follow it with `{look}`", site.name));
     }
     let number = begun.application;
-    let pending = |now: &SiteStatus| {
-        (now.application == number && !now.stage.has_ended())
-            .then(|| WaitStatus::running("applying", &now.message))
-    };
-    let fallback = Fallback::new(target).described_by(pending).expecting("/stage", Stage::Succeeded);
     let check = format!("the cluster continues by itself. To check, run `{look}`");
-    let mut wait = Wait::new(&cx, ticket, &format!("site file {}", site.name), &check)
-        .lines(Lines::Messages)
-        .fallback(fallback);
+    let mut wait =
+        Wait::new(&cx, ticket, Work::Site(&target, number), &format!("site file {}", site.name), &check)
+            .lines(Lines::Messages);
     let status = wait.follow().await?;
     let ended = wait.record().unwrap_or_else(|| SiteStatus { message: status.message().to_owned(), ..begun });
     output::warn(&Vec::from_iter(ended.warnings.iter().filter(|it| !plan.warnings.contains(it)).cloned()));

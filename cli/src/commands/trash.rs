@@ -4,7 +4,6 @@ use std::time::Instant;
 
 use holm_api::vm::{split_cell, with_cell};
 use holm_api::volume::status;
-use holm_api::wait::of_volume;
 use holm_api::{
     Cell, Code, EmptyTrashQuery, ListQuery, Operation, OperationState, ProjectListQuery, RestoreTrash,
     TrashEmptied, TrashItem, TrashRestore, Volume, text,
@@ -12,15 +11,16 @@ use holm_api::{
 use hyper::Method;
 
 use super::Context;
-use super::vm::copy::{started, state, until_filled};
+use super::vm::copy::{started, state};
 use crate::args::trash::{Empty, List, Restore, Verb};
 use crate::args::{Format, Global};
 use crate::client::path;
-use crate::commands::wait::{Fallback, Wait};
+use crate::commands::wait::Wait;
 use crate::error::Error;
 use crate::in_cell;
 use crate::output::record::operation::accepted;
 use crate::output::{note, warn};
+use crate::work::Work;
 
 /// A top has no records of its cells' trash, so `NAME@CELL` runs the command in that cell.
 pub async fn choose_cell(global: &mut Global, verb: &Verb) -> Result<(), Error> {
@@ -102,9 +102,9 @@ async fn restore(cx: &Context, typed: &Restore) -> Result<(), Error> {
         let record = path::of("volumes", &id.to_string(), "")?;
         if let Some(limit) = typed.wait.limit() {
             let look = format!("`holm volume show {id}` shows when its node has finished");
-            let fallback = Fallback::new(&record).described_by(of_volume).expecting("/problem", ());
-            let wait = Wait::new(cx, ticket.clone(), "the restore from the trash", &look);
-            let ended = wait.fallback(fallback).failing_after(limit).follow().await?;
+            let wait =
+                Wait::new(cx, ticket.clone(), Work::Volume(&record), "the restore from the trash", &look);
+            let ended = wait.failing_after(limit).follow().await?;
             if ended.state != OperationState::Succeeded {
                 return Err(Error::Failed {
                     detail: format!("the volume was not restored: {}", ended.message()),
@@ -122,16 +122,12 @@ async fn restore(cx: &Context, typed: &Restore) -> Result<(), Error> {
 async fn restore_vm(cx: &Context, typed: &Restore, begun: Operation) -> Result<(), Error> {
     let start = Instant::now();
     let Some(limit) = typed.wait.limit() else { return cx.output.done(&begun, &accepted(&begun)) };
-    let vm = path::of("vms", &begun.target.id.to_string(), "")?;
     let name = with_cell(&begun.target.name, cx.client.cell());
-    let done = if typed.replace_disk {
-        super::operation::wait::until_succeeded(cx, begun, limit).await?;
-        format!("VM {name} has the disks from the trash")
-    } else {
-        Box::pin(until_filled(cx, begun, limit)).await?;
-        format!("VM {name} was restored from the trash")
+    let done = match typed.replace_disk {
+        true => format!("VM {name} has the disks from the trash"),
+        false => format!("VM {name} was restored from the trash"),
     };
-    let vm = started(cx, &vm, limit.saturating_sub(start.elapsed()), &done).await?;
+    let (_, vm) = Box::pin(started(cx, &begun, limit, &done)).await?;
     cx.output.done(&vm, &format!("{done}, and {}", state(&vm, start)))
 }
 

@@ -5,7 +5,7 @@ mod delete;
 mod list;
 mod resize;
 mod show;
-mod wait;
+pub(super) mod wait;
 
 use super::Context;
 use crate::args::volume::Verb;

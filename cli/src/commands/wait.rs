@@ -2,13 +2,12 @@
 //! Ctrl-C and the time limit end only the wait.
 
 mod display;
-mod fallback;
 
 use std::time::{Duration, Instant};
 
 use holm_api::operation::WaitStatus;
 use holm_api::wait::step;
-use holm_api::{Code, OperationState};
+use holm_api::{Code, Operation, OperationState};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -17,12 +16,13 @@ use uuid::Uuid;
 
 use self::display::Display;
 pub use self::display::Lines;
-pub use self::fallback::Fallback;
 use super::Context;
 use crate::client::events::Events;
 use crate::client::{Client, Ticket};
 use crate::error::Error;
+use crate::older_daemons::{self, Correction};
 use crate::output::text;
+use crate::work::Work;
 
 /// The pause between two reads doubles up to its maximum, which is twice as long if events announce the end.
 const PAUSE: Duration = Duration::from_millis(20);
@@ -47,7 +47,11 @@ pub struct Wait<'a> {
     stops: Vec<(&'static str, Duration)>,
     /// The record whose events trigger a read, and the revision from which they count.
     events: Option<(String, Option<u64>)>,
-    fallback: Option<Fallback<'a>>,
+    work: Work<'a>,
+    /// The goal for which a ticket is still to be requested.
+    goal: Option<&'static str>,
+    correction: Option<Correction<'a>>,
+    response: Value,
     record: Value,
     pub last: WaitStatus,
     /// Why the time limit or the user ended the wait.
@@ -55,11 +59,12 @@ pub struct Wait<'a> {
 }
 
 impl<'a> Wait<'a> {
-    /// `subject` names the work in messages. `look` is the hint for an unknown outcome.
-    pub fn new(cx: &'a Context, ticket: Ticket, subject: &str, look: &str) -> Self {
+    /// `subject` names the work in messages. `look` is the hint for an unknown outcome. Without a ticket, the wait requests one.
+    pub fn new(cx: &'a Context, ticket: Ticket, work: Work<'a>, subject: &str, look: &str) -> Self {
         Self {
             cx,
             client: &cx.client,
+            goal: work.goal().filter(|_| ticket.path.is_none()),
             ticket,
             subject: subject.to_owned(),
             look: look.to_owned(),
@@ -70,7 +75,9 @@ impl<'a> Wait<'a> {
             lines: Lines::Obstacles,
             stops: vec![(step::NEEDS_RESTART, Duration::ZERO)],
             events: None,
-            fallback: None,
+            work,
+            correction: None,
+            response: Value::Null,
             record: Value::Null,
             last: WaitStatus::running("unknown", "not known"),
             ended_early: None,
@@ -110,11 +117,12 @@ impl<'a> Wait<'a> {
         Self { client, outage, ..self }
     }
 
-    pub fn fallback(self, fallback: Fallback<'a>) -> Self {
-        Self { fallback: Some(fallback), ..self }
+    /// The operation that the ticket leads to, as it was read last.
+    pub fn operation(&self) -> Option<Operation> {
+        Operation::deserialize(&self.response).ok()
     }
 
-    /// The record of the fallback at the end of the wait, if it exists. Without a fallback, the ticket's last response.
+    /// The record of the work at the end of the wait, if it exists.
     pub fn record<T: DeserializeOwned>(&self) -> Option<T> {
         T::deserialize(&self.record).ok()
     }
@@ -139,7 +147,7 @@ impl<'a> Wait<'a> {
         self.follow_showing(async |status: &WaitStatus, _: &Value| display.show(status)).await
     }
 
-    /// As [`Wait::follow`]. `show` gets each running status, and the record that was read last.
+    /// As [`Wait::follow`]. `show` gets each running status, and the record of a drain or else the ticket's response.
     pub async fn follow_showing(
         &mut self,
         show: impl AsyncFnMut(&WaitStatus, &Value),
@@ -183,7 +191,7 @@ impl<'a> Wait<'a> {
             match self.read().await {
                 Ok(status) => {
                     responded = Instant::now();
-                    if status.step() != self.last.step() {
+                    if (status.step(), &status.next_step) != (self.last.step(), &self.last.next_step) {
                         step_began = responded;
                     }
                     if status.progress != self.last.progress {
@@ -193,7 +201,11 @@ impl<'a> Wait<'a> {
                     if self.patience(&self.last).is_some_and(|patience| step_began.elapsed() >= patience) {
                         return Ok(true);
                     }
-                    show(&self.last, &self.record).await;
+                    show(
+                        &self.last,
+                        if self.work.record().is_some() { &self.record } else { &self.response },
+                    )
+                    .await;
                 }
                 Err(_) if responded.elapsed() < self.outage => {}
                 Err(error) if error.exit_code() != 3 && self.outage.is_zero() => {
@@ -229,57 +241,52 @@ impl<'a> Wait<'a> {
 
     /// The current status, without a wait.
     pub async fn read(&mut self) -> Result<WaitStatus, Error> {
-        let reported = self.reported().await?;
-        let may_end = reported.as_ref().is_some_and(|status| self.patience(status).is_some());
-        let Some(fallback) = &mut self.fallback else {
-            return reported.ok_or_else(|| Error::failed("this release of holmd does not report the result"));
-        };
-        let Some(status) = reported else {
-            self.ticket = Ticket::default();
-            self.record = match fallback.first.take().filter(|_| !self.limit.is_zero()) {
-                Some(first) => first,
-                None => self.client.find(&fallback.path).await?.unwrap_or_default(),
+        let path = self.work.record();
+        if let Some((goal, path)) = self.goal.zip(path.as_deref()) {
+            let Some((_, ticket)) = found(self.client.get_with_ticket::<Value>(path, Some(goal)).await)?
+            else {
+                return Ok(self.work.without_record());
             };
-            return Ok(fallback.status(&self.record));
-        };
-        fallback.first = None;
-        // Operations, and all waits of 0.5.0, describe their progress less exactly than the record does.
-        let is_vague =
-            status.state == OperationState::Running && status.confirms.is_none() && fallback.has_progress();
-        if may_end || is_vague {
-            self.record = self.client.find(&fallback.path).await?.unwrap_or_default();
+            self.ticket = if ticket.path.is_some() { ticket } else { older_daemons::ticket(self.work) };
+            self.goal = None;
         }
-        if status.state == OperationState::Succeeded && fallback.delays_success {
-            return Ok(fallback.progress(&self.record).unwrap_or(status));
+        let (reported, has_last_step) = self.reported().await?;
+        let may_end = reported.as_ref().is_some_and(|status| self.patience(status).is_some());
+        let path = path.filter(|_| may_end || matches!(self.work, Work::Drain(_)));
+        if let Some(path) = &path {
+            self.record = self.client.find(path).await?.unwrap_or_default();
         }
-        // 0.5.0 judges a goal by the last report of a node that is down.
-        if status.state == OperationState::Succeeded
-            && status.confirms.is_none()
-            && self.ticket.path.as_ref().is_some_and(|path| path.contains("/waits/"))
-            && let Some(down) = fallback.progress(&self.record).filter(|it| it.step() == step::NODE_DOWN)
-        {
-            return Ok(down);
+        match reported {
+            Some(status) if has_last_step => Ok(status),
+            reported => {
+                let correction = self.correction.get_or_insert_with(|| Correction::of(self.work));
+                correction.status(self.client, reported, &mut self.record, path.is_some()).await
+            }
         }
-        let described = fallback.progress(&self.record).filter(|it| is_vague && it.state == status.state);
-        Ok(described.unwrap_or(status))
     }
 
-    /// The daemon's verdict. A node or a cell of an earlier release may have none.
-    async fn reported(&mut self) -> Result<Option<WaitStatus>, Error> {
-        let Some(path) = &self.ticket.path else { return Ok(None) };
-        let response = self.client.get::<Value>(path).await;
-        if self.fallback.is_none() {
-            self.record = response?;
-            return Ok(self.record());
+    /// The daemon's verdict, and whether it includes the last step. A node or a cell of an earlier release may have none.
+    async fn reported(&mut self) -> Result<(Option<WaitStatus>, bool), Error> {
+        let Some(path) = &self.ticket.path else { return Ok((None, false)) };
+        let response = self.client.get_with_ticket::<Value>(path, None).await;
+        let has_record = self.work.record().is_some();
+        let (response, ticket) = if has_record { found(response)?.unwrap_or_default() } else { response? };
+        let status =
+            WaitStatus::deserialize(&response).ok().filter(|it| !has_record || it.code() != "unknown");
+        if status.is_none() {
+            self.ticket = Ticket::default();
         }
-        match response {
-            Err(Error::Problem(problem)) if matches!(problem.code, Code::NotFound | Code::NoSuchRoute) => {
-                Ok(None)
-            }
-            response => {
-                Ok(WaitStatus::deserialize(response?).ok().filter(|status| status.code() != "unknown"))
-            }
+        self.response = response;
+        Ok((status, ticket.has_last_step))
+    }
+}
+
+fn found<T>(response: Result<T, Error>) -> Result<Option<T>, Error> {
+    match response {
+        Err(Error::Problem(problem)) if matches!(problem.code, Code::NotFound | Code::NoSuchRoute) => {
+            Ok(None)
         }
+        response => response.map(Some),
     }
 }
 

@@ -150,7 +150,18 @@ fn run(site: &mut Site, kind: &str, case: &Case, victim: Option<Victim>) -> Valu
         site.start(node);
     }
     site.connect(WORKER);
-    until_some(&format!("the {kind} has ended"), || site.read(&show).filter(|it| it["state"] != "running"))
+    let ended = until_some(&format!("the {kind} has ended"), || {
+        site.read(&show).filter(|it| it["state"] != "running")
+    });
+    if victim.is_none() {
+        // REST and the CLI end together: no step is left for the client to wait for.
+        let is_last_step = |it: &&Value| it["task_state"] == "powering-on" || it["kind"] == "migration";
+        let records =
+            [site.cluster.list("vm list"), site.cluster.list("operation list --state running")].concat();
+        assert_eq!(records.iter().find(is_last_step), None);
+        client.assert_success();
+    }
+    ended
 }
 
 /// Returns the waiting client, and the id under which `holm operation list` shows the operation.

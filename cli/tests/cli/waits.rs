@@ -123,3 +123,19 @@ fn resize_of_a_vm_that_fits_no_node_succeeds() {
     run(&site, "vm resize big --memory 128M");
     assert_eq!(show(&site.dev, "vm", "big")["flavor"]["memory_mib"], 128);
 }
+
+#[test]
+fn operation_fails_with_the_start_of_its_vm_and_keeps_that_result() {
+    let Some(site) = with_volumes() else { return };
+    lose_volumes(&site);
+    let output = site.run("vm rebuild db -o json");
+    assert_eq!((code(&output), output.stdout.len()), (1, 0), "{}", stderr(&output));
+    assert!(stderr(&output).contains("was replaced with image v1"), "{}", stderr(&output));
+    let result = || site.list("operation list --kind rebuild")[0]["result"]["code"].clone();
+    assert_eq!(result(), "not_started");
+    for name in ["one", "two"] {
+        std::fs::rename(site.path(name), volume_file(&site, name)).unwrap();
+    }
+    until("the VM runs again", || site.json("vm show db")["status"] == "ACTIVE");
+    assert_eq!(result(), "not_started");
+}

@@ -21,6 +21,10 @@ pub const REVISION: &str = "holm-revision";
 pub const DUPLICATE: &str = "holm-duplicate";
 /// Header of every response with status 202: a path to read until its `state` is no longer `running`.
 pub const WAIT: &str = "holm-wait";
+/// Header of a read: the response gets [`WAIT`] for this goal of the record.
+pub const GOAL: &str = "holm-goal";
+/// Header of a response to the path in [`WAIT`]: its result includes the last step, such as the start of a clone.
+pub const LAST_STEP: &str = "holm-last-step";
 /// Response header that is `stale` if the node responded from its local state without contacting the leader.
 pub const CONSISTENCY: &str = "holm-consistency";
 /// Response header with the id under which the daemon logs the request. A problem has the same id in `request_id`.

@@ -9,7 +9,10 @@ use crate::operation::WaitStatus;
 use crate::replication::state;
 use crate::sentences::unprotected_reason;
 use crate::volume::status;
-use crate::{Availability, DrainAction, DrainProgress, Vm, VmStatus, Volume};
+use crate::{Availability, DrainAction, DrainProgress, Vm, VmStatus, Volume, text};
+
+/// The result of an operation whose work has succeeded, but whose VM has not started afterwards.
+pub const NOT_STARTED: &str = "not_started";
 
 /// The values of `progress.step` that clients act on. The state is `running` in all of them.
 pub mod step {
@@ -46,6 +49,27 @@ pub enum VmGoal {
     Protected,
     /// As `Settled`, and the node has confirmed this drive of a running guest. Releases up to 0.5.0 lack this goal.
     Cd(u8),
+}
+
+impl VmGoal {
+    const NAMED: [(&str, Self); 7] = [
+        ("running", Self::Running),
+        ("off", Self::Off),
+        ("paused", Self::Paused),
+        ("deleted", Self::Gone),
+        ("protected", Self::Protected),
+        ("cd-1", Self::Cd(1)),
+        ("cd-2", Self::Cd(2)),
+    ];
+
+    /// The goal with this name in `Holm-Goal`.
+    pub fn named(name: &str) -> Option<Self> {
+        Self::NAMED.into_iter().find(|(own, _)| *own == name).map(|(_, goal)| goal)
+    }
+
+    pub fn name(self) -> Option<&'static str> {
+        Self::NAMED.into_iter().find(|(_, goal)| *goal == self).map(|(name, _)| name)
+    }
 }
 
 /// The system that a VM boots.
@@ -213,15 +237,77 @@ pub fn volume_down(name: &str, node: &str) -> WaitStatus {
     )))
 }
 
-/// The step of a drain that has not finished.
-pub fn drain_step(drain: &DrainProgress) -> Option<&'static str> {
+/// The work that remains on the move of `vm` to another cell.
+pub fn of_move(vm: &Vm) -> Option<WaitStatus> {
+    let Some(moving) = &vm.cell_move else { return of_vm(vm, VmGoal::Settled) };
+    moving.under_way.then(|| match vm.node_up {
+        Some(false) => vm_down(vm),
+        _ => WaitStatus::running("moving", format!("moving to cell {}: {}", moving.to, moving.message)),
+    })
+}
+
+/// The work that remains before a cluster can be closed.
+pub fn of_keys(has_authority: bool, without_key: &[&str]) -> Option<WaitStatus> {
+    let message = match without_key {
+        [] if has_authority => return None,
+        [] => "waiting for the certificate authority".to_owned(),
+        nodes => format!("waiting for a key on {}", nodes.join(", ")),
+    };
+    Some(WaitStatus::running("making_keys", message))
+}
+
+/// The work that remains in a rotation. `waiting` has each node that needs a new key, and whether it is up.
+pub fn of_rotation(needs_authority: bool, waiting: &[(&str, bool)]) -> Option<WaitStatus> {
+    let up: Vec<&str> = waiting.iter().filter(|(_, is_up)| *is_up).map(|(name, _)| *name).collect();
+    Some(match &up[..] {
+        _ if needs_authority => {
+            WaitStatus::running("replacing_keys", "waiting for the new certificate authority")
+        }
+        [] => WaitStatus::running(step::NODE_DOWN, format!("{} is down", waiting.first()?.0)),
+        up => WaitStatus::running("replacing_keys", format!("waiting for a new key on {}", up.join(", "))),
+    })
+}
+
+/// The work that remains in a drain.
+pub fn of_drain(drain: &DrainProgress) -> Option<WaitStatus> {
     let is_blocked = match &drain.migration {
         Some(options) => options.blocked,
         None => drain.left.iter().all(|vm| matches!(vm.next, DrainAction::Stuck | DrainAction::Kept)),
     };
-    (!drain.done).then_some(match (drain.node_up, is_blocked) {
+    let step = match (drain.node_up, is_blocked) {
         (false, _) => step::NODE_DOWN,
         (true, true) => step::BLOCKED,
         (true, false) => "draining",
-    })
+    };
+    (!drain.done).then(|| WaitStatus::running(step, left_in_words(drain)))
+}
+
+/// Number of VMs that are left, by their next step: `3 left: 2 leaving, 1 stuck`.
+pub fn left_in_words(drain: &DrainProgress) -> String {
+    const ALL: [DrainAction; 6] = [
+        DrainAction::Leaving,
+        DrainAction::Moves,
+        DrainAction::Stopping,
+        DrainAction::Stops,
+        DrainAction::Stuck,
+        DrainAction::Kept,
+    ];
+    let of = |next| drain.left.iter().filter(|left| left.next == next).count();
+    let words = |next| match next {
+        DrainAction::Leaving => "leaving",
+        DrainAction::Moves => "waiting to move",
+        DrainAction::Stopping => "shutting down",
+        DrainAction::Stops => "waiting to shut down",
+        DrainAction::Stuck if drain.migration.is_some() => "blocking the drain",
+        DrainAction::Stuck => "without capacity on another node",
+        DrainAction::Kept => "kept",
+    };
+    let counts = ALL.map(|next| (of(next), words(next)));
+    let counts =
+        counts.iter().filter(|(count, _)| *count > 0).map(|(count, words)| format!("{count} {words}"));
+    let counts: Vec<_> = counts.collect();
+    match counts.is_empty() {
+        true => "no VMs left".into(),
+        false => format!("{} left: {}", text::count(drain.left.len(), "VM"), counts.join(", ")),
+    }
 }

@@ -121,6 +121,11 @@ pub enum Wait {
     Shutdown,
     KeyRotation,
     SiteApplication,
+    /// A read of a record, for which a client can name a goal in `Holm-Goal`. `Reboot` and `Upgrade` work in that way too.
+    OfVm,
+    OfVolume,
+    OfAccess,
+    OfTop,
 }
 
 /// The policies of all routes, by path and method.

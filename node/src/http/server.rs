@@ -34,7 +34,7 @@ pub mod websocket;
 
 pub use self::answer::Answer;
 pub use self::extract::{Change, LargeChange, Named, NamedPair, NoBody};
-pub use self::headers::{MatchHeader, ProjectHeader, WriteHeaders};
+pub use self::headers::{GoalHeader, MatchHeader, ProjectHeader, WriteHeaders};
 pub use self::page::{Keys, checked_limit};
 pub use self::project::take_project_from_path;
 pub use self::query::{Query, Repeated};

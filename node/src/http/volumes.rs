@@ -14,8 +14,8 @@ use holm_model::{State as Model, VolumeId, volume};
 
 use crate::app::Shared;
 use crate::http::server::{
-    Answer, Change, DeleteRequest, Keys, ListRequest, Listed, MatchHeader, Named, ProjectHeader, Query,
-    Record, Route, ShowRequest, View, WriteHeaders, changed, created, route,
+    Answer, Change, DeleteRequest, GoalHeader, Keys, ListRequest, Listed, MatchHeader, Named, ProjectHeader,
+    Query, Record, Route, ShowRequest, View, WriteHeaders, changed, created, route,
 };
 use crate::ops::{self, Project, Result};
 
@@ -24,7 +24,7 @@ pub fn routes() -> Vec<Route> {
     let mut routes = vec![
         route!(create, Operator, Project, AllCells, Relayed => "Create {volume}", AtOnce),
         route!(list, Reader, Project, AllCells, Relayed),
-        route!(show, Reader, Project, AllCells, Relayed),
+        route!(show, Reader, Project, AllCells, Relayed => Unrecorded, OfVolume),
         route!(resize, Operator, Project, AllCells, Relayed => "Resize {volume}", Ready),
         route!(delete, Operator, Project, AllCells, Relayed => "Delete {volume}", Removed),
     ];
@@ -53,7 +53,7 @@ async fn list(request: ListRequest<Volume>) -> Result<Answer<List<Volume>>> {
 
 /// Show a volume and the VMs that use it.
 #[documented(get, path = "/v1/volumes/{volume}", tag = "volumes",
-    params(("volume" = String, Path, description = "Name or id"), ReadQuery, ProjectHeader),
+    params(("volume" = String, Path, description = "Name or id"), ReadQuery, GoalHeader, ProjectHeader),
     responses((status = 200, body = Volume)))]
 async fn show(request: ShowRequest<Volume>) -> Result<Answer<Volume>> {
     request.answer().await

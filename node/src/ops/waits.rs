@@ -11,6 +11,7 @@ mod vms;
 use base64::Engine;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 use holm_api::operation::WaitStatus;
+use holm_api::wait::of_keys;
 pub use holm_api::wait::{System, VmGoal};
 use holm_api::{Code, OperationState};
 use holm_model::workflow::{Ending, MovedVm, Task};
@@ -47,6 +48,10 @@ pub enum Goal {
     Trashed,
     StorageAccepted(NodeId),
     Pushed(Push),
+    /// Every node has a key, so the cluster can be closed.
+    Keys,
+    /// This cell has replaced its secret for its top.
+    TopSecret,
     /// A workflow without a record, as before cluster version 8.
     Workflow(Task),
     /// Unlike the rollout's operation, this also follows the cells that return after the last wave.
@@ -132,10 +137,23 @@ pub async fn check(
             )
         }),
         Goal::Workflow(task) => workflow(state, project, task, revision, &[]),
-        Goal::Trashed | Goal::StorageAccepted(_) | Goal::Pushed(_) if project.is_only() => None,
+        Goal::Trashed | Goal::StorageAccepted(_) | Goal::Pushed(_) | Goal::Keys | Goal::TopSecret
+            if project.is_only() =>
+        {
+            None
+        }
         Goal::Trashed => Some(records::trashed(state, revision)),
         Goal::StorageAccepted(node) => records::storage_accepted(state, node),
         Goal::Pushed(push) => Some(push.status(state)),
+        Goal::Keys => {
+            let lacking: Vec<_> =
+                state.nodes.values().filter(|it| it.key.is_none()).map(|it| &*it.name).collect();
+            Some(of_keys(state.access.authority.is_some(), &lacking).unwrap_or_else(records::complete))
+        }
+        Goal::TopSecret => Some(match state.top.is_some() && state.top_link.renewal.is_pending() {
+            true => WaitStatus::running("replacing_keys", "waiting for the top"),
+            false => records::complete(),
+        }),
         Goal::Unknown => None,
     };
     let known = known.map(|status| WaitStatus { confirms: status.confirms.or(effect), ..status });

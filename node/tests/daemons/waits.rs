@@ -1,5 +1,7 @@
 //! `Holm-Wait`, and workflows as operations.
 
+use base64::Engine;
+use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 use hyper::Method;
 use serde_json::{Value, json};
 
@@ -135,4 +137,25 @@ async fn wait_that_confirms_only_the_record_says_so() {
     daemon.make_guest().await;
     let status = end(&daemon, &path(daemon.delete("/v1/images/guest").await)).await;
     assert_eq!(json!([status["state"], status["confirms"]]), json!(["succeeded", "record"]));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn read_names_the_wait_for_a_goal_and_tokens_of_released_clis_still_work() {
+    let daemon = Daemon::first().await;
+    daemon.make_guest().await;
+    let id = daemon.post("/v1/vms", web()).await.expect(202).json["id"].as_str().unwrap().to_owned();
+    let read = async |vm: &str, goal: &str| {
+        daemon.send(Method::GET, &format!("/v1/vms/{vm}"), &[("holm-goal", goal)], Default::default()).await
+    };
+    for (goal, state) in [("running", "succeeded"), ("paused", "failed")] {
+        assert_eq!(end(&daemon, read(&id, goal).await.expect(200).header("holm-wait")).await["state"], state);
+    }
+    read(&id, "flying").await.expect(400);
+    read("web", "running").await.expect(400);
+    let token = BASE64_URL_SAFE_NO_PAD.encode(format!(r#"[0,{{"Vm":["{id}","Running"]}}]"#));
+    let response = daemon.get(&format!("/v1/waits/{token}")).await.expect(200);
+    assert_eq!(
+        (&response.json["state"], response.header("holm-last-step")),
+        (&json!("succeeded"), "included")
+    );
 }

@@ -3,7 +3,6 @@
 
 use std::time::Duration;
 
-use holm_api::operation::WaitStatus;
 use holm_api::{
     AccessMode, AccessRole, AccessStatus, Code, CreateAccessToken, ListQuery, Node, SetAccess, WhoAmI,
 };
@@ -15,14 +14,15 @@ use crate::client::credentials::Credentials;
 use crate::client::{Client, Endpoint, Ticket};
 use crate::commands::Context;
 use crate::commands::login::{context_name, store, warn_if_overridden};
-use crate::commands::wait::{Fallback, Wait};
+use crate::commands::wait::Wait;
 use crate::contexts::{self, Contexts};
 use crate::error::Error;
 use crate::login::Secret;
 use crate::output::{note, text, warn};
+use crate::work::Work;
 
 pub async fn run(cx: &Context, typed: &Close) -> Result<(), Error> {
-    let mut status: AccessStatus = cx.client.get("/v1/access").await?;
+    let status: AccessStatus = cx.client.get("/v1/access").await?;
     if status.mode == AccessMode::Closed {
         return cx.output.done(&status, "the cluster is already closed");
     }
@@ -32,9 +32,9 @@ pub async fn run(cx: &Context, typed: &Close) -> Result<(), Error> {
     );
     warn(&replication_warnings(cx).await);
     if status.mode == AccessMode::Open {
-        status = set(&cx.client, AccessMode::Switching).await?;
+        set(&cx.client, AccessMode::Switching).await?;
     }
-    wait_for_keys(cx, status, typed.timeout).await?;
+    wait_for_keys(cx, typed.timeout).await?;
     let own = log_in(cx).await?;
     let status = set(own.as_ref().map_or(&cx.client, |(client, _)| client), AccessMode::Closed).await?;
     let sentence = match &own {
@@ -73,23 +73,9 @@ async fn set(client: &Client, mode: AccessMode) -> Result<AccessStatus, Error> {
     client.write(Method::PUT, "/v1/access", &SetAccess { mode }, "holm access show").await
 }
 
-/// Names of the nodes without a key.
-fn nodes_without_key(status: &AccessStatus) -> Vec<&str> {
-    status.nodes.iter().filter(|node| !node.has_key).map(|node| node.name.as_str()).collect()
-}
-
-async fn wait_for_keys(cx: &Context, status: AccessStatus, limit: Duration) -> Result<(), Error> {
-    let fallback = Fallback::new("/v1/access").beginning_with(&status).described_by(|now: &AccessStatus| {
-        let message = match nodes_without_key(now).join(", ").as_str() {
-            "" if now.fingerprint.is_some() => return None,
-            "" => "waiting for the certificate authority".to_owned(),
-            nodes => format!("waiting for a key on {nodes}"),
-        };
-        Some(WaitStatus::running("making_keys", message))
-    });
+async fn wait_for_keys(cx: &Context, limit: Duration) -> Result<(), Error> {
     let look = "the cluster still works as before. Start holmd on the nodes that are down, and then run this command again";
-    Wait::new(cx, Ticket::default(), "the cluster is not closed", look)
-        .fallback(fallback)
+    Wait::new(cx, Ticket::default(), Work::Keys, "the cluster is not closed", look)
         .failing_after(limit)
         .succeed()
         .await

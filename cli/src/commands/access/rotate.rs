@@ -3,7 +3,6 @@
 
 use std::time::Duration;
 
-use holm_api::operation::WaitStatus;
 use holm_api::wait::step;
 use holm_api::{AccessMode, AccessStatus, ListQuery, Node, OperationState, Top};
 use hyper::Method;
@@ -11,9 +10,10 @@ use hyper::Method;
 use crate::args::access::Rotate;
 use crate::client::{Endpoint, Ticket};
 use crate::commands::Context;
-use crate::commands::wait::{Fallback, Wait};
+use crate::commands::wait::Wait;
 use crate::error::Error;
 use crate::output::{note, warn};
+use crate::work::Work;
 
 /// How long a cell waits for its top to accept a new secret.
 const TOP_WAIT: Duration = Duration::from_secs(10);
@@ -32,7 +32,7 @@ pub async fn run(cx: &Context, typed: &Rotate) -> Result<(), Error> {
     let credentials = cx.client.endpoints().iter().find_map(Endpoint::credentials);
     // With --in-cell, the login belongs to the top.
     let credentials = credentials.filter(|_| cx.client.cell().is_none());
-    if credentials.is_some_and(|known| known.successor().is_some()) && left(&status, &down).is_none() {
+    if credentials.is_some_and(|known| known.successor().is_some()) && !is_under_way(&status, &down) {
         // An earlier attempt was ended before it could say so. Another replacement now would lock this login out.
         report_top_secret(cx, typed).await;
         return cx.output.done(
@@ -41,7 +41,7 @@ pub async fn run(cx: &Context, typed: &Rotate) -> Result<(), Error> {
              replace them again, repeat this command",
         );
     }
-    if !down.is_empty() && !typed.despite_down && left(&status, &down).is_none() {
+    if !down.is_empty() && !typed.despite_down && !is_under_way(&status, &down) {
         // Two replacements in a row end logins that were not used in between, so a stolen node must be out before the first.
         let done = match waiting(&status).next() {
             Some(_) => "all keys were replaced, except on these nodes, which are down",
@@ -57,21 +57,14 @@ pub async fn run(cx: &Context, typed: &Rotate) -> Result<(), Error> {
         });
     }
     let mut ticket = Ticket::default();
-    if left(&status, &down).is_none() {
+    if !is_under_way(&status, &down) {
         (status, ticket) = cx.client.begin(Method::POST, "/v1/access/rotate", &(), LOOK).await?;
     }
-    let progress = |now: &AccessStatus| match left(now, &down) {
-        Some(left) => Some(WaitStatus::running("replacing_keys", left)),
-        None => {
-            waiting(now).next().map(|node| WaitStatus::running(step::NODE_DOWN, format!("{node} is down")))
-        }
-    };
     let look = format!("the rotation continues in the background. Run `{LOOK}` to see its progress");
-    let mut wait = Wait::new(cx, ticket, "the rotation", &look)
+    let mut wait = Wait::new(cx, ticket, Work::Rotation { down: &down }, "the rotation", &look)
         // A cell's new secret ends the connections through its top once.
         .across_restarts(&cx.client, OUTAGE_MAX)
         .stop_at(step::NODE_DOWN, Duration::ZERO)
-        .fallback(Fallback::new("/v1/access").described_by(progress))
         .failing_after(typed.timeout);
     let ended = wait.follow().await?;
     if matches!(ended.state, OperationState::Failed | OperationState::Cancelled) {
@@ -102,9 +95,8 @@ pub async fn run(cx: &Context, typed: &Rotate) -> Result<(), Error> {
 
 /// In a cell, reports whether its secret for the top was replaced. The rotation succeeds in either case.
 async fn report_top_secret(cx: &Context, typed: &Rotate) {
-    let mut wait = Wait::new(cx, Ticket::default(), "the secret for the top", "")
+    let mut wait = Wait::new(cx, Ticket::default(), Work::TopSecret, "the secret for the top", "")
         .across_restarts(&cx.client, OUTAGE_MAX)
-        .fallback(Fallback::new("/v1/top").busy_while("/needs_new_secret", true))
         .limit(typed.timeout.min(TOP_WAIT));
     let has_ended = wait.follow().await.is_ok();
     let warning = match wait.record::<Top>().map(|top| top.needs_new_secret) {
@@ -134,11 +126,7 @@ fn waiting(status: &AccessStatus) -> impl Iterator<Item = &str> {
     status.nodes.iter().filter(|node| node.needs_new_key).map(|node| node.name.as_str())
 }
 
-/// The work that is left and can be done now, in words; none if there is none.
-fn left(status: &AccessStatus, down: &[String]) -> Option<String> {
-    if status.needs_new_authority {
-        return Some("waiting for the new certificate authority".to_owned());
-    }
-    let nodes: Vec<_> = waiting(status).filter(|node| !down.iter().any(|down| down == node)).collect();
-    (!nodes.is_empty()).then(|| format!("waiting for a new key on {}", nodes.join(", ")))
+/// Whether work is left that can be done now.
+fn is_under_way(status: &AccessStatus, down: &[String]) -> bool {
+    status.needs_new_authority || waiting(status).any(|node| !down.iter().any(|down| down == node))
 }

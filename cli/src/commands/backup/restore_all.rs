@@ -7,7 +7,6 @@ use hyper::Method;
 use crate::args::backups::Restore;
 use crate::commands::Context;
 use crate::commands::operation::wait::until_succeeded_within;
-use crate::commands::wait::Wait;
 use crate::error::Error;
 use crate::output;
 use crate::output::record::name_among_all;
@@ -21,7 +20,8 @@ pub async fn run(cx: &Context, typed: &Restore) -> Result<(), Error> {
     let Some(limit) = typed.wait.limit() else { return cx.output.done(&begun, &accepted(&begun)) };
     let id = begun.id;
     // A site can take many hours.
-    let ended = Box::pin(until_succeeded_within(cx, begun, Wait::stalled_after, limit)).await;
+    let ended =
+        Box::pin(until_succeeded_within(cx, begun, |wait, limit| wait.stalled_after(limit), limit)).await;
     let printed = Box::pin(print_results(cx, id)).await;
     cx.output.tell(&summary(&ended?));
     printed

@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use holm_api::operation::WaitStatus;
 use holm_api::{Cluster, OperationState, RebootCluster, RebootClusterQuery, RollingReboot};
 use hyper::Method;
 
@@ -10,9 +9,10 @@ use crate::args::Format;
 use crate::args::reboot::Reboot;
 use crate::client::{Client, Endpoint, Ticket, path};
 use crate::commands::Context;
-use crate::commands::wait::{Fallback, Lines, Wait};
+use crate::commands::wait::{Lines, Wait};
 use crate::error::Error;
 use crate::output::note;
+use crate::work::Work;
 
 const TARGET: &str = "/v1/cluster/reboot";
 const LOOK: &str = "holm cluster reboot --status";
@@ -69,21 +69,15 @@ pub(super) async fn with_all_members(client: &Client) -> Result<Client, Error> {
 }
 
 async fn wait(cx: &Context, client: &Client, begun: RollingReboot, ticket: Ticket) -> Result<(), Error> {
-    let fallback = Fallback::new(TARGET).beginning_with(&begun).described_by(|run: &RollingReboot| {
-        let done = run.nodes.iter().filter(|node| node.done).count();
-        let line = format!("[{}/{}] {}", done + 1, run.nodes.len(), run.message);
-        (run.id == begun.id && run.state == OperationState::Running)
-            .then(|| WaitStatus::running("rebooting", line))
-    });
     let mut wait = Wait::new(
         cx,
         ticket,
+        Work::Reboot(begun.id),
         "the rolling reboot",
         "the cluster continues by itself. To wait again, run `holm cluster reboot --follow`",
     )
     .across_restarts(client, Duration::from_secs(begun.node_timeout_s.into()) + GRACE)
-    .lines(Lines::Messages)
-    .fallback(fallback);
+    .lines(Lines::Messages);
     let status = wait.follow().await?;
     let run = wait.record::<RollingReboot>().filter(|run| run.id == begun.id);
     let run = run.ok_or_else(|| unknown("this rolling reboot has ended, and another one has begun"))?;

@@ -13,8 +13,9 @@ use crate::args::upgrade::Upgrade;
 use crate::client::{Client, Ticket};
 use crate::commands::Context;
 use crate::commands::image::release::Archive;
-use crate::commands::wait::{Fallback, Lines, Wait};
+use crate::commands::wait::{Lines, Wait};
 use crate::error::Error;
+use crate::work::Work;
 
 const TARGET: &str = "/v1/cluster/release";
 const LOOK: &str = "holm cluster upgrade --status";
@@ -78,12 +79,12 @@ async fn wait(
     let mut wait = Wait::new(
         cx,
         ticket,
+        Work::Upgrade,
         "the upgrade",
         "the cluster continues by itself. To wait again, run `holm cluster upgrade --follow`",
     )
     .across_restarts(client, Duration::from_secs(begun.node_timeout_s.into()) + GRACE)
-    .lines(Lines::Messages)
-    .fallback(Fallback::new(TARGET).beginning_with(&begun));
+    .lines(Lines::Messages);
     let state = wait.follow().await?.state;
     let run = wait.record::<ReleaseUpgrade>().filter(|run| run.id == begun.id);
     run.map(|run| ReleaseUpgrade { state, ..run })

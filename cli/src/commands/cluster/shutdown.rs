@@ -7,8 +7,9 @@ use hyper::Method;
 use crate::args;
 use crate::client::path;
 use crate::commands::Context;
-use crate::commands::wait::{DOWN, Fallback, Lines, Wait};
+use crate::commands::wait::{DOWN, Lines, Wait};
 use crate::error::Error;
+use crate::work::Work;
 
 const TARGET: &str = "/v1/cluster/shutdown";
 const LOOK: &str = "holm cluster shutdown --status";
@@ -34,13 +35,10 @@ pub async fn run(cx: &Context, typed: &args::shutdown::Shutdown) -> Result<(), E
             .output
             .done(&shutdown, &format!("the shutdown has begun\nhint: to see its progress, run `{LOOK}`"));
     }
-    let fallback =
-        Fallback::new(TARGET).beginning_with(&shutdown).busy_while("/phase", ShutdownPhase::Stopping);
     let look = format!("the shutdown continues. Run `{LOOK}`");
-    let mut wait = Wait::new(cx, ticket, "the shutdown", &look)
+    let mut wait = Wait::new(cx, ticket, Work::Shutdown, "the shutdown", &look)
         .lines(Lines::Messages)
-        .across_restarts(&cx.client, DOWN)
-        .fallback(fallback);
+        .across_restarts(&cx.client, DOWN);
     let status = wait.follow().await?;
     let shutdown = wait.record().unwrap_or(shutdown);
     if shutdown.phase != ShutdownPhase::Off {

@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use holm_api::operation::WaitStatus;
 use holm_api::rollout::{ImagePushes, PushImage};
 use holm_api::wait::step;
 use holm_api::{OperationState, text};
@@ -11,8 +10,9 @@ use hyper::Method;
 use crate::args::rollout::Push;
 use crate::client::path;
 use crate::commands::Context;
-use crate::commands::wait::{Fallback, Lines, Wait};
+use crate::commands::wait::{Lines, Wait};
 use crate::error::Error;
+use crate::work::Work;
 
 pub async fn run(cx: &Context, typed: Push) -> Result<(), Error> {
     let (target, look) = (
@@ -32,18 +32,16 @@ pub async fn run(cx: &Context, typed: Push) -> Result<(), Error> {
         );
     }
     if typed.wait.up_to(Duration::MAX).is_some() {
-        let is_asked = |name: &String| body.cells.is_empty() || body.cells.contains(name);
-        let pending = |now: &ImagePushes| {
-            let is_up =
-                now.cells.iter().filter(|it| !it.is_held && is_asked(&it.cell)).map(|it| it.up).max()?;
-            let step = if is_up { "fetching_image" } else { step::NODE_DOWN };
-            Some(WaitStatus::running(step, format!("image {} is in {}", now.image, count(now))))
-        };
         let check = "the cluster continues by itself. To check, repeat this command with --no-wait";
-        let mut wait = Wait::new(cx, ticket, &format!("image {}", pushes.image), check)
-            .lines(Lines::Messages)
-            .stop_at(step::NODE_DOWN, Duration::ZERO)
-            .fallback(Fallback::new(target).described_by(pending));
+        let mut wait = Wait::new(
+            cx,
+            ticket,
+            Work::Push(&target, &body.cells),
+            &format!("image {}", pushes.image),
+            check,
+        )
+        .lines(Lines::Messages)
+        .stop_at(step::NODE_DOWN, Duration::ZERO);
         let status = wait.follow().await?;
         if matches!(status.state, OperationState::Failed | OperationState::Cancelled) {
             return Err(Error::failed(status.message()));

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use holm_api::List;
 use holm_api::operation::WaitStatus;
-use holm_api::spare::{AdoptSpare, Adoption, ONLY_NODE, SILENT, Spare, SpareState, SparesQuery};
+use holm_api::spare::{AdoptSpare, Adoption, ONLY_NODE, SILENT, Spare, SparesQuery};
 use hyper::Method;
 
 use crate::args::Format;
@@ -12,10 +12,11 @@ use crate::args::spare::Adopt;
 use crate::client::{Ticket, path};
 use crate::commands::Context;
 use crate::commands::image::release::{Archive, read_signature};
-use crate::commands::wait::{Fallback, Lines, Wait};
+use crate::commands::wait::{Lines, Wait};
 use crate::error::Error;
 use crate::output::{self, Record, text};
 use crate::progress::Progress;
+use crate::work::Work;
 
 const LOOK: &str = "holm node spares";
 /// How long the spare may be silent before its daemon has reported.
@@ -119,25 +120,7 @@ fn next_steps(adoption: &Adoption, ended: WaitStatus) -> String {
 async fn wait(cx: &Context, adoption: &Adoption) -> Result<WaitStatus, Error> {
     let (subject, look) =
         (format!("node {}", adoption.node), format!("check it with `{LOOK}` and `holm node list`"));
-    let wait =
-        || Wait::new(cx, Ticket { path: adoption.wait.clone() }, &subject, &look).lines(Lines::Messages);
-    if adoption.wait.is_some() {
-        return wait().stop_at(SILENT, SILENCE_MAX).succeed().await;
-    }
-    // With 0.5.0, the spare leaves the list when it has joined.
-    let query = SparesQuery { address: Some(adoption.spare.address.clone()) };
-    let joining =
-        Fallback::new(path::with_query("/v1/spares", &query, &[])).described_by(|list: &List<Spare>| {
-            list.items.first().map(|spare| match spare.state {
-                SpareState::Joining => WaitStatus::running("joining", &spare.message),
-                _ => WaitStatus::failed("failed", format!("the spare has not joined: {}", spare.message)),
-            })
-        });
-    wait().fallback(joining).succeed().await?;
-    let node = Fallback::new(path::of("nodes", &adoption.node, "")?);
-    wait()
-        .fallback(node.busy_while("/id", adoption.old_id).busy_while("/up", false))
-        .limit(SILENCE_MAX)
-        .succeed()
-        .await
+    let ticket = adoption.wait.as_ref().map(Ticket::at).unwrap_or_default();
+    let wait = Wait::new(cx, ticket, Work::Adoption(adoption), &subject, &look);
+    wait.lines(Lines::Messages).stop_at(SILENT, SILENCE_MAX).succeed().await
 }

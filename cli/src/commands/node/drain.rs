@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use holm_api::operation::WaitStatus;
 use holm_api::vm::Power;
-use holm_api::wait::{drain_step, step};
+use holm_api::wait::{left_in_words, step};
 use holm_api::{
     Availability, Code, DrainAction, DrainNode, DrainPinned, DrainProgress, DrainQuery, Node, Vm, VmListQuery,
 };
@@ -19,13 +19,14 @@ use crate::args::node::{Drain, DrainOptions, Pinned};
 use crate::client::{Ticket, path};
 use crate::commands::Context;
 use crate::commands::vm::seconds;
-use crate::commands::wait::{Fallback, Wait};
+use crate::commands::wait::Wait;
 use crate::error::Error;
-use crate::output::record::drain::{drain_warning, left_in_words, snapshot_losses};
+use crate::output::record::drain::{drain_warning, snapshot_losses};
 use crate::output::record::migrating_drain::{restarted_guests, staying_volumes};
 use crate::output::record::name_among_all;
 use crate::output::{Output, Record, text, warn};
 use crate::progress::Progress;
+use crate::work::Work;
 
 /// Longest wait; run the command again to wait for a drain that takes longer.
 pub const LIMIT: Duration = Duration::from_secs(3600);
@@ -154,18 +155,11 @@ pub async fn wait(cx: &Context, begun: DrainProgress, ticket: Ticket, limit: Dur
     let look = format!(
         "the drain continues. To wait for it again, run `holm node drain {node}`. To cancel it, run `holm node drain {node} --cancel`"
     );
-    let fallback = Fallback::new(path::of("nodes", &begun.node_id.to_string(), "/drain")?)
-        .beginning_with(&begun)
-        // The operation succeeds when the last VM is handed over, before its migration is complete.
-        .delaying_success()
-        .described_by(|now: &DrainProgress| {
-            drain_step(now).map(|step| WaitStatus::running(step, left_in_words(now)))
-        });
-    let mut wait = Wait::new(cx, ticket, &format!("the drain of {node} has not finished"), &look)
-        .stop_at(step::NODE_DOWN, STUCK)
-        .stop_at(step::BLOCKED, if migrates { Duration::ZERO } else { STUCK })
-        .fallback(fallback)
-        .limit(if migrates { MIGRATION_LIMIT } else { limit });
+    let mut wait =
+        Wait::new(cx, ticket, Work::Drain(&begun), &format!("the drain of {node} has not finished"), &look)
+            .stop_at(step::NODE_DOWN, STUCK)
+            .stop_at(step::BLOCKED, if migrates { Duration::ZERO } else { STUCK })
+            .limit(if migrates { MIGRATION_LIMIT } else { limit });
     let (board, mut migrations) = (Progress::new(), migrating_drain::Display::default());
     let show = async |_: &WaitStatus, record: &Value| {
         let Ok(now) = DrainProgress::deserialize(record) else { return };

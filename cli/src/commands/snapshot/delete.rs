@@ -10,9 +10,10 @@ use hyper::Method;
 use super::target;
 use crate::args::snapshot::Delete;
 use crate::commands::Context;
-use crate::commands::wait::{DOWN, Fallback, Wait};
+use crate::commands::wait::{DOWN, Wait};
 use crate::error::Error;
 use crate::output::note;
+use crate::work::Work;
 
 pub async fn run(cx: &Context, typed: &Delete) -> Result<(), Error> {
     let mut found: Vec<Snapshot> = Vec::new();
@@ -59,7 +60,7 @@ async fn delete(
         return Err(Error::OutcomeUnknown { detail: warning.clone(), hint: Some(look) });
     }
     let wait =
-        Wait::new(cx, ticket, &format!("snapshot {name} of VM {vm}"), &look).stop_at(step::NODE_DOWN, DOWN);
-    wait.fallback(Fallback::deletion(path)).limit(limit).succeed().await?;
+        Wait::new(cx, ticket, Work::SnapshotDeletion(&path), &format!("snapshot {name} of VM {vm}"), &look);
+    wait.stop_at(step::NODE_DOWN, DOWN).limit(limit).succeed().await?;
     cx.output.done(&deleted, &format!("snapshot {name} of VM {vm} deleted"))
 }

@@ -2,7 +2,6 @@
 
 use std::time::Instant;
 
-use holm_api::sentences::unprotected_notice;
 use holm_api::vm::Power;
 use holm_api::{Operation, RestoreSnapshot, Vm};
 use hyper::Method;
@@ -10,8 +9,8 @@ use hyper::Method;
 use super::target;
 use crate::args::snapshot::{Restore, Target};
 use crate::client::path;
-use crate::commands::vm::wait::{self, Goal};
-use crate::commands::{Context, operation};
+use crate::commands::Context;
+use crate::commands::vm::copy::started;
 use crate::error::Error;
 use crate::output::record::operation::accepted;
 use crate::output::{text, warn};
@@ -39,15 +38,9 @@ pub async fn run(cx: &Context, typed: &Restore) -> Result<(), Error> {
     let Some(limit) = typed.wait.limit() else {
         return cx.output.done(&begun, &accepted(&begun));
     };
-    let done = operation::wait::until_succeeded(cx, begun, limit).await?;
     let restored =
-        format!("VM {name} was restored to snapshot {}", done.details.get("snapshot").unwrap_or(snapshot));
-    let mut now: Vm = cx.client.get(&path::of("vms", &id, "")?).await?;
-    if now.power == Power::On {
-        let left = limit.saturating_sub(start.elapsed()).min(wait::PLACING);
-        now = wait::until(cx, now, Goal::Running, left).await.map_err(|error| error.about(&restored))?;
-    }
-    warn(unprotected_notice(&now).as_slice());
+        format!("VM {name} was restored to snapshot {}", begun.details.get("snapshot").unwrap_or(snapshot));
+    let (done, now) = Box::pin(started(cx, &begun, limit, &restored)).await?;
     cx.output
         .done(&done, &format!("{restored}, and is {} after {}", now.status, text::short(start.elapsed())))
 }

@@ -20,6 +20,7 @@ use crate::output::record::migration::simulated_mark;
 use crate::output::record::replication::copy_nodes;
 use crate::output::record::vm::place;
 use crate::output::text;
+use crate::work::Work;
 
 const TARGET: &str = "/v1/vms";
 
@@ -103,9 +104,11 @@ async fn until_ready(
     limit: Duration,
 ) -> Result<Vm, Error> {
     let start = Instant::now();
-    let ticket = ticket.unwrap_or_else(|| Ticket::of_vm(vm.id, goal));
-    let vm = wait::follow(cx, (vm, ticket), goal, limit).await?;
-    // The ticket of a top, or of an earlier daemon, does not include the second copy.
+    if let Some(ticket) = ticket {
+        let wait = wait::of(cx, &vm, ticket, Work::NewVm(&vm, goal)).limit(limit);
+        return wait::finish(cx, wait, &vm.full_name(), goal).await;
+    }
+    let vm = wait::until(cx, vm, goal, limit).await?;
     match vm.replication.is_some() {
         true => wait::until(cx, vm, Goal::Protected, limit.saturating_sub(start.elapsed())).await,
         false => Ok(vm),

@@ -10,13 +10,14 @@ use crate::args::vm::Delete;
 use crate::client::{Ticket, path};
 use crate::commands::Context;
 use crate::commands::named::{self, ResolvedName};
+use crate::commands::wait::Wait;
 use crate::error::Error;
 use crate::output::record::trash::note_trash;
 use crate::output::warn;
+use crate::work::Work;
 
 /// Longest wait until a top has heard that its cell has deleted a VM.
 const REPORT_LIMIT: Duration = Duration::from_secs(5);
-const REPORT_POLL: Duration = Duration::from_millis(100);
 
 pub async fn run(cx: &Context, typed: &Delete) -> Result<(), Error> {
     let start = Instant::now();
@@ -58,27 +59,21 @@ pub async fn run(cx: &Context, typed: &Delete) -> Result<(), Error> {
                 continue;
             }
             let left = limit.unwrap_or_default().saturating_sub(start.elapsed());
-            if let Err(error) = wait::follow_deletion(cx, &vm, ticket, left).await {
+            if let Err(error) = wait::follow_deletion(cx, &vm, ticket.clone(), left).await {
                 refuse(error);
                 continue;
             }
         }
         if let Some(vm) = vms.iter().find(|vm| vm.id == deleted.id && vm.cell.is_some()) {
-            // The VM is gone even if the report is late.
-            let _ = tokio::time::timeout(REPORT_LIMIT, Box::pin(until_unlisted(cx, vm))).await;
+            // A top keeps the name and the quota until the cell's next report. The VM is gone even if that is late.
+            let query =
+                VmListQuery { name: Some(vm.name.clone()), cell: vm.cell.clone(), ..VmListQuery::default() };
+            let work = Work::Unlisting { list: &path::with_query("/v1/vms", &query, &[]), id: &vm.id };
+            let _ = Wait::new(cx, ticket, work, &format!("VM {name}"), "").limit(REPORT_LIMIT).follow().await;
         }
         cx.output.done(&deleted, &format!("VM {name} deleted{}", kept(&deleted)))?;
     }
     refused.map_or(Ok(()), Err)
-}
-
-/// A top keeps the name and the quota of a deleted VM until the cell's next report.
-async fn until_unlisted(cx: &Context, vm: &ResolvedName) -> Result<(), Error> {
-    let query = VmListQuery { name: Some(vm.name.clone()), cell: vm.cell.clone(), ..VmListQuery::default() };
-    while cx.client.list::<Vm>("/v1/vms", &query).await?.iter().any(|it| it.id.to_string() == vm.id) {
-        tokio::time::sleep(REPORT_POLL).await;
-    }
-    Ok(())
 }
 
 /// A sentence about the volumes that outlive the VM, or an empty string.

@@ -1,13 +1,14 @@
 //! Has the cluster download an image of the catalogue and create VMs from it. Ctrl-C ends only the waiting.
 
-use holm_api::image_download::{ImageDownload, ImageDownloadState, SOURCE_UNAVAILABLE, StartImageDownload};
+use holm_api::image_download::{ImageDownload, SOURCE_UNAVAILABLE, StartImageDownload};
 use holm_api::{Code, CreateVm, OperationState, Vm};
 use hyper::Method;
 
 use crate::commands::Context;
-use crate::commands::wait::{Fallback, Lines, Wait};
+use crate::commands::wait::{Lines, Wait};
 use crate::error::Error;
 use crate::output;
+use crate::work::Work;
 
 /// Returns at least one VM, and the error for the rest of a batch. Returns none if this machine has to send the image.
 pub async fn create(cx: &Context, vm: &CreateVm) -> Result<Option<(Vec<Vm>, Option<Error>)>, Error> {
@@ -35,12 +36,9 @@ pub async fn create(cx: &Context, vm: &CreateVm) -> Result<Option<(Vec<Vm>, Opti
         format!("/v1/image-downloads/{}", begun.id),
         format!("the cluster continues by itself. To check, run `holm operation wait {}`", begun.id),
     );
-    let fallback = Fallback::new(&target)
-        .busy_while("/state", ImageDownloadState::Downloading)
-        .busy_while("/state", ImageDownloadState::Importing);
     let subject = format!("image {}", begun.source);
     let status =
-        Wait::new(cx, ticket, &subject, &look).lines(Lines::Steps).fallback(fallback).follow().await?;
+        Wait::new(cx, ticket, Work::Download(&target), &subject, &look).lines(Lines::Steps).follow().await?;
     let ended: ImageDownload = cx.client.get(&target).await?;
     let failure = (status.state != OperationState::Succeeded).then(|| status.message().to_owned());
     let failure = ended.failure.or(failure);

@@ -32,7 +32,7 @@ pub async fn run(cx: &Context, typed: &Evacuate) -> Result<(), Error> {
         for refusal in all.refused {
             refuse(Error::Failed { detail: refusal.detail, hint: refusal.hint });
         }
-        accepted.extend(all.items.into_iter().map(|vm| (Ticket::of_vm(vm.id, Goal::Running), vm)));
+        accepted.extend(all.items.into_iter().map(|vm| (Ticket::default(), vm)));
         unsent.clear();
     }
     for ResolvedName { id, name, .. } in unsent {

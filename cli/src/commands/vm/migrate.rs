@@ -1,16 +1,15 @@
 //! `holm vm migrate`: shows the plan, begins the operation, and waits until the VM is on its new node.
 
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
-use holm_api::vm::Power;
-use holm_api::{MigrateVm, MigrationPlan, Operation, Vm};
+use holm_api::{MigrateVm, MigrationPlan, Operation};
 use hyper::Method;
 use serde::Deserialize;
 
-use super::wait::{self, Goal};
+use super::wait::{self};
 use crate::args::vm_migrate::Migrate;
 use crate::client::path;
-use crate::commands::{Context, operation};
+use crate::commands::Context;
 use crate::error::Error;
 use crate::output::record::migration::{data, migrated, simulated_mark};
 use crate::output::record::operation::{accepted, short_id};
@@ -50,8 +49,8 @@ pub async fn run(cx: &Context, typed: &Migrate) -> Result<(), Error> {
         return cx.output.done(&begun, &format!("{}{}", accepted(&begun), simulated_mark(plan.simulated)));
     };
     cx.output.tell(&introduction(&begun, &plan));
-    let done = operation::wait::until_succeeded(cx, begun, limit).await?;
-    let vm = arrived(cx, &done, limit.saturating_sub(start.elapsed())).await?;
+    let (done, vm) =
+        Box::pin(wait::job(cx, &begun, limit, &format!("VM {} was migrated", begun.target.name))).await?;
     cx.output.done(&done, &migrated(&done, &vm, start.elapsed()))
 }
 
@@ -63,16 +62,4 @@ fn introduction(begun: &Operation, plan: &MigrationPlan) -> String {
         "{} is operation {id}{data}.\nCtrl-C ends only the wait. To cancel the migration, run `holm operation cancel {id}`.",
         begun.description
     )
-}
-
-/// Reads the VM after its migration. A cold migration starts the VM only after the operation has succeeded.
-async fn arrived(cx: &Context, done: &Operation, limit: Duration) -> Result<Vm, Error> {
-    let arrival = async {
-        let vm: Vm = cx.client.get(&path::of("vms", &done.target.id.to_string(), "")?).await?;
-        match vm.power == Power::On && !vm.pause_requested {
-            true => wait::until(cx, vm, Goal::Running, limit).await,
-            false => Ok(vm),
-        }
-    };
-    Box::pin(arrival).await.map_err(|error| error.about(&format!("VM {} was migrated", done.target.name)))
 }

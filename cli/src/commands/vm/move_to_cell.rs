@@ -2,18 +2,16 @@
 
 use std::time::Instant;
 
-use holm_api::operation::WaitStatus;
-use holm_api::wait::{of_vm, vm_down};
 use holm_api::{MoveVm, Vm};
 use hyper::Method;
 
-use super::wait::{self, Goal};
+use super::wait::{self};
 use crate::args::vm::Move;
 use crate::client::path;
 use crate::commands::Context;
-use crate::commands::wait::Fallback;
 use crate::error::Error;
 use crate::output::{self, text};
+use crate::work::Work;
 
 pub async fn run(cx: &Context, typed: &Move) -> Result<(), Error> {
     let begin = Instant::now();
@@ -30,22 +28,13 @@ pub async fn run(cx: &Context, typed: &Move) -> Result<(), Error> {
             .done(&vm, &format!("VM {} is moving to cell {}\n{next}", vm.full_name(), typed.cell));
     };
     let record = path::of("vms", &vm.id.to_string(), "")?;
-    let fallback = Fallback::new(&record).described_by(progress).expecting("/cell_move", ());
-    wait::of(cx, &vm, ticket, Goal::Settled).fallback(fallback).limit(limit).succeed().await?;
+    wait::of(cx, &vm, ticket, Work::Move(vm.id)).limit(limit).succeed().await?;
     let vm: Vm = cx.client.get(&record).await?;
     output::warn(&vm.warnings);
     output::warn(&changes(&before, &vm));
     let cell = vm.cell.as_deref().unwrap_or(&typed.cell);
     let took = text::short(begin.elapsed());
     cx.output.done(&vm, &format!("VM {} is in cell {cell} after {took}, and is {}", vm.name, vm.status))
-}
-
-fn progress(vm: &Vm) -> Option<WaitStatus> {
-    let Some(moving) = &vm.cell_move else { return of_vm(vm, Goal::Settled) };
-    moving.under_way.then(|| match vm.node_up {
-        Some(false) => vm_down(vm),
-        _ => WaitStatus::running("moving", format!("moving to cell {}: {}", moving.to, moving.message)),
-    })
 }
 
 /// The settings that the VM lost in its move. A top before cluster version 6 does not record them, so the VM's network settings

@@ -18,6 +18,7 @@ use crate::error::Error;
 use crate::output::record::name_among_all;
 use crate::output::record::vm::place;
 use crate::output::{self, text};
+use crate::work::Work;
 
 /// The cluster's longest default for a guest's shutdown, which is that of Windows.
 const GRACE: Duration = Duration::from_secs(300);
@@ -159,10 +160,11 @@ impl Action {
                 if !self.is_requested_already(&vm) {
                     return Err(refusal);
                 }
-                let ticket = Ticket::of_vm(vm.id, self.goal);
-                let ticket = match wait::of(cx, &vm, ticket.clone(), self.goal).read().await?.state {
+                let state =
+                    wait::of(cx, &vm, Ticket::default(), Work::Vm(&vm, self.goal)).read().await?.state;
+                let ticket = match state {
                     OperationState::Succeeded => None,
-                    OperationState::Running => Some(ticket),
+                    OperationState::Running => Some(Ticket::default()),
                     _ => return Err(refusal),
                 };
                 output::warn(&vm.warnings);

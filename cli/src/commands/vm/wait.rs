@@ -3,17 +3,19 @@
 use std::time::Duration;
 
 use holm_api::operation::WaitStatus;
+use holm_api::vm::Power;
 pub use holm_api::wait::VmGoal as Goal;
-use holm_api::wait::{of_vm, retry_notice, step};
-use holm_api::{OperationState, Vm, VmStatus};
+use holm_api::wait::{NOT_STARTED, retry_notice, step};
+use holm_api::{Operation, OperationState, Vm, VmStatus};
 
 use crate::client::Ticket;
-use crate::commands::Context;
-use crate::commands::wait::{DOWN, Fallback, Wait, clause};
+use crate::commands::wait::{DOWN, Wait, clause};
+use crate::commands::{Context, operation};
 use crate::error::Error;
 use crate::output::record::pending::changes;
 use crate::output::record::vm::{hosts, what_helps};
 use crate::output::warn;
+use crate::work::Work;
 
 /// Time in which a VM that stays off gets its host, if the user gives none.
 pub const PLACING: Duration = Duration::from_secs(900);
@@ -22,17 +24,16 @@ const COPY_OBSTACLE_MAX: Duration = Duration::from_secs(15);
 
 /// As [`follow`], for work without a request of its own.
 pub async fn until(cx: &Context, vm: Vm, goal: Goal, limit: Duration) -> Result<Vm, Error> {
-    let ticket = Ticket::of_vm(vm.id, goal);
-    follow(cx, (vm, ticket), goal, limit).await
+    follow(cx, (vm, Ticket::default()), goal, limit).await
 }
 
 pub async fn until_gone(cx: &Context, vm: Vm, limit: Duration) -> Result<(), Error> {
-    follow_deletion(cx, &vm, Ticket::of_vm(vm.id, Goal::Gone), limit).await
+    follow_deletion(cx, &vm, Ticket::default(), limit).await
 }
 
 /// The usual advice for a node that is down is to start the VM elsewhere, which does not suit a deletion.
 pub async fn follow_deletion(cx: &Context, vm: &Vm, ticket: Ticket, limit: Duration) -> Result<(), Error> {
-    let mut wait = of(cx, vm, ticket, Goal::Gone).limit(limit);
+    let mut wait = of(cx, vm, ticket, Work::Vm(vm, Goal::Gone)).limit(limit);
     let mut waited = wait.succeed().await;
     if let Err(Error::OutcomeUnknown { hint, .. }) = &mut waited
         && wait.last.step() == step::NODE_DOWN
@@ -46,22 +47,62 @@ pub async fn follow_deletion(cx: &Context, vm: &Vm, ticket: Ticket, limit: Durat
     waited.map(drop)
 }
 
-/// Waits for a request, and returns the VM afterwards. `goal` takes the place of the ticket with an earlier daemon.
+/// Waits for an operation that ends with the start of its VM, unless that should stay off. `done` describes the work before it.
+pub async fn job(
+    cx: &Context,
+    begun: &Operation,
+    limit: Duration,
+    done: &str,
+) -> Result<(Operation, Vm), Error> {
+    let (ended, status) = operation::wait::follow(
+        cx,
+        begun,
+        Work::Job(begun),
+        |wait, limit| wait.limit(limit).stop_at(step::NODE_DOWN, DOWN),
+        limit,
+    )
+    .await?;
+    if status.state == OperationState::Running {
+        let (detail, hint) = (status.message().to_owned(), status.next_step.as_deref().map(clause));
+        return Err(Error::OutcomeUnknown { detail, hint }.about(done));
+    }
+    if status.state != OperationState::Succeeded && status.code() != NOT_STARTED {
+        return Err(operation::wait::failure(cx, &ended));
+    }
+    let vm: Vm =
+        cx.client.get(&format!("/v1/vms/{}", ended.target.id)).await.map_err(|error| error.about(done))?;
+    if status.code() == NOT_STARTED {
+        return Err(missed(&vm, Goal::Running, &cause(&vm, Goal::Running, &status)).about(done));
+    }
+    if vm.power == Power::On {
+        advise(cx, &vm, Goal::Running).await;
+    }
+    Ok((ended, vm))
+}
+
+async fn advise(cx: &Context, vm: &Vm, goal: Goal) {
+    // The VM may have reached a node that lacks its network.
+    warn(&vm.warnings);
+    if matches!(goal, Goal::Running | Goal::Booted(_) | Goal::Protected) {
+        Box::pin(super::screen_advice::after_start(cx, vm)).await;
+    }
+}
+
+/// Waits for a request, and returns the VM afterwards.
 pub async fn follow(
     cx: &Context,
     (vm, ticket): (Vm, Ticket),
     goal: Goal,
     limit: Duration,
 ) -> Result<Vm, Error> {
-    let (mut wait, name) = (of(cx, &vm, ticket, goal).limit(limit), vm.full_name());
+    finish(cx, of(cx, &vm, ticket, Work::Vm(&vm, goal)).limit(limit), &vm.full_name(), goal).await
+}
+
+pub async fn finish(cx: &Context, mut wait: Wait<'_>, name: &str, goal: Goal) -> Result<Vm, Error> {
     let waited = Box::pin(wait.succeed()).await;
     match (waited, wait.record::<Vm>()) {
         (Ok(_), Some(now)) => {
-            // The VM may have reached a node that lacks its network.
-            warn(&now.warnings);
-            if matches!(goal, Goal::Running | Goal::Booted(_) | Goal::Protected) {
-                Box::pin(super::screen_advice::after_start(cx, &now)).await;
-            }
+            advise(cx, &now, goal).await;
             Ok(now)
         }
         (Err(Error::Failed { .. }), Some(now)) => Err(missed(&now, goal, &cause(&now, goal, &wait.last))),
@@ -82,32 +123,17 @@ pub async fn follow(
     }
 }
 
-pub fn of<'a>(cx: &'a Context, vm: &Vm, ticket: Ticket, goal: Goal) -> Wait<'a> {
+pub fn of<'a>(cx: &'a Context, vm: &Vm, ticket: Ticket, work: Work<'a>) -> Wait<'a> {
     let verb = if vm.status == VmStatus::Build { "explain" } else { "show" };
     let look = format!(
         "the cluster is still working on the request. Run `holm vm {verb} {}` to check",
         vm.full_name()
     );
-    Wait::new(cx, ticket, &format!("VM `{}`", vm.full_name()), &look)
+    Wait::new(cx, ticket, work, &format!("VM `{}`", vm.full_name()), &look)
         // The revision of a cell's VM is not one of this cluster.
         .woken_by(vm.id, Some(vm.revision).filter(|_| vm.cell.is_none()))
         .stop_at(step::NODE_DOWN, DOWN)
         .stop_at(step::COPY_BLOCKED, COPY_OBSTACLE_MAX)
-        .fallback(fallback(vm, goal))
-}
-
-pub fn fallback<'a>(vm: &Vm, goal: Goal) -> Fallback<'a> {
-    let path = format!("/v1/vms/{}", vm.id);
-    let record = match goal {
-        Goal::Gone => Fallback::deletion(path),
-        Goal::Running | Goal::Booted(_) => Fallback::new(path).expecting("/status", VmStatus::Active),
-        Goal::Off => Fallback::new(path).expecting("/status", VmStatus::Shutoff),
-        Goal::Paused => Fallback::new(path).expecting("/status", VmStatus::Paused),
-        Goal::Reconfigured => Fallback::new(path).expecting("/pending", ()),
-        Goal::Cd(_) => Fallback::new(path).expecting("/run_screen/pending_cds", serde_json::json!([])),
-        Goal::Settled | Goal::Reported | Goal::Protected => Fallback::new(path).expecting("/task_state", ()),
-    };
-    record.beginning_with(vm).described_by(move |vm: &Vm| of_vm(vm, goal))
 }
 
 /// The daemon's verdict as the rest of a sentence about the VM.

@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use holm_api::wait::of_volume;
 use holm_api::{DeleteVolumeQuery, Deleted};
 use hyper::Method;
 
@@ -11,9 +10,9 @@ use crate::args::volume::Delete;
 use crate::client::path;
 use crate::commands::Context;
 use crate::commands::named::{self, ResolvedName};
-use crate::commands::wait::Fallback;
 use crate::error::Error;
 use crate::output::record::trash::note_trash;
+use crate::work::Work;
 
 pub async fn run(cx: &Context, typed: &Delete) -> Result<(), Error> {
     if !typed.delete_data {
@@ -47,10 +46,6 @@ async fn delete_with_data(
     let Some(limit) = limit else {
         return cx.output.done(&deleted, &format!("volume {name}: delete accepted"));
     };
-    wait::of(cx, name, ticket)
-        .fallback(Fallback::deletion(record).described_by(of_volume))
-        .limit(limit)
-        .succeed()
-        .await?;
+    wait::of(cx, name, ticket, Work::VolumeDeletion(&record)).limit(limit).succeed().await?;
     cx.output.done(&deleted, &format!("volume {name} deleted with its data"))
 }

@@ -1,6 +1,6 @@
 //! `holm volume resize`
 
-use holm_api::wait::{VmGoal, of_volume, step};
+use holm_api::wait::{VmGoal, step};
 use holm_api::{ResizeVolume, Vm, Volume};
 use hyper::Method;
 
@@ -9,11 +9,10 @@ use crate::args::Format;
 use crate::args::volume::Resize;
 use crate::client::path;
 use crate::commands::Context;
-use crate::commands::vm;
-use crate::commands::wait::Fallback;
 use crate::error::Error;
 use crate::output::record::pending::notice;
 use crate::output::{self, text};
+use crate::work::Work;
 
 pub async fn run(cx: &Context, typed: &Resize) -> Result<(), Error> {
     let (target, look) =
@@ -26,11 +25,8 @@ pub async fn run(cx: &Context, typed: &Resize) -> Result<(), Error> {
     };
     let record = path::of("volumes", &volume.id.to_string(), "")?;
     let attached = if volume.vms.is_empty() { None } else { user(cx, &volume).await? };
-    let fallback = match &attached {
-        Some(user) => vm::wait::fallback(user, VmGoal::Reconfigured),
-        None => Fallback::new(&record).described_by(of_volume).expecting("/problem", ()),
-    };
-    let mut wait = wait::of(cx, &name, ticket).fallback(fallback).limit(limit);
+    let work = attached.as_ref().map_or(Work::Volume(&record), |user| Work::Vm(user, VmGoal::Reconfigured));
+    let mut wait = wait::of(cx, &name, ticket, work).limit(limit);
     let needs_restart = wait.succeed().await?.step() == step::NEEDS_RESTART;
     let volume: Volume = cx.client.find(&record).await?.ok_or_else(|| deleted(&name))?;
     let attached = wait.record::<Vm>().inspect(|user| output::warn(&user.warnings));

@@ -1,11 +1,12 @@
 //! The output for a drain: the VMs that are left on the node, and what happens to each.
 
+use holm_api::wait::left_in_words;
 use holm_api::{DrainAction, DrainPinned, DrainProgress, RemainingVm, SwitchOff};
 
 use super::vm::hosts;
 use super::{Record, field, migrating_drain};
 use crate::output::table::{self, Table};
-use crate::output::text::{self, Now};
+use crate::output::text::Now;
 
 impl Record for DrainProgress {
     const COLUMNS: &'static [&'static str] = &["NODE", "STATE", "PINNED", "LEFT"];
@@ -85,36 +86,6 @@ pub(super) fn state(drain: &DrainProgress) -> String {
         () if drain.done => "done".into(),
         () if !drain.node_up => format!("waiting for the node, which is down ({})", left_in_words(drain)),
         () => left_in_words(drain),
-    }
-}
-
-/// Number of VMs that are left, by their next step: `3 left: 2 leaving, 1 stuck`.
-pub fn left_in_words(drain: &DrainProgress) -> String {
-    const ALL: [DrainAction; 6] = [
-        DrainAction::Leaving,
-        DrainAction::Moves,
-        DrainAction::Stopping,
-        DrainAction::Stops,
-        DrainAction::Stuck,
-        DrainAction::Kept,
-    ];
-    let of = |next| drain.left.iter().filter(|left| left.next == next).count();
-    let words = |next| match next {
-        DrainAction::Leaving => "leaving",
-        DrainAction::Moves => "waiting to move",
-        DrainAction::Stopping => "shutting down",
-        DrainAction::Stops => "waiting to shut down",
-        DrainAction::Stuck if drain.migration.is_some() => "blocking the drain",
-        DrainAction::Stuck => "without capacity on another node",
-        DrainAction::Kept => "kept",
-    };
-    let counts = ALL.map(|next| (of(next), words(next)));
-    let counts =
-        counts.iter().filter(|(count, _)| *count > 0).map(|(count, words)| format!("{count} {words}"));
-    let counts: Vec<_> = counts.collect();
-    match counts.is_empty() {
-        true => "no VMs left".into(),
-        false => format!("{} left: {}", text::count(drain.left.len(), "VM"), counts.join(", ")),
     }
 }
 

@@ -36,6 +36,11 @@ impl Process {
         assert_eq!(status, None, "{:?}", self.0.stderr.take().map(std::io::read_to_string));
     }
 
+    pub fn assert_success(&mut self) {
+        let status = holm_testing::until_some("the client has ended", || self.0.try_wait().unwrap());
+        assert!(status.success(), "{:?}", self.0.stderr.take().map(std::io::read_to_string));
+    }
+
     pub fn kill(&mut self) {
         drop(self.0.kill().and_then(|()| self.0.wait()));
     }

@@ -18,7 +18,6 @@ const EXEMPT: &[(&str, &str)] = &[
     ("dev", "local processes"),
     ("image/import.rs", "draws the progress of its upload"),
     ("vm/console.rs", "reconnects"),
-    ("vm/delete.rs", "lets a top of any release learn of the deletion in its cell"),
     ("vm/list.rs", "refreshes the list"),
     ("vm/restore/disk.rs", "draws the progress of its upload"),
     ("vm/top.rs", "refreshes the list"),

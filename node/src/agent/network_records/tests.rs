@@ -78,6 +78,7 @@ fn migrating(is_handed_over: bool) -> State {
         node: Some(from),
         is_committing: is_handed_over,
         starts_vm: false,
+        start_failure: None,
         began: Revision(1),
         started_at: Timestamp(0),
         end: None,

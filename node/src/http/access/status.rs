@@ -7,13 +7,13 @@ use holm_macros::documented;
 use holm_model::State as Model;
 
 use crate::app::Shared;
-use crate::http::server::{Answer, Change, NoBody, Query, Route, WriteHeaders, route};
+use crate::http::server::{Answer, Change, GoalHeader, NoBody, Query, Route, WriteHeaders, route};
 use crate::ops::placement::convert::requirement;
 use crate::ops::{self, Caller, Result, Snapshot};
 
 pub fn routes() -> Vec<Route> {
     vec![
-        route!(show, Reader, Project, OwnCells, Relayed),
+        route!(show, Reader, Project, OwnCells, Relayed => Unrecorded, OfAccess),
         route!(set, Administrator, Project, AllCells, Relayed => "Change the access mode", AtOnce),
         route!(rotate, Administrator, Project, AllCells, Relayed => "Replace the certificate authority and the keys of all nodes", KeyRotation),
         route!(whoami, Reader, Project, OwnCells, Relayed),
@@ -21,7 +21,7 @@ pub fn routes() -> Vec<Route> {
 }
 
 /// Show which credentials the cluster requires, and which nodes have a key.
-#[documented(get, path = "/v1/access", tag = "access", params(ReadQuery),
+#[documented(get, path = "/v1/access", tag = "access", params(ReadQuery, GoalHeader),
     responses((status = 200, body = AccessStatus)))]
 async fn show(State(app): State<Shared>, Query(query): Query<ReadQuery>) -> Result<Answer<AccessStatus>> {
     let snapshot = Snapshot::take(&app.raft, query.consistency).await?;

@@ -8,13 +8,13 @@ use holm_model::State as Model;
 use holm_model::version::Feature;
 
 use crate::app::Shared;
-use crate::http::server::{Answer, Change, NoBody, Query, Route, WriteHeaders, route};
+use crate::http::server::{Answer, Change, GoalHeader, NoBody, Query, Route, WriteHeaders, route};
 use crate::ops::cells::top::no_cell;
 use crate::ops::{self, Failure, Result, Snapshot};
 
 pub fn routes() -> Vec<Route> {
     vec![
-        route!(show, Reader, Cluster, AllCells, Relayed),
+        route!(show, Reader, Cluster, AllCells, Relayed => Unrecorded, OfTop),
         route!(join, Administrator, Cluster, AllCells, EndsLink => "Join a top", AtOnce),
         route!(leave, Administrator, Cluster, AllCells, EndsLink => "Leave the top", Recorded),
     ]
@@ -23,7 +23,7 @@ pub fn routes() -> Vec<Route> {
 /// Show the top of this cluster.
 ///
 /// Returns 404 if this cluster is not a cell.
-#[documented(get, path = "/v1/top", tag = "top", params(ReadQuery),
+#[documented(get, path = "/v1/top", tag = "top", params(ReadQuery, GoalHeader),
     responses((status = 200, body = Top)))]
 async fn show(State(app): State<Shared>, Query(query): Query<ReadQuery>) -> Result<Answer<Top>> {
     let snapshot = Snapshot::take(&app.raft, query.consistency).await?;

@@ -7,12 +7,12 @@ use holm_macros::documented;
 use holm_model::State as Model;
 
 use crate::app::Shared;
-use crate::http::server::{Answer, Change, NoBody, Query, Route, WriteHeaders, route};
+use crate::http::server::{Answer, Change, GoalHeader, NoBody, Query, Route, WriteHeaders, route};
 use crate::ops::{Result, Snapshot, reboot};
 
 pub fn routes() -> Vec<Route> {
     vec![
-        route!(show_reboot, Reader, Cluster, AllCells, Relayed),
+        route!(show_reboot, Reader, Cluster, AllCells, Relayed => Unrecorded, Reboot),
         route!(begin_reboot, Administrator, Cluster, AllCells, Relayed => "Reboot the hosts", Reboot),
         route!(cancel_reboot, Administrator, Cluster, AllCells, Relayed => "Cancel the reboot of the hosts", AtOnce),
     ]
@@ -21,7 +21,7 @@ pub fn routes() -> Vec<Route> {
 /// Show the latest rolling reboot.
 ///
 /// Returns 404 if the cluster has had none.
-#[documented(get, path = "/v1/cluster/reboot", tag = "cluster", params(ReadQuery),
+#[documented(get, path = "/v1/cluster/reboot", tag = "cluster", params(ReadQuery, GoalHeader),
     responses((status = 200, body = RollingReboot)))]
 async fn show_reboot(
     State(app): State<Shared>,

@@ -8,12 +8,12 @@ use holm_macros::documented;
 use holm_model::State as Model;
 
 use crate::app::Shared;
-use crate::http::server::{Answer, Change, NoBody, Query, Route, WriteHeaders, route};
+use crate::http::server::{Answer, Change, GoalHeader, NoBody, Query, Route, WriteHeaders, route};
 use crate::ops::{Result, Snapshot, upgrade};
 
 pub fn routes() -> Vec<Route> {
     vec![
-        route!(show_release_upgrade, Reader, Cluster, AllCells, Relayed),
+        route!(show_release_upgrade, Reader, Cluster, AllCells, Relayed => Unrecorded, Upgrade),
         route!(install_release, Administrator, Cluster, AllCells, Relayed => "Upgrade the nodes", Upgrade),
         route!(cancel_release_upgrade, Administrator, Cluster, AllCells, Relayed => "Cancel the upgrade", AtOnce),
     ]
@@ -22,7 +22,7 @@ pub fn routes() -> Vec<Route> {
 /// Show the latest upgrade from a release archive.
 ///
 /// Returns 404 if the cluster has had none.
-#[documented(get, path = "/v1/cluster/release", tag = "cluster", params(ReadQuery),
+#[documented(get, path = "/v1/cluster/release", tag = "cluster", params(ReadQuery, GoalHeader),
     responses((status = 200, body = ReleaseUpgrade)))]
 async fn show_release_upgrade(
     State(app): State<Shared>,

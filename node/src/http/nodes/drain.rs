@@ -210,13 +210,8 @@ fn progress(state: &Model, node: &node::Node, is_current: bool) -> Result<DrainP
     })
 }
 
-/// Shows in the operation of a drain whether that is blocked. This needs a placement, so lists of operations omit it.
-pub fn add_step(state: &Model, operation: &mut holm_api::Operation) {
-    if operation.kind == holm_api::operation::OperationKind::Drain.as_str()
-        && let Some(shown) = &mut operation.progress
-        && let Some(node) = state.nodes.values().find(|node| node.name == operation.target.name)
-        && let Some(step) = progress(state, node, false).ok().as_ref().and_then(holm_api::wait::drain_step)
-    {
-        step.clone_into(&mut shown.step);
-    }
+/// The work that remains in the drain of the node with this name.
+pub fn status(state: &Model, name: &str) -> Option<holm_api::operation::WaitStatus> {
+    let node = state.nodes.values().find(|node| node.name == name)?;
+    holm_api::wait::of_drain(&progress(state, node, false).ok()?)
 }

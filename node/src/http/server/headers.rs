@@ -36,6 +36,18 @@ pub struct ProjectHeader {
     holm_project: Option<String>,
 }
 
+/// The header of reads that can name a wait.
+#[derive(IntoParams)]
+#[into_params(parameter_in = Header)]
+#[allow(dead_code)] // As above; `wait.rs` reads it.
+pub struct GoalHeader {
+    /// Adds `Holm-Wait` to the response. A VM that is read by its id has the goals `running`, `off`, `paused`, `deleted`,
+    /// `protected`, `cd-1` and `cd-2`, and such a volume has `deleted`. The access settings have `keys` and `rotated`, the top
+    /// has `rotated`, and a rolling reboot or an upgrade has `ended`.
+    #[param(rename = "Holm-Goal", required = false)]
+    holm_goal: Option<String>,
+}
+
 /// The header of writes to one record.
 #[derive(IntoParams)]
 #[into_params(parameter_in = Header)]

@@ -1,20 +1,24 @@
 //! Gives every response with status 202 the header `Holm-Wait`: the path of its operation, or that of a wait for its route's goal.
+//! A read gets that header for the goal in its `Holm-Goal`.
 
 use std::sync::Arc;
 
 use axum::extract::{MatchedPath, Request};
 use axum::http::{HeaderValue, StatusCode};
-use axum::response::Response;
-use holm_api::header::WAIT;
+use axum::response::{IntoResponse, Response};
+use holm_api::Code;
+use holm_api::header::{GOAL, WAIT};
 use holm_model::reply::Done;
 use holm_model::version::Feature;
 use holm_model::vm::WantPower;
 use holm_model::workflow::Task;
-use holm_model::{ClusterId, Outcome, Revision, State, VmId};
+use holm_model::{ClusterId, Outcome, Revision, State, VmId, VolumeId};
 use holm_raft::Published;
 use uuid::Uuid;
 
-use crate::access::route_policy::{RouteTable, Wait};
+use crate::access::route_policy::Wait;
+use crate::app::App;
+use crate::ops::Failure;
 use crate::ops::waits::{Goal, VmGoal, token};
 
 const OPERATIONS: &str = "/v1/operations/";
@@ -32,21 +36,52 @@ pub enum Pending {
 }
 
 /// The function that completes the response to `request`.
-pub fn completion(routes: &RouteTable, request: &Request) -> impl FnOnce(Response) -> Response + use<> {
+pub fn completion<'a>(app: &'a App, request: &Request) -> impl FnOnce(Response) -> Response + use<'a> {
     let route = request.extensions().get::<MatchedPath>().map(MatchedPath::as_str);
-    let policy =
-        route.filter(|it| it.starts_with("/v1/")).and_then(|it| routes.get(request.method().as_str(), it));
+    let route = route.filter(|it| it.starts_with("/v1/"));
+    let rule = route.and_then(|it| app.routes.get(request.method().as_str(), it)).map(|policy| policy.wait);
+    let goal = request.headers().get(GOAL).filter(|_| request.method().is_safe());
+    let named =
+        goal.map(|goal| (String::from_utf8_lossy(goal.as_bytes()).into_owned(), request.uri().clone()));
     move |mut response: Response| {
         let pending = response.extensions_mut().remove::<Pending>();
-        if let Some(policy) = policy.filter(|_| response.status() == StatusCode::ACCEPTED) {
-            let path = path(policy.wait, pending, &response)
-                .unwrap_or_else(|| wait(Revision::default(), Goal::Unknown));
-            response
-                .headers_mut()
-                .insert(WAIT, HeaderValue::from_str(&path).expect("the path is visible ASCII"));
-        }
+        let path = match (rule, response.status(), named) {
+            (Some(rule), StatusCode::ACCEPTED, _) => {
+                path(rule, pending, &response).unwrap_or_else(|| wait(Revision::default(), Goal::Unknown))
+            }
+            // The cell sets the header for a read that is relayed to it.
+            (Some(rule), StatusCode::OK, Some((goal, uri))) if rule != Wait::AtOnce => {
+                match of_read(&app.raft.state().state, rule, &goal, uri.path()) {
+                    Some(path) => path,
+                    None => return unknown_goal(&goal).into_response(),
+                }
+            }
+            _ => return response,
+        };
+        response.headers_mut().insert(WAIT, HeaderValue::from_str(&path).expect("the path is visible ASCII"));
         response
     }
+}
+
+fn unknown_goal(goal: &str) -> Failure {
+    Failure::new(Code::InvalidHeader, format!("Holm-Goal: `{goal}` is not a goal of this path"))
+        .hint("use a goal that /openapi.json lists for the route, and name a VM or a volume by its id")
+}
+
+fn of_read(state: &State, rule: Wait, goal: &str, path: &str) -> Option<String> {
+    let id = || path.rsplit('/').next()?.parse::<Uuid>().ok();
+    let goal = match (rule, goal) {
+        (Wait::OfVm, _) => Goal::Vm(VmId(id()?), VmGoal::named(goal)?),
+        (Wait::OfVolume, "deleted") => Goal::VolumeGone(VolumeId(id()?)),
+        (Wait::OfAccess, "keys") => Goal::Keys,
+        (Wait::OfAccess, "rotated") => Goal::Workflow(Task::KeyRotation),
+        (Wait::OfTop, "rotated") => Goal::TopSecret,
+        (Wait::Reboot, "ended") => Goal::Workflow(Task::RollingReboot(state.reboot.as_ref()?.began)),
+        (Wait::Upgrade, "ended") => Goal::Workflow(Task::Upgrade(state.upgrade.as_ref()?.id)),
+        _ => return None,
+    };
+    let latest = state.workflows.all().filter(|it| goal == Goal::Workflow(it.task)).max_by_key(|it| it.began);
+    Some(latest.map_or_else(|| wait(Revision::default(), goal), |it| format!("{OPERATIONS}{}", it.id)))
 }
 
 fn wait(revision: Revision, goal: Goal) -> String {
@@ -91,6 +126,10 @@ fn of_new_vm(state: &State, id: VmId) -> VmGoal {
             VmGoal::Protected
         }
         Some(vm) if vm.power.want == WantPower::On => VmGoal::Running,
+        // A top does not record whether the VM has two copies.
+        None if state.cells.vms().get(&id).is_some() && state.supports(Feature::ProtectedGoal) => {
+            VmGoal::Protected
+        }
         _ => VmGoal::Settled,
     }
 }

@@ -14,8 +14,8 @@ use holm_sched::{Policy, advise};
 use super::convert;
 use crate::app::{App, Shared};
 use crate::http::server::{
-    Answer, Change, DeleteRequest, Keys, ListRequest, Listed, MatchHeader, Named, NoBody, ProjectHeader,
-    Query, Record, Repeated, Route, View, WriteHeaders, changed, route,
+    Answer, Change, DeleteRequest, GoalHeader, Keys, ListRequest, Listed, MatchHeader, Named, NoBody,
+    ProjectHeader, Query, Record, Repeated, Route, View, WriteHeaders, changed, route,
 };
 use crate::ops::admission::Admitted;
 use crate::ops::placement::convert as placement;
@@ -27,7 +27,7 @@ use crate::ops::{self, Failure, Intent, Project, Result, Snapshot, run_blocking}
 pub fn routes() -> Vec<Route> {
     vec![
         route!(list, Reader, Project, OwnCells, Relayed),
-        route!(show, Reader, Project, OwnCells, Relayed),
+        route!(show, Reader, Project, OwnCells, Relayed => Unrecorded, OfVm),
         route!(delete, Operator, Project, OwnCells, Relayed => "Delete {VM}", Vm(Gone)),
         route!(start, Support, Project, OwnCells, AsOperator => "Start {VM}", Vm(Running)),
         route!(stop, Support, Project, OwnCells, AsOperator => "Stop {VM}", Vm(Off)),
@@ -49,7 +49,7 @@ pub async fn list(State(app): State<Shared>, project: Project, uri: Uri) -> Resu
 
 /// Show a VM.
 #[documented(get, path = "/v1/vms/{vm}", tag = "vms",
-    params(("vm" = String, Path, description = "Name or id"), ReadQuery, ProjectHeader),
+    params(("vm" = String, Path, description = "Name or id"), ReadQuery, GoalHeader, ProjectHeader),
     responses((status = 200, body = Vm)))]
 async fn show(
     State(app): State<Shared>,

@@ -36,7 +36,7 @@ impl<'a> Renderer<'a> {
         let progress = operation.is_running().then(|| self.progress(operation));
         let for_client = progress.filter(|now| now.step == Step::WaitingForClient).map(|_| operation);
         let advice = for_client.and_then(Operation::advice).map(|advice| advice.worded());
-        api::Operation {
+        let shown = api::Operation {
             id: id.0,
             kind: operation.work.kind().to_owned(),
             description: description(self.state, operation),
@@ -67,7 +67,26 @@ impl<'a> Renderer<'a> {
             revision: operation.revision.0,
             warnings: operation.backup_run().map_or_else(|| restore_warnings(operation), backups::omissions),
             next_actions: Vec::new(),
+        };
+        self.with_last_step(operation, shown)
+    }
+
+    /// The record of a job ends with its work on the disks. For users, the start of its VM belongs to it.
+    fn with_last_step(&self, operation: &Operation, mut shown: api::Operation) -> api::Operation {
+        let vm = operation.vm().and_then(|vm| self.state.vms.get(&vm));
+        if vm.is_some_and(|vm| vm.recovery.starts_after == Some(operation.id)) {
+            shown.progress = Some(render_progress(operation, Progress::at(Step::BootingGuest)));
+            (shown.state, shown.result, shown.finished_at) = (api::OperationState::Running, None, None);
+        } else if let Some((cause, result)) = operation.start_failure.as_ref().zip(shown.result.as_mut()) {
+            result.message = format!(
+                "{}, but the VM was not seen running: {}. Check it with `holm vm show {}`",
+                result.message.trim_end_matches('.'),
+                cause.worded(),
+                operation.target.id
+            );
+            (shown.state, result.code) = (api::OperationState::Failed, api::wait::NOT_STARTED.to_owned());
         }
+        shown
     }
 
     fn progress(&self, operation: &Operation) -> Progress {

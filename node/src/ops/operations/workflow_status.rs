@@ -9,7 +9,7 @@ use holm_model::{NodeId, Revision, State, VmId, codes};
 use holm_wording::Worded;
 
 use super::render::result_message;
-use crate::ops::{node_name, vm_name};
+use crate::ops::{node_name, reboot, vm_name};
 
 pub fn status(
     state: &State,
@@ -184,13 +184,10 @@ fn progress(state: &State, task: Task, began: Revision, vms: &[MovedVm]) -> Opti
         }
         Task::Adoption(_) => WaitStatus::running("joining", "the spare is joining"),
         Task::RollingReboot(_) => {
-            let run = state.reboot.as_deref()?;
-            let (turn, number) = (run.turn.as_ref()?, run.done.len() + 1);
-            let (node, step) = (node_name(state, turn.node), turn.step.as_str());
-            WaitStatus::running(
-                step,
-                format!("{node} (node {number} of {}): {step}", number + run.pending.len()),
-            )
+            let (run, counts) = (state.reboot.as_deref()?, reboot::render::summary(state)?);
+            let (number, message) = (counts.nodes_done + 1, reboot::render::message(state, run));
+            let step = counts.step.map_or("unknown", |step| step.as_str());
+            WaitStatus::running(step, format!("[{number}/{}] {message}", counts.nodes_total))
         }
         Task::Upgrade(_) => {
             let run = state.upgrade.as_deref()?;
@@ -200,19 +197,13 @@ fn progress(state: &State, task: Task, began: Revision, vms: &[MovedVm]) -> Opti
             let left = state.vms.values().filter(|vm| vm.is_on() || vm.is_powering_off()).count();
             WaitStatus::running("stopping_vms", format!("stopping {}", counted(left)))
         }
-        Task::KeyRotation => match state.access.rotation.as_ref()? {
-            rotation if rotation.needs_authority => {
-                WaitStatus::running("replacing_keys", "waiting for the new certificate authority")
-            }
-            rotation => {
-                let names: Vec<_> = rotation.nodes.iter().map(|node| node_name(state, *node)).collect();
-                WaitStatus::running(
-                    "replacing_keys",
-                    format!("waiting for a new key on {}", names.join(", ")),
-                )
+        Task::KeyRotation => {
+            let rotation = state.access.rotation.as_ref()?;
+            let nodes = rotation.nodes.iter().filter_map(|id| state.nodes.get(id));
+            let waiting: Vec<_> = nodes.map(|node| (node.name.as_str(), node.up)).collect();
+            holm_api::wait::of_rotation(rotation.needs_authority, &waiting)?
                 .advise(rotation.nodes.iter().find_map(|node| if_down(state, *node)))
-            }
-        },
+        }
         Task::Move { vm, .. } => {
             of_move(state.cells.vms().get(&vm)?.move_under_way().map(|moving| &moving.phase))
         }

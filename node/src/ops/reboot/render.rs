@@ -66,7 +66,7 @@ fn nodes(state: &State, run: &RollingReboot) -> Vec<RebootNode> {
     done.chain(turn).chain(state.reboot_order(run).into_iter().map(|it| node(it.id, false, None))).collect()
 }
 
-fn message(state: &State, run: &RollingReboot) -> String {
+pub fn message(state: &State, run: &RollingReboot) -> String {
     let place =
         run.turn.as_ref().map(|turn| format!(" at {}", node_name(state, turn.node))).unwrap_or_default();
     let left = run.turn.as_ref().map(|turn| format!(". {}", node_state(state, turn))).unwrap_or_default();

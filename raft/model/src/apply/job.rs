@@ -3,7 +3,9 @@
 use crate::apply::context::Cx;
 use crate::command::{DeleteVm, FinishJob};
 use crate::records::disk_snapshot::TakeSnapshot;
-use crate::records::operation::{CloneDisks, Job, JobResult, Operation, OperationResult, RestoreDisks, Work};
+use crate::records::operation::{
+    CloneDisks, Job, JobResult, MigrationCause, Operation, OperationResult, RestoreDisks, Work,
+};
 use crate::records::vm::{StopMode, TaskState, Vm, WantPower};
 use crate::rules::guests::stop_timeout_s;
 use crate::values::id::OperationId;
@@ -102,6 +104,7 @@ impl Cx<'_> {
             return self.put_vm(vm);
         }
         let is_useless = !result.may_have_succeeded() && operation.job().is_some_and(Job::creates_vm);
+        let has_last_step = result == OperationResult::Succeeded && ends_with_start(operation);
         self.end_operation(&mut vm, result);
         if operation.starts_vm
             && !is_useless
@@ -112,10 +115,26 @@ impl Cx<'_> {
             vm.task_state = Some(TaskState::PoweringOn);
             self.event(Kind::Vm, vm.id, &vm.name, "starting", "");
         }
+        if has_last_step && vm.power.want == WantPower::On && self.supports(Feature::LastSteps) {
+            vm.recovery.starts_after = Some(operation.id);
+        }
         let id = vm.id;
         self.put_vm(vm);
         if is_useless {
             self.discard_vm(&DeleteVm { vm: id, expected: None }).expect("a VM that exists can be deleted");
+        }
+    }
+
+    /// Records the result of the start after a job. Every change of a VM passes through here.
+    pub(super) fn follow_last_step(&mut self, vm: &mut Vm) {
+        let Some((id, result)) =
+            vm.recovery.starts_after.and_then(|id| Some((id, self.result_of_start(vm)?)))
+        else {
+            return;
+        };
+        vm.recovery.starts_after = None;
+        if self.state.operations.contains_key(&id) {
+            self.change_operation(id).start_failure = result.err();
         }
     }
 
@@ -178,4 +197,10 @@ impl Cx<'_> {
             self.confirm_disks(vm, written);
         }
     }
+}
+
+/// Whether the user's request is complete only when the VM runs. Drains and rebalancings have their own results.
+fn ends_with_start(operation: &Operation) -> bool {
+    matches!(operation.job(), Some(Job::Clone(_) | Job::Rebuild(_) | Job::Revert(_)))
+        || operation.migration().is_some_and(|it| !it.is_live && it.request.cause == MigrationCause::Operator)
 }

@@ -28,6 +28,7 @@ impl Cx<'_> {
             node: vm.claim.as_ref().map(|claim| claim.node),
             is_committing,
             starts_vm: false,
+            start_failure: None,
             began: self.revision,
             started_at: self.at,
             end: None,

@@ -211,6 +211,7 @@ impl Cx<'_> {
             self.settle_disk_fault(&mut vm);
         }
         self.follow_restored_vm(&mut vm);
+        self.follow_last_step(&mut vm);
         vm.updated_at = self.at;
         vm.revision = self.revision;
         let task_before = self.state.vms.get(&vm.id).and_then(|before| before.task_state);

@@ -94,16 +94,17 @@ impl Cx<'_> {
         if vm.status == VmStatus::Deleting {
             self.end_wait(vm, OperationResult::VmDeleted);
         } else if !needs_request && let Some(result) = self.result_of_start(vm) {
+            let result = result.map_or_else(|cause| not_started(vm, &cause), |()| OperationResult::Succeeded);
             self.end_wait(vm, result);
         }
     }
 
     /// None while the VM is still starting.
-    fn result_of_start(&self, vm: &Vm) -> Option<OperationResult> {
+    pub(super) fn result_of_start(&self, vm: &Vm) -> Option<Result<(), Message>> {
         let is_on = vm.power.want == WantPower::On;
         let observed = vm.observed.as_ref().filter(|it| is_on && it.run == vm.power.run);
         if observed.is_some_and(|it| matches!(it.state, ObservedState::Running | ObservedState::Paused)) {
-            return Some(OperationResult::Succeeded);
+            return Some(Ok(()));
         }
         let has_failed =
             matches!((vm.status, vm.task_state), (VmStatus::Error, None) | (_, Some(TaskState::Restarting)));
@@ -113,7 +114,7 @@ impl Cx<'_> {
             None if self.state.holding_shutdown().is_some() => codes::start_after_shutdown(),
             None => codes::start_interrupted(),
         };
-        Some(not_started(vm, &cause))
+        Some(Err(cause))
     }
 
     /// Ends the wait of `operation`, and leaves its VM as it is.

@@ -56,6 +56,9 @@ pub struct Operation {
     /// Whether the VM is started when the job ends.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub starts_vm: bool,
+    /// Why the VM did not start after the work had succeeded. `end` keeps describing the disks.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub start_failure: Option<Message>,
     /// The revision that began the operation. Lists are in this order.
     pub began: Revision,
     pub started_at: Timestamp,

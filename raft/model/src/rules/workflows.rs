@@ -2,6 +2,7 @@
 
 use crate::records::cell_vm::MovePhase;
 use crate::records::node::Node;
+use crate::records::operation::Operation;
 use crate::records::operation::OperationState;
 use crate::records::rolling_reboot::RebootResult;
 use crate::records::rollout::{Rollout, RolloutState, Target};
@@ -97,7 +98,7 @@ pub fn ending(state: &State, task: Task, began: Revision, vms: &[MovedVm], actor
         Task::Drain(id) => match state.nodes.get(&id) {
             None => Some(Ending::TargetDeleted),
             Some(node) if node.drain.is_none() => cancelled(),
-            Some(_) => state.vms_on(id).next().is_none().then(|| drained(state, id)),
+            Some(_) => is_emptied(state, id).then(|| drained(state, id)),
         },
         Task::Return(_) | Task::Evacuation(_) => of_vms(vms, 0),
         Task::Rebalance { postponed, .. } => of_vms(vms, postponed),
@@ -151,6 +152,13 @@ pub fn ending(state: &State, task: Task, began: Revision, vms: &[MovedVm], actor
             of_rollout(state, number, is_undo)
         }
     }
+}
+
+/// A VM leaves the node at its handover, but its migration can still fail.
+fn is_emptied(state: &State, node: NodeId) -> bool {
+    let is_leaving = |it: &Operation| it.is_running() && it.migration().is_some_and(|of| of.from == node);
+    state.vms_on(node).next().is_none()
+        && !(state.supports(Feature::LastSteps) && state.operations.values().any(is_leaving))
 }
 
 /// The result of a drain that has no more work to do.

@@ -228,4 +228,6 @@ features! {
     DeviceChecks = 10,
     /// An alert reports a cell that ignores the tokens of people.
     IgnoredTokens = 10,
+    /// A job or a cold migration includes the start of its VM, and a drain includes its last migration.
+    LastSteps = 10,
 }

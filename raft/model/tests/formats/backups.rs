@@ -261,6 +261,7 @@ fn snapshot_with_backups_is_read_and_written_unchanged() {
             node: None,
             is_committing: false,
             starts_vm: false,
+            start_failure: None,
             began: Revision(4),
             started_at: Timestamp(5),
             end: None,

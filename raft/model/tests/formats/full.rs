@@ -320,6 +320,7 @@ pub fn full() -> State {
     record.waiting_since = Some(Timestamp(9));
     record.recovery = Recovery {
         starts_for: None,
+        starts_after: None,
         retry_at: None,
         failed_starts: 0,
         left_fault_at: None,

@@ -118,6 +118,7 @@ fn snapshot_with_jobs_and_their_records_is_read_and_written_unchanged() {
             node: Some(NodeId(1)),
             is_committing: true,
             starts_vm: true,
+            start_failure: None,
             began: Revision(2),
             started_at: Timestamp(8),
             end: Some(End { at: Timestamp(9), result }),

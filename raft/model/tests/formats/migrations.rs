@@ -107,6 +107,7 @@ fn snapshot_with_migrations_is_read_and_written_unchanged() {
             node: to,
             is_committing: true,
             starts_vm: false,
+            start_failure: None,
             began: Revision(2),
             started_at: Timestamp(8),
             end: Some(End { at: Timestamp(9), result }),

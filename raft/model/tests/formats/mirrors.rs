@@ -156,6 +156,7 @@ fn snapshot_with_a_mirror_is_read_and_written_unchanged() {
             node: Some(NODE),
             is_committing: false,
             starts_vm: false,
+            start_failure: None,
             began: Revision(2),
             started_at: Timestamp(8),
             end: Some(End { at: Timestamp(9), result: OperationResult::CopyInterrupted }),

@@ -133,6 +133,7 @@ fn finished_job(vm: VmId) -> Operation {
         node: None,
         is_committing: false,
         starts_vm: false,
+        start_failure: None,
         began: Revision(2),
         started_at: Timestamp(5),
         end: Some(operation::End { at: Timestamp(6), result: operation::OperationResult::Recovered }),

@@ -2,15 +2,17 @@
 
 use std::time::{Duration, Instant};
 
+use holm_api::Volume;
 use holm_api::vm::Power;
 use holm_api::{CancelOperation, Deleted, Restore, Vm};
 
 use crate::client::{Ticket, path};
 use crate::commands::vm::wait;
-use crate::commands::wait::{Fallback, Wait};
+use crate::commands::volume;
 use crate::commands::{Context, operation};
 use crate::error::Error;
 use crate::output;
+use crate::work::Work;
 
 /// A node that is up deletes an empty volume well within this time.
 const DELETION_LIMIT: Duration = Duration::from_secs(30);
@@ -69,13 +71,14 @@ async fn cancel(cx: &Context, vm: &Vm, restore: &Restore, damaged_input: bool) -
     }
     let begin = Instant::now();
     for name in &restore.volumes {
-        let target = path::of("volumes", name, "")?;
-        let wait =
-            Wait::new(cx, Ticket::default(), &format!("volume `{name}`"), "run `holm volume list` to check");
         // The restore is abandoned even if a volume takes longer.
-        let _ = wait
-            .fallback(Fallback::deletion(target))
-            .limit(DELETION_LIMIT.saturating_sub(begin.elapsed()))
+        let Ok(Some(volume)) = cx.client.find::<Volume>(&path::of("volumes", name, "")?).await else {
+            continue;
+        };
+        let (record, left) =
+            (format!("/v1/volumes/{}", volume.id), DELETION_LIMIT.saturating_sub(begin.elapsed()));
+        let _ = volume::wait::of(cx, name, Ticket::default(), Work::VolumeDeletion(&record))
+            .limit(left)
             .follow()
             .await;
     }

@@ -6,6 +6,7 @@ use holm_api::operation::WaitStatus;
 use holm_api::vm::Power;
 use holm_api::wait::step;
 use holm_api::{Operation, OperationState, Vm, VmStatus};
+use serde::Deserialize;
 use serde_json::Value;
 
 use super::abandon;
@@ -13,10 +14,11 @@ use crate::args::Format;
 use crate::client::Ticket;
 use crate::commands::operation::wait::until_succeeded;
 use crate::commands::vm::wait::{self, Goal};
-use crate::commands::wait::{Fallback, Wait};
+use crate::commands::wait::Wait;
 use crate::commands::{Context, operation};
 use crate::error::Error;
 use crate::output::{self, Output, text};
+use crate::work::Work;
 
 /// The VM's node may restart for this long.
 const NODE_DOWN_MAX: Duration = Duration::from_secs(60);
@@ -61,19 +63,22 @@ pub async fn unless_interrupted<T>(
 
 /// Warns as soon as the VM's node is down. Returns the cluster's advice after [`NODE_DOWN_MAX`].
 async fn until_node_stays_down(cx: &Context, begun: &Operation) -> Option<String> {
-    let fallback = Fallback::new(Ticket::of_operation(begun).path?).described_by(|now: &Operation| {
-        let awaits_node = now.progress.as_ref()?.step == step::WAITING_FOR_NODE && now.node.is_some();
-        let advice = now.next_step.clone().filter(|_| awaits_node);
-        Some(
-            WaitStatus::running(if advice.is_some() { step::NODE_DOWN } else { "unknown" }, "")
-                .advise(advice),
-        )
-    });
-    let mut wait =
-        Wait::new(cx, Ticket::default(), "", "").fallback(fallback).stop_at(step::NODE_DOWN, NODE_DOWN_MAX);
-    let warn = async |status: &WaitStatus, _: &Value| output::warn(status.next_step.as_slice());
-    // The main wait reports every other end.
-    wait.follow_showing(warn).await.ok()?.next_step
+    let advice = |now: Operation| {
+        let awaits_node = now.progress?.step == step::WAITING_FOR_NODE && now.node.is_some();
+        now.next_step.filter(|_| awaits_node)
+    };
+    let warn = async |_: &WaitStatus, now: &Value| {
+        output::warn(Operation::deserialize(now).ok().and_then(advice).as_slice())
+    };
+    loop {
+        let mut wait = Wait::new(cx, Ticket::of_operation(begun), Work::Operation, "", "")
+            .stop_at(step::WAITING_FOR_NODE, NODE_DOWN_MAX);
+        // The main wait reports every other end.
+        wait.follow_showing(warn).await.ok().filter(|status| status.state == OperationState::Running)?;
+        if let Some(advice) = wait.operation().and_then(advice) {
+            return Some(advice);
+        }
+    }
 }
 
 /// Waits until the VM has a node, because only the VM's record explains why no node takes it.
@@ -94,14 +99,8 @@ pub async fn until_placed(cx: &Context, begun: &Operation, limit: Duration) -> R
 /// Waits until the VM has its disks and its settings, and runs if it should.
 pub async fn until_done(cx: &Context, begun: &Operation, limit: Duration) -> Result<Vm, Error> {
     let ended = Box::pin(until_ended(cx, begun, limit)).await?;
-    // Before cluster version 8, the node starts the VM after the end of the operation.
-    let fallback = Fallback::new(vm_path(begun)).busy_while("/restore/operation", begun.id);
-    let subject =
-        format!("VM {} has its disks, but its node has not completed the restore yet", begun.target.name);
-    let look = format!("check `holm vm show {}`", begun.target.id);
-    Wait::new(cx, Ticket::default(), &subject, &look).fallback(fallback).limit(limit).follow().await?;
-    let vm = vm_of(cx, begun).await?;
     if ended.state != OperationState::Succeeded {
+        let vm = vm_of(cx, begun).await?;
         let (name, status, at, id) = (vm.full_name(), vm.status, taken_at(begun), begun.id);
         return Err(Error::Failed {
             detail: format!(
@@ -112,10 +111,8 @@ pub async fn until_done(cx: &Context, begun: &Operation, limit: Duration) -> Res
             )),
         });
     }
-    match vm.power {
-        Power::On => Box::pin(wait::until(cx, vm, Goal::Running, limit)).await,
-        Power::Off => Ok(vm),
-    }
+    let done = format!("VM {} was restored", begun.target.name);
+    Ok(Box::pin(wait::job(cx, &ended, limit, &done)).await?.1)
 }
 
 /// Returns the operation if the VM got its disks, even with lost data. `limit` does not apply while the disks are written.

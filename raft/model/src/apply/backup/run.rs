@@ -165,6 +165,7 @@ impl Cx<'_> {
             node: None,
             is_committing: false,
             starts_vm: false,
+            start_failure: None,
             began: self.revision,
             started_at: self.at,
             end: None,

@@ -193,6 +193,7 @@ impl Cx<'_> {
             node: mirror.record.owner,
             is_committing: false,
             starts_vm: false,
+            start_failure: None,
             began: self.revision,
             started_at: self.at,
             end: None,

@@ -54,6 +54,9 @@ pub struct Recovery {
     /// The restore that has brought the VM's disks, and waits until it runs. From cluster version 8.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub starts_for: Option<OperationId>,
+    /// The job or the migration that has succeeded, and whose last step is the present start.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub starts_after: Option<OperationId>,
     /// While the VM is off after a failed start or a crash loop: when Holm starts it again.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub retry_at: Option<Timestamp>,
