@@ -1,10 +1,8 @@
 //! Sends one message about alerts to one target. The callers decide when to send it, and when to try again.
 
 mod attempt;
-mod certificates;
 mod email;
 pub mod failure;
-mod https;
 pub mod notice;
 mod webhook;
 

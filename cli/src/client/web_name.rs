@@ -2,17 +2,13 @@
 
 use std::sync::{Arc, OnceLock};
 
-use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
-use rustls::client::verify_server_name;
-use rustls::pki_types::pem::PemObject;
-use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
-use rustls::server::ParsedCertificate;
-use rustls::{CertificateError, DigitallySignedStruct, Error, SignatureScheme};
-use rustls_platform_verifier::Verifier;
+use holm_http_client::{Trust, certificates};
+use rustls::pki_types::ServerName;
+use rustls::{CertificateError, Error};
 use serde::{Deserialize, Serialize};
 use tokio_rustls::TlsConnector;
 
-use super::credentials::{connector, provider};
+use super::credentials::connector;
 use super::endpoint::HTTPS;
 use super::transport::Failure;
 
@@ -71,18 +67,12 @@ impl WebTls {
     pub fn connector(&self) -> Result<&TlsConnector, Failure> {
         let loaded = self.connector.get_or_init(|| {
             let given = certificates(self.name.ca_certificate.as_deref().unwrap_or_default());
-            let platform = Verifier::new_with_extra_roots(given.clone(), provider())?;
-            Ok(connector(Arc::new(WebVerifier { platform, given })))
+            Ok(connector(Arc::new(Trust::host_and(given.unwrap_or_default()).verifier()?)))
         });
         loaded
             .as_ref()
             .map_err(|error| Failure::Foreign(format!("cannot load the trusted authorities: {error}")))
     }
-}
-
-/// The readable certificates in `pem`.
-pub fn certificates(pem: &str) -> Vec<CertificateDer<'static>> {
-    CertificateDer::pem_slice_iter(pem.as_bytes()).map_while(Result::ok).collect()
 }
 
 pub(super) fn refusal(error: &CertificateError) -> String {
@@ -94,59 +84,8 @@ pub(super) fn refusal(error: &CertificateError) -> String {
     }
 }
 
-#[derive(Debug)]
-struct WebVerifier {
-    platform: Verifier,
-    given: Vec<CertificateDer<'static>>,
-}
-
-impl ServerCertVerifier for WebVerifier {
-    fn verify_server_cert(
-        &self,
-        own: &CertificateDer<'_>,
-        chain: &[CertificateDer<'_>],
-        name: &ServerName<'_>,
-        ocsp: &[u8],
-        now: UnixTime,
-    ) -> Result<ServerCertVerified, Error> {
-        let is_given = self.given.iter().any(|given| given[..] == own[..]);
-        match self.platform.verify_server_cert(own, chain, name, ocsp, now) {
-            // `openssl req -x509` marks a certificate as an authority. webpki refuses that after it has checked the time.
-            Err(Error::InvalidCertificate(CertificateError::Other(_))) if is_given => {
-                verify_server_name(&ParsedCertificate::try_from(own)?, name)?;
-                Ok(ServerCertVerified::assertion())
-            }
-            result => result,
-        }
-    }
-
-    fn verify_tls12_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        self.platform.verify_tls12_signature(message, certificate, signature)
-    }
-
-    fn verify_tls13_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        self.platform.verify_tls13_signature(message, certificate, signature)
-    }
-
-    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.platform.supported_verify_schemes()
-    }
-}
-
 #[cfg(test)]
 mod tests {
-    use rcgen::{BasicConstraints, CertificateParams, IsCa, KeyPair, date_time_ymd};
-
     use super::*;
 
     #[test]
@@ -162,26 +101,5 @@ mod tests {
         ] {
             assert_eq!(WebName::parse(text).map(|web| web.endpoint()).as_deref(), expected, "{text}");
         }
-    }
-
-    #[test]
-    fn self_signed_certificate_must_be_given_valid_and_for_the_name() {
-        let until = |year| {
-            let mut params = CertificateParams::new(["holm.test".to_owned()]).unwrap();
-            params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-            params.not_after = date_time_ymd(year, 1, 1);
-            params.self_signed(&KeyPair::generate().unwrap()).unwrap().der().clone()
-        };
-        let (valid, expired, other) = (until(4000), until(2000), until(4000));
-        let given = vec![valid.clone(), expired.clone()];
-        let platform = Verifier::new_with_extra_roots(given.clone(), provider()).unwrap();
-        let verifier = WebVerifier { platform, given };
-        let cases =
-            [(&valid, "holm.test"), (&valid, "other.test"), (&expired, "holm.test"), (&other, "holm.test")];
-        let accepted = cases.map(|(own, name)| {
-            let name = ServerName::try_from(name).unwrap();
-            verifier.verify_server_cert(own, &[], &name, &[], UnixTime::now()).is_ok()
-        });
-        assert_eq!(accepted, [true, false, false, false]);
     }
 }

@@ -6,6 +6,7 @@
 
 mod cycles;
 mod disabled_tests;
+mod http_clients;
 mod layers;
 mod paths;
 mod plans;
@@ -31,8 +32,9 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("holm-site-file", &["holm-api", "holm-model"]),
     ("holm-trust", &["holm-model"]),
     ("holm-backup", &["holm-model"]),
-    ("holm-store", &[]),
-    ("holm-oidc", &[]),
+    ("holm-http-client", &[]),
+    ("holm-store", &["holm-http-client"]),
+    ("holm-oidc", &["holm-http-client"]),
     ("holm-release", &[]),
     ("holm-restic", &["holm-store"]),
     ("holm-raft", &["holm-model", "holm-trust", "holm-wording"]),
@@ -58,6 +60,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "holm-site-file",
             "holm-check",
             "holm-backup",
+            "holm-http-client",
             "holm-macros",
             "holm-release",
             "holm-restic",
@@ -75,6 +78,7 @@ const BELOW_NODE: &[&str] = &[
     "holm-site-file",
     "holm-check",
     "holm-guest-files",
+    "holm-http-client",
     "holm-release",
     "holm-restic",
     "holm-store",
@@ -94,6 +98,7 @@ const FROM_NODE: &[&str] = &[
     "holm-site-file",
     "holm-check",
     "holm-guest-files",
+    "holm-http-client",
     "holm-release",
     "holm-restic",
     "holm-store",
@@ -135,6 +140,7 @@ struct Package {
     #[serde(default)]
     features: BTreeMap<String, Vec<String>>,
     targets: Vec<disabled_tests::Target>,
+    manifest_path: PathBuf,
 }
 
 #[derive(Debug, Deserialize)]
@@ -193,6 +199,7 @@ pub fn run() -> anyhow::Result<()> {
     let inside = layers::check(&metadata.workspace_root)?;
     let mut inside: Vec<String> = inside.iter().map(ToString::to_string).collect();
     inside.extend(cycles::check(&metadata.workspace_root)?);
+    inside.extend(http_clients::check(&metadata)?);
     inside.extend(polling::check(&metadata.workspace_root)?);
     inside.extend(removals::check(&metadata.workspace_root)?);
     let targets: Vec<_> = metadata.packages.iter().flat_map(|package| &package.targets).collect();
@@ -265,6 +272,7 @@ mod tests {
                 dependencies: Vec::new(),
                 features: BTreeMap::new(),
                 targets: Vec::new(),
+                manifest_path: PathBuf::new(),
             })
             .collect();
         for (from, to, kind) in arrows {
@@ -277,6 +285,7 @@ mod tests {
                     dependencies: vec![dependency],
                     features: BTreeMap::new(),
                     targets: Vec::new(),
+                    manifest_path: PathBuf::new(),
                 }),
             }
         }
@@ -349,6 +358,7 @@ mod tests {
             }],
             features: BTreeMap::new(),
             targets: Vec::new(),
+            manifest_path: PathBuf::new(),
         };
         assert!(plants(&planted(None, "planted")));
         assert!(plants(&planted(None, "simulation")));

@@ -1,6 +1,6 @@
 //! Tests new settings, as far as that is possible without a person.
 
-use ureq::http::{StatusCode, header};
+use holm_http_client::http::{StatusCode, header};
 
 use crate::attempt::{Attempt, parameter, refusal_in};
 use crate::error::{Error, Result};

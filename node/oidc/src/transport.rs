@@ -2,11 +2,10 @@
 
 use std::time::Duration;
 
+use holm_http_client::http::{Request, header};
+use holm_http_client::{Agent, Proxies, Trust, certificates};
 use openidconnect::{HttpRequest, HttpResponse, SyncHttpClient};
 use serde::de::DeserializeOwned;
-use ureq::Agent;
-use ureq::http::{Request, header};
-use ureq::tls::{PemItem, RootCerts, TlsConfig, parse_pem};
 use url::{Host, Url};
 
 use crate::error::{Error, Result};
@@ -26,20 +25,18 @@ impl Transport {
             problem: "must be an https URL without a query or password, such as https://id.example.com/realms/shops. \
                       http is accepted only on loopback",
         })?;
-        let roots = authorities.map_or(Some(RootCerts::PlatformVerifier), roots).ok_or(Error::Setting {
+        let trust = authorities.map_or(Some(Trust::default()), trust).ok_or(Error::Setting {
             field: "ca_certificate",
             problem: "must contain certificates in PEM format, and no private key",
         })?;
-        let config = Agent::config_builder()
-            .tls_config(TlsConfig::builder().root_certs(roots).build())
+        let config = holm_http_client::config()
             .timeout_global(Some(REQUEST_LIMIT))
-            .max_redirects(0)
             .max_idle_connections(0)
             .http_status_as_error(false)
             .user_agent(concat!("holmd/", env!("CARGO_PKG_VERSION")));
         let is_on_loopback = is_loopback(&issuer);
-        let config = if is_on_loopback { config.proxy(None) } else { config };
-        Ok(Self { agent: config.build().new_agent(), is_on_loopback })
+        let proxies = if is_on_loopback { Proxies::Never } else { Proxies::Leniently };
+        Ok(Self { agent: holm_http_client::agent(config, proxies, trust), is_on_loopback })
     }
 
     /// Refuses an endpoint to which secrets would travel unencrypted.
@@ -74,8 +71,8 @@ impl SyncHttpClient for Transport {
 
     fn call(&self, request: HttpRequest) -> Result<HttpResponse> {
         let server = request.uri().authority().map(ToString::to_string).unwrap_or_default();
-        let failed = |error: ureq::Error| match error {
-            ureq::Error::BodyExceedsLimit(_) => {
+        let failed = |error: holm_http_client::Error| match error {
+            holm_http_client::Error::BodyExceedsLimit(_) => {
                 Error::Unusable(format!("the response of {server} is too large"))
             }
             error => Error::Unreachable(format!("the request to {server} failed: {error}")),
@@ -112,15 +109,9 @@ fn is_loopback(url: &Url) -> bool {
     })
 }
 
-fn roots(pem: &str) -> Option<RootCerts> {
-    let certificates = parse_pem(pem.as_bytes()).map(|item| match item {
-        Ok(PemItem::Certificate(certificate)) => Some(certificate),
-        _ => None,
-    });
-    let certificates = certificates.collect::<Option<Vec<_>>>()?;
-    // The parser skips an encrypted key, and the API returns this text.
-    (!certificates.is_empty() && !pem.contains("PRIVATE KEY"))
-        .then(|| RootCerts::new_with_certs(&certificates))
+fn trust(pem: &str) -> Option<Trust> {
+    // The API returns this text.
+    certificates(pem).ok().filter(|_| !pem.contains("PRIVATE KEY")).map(Trust::only)
 }
 
 #[cfg(test)]

@@ -2,6 +2,9 @@
 
 use std::time::Duration;
 
+use holm_api::AlertNotice;
+use holm_http_client::Trust;
+
 /// Longest wait for a connection, or for a server's next response.
 pub const STEP_TIMEOUT: Duration = Duration::from_secs(20);
 
@@ -21,4 +24,11 @@ impl Sent {
             Self::Partly(problem) | Self::Failed(problem) => Some(problem),
         }
     }
+}
+
+/// The host's authorities. The times of the alerts show whether its clock is behind.
+pub fn trust(notice: &AlertNotice) -> Trust {
+    let times = notice.alerts.iter().filter_map(|it| humantime::parse_rfc3339(&it.since.0).ok());
+    Trust::default()
+        .after(times.filter_map(|at| at.duration_since(std::time::UNIX_EPOCH).ok()).max().unwrap_or_default())
 }

@@ -6,6 +6,7 @@ use std::io::{self, ErrorKind};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, ToSocketAddrs, UdpSocket};
 
 use holm_api::AlertNotice;
+use holm_http_client::Verifier;
 use holm_model::alert::{Email, SmtpTls};
 use lettre::address::Envelope;
 use lettre::message::Mailbox;
@@ -19,7 +20,6 @@ use lettre::{Address, Message};
 use parking_lot::Mutex;
 
 use super::attempt::{STEP_TIMEOUT, Sent};
-use super::certificates::ClocklessVerifier;
 use super::notice;
 
 const TLS_ADVICE: &str =
@@ -71,7 +71,7 @@ struct Client<'a> {
     email: &'a Email,
     greeting: ClientId,
     tls: Option<TlsParameters>,
-    verifier: Option<ClocklessVerifier>,
+    verifier: Option<Verifier>,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -86,7 +86,8 @@ impl<'a> Client<'a> {
     fn new(email: &'a Email, notice: &AlertNotice) -> anyhow::Result<Self> {
         let mut client = Self { email, greeting: greeting(email)?, tls: None, verifier: None };
         if email.tls != SmtpTls::None {
-            client.verifier = ClocklessVerifier::if_needed(notice)?;
+            let trust = super::attempt::trust(notice);
+            client.verifier = trust.is_clock_behind().then(|| trust.verifier()).transpose()?;
             // lettre accepts no other verifier. It still checks that the server has the key of its certificate, and `submit`
             // verifies that certificate before it sends a password or a message.
             let builder = TlsParameters::builder(email.host.clone());

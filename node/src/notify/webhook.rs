@@ -5,14 +5,14 @@ use std::time::Duration;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use holm_api::AlertNotice;
+use holm_http_client::http::{StatusCode, header};
+use holm_http_client::{Proxies, tls_error};
 use holm_model::alert::{Webhook, WebhookFormat};
 use percent_encoding::percent_decode_str;
-use ureq::http::{StatusCode, header};
-use ureq::tls::{RootCerts, TlsConfig};
 use url::Url;
 
-use super::attempt::{STEP_TIMEOUT, Sent};
-use super::{https, notice};
+use super::attempt::{STEP_TIMEOUT, Sent, trust};
+use super::notice;
 
 /// Most bytes in a chat message. Slack splits or cuts longer texts, which would break the code block.
 const CHAT_MAX: usize = 3_500;
@@ -32,23 +32,12 @@ pub(super) fn send(webhook: &Webhook, notice: &AlertNotice, limit: Duration) -> 
     // These fail only for a URL without a host, which the request refuses too.
     let _ = (url.set_username(""), url.set_password(None));
     url.set_fragment(None);
-    let config = ureq::Agent::config_builder()
-        .tls_config(TlsConfig::builder().root_certs(RootCerts::PlatformVerifier).build())
+    let config = holm_http_client::config()
         .timeout_connect(Some(STEP_TIMEOUT))
         .timeout_global(Some(limit))
-        // A redirect would turn the request into a GET, whose success proves nothing.
-        .max_redirects(0)
         .http_status_as_error(false)
         .user_agent(concat!("holmd/", env!("CARGO_PKG_VERSION")));
-    let agent = if url.scheme() == "https" {
-        https::agent(config.build(), notice)
-    } else {
-        Ok(config.build().new_agent())
-    };
-    let agent = match agent {
-        Ok(agent) => agent,
-        Err(error) => return Sent::Failed(format!("cannot load the host's trusted certificates: {error}")),
-    };
+    let agent = holm_http_client::agent(config, Proxies::Leniently, trust(notice));
     let mut request = agent.post(url.as_str()).content_type("application/json");
     if let Some(authorization) = authorization {
         request = request.header(header::AUTHORIZATION, authorization);
@@ -59,7 +48,7 @@ pub(super) fn send(webhook: &Webhook, notice: &AlertNotice, limit: Duration) -> 
         Ok(status) => {
             Sent::Failed(format!("{origin} responded with {status}. {}", advice_for_status(status)))
         }
-        Err(ureq::Error::BadUri(_) | ureq::Error::Http(_)) => {
+        Err(holm_http_client::Error::BadUri(_) | holm_http_client::Error::Http(_)) => {
             Sent::Failed(format!("the URL or the token for {origin} is not valid in a request"))
         }
         Err(error) => Sent::Failed(format!("cannot send to {origin}: {error}. {}", advice_for_error(&error))),
@@ -105,13 +94,8 @@ fn advice_for_status(status: StatusCode) -> &'static str {
     }
 }
 
-fn advice_for_error(error: &ureq::Error) -> &'static str {
-    let is_tls = match error {
-        ureq::Error::Tls(_) | ureq::Error::Rustls(_) => true,
-        ureq::Error::Io(error) => error.get_ref().is_some_and(|cause| cause.is::<rustls::Error>()),
-        _ => false,
-    };
-    match is_tls {
+fn advice_for_error(error: &holm_http_client::Error) -> &'static str {
+    match tls_error(error).is_some() {
         true => "Check the node's clock, and that its host trusts the server's certificate",
         false => "Check the URL, and the node's connection to the server",
     }

@@ -1,4 +1,4 @@
-//! Alerts over TLS from a host whose clock shows the year 2018.
+//! Alerts over TLS, with a wrong clock, a proxy or a self-signed certificate.
 
 use std::net::TcpStream;
 use std::path::Path;
@@ -8,9 +8,10 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use holm_testing::{skip, until_some};
+use holm_testing::{skip, skips_without, until_some};
 use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair, date_time_ymd};
-use rustls::pki_types::PrivateKeyDer;
+use rustls::pki_types::pem::PemObject;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use serde_json::{Value, json};
 
 use crate::daemon::Daemon;
@@ -113,5 +114,36 @@ async fn clock_in_2018_stops_no_alert_and_admits_no_bad_certificate() {
             )
             .await;
         }
+    }
+}
+
+#[tokio::test]
+async fn webhook_accepts_the_certificate_of_openssl_and_a_range_in_no_proxy() {
+    if skips_without("a webhook with a self-signed certificate", &["openssl"]) {
+        return;
+    }
+    let mut daemon = Daemon::first().await;
+    let (certificate, key) = (daemon.path().join("server.pem"), daemon.path().join("server.key"));
+    let mut openssl = Command::new("openssl");
+    openssl.args("req -x509 -newkey rsa:2048 -nodes -subj /CN=127.0.0.1 -out".split(' ')).arg(&certificate);
+    assert!(openssl.arg("-keyout").arg(&key).output().unwrap().status.success());
+    #[allow(deprecated, reason = "the daemon has no other provider")]
+    let tls = rustls::ServerConfig::builder().with_no_client_auth().with_single_cert(
+        vec![CertificateDer::from_pem_file(&certificate).unwrap()],
+        PrivateKeyDer::from_pem_file(&key).unwrap(),
+    );
+    let hook = Webhook::start(Some(Arc::new(tls.unwrap())));
+    assert_result(&daemon, json!({"url": hook.url}), Some("certificate")).await;
+    let unused = format!("http://{}", holm_harness::address::pick(1).unwrap()[0].api);
+    for (exempt, refusal) in
+        [("corp.example", Some("through the proxy")), ("corp.example, 127.0.0.0/8", None)]
+    {
+        let variables = [
+            ("SSL_CERT_FILE", &*certificate),
+            ("https_proxy", Path::new(&unused)),
+            ("no_proxy", Path::new(exempt)),
+        ];
+        daemon.restart_with_all(&variables).await;
+        assert_result(&daemon, json!({"url": hook.url}), refusal).await;
     }
 }

@@ -18,7 +18,7 @@ use super::{client_of, context_name, store_and_report};
 use crate::args::{self, Global};
 use crate::client::credentials::Credentials;
 use crate::client::endpoint::HTTPS;
-use crate::client::web_name::{WebName, certificates};
+use crate::client::web_name::WebName;
 use crate::client::{Client, Endpoint, health};
 use crate::commands::destination::Settings;
 use crate::commands::ui::browser;
@@ -111,7 +111,7 @@ fn read_certificates(file: &Path) -> Result<String, Error> {
     let pem = File::open(file).and_then(|source| text_file::read(source, CERTIFICATES_MAX_BYTES));
     let pem = pem.map_err(Error::file("read", file))?;
     secrets::refuse_private_key("--ca-certificate", &pem, hint)?;
-    if certificates(&pem).is_empty() {
+    if holm_http_client::certificates(&pem).is_err() {
         return Err(Error::usage(
             format!("--ca-certificate: {} contains no certificate", file.display()),
             hint,

@@ -12,9 +12,9 @@ use std::io::{self, Read};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use holm_http_client::http::StatusCode;
+use holm_http_client::http::header::{IF_RANGE, RANGE};
 use parking_lot::Mutex;
-use ureq::http::StatusCode;
-use ureq::http::header::{IF_RANGE, RANGE};
 
 pub use self::address::{hide_password, hide_secrets, is_address};
 pub use self::checksum::{Checksums, Expected};
@@ -54,7 +54,7 @@ fn get_whole(address: &Address) -> Result<Reply, Error> {
     let reply = address.get(&[]).map_err(|error| address.failed(&error))?;
     match reply.response.status() {
         StatusCode::OK | StatusCode::NON_AUTHORITATIVE_INFORMATION => Ok(reply),
-        status => Err(address.failed(&ureq::Error::StatusCode(status.as_u16()))),
+        status => Err(address.failed(&holm_http_client::Error::StatusCode(status.as_u16()))),
     }
 }
 
@@ -142,10 +142,10 @@ impl Download {
         let mut headers = vec![(RANGE, format!("bytes={at}-"))];
         headers.extend(self.version.validator().map(|validator| (IF_RANGE, validator.to_owned())));
         let Reply { url, response } = self.address.get(&headers).map_err(|error| match error {
-            ureq::Error::StatusCode(412 | 416) => {
+            holm_http_client::Error::StatusCode(412 | 416) => {
                 Interruption::NotResumable("the server refused to resume it")
             }
-            ureq::Error::StatusCode(400..=407 | 410) => Interruption::Lost(error.to_string()),
+            holm_http_client::Error::StatusCode(400..=407 | 410) => Interruption::Lost(error.to_string()),
             error => Interruption::Retrying(error.to_string()),
         })?;
         let later = Version::new(&url, response.status(), response.headers());

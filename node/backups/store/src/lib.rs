@@ -7,7 +7,6 @@ mod error;
 mod housekeeping;
 mod link;
 pub mod mounts;
-pub mod proxy;
 mod s3;
 mod store;
 

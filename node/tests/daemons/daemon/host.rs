@@ -41,11 +41,15 @@ impl Daemon {
 
     /// Restarts the daemon with one more environment variable.
     pub async fn restart_with(&mut self, name: &str, value: &Path) {
+        self.restart_with_all(&[(name, value)]).await;
+    }
+
+    pub async fn restart_with_all(&mut self, variables: &[(&str, &Path)]) {
         self.stop();
         let log =
             OpenOptions::new().append(true).open(self.process.log_file()).expect("the daemon has a log");
         let mut command = self.process.run_command();
-        self.process.start_as(command.env(name, value).stderr(log)).expect("holmd can be run");
+        self.process.start_as(command.envs(variables.iter().copied()).stderr(log)).expect("holmd can be run");
         self.is_up().await;
     }
 

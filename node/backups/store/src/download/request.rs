@@ -4,11 +4,10 @@ use std::time::Duration;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use holm_http_client::http::header::{AUTHORIZATION, LOCATION};
+use holm_http_client::http::{HeaderName, Response};
+use holm_http_client::{Agent, Body, Proxies, Trust, tls_error};
 use percent_encoding::percent_decode_str;
-use ureq::http::header::{AUTHORIZATION, LOCATION};
-use ureq::http::{HeaderName, Response};
-use ureq::tls::{RootCerts, TlsConfig};
-use ureq::{Agent, Body};
 use url::Url;
 
 use super::address::hide_password;
@@ -43,16 +42,11 @@ impl Address {
                 "check the address. In a password, write `/` as %2F, `?` as %3F and `#` as %23",
             )
         })?;
-        // Use the host's own certificate authorities: a site's mirror may have a certificate of the site.
-        let tls = TlsConfig::builder().root_certs(RootCerts::PlatformVerifier).build();
-        let config = Agent::config_builder()
-            .tls_config(tls)
+        let config = holm_http_client::config()
             .timeout_connect(Some(WAIT_LIMIT))
             .timeout_recv_response(Some(WAIT_LIMIT))
-            .timeout_per_read(Some(WAIT_LIMIT))
-            .max_redirects(0)
-            .user_agent(concat!("holm/", env!("CARGO_PKG_VERSION")));
-        Ok(Self { agent: crate::proxy::agent(config), url, shown })
+            .timeout_per_read(Some(WAIT_LIMIT));
+        Ok(Self { agent: holm_http_client::agent(config, Proxies::AsCurl, Trust::default()), url, shown })
     }
 
     /// The name of the file in the typed address.
@@ -61,7 +55,7 @@ impl Address {
     }
 
     /// Sends a GET with `headers`. Each call starts at the typed address, because the target of a redirect may expire.
-    pub fn get(&self, headers: &[(HeaderName, String)]) -> Result<Reply, ureq::Error> {
+    pub fn get(&self, headers: &[(HeaderName, String)]) -> Result<Reply, holm_http_client::Error> {
         let mut url = self.url.clone();
         for _ in 0..=MAX_REDIRECTS {
             let inherited = || authorization(&self.url).filter(|_| url.origin() == self.url.origin());
@@ -82,23 +76,25 @@ impl Address {
             let next = location.and_then(|location| url.join(&location).ok());
             url = next
                 .filter(|next| matches!(next.scheme(), "http" | "https"))
-                .ok_or(ureq::Error::RedirectFailed)?;
+                .ok_or(holm_http_client::Error::RedirectFailed)?;
         }
-        Err(ureq::Error::TooManyRedirects)
+        Err(holm_http_client::Error::TooManyRedirects)
     }
 
     /// The error for a failed request.
-    pub fn failed(&self, error: &ureq::Error) -> Error {
+    pub fn failed(&self, error: &holm_http_client::Error) -> Error {
         let hint = match error {
-            ureq::Error::StatusCode(404) => "the server does not have this file. Check the address",
-            ureq::Error::StatusCode(401 | 403) => {
+            holm_http_client::Error::StatusCode(404) => {
+                "the server does not have this file. Check the address"
+            }
+            holm_http_client::Error::StatusCode(401 | 403) => {
                 "the server or the proxy denied access. Check the user and the password in the address, or \
                  download the file yourself and import it"
             }
-            ureq::Error::StatusCode(407) => {
+            holm_http_client::Error::StatusCode(407) => {
                 "the proxy requires a login. Set http_proxy=http://USER:PASSWORD@HOST:PORT"
             }
-            ureq::Error::Tls(_) | ureq::Error::Rustls(_) => {
+            _ if tls_error(error).is_some() => {
                 "check this machine's clock, and that its certificates are installed (package ca-certificates)"
             }
             _ => {

@@ -1,7 +1,9 @@
 //! Decides whether the response to a resumed download continues the same file (RFC 9110, sections 8.8 and 13.1.5).
 
-use ureq::http::header::{CONTENT_LENGTH, CONTENT_RANGE, DATE, ETAG, LAST_MODIFIED, TRANSFER_ENCODING};
-use ureq::http::{HeaderMap, StatusCode};
+use holm_http_client::http::header::{
+    CONTENT_LENGTH, CONTENT_RANGE, DATE, ETAG, LAST_MODIFIED, TRANSFER_ENCODING,
+};
+use holm_http_client::http::{HeaderMap, StatusCode};
 use url::Url;
 
 /// The facts that one response reports about the file.

@@ -5,11 +5,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
+use holm_http_client::http::header::ETAG;
+use holm_http_client::http::{HeaderMap, Request, Response};
+use holm_http_client::{Agent, AsSendBody, Body, SendBody};
 use parking_lot::Mutex;
 use rusty_s3::{Credentials, S3Action};
-use ureq::http::header::ETAG;
-use ureq::http::{HeaderMap, Request, Response};
-use ureq::{Agent, AsSendBody, Body, SendBody};
 
 use super::failure::Failure;
 use super::part::Part;

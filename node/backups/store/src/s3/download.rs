@@ -3,10 +3,10 @@
 use std::io::{self, ErrorKind, Read};
 use std::sync::Arc;
 
+use holm_http_client::BodyReader;
+use holm_http_client::http::header::ETAG;
 use rusty_s3::S3Action;
 use rusty_s3::actions::GetObject;
-use ureq::BodyReader;
-use ureq::http::header::ETAG;
 
 use super::client::Client;
 use super::extent::Extent;

@@ -1,7 +1,7 @@
 //! Finds out which part of an object a response contains.
 
-use ureq::Body;
-use ureq::http::{Response, StatusCode};
+use holm_http_client::Body;
+use holm_http_client::http::{Response, StatusCode};
 
 use super::failure::Failure;
 

@@ -2,7 +2,7 @@
 
 use std::io::{self, ErrorKind};
 
-use ureq::http::{HeaderMap, StatusCode};
+use holm_http_client::http::{HeaderMap, StatusCode};
 
 use super::xml;
 
@@ -116,27 +116,22 @@ impl Failure {
     }
 
     /// A failure of the connection.
-    pub fn transport(error: &ureq::Error) -> Self {
-        let tls = match error {
-            ureq::Error::Rustls(error) => Some(error),
-            ureq::Error::Io(error) => error.get_ref().and_then(|inner| inner.downcast_ref::<rustls::Error>()),
-            _ => None,
-        };
+    pub fn transport(error: &holm_http_client::Error) -> Self {
         let lost = |why: &dyn std::fmt::Display| Self {
             kind: ErrorKind::NotConnected,
             ..Self::temporary(format!("the connection to the store failed: {}", quote(&why.to_string())))
                 .hint("Check the network and AWS_ENDPOINT_URL")
         };
-        match (error, tls) {
+        match (error, holm_http_client::tls_error(error)) {
             (_, Some(error @ rustls::Error::InvalidCertificate(_))) => Self::permanent(format!(
                 "the store's certificate is not trusted: {error}"
             ))
             .hint(
                 "Set AWS_CA_BUNDLE to a PEM file with its authority. The certificate must name the host of \
-                     AWS_ENDPOINT_URL and must not have CA:TRUE",
+                     AWS_ENDPOINT_URL",
             ),
-            (ureq::Error::BadUri(_), _) => Self::permanent("the store's address is invalid"),
-            (ureq::Error::Io(error), _) => lost(error),
+            (holm_http_client::Error::BadUri(_), _) => Self::permanent("the store's address is invalid"),
+            (holm_http_client::Error::Io(error), _) => lost(error),
             (other, _) => lost(other),
         }
     }

@@ -3,9 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use holm_http_client::{Proxies, Trust, certificates};
 use rusty_s3::{Credentials, UrlStyle};
-use ureq::Agent;
-use ureq::tls::{PemItem, RootCerts, TlsConfig, parse_pem};
 
 use super::client::Client;
 use crate::error::Error;
@@ -43,7 +42,7 @@ impl BucketSettings {
         let read = |path: String| {
             let pem = std::fs::read(&path).map_err(|error| bad_bundle(&format!("{path}: {error}")))?;
             let pem = String::from_utf8_lossy(&pem).into_owned();
-            roots(&pem).map(|_| pem).map_err(|why| bad_bundle(&format!("{path}: {why}")))
+            certificates(&pem).map(|_| pem).map_err(|why| bad_bundle(&format!("{path}: {why}")))
         };
         let authorities = first(&["AWS_CA_BUNDLE"]).map(read).transpose()?;
         Ok(Self { endpoint, region, key, secret, session_token: first(&["AWS_SESSION_TOKEN"]), authorities })
@@ -64,17 +63,16 @@ impl BucketSettings {
             Some(token) => Credentials::new_with_token(&self.key, &self.secret, token),
             None => Credentials::new(&self.key, &self.secret),
         };
-        let roots = self.authorities.as_deref().map_or(Ok(RootCerts::PlatformVerifier), roots);
-        let config = Agent::config_builder()
-            .tls_config(TlsConfig::builder().root_certs(roots.map_err(|why| bad_bundle(&why))?).build())
+        let given =
+            self.authorities.as_deref().map(certificates).transpose().map_err(|why| bad_bundle(&why))?;
+        let config = holm_http_client::config()
             .timeout_connect(Some(CONNECT_LIMIT))
             .timeout_per_read(Some(STALL_LIMIT))
             .timeout_per_write(Some(STALL_LIMIT))
-            .http_status_as_error(false)
-            // A signature is valid for one host only, and the redirect itself names the bucket's region.
-            .max_redirects(0)
-            .user_agent(concat!("holm/", env!("CARGO_PKG_VERSION")));
-        Ok(Client::new(crate::proxy::agent(config), bucket, credentials, link))
+            .http_status_as_error(false);
+        let agent =
+            holm_http_client::agent(config, Proxies::AsCurl, given.map(Trust::only).unwrap_or_default());
+        Ok(Client::new(agent, bucket, credentials, link))
     }
 }
 
@@ -83,17 +81,4 @@ fn bad_bundle(why: &str) -> Error {
         detail: format!("AWS_CA_BUNDLE: {why}"),
         hint: "set it to a PEM file that contains the certificate of the store's certificate authority",
     }
-}
-
-fn roots(pem: &str) -> Result<RootCerts, String> {
-    let mut certificates = Vec::new();
-    for item in parse_pem(pem.as_bytes()) {
-        if let PemItem::Certificate(certificate) = item.map_err(|error| error.to_string())? {
-            certificates.push(certificate);
-        }
-    }
-    if certificates.is_empty() {
-        return Err("the file contains no certificate".to_owned());
-    }
-    Ok(RootCerts::new_with_certs(&certificates))
 }

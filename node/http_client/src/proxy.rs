@@ -14,16 +14,29 @@ use ureq::config::{Config, ConfigBuilder};
 use ureq::http::Uri;
 use ureq::typestate::AgentScope;
 use ureq::unversioned::resolver::{DefaultResolver, ResolvedSocketAddrs, Resolver};
-use ureq::unversioned::transport::{ConnectionDetails, Connector, DefaultConnector, NextTimeout, Transport};
+use ureq::unversioned::transport::{
+    ConnectProxyConnector, ConnectionDetails, Connector, NextTimeout, SocksConnector, TcpConnector, Transport,
+};
 use ureq::{Agent, Error, Proxy, ProxyProtocol};
 
 use self::forward::Forward;
+pub use self::settings::Proxies;
 use self::settings::Settings;
+use crate::tls::{Tls, tls_error};
+use crate::trust::Trust;
 
-/// Builds an agent from `config` that follows the proxy variables of this process.
-pub fn agent(config: ConfigBuilder<AgentScope>) -> Agent {
-    let settings = Arc::new(Settings::read(|name| std::env::var(name).ok()));
-    let router = Router { settings, plain: Arc::new(DefaultConnector::new()) };
+/// The settings to which a caller adds its limits. Callers handle redirects themselves, because those can carry secrets away.
+pub fn config() -> ConfigBuilder<AgentScope> {
+    Agent::config_builder().max_redirects(0).user_agent(concat!("holm/", env!("CARGO_PKG_VERSION")))
+}
+
+pub fn agent(config: ConfigBuilder<AgentScope>, proxies: Proxies, trust: Trust) -> Agent {
+    let settings = Arc::new(Settings::read(proxies, |name| std::env::var(name).ok()));
+    let tcp =
+        ().chain(SocksConnector::default())
+            .chain(ConnectProxyConnector::default())
+            .chain(TcpConnector::default());
+    let router = Router { settings, plain: Arc::new(tcp.chain(Tls::new(trust))) };
     Agent::with_parts(config.proxy(None).build(), router.clone(), router)
 }
 
@@ -31,7 +44,7 @@ pub fn agent(config: ConfigBuilder<AgentScope>) -> Agent {
 #[derive(Clone, Debug)]
 struct Router {
     settings: Arc<Settings>,
-    plain: Arc<DefaultConnector>,
+    plain: Arc<dyn Connector<Out = Box<dyn Transport>>>,
 }
 
 impl Resolver for Router {
@@ -58,8 +71,7 @@ impl Connector for Router {
         };
         self.connect_through(&proxy, details).map_err(|error| match error {
             // Callers give their own advice about certificates.
-            Error::Tls(_) | Error::Rustls(_) => error,
-            Error::Io(ref inner) if inner.get_ref().is_some_and(|inner| inner.is::<rustls::Error>()) => error,
+            error if tls_error(&error).is_some() => error,
             error => {
                 let (host, port) = (proxy.host(), proxy.port());
                 io::Error::other(format!(
@@ -81,7 +93,6 @@ impl Router {
             !details.needs_tls() && matches!(proxy.protocol(), ProxyProtocol::Http | ProxyProtocol::Https);
         let config = Agent::config_builder()
             .proxy((!forwards).then(|| proxy.clone()))
-            .tls_config(details.config.tls_config().clone())
             .user_agent(details.config.user_agent().clone())
             .build();
         let (resolver, plain) = (DefaultResolver::default(), Arc::clone(&self.plain));

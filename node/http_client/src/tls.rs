@@ -1,36 +1,46 @@
-//! An HTTP client that also works with a wrong clock. The TLS of ureq accepts neither another time nor another verifier.
+//! TLS for ureq, whose own accepts neither another time nor another verifier.
 
 use std::fmt;
 use std::io::{Read, Write};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
-use holm_api::AlertNotice;
 use rustls::pki_types::ServerName;
 use rustls::{ClientConfig, ClientConnection, Stream};
-use ureq::config::Config;
-use ureq::unversioned::resolver::DefaultResolver;
+use ureq::Error;
 use ureq::unversioned::transport::{
-    Buffers, ConnectProxyConnector, ConnectionDetails, Connector, LazyBuffers, NextTimeout, TcpConnector,
-    Transport, TransportAdapter,
+    Buffers, ConnectionDetails, Connector, LazyBuffers, NextTimeout, Transport, TransportAdapter,
 };
-use ureq::{Agent, Error};
 
-use super::certificates::ClocklessVerifier;
+use crate::trust::{Trust, provider};
 
-pub fn agent(config: Config, notice: &AlertNotice) -> Result<Agent, rustls::Error> {
-    let Some(verifier) = ClocklessVerifier::if_needed(notice)? else { return Ok(config.new_agent()) };
-    #[allow(deprecated, reason = "the daemon has no other provider")]
-    let tls = ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
-        .with_safe_default_protocol_versions()?
-        .dangerous()
-        .with_custom_certificate_verifier(Arc::new(verifier))
-        .with_no_client_auth();
-    let plain = ().chain(ConnectProxyConnector::default()).chain(TcpConnector::default());
-    Ok(Agent::with_parts(config, plain.chain(Tls(Arc::new(tls))), DefaultResolver::default()))
+/// The failure of TLS behind `error`, if there is one.
+pub fn tls_error(error: &Error) -> Option<&rustls::Error> {
+    match error {
+        Error::Rustls(error) => Some(error),
+        Error::Io(error) => error.get_ref()?.downcast_ref(),
+        _ => None,
+    }
 }
 
+/// Reads the authorities at the first connection that needs them.
 #[derive(Debug)]
-struct Tls(Arc<ClientConfig>);
+pub struct Tls {
+    trust: Trust,
+    config: OnceLock<Result<Arc<ClientConfig>, rustls::Error>>,
+}
+
+impl Tls {
+    pub fn new(trust: Trust) -> Self {
+        Self { trust, config: OnceLock::new() }
+    }
+
+    fn load(&self) -> Result<Arc<ClientConfig>, rustls::Error> {
+        let builder =
+            ClientConfig::builder_with_provider(provider()).with_safe_default_protocol_versions()?;
+        let verifier = Arc::new(self.trust.verifier()?);
+        Ok(Arc::new(builder.dangerous().with_custom_certificate_verifier(verifier).with_no_client_auth()))
+    }
+}
 
 impl<In: Transport> Connector<In> for Tls {
     type Out = Box<dyn Transport>;
@@ -46,18 +56,16 @@ impl<In: Transport> Connector<In> for Tls {
         }
         let host = details.uri.host().unwrap_or_default().trim_matches(['[', ']']).to_owned();
         let name = ServerName::try_from(host).map_err(|_| Error::HostNotFound)?;
-        Ok(Some(Box::new(Session {
-            tls: ClientConnection::new(Arc::clone(&self.0), name)?,
-            below: TransportAdapter::new(below, Arc::clone(&details.current_time)),
-            buffers: LazyBuffers::new(
-                details.config.input_buffer_size(),
-                details.config.output_buffer_size(),
-            ),
-        })))
+        let mut tls = ClientConnection::new(self.config.get_or_init(|| self.load()).clone()?, name)?;
+        let mut below = TransportAdapter::new(below, Arc::clone(&details.current_time));
+        below.set_timeout(details.timeout);
+        tls.complete_io(&mut below)?;
+        let buffers =
+            LazyBuffers::new(details.config.input_buffer_size(), details.config.output_buffer_size());
+        Ok(Some(Box::new(Session { tls, below, buffers })))
     }
 }
 
-/// The first write performs the handshake.
 struct Session {
     tls: ClientConnection,
     below: TransportAdapter,
@@ -81,9 +89,8 @@ impl Transport for Session {
         Ok(bytes != 0)
     }
 
-    /// A connection is never reused.
     fn is_open(&mut self) -> bool {
-        false
+        self.below.get_mut().is_open()
     }
 
     fn is_tls(&self) -> bool {

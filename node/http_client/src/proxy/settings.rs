@@ -10,26 +10,42 @@ use ureq::http::Uri;
 /// The name and the value of a variable.
 type Variable = (&'static str, String);
 
+/// Which variables choose the proxy.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Proxies {
+    Never,
+    AsCurl,
+    /// As curl, but a scheme without a variable uses that of the other one, and `no_proxy` can have prefixes such as `10.*`.
+    /// Webhooks and sign-ins have always accepted these settings.
+    Leniently,
+}
+
 /// The proxy variables. Their values may contain passwords.
 pub struct Settings {
     http: Option<Variable>,
     https: Option<Variable>,
     no_proxy: String,
+    has_prefixes: bool,
 }
 
 impl Settings {
     /// Reads the variables with `get`. An empty variable counts as unset.
-    pub fn read(get: impl Fn(&str) -> Option<String>) -> Self {
+    pub fn read(proxies: Proxies, get: impl Fn(&str) -> Option<String>) -> Self {
         let first = |names: &[&'static str]| {
             let mut set = names.iter().filter_map(|name| Some((*name, get(name)?.trim().to_owned())));
             set.find(|(_, value)| !value.is_empty())
         };
-        Self {
-            // curl ignores `HTTP_PROXY`, because a request header can set it in a CGI program.
-            http: first(&["http_proxy", "all_proxy", "ALL_PROXY"]),
-            https: first(&["https_proxy", "HTTPS_PROXY", "all_proxy", "ALL_PROXY"]),
-            no_proxy: first(&["no_proxy", "NO_PROXY"]).map(|(_, value)| value).unwrap_or_default(),
-        }
+        // curl ignores `HTTP_PROXY`, because a request header can set it in a CGI program.
+        let http = first(&["http_proxy", "all_proxy", "ALL_PROXY"]);
+        let https = first(&["https_proxy", "HTTPS_PROXY", "all_proxy", "ALL_PROXY"]);
+        let any = || first(&["https_proxy", "HTTPS_PROXY", "HTTP_PROXY", "http_proxy"]);
+        let (http, https) = match proxies {
+            Proxies::Never => (None, None),
+            Proxies::AsCurl => (http, https),
+            Proxies::Leniently => (http.or_else(any), https.or_else(any)),
+        };
+        let no_proxy = first(&["no_proxy", "NO_PROXY"]).map(|(_, value)| value).unwrap_or_default();
+        Self { http, https, no_proxy, has_prefixes: proxies == Proxies::Leniently }
     }
 
     /// The proxy for `target` and the variable that names it, or `None` for a direct connection.
@@ -38,7 +54,10 @@ impl Settings {
     /// When the variable that applies is not a valid address.
     pub fn choose(&self, target: &Uri) -> io::Result<Option<(&'static str, Proxy)>> {
         let variable = if target.scheme_str() == Some("https") { &self.https } else { &self.http };
-        let is_exempt = is_exempt(&self.no_proxy, target.host().unwrap_or_default());
+        let host = target.host().unwrap_or_default();
+        let mut prefixes = self.no_proxy.split(',').map(str::trim).filter(|it| it.ends_with(['*', '.']));
+        let is_exempt = is_exempt(&self.no_proxy, host)
+            || self.has_prefixes && prefixes.any(|it| host.starts_with(it.trim_end_matches('*')));
         let Some((name, value)) = variable.as_ref().filter(|_| !is_exempt) else { return Ok(None) };
         let invalid = || {
             let why = format!(
@@ -98,7 +117,7 @@ mod tests {
     fn chosen(variables: &[(&str, &str)], target: &str) -> String {
         let get =
             |name: &str| variables.iter().find(|(key, _)| *key == name).map(|(_, value)| (*value).into());
-        match Settings::read(get).choose(&target.parse().unwrap()) {
+        match Settings::read(Proxies::AsCurl, get).choose(&target.parse().unwrap()) {
             Ok(Some((_, proxy))) => format!("{}:{}", proxy.host(), proxy.port()),
             Ok(None) => "direct".into(),
             Err(error) => error.to_string(),
@@ -141,5 +160,17 @@ mod tests {
                 "{message}"
             );
         }
+    }
+
+    #[test]
+    fn lenient_reading_keeps_the_settings_of_released_webhooks() {
+        let variables =
+            [("HTTP_PROXY", "http://proxy:3128"), ("no_proxy", "corp.example, 10.0.0.0/8,192.168.*")];
+        let get = |name: &str| variables.iter().find(|it| it.0 == name).map(|it| it.1.to_owned());
+        let settings = Settings::read(Proxies::Leniently, get);
+        let is_proxied =
+            ["https://hooks.example", "https://chat.corp.example", "http://10.1.2.3", "https://192.168.0.9"]
+                .map(|target| settings.choose(&Uri::from_static(target)).unwrap().is_some());
+        assert_eq!(is_proxied, [true, false, false, false]);
     }
 }
