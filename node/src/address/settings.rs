@@ -1,6 +1,6 @@
 //! The addresses in `holmd.toml`.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::ErrorKind;
 use std::net::{IpAddr, SocketAddr, UdpSocket};
 use std::os::unix::fs::MetadataExt;
@@ -8,6 +8,8 @@ use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
 use holm_vmm::durable::{self, Sync};
+use toml_edit::visit_mut::VisitMut;
+use toml_edit::{DocumentMut, Formatted};
 
 use super::record::{Moves, Record};
 use crate::agent::peer_addresses::resolve;
@@ -53,19 +55,13 @@ fn stale_name(config: &Config, moves: &Moves) -> Option<(String, IpAddr)> {
     resolve(advertised).iter().all(|it| *it == old).then(|| (name.to_owned(), new))
 }
 
-/// Changes the addresses for the next start. It edits the text, so that the operator's comments and permissions stay.
+/// Changes the addresses for the next start. The operator's comments and permissions stay.
 pub fn change(data_dir: &Path, record: &Record, moves: &Moves) -> Result<()> {
     let path = data_dir.join(FILE);
-    let change = || {
-        let before = std::fs::read_to_string(&path)?;
-        let mut text = before.clone();
+    let change = || -> Result<()> {
         let literals = moves.iter().map(|(old, new)| (old.to_string(), *new));
-        for (old, new) in literals.chain(stale_name(&Config::read(data_dir)?, moves)) {
-            for quote in ['"', '\''] {
-                text = text.replace(&format!("{quote}{old}:"), &format!("{quote}{new}:"));
-            }
-        }
-        ensure!(text != before, "the file no longer has the old address");
+        let hosts = literals.chain(stale_name(&Config::read(data_dir)?, moves)).collect();
+        let text = with_new_hosts(&std::fs::read_to_string(&path)?, hosts)?;
         Ok(durable::replace(&path, text.as_bytes(), path.metadata()?.mode() & 0o777, Sync::Yes)?)
     };
     change().with_context(|| format!("cannot write the new address to {}", path.display()))?;
@@ -79,4 +75,42 @@ pub fn change(data_dir: &Path, record: &Record, moves: &Moves) -> Result<()> {
         tracing::warn!(%error, "cannot record the change of the address, so no alert reports it");
     }
     Ok(())
+}
+
+/// Replaces the host in each value of the form `HOST:PORT`.
+fn with_new_hosts(before: &str, hosts: BTreeMap<String, IpAddr>) -> Result<String> {
+    let (mut document, mut replacement) = (before.parse::<DocumentMut>()?, Replacement { hosts, count: 0 });
+    replacement.visit_document_mut(&mut document);
+    ensure!(replacement.count > 0, "the file no longer has the old address");
+    Ok(document.to_string())
+}
+
+struct Replacement {
+    hosts: BTreeMap<String, IpAddr>,
+    count: usize,
+}
+
+impl VisitMut for Replacement {
+    fn visit_string_mut(&mut self, value: &mut Formatted<String>) {
+        let Some((host, port)) = value.value().rsplit_once(':') else { return };
+        let Some(new) = self.hosts.get(host) else { return };
+        let mut changed = Formatted::new(format!("{new}:{port}"));
+        changed.decor_mut().clone_from(value.decor());
+        (*value, self.count) = (changed, self.count + 1);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_values_change_and_each_only_once() {
+        let hosts = [("10.0.0.1", "10.0.0.2"), ("10.0.0.2", "10.0.0.3")];
+        let hosts = BTreeMap::from(hosts.map(|(old, new)| (old.to_owned(), new.parse().unwrap())));
+        let before = "# was \"10.0.0.1:1\"\npeer = { listen = '10.0.0.1:7461' }\n[api]\nlisten = \"10.0.0.2:7460\" # LAN\n";
+        let after = "# was \"10.0.0.1:1\"\npeer = { listen = \"10.0.0.2:7461\" }\n[api]\nlisten = \"10.0.0.3:7460\" # LAN\n";
+        assert_eq!(with_new_hosts(before, hosts.clone()).unwrap(), after);
+        assert!(with_new_hosts("# \"10.0.0.1:1\"\n", hosts).is_err());
+    }
 }
