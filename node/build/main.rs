@@ -4,6 +4,7 @@
 //! `HOLM_WEB=skip` does not try.
 
 mod bundle;
+mod constructor;
 mod files;
 
 use std::error::Error;
@@ -17,6 +18,7 @@ const REMEDY: &str = "Install Node.js 20.19 or later with npm, and run `HOLM_WEB
 fn main() -> Result<()> {
     println!("cargo::rerun-if-env-changed=HOLM_WEB");
     let out = PathBuf::from(env::var_os("OUT_DIR").ok_or("Cargo did not set OUT_DIR")?);
+    constructor::remove(&out)?;
     let page = out.join("page");
     files::remove_folder(&page)?;
     let build = || bundle::build(Path::new("web"), &work_folder(&out), &page);

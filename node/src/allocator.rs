@@ -1,8 +1,8 @@
 //! The allocator of `holmd`: mimalloc for `holmd run`, the C library's for every other subcommand.
 //!
 //! Each VM has a shim, which runs this program and locks all of its memory: mimalloc's page map alone would cost 2.3 MiB
-//! a VM. So `.cargo/config.toml` builds mimalloc without its constructor, and the first allocation chooses for the life of
-//! the process. A build without that setting works the same, with larger shims.
+//! a VM. So `build/constructor.rs` links mimalloc without its constructor, and the first allocation chooses for the life of
+//! the process. With a linker that cannot do this, the program works the same, with larger shims.
 
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::sync::LazyLock;
