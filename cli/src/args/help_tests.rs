@@ -66,9 +66,11 @@ fn endpoints_are_repeated_or_separated_by_commas() {
 #[test]
 fn every_command_is_under_one_topic() {
     let mut command = with_brief_help(Cli::command());
-    let help = command.render_help().to_string();
-    for name in command.get_subcommands().filter(|it| !it.is_hide_set()).map(Command::get_name) {
-        assert_eq!(help.matches(&format!("\n  {name} ")).count(), 1, "{name}");
+    for command in [&mut command.find_subcommand("vm").unwrap().clone(), &mut command] {
+        let help = command.render_help().to_string();
+        for name in command.get_subcommands().filter(|it| !it.is_hide_set()).map(Command::get_name) {
+            assert_eq!(help.matches(&format!("\n  {name} ")).count(), 1, "{name}");
+        }
     }
 }
 

@@ -20,7 +20,7 @@ pub enum Verb {
     Show(Target),
     /// Return the disks of a VM to a snapshot.
     ///
-    /// All data that was written since the snapshot is lost. A running VM is shut down first and started again afterwards.
+    /// The present disks go to the trash. A running VM is shut down first and started again afterwards.
     Restore(Restore),
     /// Delete snapshots, and free their space.
     Delete(Delete),
