@@ -38,6 +38,11 @@ pub struct Up {
     /// The hypervisor of the nodes [default: the current one, or `auto` for a new cluster].
     #[arg(long, value_enum)]
     pub hypervisor: Option<Hypervisor>,
+    /// Download the tested Cloud Hypervisor into the cluster's directory, unless this machine has one. This needs no root.
+    ///
+    /// Without a usable /dev/kvm or a connection, the command prints the reason and continues.
+    #[arg(long)]
+    pub install_hypervisor: bool,
     /// The port at which new nodes begin to look for free ones [default: derived from the directory].
     #[arg(long, value_name = "PORT", env = "HOLM_DEV_FIRST_PORT", hide_env_values = true)]
     #[arg(value_parser = super::value::between(1_024, 31_000_u16))]

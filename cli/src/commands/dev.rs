@@ -4,6 +4,7 @@
 mod daemon;
 mod down;
 mod guest;
+mod hypervisor;
 mod lock;
 mod process;
 mod record;

@@ -14,6 +14,7 @@ mod check;
 mod cluster;
 mod console;
 mod dev;
+mod dev_hypervisor;
 mod dev_paths;
 mod downloads;
 mod every_setting;

@@ -42,7 +42,7 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let start = Instant::now();
 
     step("Starting three nodes");
-    let cluster = DevCluster::up(&programs, &std::env::temp_dir(), 3, "auto")?;
+    let cluster = DevCluster::up_with_download(&programs, &std::env::temp_dir(), 3)?;
     holm(&cluster, &["node", "list"])?;
     let simulated = say_hypervisor(&cluster)?;
 

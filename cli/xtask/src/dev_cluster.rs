@@ -3,7 +3,7 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use anyhow::{Context, bail};
@@ -87,6 +87,19 @@ impl DevCluster {
         hypervisor: &'static str,
     ) -> anyhow::Result<Self> {
         Self::new(programs, parent, nodes, hypervisor)?.started()
+    }
+
+    /// Starts a cluster that first downloads Cloud Hypervisor, if this machine can use one and has none.
+    ///
+    /// # Errors
+    /// As [`DevCluster::up`].
+    pub fn up_with_download(programs: &Programs, parent: &Path, nodes: u16) -> anyhow::Result<Self> {
+        let cluster = Self::new(programs, parent, nodes, "auto")?;
+        println!("$ holm dev up --install-hypervisor");
+        let mut up = cluster.dev("up");
+        up.args(["--install-hypervisor", "--nodes", &nodes.to_string()]).arg("--dir").arg(cluster.dir());
+        process::show(up.stdout(Stdio::null()))?;
+        Ok(cluster)
     }
 
     /// Starts a cluster with networks for VMs. The calling thread must be in a network namespace of its own.

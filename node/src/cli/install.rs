@@ -163,6 +163,9 @@ pub struct InstallHypervisor {
     /// Install only the option ROM for screens, and fail if that is not possible.
     #[arg(long)]
     pub only_screen_rom: bool,
+    /// Put Cloud Hypervisor and its firmware into this directory, unless the host has them. This needs no root.
+    #[arg(long, hide = true, value_name = "DIR", conflicts_with = "only_screen_rom")]
+    pub into: Option<PathBuf>,
     #[command(flatten)]
     pub release: HypervisorRelease,
 }

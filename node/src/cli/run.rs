@@ -35,6 +35,9 @@ pub struct Run {
     /// Serve the web page from this folder instead of the built-in one. For work on the page.
     #[arg(long, hide = true, env = "HOLMD_WEB_DIR", value_name = "DIR")]
     pub web_dir: Option<PathBuf>,
+    /// Use the files that `holmd install-hypervisor --into` has put here. `holm dev` sets the variable.
+    #[arg(long, hide = true, env = "HOLMD_HYPERVISOR_DIR", value_name = "DIR")]
+    pub hypervisor_dir: Option<PathBuf>,
     /// Never reboot this host, whatever holmd.toml allows. `holm dev` sets the variable.
     #[arg(long, hide = true, env = "HOLMD_DEVELOPMENT")]
     pub development: bool,

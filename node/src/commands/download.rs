@@ -9,8 +9,10 @@ use super::output::print;
 
 pub fn download(url: &str, to: &Path) -> Result<()> {
     print(&format!("Downloading {url}"));
+    // Only a mirror that the user has chosen can lack TLS.
+    let protocols = if url.starts_with("http://") { "=http,https" } else { "=https" };
     let status = Command::new("curl")
-        .args(["--fail", "--location", "--proto", "=https", "--progress-bar", "--retry", "3"])
+        .args(["--fail", "--location", "--proto", protocols, "--progress-bar", "--retry", "3"])
         // Fails a download that has stalled, but not one that is only slow.
         .args(["--connect-timeout", "30", "--speed-limit", "1", "--speed-time", "60", "--output"])
         .arg(to)

@@ -4,7 +4,7 @@
 
 use std::fs::{self, File, Permissions};
 use std::os::unix::fs::PermissionsExt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, anyhow, ensure};
 use holm_raft::ClusterHypervisor;
@@ -15,6 +15,7 @@ use super::hypervisor_release::{self, Wanted, tag_of};
 use super::output::print;
 use super::screen_rom;
 use crate::cli::{HypervisorRelease, InstallHypervisor};
+use crate::config::HypervisorConfig;
 
 /// A file of a release on GitHub, and where it is installed.
 struct ReleaseFile {
@@ -48,7 +49,14 @@ const PACKAGED_PROGRAM: &str = "/usr/bin/cloud-hypervisor";
 /// The signature in the header of every UEFI firmware volume.
 const FIRMWARE_VOLUME: &[u8] = b"_FVH";
 
+const RELEASES: &str = "https://github.com/cloud-hypervisor";
+/// The variable with an address in place of [`RELEASES`].
+const MIRROR: &str = "HOLMD_HYPERVISOR_MIRROR";
+
 pub fn run(args: &InstallHypervisor) -> Result<()> {
+    if let Some(dir) = &args.into {
+        return install_into(dir, args);
+    }
     if args.only_screen_rom {
         return match args.from.as_deref() {
             None => screen_rom::install_missing(None),
@@ -64,6 +72,27 @@ pub fn run(args: &InstallHypervisor) -> Result<()> {
         ));
     }
     Ok(())
+}
+
+/// The test guest needs no firmware, so the program comes first.
+fn install_into(dir: &Path, args: &InstallHypervisor) -> Result<()> {
+    let wanted = [
+        (PROGRAM, hypervisor_release::program(&args.release, None), version_of(None).is_ok()),
+        (FIRMWARE, hypervisor_release::firmware(&args.release), firmware::find(None).is_ok()),
+    ];
+    for (file, wanted, is_on_host) in wanted {
+        if !is_on_host && !file.path_in(dir).is_file() {
+            file.install_as(&file.path_in(dir), args.from.as_deref(), &wanted)?;
+        }
+    }
+    Ok(())
+}
+
+/// Completes `config` with the files from [`install_into`].
+pub fn use_files_in(dir: &Path, config: &mut HypervisorConfig) {
+    for (file, setting) in [(PROGRAM, &mut config.binary), (FIRMWARE, &mut config.firmware)] {
+        *setting = setting.take().or(Some(file.path_in(dir)).filter(|path| path.is_file()));
+    }
 }
 
 /// Installs the files that this host lacks, from the directory `from` or by download. Returns whether the program was one of them.
@@ -132,10 +161,17 @@ fn install_required(
 }
 
 impl ReleaseFile {
+    fn path_in(&self, dir: &Path) -> PathBuf {
+        dir.join(self.target.rsplit('/').next().unwrap_or(self.name))
+    }
+
     fn install(&self, from: Option<&Path>, wanted: &Wanted) -> Result<()> {
-        let target = Path::new(self.target);
+        self.install_as(Path::new(self.target), from, wanted)
+    }
+
+    fn install_as(&self, target: &Path, from: Option<&Path>, wanted: &Wanted) -> Result<()> {
         let (partial, old) = (target.with_extension("partial"), target.with_extension("old"));
-        let dir = target.parent().expect("the target is an absolute path");
+        let dir = target.parent().expect("the target is in a directory");
         fs::create_dir_all(dir)
             .and_then(|()| File::create(&partial).map(drop))
             .with_context(|| format!("cannot write to {}. Run this command as root", dir.display()))?;
@@ -157,8 +193,8 @@ impl ReleaseFile {
         if installed.is_err() {
             let _ = fs::remove_file(&partial);
         }
-        installed.with_context(|| format!("cannot install {}", self.target))?;
-        print(&format!("Installed {}.", self.target));
+        installed.with_context(|| format!("cannot install {}", target.display()))?;
+        print(&format!("Installed {}.", target.display()));
         Ok(())
     }
 
@@ -199,10 +235,9 @@ impl ReleaseFile {
     }
 
     fn fetch(&self, from: Option<&Path>, tag: &str, to: &Path) -> Result<()> {
-        let url = format!(
-            "https://github.com/cloud-hypervisor/{}/releases/download/{tag}/{}",
-            self.repository, self.name
-        );
+        let mirror = std::env::var(MIRROR).ok().filter(|it| !it.is_empty());
+        let releases = mirror.as_deref().unwrap_or(RELEASES).trim_end_matches('/');
+        let url = format!("{releases}/{}/releases/download/{tag}/{}", self.repository, self.name);
         if let Some(dir) = from {
             let source = dir.join(self.name);
             // Other failures, such as a missing permission, are reported by the copy.
@@ -222,19 +257,22 @@ impl ReleaseFile {
                 .map(drop)
                 .with_context(|| format!("--from: cannot copy {}", source.display()));
         }
-        download(&url, to).map_err(|error| {
-            anyhow!("{error}. Try again, or download the file on another machine and run `holmd install-hypervisor --from DIR`")
+        download(&url, to).map_err(|error| match to.parent() == Path::new(self.target).parent() {
+            true => anyhow!("{error}. Try again, or download the file on another machine and run `holmd install-hypervisor --from DIR`"),
+            false => error,
         })
     }
 }
 
 /// The version of the program at `path`, if Holm can use it.
 fn version(path: &Path) -> Result<String> {
+    version_of(Some(path))
+}
+
+/// Without a path, it is the program that the daemon would find.
+fn version_of(path: Option<&Path>) -> Result<String> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    runtime
-        .block_on(find_program(Some(path)))
-        .map(|program| program.version)
-        .map_err(|reason| anyhow!(reason))
+    runtime.block_on(find_program(path)).map(|program| program.version).map_err(|reason| anyhow!(reason))
 }
 
 fn validate_firmware(path: &Path) -> Result<()> {

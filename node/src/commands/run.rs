@@ -88,6 +88,9 @@ fn configuration(args: Run) -> Result<Config> {
     if let Some(kind) = args.hypervisor {
         config.hypervisor.kind = kind;
     }
+    if let Some(dir) = &args.hypervisor_dir {
+        super::install_hypervisor::use_files_in(dir, &mut config.hypervisor);
+    }
     if let Some(enabled) = args.networks {
         config.networks.enabled = enabled;
     }

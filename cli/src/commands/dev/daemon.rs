@@ -54,7 +54,7 @@ where
 }
 
 /// Starts the daemon of `node` permanently: it outlives this command and its terminal.
-pub fn start(holmd: &Path, node: &DevNode, hypervisor: Hypervisor) -> Result<Process, Error> {
+pub fn start(holmd: &Path, dir: &Path, node: &DevNode, hypervisor: Hypervisor) -> Result<Process, Error> {
     let log = OpenOptions::new().create(true).append(true).open(&node.log);
     let log: File = log.map_err(Error::file("open", &node.log))?;
     let errors = log.try_clone().map_err(Error::file("open", &node.log))?;
@@ -67,6 +67,7 @@ pub fn start(holmd: &Path, node: &DevNode, hypervisor: Hypervisor) -> Result<Pro
         .args(["--hypervisor", &hypervisor.name()])
         // The daemon then never reboots this machine. Daemons of earlier releases would refuse an option, and cannot reboot.
         .env("HOLMD_DEVELOPMENT", "true")
+        .env("HOLMD_HYPERVISOR_DIR", super::hypervisor::directory(dir))
         .stdin(Stdio::null())
         .stdout(log)
         .stderr(errors)

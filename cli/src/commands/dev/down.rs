@@ -193,9 +193,11 @@ fn left(dir: &Path, cluster: &DevCluster) -> Vec<(i32, String)> {
 fn remove(dir: &Path, cluster: &DevCluster) -> Result<bool, Error> {
     for node in &cluster.nodes {
         node.remove_run_dir()?;
-        if node.dir().exists() {
-            fs::remove_dir_all(node.dir()).map_err(Error::file("remove", node.dir()))?;
-        }
+    }
+    let own =
+        cluster.nodes.iter().map(|node| node.dir().to_owned()).chain([super::hypervisor::directory(dir)]);
+    for folder in own.filter(|folder| folder.exists()) {
+        fs::remove_dir_all(&folder).map_err(Error::file("remove", &folder))?;
     }
     DevCluster::remove_file(dir)?;
     // The directory stays if the user keeps other files in it.

@@ -101,7 +101,7 @@ impl DevCluster {
             return Ok(());
         }
         self.provide_run_dir(at, dir)?;
-        self.nodes[at].process = Some(daemon::start(holmd, &self.nodes[at], self.hypervisor)?);
+        self.nodes[at].process = Some(daemon::start(holmd, dir, &self.nodes[at], self.hypervisor)?);
         self.write(dir)
     }
 

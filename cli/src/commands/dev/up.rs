@@ -13,7 +13,7 @@ use tokio::time::sleep;
 
 use super::lock::Lock;
 use super::record::{DevCluster, DevNode};
-use super::{daemon, directory, print_for_people, run_dir};
+use super::{daemon, directory, hypervisor, print_for_people, run_dir};
 use crate::args::dev::Up;
 use crate::client::health;
 use crate::error::Error;
@@ -39,6 +39,9 @@ pub async fn run(output: &Output, typed: &Up) -> Result<(), Error> {
     let wanted = adopt(&mut cluster, typed)?;
     plan(&mut cluster, &dir, wanted, typed.first_port.unwrap_or_else(|| first_port(&dir)))?;
     cluster.write(&dir)?;
+    if typed.install_hypervisor {
+        hypervisor::install(&holmd, &dir, &cluster).await;
+    }
     let progress = Progress::new();
     // A restarted cluster has a leader only when most nodes are back: start all before waiting for any.
     for at in 0..cluster.nodes.len() {
