@@ -35,6 +35,7 @@ mod operations;
 mod output;
 mod ova;
 mod placement;
+mod previous_releases;
 mod problems;
 mod program;
 mod proxied_streams;

@@ -7,6 +7,9 @@ use std::process::Command;
 /// Names one folder per release, separated as in `PATH`.
 const RELEASED: &str = "HOLM_RELEASED_BIN";
 
+/// The two releases that are tested side by side with this one.
+pub const PREVIOUS: [&str; 2] = ["0.5.0", "0.6.0"];
+
 /// The folder with the programs of `release`. Without one, `test` is reported as skipped.
 pub fn folder_of(release: &str, test: &str) -> Option<PathBuf> {
     let folders = env::var_os(RELEASED).unwrap_or_default();

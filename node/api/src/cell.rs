@@ -48,6 +48,9 @@ pub struct Cell {
     /// The releases and pending reboots that the cell last reported. Null if the cell or its top is too old for that.
     #[serde(default)]
     pub hosts: Option<crate::release::HostSummary>,
+    /// How to upgrade the cell, if it is older than the two releases before that of its top.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub upgrade_advice: Option<String>,
     /// Rollouts and pushes of images can select cells by these.
     #[serde(default)]
     pub labels: BTreeMap<String, String>,

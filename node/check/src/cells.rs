@@ -30,8 +30,9 @@ fn summary(cells: &[Cell]) -> Option<Finding> {
     let unknown: Vec<_> =
         connected.iter().filter(|it| it.problems.is_none()).map(|it| it.name.as_str()).collect();
     if !unknown.is_empty() {
-        let message =
-            format!("the problems in {} are unknown. Upgrade the top and its cells", listed(&unknown));
+        let advice = connected.iter().find_map(|it| it.upgrade_advice.as_deref());
+        let advice = advice.unwrap_or("Upgrade the top and its cells").trim_end_matches('.');
+        let message = format!("the problems in {} are unknown. {advice}", listed(&unknown));
         return Some(Finding::unknown("cells", Level::Note, message));
     }
     let message = format!("{} connected", count(connected.len(), "cell"));

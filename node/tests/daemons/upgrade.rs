@@ -1,11 +1,11 @@
-//! A cluster of the first release becomes one of this release node by node, and back, while clients write and VMs run.
+//! A cluster of an earlier release becomes one of this release node by node, and back, while clients write and VMs run.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use holm_model::version::CLUSTER_VERSION;
-use holm_testing::released::folder_of;
+use holm_testing::released::{PREVIOUS, folder_of};
 use serde_json::{Value, json};
 
 use crate::daemon::Daemon;
@@ -104,15 +104,24 @@ fn text(value: &Value) -> &str {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_cluster_of_the_first_release_is_upgraded_node_by_node_and_back() {
-    let test = "a_cluster_of_the_first_release_is_upgraded_node_by_node_and_back";
-    let Some(released) = folder_of("0.1.0", test).map(|folder| folder.join("holmd")) else { return };
+async fn a_released_cluster_is_upgraded_node_by_node_and_back() {
+    for (release, version) in [("0.1.0", 1), (PREVIOUS[0], 8), (PREVIOUS[1], 9)] {
+        if let Some(folder) = folder_of(release, &format!("the rolling upgrade from {release}")) {
+            Box::pin(upgrade_from(folder.join("holmd"), version)).await;
+        }
+    }
+}
+
+async fn upgrade_from(released: PathBuf, version: u32) {
     let new = Path::new(env!("CARGO_BIN_EXE_holmd"));
     let mut roll = Roll::begin(&released).await;
 
     roll.replace(0, new).await;
     let cluster = roll.nodes[0].get("/v1/cluster").await.expect(200).json;
-    assert_eq!((&cluster["version"], &cluster["upgrade"]["version"]), (&json!(1), &json!(CLUSTER_VERSION)));
+    assert_eq!(
+        (&cluster["version"], &cluster["upgrade"]["version"]),
+        (&json!(version), &json!(CLUSTER_VERSION))
+    );
     let waits_for = &cluster["upgrade"]["waits_for"];
     assert_eq!(waits_for[0]["message"], "n2 runs an older release. Upgrade it");
     assert_eq!(waits_for[1]["node"], "n3");

@@ -70,6 +70,7 @@ impl Record for Cell {
             field("Local edits", edits(self)),
             field("Nodes", nodes(self)),
             field("Release", hosts(self, |hosts| &hosts.releases)),
+            optional("Upgrade", self.upgrade_advice.as_ref()),
             field("Needs reboot", hosts(self, |hosts| &hosts.pending_reboots)),
             field("VMs", format!("{}, and {} being handed over", self.vms, self.vms_coming)),
             field("Oldest backup", backups(self, now)),
@@ -99,6 +100,7 @@ impl Record for Cell {
                     .to_owned(),
             );
         }
+        lines.extend(cells.iter().find_map(|cell| cell.upgrade_advice.clone()));
         lines.extend(cells.iter().find(|cell| cell.up && problem_total(cell) > 0).map(check_advice));
         lines
     }

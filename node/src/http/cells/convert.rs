@@ -2,6 +2,8 @@
 
 use holm_api as api;
 use holm_model::cell::{Amounts, Cell};
+use holm_model::node::version_number;
+use holm_model::version::Feature;
 use holm_model::{State, Timestamp};
 
 use crate::ops::timestamp;
@@ -33,6 +35,7 @@ pub fn cell(state: &State, cell: &Cell, now: Timestamp) -> api::Cell {
         zones: zones.collect(),
         oldest_backup_at: summary.backups.and_then(|age| age.oldest_at).map(timestamp),
         vms_without_backup: summary.backups.map(|age| age.vms_without_backup),
+        upgrade_advice: upgrade_advice(state, cell),
         problems: summary.problems,
         hosts: summary.hosts,
         labels: state.fleet.labels.get(&cell.id).cloned().unwrap_or_default(),
@@ -40,4 +43,20 @@ pub fn cell(state: &State, cell: &Cell, now: Timestamp) -> api::Cell {
         joined_at: timestamp(cell.joined_at),
         revision: cell.revision.0,
     }
+}
+
+/// The oldest release that is tested together with this one.
+const OLDEST_TESTED: &str = "0.5.0";
+
+fn upgrade_advice(state: &State, cell: &Cell) -> Option<String> {
+    // Until its own upgrade is finished, a top does not record the releases of its cells.
+    let hosts = &cell.summary.as_ref().filter(|_| state.supports(Feature::ReleaseArchives))?.hosts;
+    let is_old = |release: &String| version_number(release) < version_number(OLDEST_TESTED);
+    hosts.as_ref().is_none_or(|it| it.releases.iter().any(is_old)).then(|| {
+        format!(
+            "Cell {} has a release before {OLDEST_TESTED}, which is no longer tested with this top. Its VMs keep running. Install the \
+             current release on each of its hosts, and then run `holm cluster upgrade` there.",
+            cell.name
+        )
+    })
 }

@@ -174,9 +174,10 @@ export function CellList({ cells, rollouts }: { cells: Cell[]; rollouts: Rollout
           },
           {
             title: 'Release',
-            cell: ({ name, hosts }) => (
+            cell: ({ name, hosts, upgrade_advice }) => (
               <>
                 <Hosts hosts={hosts} />
+                {upgrade_advice && <p class="warn toned">{upgrade_advice}</p>}
                 {hostWork.get(name)?.length ? <Revisions revisions={hostWork.get(name)} /> : null}
               </>
             ),
