@@ -46,6 +46,8 @@ mod start;
 pub mod start_order;
 mod start_spec;
 pub mod storage_identity;
+#[cfg(test)]
+pub(crate) mod test_vm;
 pub mod trash;
 mod unplugged_guests;
 pub mod usage;

@@ -14,10 +14,14 @@ mod images;
 mod incoming;
 mod networks;
 mod nodes;
+#[cfg(test)]
+mod openapi;
 mod openstack;
+mod openstack_switch;
 mod operations;
 mod orphans;
 mod placement;
+mod record;
 mod rollouts;
 #[cfg(test)]
 mod route_tests;
@@ -79,7 +83,7 @@ async fn around(State(server): State<Arc<Server>>, mut request: Request, next: N
     request.extensions_mut().insert(Arc::clone(traffic));
     DefaultBodyLimit::disable().apply(&mut request);
     let handle = |mut request: Request| {
-        server::take_project_from_path(&mut request);
+        crate::ops::http::take_project_from_path(&mut request);
         let name_wait = server::wait::completion(app, &request);
         let has_cell_limit = request.extensions().get::<Caller>().is_some_and(|it| !it.cells.is_empty());
         let response = match app.raft.state().state.cells.is_empty() && !has_cell_limit {
@@ -120,6 +124,7 @@ fn routes() -> Vec<Route> {
         access::routes(),
         cells::routes(),
         openstack::routes(),
+        openstack_switch::routes(),
         web_page::routes(),
         vec![route!(GET, "/openapi.json", serve_document, Reader, Project, OwnCells, Relayed)],
     ]

@@ -146,7 +146,8 @@ mod tests {
     use holm_vmm::hypervisor::{ExitCause, Instance, InstanceState};
     use uuid::Uuid;
 
-    use super::super::plan::tests::{epoch, record};
+    use super::super::plan::tests::epoch;
+    use super::super::test_vm::record;
     use super::*;
 
     const ME: NodeId = NodeId(1);

@@ -178,4 +178,4 @@ fn given_back(on: PlanContext, vm: &Vm, epoch: Epoch, here: Option<&Instance>) -
 
 #[cfg(test)]
 #[path = "plan_tests.rs"]
-pub(crate) mod tests;
+pub(super) mod tests;

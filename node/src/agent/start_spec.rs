@@ -126,7 +126,7 @@ mod tests {
 
     #[test]
     fn only_a_blank_disk_can_start_without_the_helper() {
-        let mut vm = crate::agent::plan::tests::record(holm_model::NodeId(1));
+        let mut vm = crate::agent::test_vm::record(holm_model::NodeId(1));
         vm.spec.has_screen = true;
         assert!(!begins_installation(&vm));
         vm.iso = Some(vm.spec.image);

@@ -11,9 +11,8 @@ use holm_macros::documented;
 use holm_model::State as Model;
 
 use crate::app::Shared;
-use crate::http::server::{
-    Answer, Change, Keys, ListRequest, Listed, Query, Route, View, WriteHeaders, route,
-};
+use crate::http::record::{ListRequest, Listed, View};
+use crate::http::server::{Answer, Change, Keys, Query, Route, WriteHeaders, route};
 use crate::notify::notice;
 use crate::ops::cell_limit::sees_problem;
 use crate::ops::{self, Result, Snapshot};

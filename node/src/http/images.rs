@@ -5,7 +5,6 @@ mod convert;
 mod downloads;
 mod import;
 mod queued;
-pub(super) mod range;
 mod records;
 mod uploads;
 

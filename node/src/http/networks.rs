@@ -14,9 +14,9 @@ use holm_model::reply::{Kind, Outcome};
 use holm_model::{NetworkId, State as Model};
 
 use crate::app::Shared;
+use crate::http::record::{DeleteRequest, ListRequest, Listed, Record, ShowRequest, View, changed, created};
 use crate::http::server::{
-    Answer, Change, DeleteRequest, Keys, ListRequest, Listed, MatchHeader, Named, ProjectHeader, Record,
-    Route, ShowRequest, View, WriteHeaders, changed, created, route,
+    Answer, Change, Keys, MatchHeader, Named, ProjectHeader, Route, WriteHeaders, route,
 };
 use crate::ops::{self, Project, Result, timestamp};
 

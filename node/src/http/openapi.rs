@@ -13,8 +13,8 @@ use utoipa::openapi::header::HeaderBuilder;
 use utoipa::openapi::path::Operation;
 use utoipa::openapi::{Content, OpenApi, Ref, RefOr, Response};
 
-use super::route::Route;
 use crate::access::route_policy::{Policy, Scope};
+use crate::http::server::Route;
 
 #[derive(utoipa::OpenApi)]
 #[openapi(

@@ -25,7 +25,6 @@ mod listing;
 mod microversion;
 mod network;
 mod refused;
-mod switch;
 mod versions;
 mod volume;
 
@@ -42,5 +41,5 @@ pub fn routes() -> Vec<Route> {
         .chain(below(Service::Image, image::routes()))
         .chain(below(Service::Network, network::routes()))
         .chain(below(Service::Volume, volume::routes()));
-    services.chain(versions::routes()).chain(switch::routes()).collect()
+    services.chain(versions::routes()).collect()
 }

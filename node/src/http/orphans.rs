@@ -13,11 +13,9 @@ use holm_model::reply::{Kind, Outcome};
 use holm_model::{NodeId, State as Model, VmId, VolumeId};
 use holm_wording::Worded;
 
-use super::server::{
-    Answer, Change, DeleteRequest, Keys, ListRequest, Listed, Named, NoBody, Query, Route, View,
-    WriteHeaders, changed, route,
-};
 use crate::app::Shared;
+use crate::http::record::{DeleteRequest, ListRequest, Listed, View, changed};
+use crate::http::server::{Answer, Change, Keys, Named, NoBody, Query, Route, WriteHeaders, route};
 use crate::ops::admission::Admitted;
 use crate::ops::{self, Failure, Result, node_name};
 

@@ -16,11 +16,8 @@ use holm_raft::{Handle, Published};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use super::answer::Answer;
-use super::extract::{Change, Named, NoBody};
-use super::page::{Keys, Page};
-use super::query::Query;
 use crate::app::{App, Shared};
+use crate::http::server::{Answer, Change, Keys, Named, NoBody, Page, Query};
 use crate::ops::{Accepted, Failure, Intent, Project, Result, Snapshot};
 
 /// The data that answers are made from.

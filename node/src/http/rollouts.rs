@@ -14,9 +14,9 @@ use holm_model::command::RolloutChange;
 use holm_model::reply::{Kind, Outcome};
 
 use crate::app::{App, Shared};
+use crate::http::record::{ListRequest, Listed, Record, ShowRequest, View, changed, created};
 use crate::http::server::{
-    Answer, Change, Keys, LargeChange, ListRequest, Listed, Named, NoBody, ProjectHeader, Query, Record,
-    Route, ShowRequest, View, WriteHeaders, changed, created, route,
+    Answer, Change, Keys, LargeChange, Named, NoBody, ProjectHeader, Query, Route, WriteHeaders, route,
 };
 use crate::ops::cell_limit::sees_rollout;
 use crate::ops::rollouts::{self, pushes};

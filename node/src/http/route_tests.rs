@@ -5,8 +5,8 @@ use std::{env, fs};
 
 use serde_json::Value;
 
-use super::server::{Route, openapi};
-use super::{DOCUMENT, route_table, routes};
+use super::server::Route;
+use super::{DOCUMENT, openapi, route_table, routes};
 use crate::access::route_policy::{CellLimit, Policy, Wait};
 use crate::audit::action::Action;
 

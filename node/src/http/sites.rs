@@ -14,9 +14,9 @@ use holm_model::reply::{Kind, Outcome};
 use holm_model::{State as Model, VmId};
 
 use crate::app::Shared;
+use crate::http::record::{DeleteRequest, ListRequest, Listed, Record, ShowRequest, View, changed};
 use crate::http::server::{
-    Answer, Change, DeleteRequest, Keys, LargeChange, ListRequest, Listed, Named, NoBody, ProjectHeader,
-    Query, Record, Route, ShowRequest, View, WriteHeaders, changed, proxy, route,
+    Answer, Change, Keys, LargeChange, Named, NoBody, ProjectHeader, Query, Route, WriteHeaders, proxy, route,
 };
 use crate::ops::sites::readiness::{Verdict, check_here};
 use crate::ops::sites::{self, link, link_interval};

@@ -20,10 +20,9 @@ use holm_wording::Worded;
 
 use super::operations::begun;
 use super::server::page::Page;
-use super::server::{
-    Answer, Change, DeleteRequest, Named, NoBody, ProjectHeader, Query, Route, WriteHeaders, route,
-};
 use crate::app::Shared;
+use crate::http::record::DeleteRequest;
+use crate::http::server::{Answer, Change, Named, NoBody, ProjectHeader, Query, Route, WriteHeaders, route};
 use crate::listen::Origin;
 use crate::ops::admission::Admitted;
 use crate::ops::trash::quota::RESERVED_HEADER;

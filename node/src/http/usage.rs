@@ -14,7 +14,8 @@ use serde::Deserialize;
 use uuid::Uuid;
 
 use crate::app::Shared;
-use crate::http::server::{Answer, ListRequest, Named, ProjectHeader, Query, Route, route};
+use crate::http::record::ListRequest;
+use crate::http::server::{Answer, Named, ProjectHeader, Query, Route, route};
 use crate::http::vms::records;
 use crate::ops::usage::current::{self, Report};
 use crate::ops::usage::history::{self, Period};

@@ -13,9 +13,9 @@ use holm_model::reply::{Kind, Outcome};
 use holm_model::{State as Model, VolumeId, volume};
 
 use crate::app::Shared;
+use crate::http::record::{DeleteRequest, ListRequest, Listed, Record, ShowRequest, View, changed, created};
 use crate::http::server::{
-    Answer, Change, DeleteRequest, GoalHeader, Keys, ListRequest, Listed, MatchHeader, Named, ProjectHeader,
-    Query, Record, Route, ShowRequest, View, WriteHeaders, changed, created, route,
+    Answer, Change, GoalHeader, Keys, MatchHeader, Named, ProjectHeader, Query, Route, WriteHeaders, route,
 };
 use crate::ops::{self, Project, Result};
 

@@ -165,6 +165,7 @@ pub const PLANS: &[Plan] = &[
         module: &["http"],
         layers: &[
             &["server"],
+            &["openapi", "record"],
             &[
                 "alerts",
                 "images",
@@ -179,7 +180,7 @@ pub const PLANS: &[Plan] = &[
             ],
             &["backups", "nodes"],
             &["access", "cluster", "vms"],
-            &["cells", "check", "openstack", "orphans", "trash", "usage", "waits"],
+            &["cells", "check", "openstack", "openstack_switch", "orphans", "trash", "usage", "waits"],
             &["support"],
         ],
     },

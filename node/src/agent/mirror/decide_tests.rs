@@ -8,7 +8,7 @@ use holm_model::{ClusterId, Revision};
 use holm_vmm::drbd::Home;
 
 use super::*;
-use crate::agent::plan::tests::record;
+use crate::agent::test_vm::record;
 
 const ME: NodeId = NodeId(1);
 const PEER: NodeId = NodeId(2);

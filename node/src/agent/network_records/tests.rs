@@ -10,7 +10,7 @@ use serde_json::json;
 use uuid::Uuid;
 
 use super::*;
-use crate::agent::plan::tests::record;
+use crate::agent::test_vm::record;
 
 const DEFAULT: NetworkId = NetworkId(Uuid::nil());
 

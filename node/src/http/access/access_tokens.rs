@@ -11,10 +11,8 @@ use holm_model::{State as Model, access};
 
 use crate::app::Shared;
 use crate::app::token_uses::Report;
-use crate::http::server::{
-    Answer, Change, DeleteRequest, Keys, ListRequest, Listed, MatchHeader, Named, Record, Route, ShowRequest,
-    View, WriteHeaders, created, route,
-};
+use crate::http::record::{DeleteRequest, ListRequest, Listed, Record, ShowRequest, View, created};
+use crate::http::server::{Answer, Change, Keys, MatchHeader, Named, Route, WriteHeaders, route};
 use crate::ops::access_tokens::last_use;
 use crate::ops::people::remaining;
 use crate::ops::placement::convert::requirement;

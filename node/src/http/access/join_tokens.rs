@@ -9,10 +9,8 @@ use holm_model::reply::{Kind, Outcome};
 use holm_model::{JoinTokenId, State as Model, access};
 
 use crate::app::Shared;
-use crate::http::server::{
-    Answer, Change, DeleteRequest, Keys, ListRequest, Listed, MatchHeader, Record, Route, View, WriteHeaders,
-    created, route,
-};
+use crate::http::record::{DeleteRequest, ListRequest, Listed, Record, View, created};
+use crate::http::server::{Answer, Change, Keys, MatchHeader, Route, WriteHeaders, route};
 use crate::ops::{self, Project, Result, node_name, timestamp};
 
 pub fn routes() -> Vec<Route> {

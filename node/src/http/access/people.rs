@@ -11,9 +11,8 @@ use holm_macros::documented;
 use holm_model::access::{self, Access};
 
 use crate::app::Shared;
-use crate::http::server::{
-    Answer, Change, DeleteRequest, Keys, ListRequest, Listed, Named, NoBody, Route, View, WriteHeaders, route,
-};
+use crate::http::record::{DeleteRequest, ListRequest, Listed, View};
+use crate::http::server::{Answer, Change, Keys, Named, NoBody, Route, WriteHeaders, route};
 use crate::ops::people::remaining;
 use crate::ops::placement::convert::requirement;
 use crate::ops::{self, Result, timestamp};

@@ -12,10 +12,10 @@ use holm_model::alert::{self as model, Channel};
 use holm_model::reply::{Kind, Outcome};
 
 use crate::app::Shared;
+use crate::http::record::{DeleteRequest, ListRequest, Listed, Record, ShowRequest, View, created};
 use crate::http::server::proxy::{forward_slow, was_forwarded};
 use crate::http::server::{
-    Answer, Change, DeleteRequest, Keys, ListRequest, Listed, MatchHeader, Named, NoBody, Query, Record,
-    Route, ShowRequest, View, WriteHeaders, created, route,
+    Answer, Change, Keys, MatchHeader, Named, NoBody, Query, Route, WriteHeaders, route,
 };
 use crate::notify;
 use crate::ops::{self, Failure, Project, Result, Snapshot, timestamp};

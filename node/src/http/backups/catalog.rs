@@ -16,9 +16,9 @@ use holm_model::names::qualified_name;
 
 use crate::app::Shared;
 use crate::http::operations::begun;
+use crate::http::record::{ListRequest, Listed, View};
 use crate::http::server::{
-    Answer, Change, Keys, ListRequest, Listed, Named, NoBody, ProjectHeader, Query, Route, View,
-    WriteHeaders, route,
+    Answer, Change, Keys, Named, NoBody, ProjectHeader, Query, Route, WriteHeaders, route,
 };
 use crate::ops::backups::{catalog, choice, render};
 use crate::ops::{Project, Result, Snapshot};

@@ -16,9 +16,9 @@ use holm_model::{RepositoryId, State as Model, WriterId};
 
 use crate::app::Shared;
 use crate::http::operations::begun;
+use crate::http::record::{DeleteRequest, ListRequest, Listed, Record, ShowRequest, View, changed, created};
 use crate::http::server::{
-    Answer, Change, DeleteRequest, Keys, ListRequest, Listed, MatchHeader, Named, NamedPair, NoBody, Record,
-    Route, ShowRequest, View, WriteHeaders, changed, created, route,
+    Answer, Change, Keys, MatchHeader, Named, NamedPair, NoBody, Route, WriteHeaders, route,
 };
 use crate::ops::backups::repositories::{probe, sheet};
 use crate::ops::backups::{CHECK_BYTES, find_repository, render, repositories};

@@ -10,10 +10,8 @@ use holm_model::reply::{Kind, Outcome};
 
 use crate::app::Shared;
 use crate::http::operations::begun;
-use crate::http::server::{
-    Answer, Change, DeleteRequest, Keys, ListRequest, Listed, MatchHeader, Named, NoBody, Record, Route,
-    ShowRequest, View, WriteHeaders, changed, created, route,
-};
+use crate::http::record::{DeleteRequest, ListRequest, Listed, Record, ShowRequest, View, changed, created};
+use crate::http::server::{Answer, Change, Keys, MatchHeader, Named, NoBody, Route, WriteHeaders, route};
 use crate::ops::backups::{render, schedules};
 use crate::ops::{Project, Result};
 

@@ -10,7 +10,7 @@ use holm_model::State;
 use crate::app::App;
 use crate::http::access::status;
 use crate::http::cluster::policy;
-use crate::http::server::{Listed, View};
+use crate::http::record::{Listed, View};
 use crate::ops::backups::render::{all_warnings, unknown_zones};
 use crate::ops::{Project, Result, node_name};
 

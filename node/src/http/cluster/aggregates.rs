@@ -14,10 +14,8 @@ use holm_model::{AggregateId, State as Model, aggregate};
 
 use crate::app::Shared;
 use crate::http::nodes::convert::{overrides, vms_on};
-use crate::http::server::{
-    Answer, Change, DeleteRequest, Keys, ListRequest, Listed, MatchHeader, Named, Query, Record, Route,
-    ShowRequest, View, WriteHeaders, changed, created, route,
-};
+use crate::http::record::{DeleteRequest, ListRequest, Listed, Record, ShowRequest, View, changed, created};
+use crate::http::server::{Answer, Change, Keys, MatchHeader, Named, Query, Route, WriteHeaders, route};
 use crate::ops::{self, Failure, Project, Result, Snapshot, node_ref, timestamp};
 
 pub fn routes() -> Vec<Route> {

@@ -11,10 +11,8 @@ use holm_model::reply::{Kind, Outcome};
 use holm_model::{ProjectId, State as Model, project};
 
 use crate::app::Shared;
-use crate::http::server::{
-    Answer, Change, DeleteRequest, Keys, ListRequest, Listed, MatchHeader, Named, Record, Route, ShowRequest,
-    View, WriteHeaders, changed, route,
-};
+use crate::http::record::{DeleteRequest, ListRequest, Listed, Record, ShowRequest, View, changed};
+use crate::http::server::{Answer, Change, Keys, MatchHeader, Named, Route, WriteHeaders, route};
 use crate::ops::{self, Result, timestamp};
 
 pub fn routes() -> Vec<Route> {

@@ -11,9 +11,8 @@ use holm_model::cell::Loan;
 use holm_model::{ClusterId, ResourceClass, Resources, State as Model, quota};
 
 use crate::app::Shared;
-use crate::http::server::{
-    Answer, Change, Keys, ListRequest, Listed, Named, Query, Route, View, WriteHeaders, route,
-};
+use crate::http::record::{ListRequest, Listed, View};
+use crate::http::server::{Answer, Change, Keys, Named, Query, Route, WriteHeaders, route};
 use crate::ops::projects::find;
 use crate::ops::{self, Result, Snapshot};
 

@@ -8,9 +8,9 @@ use holm_model::reply::{Kind, Outcome};
 use holm_model::{ImageId, State as Model, image};
 
 use crate::app::Shared;
+use crate::http::record::{DeleteRequest, ListRequest, Listed, Record, ShowRequest, View, changed, created};
 use crate::http::server::{
-    Answer, Change, DeleteRequest, Keys, ListRequest, Listed, MatchHeader, Named, ProjectHeader, Record,
-    Route, ShowRequest, View, WriteHeaders, changed, created, route,
+    Answer, Change, Keys, MatchHeader, Named, ProjectHeader, Route, WriteHeaders, route,
 };
 use crate::ops::images::changes::{self, Stage};
 use crate::ops::{self, Project, Result, timestamp};

@@ -10,13 +10,13 @@ use holm_model::{ImageId, State as Model, image};
 use holm_vmm::image_store::SPARSE;
 
 use super::convert;
-use super::range::serve;
 use crate::app::Shared;
+use crate::http::record::{DeleteRequest, ListRequest, Listed, Record, ShowRequest, View, changed};
 use crate::http::server::gate::may_be_open_node;
 use crate::http::server::proxy::{forward, was_forwarded};
+use crate::http::server::range::serve;
 use crate::http::server::{
-    Answer, Change, DeleteRequest, Keys, ListRequest, Listed, MatchHeader, Named, ProjectHeader, Query,
-    Record, Route, ShowRequest, View, WriteHeaders, changed, route,
+    Answer, Change, Keys, MatchHeader, Named, ProjectHeader, Query, Route, WriteHeaders, route,
 };
 use crate::listen::Origin;
 use crate::ops::images::changes::Stage;

@@ -5,10 +5,8 @@ use holm_macros::documented;
 use holm_model::reply::{Kind, Outcome};
 use holm_model::{NetworkId, State as Model, network};
 
-use crate::http::server::{
-    Answer, DeleteRequest, Keys, ListRequest, Listed, MatchHeader, ProjectHeader, Record, Route, ShowRequest,
-    View, WriteHeaders, route,
-};
+use crate::http::record::{DeleteRequest, ListRequest, Listed, Record, ShowRequest, View};
+use crate::http::server::{Answer, Keys, MatchHeader, ProjectHeader, Route, WriteHeaders, route};
 use crate::ops::networks::empty;
 use crate::ops::{Project, Result, timestamp};
 

@@ -11,9 +11,9 @@ use holm_model::security_group;
 use holm_model::{SecurityGroupId, State as Model};
 
 use crate::app::Shared;
+use crate::http::record::{DeleteRequest, ListRequest, Listed, Record, ShowRequest, View, changed, created};
 use crate::http::server::{
-    Answer, Change, DeleteRequest, Keys, ListRequest, Listed, MatchHeader, Named, ProjectHeader, Record,
-    Route, ShowRequest, View, WriteHeaders, changed, created, route,
+    Answer, Change, Keys, MatchHeader, Named, ProjectHeader, Route, WriteHeaders, route,
 };
 use crate::ops::security_groups::shown_rule;
 use crate::ops::{Project, Result, security_groups, timestamp};

@@ -21,9 +21,8 @@ use holm_sched::drain_outlook::DrainOutlook;
 use super::{convert, maintenance, migrating_drain};
 use crate::app::Shared;
 use crate::http::operations::begun_with;
-use crate::http::server::{
-    Answer, Change, MatchHeader, Named, NoBody, Query, Record, Route, WriteHeaders, changed, route,
-};
+use crate::http::record::{Record, changed};
+use crate::http::server::{Answer, Change, MatchHeader, Named, NoBody, Query, Route, WriteHeaders, route};
 use crate::ops::nodes::find;
 use crate::ops::{self, Failure, Result, Snapshot, run_blocking};
 

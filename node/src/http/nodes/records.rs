@@ -9,10 +9,8 @@ use holm_model::{NodeId, State as Model};
 
 use super::convert;
 use crate::app::Shared;
-use crate::http::server::{
-    Answer, Change, DeleteRequest, Keys, ListRequest, Listed, MatchHeader, Named, Query, Record, Route,
-    ShowRequest, View, WriteHeaders, changed, route,
-};
+use crate::http::record::{DeleteRequest, ListRequest, Listed, Record, ShowRequest, View, changed};
+use crate::http::server::{Answer, Change, Keys, MatchHeader, Named, Query, Route, WriteHeaders, route};
 use crate::ops::{self, Project, Result};
 
 pub fn routes() -> Vec<Route> {

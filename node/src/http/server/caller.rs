@@ -1,9 +1,7 @@
 //! Identifies the [`Caller`] from the connection and the headers. The gate (`gate.rs`) puts the caller into every
 //! request.
 
-use axum::extract::FromRequestParts;
-use axum::http::request::Parts;
-use axum::http::{Extensions, HeaderMap, HeaderValue, header};
+use axum::http::{HeaderMap, header};
 use holm_api::{Code, header as holm};
 use holm_model::access::{Access, AccessMode, AccessRole};
 use holm_model::secret::Digest;
@@ -47,73 +45,37 @@ fn bearer(headers: &HeaderMap) -> Option<&str> {
     scheme.eq_ignore_ascii_case("bearer").then(|| token.trim().strip_prefix(TOKEN_PREFIX)).flatten()
 }
 
-impl Caller {
-    /// The caller that the gate put into the request.
-    ///
-    /// # Errors
-    /// When the request did not pass the gate.
-    pub fn of(extensions: &Extensions) -> Result<Self> {
-        let caller = extensions.get::<Self>().cloned();
-        caller.ok_or_else(|| Failure::new(Code::Internal, "the request has no identified caller"))
-    }
-
+impl Credential {
     /// Finds the owner of the credential in `access`, in a cluster of `mode`. Returns none for an unknown token, which this replica may not have
     /// received yet.
     ///
     /// # Errors
     /// `unauthenticated`.
     pub fn identify(
-        credential: Credential,
+        self,
         origin: &Origin,
         headers: &HeaderMap,
         mode: AccessMode,
         access: &Access,
         now: Timestamp,
-    ) -> Result<Option<Self>> {
-        match credential {
-            Credential::None if *origin == Origin::Local || mode != AccessMode::Closed => {
-                Ok(Some(Self::root()))
-            }
-            Credential::None => Err(Self::unauthenticated("this cluster requires an access token")),
-            Credential::Top => match headers.get(holm::CALLER) {
-                Some(caller) => Self::from_header(caller).map(Some),
+    ) -> Result<Option<Caller>> {
+        match self {
+            Self::None if *origin == Origin::Local || mode != AccessMode::Closed => Ok(Some(Caller::root())),
+            Self::None => Err(Caller::unauthenticated("this cluster requires an access token")),
+            Self::Top => match headers.get(holm::CALLER) {
+                Some(caller) => Caller::from_header(caller).map(Some),
                 None => Err(Failure::new(Code::InvalidHeader, "the top did not identify the caller")),
             },
-            Credential::Node(node) => match headers.get(holm::CALLER) {
-                Some(caller) => Self::from_header(caller).map(Some),
-                None => Ok(Some(Self::new(format!("node/{node}"), AccessRole::Reader, None))),
+            Self::Node(node) => match headers.get(holm::CALLER) {
+                Some(caller) => Caller::from_header(caller).map(Some),
+                None => Ok(Some(Caller::new(format!("node/{node}"), AccessRole::Reader, None))),
             },
             // Browsers may show a certificate that is meant for somebody else.
-            Credential::Certificate(holder)
-                if mode != AccessMode::Closed && access.token_of(holder).is_none() =>
-            {
-                Ok(Some(Self::root()))
+            Self::Certificate(holder) if mode != AccessMode::Closed && access.token_of(holder).is_none() => {
+                Ok(Some(Caller::root()))
             }
-            Credential::Token(secret) | Credential::Certificate(secret) => {
-                Self::of_token(secret, access, now)
-            }
+            Self::Token(secret) | Self::Certificate(secret) => Caller::of_token(secret, access, now),
         }
-    }
-
-    /// The value of the header [`holm::CALLER`], by which another node learns of the caller.
-    pub fn to_header(&self) -> HeaderValue {
-        HeaderValue::from_str(&self.encode()).expect("names are visible ASCII")
-    }
-
-    pub(super) fn from_header(value: &HeaderValue) -> Result<Self> {
-        let bad = || {
-            Failure::new(Code::InvalidHeader, "`Holm-Caller` is not a valid description of a caller")
-                .field("Holm-Caller")
-        };
-        value.to_str().ok().and_then(Self::decode).ok_or_else(bad)
-    }
-}
-
-impl<S: Send + Sync> FromRequestParts<S> for Caller {
-    type Rejection = Failure;
-
-    async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self> {
-        Self::of(&parts.extensions)
     }
 }
 
@@ -155,7 +117,7 @@ mod tests {
             .map(|(name, value)| (name.parse::<header::HeaderName>().unwrap(), value.parse().unwrap()))
             .collect();
         let credential = Credential::of(&origin, &headers);
-        Caller::identify(credential, &origin, &headers, mode, &access(mode), NOW)
+        credential.identify(&origin, &headers, mode, &access(mode), NOW)
     }
 
     fn code(asked: Result<Option<Caller>>) -> Code {

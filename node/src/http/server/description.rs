@@ -1,4 +1,4 @@
-//! The description of one route for the OpenAPI document. Only tests compile it.
+//! The description of one route for the OpenAPI document. Only tests use it.
 
 use utoipa::__dev::{SchemaReferences, Tags};
 use utoipa::openapi::path::Operation;

@@ -181,7 +181,7 @@ async fn identify(app: &App, credential: Credential, origin: &Origin, headers: &
     let mode = app.raft.trust().mode();
     let find = |state: &State, now| match credential {
         Credential::Token(secret) if let Some(cell) = Caller::of_cell(secret, state, now) => Ok(Some(cell)),
-        _ => Caller::identify(credential, origin, headers, mode, &state.access, now),
+        _ => credential.identify(origin, headers, mode, &state.access, now),
     };
     let (published, now) = state_and_time(app, credential).await;
     if let Some(caller) = find(&published.state, now)? {

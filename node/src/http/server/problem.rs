@@ -3,7 +3,6 @@
 
 use axum::body::Body;
 use axum::http::{HeaderValue, Response, StatusCode, header};
-use axum::response::IntoResponse;
 use holm_api::problem::{FieldError, MEDIA_TYPE};
 use holm_api::{Code, Problem, header as holm, message};
 use holm_model::limits;
@@ -33,16 +32,6 @@ fn problem(failure: &Failure, request_id: &str) -> Problem {
 pub fn clipped(text: &str) -> String {
     let short = limits::clip(text);
     if short.len() < text.len() { short + " …" } else { short }
-}
-
-impl IntoResponse for Failure {
-    /// The bare status, with the failure beside it for [`render`].
-    fn into_response(self) -> axum::response::Response {
-        let status = StatusCode::from_u16(self.code.status()).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
-        let mut response = status.into_response();
-        response.extensions_mut().insert(self);
-        response
-    }
 }
 
 /// Writes the failure a response carries, or is, as a problem. Other responses pass.

@@ -26,6 +26,8 @@ macro_rules! route {
                     @policy [<$handler:upper _ENDPOINT>].0, $role, $scope, $limit, $relay $(, $($rest)*)?
                 ),
                 handler: |request, app| axum::handler::Handler::call($handler, request, app),
+                #[cfg(not(test))]
+                describe: None,
                 #[cfg(test)]
                 describe: Some($crate::http::server::description::describe::<[<__path_ $handler>]>),
             }
@@ -89,21 +91,13 @@ pub struct Route {
     pub path: String,
     pub policy: Policy,
     pub handler: Handler,
-    /// Builds the route's part of the OpenAPI document.
-    #[cfg(test)]
+    /// Builds the route's part of the OpenAPI document. Only tests have it.
     pub describe: Option<super::description::Describe>,
 }
 
 impl Route {
     pub fn undocumented(method: &'static str, path: &str, policy: Policy, handler: Handler) -> Self {
-        Self {
-            method,
-            path: path.to_owned(),
-            policy,
-            handler,
-            #[cfg(test)]
-            describe: None,
-        }
+        Self { method, path: path.to_owned(), policy, handler, describe: None }
     }
 
     /// Lets cells, and clusters that are joining as cells, use the route.

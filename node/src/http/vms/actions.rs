@@ -8,7 +8,8 @@ use holm_macros::documented;
 
 use super::records::powered;
 use crate::app::Shared;
-use crate::http::server::{Answer, Change, MatchHeader, Named, NoBody, Route, WriteHeaders, changed, route};
+use crate::http::record::changed;
+use crate::http::server::{Answer, Change, MatchHeader, Named, NoBody, Route, WriteHeaders, route};
 use crate::ops::Result;
 use crate::ops::vms::{metadata, power};
 

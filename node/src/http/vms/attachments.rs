@@ -6,7 +6,8 @@ use holm_api::{Vm, VolumeAttachment};
 use holm_macros::documented;
 
 use crate::app::{App, Shared};
-use crate::http::server::{Answer, Change, MatchHeader, Named, Route, WriteHeaders, changed, route};
+use crate::http::record::changed;
+use crate::http::server::{Answer, Change, MatchHeader, Named, Route, WriteHeaders, route};
 use crate::ops::admission::Admitted;
 use crate::ops::vms::attachments;
 use crate::ops::waits::Setting;

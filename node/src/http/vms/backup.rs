@@ -9,10 +9,9 @@ use holm_api::{BackupQuery, Vm};
 use holm_macros::documented;
 
 use crate::app::Shared;
+use crate::http::record::changed;
 use crate::http::server::proxy::forward;
-use crate::http::server::{
-    Answer, Change, Named, NoBody, ProjectHeader, Query, Route, WriteHeaders, changed, route,
-};
+use crate::http::server::{Answer, Change, Named, NoBody, ProjectHeader, Query, Route, WriteHeaders, route};
 use crate::ops::vms::location::{Place, place};
 use crate::ops::{self, Caller, Project, Result};
 

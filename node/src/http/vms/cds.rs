@@ -9,9 +9,8 @@ use holm_model::Kind;
 use holm_model::screen::Drive;
 
 use crate::app::Shared;
-use crate::http::server::{
-    Answer, Change, MatchHeader, NamedPair, NoBody, Route, WriteHeaders, changed, route,
-};
+use crate::http::record::changed;
+use crate::http::server::{Answer, Change, MatchHeader, NamedPair, NoBody, Route, WriteHeaders, route};
 use crate::ops::vms::iso;
 use crate::ops::waits::Setting;
 use crate::ops::{Failure, Intent, Result};

@@ -8,7 +8,8 @@ use holm_model::Outcome;
 
 use crate::app::{App, Shared};
 use crate::http::operations::begun;
-use crate::http::server::{Answer, Change, MatchHeader, Named, NoBody, Route, WriteHeaders, changed, route};
+use crate::http::record::changed;
+use crate::http::server::{Answer, Change, MatchHeader, Named, NoBody, Route, WriteHeaders, route};
 use crate::ops::admission::Admitted;
 use crate::ops::vms::{copy, iso, reimage};
 use crate::ops::waits::Setting;

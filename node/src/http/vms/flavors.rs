@@ -8,10 +8,8 @@ use holm_model::reply::{Kind, Outcome};
 use holm_model::{FlavorId, State as Model, flavor};
 
 use crate::app::Shared;
-use crate::http::server::{
-    Answer, Change, DeleteRequest, Keys, ListRequest, Listed, MatchHeader, Named, Record, Route, ShowRequest,
-    View, WriteHeaders, changed, created, route,
-};
+use crate::http::record::{DeleteRequest, ListRequest, Listed, Record, ShowRequest, View, changed, created};
+use crate::http::server::{Answer, Change, Keys, MatchHeader, Named, Route, WriteHeaders, route};
 use crate::ops::{self, Project, Result, timestamp};
 
 pub fn routes() -> Vec<Route> {

@@ -6,8 +6,9 @@ use holm_api::{InterfaceOptions, PortRequest, Vm};
 use holm_macros::documented;
 
 use crate::app::{App, Shared};
+use crate::http::record::changed;
 use crate::http::server::{
-    Answer, Change, MatchHeader, Named, NamedPair, NoBody, Route, WriteHeaders, changed, route,
+    Answer, Change, MatchHeader, Named, NamedPair, NoBody, Route, WriteHeaders, route,
 };
 use crate::ops::vms::interfaces;
 use crate::ops::vms::networks::PortsChanged;

@@ -10,10 +10,8 @@ use holm_model::reply::{Kind, Outcome};
 use holm_model::{State as Model, guest};
 
 use crate::app::Shared;
-use crate::http::server::{
-    Answer, Change, DeleteRequest, Keys, ListRequest, Listed, MatchHeader, ProjectHeader, Record, Route,
-    ShowRequest, View, WriteHeaders, created, route,
-};
+use crate::http::record::{DeleteRequest, ListRequest, Listed, Record, ShowRequest, View, created};
+use crate::http::server::{Answer, Change, Keys, MatchHeader, ProjectHeader, Route, WriteHeaders, route};
 use crate::ops::{self, Project, Result, timestamp};
 
 pub fn routes() -> Vec<Route> {

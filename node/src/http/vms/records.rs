@@ -13,9 +13,10 @@ use holm_sched::{Policy, advise};
 
 use super::convert;
 use crate::app::{App, Shared};
+use crate::http::record::{DeleteRequest, ListRequest, Listed, Record, View, changed};
 use crate::http::server::{
-    Answer, Change, DeleteRequest, GoalHeader, Keys, ListRequest, Listed, MatchHeader, Named, NoBody,
-    ProjectHeader, Query, Record, Repeated, Route, View, WriteHeaders, changed, route,
+    Answer, Change, GoalHeader, Keys, MatchHeader, Named, NoBody, ProjectHeader, Query, Repeated, Route,
+    WriteHeaders, route,
 };
 use crate::ops::admission::Admitted;
 use crate::ops::placement::convert as placement;

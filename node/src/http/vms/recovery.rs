@@ -10,7 +10,8 @@ use holm_raft::Published;
 
 use super::convert;
 use crate::app::{App, Shared};
-use crate::http::server::{Answer, Change, MatchHeader, Named, NoBody, Route, WriteHeaders, changed, route};
+use crate::http::record::changed;
+use crate::http::server::{Answer, Change, MatchHeader, Named, NoBody, Route, WriteHeaders, route};
 use crate::ops::admission::Admitted;
 use crate::ops::vms::{lost, settings};
 use crate::ops::{Failure, Intent, Result};

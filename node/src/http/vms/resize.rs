@@ -11,7 +11,8 @@ use holm_model::{State as Model, VolumeId};
 use holm_wording::Worded;
 
 use crate::app::Shared;
-use crate::http::server::{Answer, Change, MatchHeader, Named, Route, WriteHeaders, changed, route};
+use crate::http::record::changed;
+use crate::http::server::{Answer, Change, MatchHeader, Named, Route, WriteHeaders, route};
 use crate::listen::Origin;
 use crate::ops::waits::Setting;
 use crate::ops::{self, Result};

@@ -7,9 +7,8 @@ use holm_api::{BeginRestore, Vm};
 use holm_macros::documented;
 
 use crate::app::Shared;
-use crate::http::server::{
-    Answer, Change, MatchHeader, Named, NoBody, Query, Route, WriteHeaders, changed, route,
-};
+use crate::http::record::changed;
+use crate::http::server::{Answer, Change, MatchHeader, Named, NoBody, Query, Route, WriteHeaders, route};
 use crate::ops::Result;
 use crate::ops::vms::restore;
 

@@ -9,9 +9,9 @@ use holm_model::reply::{Kind, Outcome};
 use holm_model::vm::Vm;
 
 use crate::app::Shared;
+use crate::http::record::{ListRequest, Listed, View};
 use crate::http::server::{
-    Answer, Change, Keys, ListRequest, Listed, MatchHeader, Named, NoBody, ProjectHeader, Route, View,
-    WriteHeaders, route,
+    Answer, Change, Keys, MatchHeader, Named, NoBody, ProjectHeader, Route, WriteHeaders, route,
 };
 use crate::ops::snapshots::{self, shown_schedule};
 use crate::ops::{Accepted, Failure, Result};

@@ -12,11 +12,12 @@ use holm_model::reply::Outcome;
 
 use crate::app::Shared;
 use crate::http::operations::begun;
+use crate::http::record::{ListRequest, Listed, View};
 use crate::http::server::page::Page;
 use crate::http::server::proxy::forward;
 use crate::http::server::{
-    Answer, Change, Keys, ListRequest, Listed, MatchHeader, Named, NamedPair, NoBody, ProjectHeader, Query,
-    Route, View, WriteHeaders, route,
+    Answer, Change, Keys, MatchHeader, Named, NamedPair, NoBody, ProjectHeader, Query, Route, WriteHeaders,
+    route,
 };
 use crate::ops::snapshots::{self, shown};
 use crate::ops::vms::location::{Place, place};

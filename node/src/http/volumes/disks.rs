@@ -6,7 +6,8 @@ use holm_model::disk::{self, DiskOwner};
 use holm_model::{DiskId, VmId};
 
 use super::convert;
-use crate::http::server::{Answer, Keys, ListRequest, Listed, ProjectHeader, Route, View, route};
+use crate::http::record::{ListRequest, Listed, View};
+use crate::http::server::{Answer, Keys, ProjectHeader, Route, route};
 use crate::ops::Result;
 
 pub fn routes() -> Vec<Route> {

@@ -170,7 +170,7 @@ mod tests {
     use holm_model::vm::Fault;
 
     use super::*;
-    use crate::agent::plan::tests::record;
+    use crate::agent::test_vm::record;
 
     #[test]
     fn spare_fails_only_after_its_order_was_due() {

@@ -11,11 +11,11 @@ use parking_lot::Mutex;
 
 use super::attributes::CHECKSUM;
 use super::record;
-use crate::http::images::range;
 use crate::http::openstack::call::{Call, Reply, no_content};
 use crate::http::server::Route;
 use crate::http::server::extract::byte_stream;
 use crate::http::server::openstack::PATIENCE;
+use crate::http::server::range;
 use crate::ops::Failure;
 use crate::ops::images::changes;
 use crate::ops::images::import::{self, NewImage, Prepared};

@@ -7,7 +7,7 @@ use holm_model::{Command, Entry, NodeId, Reply, Revision, Timestamp};
 use uuid::Uuid;
 
 use super::*;
-use crate::agent::plan::tests::record;
+use crate::agent::test_vm::record;
 use crate::cells::exchange::Evidence;
 use crate::ops::sites::{present, site_command};
 use crate::ops::{Caller, Project};
