@@ -5,8 +5,8 @@
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
-use holm_node::usage::history::History;
-use holm_node::usage::series::{Figures, Subject};
+use holm_node_base::usage::history::History;
+use holm_node_base::usage::series::{Figures, Subject};
 
 const START_S: u64 = 1_800_000_000;
 

@@ -6,7 +6,7 @@ mod allocator;
 static ALLOCATOR: allocator::Allocator = allocator::Allocator;
 
 /// The web page, which `build/main.rs` builds.
-static PAGE: holm_node::web::EmbeddedFiles = include!(concat!(env!("OUT_DIR"), "/page.rs"));
+static PAGE: holm_node_base::web::EmbeddedFiles = include!(concat!(env!("OUT_DIR"), "/page.rs"));
 
 fn main() -> std::process::ExitCode {
     holm_node::commands::main(PAGE, holm_macros::version!())

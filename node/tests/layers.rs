@@ -5,10 +5,12 @@ use std::path::Path;
 
 #[test]
 fn operations_do_not_depend_on_http() {
-    let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("src");
-    let (mut paths, mut checked) = (vec![source.join("ops.rs"), source.join("ops")], 0);
+    let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("ops/src");
+    let (mut paths, mut checked) = (vec![source.clone()], 0);
     while let Some(path) = paths.pop() {
-        if path.is_dir() {
+        if path.with_extension("") == source.join("http") {
+            continue;
+        } else if path.is_dir() {
             paths.extend(fs::read_dir(&path).unwrap().map(|entry| entry.unwrap().path()));
         } else if path.extension().is_some_and(|extension| extension == "rs") {
             let text = fs::read_to_string(&path).unwrap();

@@ -46,9 +46,17 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("holm-screen", &[]),
     ("holm-net", &["holm-model"]),
     ("holm-macros", &[]),
-    ("holm-node", BELOW_NODE),
-    ("holmd", FROM_NODE),
-    ("holm-sim", FROM_NODE),
+    ("holm-node-base", &[]),
+    ("holm-node-agent", &[BASE]),
+    ("holm-node-cells", &[BASE]),
+    ("holm-node-ops", &[BASE, AGENT, CELLS]),
+    ("holm-node-server", &[BASE, CELLS, OPS]),
+    ("holm-node-openstack", &[BASE, OPS, SERVER]),
+    ("holm-node-rest", &[BASE, AGENT, CELLS, OPS, SERVER, "holm-node-openstack"]),
+    ("holm-node-background", &[BASE, AGENT, CELLS, OPS]),
+    ("holm-node", &[BASE, AGENT, CELLS, OPS, "holm-node-rest", "holm-node-background"]),
+    ("holmd", &[BASE, CELLS, "holm-node"]),
+    ("holm-sim", &[BASE, AGENT, CELLS, OPS]),
     ("holm-jepsen", &["holm-api", HARNESS, TESTING]),
     ("holm-harness", &["holm-api", TESTING]),
     ("holm-testing", &[]),
@@ -70,6 +78,12 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("xtask", &[HARNESS, "holm-release", "holm-screen"]),
     ("xtask-launcher", &[]),
 ];
+const BASE: &str = "holm-node-base";
+const AGENT: &str = "holm-node-agent";
+const CELLS: &str = "holm-node-cells";
+const OPS: &str = "holm-node-ops";
+const SERVER: &str = "holm-node-server";
+/// Every crate of the daemon, and its simulation, may also depend on these.
 const BELOW_NODE: &[&str] = &[
     "holm-macros",
     "holm-model",
@@ -89,27 +103,6 @@ const BELOW_NODE: &[&str] = &[
     "holm-sched",
     "holm-vmm",
     "holm-wording",
-];
-const FROM_NODE: &[&str] = &[
-    "holm-macros",
-    "holm-model",
-    "holm-api",
-    "holm-backup",
-    "holm-site-file",
-    "holm-check",
-    "holm-guest-files",
-    "holm-http-client",
-    "holm-release",
-    "holm-restic",
-    "holm-store",
-    "holm-net",
-    "holm-oidc",
-    "holm-trust",
-    "holm-raft-shipped",
-    "holm-sched",
-    "holm-vmm",
-    "holm-wording",
-    "holm-node",
 ];
 
 /// The crate that starts daemons for the tests of any crate.
@@ -216,8 +209,10 @@ pub fn run() -> anyhow::Result<()> {
     Ok(())
 }
 
-fn allowed(from: &str) -> Option<&'static [&'static str]> {
-    ALLOWED.iter().find(|(name, _)| *name == from).map(|(_, to)| *to)
+fn allowed(from: &str) -> Option<Vec<&'static str>> {
+    let (_, own) = ALLOWED.iter().find(|(name, _)| *name == from)?;
+    let is_daemon = from == BASE || own.contains(&BASE);
+    Some([*own, if is_daemon { BELOW_NODE } else { &[] }].concat())
 }
 
 fn faults(metadata: &Metadata) -> Vec<Fault> {

@@ -12,9 +12,9 @@ use holm_model::{
     Actor, ClusterId, Command, Entry, Incarnation, NodeId, Proposal, Reply, Revision, State, Timestamp, VmId,
     apply,
 };
-use holm_node::cells::client::describe_refusal;
-use holm_node::cells::exchange::CellUpdate;
-use holm_node::cells::updates::UpdateTracker;
+use holm_node_cells::client::describe_refusal;
+use holm_node_cells::exchange::CellUpdate;
+use holm_node_cells::updates::UpdateTracker;
 use uuid::Uuid;
 
 const BERLIN: ClusterId = ClusterId(Uuid::from_u128(1));

@@ -8,8 +8,9 @@ use anyhow::Context;
 use super::layers::sources;
 use super::paths;
 
-/// The folder whose files must not form a cycle.
-const FOLDER: &str = "node/src";
+/// The crates of the daemon below `node/`, whose files must not form a cycle.
+pub const DAEMON: [&str; 9] =
+    ["base", "agent", "cells", "ops", "server", "openstack", "rest", "background", "daemon"];
 
 /// The source of each module, by its path.
 type Modules = BTreeMap<Vec<String>, String>;
@@ -19,10 +20,15 @@ type Modules = BTreeMap<Vec<String>, String>;
 /// # Errors
 /// When a source file cannot be read.
 pub fn check(workspace: &Path) -> anyhow::Result<Vec<String>> {
-    let root = workspace.join(FOLDER);
+    let each: anyhow::Result<Vec<_>> =
+        DAEMON.iter().map(|name| check_crate(&workspace.join(format!("node/{name}/src")))).collect();
+    Ok(each?.concat())
+}
+
+fn check_crate(root: &Path) -> anyhow::Result<Vec<String>> {
     let mut modules = Modules::new();
-    for file in sources(&root)? {
-        let name = file.strip_prefix(&root)?.with_extension("");
+    for file in sources(root)? {
+        let name = file.strip_prefix(root)?.with_extension("");
         let module: Vec<String> = name.iter().map(|word| word.to_string_lossy().into_owned()).collect();
         if !module.iter().any(|word| word.ends_with("tests")) {
             modules.insert(
@@ -31,7 +37,8 @@ pub fn check(workspace: &Path) -> anyhow::Result<Vec<String>> {
             );
         }
     }
-    let message = |cycle| format!("{FOLDER}: import cycle {cycle}. Move the shared code into its own file");
+    let message =
+        |cycle| format!("{}: import cycle {cycle}. Move the shared code into its own file", root.display());
     Ok(cycles(&modules)?.into_iter().map(message).collect())
 }
 

@@ -89,7 +89,7 @@ impl Plan {
         counts: &mut ImportCounts,
     ) -> anyhow::Result<()> {
         // The root and its tests are above all layers.
-        if module.get(self.module.len()).is_none_or(|name| name.ends_with("_tests")) {
+        if module.first().is_none_or(|name| name.ends_with("_tests")) {
             return Ok(());
         }
         let no_layer =
@@ -101,9 +101,6 @@ impl Plan {
         let references = paths::references(source, module)
             .map_err(|error| anyhow::anyhow!("{}: cannot be read as Rust: {error}", file.display()))?;
         for paths::Reference { line, path } in references {
-            if !path.iter().map(String::as_str).zip(self.module).all(|(a, b)| a == *b) {
-                continue;
-            }
             let Some((to, other_layer)) = self.entry_of(&path) else {
                 faults.push(no_layer(line, &path));
                 continue;
@@ -124,12 +121,11 @@ impl Plan {
         let words = file.with_extension("");
         let words = words.iter().map(|word| word.to_string_lossy().into_owned());
         let is_root = |word: &String| matches!(word.as_str(), "lib" | "main" | "mod");
-        self.module.iter().map(|word| (*word).to_owned()).chain(words.filter(|word| !is_root(word))).collect()
+        words.filter(|word| !is_root(word)).collect()
     }
 
     /// The entry of the plan that contains a path, and its layer.
     fn entry_of(&self, path: &[String]) -> Option<(&'static str, usize)> {
-        let path = path.get(self.module.len()..)?;
         let is_in = |entry: &str| {
             let words: Vec<&str> = entry.split('/').collect();
             path.len() >= words.len() && path.iter().zip(&words).all(|(a, b)| a == b)
@@ -160,11 +156,8 @@ pub fn sources(folder: &Path) -> anyhow::Result<Vec<PathBuf>> {
 mod tests {
     use super::*;
 
-    const PLAN: Plan = Plan {
-        folder: "sample/src",
-        module: &["http"],
-        layers: &[&["server"], &["images", "vms"], &["vms/console"]],
-    };
+    const PLAN: Plan =
+        Plan { folder: "sample/src", layers: &[&["server"], &["images", "vms"], &["vms/console"]] };
 
     fn faults(file: &str, source: &str) -> Vec<String> {
         let (mut faults, mut counts) = (Vec::new(), ImportCounts::new());
@@ -175,7 +168,7 @@ mod tests {
 
     #[test]
     fn import_from_a_higher_layer_is_reported_with_file_and_line() {
-        let planted = "use crate::http::server::page;\n\nfn list() { crate::http::vms::count() }\n";
+        let planted = "use crate::server::page;\n\nfn list() { crate::vms::count() }\n";
         let expected = "server/page.rs:3: `server` imports from `vms`, which is not in a lower layer. Move the shared \
                         code into a lower layer";
         assert_eq!(faults("server/page.rs", planted), [expected]);
@@ -183,21 +176,15 @@ mod tests {
 
     #[test]
     fn imports_from_lower_layers_and_from_outside_are_allowed() {
-        assert_eq!(
-            faults("vms/list.rs", "use crate::http::server::page;\nuse crate::agent::Agent;"),
-            [""; 0]
-        );
-        assert_eq!(
-            faults("vms/console.rs", "use super::list;\nuse crate::http::vms::console::tty;"),
-            [""; 0]
-        );
+        assert_eq!(faults("vms/list.rs", "use crate::server::page;\nuse holm_node_agent::Agent;"), [""; 0]);
+        assert_eq!(faults("vms/console.rs", "use super::list;\nuse crate::vms::console::tty;"), [""; 0]);
     }
 
     #[test]
     fn a_path_through_the_root_hides_its_layer_and_is_reported() {
-        let expected = "vms.rs:1: `http::Page` is in no layer. Import it from the module that defines it, or add that \
+        let expected = "vms.rs:1: `Page` is in no layer. Import it from the module that defines it, or add that \
                         module to check_deps/plans.rs";
-        assert_eq!(faults("vms.rs", "use crate::http::Page;"), [expected]);
+        assert_eq!(faults("vms.rs", "use crate::Page;"), [expected]);
     }
 
     #[test]
@@ -207,7 +194,7 @@ mod tests {
 
     #[test]
     fn an_import_from_the_same_layer_is_reported() {
-        let faults = faults("vms.rs", "use crate::http::images::Image;");
+        let faults = faults("vms.rs", "use crate::images::Image;");
         assert!(faults[0].contains("`vms` imports from `images`"), "{faults:?}");
     }
 }

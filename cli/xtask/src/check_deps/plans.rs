@@ -1,11 +1,9 @@
 //! The layers of modules in each crate.
 
-/// The layers of a crate, or of one module of it.
+/// The layers of a crate.
 pub struct Plan {
     /// The folder that contains the modules.
     pub folder: &'static str,
-    /// The module of that folder; empty for the root of the crate.
-    pub module: &'static [&'static str],
     /// From the bottom up. Each entry is a folder or a file, and may import only from lower layers.
     pub layers: &'static [&'static [&'static str]],
 }
@@ -13,12 +11,10 @@ pub struct Plan {
 pub const PLANS: &[Plan] = &[
     Plan {
         folder: "raft/model/src",
-        module: &[],
         layers: &[&["values"], &["records"], &["command"], &["state"], &["rules"], &["invariant", "apply"]],
     },
     Plan {
         folder: "raft/src",
-        module: &[],
         layers: &[
             &["cadence", "codec"],
             &[
@@ -60,14 +56,9 @@ pub const PLANS: &[Plan] = &[
             &["generation/restore", "start"],
         ],
     },
-    Plan {
-        folder: "sched/src",
-        module: &[],
-        layers: &[&["rules"], &["decide"], &["questions", "controllers"]],
-    },
+    Plan { folder: "sched/src", layers: &[&["rules"], &["decide"], &["questions", "controllers"]] },
     Plan {
         folder: "vmm/src",
-        module: &[],
         layers: &[
             &[
                 "bounded_log",
@@ -104,12 +95,10 @@ pub const PLANS: &[Plan] = &[
         ],
     },
     Plan {
-        folder: "node/src",
-        module: &[],
+        folder: "node/base/src",
         layers: &[
             &[
                 "access/access_token",
-                "allocator",
                 "host/clock",
                 "diagnostics/error_chain",
                 "host/guest_hold",
@@ -127,44 +116,35 @@ pub const PLANS: &[Plan] = &[
                 "tasks",
                 "access/web_origin",
             ],
-            &[
-                "config",
-                "background/event_log",
-                "health",
-                "background/leader",
-                "lease",
-                "notify",
-                "peer",
-                "spare",
-                "usage",
-            ],
-            &["cli", "host/guest_stop", "host/hypervisor", "diagnostics/log", "web"],
+            &["config", "health", "lease", "notify", "peer", "spare", "usage"],
+            &["host/guest_stop", "host/hypervisor", "diagnostics/log", "web"],
             &["audit", "consensus/raft_thread"],
             &["app", "listen"],
-            &["agent", "cells"],
-            &["address", "ops"],
-            &[
-                "background/alerts",
-                "background/audit_copies",
-                "background/backups",
-                "http",
-                "background/downloads",
-                "background/readiness",
-                "background/rollouts",
-                "background/workflows",
-                "background/sites",
-                "background/upgrade",
-            ],
-            &["access", "background", "consensus", "diagnostics", "host"],
-            &["wiring"],
-            &["commands"],
+            &["access", "consensus", "diagnostics", "host"],
         ],
     },
     Plan {
-        folder: "node/src/http",
-        module: &["http"],
+        folder: "node/background/src",
         layers: &[
-            &["server"],
+            &["event_log", "leader"],
+            &[
+                "adoptions",
+                "alerts",
+                "audit_copies",
+                "backups",
+                "downloads",
+                "readiness",
+                "rollouts",
+                "sites",
+                "upgrade",
+                "workflows",
+            ],
+        ],
+    },
+    Plan { folder: "node/daemon/src", layers: &[&["address", "cli"], &["wiring"], &["commands"]] },
+    Plan {
+        folder: "node/rest/src",
+        layers: &[
             &["openapi", "record"],
             &[
                 "alerts",
@@ -180,7 +160,7 @@ pub const PLANS: &[Plan] = &[
             ],
             &["backups", "nodes"],
             &["access", "cluster", "vms"],
-            &["cells", "check", "openstack", "openstack_switch", "orphans", "trash", "usage", "waits"],
+            &["cells", "check", "openstack_switch", "orphans", "trash", "usage", "waits"],
             &["support"],
         ],
     },

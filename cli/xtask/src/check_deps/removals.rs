@@ -6,9 +6,9 @@ use std::path::Path;
 use anyhow::Context;
 use proc_macro2::{Delimiter, TokenStream, TokenTree};
 
+use super::cycles::DAEMON;
 use super::layers::sources;
 
-const FOLDERS: [&str; 2] = ["vmm/src", "node/src"];
 const DISPOSAL: &str = "vmm/src/disposal";
 
 /// The functions that are called by their path, and the methods.
@@ -48,31 +48,31 @@ const EXEMPT: &[(&str, &str)] = &[
     ("vmm/src/storage/new_disk.rs", "sizes a file without a name"),
     ("vmm/src/storage/volumes.rs", "grows a disk"),
     ("vmm/src/transfer/writer.rs", "sizes a file that it is receiving"),
-    ("node/src/agent/power.rs", "its marker"),
-    ("node/src/audit/files.rs", "the audit log"),
-    ("node/src/background/alerts/quorum.rs", "its record"),
-    ("node/src/background/backups/cache.rs", "copies of a repository's metadata"),
-    ("node/src/commands/install_hypervisor.rs", "programs"),
+    ("node/agent/src/power.rs", "its marker"),
+    ("node/base/src/audit/files.rs", "the audit log"),
+    ("node/background/src/alerts/quorum.rs", "its record"),
+    ("node/background/src/backups/cache.rs", "copies of a repository's metadata"),
+    ("node/daemon/src/commands/install_hypervisor.rs", "programs"),
     (
-        "node/src/commands/reset.rs",
+        "node/daemon/src/commands/reset.rs",
         "erases a node that is in no cluster, and its disks only with --delete-disks",
     ),
-    ("node/src/commands/screen_rom.rs", "its downloads"),
-    ("node/src/commands/spare", "its code, and the archive of a release"),
-    ("node/src/commands/spare.rs", "its code"),
-    ("node/src/commands/vm_storage.rs", "sizes a file that contains only zeros"),
-    ("node/src/host/guest_hold.rs", "its marker"),
-    ("node/src/notify/failure.rs", "its record"),
-    ("node/src/ops/images/inspect.rs", "images"),
-    ("node/src/web/sessions.rs", "the sessions of browsers"),
-    ("node/src/usage/store.rs", "the usage history"),
-    ("node/src/wiring.rs", "the run directory"),
+    ("node/daemon/src/commands/screen_rom.rs", "its downloads"),
+    ("node/daemon/src/commands/spare", "its code, and the archive of a release"),
+    ("node/daemon/src/commands/spare.rs", "its code"),
+    ("node/daemon/src/commands/vm_storage.rs", "sizes a file that contains only zeros"),
+    ("node/base/src/host/guest_hold.rs", "its marker"),
+    ("node/base/src/notify/failure.rs", "its record"),
+    ("node/ops/src/images/inspect.rs", "images"),
+    ("node/base/src/web/sessions.rs", "the sessions of browsers"),
+    ("node/base/src/usage/store.rs", "the usage history"),
+    ("node/daemon/src/wiring.rs", "the run directory"),
 ];
 
 /// A description of each forbidden call.
 pub fn check(workspace: &Path) -> anyhow::Result<Vec<String>> {
     let mut faults = Vec::new();
-    for folder in FOLDERS {
+    for folder in DAEMON.iter().map(|name| format!("node/{name}/src")).chain(["vmm/src".to_owned()]) {
         for file in sources(&workspace.join(folder))? {
             let name = file.strip_prefix(workspace)?.to_string_lossy().into_owned();
             let is_in = |path: &str| {

@@ -1,14 +1,14 @@
-//! Messages between a top and a cell, and how a cell performs them. The mapping of refusals follows `node/src/cells/tasks.rs` and
-//! `node/src/ops/cells/from_top.rs`, which speak HTTP: whoever changes one of those follows here.
+//! Messages between a top and a cell, and how a cell performs them. The mapping of refusals follows `node/cells/src/tasks.rs` and
+//! `node/ops/src/cells/from_top.rs`, which speak HTTP: whoever changes one of those follows here.
 
 use holm_model::command::{CopyCommon, CreateVm, DeleteVm};
 use holm_model::flavor::Size;
 use holm_model::vm::OnNoHost;
 use holm_model::*;
-use holm_node::cells::exchange::{CellUpdate, TakeBack, TakenBack, UpdateQuery};
-use holm_node::cells::outcome::TaskOutcome;
-use holm_node::cells::tasks::key;
-use holm_node::cells::{shared_records, take_back, updates};
+use holm_node_cells::exchange::{CellUpdate, TakeBack, TakenBack, UpdateQuery};
+use holm_node_cells::outcome::TaskOutcome;
+use holm_node_cells::tasks::key;
+use holm_node_cells::{shared_records, take_back, updates};
 use holm_sched::cells::CellTask;
 use holm_wording::Worded;
 

@@ -14,7 +14,7 @@ use holm_model::image::ImageKind;
 use holm_model::secret::Digest;
 use holm_model::vm::ObservedState;
 use holm_model::*;
-use holm_node::cells::updates::{self, UpdateTracker};
+use holm_node_cells::updates::{self, UpdateTracker};
 use holm_sched::{Controller, Facts, controllers};
 use uuid::Uuid;
 

@@ -4,8 +4,8 @@
 use holm_model::command::{Command, ReleaseCause, Released, ReportVms, UnfenceNode, VmReport};
 use holm_model::vm::{ObservedState, Vm, VmStatus, WantPower};
 use holm_model::{Epoch, VmId};
-use holm_node::agent::plan::{PlanContext, Report, Step, needs_lease, plan};
-use holm_node::lease;
+use holm_node_agent::plan::{PlanContext, Report, Step, needs_lease, plan};
+use holm_node_base::lease;
 use holm_vmm::hypervisor::{ExitCause, Observation};
 
 use super::event::{Event, Ms, NodeIndex, Process};

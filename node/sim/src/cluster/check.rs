@@ -2,7 +2,7 @@
 
 use holm_model::vm::{Vm, VmStatus, WantPower};
 use holm_model::{Epoch, ResourceClass, VmId, invariant};
-use holm_node::agent::plan::needs_lease;
+use holm_node_agent::plan::needs_lease;
 
 use super::event::NodeIndex;
 use super::host;

@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
 use holm_model::{Command, Reply, Revision, VmId};
-use holm_node::agent::plan::Step;
+use holm_node_agent::plan::Step;
 use holm_raft::leases::{Heartbeat, HeartbeatReply};
 use holm_vmm::hypervisor::ExitCause;
 

@@ -1,7 +1,7 @@
 //! Faults, until everything is healed: partitions, lossy networks, pauses, frozen machines, crashes, power cuts,
 //! replicas that lag, leaders that are replaced.
 
-use holm_node::lease::Holder;
+use holm_node_base::lease::Holder;
 
 use super::event::{Event, Ms, NodeIndex, Process};
 use super::node::Daemon;

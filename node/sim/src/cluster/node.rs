@@ -4,8 +4,8 @@
 use std::collections::BTreeMap;
 
 use holm_model::{NodeId, Revision, State, VmId};
-use holm_node::agent::plan::Step;
-use holm_node::lease::Holder;
+use holm_node_agent::plan::Step;
+use holm_node_base::lease::Holder;
 use holm_raft::leases::ledger::Ledger;
 
 use super::event::{Ms, NodeIndex, Process};

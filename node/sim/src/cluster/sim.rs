@@ -3,7 +3,7 @@
 use std::fmt::Write;
 
 use holm_model::{ClusterId, VmId};
-use holm_node::lease::Holder;
+use holm_node_base::lease::Holder;
 use holm_sched::Controller;
 use uuid::Uuid;
 

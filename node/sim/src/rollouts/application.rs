@@ -1,4 +1,4 @@
-//! A cell's work on its order, one step at a time. This mirrors `node/src/background/sites/{application,steps}.rs`.
+//! A cell's work on its order, one step at a time. This mirrors `node/background/src/sites/{application,steps}.rs`.
 
 use std::collections::{BTreeSet, VecDeque};
 
@@ -7,10 +7,10 @@ use holm_model::Revision;
 use holm_model::command::{SiteChange, SiteReport};
 use holm_model::site::{self, Progress, Stage, Watched};
 use holm_model::version::Feature;
-use holm_node::ops::sites::order::{Order, pack, unpack};
-use holm_node::ops::sites::undo::{self, StepResult};
-use holm_node::ops::sites::{assess, evidence, file_failure, live, refuse_obstacles, site_command};
-use holm_node::ops::{Failure, Project, Result, proof};
+use holm_node_ops::sites::order::{Order, pack, unpack};
+use holm_node_ops::sites::undo::{self, StepResult};
+use holm_node_ops::sites::{assess, evidence, file_failure, live, refuse_obstacles, site_command};
+use holm_node_ops::{Failure, Project, Result, proof};
 use holm_site_file::reverse::UndoStep;
 use holm_site_file::{Plan, Site, Step, VmStep, Work};
 

@@ -10,7 +10,7 @@ use holm_model::site::Site;
 use holm_model::trash::{Stage, TrashItem};
 use holm_model::vm::{ObservedState, Vm, VmStatus, WantPower};
 use holm_model::{ImageId, Reply, State, Timestamp, TrashId, VmId, begin_generation, project};
-use holm_node::ops::Result;
+use holm_node_ops::Result;
 use holm_sched::Facts;
 use holm_sched::controllers::controller::Controller;
 use holm_sched::controllers::{self, ClusterShutdown};

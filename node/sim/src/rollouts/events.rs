@@ -8,9 +8,9 @@ use holm_api::{CreateVm, PatchVm};
 use holm_model::Command;
 use holm_model::command::{EmptyTrash, FleetChange, RolloutChange, ShutdownChange};
 use holm_model::version::Feature;
-use holm_node::ops::Project;
-use holm_node::ops::rollouts::request;
-use holm_node::ops::sites::command;
+use holm_node_ops::Project;
+use holm_node_ops::rollouts::request;
+use holm_node_ops::sites::command;
 use holm_site_file::{VmStep, Work};
 use uuid::Uuid;
 

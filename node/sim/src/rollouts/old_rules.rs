@@ -5,11 +5,11 @@
 use holm_api::site::{LocalEdits, SiteSource};
 use holm_model::command::SiteChange;
 use holm_model::site::{Progress, Stage, Undo};
-use holm_node::cells::exchange::{SiteCall, SiteReply};
-use holm_node::ops::sites::assess;
-use holm_node::ops::sites::decision::Decision;
-use holm_node::ops::sites::order::{Order, pack, unpack};
-use holm_node::ops::{Project, Result};
+use holm_node_cells::exchange::{SiteCall, SiteReply};
+use holm_node_ops::sites::assess;
+use holm_node_ops::sites::decision::Decision;
+use holm_node_ops::sites::order::{Order, pack, unpack};
+use holm_node_ops::{Project, Result};
 use holm_site_file::{Plan, Record, Site, Step, VmStep, Work};
 
 use super::application::record;

@@ -1,11 +1,11 @@
-//! The requests of users and applications about VMs. This mirrors `node/src/ops/sites/step.rs`.
+//! The requests of users and applications about VMs. This mirrors `node/ops/src/sites/step.rs`.
 
 use holm_api::ImageChoice;
 use holm_model::command::{DeleteVm, MetadataChange, SetVmPolicies, SetVmPower};
 use holm_model::vm::{StopMode, WantPower};
 use holm_model::{Command, VmId};
-use holm_node::ops::vms::{create_here, reimage};
-use holm_node::ops::{Caller, Intent, Project, Result};
+use holm_node_ops::vms::{create_here, reimage};
+use holm_node_ops::{Caller, Intent, Project, Result};
 use holm_site_file::{VmStep, Work};
 use uuid::Uuid;
 

@@ -1,9 +1,9 @@
-//! A cell's work on an undo. This mirrors `node/src/background/sites/undo.rs`.
+//! A cell's work on an undo. This mirrors `node/background/src/sites/undo.rs`.
 
 use holm_model::command::SiteReport;
-use holm_node::ops::sites::undo::{self, StepResult, UndoOrder};
-use holm_node::ops::sites::{evidence, refuse_obstacles};
-use holm_node::ops::{Project, Result};
+use holm_node_ops::sites::undo::{self, StepResult, UndoOrder};
+use holm_node_ops::sites::{evidence, refuse_obstacles};
+use holm_node_ops::{Project, Result};
 use holm_site_file::reverse::UndoStep;
 
 use super::application::{Application, Cut, Turn};

@@ -1,13 +1,13 @@
-//! The calls of the top to a cell. This mirrors `node/src/background/rollouts.rs` and `node/src/ops/sites/from_top.rs`.
+//! The calls of the top to a cell. This mirrors `node/background/src/rollouts.rs` and `node/ops/src/sites/from_top.rs`.
 
 use holm_model::command::{FleetChange, RolloutChange, SiteChange};
 use holm_model::rollout::Rollout;
 use holm_model::rollouts::next_move;
 use holm_model::{Timestamp, project, wanted};
-use holm_node::cells::exchange::{SiteCall, SiteReply};
-use holm_node::ops::rollouts::visits::{self, Next};
-use holm_node::ops::sites::decision::{self, Decision};
-use holm_node::ops::sites::{command, present, site_command};
+use holm_node_cells::exchange::{SiteCall, SiteReply};
+use holm_node_ops::rollouts::visits::{self, Next};
+use holm_node_ops::sites::decision::{self, Decision};
+use holm_node_ops::sites::{command, present, site_command};
 
 use super::file::SITE;
 use super::old_rules;

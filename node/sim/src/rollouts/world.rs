@@ -7,7 +7,7 @@ use holm_model::secret::Digest;
 use holm_model::site::Stage;
 use holm_model::version::CLUSTER_VERSION;
 use holm_model::{ClusterId, Command, JoinTokenId, Revision};
-use holm_node::cells::exchange::{SiteCall, SiteStates};
+use holm_node_cells::exchange::{SiteCall, SiteStates};
 use uuid::Uuid;
 
 use super::application::{Application, Cut, record};

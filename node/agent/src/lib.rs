@@ -1,0 +1,57 @@
+//! The agent makes this host match the replicated record: observe → plan → execute, one task a VM. Level-triggered: it
+//! reads the state, never "what just happened", so it recovers from lost messages by itself.
+
+pub mod adopt;
+mod execute;
+pub mod executor;
+mod failed_devices;
+pub mod fence;
+pub mod file_report;
+mod guest_hardware;
+pub mod guest_test;
+mod hardware;
+mod hardware_attempt;
+mod hardware_interfaces;
+pub mod host_facts;
+pub mod host_parts;
+pub mod host_topology;
+mod hypervisor_facts;
+mod hypervisor_wait;
+pub mod image_deletions;
+pub mod images;
+pub mod jobs;
+pub mod load;
+pub mod migration;
+mod migration_facts;
+mod migration_steps;
+pub mod mirror;
+pub mod mirror_snapshots;
+pub mod network;
+mod network_records;
+mod network_trails;
+pub mod node_report;
+pub mod orphans;
+mod pause;
+pub mod peer_addresses;
+pub mod plan;
+pub mod power;
+pub mod reboot;
+mod recovery_survey;
+mod replication_facts;
+pub mod replication_link;
+pub mod report;
+pub mod screens;
+pub mod snapshot_schedule;
+mod start;
+pub mod start_order;
+mod start_spec;
+pub mod storage_identity;
+#[cfg(test)]
+mod test_vm;
+pub mod trash;
+mod unplugged_guests;
+pub mod usage;
+mod vm_directory;
+pub mod vms;
+pub mod volumes;
+mod worker;

@@ -1,0 +1,183 @@
+//! `holmd recover`: goes on after a majority of the voters was lost for good. Without options it changes nothing, and says how
+//! it stands and what to type. With them it writes a plan, which the running daemon restarts to carry out.
+
+mod advice;
+
+use std::path::Path;
+use std::time::{Duration, Instant, SystemTime};
+
+use anyhow::{Context, Result, bail};
+use holm_node_base::config::Config;
+use holm_raft::generation::plan::Plan;
+use holm_raft::generation::survey::{Member, Survey, SurveyResults, generation_at, survey};
+use holm_raft::generation::verdict::Verdict;
+use holm_raft::generation::{Superseded, plan};
+use holm_raft::identity::{Generation, Identity};
+
+pub(super) use self::advice::{ACCESS_RETURNS, copies_in_doubt};
+use self::advice::{CommandLine, advice, names, next_steps, node_table};
+use super::output::print;
+use crate::cli::Recover;
+
+/// Longest wait for the daemon to carry out a plan. A service manager may first have to start it again.
+const RESTART_TIMEOUT: Duration = Duration::from_secs(60);
+const SOCKET_WAIT: Duration = Duration::from_secs(5);
+const PAUSE: Duration = Duration::from_millis(200);
+
+/// `holmd recover`
+///
+/// # Errors
+/// When nothing is to be recovered here, or a needed statement is missing; the message says what to type.
+pub fn run(args: &Recover) -> Result<()> {
+    let data_dir = std::path::absolute(&args.data_dir)?;
+    let config = Config::read(&data_dir)?;
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    runtime.block_on(recover(args, &data_dir, &config.peer.advertised()))
+}
+
+async fn recover(args: &Recover, data_dir: &Path, addr: &str) -> Result<()> {
+    let command = CommandLine { data_dir };
+    if let Some(plan) = Plan::read(data_dir)? {
+        print("A recovery of this node is already in progress.");
+        return finish(data_dir, addr, plan.generation).await;
+    }
+    if let Some(member) = args.follow.as_deref().filter(|member| !member.is_empty()) {
+        let own = Identity::load(data_dir)?.generation();
+        return match generation_at(data_dir, addr, member).await? {
+            Some(generation) if generation.group == own.group => bail!(
+                "--follow is not needed, because this node and the node at {member} belong to the same generation of the \
+                 cluster"
+            ),
+            Some(generation) => follow(data_dir, addr, generation).await,
+            None => bail!(
+                "no node of this cluster responds at {member}. Give --follow the peer address of a running node, which has \
+                 port 7461 by default"
+            ),
+        };
+    }
+    let Some(found) = survey(data_dir, addr).await? else {
+        return match Superseded::remembered(data_dir)? {
+            Some(superseded) if args.follow.is_some() => {
+                follow(data_dir, addr, superseded.found.generation).await
+            }
+            Some(superseded) => bail!("{superseded}"),
+            None => bail!(
+                "the daemon of this node does not respond at {addr}. Start it with `systemctl start holmd`, and then run this \
+                 command again"
+            ),
+        };
+    };
+    let verdict = found.verdict();
+    if let (Verdict::Follow { generation, .. }, true) = (&verdict, args.follow.is_some()) {
+        return follow(data_dir, addr, *generation).await;
+    }
+    if args.follow.is_some() {
+        bail!(
+            "--follow found no reachable node with a later generation of the cluster. If the cluster was restored from a \
+             backup, name one of its nodes with `holmd recover --follow HOST:PORT`"
+        );
+    }
+    if args.confirm_node_off.is_empty() {
+        print(&node_table(&found, SystemTime::now()));
+        print(&advice(&found, &verdict, command));
+        return Ok(());
+    }
+    let Verdict::Lost { missing, is_complete } = &verdict else {
+        bail!("{}", advice(&found, &verdict, command))
+    };
+    check_confirmations(&found, missing, &args.confirm_node_off, command)?;
+    // Others than voters may be stated off too.
+    let is_off = |member: &&Member| is_confirmed(member, &args.confirm_node_off);
+    let off = found.own.members.iter().filter(is_off).map(|member| member.node).collect();
+    let plan = Plan::open(found.own.generation, *is_complete, off);
+    plan.write(data_dir)?;
+    print(&format!(
+        "Node `{}` is starting generation {} of the cluster. {} keep running.",
+        found.own.name,
+        plan.generation.number,
+        if found.own.replicated_vms.is_empty() { "VMs" } else { "Pinned VMs" }
+    ));
+    finish(data_dir, addr, plan.generation).await?;
+    print(&next_steps(&found, missing, *is_complete));
+    Ok(())
+}
+
+async fn follow(data_dir: &Path, addr: &str, generation: Generation) -> Result<()> {
+    Plan::follow(generation).write(data_dir)?;
+    print(&format!(
+        "This node is rejoining the cluster in generation {}. VMs keep running.",
+        generation.number
+    ));
+    finish(data_dir, addr, generation).await
+}
+
+/// Waits until the daemon has carried out the plan.
+async fn finish(data_dir: &Path, addr: &str, generation: Generation) -> Result<()> {
+    let begun = Instant::now();
+    while begun.elapsed() < RESTART_TIMEOUT {
+        let own = survey(data_dir, addr).await.ok().flatten().map(|found| found.own.generation);
+        if own == Some(generation) {
+            await_socket(data_dir).await?;
+            print("Done.");
+            return Ok(());
+        }
+        tokio::time::sleep(PAUSE).await;
+    }
+    match plan::Plan::read(data_dir)? {
+        Some(_) => {
+            bail!(
+                "the daemon is not running. The recovery continues when you start it with `systemctl start holmd`"
+            )
+        }
+        None => {
+            bail!("the daemon does not respond at {addr} yet. To find the reason, run `journalctl -u holmd`")
+        }
+    }
+}
+
+/// Waits until `holm` can reach the restarted daemon, which opens its socket shortly after its peer service. A daemon that was
+/// started with `--run-dir` has the socket elsewhere, so the wait is short.
+async fn await_socket(data_dir: &Path) -> Result<()> {
+    let (socket, begun) = (Config::read(data_dir)?.run_dir.join("api.sock"), Instant::now());
+    while tokio::net::UnixStream::connect(&socket).await.is_err() && begun.elapsed() < SOCKET_WAIT {
+        tokio::time::sleep(PAUSE).await;
+    }
+    Ok(())
+}
+
+/// Each missing voter must be stated off, and nothing that answers can be.
+fn check_confirmations(
+    found: &SurveyResults,
+    missing: &[Member],
+    stated: &[String],
+    command: CommandLine<'_>,
+) -> Result<()> {
+    for name in stated {
+        let is_it = |member: &&Member| member.name == *name || member.node.to_string() == *name;
+        let member = found.own.members.iter().find(is_it);
+        let member = member.with_context(|| format!("--confirm-node-off {name}: there is no node `{name}` in the cluster. Run `holmd recover` without options to \
+         list the nodes"))?;
+        let answers =
+            |(other, survey): &(Member, Option<Survey>)| other.node == member.node && survey.is_some();
+        if member.node == found.own.node || found.others.iter().any(answers) {
+            bail!(
+                "node `{}` responds, so it is not off. No data was changed. Do not name it in --confirm-node-off",
+                member.name
+            );
+        }
+    }
+    let open: Vec<_> = missing.iter().filter(|node| !is_confirmed(node, stated)).cloned().collect();
+    if !open.is_empty() {
+        bail!(
+            "every unreachable voter must be confirmed as off, and the confirmation is missing for {}. No data was \
+             changed. After you have powered off all of them, run:\n\n  {}",
+            names(&open),
+            command.confirming(missing)
+        );
+    }
+    Ok(())
+}
+
+fn is_confirmed(node: &Member, stated: &[String]) -> bool {
+    stated.iter().any(|name| *name == node.name || *name == node.node.to_string())
+}

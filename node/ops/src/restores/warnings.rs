@@ -1,0 +1,117 @@
+//! The warnings that apply both to a new VM and to one that is restored in place.
+
+use holm_api::VmBackup;
+use holm_model::image::ImageKind;
+use holm_model::project::DEFAULT;
+use holm_model::trash::{Cause, Stage};
+use holm_model::{ImageId, Message, State, VmId};
+
+use super::images;
+use super::request::Request;
+use super::target::Target;
+use crate::timestamp;
+use crate::vms::project_option;
+use crate::vms::restore::shown_restore;
+
+/// A client's record must not fill the cluster state. The response has every warning.
+const STORED_MAX: usize = 64;
+const STORED_BYTES_MAX: usize = 1024;
+
+/// The form in which the operation keeps its warnings.
+pub fn stored(notes: &[String]) -> Vec<Message> {
+    let short = notes.iter().filter(|note| note.len() <= STORED_BYTES_MAX);
+    short.take(STORED_MAX).map(|note| note.as_str().into()).collect()
+}
+
+/// The warnings about the choice of this backup for a VM in `project`.
+pub fn of_backup(state: &State, record: &VmBackup, project: &str) -> Vec<String> {
+    // An earlier attempt may have imported the image without delivering its warning.
+    let shared = if project == DEFAULT { ", whose images every project can read" } else { "" };
+    let moved = (record.project != project).then(|| {
+        format!("the VM was in project {}, and is restored in project {project}{shared}", record.project)
+    });
+    let left_out = record.left_out.iter().map(|item| format!("the backup does not contain {item}"));
+    moved.into_iter().chain(newer_in_trash(state, record, project)).chain(left_out).collect()
+}
+
+fn newer_in_trash(state: &State, record: &VmBackup, project: &str) -> Option<String> {
+    let source = VmId(record.id);
+    let newer = state.trash.values().filter(|item| {
+        let is_of_vm = item
+            .vm
+            .as_ref()
+            .is_some_and(|vm| vm.id == source || vm.origin.predecessors.iter().any(|it| it.vm == source));
+        let is_available = item.keeps && matches!(item.stage, Stage::Pending | Stage::Stored);
+        // A migration leaves only an outdated copy, and a restore leaves data that the user has rejected.
+        let was_lost = matches!(item.cause, Cause::Deleted | Cause::Rebuilt | Cause::Left);
+        is_of_vm
+            && is_available
+            && was_lost
+            && item.project == project
+            && timestamp(item.since).0 > record.taken_at.0
+    });
+    // A node gives up the disks that a VM has left only when it returns, which can be after the VM's deletion.
+    let item = newer
+        .filter(|item| item.root().is_some())
+        .max_by_key(|item| (item.cause == Cause::Deleted, item.began))?;
+    // An image that was deleted and imported again has another id.
+    let image_option = if state.images.contains_key(&item.vm.as_ref()?.spec.image) {
+        String::new()
+    } else {
+        let image = record.images.first().and_then(|saved| images::find(state, project, saved));
+        format!(" --image {}", image.map_or("IMAGE", |it| it.name.as_str()))
+    };
+    Some(format!(
+        "the trash has a copy of VM {} from {}, which may have newer data than this backup. To get it, run `holm trash restore \
+         {} --name NAME{image_option}{}`",
+        item.name,
+        timestamp(item.since),
+        item.id,
+        project_option(project)
+    ))
+}
+
+/// The warning if the request ends another restore, whose backup may have been deleted since.
+pub fn replaced_restore(state: &State, request: &Request, target: &Target<'_>) -> Option<String> {
+    let (Target::Obsolete(vm) | Target::InPlace(vm)) = target else { return None };
+    let (earlier, now) = (&state.awaited_restore(vm)?.1.request.taken_at, &request.record.taken_at.0);
+    (earlier != now).then(|| {
+        format!(
+            "the unfinished restore of VM {} used the backup from {earlier}. This restore uses the backup from {now} instead",
+            vm.name
+        )
+    })
+}
+
+/// The warning for a VM with these images that cannot start on its restored disks.
+pub fn boot_obstacle(state: &State, request: &Request, images: &[ImageId]) -> Option<String> {
+    let images = images.iter().filter_map(|id| state.images.get(id));
+    let mut needed = images.filter(|it| it.kind == ImageKind::Kernel || request.record.disk_bytes.is_none());
+    // Records with the same digest share one file.
+    let lost = needed
+        .find(|image| !state.images.values().any(|it| it.sha256 == image.sha256 && state.holds_image(it)))?;
+    let (vm, image) = (request.name(), &lost.name);
+    Some(format!(
+        "VM {vm} stays off, because it boots from image {image}, which no running node has. Import that image again, and then \
+         run `holm vm start {vm}`"
+    ))
+}
+
+/// Names the volumes that got another name when the restore began, and those that the backup does not contain.
+pub fn of_volumes(state: &State, record: &VmBackup, vm: VmId) -> Vec<String> {
+    let Some((vm, restore)) = state.vms.get(&vm).and_then(|vm| Some((&vm.name, shown_restore(state, vm)?)))
+    else {
+        return Vec::new();
+    };
+    let why = if restore.created_vm { ", because its name is taken" } else { "" };
+    let renamed = record.volumes.iter().zip(&restore.volumes).filter(|(saved, name)| saved.name != **name);
+    let renamed = renamed.map(|(saved, name)| {
+        format!(
+            "volume {} of the backup is restored as volume {name}{why}. The guest sees the same serial number, {}",
+            saved.name, saved.serial
+        )
+    });
+    let kept =
+        |name: &String| format!("volume {name} of VM {vm} is not in the backup, and keeps its current data");
+    renamed.chain(restore.kept_volumes.iter().map(kept)).collect()
+}

@@ -1,0 +1,292 @@
+//! A cell's side of a rollout for its hosts. Each call of the top takes one step: fetch the archive, upgrade, and then reboot.
+//!
+//! The records of the upgrade and of the rolling reboot name their ticket, so a repeated call begins neither of them again.
+
+mod evidence;
+
+use holm_api::release::RebootHosts;
+use holm_api::site::{SiteChange, SitePlan};
+use holm_api::{Code, RebootCluster};
+use holm_model::State;
+use holm_model::command::UpgradeStep;
+use holm_model::rolling_reboot::RebootResult;
+use holm_model::secret::Digest;
+use holm_model::site::{Progress, Stage};
+use holm_model::upgrade::{OBSTACLE, Upgrade, UpgradeOrder, UpgradePhase};
+use holm_node_base::app::{App, Shared};
+use holm_node_base::host::release;
+use holm_node_base::host::time_window::{is_known_zone, is_open};
+use holm_node_cells::exchange::{
+    Evidence, HostCall, HostOrder, ImageState, ReleaseOrder, SiteReply, WantedImage,
+};
+use holm_node_cells::fetch;
+use uuid::Uuid;
+
+use super::{check_release, command, options, render};
+use crate::{Basis, Caller, Failure, Intent, READ_TIMEOUT, Result, node_name, perform, reboot};
+
+/// The state of one part of the order.
+enum Part {
+    Open(Progress),
+    Done(String),
+    /// The order needed no work.
+    Unneeded(String),
+}
+
+fn open(stage: Stage, message: impl Into<String>) -> Result<Part> {
+    Ok(Part::Open(Progress::new(stage, message)))
+}
+
+pub async fn take(app: &Shared, intent: &Intent, call: &HostCall) -> Result<SiteReply> {
+    let published = app.raft.read(READ_TIMEOUT).await?;
+    let reply = Visit { app, intent, call, state: &published.state }.reply().await;
+    let now = app.raft.state();
+    if now.state.upgrade == published.state.upgrade && now.state.reboot == published.state.reboot {
+        holm_node_base::audit::notes::dry_run();
+    }
+    match reply {
+        Err(failure) if failure.code == Code::WrongState => {
+            Ok(Progress::new(Stage::Failed, failure.with_hint()).into())
+        }
+        reply => reply,
+    }
+}
+
+struct Visit<'a> {
+    app: &'a Shared,
+    intent: &'a Intent,
+    call: &'a HostCall,
+    state: &'a State,
+}
+
+impl Visit<'_> {
+    async fn reply(&self) -> Result<SiteReply> {
+        let (order, mut parts) = (&self.call.order, Vec::new());
+        if let Some(release) = &order.release {
+            parts.push(self.upgrade(release).await?);
+        }
+        if let Some(hosts) = order.reboot.filter(|_| !matches!(parts[..], [Part::Open(_)])) {
+            parts.push(self.reboot(hosts).await?);
+        }
+        let (mut messages, mut is_proof) = (Vec::new(), false);
+        for part in parts {
+            is_proof |= matches!(part, Part::Done(_));
+            match part {
+                Part::Open(progress) => return Ok(progress.into()),
+                Part::Done(message) | Part::Unneeded(message) => messages.push(message),
+            }
+        }
+        let message = messages.join(", and ");
+        let evidence = match is_proof.then(|| self.evidence()) {
+            Some(Ok(evidence)) => evidence,
+            Some(Err(why)) => return Ok(Progress::new(Stage::Failed, format!("{message}, but {why}")).into()),
+            None => Evidence::Nothing(message.clone()),
+        };
+        let evidence = self.call.wants_evidence.then_some(evidence);
+        Ok(SiteReply { evidence, ..Progress::new(Stage::Succeeded, message).into() })
+    }
+
+    fn evidence(&self) -> std::result::Result<Evidence, String> {
+        let (state, call, actor) = (self.state, self.call, self.own_intent().caller.name);
+        let release = call.order.release.as_ref().map(|it| &it.version);
+        let upgrade = state.upgrade.as_deref().filter(|run| Some(&run.order.release) == release);
+        let own = upgrade.filter(|run| run.order.ticket.is_some_and(|ticket| ticket.is_same(call.ticket)));
+        let rebooted_at = state.reboot.as_deref().filter(|run| run.actor == actor).map(|run| run.started_at);
+        evidence::of(state, upgrade, own.and_then(|run| run.ended_at).or(rebooted_at))
+    }
+
+    /// The progress of an order that may not begin now.
+    fn held(&self) -> Option<Result<Part>> {
+        match self.call.is_replaced {
+            true => Some(open(Stage::Skipped, "a later rollout has replaced this one")),
+            false => self.call.is_held.then(|| open(Stage::Waiting, "the rollout is paused or has failed")),
+        }
+    }
+
+    async fn upgrade(&self, wanted: &ReleaseOrder) -> Result<Part> {
+        let (state, call, release) = (self.state, self.call, &wanted.version);
+        let latest = state.upgrade.as_deref();
+        if let Some(run) = state.running_upgrade().filter(|_| !call.has_succeeded) {
+            return self.follow(run).await;
+        }
+        let is_own = |run: &&Upgrade| run.order.ticket.is_some_and(|ticket| ticket.is_same(call.ticket));
+        if let Some(run) = latest.filter(is_own).filter(|run| run.stop.is_some()) {
+            let stage = if call.is_replaced && !run.has_switched() { Stage::Skipped } else { Stage::Failed };
+            return open(stage, render::message(state, run));
+        }
+        if state.runs_release(release) {
+            return Ok(Part::Done(format!("all nodes run release {release}")));
+        }
+        if call.has_succeeded || latest.filter(is_own).is_some() {
+            return open(Stage::Failed, format!("not all nodes run release {release} any more"));
+        }
+        if let Some(held) = self.held() {
+            return held;
+        }
+        let options = options(&wanted.request)?;
+        check_release(state, release, options)?;
+        check_host(self.app, state, &call.order)?;
+        let image = WantedImage { is_prefetch: true, ..wanted.image.clone() };
+        let image = match fetch::ensure_named(self.app, &image)
+            .await
+            .map_err(|why| Failure::new(Code::WrongState, why))?
+        {
+            ImageState::Held(image) => image,
+            // Each change of this text is an entry in the top's log.
+            ImageState::Fetching(bytes) => {
+                return open(
+                    Stage::Fetching,
+                    format!("release {release}: {} %", bytes * 20 / image.size_bytes.max(1) * 5),
+                );
+            }
+            ImageState::Waiting => {
+                return open(Stage::Fetching, format!("release {release} waits for the window of the link"));
+            }
+        };
+        let (ticket, window) = (Some(call.ticket), call.order.window.clone());
+        let order = UpgradeOrder { release: release.clone(), image, options, ticket, window, is_held: false };
+        self.write(Uuid::new_v4(), UpgradeStep::Begin(Box::new(order))).await?;
+        open(Stage::Waiting, format!("unpacking and checking {release}"))
+    }
+
+    async fn follow(&self, run: &Upgrade) -> Result<Part> {
+        let (call, has_begun) = (self.call, run.phase > UpgradePhase::Waiting);
+        let ticket = run.order.ticket.filter(|ticket| ticket.top == call.ticket.top);
+        let is_own = ticket.is_some_and(|ticket| ticket.has_rollout_of(call.ticket));
+        if !has_begun && ticket.is_some() && (call.is_replaced || !is_own) {
+            // The top visits a cell only for its latest rollout, so no other call would end this upgrade.
+            self.write(run.id, UpgradeStep::Cancel).await?;
+        } else if !has_begun && is_own && run.order.is_held != call.is_held {
+            self.write(run.id, UpgradeStep::Hold(call.is_held)).await?;
+        }
+        match is_own {
+            true => open(
+                if has_begun { Stage::Applying } else { Stage::Waiting },
+                render::message(self.state, run),
+            ),
+            false => open(Stage::Waiting, format!("another upgrade to {} is running", run.order.release)),
+        }
+    }
+
+    async fn write(&self, id: Uuid, step: UpgradeStep) -> Result<()> {
+        let command = command(id, step);
+        match perform(&self.app.raft, &self.own_intent(), Basis::Local, |_| Ok(command.clone())).await {
+            Ok(_) => Ok(()),
+            // Another write may have come first. The top then repeats its call.
+            Err(failure) if self.app.raft.state().state.upgrade != self.state.upgrade => {
+                Err(Failure { code: Code::Unavailable, ..failure })
+            }
+            Err(failure) => Err(failure),
+        }
+    }
+
+    /// Its actor names the ticket.
+    fn own_intent(&self) -> Intent {
+        let ticket = self.call.ticket;
+        let digest = Digest::of(&serde_json::to_vec(&ticket).expect("a ticket is plain data")).to_string();
+        let caller = Caller {
+            name: format!("top/rollout-{}-{digest:.8}", ticket.rollout),
+            ..self.intent.caller.clone()
+        };
+        Intent::new(caller, self.intent.project.clone(), &[])
+    }
+
+    async fn reboot(&self, hosts: RebootHosts) -> Result<Part> {
+        let (state, intent) = (self.state, self.own_intent());
+        if let Some(run) = state.reboot.as_deref().filter(|run| run.actor == intent.caller.name) {
+            let shown = reboot::render::rolling_reboot(state, run);
+            return match run.end.as_ref().map(|end| &end.result) {
+                None => open(Stage::Applying, shown.message),
+                Some(RebootResult::Succeeded) => Ok(Part::Done(shown.message)),
+                Some(_) => open(
+                    Stage::Failed,
+                    Vec::from_iter([shown.message].into_iter().chain(shown.next_step)).join(". Next, "),
+                ),
+            };
+        }
+        let Some(request) = reboot_request(state, hosts).filter(|_| !self.call.has_succeeded) else {
+            return Ok(Part::Unneeded("no host needed a reboot".to_owned()));
+        };
+        if let Some(held) = self.held() {
+            return held;
+        }
+        check_zone(&self.call.order)?;
+        if !is_open(self.call.order.window.as_ref(), self.app.raft.now()) {
+            return open(Stage::Waiting, "the reboot waits for its window");
+        }
+        if state.running_reboot().is_some() || state.switching_upgrade().is_some() {
+            return open(Stage::Waiting, "another rolling reboot or an upgrade is running");
+        }
+        Box::pin(reboot::begin(self.app, &intent, &request)).await?;
+        open(Stage::Applying, "choosing the first node")
+    }
+}
+
+/// None if no host needs a reboot.
+fn reboot_request(state: &State, hosts: RebootHosts) -> Option<RebootCluster> {
+    let nodes = state.nodes.values().filter(|node| hosts == RebootHosts::All || node.is_reboot_pending());
+    let nodes = Vec::from_iter(nodes.map(|node| node.name.clone()));
+    (!nodes.is_empty()).then(|| RebootCluster {
+        nodes: Some(nodes),
+        return_vms: Some(true),
+        ..RebootCluster::default()
+    })
+}
+
+fn check_zone(order: &HostOrder) -> Result<()> {
+    match order.window.as_ref().filter(|window| !is_known_zone(&window.time_zone)) {
+        Some(window) => {
+            let detail = format!("the time zone `{}` of the window is unknown in the cell", window.time_zone);
+            Err(Failure::new(Code::WrongState, detail)
+                .hint("update the package tzdata, or choose another --time-zone"))
+        }
+        None => Ok(()),
+    }
+}
+
+/// Saves the transfer to a cell that cannot install any release.
+fn check_host(app: &App, state: &State, order: &HostOrder) -> Result<()> {
+    let node = node_name(state, app.raft.node_id());
+    release::upgradable()
+        .map_err(|why| Failure::new(Code::WrongState, format!("on node `{node}`, {why}")))?;
+    check_zone(order)
+}
+
+pub async fn plan(app: &Shared, intent: &Intent, order: &HostOrder) -> Result<SitePlan> {
+    holm_node_base::audit::notes::dry_run();
+    let published = app.raft.read(READ_TIMEOUT).await?;
+    let (state, mut plan) =
+        (&published.state, SitePlan { survives_node_loss_now: true, ..SitePlan::default() });
+    if let Some(wanted) = order.release.as_ref().filter(|wanted| !state.runs_release(&wanted.version)) {
+        let (from, to) = (Some(state.host_summary().releases.join(", ")), Some(wanted.version.clone()));
+        plan.changes.push(SiteChange {
+            record: "Holm".to_owned(),
+            setting: Some("release".to_owned()),
+            from,
+            to,
+            ..SiteChange::default()
+        });
+        let checked = check_release(state, &wanted.version, options(&wanted.request)?)
+            .and_then(|()| check_host(app, state, order));
+        plan.obstacles.extend(checked.err().map(|failure| failure.with_hint()));
+        for node in state.nodes.values().filter(|node| node.id != app.raft.node_id()) {
+            let obstacle = node.report.as_ref().and_then(|report| report.capabilities.get(OBSTACLE));
+            plan.obstacles.extend(obstacle.map(|why| format!("on node `{}`, {why}", node.name)));
+            plan.obstacles.extend(
+                (!node.up).then(|| format!("node `{}` is down, and an upgrade needs every node", node.name)),
+            );
+        }
+    }
+    if let Some(request) = order.reboot.and_then(|hosts| reboot_request(state, hosts)) {
+        let to = request.nodes.as_ref().map(|nodes| nodes.join(", "));
+        plan.changes.push(SiteChange {
+            record: "hosts".to_owned(),
+            setting: Some("reboot".to_owned()),
+            to,
+            ..SiteChange::default()
+        });
+        let checked = Box::pin(reboot::simulate(app, intent, &request)).await.and_then(|_| check_zone(order));
+        plan.obstacles.extend(checked.err().map(|failure| failure.with_hint()));
+    }
+    Ok(plan)
+}

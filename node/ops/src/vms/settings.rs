@@ -1,0 +1,91 @@
+//! The settings that keep a VM running, and the remedies for a VM that is stuck or whose node is off.
+
+use holm_api::replication::COPIES;
+use holm_api::vm::Readiness;
+use holm_api::{Code, EvacuateVm, PatchVm};
+use holm_model::version::Feature;
+use holm_model::{Command, command};
+use holm_node_base::app::Shared;
+
+use super::{change, metadata, readiness, screen_setting};
+use crate::admission::Admitted;
+use crate::{Failure, Intent, Result, replication};
+
+/// Changes the settings of a VM.
+pub async fn update(app: &Shared, intent: &Intent, name: &str, body: &PatchVm) -> Result<Admitted> {
+    if *body == PatchVm::default() {
+        return Err(Failure::new(Code::MissingField, "the request does not change any setting")
+            .field("availability")
+            .hint(
+                "specify `availability`, `copies`, `disk_loss`, `restart_policy`, `start_order`, `start_delay_s`, \
+                 `readiness`, `screen`, `any_node`, `description`, `tags`, `add_tags`, `remove_tags`, `metadata` or `protected`",
+            ));
+    }
+    replication::check_copies(body.copies, body.availability)?;
+    // A request that is refused only by apply would already have finished an upgrade.
+    body.readiness.iter().filter(|it| **it != Readiness::default()).try_for_each(Readiness::validate)?;
+    // No VM has a screen before the upgrade, and a request that changes nothing must not finish it.
+    let is_supported =
+        body.screen == Some(false) && intent.read(&app.raft).await?.state.supports(Feature::Screen);
+    let has_screen = body.screen.filter(|is_on| *is_on || is_supported);
+    let expected = intent.expected;
+    let mut admitted = change(app, intent, name, &|vm| {
+        Command::SetVmPolicies(command::SetVmPolicies {
+            vm,
+            availability: body.availability,
+            disk_loss: body.disk_loss,
+            restart_policy: body.restart_policy,
+            start_order: body.start_order,
+            start_delay_s: body.start_delay_s,
+            readiness: body.readiness.clone().map(Box::new),
+            has_screen,
+            is_replicated: body.copies.map(|copies| copies == COPIES),
+            admitted: None,
+            any_node: body.any_node,
+            metadata: metadata::to_change(body),
+            expected,
+        })
+    })
+    .await?;
+    if body.protected.is_some() || body.disk_loss.is_some() {
+        let warning = metadata::changed_vm(&admitted).and_then(metadata::protection_warning);
+        admitted.warnings.extend(warning);
+    }
+    if body.disk_loss.is_some() {
+        let warning = metadata::changed_vm(&admitted).and_then(replication::disk_loss_warning);
+        admitted.warnings.extend(warning);
+    }
+    if body.readiness.is_some() {
+        let state = &admitted.accepted.published.state;
+        let warning = metadata::changed_vm(&admitted).and_then(|vm| readiness::warning(state, vm));
+        admitted.warnings.extend(warning);
+    }
+    if body.screen.is_some() {
+        let state = &admitted.accepted.published.state;
+        let warnings = metadata::changed_vm(&admitted).map(|vm| screen_setting::warnings(state, vm));
+        admitted.warnings.extend(warnings.into_iter().flatten());
+    }
+    if body.copies.is_some() {
+        let state = &admitted.accepted.published.state;
+        let warning =
+            metadata::changed_vm(&admitted).and_then(|vm| replication::plain_text_warning(state, vm));
+        admitted.warnings.extend(warning);
+    }
+    Ok(admitted)
+}
+
+/// Takes a VM from a node that is down, and places it again.
+pub async fn evacuate(app: &Shared, intent: &Intent, name: &str, body: &EvacuateVm) -> Result<Admitted> {
+    let (confirm_node_off, expected) = (body.confirm_node_off, intent.expected);
+    change(app, intent, name, &|vm| {
+        Command::EvacuateVm(command::EvacuateVm { vm, confirm_node_off, admitted: None, expected })
+    })
+    .await
+    .map(super::lost::with_warnings)
+}
+
+/// Clears a task state that does not end.
+pub async fn reset_state(app: &Shared, intent: &Intent, name: &str) -> Result<Admitted> {
+    let expected = intent.expected;
+    change(app, intent, name, &|vm| Command::ResetVmState(command::ResetVmState { vm, expected })).await
+}

@@ -1,0 +1,98 @@
+//! `/v1/people`: people who have signed in through the provider, and people who were removed.
+
+use std::collections::BTreeMap;
+use std::ops::RangeBounds;
+
+use axum::extract::State;
+use axum::http::StatusCode;
+use holm_api::person::{Person, Readmitted};
+use holm_api::{Deleted, List, ListQuery};
+use holm_macros::documented;
+use holm_model::access::{self, Access};
+use holm_node_base::app::Shared;
+use holm_node_ops::people::remaining;
+use holm_node_ops::placement::convert::requirement;
+use holm_node_ops::{self as ops, Result, timestamp};
+use holm_node_server::{Answer, Change, Keys, Named, NoBody, Route, WriteHeaders, route};
+
+use crate::record::{DeleteRequest, ListRequest, Listed, View};
+
+pub fn routes() -> Vec<Route> {
+    vec![
+        route!(list_people, Administrator, Cluster, AllCells, Relayed),
+        route!(remove_person, Administrator, Cluster, AllCells, Relayed => "Remove {person}", Recorded),
+        route!(readmit_person, Administrator, Cluster, AllCells, Relayed => "Readmit {person}", AtOnce),
+    ]
+}
+
+/// List the people who have signed in through the provider or were removed, by name.
+#[documented(get, path = "/v1/people", tag = "access", params(ListQuery),
+    responses((status = 200, body = List<Person>)))]
+async fn list_people(request: ListRequest<Person>) -> Result<Answer<List<Person>>> {
+    request.answer().await
+}
+
+/// Remove a person, with their sessions, consoles and application credentials, and the token with their name.
+///
+/// The person's account and email address can no longer sign in. `warnings` names the access that remains, here and in
+/// cells. You can repeat the request to check again.
+#[documented(delete, path = "/v1/people/{person}", tag = "access",
+    params(("person" = String, Path, description = "Name of the person or of their token"), WriteHeaders),
+    responses((status = 202, body = Deleted)))]
+async fn remove_person(request: DeleteRequest) -> Result<Answer<Deleted>> {
+    let DeleteRequest { app, intent, name: Named(name), before, .. } = &request;
+    let accepted = ops::people::remove(app, intent, name).await?;
+    let state = &accepted.published.state;
+    let id = state.access.person_named(name).map_or_else(|| name.clone(), |it| it.id.to_string());
+    let mut answer = Answer::deleted(&accepted, id, Some(name.clone()));
+    answer.body.warnings = remaining::warnings(app, &intent.caller, name, &before.state, state).await;
+    Ok(answer)
+}
+
+/// Let a removed person sign in and get a token again.
+#[documented(post, path = "/v1/people/{person}/readmit", tag = "access",
+    params(("person" = String, Path, description = "Name"), WriteHeaders),
+    responses((status = 200, body = Readmitted)))]
+async fn readmit_person(
+    State(app): State<Shared>,
+    Named(name): Named,
+    change: Change<NoBody>,
+) -> Result<Answer<Readmitted>> {
+    let accepted = ops::people::readmit(&app, &change.intent, &name).await?;
+    Ok(Answer::accepted(StatusCode::OK, &accepted, Readmitted { name, revision: accepted.done.revision.0 }))
+}
+
+fn shown(access: &Access, person: &access::Person) -> Person {
+    let grant = access.grant_of(&person.groups).filter(|_| person.removed_at.is_none());
+    let known = |text: &str| (!text.is_empty()).then(|| text.to_owned());
+    Person {
+        id: person.id,
+        name: person.name.clone(),
+        email: person.email.clone(),
+        issuer: known(&person.issuer),
+        subject: known(&person.subject),
+        groups: person.groups.iter().cloned().collect(),
+        role: grant.as_ref().map(|it| it.role),
+        cells: grant.iter().flat_map(|it| &it.cells).map(requirement).collect(),
+        project: grant.and_then(|it| it.project),
+        signed_in_at: person.signed_in_at.map(timestamp),
+        removed_at: person.removed_at.map(timestamp),
+        revision: person.revision.0,
+    }
+}
+
+impl Listed for Person {
+    type Key = String;
+    type Query = ListQuery;
+
+    fn list<'a>(
+        view: &'a View<'a>,
+        _: &'a ListQuery,
+        keys: Keys<String>,
+    ) -> Result<impl Iterator<Item = (String, Self)> + 'a> {
+        let access = &view.state.access;
+        let by_name: BTreeMap<_, _> =
+            access.people.values().filter(|it| keys.contains(&it.name)).map(|it| (&it.name, it)).collect();
+        Ok(by_name.into_values().map(move |it| (it.name.clone(), shown(access, it))))
+    }
+}

@@ -1,0 +1,100 @@
+//! The progress of a drain that migrates, as REST shows it. Its steps are mapped to the actions of every drain, which earlier
+//! clients know.
+
+use std::collections::BTreeSet;
+
+use holm_api as api;
+use holm_model::State;
+use holm_model::node::{Drain, DrainMigration, Node};
+use holm_model::operation::{DEFAULT_MAX_PAUSE_MS, MigrationCause, Operation, OperationResult};
+use holm_node_ops::{node_name, vm_name};
+use holm_sched::drain_outlook::may_run;
+use holm_sched::migrating_drain::{self, Departure, Status, Step};
+use holm_wording::Worded;
+
+/// The options and the state of the drain, and the VMs that remain.
+pub fn progress(
+    state: &State,
+    node: &Node,
+    drain: Drain,
+    options: DrainMigration,
+) -> (api::MigratingDrain, Vec<api::RemainingVm>) {
+    let plan = migrating_drain::plan(state, node, drain);
+    let volumes = migrating_drain::unattached_volumes(state, node.id).into_iter();
+    let shown = api::MigratingDrain {
+        allow_cold: options.allows_cold,
+        fallback: options.has_fallback.then_some(drain.pinned),
+        max_pause_ms: options.max_pause_ms.unwrap_or(DEFAULT_MAX_PAUSE_MS),
+        blocked: matches!(migrating_drain::status_of(state, &plan), Status::Blocked(_)),
+        staying_volumes: volumes.map(|of| holm_model::names::qualified_name(&of.project, &of.name)).collect(),
+        restarted_vms: vms_of(state, |operation| {
+            state.drain_that_restarted_guest(operation) == Some(node.id)
+        }),
+        cold_migrated_vms: vms_of(state, |operation| has_restarted_cold(operation, node, drain)),
+    };
+    (shown, plan.iter().map(|departure| remaining(state, departure)).collect())
+}
+
+fn has_restarted_cold(operation: &Operation, node: &Node, drain: Drain) -> bool {
+    let is_of_drain = operation.migration().is_some_and(|migration| {
+        migration.from == node.id && migration.request.cause == MigrationCause::Drain && !migration.is_live
+    });
+    let has_succeeded = operation
+        .end
+        .as_ref()
+        .is_some_and(|end| end.at >= drain.since && end.result == OperationResult::Succeeded);
+    is_of_drain && has_succeeded && operation.starts_vm
+}
+
+/// The names of the VMs of the selected operations.
+fn vms_of(state: &State, is_selected: impl Fn(&Operation) -> bool) -> Vec<String> {
+    let names = state.operations.values().filter(|operation| is_selected(operation)).map(|operation| {
+        let vm = operation.vm().filter(|vm| state.vms.contains_key(vm));
+        vm.map_or_else(|| operation.target.name.clone(), |vm| vm_name(state, vm))
+    });
+    names.collect::<BTreeSet<_>>().into_iter().collect()
+}
+
+fn remaining(state: &State, departure: &Departure<'_>) -> api::RemainingVm {
+    let vm = departure.vm;
+    let mut details = api::RemainingMigration { running: may_run(vm), ..Default::default() };
+    let mut destination = None;
+    let next = match &departure.step {
+        Step::Migrating { operation } => {
+            let migration = state.migration_of(vm).map(|(_, migration)| migration);
+            details.operation = Some(operation.0);
+            details.live = migration.map(|migration| migration.is_live);
+            destination = migration.and_then(|migration| migration.to);
+            api::DrainAction::Leaving
+        }
+        Step::Migrates { to, is_live } => {
+            (destination, details.live) = (Some(*to), Some(*is_live));
+            api::DrainAction::Moves
+        }
+        Step::Waits => api::DrainAction::Moves,
+        Step::AwaitsCopy(reason) => {
+            details.reason = Some(reason.worded());
+            api::DrainAction::Moves
+        }
+        Step::Stopping => api::DrainAction::Stopping,
+        Step::Stops(_) => api::DrainAction::Stops,
+        Step::Stays(_) => api::DrainAction::Kept,
+        Step::Blocked(hindrance) => {
+            details.choices = hindrance.choices(state, vm);
+            api::DrainAction::Stuck
+        }
+    };
+    if let Step::Stops(hindrance) | Step::Stays(hindrance) | Step::Blocked(hindrance) = &departure.step {
+        details.reason = Some(hindrance.reason.worded());
+    }
+    api::RemainingVm {
+        name: vm_name(state, vm.id),
+        id: vm.id.0,
+        availability: vm.spec.availability,
+        next,
+        to: destination.map(|node| node_name(state, node)),
+        refusals: Vec::new(),
+        lost_snapshots: Vec::new(),
+        migration: Some(details),
+    }
+}
