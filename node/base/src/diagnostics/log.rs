@@ -51,6 +51,30 @@ fn remember(line: &[u8]) {
     recent.extend(line);
 }
 
+/// The modules of `holm_node` in released filters, and the crates that have them now.
+const MOVED: [(&str, &str); 8] = [
+    ("agent", "agent"),
+    ("background", "background"),
+    ("cells", "cells"),
+    ("ops", "ops"),
+    ("http", "rest"),
+    ("http::openstack", "openstack"),
+    ("http::server", "server"),
+    ("", "base::"),
+];
+
+fn with_present_targets(filter: &str) -> String {
+    let mut directives = vec![filter.to_owned()];
+    for directive in filter.split(',').filter_map(|it| it.trim().strip_prefix("holm_node::")) {
+        let (module, level) = directive.split_at(directive.find(['=', '[']).unwrap_or(directive.len()));
+        for (old, new) in MOVED {
+            let below = module.strip_prefix(old).or(old.starts_with(module).then_some(""));
+            directives.extend(below.map(|below| format!("holm_node_{new}{below}{level}")));
+        }
+    }
+    directives.join(",")
+}
+
 /// Starts the log as configured.
 ///
 /// # Errors
@@ -58,7 +82,7 @@ fn remember(line: &[u8]) {
 pub fn init(config: &LogConfig) -> io::Result<()> {
     // Libraries log repeatedly while a peer is away; a filter that names them overrides this.
     let quiet = "openraft=error,tarpc=off,sled=warn";
-    let filter = EnvFilter::try_new(format!("{quiet},{}", config.level))
+    let filter = EnvFilter::try_new(format!("{quiet},{}", with_present_targets(&config.level)))
         .unwrap_or_else(|_| EnvFilter::new(format!("{quiet},info")));
     let log = LOG.get_or_init(Log::default);
     log.start(io::stderr())?;
@@ -284,5 +308,16 @@ mod tests {
         log.flush(PATIENCE);
         let written = String::from_utf8(disk.lock().1.clone()).expect("text");
         assert_eq!(written, "2 lines of this log could not be written\nthree\n");
+    }
+
+    #[test]
+    fn released_filter_reaches_the_crates_of_its_modules() {
+        for (filter, expected) in [
+            ("info,holm_node::agent::mirror=debug", "holm_node_agent::mirror=debug"),
+            ("holm_node::http=trace", "holm_node_server=trace"),
+            ("holm_node::lease", "holm_node_base::lease"),
+        ] {
+            assert!(with_present_targets(filter).split(',').any(|it| it == expected), "{filter}");
+        }
     }
 }
