@@ -243,12 +243,12 @@ impl<'a> Wait<'a> {
     pub async fn read(&mut self) -> Result<WaitStatus, Error> {
         let path = self.work.record();
         if let Some((goal, path)) = self.goal.zip(path.as_deref()) {
-            let Some((_, ticket)) = found(self.client.get_with_ticket::<Value>(path, Some(goal)).await)?
+            let Some((record, ticket)) = found(self.client.get_with_ticket::<Value>(path, Some(goal)).await)?
             else {
                 return Ok(self.work.without_record());
             };
             self.ticket = if ticket.path.is_some() { ticket } else { older_daemons::ticket(self.work) };
-            self.goal = None;
+            (self.goal, self.record) = (None, record);
         }
         let (reported, has_last_step) = self.reported().await?;
         let may_end = reported.as_ref().is_some_and(|status| self.patience(status).is_some());

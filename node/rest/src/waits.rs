@@ -2,7 +2,7 @@
 
 use axum::extract::State;
 use holm_api::operation::{OperationKind, WaitQuery, WaitStatus};
-use holm_api::wait::{self, VmGoal, step};
+use holm_api::wait::{self, step};
 use holm_api::{Consistency, Feature, Operation, OperationQuery, header};
 use holm_macros::documented;
 use holm_node_base::app::Shared;
@@ -66,12 +66,10 @@ fn last_step(state: &holm_model::State) -> LastStep {
 /// Describes the progress by the operation's target, which shows whether it is blocked. That takes too long for lists.
 fn add_step(state: &holm_model::State, project: &Project, operation: &mut Operation) {
     let Some(shown) = &mut operation.progress else { return };
-    let vm = || show_vm(state, project, holm_model::VmId(operation.target.id));
     let described = match operation.kind.as_str() {
         kind if kind == OperationKind::Drain.as_str() => drain::status(state, &operation.target.name),
-        kind if kind == OperationKind::Move.as_str() => vm().as_ref().and_then(wait::of_move),
-        _ if shown.step == "booting_guest" => {
-            vm().and_then(|vm| wait::of_vm(&vm, VmGoal::Running)).filter(|it| it.step() == step::NODE_DOWN)
+        kind if kind == OperationKind::Move.as_str() => {
+            show_vm(state, project, holm_model::VmId(operation.target.id)).as_ref().and_then(wait::of_move)
         }
         _ => None,
     };

@@ -64,13 +64,19 @@ pub async fn run(cx: &Context, typed: &Rotate) -> Result<(), Error> {
     let mut wait = Wait::new(cx, ticket, Work::Rotation { down: &down }, "the rotation", &look)
         // A cell's new secret ends the connections through its top once.
         .across_restarts(&cx.client, OUTAGE_MAX)
-        .stop_at(step::NODE_DOWN, Duration::ZERO)
+        .stop_at(step::NODE_DOWN, if down.is_empty() { Duration::MAX } else { Duration::ZERO })
         .failing_after(typed.timeout);
     let ended = wait.follow().await?;
     if matches!(ended.state, OperationState::Failed | OperationState::Cancelled) {
         return Err(Error::failed(ended.message()));
     }
     let status = wait.record().unwrap_or(status);
+    if let Some(node) = waiting(&status).find(|node| !down.iter().any(|down| down == node)) {
+        return Err(Error::Failed {
+            detail: format!("{node} went down before it had a new key"),
+            hint: Some(look),
+        });
+    }
     let waits_for: Vec<_> = waiting(&status).collect();
     let sentence = match waits_for.as_slice() {
         [] => "the cluster has a new certificate authority, and every node has a new key".to_owned(),

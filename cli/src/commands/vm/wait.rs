@@ -5,7 +5,7 @@ use std::time::Duration;
 use holm_api::operation::WaitStatus;
 use holm_api::vm::Power;
 pub use holm_api::wait::VmGoal as Goal;
-use holm_api::wait::{NOT_STARTED, retry_notice, step};
+use holm_api::wait::{NOT_STARTED, retry_notice, step, vm_down};
 use holm_api::{Operation, OperationState, Vm, VmStatus};
 
 use crate::client::Ticket;
@@ -62,16 +62,17 @@ pub async fn job(
         limit,
     )
     .await?;
-    if status.state == OperationState::Running {
-        let (detail, hint) = (status.message().to_owned(), status.next_step.as_deref().map(clause));
-        return Err(Error::OutcomeUnknown { detail, hint }.about(done));
-    }
-    if status.state != OperationState::Succeeded && status.code() != NOT_STARTED {
+    let is_unstarted = status.code() == NOT_STARTED || status.step() == step::NODE_DOWN;
+    if status.state != OperationState::Succeeded && !is_unstarted {
         return Err(operation::wait::failure(cx, &ended));
     }
     let vm: Vm =
         cx.client.get(&format!("/v1/vms/{}", ended.target.id)).await.map_err(|error| error.about(done))?;
-    if status.code() == NOT_STARTED {
+    if is_unstarted && vm.node_up == Some(false) {
+        let down = vm_down(&vm);
+        let (detail, hint) = (down.message().to_owned(), down.next_step.as_deref().map(clause));
+        return Err(Error::OutcomeUnknown { detail, hint }.about(done));
+    } else if is_unstarted {
         return Err(missed(&vm, Goal::Running, &cause(&vm, Goal::Running, &status)).about(done));
     }
     if vm.power == Power::On {

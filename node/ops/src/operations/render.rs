@@ -76,7 +76,8 @@ impl<'a> Renderer<'a> {
         let vm = operation.vm().and_then(|vm| self.state.vms.get(&vm));
         if vm.is_some_and(|vm| vm.recovery.starts_after == Some(operation.id)) {
             shown.progress = Some(render_progress(operation, Progress::at(Step::BootingGuest)));
-            (shown.state, shown.result, shown.finished_at) = (api::OperationState::Running, None, None);
+            (shown.state, shown.may_cancel) = (api::OperationState::Running, true);
+            (shown.result, shown.finished_at) = (None, None);
         } else if let Some((cause, result)) = operation.start_failure.as_ref().zip(shown.result.as_mut()) {
             result.message = format!(
                 "{}, but the VM was not seen running: {}. Check it with `holm vm show {}`",

@@ -30,6 +30,7 @@ impl Cx<'_> {
         self.event(Kind::Node, c.node, &node.name, "fenced", codes::node_fenced());
         self.state.nodes.insert(c.node, node.clone());
         self.fail_migrations_of_fenced(&node);
+        self.end_last_steps_on(c.node);
         let lost = self.state.vms_on(c.node).filter(|vm| self.state.fails_over(vm));
         for id in lost.map(|vm| vm.id).collect::<Vec<_>>() {
             self.fail_over(id);

@@ -8,8 +8,11 @@ use crate::records::operation::{
 };
 use crate::records::vm::{StopMode, TaskState, Vm, WantPower};
 use crate::rules::guests::stop_timeout_s;
+use crate::values::codes;
+use crate::values::id::NodeId;
 use crate::values::id::OperationId;
 use crate::values::limits;
+use crate::values::message::Message;
 use crate::values::reply::{Kind, Outcome, Reason};
 use crate::values::version::Feature;
 
@@ -104,7 +107,12 @@ impl Cx<'_> {
             return self.put_vm(vm);
         }
         let is_useless = !result.may_have_succeeded() && operation.job().is_some_and(Job::creates_vm);
-        let has_last_step = result == OperationResult::Succeeded && ends_with_start(operation);
+        if result == OperationResult::Succeeded
+            && ends_with_start(operation)
+            && self.supports(Feature::LastSteps)
+        {
+            vm.recovery.starts_after = Some(operation.id);
+        }
         self.end_operation(&mut vm, result);
         if operation.starts_vm
             && !is_useless
@@ -115,8 +123,8 @@ impl Cx<'_> {
             vm.task_state = Some(TaskState::PoweringOn);
             self.event(Kind::Vm, vm.id, &vm.name, "starting", "");
         }
-        if has_last_step && vm.power.want == WantPower::On && self.supports(Feature::LastSteps) {
-            vm.recovery.starts_after = Some(operation.id);
+        if vm.power.want == WantPower::Off {
+            self.end_last_step(&mut vm, Ok(()));
         }
         let id = vm.id;
         self.put_vm(vm);
@@ -127,15 +135,36 @@ impl Cx<'_> {
 
     /// Records the result of the start after a job. Every change of a VM passes through here.
     pub(super) fn follow_last_step(&mut self, vm: &mut Vm) {
-        let Some((id, result)) =
-            vm.recovery.starts_after.and_then(|id| Some((id, self.result_of_start(vm)?)))
-        else {
+        if vm.recovery.starts_after.is_none() {
             return;
-        };
-        vm.recovery.starts_after = None;
-        if self.state.operations.contains_key(&id) {
+        }
+        // Nobody waits for a node without end, and on another node the VM would lack the disks of the job.
+        let is_up = vm.claim.as_ref().is_some_and(|claim| self.state.nodes[&claim.node].up);
+        if let Some(result) = if is_up { self.result_of_start(vm) } else { Some(Err(codes::node_is_down())) }
+        {
+            self.end_last_step(vm, result);
+        }
+    }
+
+    /// The caller stores the VM.
+    pub(super) fn end_last_step(&mut self, vm: &mut Vm, result: Result<(), Message>) {
+        if let Some(id) = vm.recovery.starts_after.take().filter(|id| self.state.operations.contains_key(id))
+        {
+            self.event(
+                Kind::Operation,
+                id,
+                &vm.name,
+                if result.is_ok() { "succeeded" } else { "failed" },
+                "",
+            );
             self.change_operation(id).start_failure = result.err();
         }
+    }
+
+    /// Ends the last steps on a node that is now down.
+    pub(super) fn end_last_steps_on(&mut self, node: NodeId) {
+        let starting = self.state.vms_on(node).filter(|vm| vm.recovery.starts_after.is_some());
+        starting.cloned().collect::<Vec<_>>().into_iter().for_each(|vm| self.put_vm(vm));
     }
 
     /// Ends the jobs that replace disks, after a recovery that lost entries. Such a job may have finished long ago, and repeating

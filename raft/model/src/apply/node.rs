@@ -219,6 +219,8 @@ impl Cx<'_> {
             if c.up {
                 // The statement that this machine is off for good was wrong.
                 self.revoke_replacements_of(c.node);
+            } else {
+                self.end_last_steps_on(c.node);
             }
         }
         Ok(Outcome::Node(c.node))

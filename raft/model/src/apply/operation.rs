@@ -48,7 +48,9 @@ impl Cx<'_> {
             self.trash_placement(vm, &reserved, &partial);
         }
         self.remove_old_operations();
-        self.event(Kind::Operation, id, &vm.name, result.state().as_str(), "");
+        if vm.recovery.starts_after != Some(id) {
+            self.event(Kind::Operation, id, &vm.name, result.state().as_str(), "");
+        }
         if let Some(job) = self.state.operations.get(&id).and_then(Operation::job).cloned() {
             self.record_job_result(vm, &job, &result);
         }
@@ -92,6 +94,13 @@ impl Cx<'_> {
     }
 
     pub(super) fn cancel_operation(&mut self, c: &CancelOperation) -> Result<Outcome, Reason> {
+        let vm = self.state.operations.get(&c.operation).and_then(|it| self.state.vms.get(&it.vm()?));
+        if let Some(mut vm) = vm.filter(|vm| vm.recovery.starts_after == Some(c.operation)).cloned() {
+            check_expected(c.expected, self.state.operations[&c.operation].revision)?;
+            self.end_last_step(&mut vm, Err(codes::start_not_awaited(&self.actor.name)));
+            self.put_vm(vm);
+            return Ok(Outcome::Operation(c.operation));
+        }
         let operation = self.running_operation(c.operation, c.expected)?;
         if self.state.awaits_start(&operation) {
             self.give_up_start(&operation, &codes::start_not_awaited(&self.actor.name));
