@@ -58,7 +58,7 @@ async fn cluster_runs_the_verified_download_and_otherwise_simulates() {
         ("HOLMD_FIRMWARE_SHA256", format!("{:x}", Sha256::digest(FIRMWARE))),
     ];
     let kind = |site: &Cluster| site.json("node show n1")["hypervisor"]["kind"].clone();
-    let file = site.dev.path().join("hypervisor/cloud-hypervisor");
+    let file = site.dev.path().join("holm-hypervisor/cloud-hypervisor");
 
     assert!(stderr(&up(&site, false)).contains("/dev/kvm is not usable"));
     assert_eq!((server.take().len(), kind(&site)), (0, "simulated".into()));
@@ -74,6 +74,7 @@ async fn cluster_runs_the_verified_download_and_otherwise_simulates() {
     server.take();
     up(&site, true);
     assert_eq!(server.take().len(), 0);
+    std::fs::write(file.with_file_name("notes"), "").unwrap();
     site.good("dev down");
-    assert!(!site.dev.path().exists());
+    assert_eq!([file.exists(), file.with_file_name("notes").exists()], [false, true]);
 }

@@ -194,11 +194,10 @@ fn remove(dir: &Path, cluster: &DevCluster) -> Result<bool, Error> {
     for node in &cluster.nodes {
         node.remove_run_dir()?;
     }
-    let own =
-        cluster.nodes.iter().map(|node| node.dir().to_owned()).chain([super::hypervisor::directory(dir)]);
-    for folder in own.filter(|folder| folder.exists()) {
-        fs::remove_dir_all(&folder).map_err(Error::file("remove", &folder))?;
+    for folder in cluster.nodes.iter().map(DevNode::dir).filter(|folder| folder.exists()) {
+        fs::remove_dir_all(folder).map_err(Error::file("remove", folder))?;
     }
+    super::hypervisor::remove(dir);
     DevCluster::remove_file(dir)?;
     // The directory stays if the user keeps other files in it.
     Ok(fs::remove_dir(dir).is_ok())

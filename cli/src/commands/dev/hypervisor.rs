@@ -1,6 +1,6 @@
 //! The local cluster's own copy of Cloud Hypervisor. `holmd` has the release and its checksums.
 
-use std::fs::File;
+use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 
@@ -9,7 +9,15 @@ use crate::args::dev::Hypervisor;
 use crate::output::{note, warn};
 
 pub fn directory(cluster: &Path) -> PathBuf {
-    cluster.join("hypervisor")
+    cluster.join("holm-hypervisor")
+}
+
+/// Other files in that directory are the user's.
+pub fn remove(cluster: &Path) {
+    for name in ["cloud-hypervisor", "cloud-hypervisor.partial", "CLOUDHV.fd", "CLOUDHV.partial"] {
+        let _ = fs::remove_file(directory(cluster).join(name));
+    }
+    let _ = fs::remove_dir(directory(cluster));
 }
 
 /// A cluster also works without it, so a failure is only a warning.
