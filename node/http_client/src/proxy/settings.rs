@@ -15,8 +15,8 @@ type Variable = (&'static str, String);
 pub enum Proxies {
     Never,
     AsCurl,
-    /// As curl, but a scheme without a variable uses that of the other one, and `no_proxy` can have prefixes such as `10.*`.
-    /// Webhooks and sign-ins have always accepted these settings.
+    /// As curl, but a scheme without a variable uses that of the other one, both spellings of `no_proxy` count and can have
+    /// patterns such as `10.*`, and the default port is 80. Webhooks and sign-ins have always accepted these settings.
     Leniently,
 }
 
@@ -25,7 +25,7 @@ pub struct Settings {
     http: Option<Variable>,
     https: Option<Variable>,
     no_proxy: String,
-    has_prefixes: bool,
+    is_lenient: bool,
 }
 
 impl Settings {
@@ -44,8 +44,10 @@ impl Settings {
             Proxies::AsCurl => (http, https),
             Proxies::Leniently => (http.or_else(any), https.or_else(any)),
         };
-        let no_proxy = first(&["no_proxy", "NO_PROXY"]).map(|(_, value)| value).unwrap_or_default();
-        Self { http, https, no_proxy, has_prefixes: proxies == Proxies::Leniently }
+        let lists = ["no_proxy", "NO_PROXY"].into_iter().filter_map(|name| Some(first(&[name])?.1));
+        let is_lenient = proxies == Proxies::Leniently;
+        let no_proxy = lists.take(if is_lenient { 2 } else { 1 }).collect::<Vec<_>>().join(",");
+        Self { http, https, no_proxy, is_lenient }
     }
 
     /// The proxy for `target` and the variable that names it, or `None` for a direct connection.
@@ -55,9 +57,12 @@ impl Settings {
     pub fn choose(&self, target: &Uri) -> io::Result<Option<(&'static str, Proxy)>> {
         let variable = if target.scheme_str() == Some("https") { &self.https } else { &self.http };
         let host = target.host().unwrap_or_default();
-        let mut prefixes = self.no_proxy.split(',').map(str::trim).filter(|it| it.ends_with(['*', '.']));
+        let fits = |entry: &str| match entry.strip_prefix('*') {
+            Some(end) => host.ends_with(end),
+            None => entry.ends_with(['*', '.']) && host.starts_with(entry.trim_end_matches('*')),
+        };
         let is_exempt = is_exempt(&self.no_proxy, host)
-            || self.has_prefixes && prefixes.any(|it| host.starts_with(it.trim_end_matches('*')));
+            || self.is_lenient && self.no_proxy.split(',').map(str::trim).any(fits);
         let Some((name, value)) = variable.as_ref().filter(|_| !is_exempt) else { return Ok(None) };
         let invalid = || {
             let why = format!(
@@ -66,7 +71,7 @@ impl Settings {
             );
             io::Error::new(io::ErrorKind::InvalidInput, why)
         };
-        Ok(Some((name, parse(value).ok_or_else(invalid)?)))
+        Ok(Some((name, parse(value, self.is_lenient).ok_or_else(invalid)?)))
     }
 }
 
@@ -76,7 +81,7 @@ impl std::fmt::Debug for Settings {
     }
 }
 
-fn parse(value: &str) -> Option<Proxy> {
+fn parse(value: &str, is_lenient: bool) -> Option<Proxy> {
     let (scheme, rest) = value.split_once("://").unwrap_or(("http", value));
     let (authority, path) = rest.split_once(['/', '?', '#']).unwrap_or((rest, ""));
     // A password with one of these characters would be mistaken for the host or the port, and shown in errors.
@@ -88,6 +93,7 @@ fn parse(value: &str) -> Option<Proxy> {
     let default_port = match host.split_once(':') {
         Some((_, port)) => port.parse::<u16>().map(|_| "").ok()?,
         None if scheme == "https" => ":443",
+        None if scheme == "http" && is_lenient => ":80",
         None => ":1080",
     };
     Proxy::new(&format!("{scheme}://{authority}{default_port}")).ok()
@@ -164,13 +170,16 @@ mod tests {
 
     #[test]
     fn lenient_reading_keeps_the_settings_of_released_webhooks() {
-        let variables =
-            [("HTTP_PROXY", "http://proxy:3128"), ("no_proxy", "corp.example, 10.0.0.0/8,192.168.*")];
+        let variables = [
+            ("HTTP_PROXY", "http://proxy"),
+            ("no_proxy", "corp.example, 10.0.0.0/8"),
+            ("NO_PROXY", "192.168.*"),
+        ];
         let get = |name: &str| variables.iter().find(|it| it.0 == name).map(|it| it.1.to_owned());
         let settings = Settings::read(Proxies::Leniently, get);
-        let is_proxied =
+        let ports =
             ["https://hooks.example", "https://chat.corp.example", "http://10.1.2.3", "https://192.168.0.9"]
-                .map(|target| settings.choose(&Uri::from_static(target)).unwrap().is_some());
-        assert_eq!(is_proxied, [true, false, false, false]);
+                .map(|target| settings.choose(&Uri::from_static(target)).unwrap().map(|it| it.1.port()));
+        assert_eq!(ports, [Some(80), None, None, None]);
     }
 }
