@@ -12,6 +12,8 @@ pub fn relay(routes: &RouteTable, method: &Method, path: &str, is_closed: bool) 
         Some((_, policy)) => policy.relay,
         // A later release in the cell can have more routes.
         None if path.starts_with("/v1/from-") => Relay::Internal,
+        None if path.starts_with("/v1/sessions") || path.starts_with("/v1/sign-in-links") => Relay::SignIn,
+        None if path.starts_with("/v1/top/") && !method.is_safe() => Relay::EndsLink,
         None if path.starts_with("/v1/") => Relay::Relayed,
         None => Relay::Local,
     };
