@@ -9,11 +9,13 @@ use holm_api::{AlertTest, Code, CreateAlertTarget, PatchAlertPolicy};
 use holm_model::access::AccessRole;
 use holm_model::alert::AlertTarget;
 use holm_model::reply::Kind;
+use holm_model::version::Feature;
 use holm_model::{Command, State, command};
 use holm_node_base::app::App;
 use holm_node_base::notify::{Outgoing, notice};
 
 use super::{Accepted, Basis, Failure, Intent, Result, checked_name, node_name, perform};
+use crate::require_feature;
 
 pub async fn create_target(app: &App, intent: &Intent, body: &CreateAlertTarget) -> Result<Accepted> {
     intent.require(AccessRole::Administrator)?;
@@ -67,14 +69,9 @@ pub async fn record_backup(app: &App, intent: &Intent, name: &str) -> Result<Acc
     intent.require(AccessRole::Operator)?;
     intent.refuse_if_match()?;
     perform(&app.raft, intent, Basis::of(Kind::Vm, name), |state| {
-        let record =
-            Command::RecordBackup(command::RecordBackup { vm: intent.project.find_vm(state, name)?.id });
-        // A backup must not finish an upgrade, which would make a rollback impossible.
-        if record.needs_version() > state.version() {
-            let detail = "the cluster cannot record backups until its upgrade is finished";
-            return Err(Failure::new(Code::WrongState, detail).hint("run `holm cluster upgrade`"));
-        }
-        Ok(record)
+        let vm = intent.project.find_vm(state, name)?.id;
+        require_feature(state, Feature::Alerts, "the record of a backup")?;
+        Ok(Command::RecordBackup(command::RecordBackup { vm }))
     })
     .await
 }

@@ -111,7 +111,7 @@ fn refusal(message: Message) -> Failure {
 }
 
 fn command(state: &State, body: &RebootCluster) -> Result<Command> {
-    check_version(state.version())?;
+    check_version(state)?;
     let options = |usual: RebootOptions| RebootOptions {
         return_vms: body.return_vms.unwrap_or(usual.return_vms),
         timeout_s: body.node_timeout_s.unwrap_or(usual.timeout_s),

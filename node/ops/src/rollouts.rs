@@ -41,8 +41,9 @@ use super::cell_limit::covers_rollout;
 use super::sites::command;
 use super::waits::{Goal, token};
 use super::{
-    Accepted, Basis, Failure, Intent, Project, READ_TIMEOUT, Result, cells, perform, run_blocking, timestamp,
+    Accepted, Basis, Intent, Project, READ_TIMEOUT, Result, cells, perform, run_blocking, timestamp,
 };
+use crate::require_feature;
 
 const PLANS_AT_ONCE: usize = 32;
 const PLAN_TIMEOUT: Duration = Duration::from_secs(30);
@@ -131,10 +132,8 @@ pub async fn change(app: &App, intent: &Intent, name: &str, change: RolloutChang
     perform(&app.raft, intent, Basis::Fresh, |state| {
         let rollout = find_to_change(state, intent, name)?;
         let accepts_problems = matches!(change, RolloutChange::AcceptProblems { .. });
-        if accepts_problems && !state.supports(Feature::AcceptedProblems) {
-            let detail = "a rollout cannot accept problems until the upgrade of the top is finished";
-            return Err(Failure::new(Code::WrongState, detail)
-                .hint("upgrade every node, and run `holm cluster upgrade`"));
+        if accepts_problems {
+            require_feature(state, Feature::AcceptedProblems, "accepting problems")?;
         }
         if accepts_problems || matches!(change, RolloutChange::Resume { .. }) {
             approvals::require_current(state, rollout)?;

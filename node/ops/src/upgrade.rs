@@ -15,7 +15,7 @@ use holm_node_base::app::App;
 use holm_release::version;
 use uuid::Uuid;
 
-use crate::{Accepted, Basis, Failure, Intent, Project, Result, images, perform};
+use crate::{Accepted, Basis, Failure, Intent, Project, Result, images, perform, require_feature};
 
 const TIMEOUT_S: u32 = 120;
 /// Longer than the period of a node's health checks, so that a second report follows the first one.
@@ -100,16 +100,7 @@ pub fn find_release<'a>(state: &'a State, project: &Project, name: &str) -> Resu
 
 /// Raising the version for the record of an upgrade would take away the way back from the previous one.
 pub fn require_version(state: &State) -> Result<()> {
-    if state.supports(Feature::ReleaseArchives) {
-        return Ok(());
-    }
-    let detail = format!(
-        "release archives need cluster version {}, but this cluster has version {}",
-        Feature::ReleaseArchives.version(),
-        state.version()
-    );
-    Err(Failure::new(Code::WrongState, detail)
-        .hint("finish the previous upgrade with `holm cluster upgrade`"))
+    require_feature(state, Feature::ReleaseArchives, "a release archive")
 }
 
 fn check_release(state: &State, release: &str, options: UpgradeOptions) -> Result<()> {

@@ -50,7 +50,8 @@ pub async fn check(turn: &Turn, read_bytes: u64, suspect: Option<Digest>) -> End
             false => damage(&checked, &records),
         };
         // Before cluster version 8, any result of a scheduled check expires backups, and the damaged ones first.
-        if let Some(damage) = damage.clone().filter(|_| !turn.has_version_8() && turn.run.schedule.is_some())
+        if let Some(damage) =
+            damage.clone().filter(|_| !turn.has_backup_series() && turn.run.schedule.is_some())
         {
             turn.request_check(checked.damaged_files.first().map(|id| Digest(id.0)))?;
             return Ok(TurnEnd::Failed(damage));

@@ -215,7 +215,7 @@ fn save_vm(
         taken_at,
         chunk_bytes: lists.iter().map(|(disk, list)| (*disk, list.chunk_bytes)).collect(),
         left_out,
-        series: if turn.has_version_8() { series } else { Vec::new() },
+        series: if turn.has_backup_series() { series } else { Vec::new() },
         is_frozen: record.frozen,
         freeze_problem: record.freeze_problem.clone(),
         ..Content::default()

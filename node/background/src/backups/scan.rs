@@ -94,7 +94,7 @@ fn read(turn: &Turn, repository: &Repository, ids: &[Id]) -> Result<(Vec<Backup>
         if content.vm.is_none() && saved_vms.as_ref().is_none_or(|newest| newest.sequence < sequence) {
             saved_vms = Some(SavedVms { sequence, ids: vms.into_iter().collect() });
         }
-        if !turn.has_version_8() {
+        if !turn.has_backup_series() {
             content.series.clear();
         }
         found.push(Backup {

@@ -23,7 +23,7 @@ pub fn begin<'a>(
 ) -> Result<Writer<'a>, Error> {
     let writer =
         Writer::begin(repository, records, turn, of_repository(turn.state(), turn.repository()).bytes_per_s)?;
-    if turn.has_version_8() {
+    if turn.has_backup_series() {
         let survey = Survey::of_latest(repository, records)?;
         turn.record_survey(&survey)?;
         // The next turn gets a number that orders this backup after those which the log has lost.
@@ -85,7 +85,7 @@ pub fn finish(
         Snapshot { time, tree, paths: vec![path], hostname: turn.cluster_name(), tags, holm: Some(origin) }
     })?;
     // After a rollback, an earlier release would prune the snapshot and leave this file behind.
-    if turn.has_version_8() {
+    if turn.has_backup_series() {
         repository.set_latest(&Latest { snapshot: id, writer: owner, sequence, began_ms })?;
     }
     Ok(TurnEnd::Saved { snapshot: Digest(id.0), content: description.content.into() })

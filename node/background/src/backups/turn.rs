@@ -134,8 +134,8 @@ impl Turn {
         }
     }
 
-    /// Whether reports may use cluster version 8. A node must never raise the version.
-    pub fn has_version_8(&self) -> bool {
+    /// Whether reports may have series, surveys and damage. A node must never raise the version.
+    pub fn has_backup_series(&self) -> bool {
         self.state().supports(Feature::BackupSeries)
     }
 
@@ -146,7 +146,7 @@ impl Turn {
         let is_known = it.unlisted.iter().eq(&unlisted)
             && last_sequence <= it.last_sequence
             && is_ahead == it.problems.is_ahead;
-        if is_known || !self.has_version_8() {
+        if is_known || !self.has_backup_series() {
             return Ok(());
         }
         self.block_on(self.report(BackupReport::Surveyed { unlisted, last_sequence, is_ahead }))?
@@ -190,7 +190,7 @@ impl Turn {
             match error {
                 Error::Stopped => TurnEnd::Yielded,
                 Error::Ahead => TurnEnd::Failed(self.ahead_problem()),
-                Error::Full { .. } if self.has_version_8() && matches!(self.run.task, Task::Save(_)) => {
+                Error::Full { .. } if self.has_backup_series() && matches!(self.run.task, Task::Save(_)) => {
                     TurnEnd::StoreFull(on_node)
                 }
                 Error::Source(_) | Error::TooLarge | Error::UnknownNeeds { .. } => {

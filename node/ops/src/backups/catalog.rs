@@ -16,7 +16,7 @@ use holm_node_base::app::App;
 
 use super::{choose_repository, command};
 use crate::vms::backup::pause_limit;
-use crate::{Accepted, Basis, Failure, Intent, Project, Result, perform};
+use crate::{Accepted, Basis, Failure, Intent, Project, Result, perform, require_feature};
 
 /// The fewest digits of an id that name a backup.
 const PREFIX_MIN: usize = 8;
@@ -208,13 +208,7 @@ pub async fn inherit(app: &App, intent: &Intent, reference: &str, body: &Inherit
     perform(&app.raft, intent, Basis::Fresh, |state| {
         let backup = find(state, &intent.project, reference)?;
         let vm = intent.project.find_vm(state, &body.vm)?.id;
-        if !state.supports(Feature::Successions) {
-            return Err(Failure::new(
-                Code::WrongState,
-                "a VM can inherit backups only from cluster version 10",
-            )
-            .hint("upgrade every node, and run `holm cluster upgrade`"));
-        }
+        require_feature(state, Feature::Successions, "inheriting backups")?;
         Ok(command(BackupChange::Inherit { vm, repository: backup.repository, backup: backup.id }))
     })
     .await

@@ -19,7 +19,7 @@ use serde::de::IgnoredAny;
 
 use super::calling_cell;
 use super::top::{no_cell, read_token, refused};
-use crate::{Accepted, Basis, Caller, Failure, Intent, READ_TIMEOUT, Result, perform};
+use crate::{Accepted, Basis, Caller, Failure, Intent, READ_TIMEOUT, Result, perform, require_feature};
 
 const DEFAULT_PORT: u16 = 7460;
 const USE_A_TOKEN: &str = "run `holm cell token create` on the top, and repeat this command with `--token`";
@@ -43,7 +43,7 @@ pub async fn set_standby(app: &App, intent: &Intent, body: &CellStandby) -> Resu
 pub async fn replace_secret(app: &App, intent: &Intent, body: NewSecret) -> Result<Accepted> {
     let cell = calling_cell(&intent.caller)?;
     // A cell must not finish the upgrade of its top.
-    require_version(&app.raft.read(READ_TIMEOUT).await?.state)?;
+    require_feature(&app.raft.read(READ_TIMEOUT).await?.state, Feature::TopLink, "this")?;
     write(app, intent, TopLinkChange::ReplaceSecret { cell, former: body.former, secret: body.secret }).await
 }
 
@@ -64,7 +64,7 @@ pub async fn reconnect(app: &App, intent: &Intent, body: &ReconnectTop) -> Resul
     let published = app.raft.read(READ_TIMEOUT).await?;
     let state = &published.state;
     let (top, cluster) = state.top.as_ref().zip(state.cluster.as_ref()).ok_or_else(no_cell)?;
-    require_version(state)?;
+    require_feature(state, Feature::TopLink, "this")?;
     let Some(token) = &body.token else {
         dial(app, &address, top).await.map_err(|error| not_connected(&address, &error))?;
         let change = TopLinkChange::Reconnect { address, fingerprint: top.fingerprint, secret: None };
@@ -104,18 +104,6 @@ fn not_connected(address: &str, error: &DialError) -> Failure {
             "check the address and the firewall. If the top has another certificate authority now, {USE_A_TOKEN}"
         )),
     }
-}
-
-fn require_version(state: &State) -> Result<()> {
-    if state.supports(Feature::TopLink) {
-        return Ok(());
-    }
-    let detail = format!(
-        "this needs cluster version {}, but the cluster has {}",
-        Feature::TopLink.version(),
-        state.version()
-    );
-    Err(Failure::new(Code::WrongState, detail).hint("upgrade every node, and run `holm cluster upgrade`"))
 }
 
 async fn write(app: &App, intent: &Intent, change: TopLinkChange) -> Result<Accepted> {

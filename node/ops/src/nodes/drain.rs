@@ -122,7 +122,7 @@ fn request(state: &Model, node: &node::Node, body: &DrainNode) -> Result<DrainRe
     let stop_timeout_s = body.timeout_s.or(node.drain.map(|drain| drain.stop_timeout_s));
     let migration = migration(node, body)?;
     if migration.is_some() {
-        check_version(state.version())?;
+        check_version(state)?;
     }
     // The choice for pinned VMs means something else in a drain that migrates, so it is not carried over to the other kind.
     let same_kind = node.drain.filter(|drain| drain.migration.is_some() == migration.is_some());

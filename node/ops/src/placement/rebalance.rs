@@ -38,7 +38,7 @@ pub async fn plan(app: &App, query: &RebalanceQuery) -> Result<(Snapshot, Rebala
     let method = method(query.migrate);
     let snapshot = Snapshot::take(&app.raft, query.consistency).await?;
     if query.migrate {
-        check_version(snapshot.state().version())?;
+        check_version(snapshot.state())?;
     }
     let published = snapshot.published();
     let rebalance =
@@ -57,7 +57,7 @@ pub async fn start(app: &App, intent: &Intent, body: &StartRebalance) -> Result<
     loop {
         let snapshot = Snapshot::take(&app.raft, holm_api::Consistency::Linearizable).await?;
         if body.migrate {
-            check_version(snapshot.state().version())?;
+            check_version(snapshot.state())?;
         }
         if whole_plan && !supports_whole_plan(snapshot.state(), method) {
             return Err(Failure::invalid(

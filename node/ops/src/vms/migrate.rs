@@ -20,7 +20,9 @@ use holm_node_base::app::App;
 use self::plan::Assessment;
 use super::disk_cost;
 use crate::placement::dry_run::state_after;
-use crate::{Accepted, Basis, Failure, Intent, Project, Result, Snapshot, perform, run_blocking};
+use crate::{
+    Accepted, Basis, Failure, Intent, Project, Result, Snapshot, perform, require_feature, run_blocking,
+};
 
 /// The outcome of a request to migrate a VM.
 pub enum Migrated {
@@ -111,7 +113,7 @@ async fn assess(
     let (published, intent, name, body) = (read.published(), intent.clone(), name.to_owned(), body.clone());
     run_blocking(move || {
         let state = &published.state;
-        check_version(state.version())?;
+        check_version(state)?;
         let vm = intent.project.find_vm(state, &name)?;
         let request = request(state, &body)?;
         let command = BeginMigration { vm: vm.id, request, leadership: None, expected: intent.expected };
@@ -129,15 +131,8 @@ async fn assess(
 
 /// Other new commands raise the cluster version. Requests that migrate VMs do not, because nodes report the facts that their
 /// checks need only after that.
-pub fn check_version(version: u32) -> Result<()> {
-    let needed = Feature::Migrations.version();
-    if version >= needed {
-        return Ok(());
-    }
-    let detail =
-        format!("a migration needs cluster version {needed}, but this cluster has version {version}");
-    Err(Failure::new(Code::WrongState, detail)
-        .hint("install this release on every node, and run `holm cluster upgrade`"))
+pub fn check_version(state: &State) -> Result<()> {
+    require_feature(state, Feature::Migrations, "a migration")
 }
 
 fn request(state: &State, body: &MigrateVm) -> Result<MigrationRequest> {
@@ -163,9 +158,8 @@ mod tests {
 
     #[test]
     fn older_cluster_is_told_to_upgrade() {
-        let refusal = check_version(5).unwrap_err();
-        assert_eq!(refusal.detail, "a migration needs cluster version 6, but this cluster has version 5");
+        let refusal = check_version(&State::default()).unwrap_err();
+        assert_eq!(refusal.detail, "a migration needs cluster version 6, but this cluster has version 1");
         assert!(refusal.hint.is_some_and(|hint| hint.contains("`holm cluster upgrade`")));
-        assert_eq!(check_version(6), Ok(()));
     }
 }

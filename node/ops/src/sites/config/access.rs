@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use holm_api::Code;
 use holm_api::site::{ApplyOptions, label};
 use holm_model::State;
 use holm_model::access::AccessRole;
@@ -11,7 +10,7 @@ use holm_model::version::Feature;
 use holm_site_file::{Config, ConfigKind, Declared, Live, Plan, Record, Site};
 
 use super::spelling::canonical;
-use crate::{Caller, Failure, Result};
+use crate::{Caller, Result, require_feature};
 
 /// Checks the role and the cluster version for the records that the file has or owns. The caller may read the `visible` ones.
 pub fn check_access(
@@ -33,15 +32,7 @@ pub fn check_access(
         {
             return Err(refusal);
         }
-        if !state.supports(Feature::SiteAccess) {
-            let detail = format!(
-                "{subject} needs cluster version {}, but the cluster has version {}",
-                Feature::SiteAccess.version(),
-                state.version()
-            );
-            return Err(Failure::new(Code::WrongState, detail)
-                .hint("install this release on all its nodes, and run `holm cluster upgrade`"));
-        }
+        require_feature(state, Feature::SiteAccess, &subject)?;
         keys.insert(key);
     }
     let names = [&site.name].into_iter().chain(&site.renamed_from);
