@@ -10,9 +10,7 @@ pub mod questions;
 pub mod rules;
 
 pub use controllers::controller::{self, Controller, Facts, IdleDecision};
-pub use decide::n_plus_one::{
-    CheckedState, NPlusOne, NPlusOneChecker, n_plus_one, n_plus_one_after, n_plus_one_by_placing,
-};
+pub use decide::n_plus_one::{CheckedState, NPlusOne, NPlusOneChecker, n_plus_one, n_plus_one_by_placing};
 pub use decide::replay::{decide_again, replay};
 pub use decide::select::Batch;
 pub use decide::shape::ChosenHost;
@@ -21,7 +19,7 @@ pub use decide::{
     queue, reasons,
 };
 pub use questions::advice::{Advice, advise};
-pub use questions::explain::{Explanation, at_its_turn, explain, explain_request};
+pub use questions::explain::{Explanation, at_its_turn, explain};
 pub use questions::forecast::{Forecast, forecast, n_plus_one_when_settled};
 pub use questions::rebalance::rebalance;
 pub use questions::what_if::{WhatIf, what_if};

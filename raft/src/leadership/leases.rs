@@ -188,17 +188,6 @@ impl Handle {
         }
     }
 
-    /// Milliseconds for which each node may still hold a lease granted by this leader.
-    pub fn leases_left_ms(&self) -> std::collections::BTreeMap<NodeId, u64> {
-        let core = self.core();
-        if !core.is_leading() {
-            return Default::default();
-        }
-        let ledger = core.leases.ledger.lock();
-        let now = boot_ms();
-        core.state().state.nodes.keys().map(|node| (*node, ledger.lease_left(*node, now))).collect()
-    }
-
     /// Proposes a fence: the node gets no grant until the outcome is known (rule 7).
     ///
     /// # Errors

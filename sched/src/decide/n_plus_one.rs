@@ -202,16 +202,3 @@ pub struct CheckedState {
     /// The state with the change applied.
     pub state: State,
 }
-
-/// [`NPlusOneChecker::judge_after`] once.
-///
-/// # Errors
-/// The reason for which the command would be refused.
-pub fn n_plus_one_after(
-    state: &State,
-    at: Timestamp,
-    actor: &Actor,
-    command: &Command,
-) -> Result<CheckedState, Reason> {
-    NPlusOneChecker::default().judge_after(state, at, actor, command)
-}

@@ -1,15 +1,12 @@
 //! Explains why a VM is where it is, or is nowhere: for each host the filter that refuses and its message, or the score
 //! by weigher. Computed from the state as it is, with the same filters and weighers as the decision; the VM's own claim
-//! counts as free, so a placed VM is explained too. A VM that does not exist yet is explained by creating it in a copy
-//! of the state.
+//! counts as free, so a placed VM is explained too.
 
 use std::collections::BTreeSet;
 
-use holm_model::command::{Command, CreateVm};
 use holm_model::feasible::Refusal;
-use holm_model::reply::Reason;
 use holm_model::vm::Vm;
-use holm_model::{Actor, NodeId, Proposal, Reply, State, Timestamp, VmId, apply_hypothetically, screen};
+use holm_model::{NodeId, State, VmId, screen};
 use serde::{Deserialize, Serialize};
 
 use crate::decide::hypothetical_state::place;
@@ -40,25 +37,6 @@ pub struct Explanation {
     /// Next steps about the hosts that refuse.
     #[serde(default)]
     pub advice: Vec<Advice>,
-}
-
-impl Explanation {
-    /// The hosts that are as good as the best, by id: the VM's id draws one of them. A VM that is explained before it
-    /// exists gets another id when it is created, so all that can be said of it is that it will be one of these.
-    pub fn equal_best(&self) -> Vec<NodeId> {
-        let score = |host: &HostVerdict| match host.verdict {
-            Verdict::Fits { score_millionths, .. } => Some(score_millionths),
-            Verdict::Refused { .. } => None,
-        };
-        let best = self.hosts.iter().find(|host| Some(host.node) == self.best).and_then(score);
-        let greatest = self.hosts.iter().filter_map(score).max();
-        match best {
-            // A moved VM takes the host it was moved to before better ones.
-            Some(_) if best < greatest => self.best.into_iter().collect(),
-            Some(_) => self.hosts.iter().filter(|host| score(host) == best).map(|host| host.node).collect(),
-            None => Vec::new(),
-        }
-    }
 }
 
 /// One host's answer.
@@ -167,30 +145,6 @@ pub fn at_its_turn(state: &State, vm: VmId) -> State {
         place(&mut at_turn, placement.vm, placement.node);
     }
     at_turn
-}
-
-/// Explains a VM that does not exist: it is created in a copy of `state`, so a dry run is refused exactly
-/// when the creation would be, quota included. [`Explanation::equal_best`] has the hosts it may go to.
-///
-/// # Errors
-/// The refusal of the creation.
-pub fn explain_request(
-    state: &State,
-    at: Timestamp,
-    actor: &Actor,
-    request: &CreateVm,
-) -> Result<Explanation, Reason> {
-    let mut after = state.clone();
-    let command = Command::CreateVm(request.clone());
-    let proposal = Proposal { key: None, seen: state.revision, actor: actor.clone(), command };
-    match apply_hypothetically(&mut after, at, proposal) {
-        Reply::Rejected(reason) => Err(reason),
-        Reply::Done(_) | Reply::Duplicate(_) => {
-            let after = at_its_turn(&after, request.id);
-            let vm = after.vms.get(&request.id).expect("apply has just created it");
-            Ok(explain(&after, &Policy::of(&after.scheduler), vm))
-        }
-    }
 }
 
 /// Shows the hosts that cannot provide the VM's screen as refused, if another host fits.

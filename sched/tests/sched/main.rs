@@ -17,6 +17,7 @@ mod filters_facts;
 mod filters_nova;
 mod fitness;
 mod fixtures;
+mod foresight;
 mod groups;
 mod health;
 mod in_use;

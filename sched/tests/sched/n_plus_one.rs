@@ -6,9 +6,10 @@ use holm_model::node::DrainPinned;
 use holm_model::policy::NPlusOne;
 use holm_model::vm::{Availability, DiskLoss, OnNoHost, StopMode, VmStatus, WantPower};
 use holm_model::{Actor, Command, NodeId, Reason, Reply, Revision, VmId};
-use holm_sched::{n_plus_one, n_plus_one_after};
+use holm_sched::n_plus_one;
 
 use crate::cluster::{Cluster, MEDIUM};
+use crate::foresight::n_plus_one_after;
 
 pub const TWO: Size = Size { vcpus: 2, memory_mib: 1024, disk_gib: 1 };
 

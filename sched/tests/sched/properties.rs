@@ -18,12 +18,12 @@ use holm_sched::controllers::Placement;
 use holm_sched::queue_order::rank;
 use holm_sched::request::BatchPlacements;
 use holm_sched::{
-    Batch, Controller, Facts, Host, Policy, Request, decide_again, explain, explain_request, forecast,
-    n_plus_one, n_plus_one_after, replay,
+    Batch, Controller, Facts, Host, Policy, Request, decide_again, explain, forecast, n_plus_one, replay,
 };
 use proptest::prelude::*;
 
 use crate::cluster::{Cluster, SMALL_VM};
+use crate::foresight::{equal_best, explain_request, n_plus_one_after};
 use crate::n_plus_one::{start, to_failover};
 use crate::sweep;
 use crate::world::{Dice, unheard, wish, world};
@@ -145,7 +145,7 @@ fn dry_run_says_where_the_vm_goes(seed: u64) -> Result<(), TestCaseError> {
     for _ in 0..4 {
         let imagined = cluster.request(flavor, |vm| vm.scheduling.priority = dice.pick(&[0, 10]));
         let Ok(foreseen) = explain_request(&cluster.state, cluster.now, &actor, &imagined) else { continue };
-        let equal = foreseen.equal_best();
+        let equal = equal_best(&foreseen);
         prop_assert_eq!(equal.is_empty(), foreseen.best.is_none());
         // The real VM has another id than the imagined one.
         let id = VmId(uuid::Uuid::from_u128(u128::from(dice.roll(u64::MAX)) << 64));

@@ -12,10 +12,11 @@ use holm_model::{Actor, Command, NodeId, ResourceClass, State, VmId};
 use holm_sched::controllers::Placement;
 use holm_sched::explain::Verdict;
 use holm_sched::what_if::{StayReason, Voters, hindrances_of_any_loss};
-use holm_sched::{Controller, Facts, explain_request, what_if};
+use holm_sched::{Controller, Facts, what_if};
 use holm_wording::Worded;
 
 use crate::cluster::{Cluster, HostSize, MEDIUM, SMALL_VM};
+use crate::foresight::explain_request;
 use crate::sweep;
 use crate::world::{Dice, world};
 

@@ -228,11 +228,6 @@ impl Ledger {
             freeze.for_ms.max(freeze.longest_ms) + state.policy.longest_ttl_ms + state.policy.margin_ms;
         (now >= began.max(since) + wait).then_some(seen)
     }
-
-    /// Milliseconds until the last lease ends that this leadership granted to `node`.
-    pub fn lease_left(&self, node: NodeId, now: u64) -> u64 {
-        self.nodes.get(&node).map_or(0, |account| account.lease_ends.saturating_sub(now))
-    }
 }
 
 /// Milliseconds for which the node has sent heartbeats without holding a lease, which count as silence.
