@@ -1,5 +1,14 @@
 //! The API's records as people read them: a row of a list, and all fields of one record.
 
+/// [`Record::name`] of a record that has a field for it.
+macro_rules! name_from_field {
+    () => {
+        fn name(&self) -> String {
+            self.name.clone()
+        }
+    };
+}
+
 mod access;
 mod aggregate;
 mod alert;

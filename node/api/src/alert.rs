@@ -6,7 +6,7 @@ pub use holm_model::alert::{SmtpTls, WebhookFormat};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
-use crate::query::{Consistency, ListQuery};
+use crate::query::{Consistency, ListQuery, list_query};
 use crate::time::Timestamp;
 
 /// Longest time for which a node tries to send a test message, in seconds.
@@ -60,30 +60,13 @@ impl fmt::Display for AlertState {
     }
 }
 
-/// Query parameters for the list of alerts.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, IntoParams)]
-#[serde(deny_unknown_fields, default)]
-#[into_params(parameter_in = Query)]
-pub struct AlertListQuery {
-    /// Page size, from 1 to 1000. The default is 100.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[param(minimum = 1, maximum = 1000)]
-    pub limit: Option<u32>,
-    /// The value of `next` from the previous page.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub marker: Option<String>,
-    /// `linearizable` (default) or `stale`.
-    #[param(inline)]
-    pub consistency: Consistency,
-    /// Returns only alerts in this state.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[param(inline)]
-    pub state: Option<AlertState>,
-}
-
-impl From<AlertListQuery> for ListQuery {
-    fn from(AlertListQuery { limit, marker, consistency, .. }: AlertListQuery) -> Self {
-        Self { limit, marker, consistency }
+list_query! {
+    /// Query parameters for the list of alerts.
+    pub struct AlertListQuery {
+        /// Returns only alerts in this state.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        #[param(inline)]
+        pub state: Option<AlertState>,
     }
 }
 

@@ -139,7 +139,7 @@ pub use problem::{Code, Problem, QuotaExceeded};
 pub use project::{CreateProject, PatchProject, Project};
 pub use query::{
     BackupQuery, CandidatesQuery, Consistency, CreateImageQuery, CreateVmQuery, DeleteVmQuery, DrainQuery,
-    EventsQuery, LeaveTopQuery, ListQuery, LogQuery, ProjectListQuery, ReadQuery, RemoveCellQuery,
+    EventsQuery, LeaveTopQuery, ListQuery, LogQuery, Paged, ProjectListQuery, ReadQuery, RemoveCellQuery,
     RemoveNodeQuery, TunnelQuery, UploadQuery, VmListQuery,
 };
 pub use quota::{LendQuota, Quota, QuotaClass, SetQuota};

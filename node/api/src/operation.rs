@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 use uuid::Uuid;
 
-use crate::query::{Consistency, ListQuery};
+use crate::query::{Consistency, ListQuery, list_query};
 use crate::time::Timestamp;
 
 macro_rules! kinds {
@@ -235,45 +235,28 @@ pub struct CancelOperation {
     pub damaged_input: bool,
 }
 
-/// Query of `GET /v1/operations`.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, IntoParams)]
-#[serde(deny_unknown_fields, default)]
-#[into_params(parameter_in = Query)]
-pub struct OperationListQuery {
-    /// 1 to 1000, 100 if not given.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[param(minimum = 1, maximum = 1000)]
-    pub limit: Option<u32>,
-    /// `next` of the previous page.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub marker: Option<String>,
-    /// `linearizable` (default) or `stale`.
-    #[param(inline)]
-    pub consistency: Consistency,
-    /// Only operations in this state.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[param(inline)]
-    pub state: Option<OperationState>,
-    /// Only operations of this kind.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub kind: Option<String>,
-    /// Only operations on this VM (name or id), which may be in a cell or deleted.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub vm: Option<String>,
-    /// Only operations on this node (name or id).
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub node: Option<String>,
-    /// Lists the operations of this cell (name or id) instead of the top's own.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub cell: Option<String>,
-    /// Lists records of every project, not only that of `Holm-Project`.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    pub all_projects: bool,
-}
-
-impl From<OperationListQuery> for ListQuery {
-    fn from(OperationListQuery { limit, marker, consistency, .. }: OperationListQuery) -> Self {
-        Self { limit, marker, consistency }
+list_query! {
+    /// Query of `GET /v1/operations`.
+    pub struct OperationListQuery {
+        /// Only operations in this state.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        #[param(inline)]
+        pub state: Option<OperationState>,
+        /// Only operations of this kind.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub kind: Option<String>,
+        /// Only operations on this VM (name or id), which may be in a cell or deleted.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub vm: Option<String>,
+        /// Only operations on this node (name or id).
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub node: Option<String>,
+        /// Lists the operations of this cell (name or id) instead of the top's own.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub cell: Option<String>,
+        /// Lists records of every project, not only that of `Holm-Project`.
+        #[serde(skip_serializing_if = "std::ops::Not::not")]
+        pub all_projects: bool,
     }
 }
 

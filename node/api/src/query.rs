@@ -29,91 +29,80 @@ pub struct ReadQuery {
     pub consistency: Consistency,
 }
 
-/// Query parameters for a list.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, IntoParams)]
-#[serde(deny_unknown_fields, default)]
-#[into_params(parameter_in = Query)]
-pub struct ListQuery {
-    /// Page size, from 1 to 1000. The default is 100.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[param(minimum = 1, maximum = 1000)]
-    pub limit: Option<u32>,
-    /// The value of `next` from the previous page.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub marker: Option<String>,
-    /// `linearizable` (default) or `stale`.
-    #[param(inline)]
-    pub consistency: Consistency,
+/// Declares the query of a list: the fields for its pages, and its own.
+macro_rules! list_query {
+    ($(#[$doc:meta])* pub struct $name:ident { $($fields:tt)* }) => {
+        $(#[$doc])*
+        #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, IntoParams)]
+        #[serde(deny_unknown_fields, default)]
+        #[into_params(parameter_in = Query)]
+        pub struct $name {
+            /// Page size, from 1 to 1000. The default is 100.
+            #[serde(skip_serializing_if = "Option::is_none")]
+            #[param(minimum = 1, maximum = 1000)]
+            pub limit: Option<u32>,
+            /// The value of `next` from the previous page.
+            #[serde(skip_serializing_if = "Option::is_none")]
+            pub marker: Option<String>,
+            /// `linearizable` (default) or `stale`.
+            #[param(inline)]
+            pub consistency: Consistency,
+            $($fields)*
+        }
+
+        impl $crate::query::Paged for $name {
+            fn page(self) -> ListQuery {
+                ListQuery { limit: self.limit, marker: self.marker, consistency: self.consistency }
+            }
+        }
+    };
+}
+pub(crate) use list_query;
+
+/// The query of a list.
+pub trait Paged {
+    fn page(self) -> ListQuery;
 }
 
-/// Query parameters for a list of records that belong to projects.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, IntoParams)]
-#[serde(deny_unknown_fields, default)]
-#[into_params(parameter_in = Query)]
-pub struct ProjectListQuery {
-    /// Page size, from 1 to 1000. The default is 100.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[param(minimum = 1, maximum = 1000)]
-    pub limit: Option<u32>,
-    /// The value of `next` from the previous page.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub marker: Option<String>,
-    /// `linearizable` (default) or `stale`.
-    #[param(inline)]
-    pub consistency: Consistency,
-    /// Lists the records of all projects, not only those of `Holm-Project`.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    pub all_projects: bool,
+list_query! {
+    /// Query parameters for a list.
+    pub struct ListQuery {}
 }
 
-/// Query parameters for the list of VMs.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, IntoParams)]
-#[serde(deny_unknown_fields, default)]
-#[into_params(parameter_in = Query)]
-pub struct VmListQuery {
-    /// Page size, from 1 to 1000. The default is 100.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[param(minimum = 1, maximum = 1000)]
-    pub limit: Option<u32>,
-    /// The value of `next` from the previous page.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub marker: Option<String>,
-    /// `linearizable` (default) or `stale`.
-    #[param(inline)]
-    pub consistency: Consistency,
-    /// Returns only VMs on this node (name or id).
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub node: Option<String>,
-    /// Returns only VMs in this cell (name or id).
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub cell: Option<String>,
-    /// Returns only VMs with this status. `MIGRATING` returns the VMs that have a `migration`.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[param(inline)]
-    pub status: Option<VmStatus>,
-    /// Returns only the VM with this name.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub name: Option<String>,
-    /// Returns only VMs with this IP address or MAC address.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub address: Option<String>,
-    /// Returns only VMs that have all of these tags. The handler reads the repeated parameter itself.
-    #[serde(skip_deserializing, skip_serializing_if = "Vec::is_empty")]
-    pub tag: Vec<String>,
-    /// Lists the records of all projects, not only those of `Holm-Project`.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    pub all_projects: bool,
-}
-
-impl From<ProjectListQuery> for ListQuery {
-    fn from(ProjectListQuery { limit, marker, consistency, .. }: ProjectListQuery) -> Self {
-        Self { limit, marker, consistency }
+list_query! {
+    /// Query parameters for a list of records that belong to projects.
+    pub struct ProjectListQuery {
+        /// Lists the records of all projects, not only those of `Holm-Project`.
+        #[serde(skip_serializing_if = "std::ops::Not::not")]
+        pub all_projects: bool,
     }
 }
 
-impl From<VmListQuery> for ListQuery {
-    fn from(VmListQuery { limit, marker, consistency, .. }: VmListQuery) -> Self {
-        Self { limit, marker, consistency }
+list_query! {
+    /// Query parameters for the list of VMs.
+    pub struct VmListQuery {
+        /// Returns only VMs on this node (name or id).
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub node: Option<String>,
+        /// Returns only VMs in this cell (name or id).
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub cell: Option<String>,
+        /// Returns only VMs with this status. `MIGRATING` returns the VMs that have a `migration`.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        #[param(inline)]
+        pub status: Option<VmStatus>,
+        /// Returns only the VM with this name.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub name: Option<String>,
+        /// Returns only VMs with this IP address or MAC address.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub address: Option<String>,
+        /// Returns only VMs that have all of these tags. The handler reads the repeated parameter itself.
+        #[serde(skip_deserializing, skip_serializing_if = "Vec::is_empty")]
+        pub tag: Vec<String>,
+        /// Lists the records of all projects, not only those of `Holm-Project`.
+        #[serde(skip_serializing_if = "std::ops::Not::not")]
+        pub all_projects: bool,
     }
 }
 

@@ -15,7 +15,7 @@ use holm_node_ops::cell_limit::sees_problem;
 use holm_node_ops::{self as ops, Result, Snapshot};
 use holm_node_server::{Answer, Change, Keys, Query, Route, WriteHeaders, route};
 
-use crate::record::{ListRequest, Listed, View};
+use crate::record::{Items, ListRequest, Listed, View};
 
 pub fn routes() -> Vec<Route> {
     let own = vec![
@@ -72,7 +72,7 @@ impl Listed for Alert {
         view: &'a View<'a>,
         query: &'a AlertListQuery,
         keys: Keys<u64>,
-    ) -> Result<impl Iterator<Item = (u64, Self)> + 'a> {
+    ) -> Result<impl Items<'a, Self>> {
         let is_wanted =
             |is_resolved| query.state.is_none_or(|state| is_resolved == (state == AlertState::Resolved));
         let wanted = view.state.alerts.all().filter(|alert| {

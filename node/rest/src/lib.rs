@@ -4,6 +4,9 @@
 // `#[documented]` uses the types that it names only in tests, so only that build can tell which imports are unused.
 #![cfg_attr(not(test), allow(unused_imports))]
 
+#[macro_use]
+mod record;
+
 mod access;
 mod alerts;
 mod backups;
@@ -20,7 +23,6 @@ mod openstack_switch;
 mod operations;
 mod orphans;
 mod placement;
-mod record;
 mod rollouts;
 #[cfg(test)]
 mod route_tests;

@@ -16,7 +16,7 @@ use holm_node_base::app::Shared;
 use holm_node_ops::{self as ops, Project, Result, timestamp};
 use holm_node_server::{Answer, Change, Keys, MatchHeader, Named, ProjectHeader, Route, WriteHeaders, route};
 
-use crate::record::{DeleteRequest, ListRequest, Listed, Record, ShowRequest, View, changed, created};
+use crate::record::{DeleteRequest, Items, ListRequest, Listed, Record, ShowRequest, View, changed, created};
 
 pub fn routes() -> Vec<Route> {
     let mut routes = vec![
@@ -128,7 +128,7 @@ impl Listed for Network {
         view: &'a View<'a>,
         query: &'a ProjectListQuery,
         keys: Keys<NetworkId>,
-    ) -> Result<impl Iterator<Item = (NetworkId, Self)> + 'a> {
+    ) -> Result<impl Items<'a, Self>> {
         let project = view.project.known(view.state)?;
         let wanted = move |network: &network::Network| query.all_projects || network.is_usable_by(project);
         let networks = view.state.networks.range(keys).filter(move |(_, network)| wanted(network));
@@ -144,19 +144,10 @@ impl Record for Network {
         ops::networks::find_usable(state, project, name)
     }
 
-    fn changed(outcome: &Outcome) -> Option<NetworkId> {
-        if let Outcome::Network(id) = outcome { Some(*id) } else { None }
-    }
-
     fn show(view: &View<'_>, id: &NetworkId) -> Option<Self> {
         view.state.networks.get(id).map(|record| shown(view, record))
     }
 
-    fn name(&self) -> &str {
-        &self.name
-    }
-
-    fn revision(&self) -> u64 {
-        self.revision
-    }
+    changed_by!(Outcome::Network);
+    name_and_revision!();
 }

@@ -17,7 +17,7 @@ use holm_node_ops::{self as ops, Failure, Result, node_name};
 use holm_node_server::{Answer, Change, Keys, Named, NoBody, Query, Route, WriteHeaders, route};
 use holm_wording::Worded;
 
-use crate::record::{DeleteRequest, ListRequest, Listed, View, changed};
+use crate::record::{DeleteRequest, Items, ListRequest, Listed, View, changed};
 
 pub fn routes() -> Vec<Route> {
     vec![
@@ -130,11 +130,7 @@ impl Listed for OrphanFiles {
     type Key = String;
     type Query = ListQuery;
 
-    fn list<'a>(
-        view: &'a View<'a>,
-        _: &'a ListQuery,
-        keys: Keys<String>,
-    ) -> Result<impl Iterator<Item = (String, Self)> + 'a> {
+    fn list<'a>(view: &'a View<'a>, _: &'a ListQuery, keys: Keys<String>) -> Result<impl Items<'a, Self>> {
         let all = view
             .state
             .files

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use axum::extract::{FromRequest, FromRequestParts, Request};
 use axum::http::StatusCode;
 use axum::http::request::Parts;
-use holm_api::{Deleted, List, ListQuery, ReadQuery};
+use holm_api::{Deleted, List, ListQuery, Paged, ReadQuery};
 use holm_model::State;
 use holm_model::reply::{Kind, Outcome};
 use holm_node_base::app::{App, Shared};
@@ -31,7 +31,7 @@ pub struct View<'a> {
 pub trait Listed: Serialize + Sized + Send + 'static {
     /// Orders the list; `marker` holds one.
     type Key: FromStr + Display + Ord + Clone + Send;
-    type Query: DeserializeOwned + Into<ListQuery> + Clone + Send;
+    type Query: DeserializeOwned + Paged + Clone + Send;
 
     /// Iterates over the records with `keys` that match the query, in the order of their keys. Each is made only when
     /// it is taken.
@@ -42,8 +42,13 @@ pub trait Listed: Serialize + Sized + Send + 'static {
         view: &'a View<'a>,
         query: &'a Self::Query,
         keys: Keys<Self::Key>,
-    ) -> Result<impl Iterator<Item = (Self::Key, Self)> + 'a>;
+    ) -> Result<impl Items<'a, Self>>;
 }
+
+/// Records with their keys.
+pub trait Items<'a, T: Listed>: Iterator<Item = (T::Key, T)> + 'a {}
+
+impl<'a, T: Listed, I: Iterator<Item = (T::Key, T)> + 'a> Items<'a, T> for I {}
 
 /// A kind of record that REST shows and changes by its name or id.
 pub trait Record: Serialize + Sized + Send + 'static {
@@ -65,6 +70,28 @@ pub trait Record: Serialize + Sized + Send + 'static {
     fn name(&self) -> &str;
 
     fn revision(&self) -> u64;
+}
+
+/// [`Record::changed`] for a record whose id is in this variant of the outcome.
+macro_rules! changed_by {
+    ($variant:path) => {
+        fn changed(outcome: &Outcome) -> Option<Self::Id> {
+            if let $variant(id) = outcome { Some(id.to_owned()) } else { None }
+        }
+    };
+}
+
+/// The name and the revision of a [`Record`] that has fields for them.
+macro_rules! name_and_revision {
+    () => {
+        fn name(&self) -> &str {
+            &self.name
+        }
+
+        fn revision(&self) -> u64 {
+            self.revision
+        }
+    };
 }
 
 /// A request for a list.
@@ -92,7 +119,7 @@ impl<T: Listed> ListRequest<T> {
 
     pub async fn answer(self) -> Result<Answer<List<T>>> {
         let Self { app, project, query } = self;
-        let ListQuery { limit, marker, consistency } = query.clone().into();
+        let ListQuery { limit, marker, consistency } = query.clone().page();
         let page = Page::<T::Key>::new(limit, marker.as_deref())?;
         let snapshot = Snapshot::take(&app.raft, consistency).await?;
         let view = View { state: snapshot.state(), raft: &app.raft, project: &project };

@@ -21,7 +21,7 @@ use holm_node_server::{
     Answer, Change, Keys, LargeChange, Named, NoBody, ProjectHeader, Query, Route, WriteHeaders, route,
 };
 
-use crate::record::{ListRequest, Listed, Record, ShowRequest, View, changed, created};
+use crate::record::{Items, ListRequest, Listed, Record, ShowRequest, View, changed, created};
 
 pub fn routes() -> Vec<Route> {
     vec![
@@ -241,11 +241,7 @@ impl Listed for Rollout {
     type Key = u32;
     type Query = ListQuery;
 
-    fn list<'a>(
-        view: &'a View<'a>,
-        _: &'a ListQuery,
-        keys: Keys<u32>,
-    ) -> Result<impl Iterator<Item = (u32, Self)> + 'a> {
+    fn list<'a>(view: &'a View<'a>, _: &'a ListQuery, keys: Keys<u32>) -> Result<impl Items<'a, Self>> {
         Ok(view
             .state
             .fleet
@@ -264,9 +260,7 @@ impl Record for Rollout {
         Ok(rollouts::find(state, project, name)?.number)
     }
 
-    fn changed(outcome: &Outcome) -> Option<u32> {
-        if let Outcome::Rollout(number) = outcome { Some(*number) } else { None }
-    }
+    changed_by!(Outcome::Rollout);
 
     fn show(view: &View<'_>, number: &u32) -> Option<Self> {
         view.state

@@ -20,7 +20,7 @@ use holm_node_server::{
     Answer, Change, Keys, LargeChange, Named, NoBody, ProjectHeader, Query, Route, WriteHeaders, proxy, route,
 };
 
-use crate::record::{DeleteRequest, ListRequest, Listed, Record, ShowRequest, View, changed};
+use crate::record::{DeleteRequest, Items, ListRequest, Listed, Record, ShowRequest, View, changed};
 
 pub fn routes() -> Vec<Route> {
     vec![
@@ -187,11 +187,7 @@ impl Listed for SiteStatus {
     type Key = String;
     type Query = ListQuery;
 
-    fn list<'a>(
-        view: &'a View<'a>,
-        _: &'a ListQuery,
-        keys: Keys<String>,
-    ) -> Result<impl Iterator<Item = (String, Self)> + 'a> {
+    fn list<'a>(view: &'a View<'a>, _: &'a ListQuery, keys: Keys<String>) -> Result<impl Items<'a, Self>> {
         let project = view.project.known(view.state)?;
         let own = view
             .state
@@ -211,19 +207,10 @@ impl Record for SiteStatus {
         Ok(sites::find(state, project, name)?.name.clone())
     }
 
-    fn changed(outcome: &Outcome) -> Option<String> {
-        if let Outcome::Site(name) = outcome { Some(name.clone()) } else { None }
-    }
-
     fn show(view: &View<'_>, name: &String) -> Option<Self> {
         view.state.fleet.site(view.project.name(), name).map(sites::shown)
     }
 
-    fn name(&self) -> &str {
-        &self.name
-    }
-
-    fn revision(&self) -> u64 {
-        self.revision
-    }
+    changed_by!(Outcome::Site);
+    name_and_revision!();
 }

@@ -17,7 +17,7 @@ use holm_node_server::{
     Answer, Change, GoalHeader, Keys, MatchHeader, Named, ProjectHeader, Query, Route, WriteHeaders, route,
 };
 
-use crate::record::{DeleteRequest, ListRequest, Listed, Record, ShowRequest, View, changed, created};
+use crate::record::{DeleteRequest, Items, ListRequest, Listed, Record, ShowRequest, View, changed, created};
 
 pub fn routes() -> Vec<Route> {
     // The operations require an administrator for shared volumes.
@@ -101,7 +101,7 @@ impl Listed for Volume {
         view: &'a View<'a>,
         query: &'a ProjectListQuery,
         keys: Keys<VolumeId>,
-    ) -> Result<impl Iterator<Item = (VolumeId, Self)> + 'a> {
+    ) -> Result<impl Items<'a, Self>> {
         let project = view.project.known(view.state)?;
         let wanted = move |volume: &volume::Volume| query.all_projects || volume.project == project;
         let volumes = view.state.volumes.range(keys).filter(move |(_, volume)| wanted(volume));
@@ -117,19 +117,10 @@ impl Record for Volume {
         ops::volumes::find(state, project, name)
     }
 
-    fn changed(outcome: &Outcome) -> Option<VolumeId> {
-        if let Outcome::Volume(id) = outcome { Some(*id) } else { None }
-    }
-
     fn show(view: &View<'_>, id: &VolumeId) -> Option<Self> {
         view.state.volumes.get(id).map(|record| convert::volume(view.state, record))
     }
 
-    fn name(&self) -> &str {
-        &self.name
-    }
-
-    fn revision(&self) -> u64 {
-        self.revision
-    }
+    changed_by!(Outcome::Volume);
+    name_and_revision!();
 }

@@ -60,9 +60,7 @@ impl Record for AccessToken {
         &["NAME", "ROLE", "PROJECT", "EXPIRES", "AGE", "CELLS", "CREATOR", "LAST USE"];
     const SPARE: &'static [&'static str] = &["AGE"];
 
-    fn name(&self) -> String {
-        self.name.clone()
-    }
+    name_from_field!();
 
     fn row(&self, now: Now) -> Vec<String> {
         vec![
@@ -160,9 +158,7 @@ impl Record for AuditRecord {
 impl Record for WhoAmI {
     const COLUMNS: &'static [&'static str] = &["NAME", "ROLE", "PROJECT"];
 
-    fn name(&self) -> String {
-        self.name.clone()
-    }
+    name_from_field!();
 
     fn row(&self, _now: Now) -> Vec<String> {
         let project = self.project.clone().unwrap_or_else(|| "all".into());

@@ -9,9 +9,7 @@ use crate::output::text::Now;
 impl Record for Aggregate {
     const COLUMNS: &'static [&'static str] = &["NAME", "ZONE", "NODES", "METADATA", "AGE"];
 
-    fn name(&self) -> String {
-        self.name.clone()
-    }
+    name_from_field!();
 
     fn row(&self, now: Now) -> Vec<String> {
         vec![

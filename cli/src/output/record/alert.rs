@@ -33,9 +33,7 @@ impl Record for AlertTarget {
     const COLUMNS: &'static [&'static str] =
         &["NAME", "KIND", "DESTINATION", "STATUS", "UNDELIVERED", "LAST-SENT"];
 
-    fn name(&self) -> String {
-        self.name.clone()
-    }
+    name_from_field!();
 
     fn row(&self, now: Now) -> Vec<String> {
         vec![

@@ -10,9 +10,7 @@ use crate::secrets::hide_password;
 impl Record for CatalogImage {
     const COLUMNS: &'static [&'static str] = &["NAME", "STORED AS", "ADDRESS"];
 
-    fn name(&self) -> String {
-        self.name.clone()
-    }
+    name_from_field!();
 
     fn row(&self, _now: Now) -> Vec<String> {
         vec![self.name.clone(), self.image_name.clone(), address(self, &self.path)]

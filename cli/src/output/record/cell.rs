@@ -27,9 +27,7 @@ impl Record for Cell {
     ];
     const SPARE: &'static [&'static str] = &["JOINED", "LABELS", "FREE MEMORY"];
 
-    fn name(&self) -> String {
-        self.name.clone()
-    }
+    name_from_field!();
 
     fn row(&self, now: Now) -> Vec<String> {
         let free: u64 = self.zones.values().map(|zone| zone.free.memory_mib).sum();
@@ -226,9 +224,7 @@ fn status(cell: &Cell, now: Now) -> String {
 impl Record for Top {
     const COLUMNS: &'static [&'static str] = &["TOP", "CELL", "ADDRESSES"];
 
-    fn name(&self) -> String {
-        self.name.clone()
-    }
+    name_from_field!();
 
     fn row(&self, _now: Now) -> Vec<String> {
         vec![self.name.clone(), self.cell.clone(), self.addresses.join(", ")]

@@ -16,9 +16,7 @@ const SILENT_MS: u64 = 15_000;
 impl Record for Cluster {
     const COLUMNS: &'static [&'static str] = &["NAME", "LEADER", "MEMBERS", "REVISION", "AGE"];
 
-    fn name(&self) -> String {
-        self.name.clone()
-    }
+    name_from_field!();
 
     fn row(&self, now: Now) -> Vec<String> {
         vec![

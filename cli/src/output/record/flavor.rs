@@ -9,9 +9,7 @@ use crate::output::text::{self, Now};
 impl Record for Flavor {
     const COLUMNS: &'static [&'static str] = &["NAME", "VCPUS", "MEMORY", "DISK", "AGE"];
 
-    fn name(&self) -> String {
-        self.name.clone()
-    }
+    name_from_field!();
 
     fn row(&self, now: Now) -> Vec<String> {
         vec![

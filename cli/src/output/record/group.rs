@@ -9,9 +9,7 @@ use crate::output::text::Now;
 impl Record for ServerGroup {
     const COLUMNS: &'static [&'static str] = &["NAME", "POLICY", "MAX A HOST", "MEMBERS", "AGE"];
 
-    fn name(&self) -> String {
-        self.name.clone()
-    }
+    name_from_field!();
 
     fn row(&self, now: Now) -> Vec<String> {
         vec![

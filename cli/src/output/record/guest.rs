@@ -8,9 +8,7 @@ use crate::output::text::Now;
 impl Record for GuestInterface {
     const COLUMNS: &'static [&'static str] = &["INTERFACE", "MAC", "ADDRESSES"];
 
-    fn name(&self) -> String {
-        self.name.clone()
-    }
+    name_from_field!();
 
     fn row(&self, _: Now) -> Vec<String> {
         let or_dash = |text: String| if text.is_empty() { "-".to_owned() } else { text };

@@ -9,9 +9,7 @@ use crate::output::text::{self, Now};
 impl Record for Image {
     const COLUMNS: &'static [&'static str] = &["NAME", "KIND", "SIZE", "DISK", "HELD BY", "AGE"];
 
-    fn name(&self) -> String {
-        self.name.clone()
-    }
+    name_from_field!();
 
     fn row(&self, now: Now) -> Vec<String> {
         vec![
@@ -49,9 +47,7 @@ pub fn queued_status(image: &QueuedImage) -> String {
 impl Record for QueuedImage {
     const COLUMNS: &'static [&'static str] = &["NAME", "ID", "AGE"];
 
-    fn name(&self) -> String {
-        self.name.clone()
-    }
+    name_from_field!();
 
     fn row(&self, now: Now) -> Vec<String> {
         vec![self.name.clone(), self.id.to_string(), now.age(&self.created_at)]

@@ -10,9 +10,7 @@ use crate::output::text::Now;
 impl Record for EmptyNetwork {
     const COLUMNS: &'static [&'static str] = &["NAME", "ID", "AGE"];
 
-    fn name(&self) -> String {
-        self.name.clone()
-    }
+    name_from_field!();
 
     fn row(&self, now: Now) -> Vec<String> {
         vec![self.name.clone(), self.id.to_string(), now.age(&self.created_at)]
@@ -33,9 +31,7 @@ impl Record for EmptyNetwork {
 impl Record for Network {
     const COLUMNS: &'static [&'static str] = &["NAME", "KIND", "SUBNET", "DEVICE", "VMS", "AGE"];
 
-    fn name(&self) -> String {
-        self.name.clone()
-    }
+    name_from_field!();
 
     fn row(&self, now: Now) -> Vec<String> {
         vec![
@@ -106,9 +102,7 @@ fn device(network: &Network) -> Option<String> {
 impl Record for Keypair {
     const COLUMNS: &'static [&'static str] = &["NAME", "FINGERPRINT", "AGE"];
 
-    fn name(&self) -> String {
-        self.name.clone()
-    }
+    name_from_field!();
 
     fn row(&self, now: Now) -> Vec<String> {
         vec![self.name.clone(), self.fingerprint.clone(), now.age(&self.created_at)]

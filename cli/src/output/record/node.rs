@@ -16,9 +16,7 @@ impl Record for Node {
         &["NAME", "STATUS", "ROLE", "VMS", "VCPUS", "MEMORY", "DISK", "HYPERVISOR", "VERSION"];
     const SPARE: &'static [&'static str] = &["HYPERVISOR", "VERSION", "ROLE"];
 
-    fn name(&self) -> String {
-        self.name.clone()
-    }
+    name_from_field!();
 
     fn row(&self, _now: Now) -> Vec<String> {
         vec![

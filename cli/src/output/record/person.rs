@@ -11,9 +11,7 @@ impl Record for Person {
         &["NAME", "ROLE", "PROJECT", "CELLS", "GROUPS", "SIGNED IN", "REMOVED"];
     const SPARE: &'static [&'static str] = &["GROUPS"];
 
-    fn name(&self) -> String {
-        self.name.clone()
-    }
+    name_from_field!();
 
     fn row(&self, now: Now) -> Vec<String> {
         let [role, project, cells] = match self.role {
@@ -37,9 +35,7 @@ impl Record for Person {
 impl Record for Readmitted {
     const COLUMNS: &'static [&'static str] = &["NAME"];
 
-    fn name(&self) -> String {
-        self.name.clone()
-    }
+    name_from_field!();
 
     fn row(&self, _now: Now) -> Vec<String> {
         vec![self.name()]

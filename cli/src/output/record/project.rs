@@ -11,9 +11,7 @@ impl Record for Project {
     const COLUMNS: &'static [&'static str] =
         &["NAME", "VMS", "GROUPS", "IMAGES", "VOLUMES", "DESCRIPTION", "AGE"];
 
-    fn name(&self) -> String {
-        self.name.clone()
-    }
+    name_from_field!();
 
     fn row(&self, now: Now) -> Vec<String> {
         vec![

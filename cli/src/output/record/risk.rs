@@ -12,9 +12,7 @@ impl Record for VmRisk {
         &["NAME", "STATUS", "NODE LOST", "DISK LOST", "SITE LOST", "DRILL"];
     const SPARE: &'static [&'static str] = &["DISK LOST", "DRILL"];
 
-    fn name(&self) -> String {
-        self.name.clone()
-    }
+    name_from_field!();
 
     fn row(&self, now: Now) -> Vec<String> {
         let of = |loss: LossKind| self.losses.iter().find(|it| it.loss == loss);

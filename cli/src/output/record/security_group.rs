@@ -12,9 +12,7 @@ impl Record for SecurityGroup {
     const COLUMNS: &'static [&'static str] = &["NAME", "RULES", "VMS", "AGE", "DESCRIPTION"];
     const SPARE: &'static [&'static str] = &["DESCRIPTION"];
 
-    fn name(&self) -> String {
-        self.name.clone()
-    }
+    name_from_field!();
 
     fn row(&self, now: Now) -> Vec<String> {
         let (rules, vms) = (self.rules.len().to_string(), self.vms.len().to_string());

@@ -9,9 +9,7 @@ use crate::output::text::{self, Now};
 impl Record for SitePlan {
     const COLUMNS: &'static [&'static str] = &["NAME", "CHANGES"];
 
-    fn name(&self) -> String {
-        self.name.clone()
-    }
+    name_from_field!();
 
     fn row(&self, _: Now) -> Vec<String> {
         vec![self.name(), self.changes.len().to_string()]
@@ -60,9 +58,7 @@ pub(super) fn line(change: &SiteChange) -> String {
 impl Record for SiteStatus {
     const COLUMNS: &'static [&'static str] = &["NAME", "STATUS", "RECORDS", "REQUESTED", "BY"];
 
-    fn name(&self) -> String {
-        self.name.clone()
-    }
+    name_from_field!();
 
     fn row(&self, now: Now) -> Vec<String> {
         let requested = format!("{} ago", now.age(&self.requested_at));

@@ -13,9 +13,7 @@ impl Record for Snapshot {
     const COLUMNS: &'static [&'static str] = &["VM", "NAME", "STATE", "DISKS", "SPACE", "TAKEN", "AGE"];
     const SPARE: &'static [&'static str] = &["DISKS", "TAKEN"];
 
-    fn name(&self) -> String {
-        self.name.clone()
-    }
+    name_from_field!();
 
     fn row(&self, now: Now) -> Vec<String> {
         vec![

@@ -37,9 +37,7 @@ impl Record for SsoStatus {
 impl Record for SsoGroup {
     const COLUMNS: &'static [&'static str] = &["GROUP", "ROLE", "PROJECT", "CELLS"];
 
-    fn name(&self) -> String {
-        self.name.clone()
-    }
+    name_from_field!();
 
     fn row(&self, _: Now) -> Vec<String> {
         vec![

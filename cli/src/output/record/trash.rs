@@ -109,9 +109,7 @@ impl Record for OrphanFiles {
 impl Record for Adopted {
     const COLUMNS: &'static [&'static str] = &["KIND", "NAME", "NODE"];
 
-    fn name(&self) -> String {
-        self.name.clone()
-    }
+    name_from_field!();
 
     fn row(&self, _: Now) -> Vec<String> {
         vec![self.kind.clone(), self.name.clone(), self.node.clone()]

@@ -41,9 +41,7 @@ impl Record for VmUsage {
     ];
     const SPARE: &'static [&'static str] = &["CORES", "NODE", "DISK", "STATE"];
 
-    fn name(&self) -> String {
-        self.name.clone()
-    }
+    name_from_field!();
 
     fn row(&self, _now: Now) -> Vec<String> {
         let of = &self.usage;

@@ -21,9 +21,7 @@ impl Record for Vm {
         &["NAME", "STATUS", "NODE", "HYPERVISOR", "FLAVOR", "IMAGE", "ADDRESS", "AGE"];
     const SPARE: &'static [&'static str] = &["HYPERVISOR", "FLAVOR", "IMAGE", "AGE"];
 
-    fn name(&self) -> String {
-        self.name.clone()
-    }
+    name_from_field!();
 
     fn row(&self, now: Now) -> Vec<String> {
         vec![

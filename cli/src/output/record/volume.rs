@@ -12,9 +12,7 @@ impl Record for Volume {
         &["NAME", "PATH", "ACCESS", "LOCK", "VMS", "AGE", "KIND", "SIZE", "STATUS", "NODE", "SERIAL"];
     const SPARE: &'static [&'static str] = &["ACCESS", "LOCK", "SERIAL", "AGE"];
 
-    fn name(&self) -> String {
-        self.name.clone()
-    }
+    name_from_field!();
 
     fn row(&self, now: Now) -> Vec<String> {
         vec![

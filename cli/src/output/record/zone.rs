@@ -10,9 +10,7 @@ use crate::output::text::Now;
 impl Record for AvailabilityZone {
     const COLUMNS: &'static [&'static str] = &["NAME", "AVAILABLE", "NODES", "VMS"];
 
-    fn name(&self) -> String {
-        self.name.clone()
-    }
+    name_from_field!();
 
     fn row(&self, _now: Now) -> Vec<String> {
         vec![self.name.clone(), available(self).into(), nodes(&self.nodes), self.vms.to_string()]

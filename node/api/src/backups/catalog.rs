@@ -5,7 +5,7 @@ use utoipa::{IntoParams, ToSchema};
 use uuid::Uuid;
 
 use super::RemovalCause;
-use crate::query::{Consistency, ListQuery};
+use crate::query::{Consistency, ListQuery, list_query};
 use crate::time::Timestamp;
 
 /// Followed by [`Backup::reference`], it is the `place` of a restore from a repository.
@@ -110,37 +110,20 @@ pub struct BackupStatus {
     pub lost_disk_backup: Option<String>,
 }
 
-/// Query of `GET /v1/backups`.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, IntoParams)]
-#[serde(deny_unknown_fields, default)]
-#[into_params(parameter_in = Query)]
-pub struct BackupListQuery {
-    /// Page size, from 1 to 1000. The default is 100.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[param(minimum = 1, maximum = 1000)]
-    pub limit: Option<u32>,
-    /// The value of `next` from the previous page.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub marker: Option<String>,
-    /// `linearizable` (default) or `stale`.
-    #[param(inline)]
-    pub consistency: Consistency,
-    /// Lists the backups of all projects, and those of the cluster state.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    pub all_projects: bool,
-    /// Lists instead the expired and deleted backups that can be brought back. A token that is limited to a project sees none.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    pub deleted: bool,
-    /// The name or id of a VM, which may have been deleted.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub vm: Option<String>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub repository: Option<String>,
-}
-
-impl From<BackupListQuery> for ListQuery {
-    fn from(BackupListQuery { limit, marker, consistency, .. }: BackupListQuery) -> Self {
-        Self { limit, marker, consistency }
+list_query! {
+    /// Query of `GET /v1/backups`.
+    pub struct BackupListQuery {
+        /// Lists the backups of all projects, and those of the cluster state.
+        #[serde(skip_serializing_if = "std::ops::Not::not")]
+        pub all_projects: bool,
+        /// Lists instead the expired and deleted backups that can be brought back. A token that is limited to a project sees none.
+        #[serde(skip_serializing_if = "std::ops::Not::not")]
+        pub deleted: bool,
+        /// The name or id of a VM, which may have been deleted.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub vm: Option<String>,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub repository: Option<String>,
     }
 }
 

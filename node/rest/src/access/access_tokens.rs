@@ -16,7 +16,7 @@ use holm_node_ops::placement::convert::requirement;
 use holm_node_ops::{self as ops, Project, Result, timestamp};
 use holm_node_server::{Answer, Change, Keys, MatchHeader, Named, Route, WriteHeaders, route};
 
-use crate::record::{DeleteRequest, ListRequest, Listed, Record, ShowRequest, View, created};
+use crate::record::{DeleteRequest, Items, ListRequest, Listed, Record, ShowRequest, View, created};
 
 pub fn routes() -> Vec<Route> {
     vec![
@@ -114,11 +114,7 @@ impl Listed for AccessToken {
     type Key = String;
     type Query = ListQuery;
 
-    fn list<'a>(
-        view: &'a View<'a>,
-        _: &'a ListQuery,
-        keys: Keys<String>,
-    ) -> Result<impl Iterator<Item = (String, Self)> + 'a> {
+    fn list<'a>(view: &'a View<'a>, _: &'a ListQuery, keys: Keys<String>) -> Result<impl Items<'a, Self>> {
         let tokens = view
             .state
             .access
@@ -137,19 +133,10 @@ impl Record for AccessToken {
         ops::access_tokens::find(state, project, name)
     }
 
-    fn changed(outcome: &Outcome) -> Option<String> {
-        if let Outcome::AccessToken(name) = outcome { Some(name.clone()) } else { None }
-    }
-
     fn show(view: &View<'_>, name: &String) -> Option<Self> {
         view.state.access.access_tokens.get(name).map(|token| shown(view.state, token))
     }
 
-    fn name(&self) -> &str {
-        &self.name
-    }
-
-    fn revision(&self) -> u64 {
-        self.revision
-    }
+    changed_by!(Outcome::AccessToken);
+    name_and_revision!();
 }

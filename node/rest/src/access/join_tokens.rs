@@ -11,7 +11,7 @@ use holm_node_base::app::Shared;
 use holm_node_ops::{self as ops, Project, Result, node_name, timestamp};
 use holm_node_server::{Answer, Change, Keys, MatchHeader, Route, WriteHeaders, route};
 
-use crate::record::{DeleteRequest, ListRequest, Listed, Record, View, created};
+use crate::record::{DeleteRequest, Items, ListRequest, Listed, Record, View, created};
 
 pub fn routes() -> Vec<Route> {
     vec![
@@ -75,7 +75,7 @@ impl Listed for JoinToken {
         view: &'a View<'a>,
         _: &'a ListQuery,
         keys: Keys<JoinTokenId>,
-    ) -> Result<impl Iterator<Item = (JoinTokenId, Self)> + 'a> {
+    ) -> Result<impl Items<'a, Self>> {
         let tokens = view.state.access.join_tokens.iter().filter(move |(id, _)| keys.contains(*id));
         Ok(tokens.map(|(id, token)| (*id, shown(view.state, token))))
     }
@@ -89,9 +89,7 @@ impl Record for JoinToken {
         ops::join_tokens::find(state, name)
     }
 
-    fn changed(outcome: &Outcome) -> Option<JoinTokenId> {
-        if let Outcome::JoinToken(id) = outcome { Some(*id) } else { None }
-    }
+    changed_by!(Outcome::JoinToken);
 
     fn show(view: &View<'_>, id: &JoinTokenId) -> Option<Self> {
         view.state.access.join_tokens.get(id).map(|token| shown(view.state, token))

@@ -15,7 +15,7 @@ use holm_node_ops::placement::convert::requirement;
 use holm_node_ops::{self as ops, Result, timestamp};
 use holm_node_server::{Answer, Change, Keys, Named, NoBody, Route, WriteHeaders, route};
 
-use crate::record::{DeleteRequest, ListRequest, Listed, View};
+use crate::record::{DeleteRequest, Items, ListRequest, Listed, View};
 
 pub fn routes() -> Vec<Route> {
     vec![
@@ -85,11 +85,7 @@ impl Listed for Person {
     type Key = String;
     type Query = ListQuery;
 
-    fn list<'a>(
-        view: &'a View<'a>,
-        _: &'a ListQuery,
-        keys: Keys<String>,
-    ) -> Result<impl Iterator<Item = (String, Self)> + 'a> {
+    fn list<'a>(view: &'a View<'a>, _: &'a ListQuery, keys: Keys<String>) -> Result<impl Items<'a, Self>> {
         let access = &view.state.access;
         let by_name: BTreeMap<_, _> =
             access.people.values().filter(|it| keys.contains(&it.name)).map(|it| (&it.name, it)).collect();

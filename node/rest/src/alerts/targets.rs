@@ -16,7 +16,7 @@ use holm_node_ops::{self as ops, Failure, Project, Result, Snapshot, timestamp};
 use holm_node_server::proxy::{forward_slow, was_forwarded};
 use holm_node_server::{Answer, Change, Keys, MatchHeader, Named, NoBody, Query, Route, WriteHeaders, route};
 
-use crate::record::{DeleteRequest, ListRequest, Listed, Record, ShowRequest, View, created};
+use crate::record::{DeleteRequest, Items, ListRequest, Listed, Record, ShowRequest, View, created};
 
 pub fn routes() -> Vec<Route> {
     vec![
@@ -127,11 +127,7 @@ impl Listed for AlertTarget {
     type Key = String;
     type Query = ListQuery;
 
-    fn list<'a>(
-        view: &'a View<'a>,
-        _: &'a ListQuery,
-        keys: Keys<String>,
-    ) -> Result<impl Iterator<Item = (String, Self)> + 'a> {
+    fn list<'a>(view: &'a View<'a>, _: &'a ListQuery, keys: Keys<String>) -> Result<impl Items<'a, Self>> {
         let targets = view.state.alerts.targets.range(keys);
         Ok(targets.map(|(name, target)| (name.clone(), shown(view.state, target))))
     }
@@ -145,19 +141,10 @@ impl Record for AlertTarget {
         Ok(ops::alerts::find_target(state, name)?.name.clone())
     }
 
-    fn changed(outcome: &Outcome) -> Option<String> {
-        if let Outcome::AlertTarget(name) = outcome { Some(name.clone()) } else { None }
-    }
-
     fn show(view: &View<'_>, name: &String) -> Option<Self> {
         view.state.alerts.targets.get(name).map(|target| shown(view.state, target))
     }
 
-    fn name(&self) -> &str {
-        &self.name
-    }
-
-    fn revision(&self) -> u64 {
-        self.revision
-    }
+    changed_by!(Outcome::AlertTarget);
+    name_and_revision!();
 }

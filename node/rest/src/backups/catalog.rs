@@ -21,7 +21,7 @@ use holm_node_server::{
 };
 
 use crate::operations::begun;
-use crate::record::{ListRequest, Listed, View};
+use crate::record::{Items, ListRequest, Listed, View};
 
 pub fn routes() -> Vec<Route> {
     vec![
@@ -166,7 +166,7 @@ impl Listed for Backup {
         view: &'a View<'a>,
         query: &'a BackupListQuery,
         keys: Keys<String>,
-    ) -> Result<impl Iterator<Item = (String, Self)> + 'a> {
+    ) -> Result<impl Items<'a, Self>> {
         let keyed = catalog::list(view.state, view.project, query)?
             .into_iter()
             .map(|it| (format!("{}.{:016x}.{}", it.repository, u64::MAX - it.sequence, it.short_id()), it));
@@ -183,7 +183,7 @@ impl Listed for BackupStatus {
         view: &'a View<'a>,
         query: &'a ProjectListQuery,
         keys: Keys<String>,
-    ) -> Result<impl Iterator<Item = (String, Self)> + 'a> {
+    ) -> Result<impl Items<'a, Self>> {
         let (state, project) = (view.state, view.project.known(view.state)?);
         let of_all = query.all_projects && !view.project.is_only();
         let vms =

@@ -22,7 +22,7 @@ use holm_node_server::{
 };
 
 use crate::operations::begun;
-use crate::record::{DeleteRequest, ListRequest, Listed, Record, ShowRequest, View, changed, created};
+use crate::record::{DeleteRequest, Items, ListRequest, Listed, Record, ShowRequest, View, changed, created};
 
 pub fn routes() -> Vec<Route> {
     vec![
@@ -215,11 +215,7 @@ impl Listed for BackupRepository {
     type Key = String;
     type Query = ListQuery;
 
-    fn list<'a>(
-        view: &'a View<'a>,
-        _: &'a ListQuery,
-        keys: Keys<String>,
-    ) -> Result<impl Iterator<Item = (String, Self)> + 'a> {
+    fn list<'a>(view: &'a View<'a>, _: &'a ListQuery, keys: Keys<String>) -> Result<impl Items<'a, Self>> {
         let by_name: BTreeMap<_, _> =
             view.state.vault.repositories.values().map(|it| (it.name.clone(), it)).collect();
         let page = by_name.into_iter().filter(move |(name, _)| std::ops::RangeBounds::contains(&keys, name));
@@ -235,19 +231,10 @@ impl Record for BackupRepository {
         Ok(find_repository(state, name)?.id)
     }
 
-    fn changed(outcome: &Outcome) -> Option<RepositoryId> {
-        if let Outcome::Repository(id) = outcome { Some(*id) } else { None }
-    }
-
     fn show(view: &View<'_>, id: &RepositoryId) -> Option<Self> {
         view.state.vault.repositories.get(id).map(|it| render::repository(view.state, it, view.raft.now()))
     }
 
-    fn name(&self) -> &str {
-        &self.name
-    }
-
-    fn revision(&self) -> u64 {
-        self.revision
-    }
+    changed_by!(Outcome::Repository);
+    name_and_revision!();
 }

@@ -13,7 +13,7 @@ use holm_node_ops::{Project, Result};
 use holm_node_server::{Answer, Change, Keys, MatchHeader, Named, NoBody, Route, WriteHeaders, route};
 
 use crate::operations::begun;
-use crate::record::{DeleteRequest, ListRequest, Listed, Record, ShowRequest, View, changed, created};
+use crate::record::{DeleteRequest, Items, ListRequest, Listed, Record, ShowRequest, View, changed, created};
 
 pub fn routes() -> Vec<Route> {
     vec![
@@ -94,11 +94,7 @@ impl Listed for BackupSchedule {
     type Key = String;
     type Query = ListQuery;
 
-    fn list<'a>(
-        view: &'a View<'a>,
-        _: &'a ListQuery,
-        keys: Keys<String>,
-    ) -> Result<impl Iterator<Item = (String, Self)> + 'a> {
+    fn list<'a>(view: &'a View<'a>, _: &'a ListQuery, keys: Keys<String>) -> Result<impl Items<'a, Self>> {
         Ok(view
             .state
             .vault
@@ -116,19 +112,10 @@ impl Record for BackupSchedule {
         Ok(schedules::find(state, name)?.name.clone())
     }
 
-    fn changed(outcome: &Outcome) -> Option<String> {
-        if let Outcome::BackupSchedule(name) = outcome { Some(name.clone()) } else { None }
-    }
-
     fn show(view: &View<'_>, name: &String) -> Option<Self> {
         view.state.vault.schedules.get(name).map(|it| render::schedule(view.state, it))
     }
 
-    fn name(&self) -> &str {
-        &self.name
-    }
-
-    fn revision(&self) -> u64 {
-        self.revision
-    }
+    changed_by!(Outcome::BackupSchedule);
+    name_and_revision!();
 }

@@ -14,7 +14,7 @@ use holm_node_ops::{self as ops, Failure, Project, Result};
 use holm_node_server::{Answer, Change, Keys, MatchHeader, Named, Query, Route, WriteHeaders, route};
 
 use super::convert;
-use crate::record::{DeleteRequest, ListRequest, Listed, Record, ShowRequest, View, changed};
+use crate::record::{DeleteRequest, Items, ListRequest, Listed, Record, ShowRequest, View, changed};
 
 pub fn routes() -> Vec<Route> {
     vec![
@@ -107,11 +107,7 @@ impl Listed for Cell {
     type Key = ClusterId;
     type Query = ListQuery;
 
-    fn list<'a>(
-        view: &'a View<'a>,
-        _: &'a ListQuery,
-        keys: Keys<ClusterId>,
-    ) -> Result<impl Iterator<Item = (ClusterId, Self)> + 'a> {
+    fn list<'a>(view: &'a View<'a>, _: &'a ListQuery, keys: Keys<ClusterId>) -> Result<impl Items<'a, Self>> {
         let cells = view.project.cells(view.state).filter(move |cell| keys.contains(&cell.id));
         Ok(cells.map(|cell| (cell.id, shown(view, cell))))
     }
@@ -125,19 +121,10 @@ impl Record for Cell {
         project.find_cell(state, name).map(|cell| cell.id).ok_or_else(|| Failure::not_found(Kind::Cell, name))
     }
 
-    fn changed(outcome: &Outcome) -> Option<ClusterId> {
-        if let Outcome::Cell(id) = outcome { Some(*id) } else { None }
-    }
-
     fn show(view: &View<'_>, id: &ClusterId) -> Option<Self> {
         view.state.cells.cells.get(id).map(|cell| shown(view, cell))
     }
 
-    fn name(&self) -> &str {
-        &self.name
-    }
-
-    fn revision(&self) -> u64 {
-        self.revision
-    }
+    changed_by!(Outcome::Cell);
+    name_and_revision!();
 }

@@ -16,7 +16,7 @@ use holm_node_ops::{self as ops, Failure, Project, Result, Snapshot, node_ref, t
 use holm_node_server::{Answer, Change, Keys, MatchHeader, Named, Query, Route, WriteHeaders, route};
 
 use crate::nodes::convert::{overrides, vms_on};
-use crate::record::{DeleteRequest, ListRequest, Listed, Record, ShowRequest, View, changed, created};
+use crate::record::{DeleteRequest, Items, ListRequest, Listed, Record, ShowRequest, View, changed, created};
 
 pub fn routes() -> Vec<Route> {
     vec![
@@ -155,7 +155,7 @@ impl Listed for Aggregate {
         view: &'a View<'a>,
         _: &'a ListQuery,
         keys: Keys<AggregateId>,
-    ) -> Result<impl Iterator<Item = (AggregateId, Self)> + 'a> {
+    ) -> Result<impl Items<'a, Self>> {
         Ok(view.state.aggregates.range(keys).map(|(id, record)| (*id, shown(view.state, record))))
     }
 }
@@ -168,32 +168,19 @@ impl Record for Aggregate {
         ops::aggregates::find(state, name)
     }
 
-    fn changed(outcome: &Outcome) -> Option<AggregateId> {
-        if let Outcome::Aggregate(id) = outcome { Some(*id) } else { None }
-    }
-
     fn show(view: &View<'_>, id: &AggregateId) -> Option<Self> {
         view.state.aggregates.get(id).map(|record| shown(view.state, record))
     }
 
-    fn name(&self) -> &str {
-        &self.name
-    }
-
-    fn revision(&self) -> u64 {
-        self.revision
-    }
+    changed_by!(Outcome::Aggregate);
+    name_and_revision!();
 }
 
 impl Listed for AvailabilityZone {
     type Key = String;
     type Query = ListQuery;
 
-    fn list<'a>(
-        view: &'a View<'a>,
-        _: &'a ListQuery,
-        keys: Keys<String>,
-    ) -> Result<impl Iterator<Item = (String, Self)> + 'a> {
+    fn list<'a>(view: &'a View<'a>, _: &'a ListQuery, keys: Keys<String>) -> Result<impl Items<'a, Self>> {
         Ok(all_zones(view.state).into_iter().filter(move |(name, _)| keys.contains(name)))
     }
 }

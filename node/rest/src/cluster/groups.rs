@@ -12,7 +12,7 @@ use holm_node_base::app::Shared;
 use holm_node_ops::{self as ops, Project, Result, node_name, timestamp};
 use holm_node_server::{Answer, Change, Keys, MatchHeader, Named, ProjectHeader, Route, WriteHeaders, route};
 
-use crate::record::{DeleteRequest, ListRequest, Listed, Record, ShowRequest, View, changed, created};
+use crate::record::{DeleteRequest, Items, ListRequest, Listed, Record, ShowRequest, View, changed, created};
 
 pub fn routes() -> Vec<Route> {
     vec![
@@ -101,7 +101,7 @@ impl Listed for ServerGroup {
         view: &'a View<'a>,
         query: &'a ProjectListQuery,
         keys: Keys<GroupId>,
-    ) -> Result<impl Iterator<Item = (GroupId, Self)> + 'a> {
+    ) -> Result<impl Items<'a, Self>> {
         let project = view.project.known(view.state)?;
         let wanted = move |group: &group::ServerGroup| query.all_projects || group.project == project;
         let groups = view.state.groups.range(keys).filter(move |(_, group)| wanted(group));
@@ -117,19 +117,10 @@ impl Record for ServerGroup {
         ops::groups::find(state, project, name)
     }
 
-    fn changed(outcome: &Outcome) -> Option<GroupId> {
-        if let Outcome::Group(id) = outcome { Some(*id) } else { None }
-    }
-
     fn show(view: &View<'_>, id: &GroupId) -> Option<Self> {
         view.state.groups.get(id).map(|record| shown(view.state, record))
     }
 
-    fn name(&self) -> &str {
-        &self.name
-    }
-
-    fn revision(&self) -> u64 {
-        self.revision
-    }
+    changed_by!(Outcome::Group);
+    name_and_revision!();
 }

@@ -13,7 +13,7 @@ use holm_node_base::app::Shared;
 use holm_node_ops::{self as ops, Result, timestamp};
 use holm_node_server::{Answer, Change, Keys, MatchHeader, Named, Route, WriteHeaders, route};
 
-use crate::record::{DeleteRequest, ListRequest, Listed, Record, ShowRequest, View, changed};
+use crate::record::{DeleteRequest, Items, ListRequest, Listed, Record, ShowRequest, View, changed};
 
 pub fn routes() -> Vec<Route> {
     vec![
@@ -105,11 +105,7 @@ impl Listed for Project {
     type Key = String;
     type Query = ListQuery;
 
-    fn list<'a>(
-        view: &'a View<'a>,
-        _: &'a ListQuery,
-        keys: Keys<String>,
-    ) -> Result<impl Iterator<Item = (String, Self)> + 'a> {
+    fn list<'a>(view: &'a View<'a>, _: &'a ListQuery, keys: Keys<String>) -> Result<impl Items<'a, Self>> {
         let projects = view.state.all_projects().into_iter().map(|project| (project.name.clone(), project));
         let projects =
             projects.collect::<BTreeMap<_, _>>().into_iter().filter(move |(name, _)| keys.contains(name));
@@ -125,19 +121,10 @@ impl Record for Project {
         Ok(ops::projects::find(state, name)?.id)
     }
 
-    fn changed(outcome: &Outcome) -> Option<ProjectId> {
-        if let Outcome::Project(id) = outcome { Some(*id) } else { None }
-    }
-
     fn show(view: &View<'_>, id: &ProjectId) -> Option<Self> {
         view.state.find_project(&id.to_string()).map(|project| shown(view, &project))
     }
 
-    fn name(&self) -> &str {
-        &self.name
-    }
-
-    fn revision(&self) -> u64 {
-        self.revision
-    }
+    changed_by!(Outcome::Project);
+    name_and_revision!();
 }

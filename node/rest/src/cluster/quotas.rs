@@ -14,7 +14,7 @@ use holm_node_ops::projects::find;
 use holm_node_ops::{self as ops, Result, Snapshot};
 use holm_node_server::{Answer, Change, Keys, Named, Query, Route, WriteHeaders, route};
 
-use crate::record::{ListRequest, Listed, View};
+use crate::record::{Items, ListRequest, Listed, View};
 
 pub fn routes() -> Vec<Route> {
     vec![
@@ -131,11 +131,7 @@ impl Listed for Quota {
     type Key = String;
     type Query = ListQuery;
 
-    fn list<'a>(
-        view: &'a View<'a>,
-        _: &'a ListQuery,
-        keys: Keys<String>,
-    ) -> Result<impl Iterator<Item = (String, Self)> + 'a> {
+    fn list<'a>(view: &'a View<'a>, _: &'a ListQuery, keys: Keys<String>) -> Result<impl Items<'a, Self>> {
         let names: BTreeSet<String> =
             view.state.all_projects().into_iter().map(|project| project.name).collect();
         let names = names.into_iter().filter(move |name| keys.contains(name));

@@ -11,7 +11,7 @@ use holm_node_ops::images::changes::{self, Stage};
 use holm_node_ops::{self as ops, Project, Result, timestamp};
 use holm_node_server::{Answer, Change, Keys, MatchHeader, Named, ProjectHeader, Route, WriteHeaders, route};
 
-use crate::record::{DeleteRequest, ListRequest, Listed, Record, ShowRequest, View, changed, created};
+use crate::record::{DeleteRequest, Items, ListRequest, Listed, Record, ShowRequest, View, changed, created};
 
 pub fn routes() -> Vec<Route> {
     vec![
@@ -92,7 +92,7 @@ impl Listed for QueuedImage {
         view: &'a View<'a>,
         query: &'a ProjectListQuery,
         keys: Keys<ImageId>,
-    ) -> Result<impl Iterator<Item = (ImageId, Self)> + 'a> {
+    ) -> Result<impl Items<'a, Self>> {
         let project = view.project.known(view.state)?;
         let images = view
             .state
@@ -111,19 +111,10 @@ impl Record for QueuedImage {
         Ok(ops::images::find_queued(state, project, name)?.id)
     }
 
-    fn changed(outcome: &Outcome) -> Option<ImageId> {
-        if let Outcome::Image(id) = outcome { Some(*id) } else { None }
-    }
-
     fn show(view: &View<'_>, id: &ImageId) -> Option<Self> {
         view.state.queued_images.get(id).map(shown)
     }
 
-    fn name(&self) -> &str {
-        &self.name
-    }
-
-    fn revision(&self) -> u64 {
-        self.revision
-    }
+    changed_by!(Outcome::Image);
+    name_and_revision!();
 }

@@ -20,7 +20,7 @@ use holm_node_server::{
 use holm_vmm::image_store::SPARSE;
 
 use super::convert;
-use crate::record::{DeleteRequest, ListRequest, Listed, Record, ShowRequest, View, changed};
+use crate::record::{DeleteRequest, Items, ListRequest, Listed, Record, ShowRequest, View, changed};
 
 pub fn routes() -> Vec<Route> {
     vec![
@@ -126,7 +126,7 @@ impl Listed for Image {
         view: &'a View<'a>,
         query: &'a ProjectListQuery,
         keys: Keys<ImageId>,
-    ) -> Result<impl Iterator<Item = (ImageId, Self)> + 'a> {
+    ) -> Result<impl Items<'a, Self>> {
         let project = view.project.known(view.state)?;
         let wanted = move |image: &image::Image| {
             (query.all_projects || image.is_usable_by(project))
@@ -145,19 +145,10 @@ impl Record for Image {
         Ok(ops::images::find_readable(state, project, name)?.id)
     }
 
-    fn changed(outcome: &Outcome) -> Option<ImageId> {
-        if let Outcome::Image(id) = outcome { Some(*id) } else { None }
-    }
-
     fn show(view: &View<'_>, id: &ImageId) -> Option<Self> {
         view.state.images.get(id).map(|record| convert::image(view.state, record))
     }
 
-    fn name(&self) -> &str {
-        &self.name
-    }
-
-    fn revision(&self) -> u64 {
-        self.revision
-    }
+    changed_by!(Outcome::Image);
+    name_and_revision!();
 }

@@ -8,7 +8,7 @@ use holm_node_ops::networks::empty;
 use holm_node_ops::{Project, Result, timestamp};
 use holm_node_server::{Answer, Keys, MatchHeader, ProjectHeader, Route, WriteHeaders, route};
 
-use crate::record::{DeleteRequest, ListRequest, Listed, Record, ShowRequest, View};
+use crate::record::{DeleteRequest, Items, ListRequest, Listed, Record, ShowRequest, View};
 
 pub fn routes() -> Vec<Route> {
     vec![
@@ -64,7 +64,7 @@ impl Listed for EmptyNetwork {
         view: &'a View<'a>,
         query: &'a ProjectListQuery,
         keys: Keys<NetworkId>,
-    ) -> Result<impl Iterator<Item = (NetworkId, Self)> + 'a> {
+    ) -> Result<impl Items<'a, Self>> {
         let (project, all) = (view.project.known(view.state)?, view.state.empty_networks.range(keys));
         Ok(all
             .filter(move |(_, it)| query.all_projects || it.project == project)
@@ -80,19 +80,10 @@ impl Record for EmptyNetwork {
         Ok(empty::find(state, project, name)?.id)
     }
 
-    fn changed(outcome: &Outcome) -> Option<NetworkId> {
-        if let Outcome::Network(id) = outcome { Some(*id) } else { None }
-    }
-
     fn show(view: &View<'_>, id: &NetworkId) -> Option<Self> {
         view.state.empty_networks.get(id).map(shown)
     }
 
-    fn name(&self) -> &str {
-        &self.name
-    }
-
-    fn revision(&self) -> u64 {
-        self.revision
-    }
+    changed_by!(Outcome::Network);
+    name_and_revision!();
 }

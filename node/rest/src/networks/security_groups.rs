@@ -14,7 +14,7 @@ use holm_node_ops::security_groups::shown_rule;
 use holm_node_ops::{Project, Result, security_groups, timestamp};
 use holm_node_server::{Answer, Change, Keys, MatchHeader, Named, ProjectHeader, Route, WriteHeaders, route};
 
-use crate::record::{DeleteRequest, ListRequest, Listed, Record, ShowRequest, View, changed, created};
+use crate::record::{DeleteRequest, Items, ListRequest, Listed, Record, ShowRequest, View, changed, created};
 
 pub fn routes() -> Vec<Route> {
     vec![
@@ -105,7 +105,7 @@ impl Listed for SecurityGroup {
         view: &'a View<'a>,
         query: &'a ProjectListQuery,
         keys: Keys<SecurityGroupId>,
-    ) -> Result<impl Iterator<Item = (SecurityGroupId, Self)> + 'a> {
+    ) -> Result<impl Items<'a, Self>> {
         let project = view.project.known(view.state)?;
         let groups = view.state.security_groups.range(keys);
         let wanted = groups.filter(move |(_, group)| query.all_projects || group.project == project);
@@ -121,19 +121,10 @@ impl Record for SecurityGroup {
         security_groups::find(state, project, name)
     }
 
-    fn changed(outcome: &Outcome) -> Option<SecurityGroupId> {
-        if let Outcome::SecurityGroup(id) = outcome { Some(*id) } else { None }
-    }
-
     fn show(view: &View<'_>, id: &SecurityGroupId) -> Option<Self> {
         view.state.security_groups.get(id).map(|group| shown(view.state, group))
     }
 
-    fn name(&self) -> &str {
-        &self.name
-    }
-
-    fn revision(&self) -> u64 {
-        self.revision
-    }
+    changed_by!(Outcome::SecurityGroup);
+    name_and_revision!();
 }

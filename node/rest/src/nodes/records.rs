@@ -11,7 +11,7 @@ use holm_node_ops::{self as ops, Project, Result};
 use holm_node_server::{Answer, Change, Keys, MatchHeader, Named, Query, Route, WriteHeaders, route};
 
 use super::convert;
-use crate::record::{DeleteRequest, ListRequest, Listed, Record, ShowRequest, View, changed};
+use crate::record::{DeleteRequest, Items, ListRequest, Listed, Record, ShowRequest, View, changed};
 
 pub fn routes() -> Vec<Route> {
     vec![
@@ -71,11 +71,7 @@ impl Listed for Node {
     type Key = NodeId;
     type Query = ListQuery;
 
-    fn list<'a>(
-        view: &'a View<'a>,
-        _: &'a ListQuery,
-        keys: Keys<NodeId>,
-    ) -> Result<impl Iterator<Item = (NodeId, Self)> + 'a> {
+    fn list<'a>(view: &'a View<'a>, _: &'a ListQuery, keys: Keys<NodeId>) -> Result<impl Items<'a, Self>> {
         let (status, loads) = (view.raft.status().borrow().clone(), view.raft.loads());
         let shown = move |node| convert::node(view.state, &status, &loads, node);
         Ok(view.state.nodes.range(keys).map(move |(id, node)| (*id, shown(node))))
@@ -90,20 +86,11 @@ impl Record for Node {
         Ok(ops::nodes::find(state, name)?.id)
     }
 
-    fn changed(outcome: &Outcome) -> Option<NodeId> {
-        if let Outcome::Node(id) = outcome { Some(*id) } else { None }
-    }
-
     fn show(view: &View<'_>, id: &NodeId) -> Option<Self> {
         let node = view.state.nodes.get(id)?;
         Some(convert::node(view.state, &view.raft.status().borrow(), &view.raft.loads(), node))
     }
 
-    fn name(&self) -> &str {
-        &self.name
-    }
-
-    fn revision(&self) -> u64 {
-        self.revision
-    }
+    changed_by!(Outcome::Node);
+    name_and_revision!();
 }

@@ -10,7 +10,7 @@ use holm_node_base::app::Shared;
 use holm_node_ops::{self as ops, Project, Result, timestamp};
 use holm_node_server::{Answer, Change, Keys, MatchHeader, Named, Route, WriteHeaders, route};
 
-use crate::record::{DeleteRequest, ListRequest, Listed, Record, ShowRequest, View, changed, created};
+use crate::record::{DeleteRequest, Items, ListRequest, Listed, Record, ShowRequest, View, changed, created};
 
 pub fn routes() -> Vec<Route> {
     vec![
@@ -94,11 +94,7 @@ impl Listed for Flavor {
     type Key = FlavorId;
     type Query = ListQuery;
 
-    fn list<'a>(
-        view: &'a View<'a>,
-        _: &'a ListQuery,
-        keys: Keys<FlavorId>,
-    ) -> Result<impl Iterator<Item = (FlavorId, Self)> + 'a> {
+    fn list<'a>(view: &'a View<'a>, _: &'a ListQuery, keys: Keys<FlavorId>) -> Result<impl Items<'a, Self>> {
         Ok(view.state.flavors.range(keys).map(|(id, record)| (*id, shown(record))))
     }
 }
@@ -111,19 +107,10 @@ impl Record for Flavor {
         ops::flavors::find(state, name)
     }
 
-    fn changed(outcome: &Outcome) -> Option<FlavorId> {
-        if let Outcome::Flavor(id) = outcome { Some(*id) } else { None }
-    }
-
     fn show(view: &View<'_>, id: &FlavorId) -> Option<Self> {
         view.state.flavors.get(id).map(shown)
     }
 
-    fn name(&self) -> &str {
-        &self.name
-    }
-
-    fn revision(&self) -> u64 {
-        self.revision
-    }
+    changed_by!(Outcome::Flavor);
+    name_and_revision!();
 }

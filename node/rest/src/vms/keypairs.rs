@@ -12,7 +12,7 @@ use holm_node_base::app::Shared;
 use holm_node_ops::{self as ops, Project, Result, timestamp};
 use holm_node_server::{Answer, Change, Keys, MatchHeader, ProjectHeader, Route, WriteHeaders, route};
 
-use crate::record::{DeleteRequest, ListRequest, Listed, Record, ShowRequest, View, created};
+use crate::record::{DeleteRequest, Items, ListRequest, Listed, Record, ShowRequest, View, created};
 
 pub fn routes() -> Vec<Route> {
     vec![
@@ -79,7 +79,7 @@ impl Listed for Keypair {
         view: &'a View<'a>,
         query: &'a ProjectListQuery,
         keys: Keys<String>,
-    ) -> Result<impl Iterator<Item = (String, Self)> + 'a> {
+    ) -> Result<impl Items<'a, Self>> {
         let project = view.project.known(view.state)?;
         let wanted = move |keypair: &&guest::Keypair| query.all_projects || keypair.project == project;
         let wanted = view.state.keypairs.values().filter(wanted);
@@ -100,20 +100,11 @@ impl Record for Keypair {
         ops::keypairs::find(state, project, name)
     }
 
-    fn changed(outcome: &Outcome) -> Option<String> {
-        if let Outcome::Keypair(id) = outcome { Some(id.clone()) } else { None }
-    }
-
     fn show(view: &View<'_>, id: &String) -> Option<Self> {
         let key = (view.project.name().to_owned(), id.clone());
         view.state.keypairs.get(&key).map(shown)
     }
 
-    fn name(&self) -> &str {
-        &self.name
-    }
-
-    fn revision(&self) -> u64 {
-        self.revision
-    }
+    changed_by!(Outcome::Keypair);
+    name_and_revision!();
 }

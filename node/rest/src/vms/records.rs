@@ -23,7 +23,7 @@ use holm_node_server::{
 use holm_sched::{Policy, advise};
 
 use super::convert;
-use crate::record::{DeleteRequest, ListRequest, Listed, Record, View, changed};
+use crate::record::{DeleteRequest, Items, ListRequest, Listed, Record, View, changed};
 
 pub fn routes() -> Vec<Route> {
     vec![
@@ -165,7 +165,7 @@ impl Listed for Vm {
         view: &'a View<'a>,
         query: &'a VmListQuery,
         keys: Keys<VmId>,
-    ) -> Result<impl Iterator<Item = (VmId, Self)> + 'a> {
+    ) -> Result<impl Items<'a, Self>> {
         let state = view.state;
         let project = view.project.known(state)?;
         let node = match &query.node {
@@ -229,19 +229,10 @@ impl Record for Vm {
         Ok(project.find_vm(state, name)?.id)
     }
 
-    fn changed(outcome: &Outcome) -> Option<VmId> {
-        if let Outcome::Vm(id) = outcome { Some(*id) } else { None }
-    }
-
     fn show(view: &View<'_>, id: &VmId) -> Option<Self> {
         view.state.vms.get(id).map(|record| convert::vm(view.state, view.project, record))
     }
 
-    fn name(&self) -> &str {
-        &self.name
-    }
-
-    fn revision(&self) -> u64 {
-        self.revision
-    }
+    changed_by!(Outcome::Vm);
+    name_and_revision!();
 }

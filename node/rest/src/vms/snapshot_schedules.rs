@@ -14,7 +14,7 @@ use holm_node_server::{
     Answer, Change, Keys, MatchHeader, Named, NoBody, ProjectHeader, Route, WriteHeaders, route,
 };
 
-use crate::record::{ListRequest, Listed, View};
+use crate::record::{Items, ListRequest, Listed, View};
 
 pub fn routes() -> Vec<Route> {
     vec![
@@ -79,7 +79,7 @@ impl Listed for SnapshotSchedule {
         view: &'a View<'a>,
         query: &'a ProjectListQuery,
         keys: Keys<VmId>,
-    ) -> Result<impl Iterator<Item = (VmId, Self)> + 'a> {
+    ) -> Result<impl Items<'a, Self>> {
         let project = view.project.known(view.state)?;
         let vms =
             view.state.vms.range(keys).filter(move |(_, vm)| query.all_projects || vm.project == project);

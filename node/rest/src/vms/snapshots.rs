@@ -21,7 +21,7 @@ use holm_node_server::{
 };
 
 use crate::operations::begun;
-use crate::record::{ListRequest, Listed, View};
+use crate::record::{Items, ListRequest, Listed, View};
 
 pub fn routes() -> Vec<Route> {
     vec![
@@ -162,7 +162,7 @@ impl Listed for Snapshot {
         view: &'a View<'a>,
         query: &'a ProjectListQuery,
         keys: Keys<SnapshotId>,
-    ) -> Result<impl Iterator<Item = (SnapshotId, Self)> + 'a> {
+    ) -> Result<impl Items<'a, Self>> {
         let project = view.project.known(view.state)?;
         let snapshots = view
             .state

@@ -8,7 +8,7 @@ use holm_node_ops::Result;
 use holm_node_server::{Answer, Keys, ProjectHeader, Route, route};
 
 use super::convert;
-use crate::record::{ListRequest, Listed, View};
+use crate::record::{Items, ListRequest, Listed, View};
 
 pub fn routes() -> Vec<Route> {
     vec![route!(list, Reader, Project, AllCells, Relayed)]
@@ -31,7 +31,7 @@ impl Listed for Disk {
         view: &'a View<'a>,
         query: &'a ProjectListQuery,
         keys: Keys<DiskId>,
-    ) -> Result<impl Iterator<Item = (DiskId, Self)> + 'a> {
+    ) -> Result<impl Items<'a, Self>> {
         let state = view.state;
         let project = view.project.known(state)?;
         // A cluster before version 6 has only root disks, and no records of them.

@@ -63,9 +63,7 @@ impl Record for BackupRepository {
     const COLUMNS: &'static [&'static str] = &["NAME", "LOCATION", "ACCESS", "BACKUPS", "SIZE", "CHECKED"];
     const SPARE: &'static [&'static str] = &["SIZE", "CHECKED"];
 
-    fn name(&self) -> String {
-        self.name.clone()
-    }
+    name_from_field!();
 
     fn row(&self, now: Now) -> Vec<String> {
         let size = or_dash(self.stored_bytes.map(text::bytes));

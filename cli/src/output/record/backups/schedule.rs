@@ -35,9 +35,7 @@ impl Record for BackupSchedule {
     const COLUMNS: &'static [&'static str] = &["NAME", "REPOSITORY", "AT", "VMS", "KEEP", "COMPLETED"];
     const SPARE: &'static [&'static str] = &["KEEP", "VMS"];
 
-    fn name(&self) -> String {
-        self.name.clone()
-    }
+    name_from_field!();
 
     fn row(&self, now: Now) -> Vec<String> {
         vec![

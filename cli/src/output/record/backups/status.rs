@@ -10,9 +10,7 @@ use crate::output::table;
 impl Record for BackupStatus {
     const COLUMNS: &'static [&'static str] = &["VM", "SCHEDULES", "LAST BACKUP", "LAST DRILL"];
 
-    fn name(&self) -> String {
-        self.name.clone()
-    }
+    name_from_field!();
 
     fn row(&self, now: Now) -> Vec<String> {
         let schedules = if self.schedules.is_empty() { "none".to_owned() } else { self.schedules.join(", ") };
