@@ -25,7 +25,7 @@ macro_rules! route {
                 policy: $crate::route!(
                     @policy [<$handler:upper _ENDPOINT>].0, $role, $scope, $limit, $relay $(, $($rest)*)?
                 ),
-                handler: |request, app| axum::handler::Handler::call($handler, request, app),
+                handler: $crate::route!(@handler $handler),
                 #[cfg(not(test))]
                 describe: None,
                 #[cfg(test)]
@@ -38,8 +38,17 @@ macro_rules! route {
             stringify!($method),
             $path,
             $crate::route!(@policy stringify!($method), $role, $scope, $limit, $relay $(, $($rest)*)?),
-            |request, app| axum::handler::Handler::call($handler, request, app),
+            $crate::route!(@handler $handler),
         )
+    };
+    // Unit tests only read the declarations. Without the calls, they compile in half the time.
+    (@handler $handler:ident) => {
+        |request, app| {
+            #[cfg(not(test))]
+            return axum::handler::Handler::call($handler, request, app);
+            #[cfg(test)]
+            unreachable!("{} needs a daemon", std::any::type_name_of_val(&($handler, request, app)))
+        }
     };
     (@policy $method:expr, $role:ident, $scope:ident, $limit:ident, $relay:ident) => {
         $crate::route!(@policy $method, $role, $scope, $limit, $relay, Unrecorded, AtOnce)
