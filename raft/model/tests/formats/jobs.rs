@@ -127,4 +127,8 @@ fn snapshot_with_jobs_and_their_records_is_read_and_written_unchanged() {
         state.operations.insert(operation.id, operation);
     }
     check("snapshot-jobs.mp", &state);
+
+    state.vms.get_mut(&id).unwrap().recovery.starts_after = Some(OperationId(uuid(100)));
+    state.operations.get_mut(&OperationId(uuid(101))).unwrap().start_failure = Some(codes::node_is_down());
+    check("snapshot-last-steps.mp", &state);
 }

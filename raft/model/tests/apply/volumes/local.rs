@@ -1,5 +1,6 @@
 //! Local volumes: their space, their node, and the end of their data.
 
+mod last_step;
 mod trash;
 
 use holm_model::vm::{DiskLoss, ObservedState, StopMode, WantPower};

@@ -7,7 +7,7 @@ use holm_model::trash::{Cause, Stage};
 use super::*;
 
 /// `vm1` runs on `n1` with a root disk of 10 GiB and the volume `v1`.
-fn with_root_disk() -> State {
+pub fn with_root_disk() -> State {
     let mut state = nodes();
     let flavor = state.flavors.keys().copied().next().unwrap();
     state.flavors.get_mut(&flavor).unwrap().size.disk_gib = 10;
@@ -24,7 +24,7 @@ fn report_root(state: &mut State, seen: Revision, is_present: bool) {
     tell(state, Command::ReportFiles(report)).unwrap();
 }
 
-fn snapshot() -> Command {
+pub fn snapshot() -> Command {
     let id = SnapshotId(Uuid::from_u128(900));
     Command::CreateSnapshot(CreateSnapshot { id, vm: vm_id(1), name: None, data_bytes: 0, max_pause_s: 60 })
 }
@@ -62,7 +62,7 @@ fn restore(item: TrashId) -> Command {
     })
 }
 
-fn finish(state: &mut State, result: operation::JobResult) {
+pub fn finish(state: &mut State, result: operation::JobResult) {
     let operation = state.vms[&vm_id(1)].operation.unwrap();
     tell(state, Command::FinishJob(FinishJob { operation, node: NodeId(1), result })).unwrap();
 }
