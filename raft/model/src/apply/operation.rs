@@ -13,27 +13,40 @@ use crate::values::reply::{Kind, Outcome, Reason};
 use crate::values::version::Feature;
 
 impl Cx<'_> {
-    /// Begins an operation on `vm`, in place of any that is running there. The caller stores the VM.
-    pub(super) fn begin_operation(&mut self, vm: &mut Vm, work: Work) {
-        let id = Operation::id_for(vm.id.0, self.revision);
-        // The earlier operation may already have changed the VM, and cancelling this one would not undo that.
-        let is_committing = self.state.operation_on(vm).is_some_and(|earlier| earlier.is_committing);
-        self.end_operation(vm, OperationResult::Superseded { successor: id });
-        let operation = Operation {
+    pub(super) fn new_operation(
+        &self,
+        id: OperationId,
+        project: &str,
+        target: Target,
+        work: Work,
+    ) -> Operation {
+        Operation {
             id,
-            project: vm.project.clone(),
-            target: Target { kind: Kind::Vm, id: vm.id.0, name: vm.name.clone() },
+            project: project.to_owned(),
+            target,
             work,
             actor: self.actor.name.clone(),
-            node: vm.claim.as_ref().map(|claim| claim.node),
-            is_committing,
+            node: None,
+            is_committing: false,
             starts_vm: false,
             start_failure: None,
             began: self.revision,
             started_at: self.at,
             end: None,
             revision: self.revision,
-        };
+        }
+    }
+
+    /// Begins an operation on `vm`, in place of any that is running there. The caller stores the VM.
+    pub(super) fn begin_operation(&mut self, vm: &mut Vm, work: Work) {
+        let id = Operation::id_for(vm.id.0, self.revision);
+        // The earlier operation may already have changed the VM, and cancelling this one would not undo that.
+        let is_committing = self.state.operation_on(vm).is_some_and(|earlier| earlier.is_committing);
+        self.end_operation(vm, OperationResult::Superseded { successor: id });
+        let target = Target { kind: Kind::Vm, id: vm.id.0, name: vm.name.clone() };
+        let node = vm.claim.as_ref().map(|claim| claim.node);
+        let operation =
+            Operation { is_committing, node, ..self.new_operation(id, &vm.project, target, work) };
         self.state.operations.insert(id, operation);
         vm.operation = Some(id);
         self.event(Kind::Operation, id, &vm.name, "started", "");

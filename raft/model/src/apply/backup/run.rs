@@ -156,21 +156,13 @@ impl Cx<'_> {
             self.state.vault.drill_vms = needed;
         }
         let name = self.repository_mut(run.repository).name.clone();
-        let operation = Operation {
+        let target = Target { kind: Kind::Repository, id: run.repository.0, name: name.clone() };
+        let operation = self.new_operation(
             id,
-            project: project.unwrap_or_else(|| DEFAULT.to_owned()),
-            target: Target { kind: Kind::Repository, id: run.repository.0, name: name.clone() },
-            work: Work::Backup(Box::new(run)),
-            actor: self.actor.name.clone(),
-            node: None,
-            is_committing: false,
-            starts_vm: false,
-            start_failure: None,
-            began: self.revision,
-            started_at: self.at,
-            end: None,
-            revision: self.revision,
-        };
+            project.as_deref().unwrap_or(DEFAULT),
+            target,
+            Work::Backup(Box::new(run)),
+        );
         self.state.operations.insert(id, operation);
         self.event(Kind::Operation, id, &name, "started", "");
         id

@@ -184,21 +184,9 @@ impl Cx<'_> {
     ) -> OperationId {
         // The same entry may begin an operation of the VM itself, whose id comes from the VM's id.
         let id = Operation::id_for(Uuid::from_u128(!vm.id.0.as_u128()), self.revision);
-        let operation = Operation {
-            id,
-            project: vm.project.clone(),
-            target: Target { kind: Kind::Vm, id: vm.id.0, name: vm.name.clone() },
-            work: Work::Mirror(work),
-            actor: self.actor.name.clone(),
-            node: mirror.record.owner,
-            is_committing: false,
-            starts_vm: false,
-            start_failure: None,
-            began: self.revision,
-            started_at: self.at,
-            end: None,
-            revision: self.revision,
-        };
+        let target = Target { kind: Kind::Vm, id: vm.id.0, name: vm.name.clone() };
+        let mut operation = self.new_operation(id, &vm.project, target, Work::Mirror(work));
+        operation.node = mirror.record.owner;
         self.state.operations.insert(id, operation);
         mirror.operation = Some(id);
         self.event(Kind::Operation, id, &vm.name, "started", "");
