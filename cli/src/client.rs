@@ -296,7 +296,8 @@ impl Client {
         let ApiResponse::Whole { ticket, .. } = &answer else {
             unreachable!("only opened calls leave the body unread");
         };
-        Ok((self.parse(&answer)?, ticket.clone()))
+        let response = ticket.path.is_none().then(|| self.parse(&answer).ok()).flatten();
+        Ok((self.parse(&answer)?, Ticket { response, ..ticket.clone() }))
     }
 
     /// Reads the record at `target`, makes a change from it and writes that. Starts again when somebody else changed

@@ -24,6 +24,12 @@ pub fn ticket(work: Work<'_>) -> Ticket {
     Ticket::at(format!("/v1/waits/{token}"))
 }
 
+/// Without `Holm-Wait`, the response to the request is the first reading of the record.
+pub fn first_record(work: Work<'_>, ticket: &mut Ticket) -> Option<Value> {
+    let is_record = matches!(work, Work::Vm(..) | Work::NewVm(..) | Work::Reboot(_)) && !work.is_deletion();
+    ticket.response.take().filter(|_| is_record)
+}
+
 /// The state of one wait.
 pub struct Correction<'a> {
     work: Work<'a>,
@@ -45,6 +51,11 @@ impl<'a> Correction<'a> {
         is_fresh: bool,
     ) -> Result<WaitStatus, Error> {
         let (work, is_last) = (self.work, self.stages.len() == 1);
+        let reported = match work {
+            // The VM's record does not show whether the job has succeeded.
+            Work::Job(job) => reported.or_else(|| serde_json::from_value(json!(job)).ok()),
+            _ => reported,
+        };
         let Some(stage) = self.stages.last() else {
             return reported.ok_or_else(|| Error::failed("this release of holmd does not report the result"));
         };

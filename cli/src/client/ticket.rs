@@ -11,18 +11,20 @@ pub struct Ticket {
     pub path: Option<String>,
     /// Whether the response was that of a wait which includes its last step.
     pub has_last_step: bool,
+    /// The response, if it had no path.
+    pub response: Option<serde_json::Value>,
 }
 
 impl Ticket {
     pub fn at(path: impl Into<String>) -> Self {
-        Self { path: Some(path.into()), has_last_step: false }
+        Self { path: Some(path.into()), ..Self::default() }
     }
 
     pub(super) fn of_response(headers: &HeaderMap) -> Self {
         let path = headers.get(header::WAIT).and_then(|value| value.to_str().ok());
         // A top puts the cell's prefix before the path, and the client adds that to each request itself.
         let path = path.and_then(|path| Some(path[path.rfind("/v1/")?..].to_owned()));
-        Self { path, has_last_step: headers.contains_key(header::LAST_STEP) }
+        Self { path, has_last_step: headers.contains_key(header::LAST_STEP), response: None }
     }
 
     pub fn of_operation(operation: &Operation) -> Self {

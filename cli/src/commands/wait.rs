@@ -241,6 +241,10 @@ impl<'a> Wait<'a> {
 
     /// The current status, without a wait.
     pub async fn read(&mut self) -> Result<WaitStatus, Error> {
+        if let Some(record) = older_daemons::first_record(self.work, &mut self.ticket) {
+            self.record = record;
+            return Correction::of(self.work).status(self.client, None, &mut self.record, true).await;
+        }
         let path = self.work.record();
         if let Some((goal, path)) = self.goal.zip(path.as_deref()) {
             let Some((record, ticket)) = found(self.client.get_with_ticket::<Value>(path, Some(goal)).await)?

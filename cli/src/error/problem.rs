@@ -52,7 +52,7 @@ pub fn hint(problem: &Problem, invocation: &Invocation) -> Option<String> {
         }
         Code::KeyReused | Code::TruncatedUpload | Code::RangeNotSatisfiable => "run the command again",
         Code::UnknownField | Code::NoSuchRoute | Code::MethodNotAllowed => {
-            "the node may run an older release than `holm`. Run `holm check` to compare the versions"
+            "the node may run an older release than `holm`. Run `holm check` to compare the versions, and upgrade it"
         }
         Code::InvalidQuery if is_unknown_parameter(problem) => {
             "upgrade the cluster, or omit the option. Run `holm check` to compare the versions"

@@ -133,6 +133,14 @@ fn operation_fails_with_the_start_of_its_vm_and_keeps_that_result() {
     assert!(stderr(&output).contains("was replaced with image v1"), "{}", stderr(&output));
     let result = || site.list("operation list --kind rebuild")[0]["result"]["code"].clone();
     assert_eq!(result(), "not_started");
+    let id = site.list("operation list --kind rebuild")[0]["id"].as_str().unwrap().to_owned();
+    for (agent, state) in [("holm/0.6.0", "succeeded"), ("holm/0.60.0", "failed"), ("curl/8", "failed")] {
+        let url = format!("http://{}/v1/operations/{id}", site.dev.nodes()[0]["api"].as_str().unwrap());
+        let read =
+            std::process::Command::new("curl").args(["-s", "--noproxy", "*", "-A", agent, &url]).output();
+        let shown: serde_json::Value = serde_json::from_slice(&read.unwrap().stdout).unwrap();
+        assert_eq!(shown["state"], state, "{agent}");
+    }
     for name in ["one", "two"] {
         std::fs::rename(site.path(name), volume_file(&site, name)).unwrap();
     }

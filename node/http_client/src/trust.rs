@@ -147,6 +147,9 @@ impl ServerCertVerifier for Verifier {
                 )) if self.trusted.iter().any(|it| it[..] == own[..]) => {
                     return verify_own_name(own, name);
                 }
+                Err(Error::InvalidCertificate(Other(cause))) if cause.to_string() == "CaUsedAsEndEntity" => {
+                    return Err(CertificateError::UnknownIssuer.into());
+                }
                 result => return result,
             }
         }

@@ -1,6 +1,7 @@
 //! The two paths that `Holm-Wait` leads to: an operation, and the goal of any other request.
 
 use axum::extract::State;
+use axum::http::{HeaderMap, header::USER_AGENT};
 use holm_api::operation::{OperationKind, WaitQuery, WaitStatus};
 use holm_api::wait::{self, step};
 use holm_api::{Consistency, Feature, Operation, OperationQuery, header};
@@ -26,6 +27,7 @@ async fn show(
     project: Project,
     Named(prefix): Named,
     Query(query): Query<OperationQuery>,
+    headers: HeaderMap,
 ) -> Result<(LastStep, Answer<Operation>)> {
     refuse_cell(query.cell.as_deref())?;
     let snapshot = Snapshot::take(&app.raft, query.consistency).await?;
@@ -34,6 +36,13 @@ async fn show(
     let mut shown = operations::find(&state, &project, &prefix)?;
     operations::add_progress(&app.raft, &state, std::slice::from_mut(&mut shown)).await;
     add_step(&state, &project, &mut shown);
+    // Up to 0.6.0, `holm` checks the start itself after a success, and takes its exit code from that.
+    if let Some([b'0'..=b'6', b'.', ..]) =
+        headers.get(USER_AGENT).and_then(|it| it.as_bytes().strip_prefix(b"holm/0."))
+        && let Some(result) = shown.result.as_mut().filter(|result| result.code == wait::NOT_STARTED)
+    {
+        (shown.state, result.code) = (holm_api::OperationState::Succeeded, "succeeded".to_owned());
+    }
     let revision = shown.revision;
     Ok((last_step(&state), Answer::read(&snapshot, shown).etag(revision)))
 }

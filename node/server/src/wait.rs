@@ -63,8 +63,8 @@ pub fn completion<'a>(app: &'a App, request: &Request) -> impl FnOnce(Response) 
 }
 
 fn unknown_goal(goal: &str) -> Failure {
-    Failure::new(Code::InvalidHeader, format!("Holm-Goal: `{goal}` is not a goal of this path"))
-        .hint("use a goal that /openapi.json lists for the route, and name a VM or a volume by its id")
+    Failure::new(Code::InvalidHeader, format!("Holm-Goal: `{goal}` is not a goal of this record"))
+        .hint("name a VM or a volume by its id, and use a goal that /openapi.json lists and that has been requested")
 }
 
 fn of_read(state: &State, rule: Wait, goal: &str, path: &str) -> Option<String> {
@@ -80,7 +80,16 @@ fn of_read(state: &State, rule: Wait, goal: &str, path: &str) -> Option<String> 
         _ => return None,
     };
     let latest = state.workflows.all().filter(|it| goal == Goal::Workflow(it.task)).max_by_key(|it| it.began);
-    Some(latest.map_or_else(|| wait(Revision::default(), goal), |it| format!("{OPERATIONS}{}", it.id)))
+    // These goals would be reached at once, although nobody has requested them.
+    let is_unrequested = match goal {
+        Goal::Vm(vm, VmGoal::Protected) => {
+            state.vms.get(&vm).is_some_and(|vm| !vm.spec.policies.is_replicated)
+        }
+        Goal::Workflow(Task::KeyRotation) => latest.is_none() && state.supports(Feature::LastSteps),
+        _ => false,
+    };
+    let path = latest.map_or_else(|| wait(Revision::default(), goal), |it| format!("{OPERATIONS}{}", it.id));
+    (!is_unrequested).then_some(path)
 }
 
 fn wait(revision: Revision, goal: Goal) -> String {

@@ -151,6 +151,8 @@ async fn read_names_the_wait_for_a_goal_and_tokens_of_released_clis_still_work()
         assert_eq!(end(&daemon, read(&id, goal).await.expect(200).header("holm-wait")).await["state"], state);
     }
     read(&id, "flying").await.expect(400);
+    read(&id, "protected").await.expect(400);
+    daemon.send(Method::GET, "/v1/access", &[("holm-goal", "rotated")], Default::default()).await.expect(400);
     read("web", "running").await.expect(400);
     let token = BASE64_URL_SAFE_NO_PAD.encode(format!(r#"[0,{{"Vm":["{id}","Running"]}}]"#));
     let response = daemon.get(&format!("/v1/waits/{token}")).await.expect(200);

@@ -6,7 +6,7 @@ use holm_api::{MigrateVm, MigrationPlan, Operation};
 use hyper::Method;
 use serde::Deserialize;
 
-use super::wait::{self};
+use super::wait;
 use crate::args::vm_migrate::Migrate;
 use crate::client::path;
 use crate::commands::Context;

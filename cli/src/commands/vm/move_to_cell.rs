@@ -5,7 +5,7 @@ use std::time::Instant;
 use holm_api::{MoveVm, Vm};
 use hyper::Method;
 
-use super::wait::{self};
+use super::wait;
 use crate::args::vm::Move;
 use crate::client::path;
 use crate::commands::Context;

@@ -2,8 +2,8 @@
 //! product's ledger and holder; this file follows the rules of FENCING.md that connect them.
 
 use holm_model::command::{Command, ReportNode, ShortenLease};
+use holm_node_base::lease;
 use holm_node_base::lease::holder::Granted;
-use holm_node_base::lease::{self};
 use holm_raft::leases::{Grant, Heartbeat, HeartbeatReply};
 
 use super::event::{Event, Message, NodeIndex, Process, RoundPurpose};
