@@ -9,10 +9,8 @@ use anyhow::{Context, bail};
 use serde_json::Value;
 
 use crate::dev_cluster::{DevCluster, DevNode};
-use crate::interrupt;
-use crate::probe;
-use crate::process;
 use crate::workspace::{self, Profile, Programs};
+use crate::{interrupt, probe, process};
 
 /// Number of VMs that are created before the leader is killed.
 const VMS: usize = 3;

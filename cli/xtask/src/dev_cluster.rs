@@ -13,9 +13,8 @@ use serde::Deserialize;
 use tempfile::TempDir;
 
 use crate::client::Client;
-use crate::interrupt;
-use crate::process;
 use crate::workspace::Programs;
+use crate::{interrupt, process};
 
 /// How long a cluster may be without a leader.
 const LEADER_LIMIT: Duration = Duration::from_secs(30);

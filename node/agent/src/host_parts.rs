@@ -5,10 +5,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use holm_model::NodeId;
-use holm_model::State;
 use holm_model::host_devices::{Offer, PciDevice};
 use holm_model::vm::Vm;
+use holm_model::{NodeId, State};
 use holm_node_base::config::PciConfig;
 use holm_vmm::host;
 use holm_vmm::hypervisor::VcpuAffinity;

@@ -16,9 +16,10 @@ use holm_model::node::{HypervisorFacts, NodeReport};
 use holm_model::node_profile::NodeProfile;
 use holm_model::reply::Done;
 use holm_model::resources::PCPU;
-use holm_model::screen;
 use holm_model::version::Feature;
-use holm_model::{BootId, Inventory, Outcome, Reason, Reply, ResourceClass, Revision, VmId, rolling_reboot};
+use holm_model::{
+    BootId, Inventory, Outcome, Reason, Reply, ResourceClass, Revision, VmId, rolling_reboot, screen,
+};
 use holm_node_base::app::Shared;
 use holm_node_base::app::recognition::Recognition;
 use holm_node_base::config::{InventoryConfig, RebootConfig};
@@ -31,16 +32,14 @@ use holm_vmm::drbd::Drbd;
 use holm_vmm::host;
 use tokio_util::sync::CancellationToken;
 
-use super::failed_devices;
 use super::host_facts::{self, Cpu};
 use super::host_parts::{DedicatedParts, DetectedParts};
 use super::host_topology::Topology;
 use super::hypervisor_facts::{self, HypervisorProbe};
-use super::load;
 use super::migration_facts::{self, MigrationProbe};
 use super::orphans::Orphans;
 use super::recovery_survey::RecoverySurvey;
-use super::replication_facts;
+use super::{failed_devices, load, replication_facts};
 
 /// How often the host is examined.
 const PERIOD: Duration = Duration::from_secs(10);

@@ -103,12 +103,11 @@ use crate::command::{Command, Entry, IdempotencyKey, Proposal, RaiseVersion};
 use crate::state::event::Event;
 use crate::state::replicated::State;
 use crate::state::window::Verdict;
-use crate::values::codes;
 use crate::values::id::{Revision, Timestamp};
-use crate::values::limits;
 use crate::values::reply::{Done, Outcome, Reason, Reply};
 use crate::values::shared::Shared;
 use crate::values::version::Feature;
+use crate::values::{codes, limits};
 
 /// The reply to one applied entry, and the events that it made.
 #[derive(Clone, Debug, PartialEq, Eq)]

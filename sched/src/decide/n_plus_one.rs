@@ -13,12 +13,12 @@
 mod demands;
 mod proof;
 
-use holm_model::Message;
-use holm_model::codes;
 use holm_model::command::Command;
 use holm_model::reply::Reason;
 use holm_model::vm::Vm;
-use holm_model::{Actor, NodeId, Proposal, Reply, Resources, State, Timestamp, VmId, apply_hypothetically};
+use holm_model::{
+    Actor, Message, NodeId, Proposal, Reply, Resources, State, Timestamp, VmId, apply_hypothetically, codes,
+};
 use holm_wording::Worded;
 use serde::{Deserialize, Serialize};
 

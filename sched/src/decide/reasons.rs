@@ -6,8 +6,7 @@ use std::collections::BTreeMap;
 use holm_model::command::BatchFit;
 use holm_model::feasible::{no_batch_fits, no_node_fits};
 use holm_model::replication::waiting_reason;
-use holm_model::version::Feature;
-use holm_model::version::rules_of;
+use holm_model::version::{Feature, rules_of};
 use holm_model::vm::{HostReason, Vm};
 use holm_model::{Message, State, legacy};
 

@@ -2,13 +2,12 @@
 
 use std::io::{self, BufRead, IsTerminal, Write};
 
-use holm_api::Feature;
 use holm_api::backups::{
     BackupRepository, BackupWindow, CreateBackupRepository, IssueRecoverySheet, PatchBackupRepository,
     S3Settings,
 };
 use holm_api::text::count;
-use holm_api::{Cluster, Deleted, ListQuery, Operation};
+use holm_api::{Cluster, Deleted, Feature, ListQuery, Operation};
 use holm_store::S3;
 use hyper::Method;
 

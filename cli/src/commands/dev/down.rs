@@ -17,8 +17,7 @@ use super::{daemon, directory, print_for_people, process};
 use crate::args::dev::Down;
 use crate::client::{Client, path};
 use crate::error::Error;
-use crate::output::text;
-use crate::output::{Output, note};
+use crate::output::{Output, note, text};
 use crate::progress::Progress;
 
 /// Time limit for the cluster to delete every VM.

@@ -17,8 +17,7 @@ use super::{daemon, directory, hypervisor, print_for_people, run_dir};
 use crate::args::dev::Up;
 use crate::client::health;
 use crate::error::Error;
-use crate::output::Output;
-use crate::output::text;
+use crate::output::{Output, text};
 use crate::progress::Progress;
 
 /// Number of nodes of a new cluster.

@@ -1,10 +1,8 @@
 //! Waiting for a VM: its progress in words, and servers of earlier releases.
 
-use holm_api::vm::{Observed, ObservedState};
+use holm_api::vm::{Observed, ObservedState, TaskState};
 use holm_api::wait::of_vm;
 use serde_json::json;
-
-use holm_api::vm::TaskState;
 
 use super::*;
 use crate::args::Format;

@@ -6,8 +6,7 @@ use holm_api::text::{self, Now};
 use holm_api::{Adopted, Deleted, OrphanFiles, TrashEmptied, TrashItem, TrashStatus};
 
 use super::{Record, field};
-use crate::output::note;
-use crate::output::table;
+use crate::output::{note, table};
 
 /// Tells the user how to undo the deletion of `name`, if the trash keeps its disks.
 pub fn note_trash(deleted: &Deleted, name: &str, chosen_project: Option<&str>, cell: Option<&str>) {

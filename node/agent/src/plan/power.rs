@@ -1,9 +1,8 @@
 //! Decides whether a run has to begin, to end, or only to be reported. The restart policy is the leader's: an
 //! unexpected end is reported once, and the record then asks for the next run.
 
-use holm_model::Epoch;
-use holm_model::limits;
 use holm_model::vm::{ObservedState, TaskState, Vm, VmStatus};
+use holm_model::{Epoch, limits};
 use holm_vmm::hypervisor::{ExitCause, Instance, InstanceState};
 
 use super::context::{PlanContext, alive, lags, needs_lease};

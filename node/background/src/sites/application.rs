@@ -24,10 +24,9 @@ use holm_node_ops::{Failure, READ_TIMEOUT, Result};
 use holm_site_file::{Plan, Site, Step, VmStep, Work};
 
 use super::account::{Account, creates_vm};
-use super::failure;
 use super::handle::{Handle, is_transient, overtaken};
 use super::progress::Application;
-use super::verification;
+use super::{failure, verification};
 
 /// The records of ownership in one entry of the log.
 pub(super) const OWNED_AT_ONCE: usize = 100;

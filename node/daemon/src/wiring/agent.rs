@@ -9,13 +9,13 @@ use holm_node_agent::guest_test::GuestTest;
 use holm_node_agent::host_facts::Cpu;
 use holm_node_agent::host_parts::DedicatedParts;
 use holm_node_agent::images::{self, Images};
-use holm_node_agent::mirror_snapshots;
 use holm_node_agent::node_report::{self, NodeSettings};
 use holm_node_agent::orphans::Orphans;
-use holm_node_agent::replication_link;
-use holm_node_agent::{adopt, fence, image_deletions, load, network, peer_addresses, usage, vms};
-use holm_node_agent::{file_report, jobs, migration, snapshot_schedule, storage_identity, trash, volumes};
-use holm_node_agent::{power, reboot, screens};
+use holm_node_agent::{
+    adopt, fence, file_report, image_deletions, jobs, load, migration, mirror_snapshots, network,
+    peer_addresses, power, reboot, replication_link, screens, snapshot_schedule, storage_identity, trash,
+    usage, vms, volumes,
+};
 use holm_node_background::upgrade;
 use holm_node_base::app::Shared;
 use holm_node_base::config::{Config, HypervisorChoice, profile};

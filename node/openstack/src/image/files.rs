@@ -9,10 +9,9 @@ use holm_model::image::{Image, ImageKind};
 use holm_node_ops::Failure;
 use holm_node_ops::images::changes;
 use holm_node_ops::images::import::{self, NewImage, Prepared};
-use holm_node_server::Route;
 use holm_node_server::extract::byte_stream;
 use holm_node_server::openstack::PATIENCE;
-use holm_node_server::range;
+use holm_node_server::{Route, range};
 use md5::{Digest, Md5};
 use parking_lot::Mutex;
 

@@ -23,9 +23,8 @@ use tokio::sync::{Semaphore, mpsc, oneshot};
 use self::guest::{BINARY, Head, Opened, opened};
 use super::catalog::find;
 pub use super::description::record;
-use super::layout;
-use super::report_damage;
 use super::store::{Connection, on_thread};
+use super::{layout, report_damage};
 use crate::{ByteStream, Caller, Failure, Project, READ_TIMEOUT, Result};
 
 /// Each reader holds an index in memory.

@@ -1,7 +1,6 @@
 //! The records about backups in the shapes of the REST API.
 
-use holm_api::backups as api;
-use holm_api::text;
+use holm_api::{backups as api, text};
 use holm_model::alert::{AlertKind, NO_BACKUP_TAG};
 use holm_model::backup::{Backup, Location, Repository, Schedule};
 use holm_model::backups::covers;

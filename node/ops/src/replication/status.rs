@@ -4,9 +4,8 @@ use holm_api::replication::{copy_state, state as names, transport as transports}
 use holm_api::{DiskCopy, NodeReplication, Replication, Verification};
 use holm_model::State;
 use holm_model::disk_snapshot::Snapshot;
-use holm_model::mirror::Mirror;
-use holm_model::mirror::MirrorWork;
 use holm_model::mirror::record::{CopyState, Member};
+use holm_model::mirror::{Mirror, MirrorWork};
 use holm_model::node::Node;
 use holm_model::operation::{OperationState, Work};
 use holm_model::replication::{self, ProtectionState, Transport};

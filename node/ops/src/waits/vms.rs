@@ -2,10 +2,9 @@
 
 use std::time::Duration;
 
-use holm_api::OperationState;
 use holm_api::operation::WaitStatus;
 use holm_api::wait::{self, System, VmGoal, step};
-use holm_api::{Vm, VmStatus};
+use holm_api::{OperationState, Vm, VmStatus};
 use holm_model::{State, VmId, VolumeId};
 use holm_node_base::app::Shared;
 use holm_node_cells::client::CellClient;

@@ -7,8 +7,7 @@ use holm_api::{
 };
 use holm_macros::documented;
 use holm_model::reply::{Kind, Outcome};
-use holm_model::security_group;
-use holm_model::{SecurityGroupId, State as Model};
+use holm_model::{SecurityGroupId, State as Model, security_group};
 use holm_node_base::app::Shared;
 use holm_node_ops::security_groups::shown_rule;
 use holm_node_ops::{Project, Result, security_groups, timestamp};

@@ -3,15 +3,13 @@
 use holm_api as api;
 use holm_model::actions::{self, VmPhase};
 use holm_model::cell_vm::{CellPort, CellVm, MovePhase};
-use holm_model::readiness;
 use holm_model::vm::{ObservedState, TaskState, Vm, VmStatus, WantPower};
-use holm_model::{self as model, State, codes};
+use holm_model::{self as model, State, codes, readiness};
 use holm_node_ops::networks::ports;
 use holm_node_ops::placement::convert::{amounts, decision, host_reason, scheduling};
-use holm_node_ops::snapshots;
 use holm_node_ops::vms::restore::{shown_origin, shown_restore};
 use holm_node_ops::volumes::volume_names;
-use holm_node_ops::{Project, node_name, replication, timestamp};
+use holm_node_ops::{Project, node_name, replication, snapshots, timestamp};
 use holm_sched::controllers::overdue;
 use holm_wording::Worded;
 

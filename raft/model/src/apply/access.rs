@@ -9,13 +9,12 @@ use crate::records::access::{
     AccessMode, AccessToken, Authority, FormerAuthority, Grant, JoinToken, Rotation,
 };
 use crate::records::node::Node;
-use crate::values::codes;
 use crate::values::id::NodeId;
-use crate::values::limits;
 use crate::values::message::Message;
 use crate::values::reply::{Kind, Outcome, Reason};
 use crate::values::secret::{Certificate, Digest, Secret};
 use crate::values::version::Feature;
+use crate::values::{codes, limits};
 
 /// Longest certificate and longest private key, in bytes; those of an elliptic curve have a few hundred.
 const DER_MAX: usize = 4096;

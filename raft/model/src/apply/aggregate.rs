@@ -9,12 +9,11 @@ use crate::command::{CreateAggregate, DeleteAggregate, UpdateAggregate};
 use crate::records::aggregate::{Aggregate, DEFAULT_ZONE};
 use crate::records::policy;
 use crate::records::vm::Vm;
-use crate::values::codes;
 use crate::values::id::NodeId;
-use crate::values::limits;
 use crate::values::message::Message;
 use crate::values::reply::{Kind, Outcome, Reason};
 use crate::values::version::Feature;
+use crate::values::{codes, limits};
 
 impl Cx<'_> {
     pub(super) fn create_aggregate(&mut self, c: &CreateAggregate) -> Result<Outcome, Reason> {

@@ -8,13 +8,12 @@ use crate::records::cell_vm::{CellRequest, CellVm};
 use crate::records::vm::VmStatus;
 use crate::rules::names::qualified_name;
 use crate::rules::quota::usage_of_size;
-use crate::values::codes;
 use crate::values::id::{ClusterId, JoinTokenId, Revision, VmId};
-use crate::values::limits;
 use crate::values::message::Message;
 use crate::values::reply::{Kind, Outcome, Reason};
 use crate::values::shared::{Scoped, Shared};
 use crate::values::version::Feature;
+use crate::values::{codes, limits};
 
 impl Cx<'_> {
     pub(super) fn add_cell(&mut self, c: &AddCell) -> Result<Outcome, Reason> {

@@ -4,12 +4,11 @@ use crate::apply::context::{Cx, check_expected, not_found, wrong_state};
 use crate::command::{CellVmReport, MoveCellVm, MoveStep, ReportCellMove};
 use crate::records::cell_vm::{CellMove, CellRefusal, CellVm, MovePhase};
 use crate::records::vm::VmStatus;
-use crate::values::codes;
-use crate::values::limits;
 use crate::values::message::Message;
 use crate::values::reply::{Kind, Outcome, Reason};
 use crate::values::shared::Shared;
 use crate::values::version::Feature;
+use crate::values::{codes, limits};
 
 impl Cx<'_> {
     pub(super) fn move_cell_vm(&mut self, c: &MoveCellVm) -> Result<Outcome, Reason> {

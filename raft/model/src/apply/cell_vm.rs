@@ -9,13 +9,12 @@ use crate::records::cell_vm::{CellRequest, CellVm, ReservedQuota};
 use crate::records::vm::{TaskState, VmMetadata, VmStatus};
 use crate::rules::names::qualified_name;
 use crate::rules::quota::usage_of_size;
-use crate::values::codes;
 use crate::values::id::{Revision, VmId};
-use crate::values::limits;
 use crate::values::reply::{Kind, Outcome, Reason};
 use crate::values::resources::ResourceClass;
 use crate::values::shared::{Scoped, Shared};
 use crate::values::version::Feature;
+use crate::values::{codes, limits};
 
 impl Cx<'_> {
     pub(super) fn create_cell_vms(&mut self, c: &CreateCellVms) -> Result<Outcome, Reason> {

@@ -3,11 +3,9 @@
 use crate::apply::context::{Cx, invalid, wrong_state};
 use crate::command::{BeginLeadership, InitCluster, RaiseVersion};
 use crate::state::replicated::{Cluster, Leadership};
-use crate::values::codes;
-use crate::values::limits;
 use crate::values::reply::{Kind, Outcome, Reason};
-use crate::values::version::Feature;
-use crate::values::version::version_of;
+use crate::values::version::{Feature, version_of};
+use crate::values::{codes, limits};
 
 impl Cx<'_> {
     pub(super) fn init_cluster(&mut self, c: &InitCluster) -> Result<Outcome, Reason> {

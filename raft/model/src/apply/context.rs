@@ -5,12 +5,11 @@ use crate::records::vm::Vm;
 use crate::rules::actions::{self, VmAction};
 use crate::state::event::Event;
 use crate::state::replicated::State;
-use crate::values::codes;
 use crate::values::id::{Revision, Timestamp};
-use crate::values::legacy;
 use crate::values::message::Message;
 use crate::values::reply::{Kind, Reason};
 use crate::values::version::Feature;
+use crate::values::{codes, legacy};
 
 /// Context of one entry while it is applied.
 pub struct Cx<'a> {

@@ -7,11 +7,10 @@ use crate::records::operation::{MAX_PAUSE_MS_MAX, Migration, MigrationCause, Ope
 use crate::records::vm::{HostReason, StopMode, TaskState, Vacate, Vm, VmStatus, WantPower};
 use crate::rules::fitness;
 use crate::rules::required_node::required_node;
-use crate::values::codes;
 use crate::values::id::{NodeId, VmId};
-use crate::values::limits;
 use crate::values::reply::{Kind, Outcome, Reason};
 use crate::values::version::Feature;
+use crate::values::{codes, limits};
 
 impl Cx<'_> {
     pub(super) fn set_node_drain(&mut self, c: &SetNodeDrain) -> Result<Outcome, Reason> {

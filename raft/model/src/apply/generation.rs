@@ -15,8 +15,7 @@ use crate::values::id::{NodeId, Revision, Timestamp};
 use crate::values::message::Message;
 use crate::values::reply::{Kind, Reason};
 use crate::values::secret::Digest;
-use crate::values::version::Feature;
-use crate::values::version::rules_of;
+use crate::values::version::{Feature, rules_of};
 
 /// More nodes than lost entries can have admitted.
 const LOST_NODES: u64 = 1_000;

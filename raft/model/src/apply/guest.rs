@@ -4,10 +4,9 @@ use crate::apply::context::{Cx, check_expected, invalid, not_found};
 use crate::command::{CreateKeypair, DeleteKeypair};
 use crate::records::guest::{GuestSeed, Keypair};
 use crate::records::image::{Image, ImageKind};
-use crate::values::codes;
-use crate::values::limits;
 use crate::values::reply::{Kind, Outcome, Reason};
 use crate::values::version::Feature;
+use crate::values::{codes, limits};
 
 impl Cx<'_> {
     pub(super) fn create_keypair(&mut self, c: &CreateKeypair) -> Result<Outcome, Reason> {

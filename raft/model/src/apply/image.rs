@@ -8,12 +8,11 @@ use crate::apply::context::{Cx, check_expected, first_ten, invalid, not_found};
 use crate::command::{CreateImage, DeleteImage, ReportImage};
 use crate::records::image::{Image, ImageDisk, ImageKind};
 use crate::rules::extra_specs;
-use crate::values::codes;
 use crate::values::id::ImageId;
-use crate::values::limits;
 use crate::values::message::Message;
 use crate::values::reply::{Kind, Outcome, Reason};
 use crate::values::version::Feature;
+use crate::values::{codes, limits};
 
 impl Cx<'_> {
     pub(super) fn create_image(&mut self, c: &CreateImage) -> Result<Outcome, Reason> {

@@ -8,13 +8,11 @@ use crate::records::operation::{
 };
 use crate::records::vm::{StopMode, TaskState, Vm, WantPower};
 use crate::rules::guests::stop_timeout_s;
-use crate::values::codes;
-use crate::values::id::NodeId;
-use crate::values::id::OperationId;
-use crate::values::limits;
+use crate::values::id::{NodeId, OperationId};
 use crate::values::message::Message;
 use crate::values::reply::{Kind, Outcome, Reason};
 use crate::values::version::Feature;
+use crate::values::{codes, limits};
 
 impl Cx<'_> {
     /// Begins `job` on a VM that has no running operation. The caller stores the VM.

@@ -8,11 +8,10 @@ use crate::apply::context::{Cx, check_expected, invalid, not_found};
 use crate::command::{CreateNetwork, DeleteNetwork};
 use crate::records::network::{Addresses, Bridge, DEFAULT_NETWORK, DEFAULT_SUBNET, Network, NetworkKind};
 use crate::records::project::DEFAULT;
-use crate::values::codes;
 use crate::values::id::NetworkId;
-use crate::values::limits;
 use crate::values::reply::{Kind, Outcome, Reason};
 use crate::values::version::Feature;
+use crate::values::{codes, limits};
 
 /// Prefix lengths of a subnet: no site owns a larger subnet, and a smaller one holds no VM beside the gateway.
 const PREFIXES: std::ops::RangeInclusive<u8> = 8..=29;

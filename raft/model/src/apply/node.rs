@@ -9,13 +9,12 @@ use crate::records::condition;
 use crate::records::node::{Node, PAST_BOOTS};
 use crate::records::scheduling::Taint;
 use crate::records::vm::{Fault, Vm, VmStatus};
-use crate::values::codes;
 use crate::values::id::{NodeId, Revision};
-use crate::values::limits;
 use crate::values::message::Message;
 use crate::values::reply::{Kind, Outcome, Reason};
 use crate::values::resources::Resources;
 use crate::values::version::Feature;
+use crate::values::{codes, limits};
 
 /// Longest `host:port`, in bytes.
 const ADDRESS_MAX: usize = 261;

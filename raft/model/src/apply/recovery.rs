@@ -12,11 +12,10 @@ use crate::records::vm::{
 use crate::rules::actions::VmAction;
 use crate::rules::hypervisors::stranded;
 use crate::rules::retries;
-use crate::values::codes;
-use crate::values::limits;
 use crate::values::message::Message;
 use crate::values::reply::{Kind, Outcome, Reason};
 use crate::values::version::Feature;
+use crate::values::{codes, limits};
 
 impl Cx<'_> {
     pub(super) fn check_policies(&self, spec: &VmSpec) -> Result<(), Reason> {

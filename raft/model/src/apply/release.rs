@@ -13,11 +13,10 @@ use crate::rules::hypervisors::is_real;
 use crate::rules::quota::usage_of;
 use crate::rules::required_node::required_node;
 use crate::state::host_names;
-use crate::values::codes;
 use crate::values::id::VmId;
-use crate::values::limits;
 use crate::values::reply::{Kind, Outcome, Reason};
 use crate::values::version::Feature;
+use crate::values::{codes, limits};
 
 impl Cx<'_> {
     pub(super) fn released(&mut self, c: &Released) -> Result<Outcome, Reason> {

@@ -7,11 +7,10 @@ use crate::command::{ReportVms, VmReport};
 use crate::records::vm::{
     Availability, Fault, Observed, ObservedState, RESTARTS_MAX, TaskState, Vm, VmStatus, WantPower,
 };
-use crate::values::codes;
-use crate::values::limits;
 use crate::values::message::Message;
 use crate::values::reply::{Kind, Outcome, Reason};
 use crate::values::version::Feature;
+use crate::values::{codes, limits};
 
 impl Cx<'_> {
     pub(super) fn report_vms(&mut self, c: &ReportVms) -> Result<Outcome, Reason> {

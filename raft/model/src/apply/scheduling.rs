@@ -5,12 +5,11 @@ use crate::command::{CreateVm, CreateVms, NewGuest};
 use crate::records::group::GroupPolicy;
 use crate::records::scheduling::{Operator, Requirement, Scheduling, Toleration, parse_network};
 use crate::records::vm::Vm;
-use crate::values::codes;
 use crate::values::id::VmId;
-use crate::values::limits;
 use crate::values::message::Message;
 use crate::values::reply::{Kind, Outcome, Reason};
 use crate::values::version::Feature;
+use crate::values::{codes, limits};
 
 impl Cx<'_> {
     pub(super) fn check_scheduling(&self, scheduling: &Scheduling) -> Result<(), Reason> {

@@ -16,12 +16,11 @@ use crate::rules::actions::VmAction;
 use crate::rules::quota::usage_of;
 use crate::rules::required_node::{RequiredNode, required_node};
 use crate::state::host_names;
-use crate::values::codes;
 use crate::values::id::{FlavorId, Revision};
-use crate::values::limits;
 use crate::values::reply::{Kind, Outcome, Reason};
 use crate::values::shared::Scoped;
 use crate::values::version::Feature;
+use crate::values::{codes, limits};
 
 impl Cx<'_> {
     pub(super) fn create_vm(&mut self, c: &CreateVm) -> Result<Outcome, Reason> {

@@ -2,8 +2,7 @@
 
 use crate::records::cell_vm::MovePhase;
 use crate::records::node::Node;
-use crate::records::operation::Operation;
-use crate::records::operation::OperationState;
+use crate::records::operation::{Operation, OperationState};
 use crate::records::rolling_reboot::RebootResult;
 use crate::records::rollout::{Rollout, RolloutState, Target};
 use crate::records::shutdown::ShutdownPhase;

@@ -2,14 +2,12 @@
 
 use std::time::{Duration, Instant};
 
-use holm_api::Volume;
 use holm_api::vm::Power;
-use holm_api::{CancelOperation, Deleted, Restore, Vm};
+use holm_api::{CancelOperation, Deleted, Restore, Vm, Volume};
 
 use crate::client::{Ticket, path};
 use crate::commands::vm::wait;
-use crate::commands::volume;
-use crate::commands::{Context, operation};
+use crate::commands::{Context, operation, volume};
 use crate::error::Error;
 use crate::output;
 use crate::work::Work;

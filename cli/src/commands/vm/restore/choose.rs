@@ -1,8 +1,7 @@
 //! Chooses a backup by the id of its VM and by its cluster. Names decide nothing, because clusters and VMs reuse them.
 
-use holm_api::Feature;
 use holm_api::restore::shell_word;
-use holm_api::{Cluster, Vm, VmBackup};
+use holm_api::{Cluster, Feature, Vm, VmBackup};
 use uuid::Uuid;
 
 use super::source::Source;
