@@ -32,7 +32,7 @@ fn assert_waits(site: &Cluster, lines: &[(&str, &str, &str)]) {
 const CHANGES: [(&str, &str, &str); 6] = [
     ("vm stop db --force", "db", "SHUTOFF"),
     ("vm start db", "db", "ACTIVE"),
-    ("snapshot create db --name before", "db", "ACTIVE"),
+    ("snapshot create db before", "db", "ACTIVE"),
     ("snapshot restore db before", "db", "ACTIVE"),
     ("snapshot delete db before", "db", "ACTIVE"),
     ("vm rebuild db", "db", "ACTIVE"),

@@ -150,7 +150,9 @@ async fn upgrade_from(released: PathBuf, version: u32) {
     let (mut before, mut after) = (BTreeMap::new(), BTreeMap::new());
     files(&node.data_dir(), &mut before);
     let refusal = node.refusal_of(&released);
-    assert!(refusal.contains("install the version that wrote it"), "{refusal}");
+    let advice =
+        if version == 1 { "install the version that wrote it" } else { "Install the release that wrote" };
+    assert!(refusal.contains(advice), "{refusal}");
     files(&node.data_dir(), &mut after);
     let changed: Vec<_> = after.iter().filter(|(path, bytes)| before.get(*path) != Some(bytes)).collect();
     assert!(

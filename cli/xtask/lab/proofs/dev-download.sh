@@ -27,7 +27,9 @@ as_user() {
 }
 
 for user in root anna; do
-    run as_user holm dev up --nodes 1 --install-hypervisor
+    run as_user holm dev up --nodes 1 --install-hypervisor | tee /lab/out/up
+    HOLM_ENDPOINTS=$(sed -n 's/^export HOLM_ENDPOINTS=//p' /lab/out/up)
+    export HOLM_ENDPOINTS
     same "hypervisor of $user" "$(as_user holm node show n1 -o json | jq -r .hypervisor.kind)" cloud-hypervisor
     as_user holm dev guest tiny.elf >/dev/null
     run as_user holm image import tiny.elf --name tiny
@@ -38,6 +40,7 @@ for user in root anna; do
     same "files that are left" "$(as_user find . -name cloud-hypervisor | wc -l)" 0
 done
 
+unset HOLM_ENDPOINTS
 if [ -e xtask ]; then
     run as_user xtask demo --programs /srv/bin | tee /lab/out/demo
     same "mentions of simulation" "$(grep -ci simulated /lab/out/demo)" 0
