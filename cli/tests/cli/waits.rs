@@ -134,16 +134,17 @@ fn operation_fails_with_the_start_of_its_vm_and_keeps_that_result() {
     let result = || site.list("operation list --kind rebuild")[0]["result"]["code"].clone();
     assert_eq!(result(), "not_started");
     let id = site.list("operation list --kind rebuild")[0]["id"].as_str().unwrap().to_owned();
-    for (agent, state) in [("holm/0.6.0", "succeeded"), ("holm/0.60.0", "failed"), ("curl/8", "failed")] {
+    let state_for = |agent: &str| {
         let url = format!("http://{}/v1/operations/{id}", site.dev.nodes()[0]["api"].as_str().unwrap());
         let read =
             std::process::Command::new("curl").args(["-s", "--noproxy", "*", "-A", agent, &url]).output();
-        let shown: serde_json::Value = serde_json::from_slice(&read.unwrap().stdout).unwrap();
-        assert_eq!(shown["state"], state, "{agent}");
-    }
+        serde_json::from_slice::<serde_json::Value>(&read.unwrap().stdout).unwrap()["state"].clone()
+    };
+    assert_eq!(state_for("holm/0.6.0"), "failed", "that release would not wait for a VM that is off");
     for name in ["one", "two"] {
         std::fs::rename(site.path(name), volume_file(&site, name)).unwrap();
     }
     until("the VM runs again", || site.json("vm show db")["status"] == "ACTIVE");
     assert_eq!(result(), "not_started");
+    assert_eq!(["holm/0.6.0", "holm/0.60.0", "curl/8"].map(state_for), ["succeeded", "failed", "failed"]);
 }

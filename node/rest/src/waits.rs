@@ -6,6 +6,7 @@ use holm_api::operation::{OperationKind, WaitQuery, WaitStatus};
 use holm_api::wait::{self, step};
 use holm_api::{Consistency, Feature, Operation, OperationQuery, header};
 use holm_macros::documented;
+use holm_model::vm::WantPower;
 use holm_node_base::app::Shared;
 use holm_node_ops::{Project, Result, Snapshot, operations, waits};
 use holm_node_server::{Answer, Named, ProjectHeader, Query, Route, route};
@@ -36,10 +37,11 @@ async fn show(
     let mut shown = operations::find(&state, &project, &prefix)?;
     operations::add_progress(&app.raft, &state, std::slice::from_mut(&mut shown)).await;
     add_step(&state, &project, &mut shown);
-    // Up to 0.6.0, `holm` checks the start itself after a success, and takes its exit code from that.
+    // Up to 0.6.0, `holm` takes its exit code from its own wait for a VM that should run, which follows a success.
     if let Some([b'0'..=b'6', b'.', ..]) =
         headers.get(USER_AGENT).and_then(|it| it.as_bytes().strip_prefix(b"holm/0."))
         && let Some(result) = shown.result.as_mut().filter(|result| result.code == wait::NOT_STARTED)
+        && state.vms.get(&holm_model::VmId(shown.target.id)).is_some_and(|vm| vm.power.want == WantPower::On)
     {
         (shown.state, result.code) = (holm_api::OperationState::Succeeded, "succeeded".to_owned());
     }
