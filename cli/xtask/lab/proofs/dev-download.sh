@@ -1,7 +1,7 @@
 #!/bin/bash
 # `holm dev up --install-hypervisor` downloads the real Cloud Hypervisor from a local mirror, and runs a guest with it: as root, and as a
 # user in the group kvm. With `--file xtask`, that user also runs the demo.
-# needs: busybox real-time
+# needs: busybox
 source /lab/proof.sh
 
 vmm=$(command -v cloud-hypervisor)
