@@ -1,5 +1,5 @@
 //! Messages between a top and a cell, and how a cell performs them. The mapping of refusals follows `node/cells/src/tasks.rs` and
-//! `node/ops/src/cells/from_top.rs`, which speak HTTP: whoever changes one of those follows here.
+//! `node/ops/src/cells/from_top.rs`, which use HTTP. Update this file when you change either of them.
 
 use holm_model::command::{CopyCommon, CreateVm, DeleteVm};
 use holm_model::flavor::Size;
