@@ -25,7 +25,8 @@ use crate::workspace;
 /// What each crate may depend on. `model ← api, net, raft, sched, vmm ← node ← sim, jepsen`; `cli → api, backup, macros, release, restic, store` only; `trust ← raft ← raft/sim`.
 const ALLOWED: &[(&str, &[&str])] = &[
     ("base2histogram", &[]),
-    ("holm-model", &[]),
+    ("holm-model-values", &[]),
+    ("holm-model", &["holm-model-values"]),
     ("holm-wording", &["holm-model"]),
     ("holm-api", &["holm-model", "holm-wording"]),
     ("holm-check", &["holm-api", "holm-model"]),
@@ -324,7 +325,7 @@ mod tests {
     fn a_development_dependency_counts_and_the_message_says_what_is_allowed() {
         let arrows = [("holm-sched", "holm-raft", Some("dev")), ("holm-model", "holm-sched", Some("dev"))];
         let expected = [
-            "forbidden: holm-model → holm-sched (dev dependency); holm-model may depend on no crate of the workspace",
+            "forbidden: holm-model → holm-sched (dev dependency); holm-model may depend on holm-model-values",
             "forbidden: holm-sched → holm-raft (dev dependency); holm-sched may depend on holm-model, holm-wording",
         ];
         assert_eq!(said(&arrows), expected);

@@ -315,7 +315,7 @@ fn take_dependencies(from: &Path, to: &Path) -> anyhow::Result<()> {
         // Few bugs are in the model. It is copied, not linked, since those bugs write it again.
         for entry in fs::read_dir(from.join(part))?.flatten() {
             let name = entry.file_name().to_string_lossy().into_owned();
-            if name.starts_with("libholm_model-") || name.starts_with("holm-model-") {
+            if name.starts_with("libholm_model") || name.starts_with("holm-model-") {
                 process::show(Command::new("cp").arg("--archive").arg(entry.path()).arg(to.join(part)))?;
             }
         }

@@ -10,7 +10,8 @@ pub mod invariant;
 mod records;
 mod rules;
 pub mod state;
-mod values;
+
+use holm_model_values as values;
 
 pub use apply::{Applied, apply, apply_hypothetically, begin_generation, changed_metadata, restore};
 pub use command::{Actor, Command, Entry, IdempotencyKey, Proposal};

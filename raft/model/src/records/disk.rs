@@ -39,15 +39,3 @@ impl Disk {
         matches!(self.owner, DiskOwner::Vm(_))
     }
 }
-
-impl From<VmId> for DiskId {
-    fn from(vm: VmId) -> Self {
-        Self(vm.0)
-    }
-}
-
-impl From<VolumeId> for DiskId {
-    fn from(volume: VolumeId) -> Self {
-        Self(volume.0)
-    }
-}

@@ -1,5 +1,5 @@
 //! The states of earlier releases after generated entries. During an upgrade such a release applies the same log, so each
-//! of its states must have the same bytes here. One changed word in `values/legacy/` would make two nodes disagree.
+//! of its states must have the same bytes here. One changed word in `values/src/legacy/` would make two nodes disagree.
 
 use holm_model::*;
 

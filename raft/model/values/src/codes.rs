@@ -5,8 +5,8 @@
 
 macro_rules! codes {
     ($($code:ident($($argument:ident),*);)*) => {
-        $(pub fn $code($($argument: &dyn $crate::values::message::Argument),*) -> $crate::values::message::Message {
-            $crate::values::message::Message::coded(stringify!($code), &[$((stringify!($argument), $argument)),*])
+        $(pub fn $code($($argument: &dyn $crate::message::Argument),*) -> $crate::message::Message {
+            $crate::message::Message::coded(stringify!($code), &[$((stringify!($argument), $argument)),*])
         })*
 
         pub(super) const TABLE: &[(&str, &[&str])] = &[$((stringify!($code), &[$(stringify!($argument)),*])),*];

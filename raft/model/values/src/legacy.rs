@@ -14,8 +14,8 @@ mod resources;
 mod scheduling;
 mod vms;
 
-use crate::values::message::{Message, Templates};
-use crate::values::version::Feature;
+use crate::message::{Message, Templates};
+use crate::version::Feature;
 
 pub const TEMPLATES: Templates = Templates {
     tables: &[
@@ -43,6 +43,6 @@ pub fn stored(message: Message, rules: u32) -> Message {
 }
 
 /// Before cluster version 6, a node reports that an orphan runs only by this frozen suffix of its description.
-pub(crate) fn has_running_orphan_mark(description: &str) -> bool {
+pub fn has_running_orphan_mark(description: &str) -> bool {
     description.ends_with("it runs")
 }

@@ -182,3 +182,15 @@ impl Timestamp {
         self.0.saturating_sub(earlier.0)
     }
 }
+
+impl From<VmId> for DiskId {
+    fn from(vm: VmId) -> Self {
+        Self(vm.0)
+    }
+}
+
+impl From<VolumeId> for DiskId {
+    fn from(volume: VolumeId) -> Self {
+        Self(volume.0)
+    }
+}

@@ -2,12 +2,12 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::values::id::{
+use crate::id::{
     AggregateId, ClusterId, FlavorId, GroupId, ImageId, JoinTokenId, NetworkId, NodeId, OperationId,
     ProjectId, RepositoryId, Revision, SecurityGroupId, SnapshotId, VmId, VolumeId,
 };
-use crate::values::legacy;
-use crate::values::message::Message;
+use crate::legacy;
+use crate::message::Message;
 
 /// The reason of one rule's refusal, with the numbers that led to it.
 pub type Refusal = Message;
@@ -235,7 +235,7 @@ impl Reason {
     }
 
     /// The refusal as an entry of these `rules` stores it.
-    pub(crate) fn stored(self, rules: u32) -> Self {
+    pub fn stored(self, rules: u32) -> Self {
         let stored = |message| legacy::stored(message, rules);
         match self {
             Self::Invalid { field, message } => Self::Invalid { field, message: stored(message) },
@@ -252,7 +252,7 @@ impl Reason {
 
 impl Outcome {
     /// The outcome as an entry of these `rules` stores it.
-    pub(crate) fn stored(mut self, rules: u32) -> Self {
+    pub fn stored(mut self, rules: u32) -> Self {
         if let Self::Placed { refused } | Self::Vms { refused, .. } | Self::Moved { refused, .. } = &mut self
         {
             *refused = refused.drain(..).map(|(vm, reason)| (vm, reason.stored(rules))).collect();

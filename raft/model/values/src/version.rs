@@ -1,7 +1,7 @@
 //! The cluster version: which fields and commands entries and snapshots may contain, and how apply judges them.
 //! `state.cluster.version` is the cluster's version, [`CLUSTER_VERSION`] the highest that this binary knows. Entries
 //! and snapshots are written under the cluster's version, so that older binaries can follow until
-//! [`RaiseVersion`](crate::command::RaiseVersion). A binary stops with a message at a version later than its own, even
+//! `RaiseVersion`. A binary stops with a message at a version later than its own, even
 //! if it could decode the bytes: a field that it skips, or a rule that it does not know, would make its state differ
 //! for ever.
 

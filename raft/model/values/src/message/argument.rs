@@ -5,9 +5,9 @@ use std::net::{IpAddr, Ipv4Addr};
 use ipnet::Ipv4Net;
 
 use super::{Message, TEXT_MAX, clipped};
-use crate::values::id::{ClusterId, Epoch, NodeId, OperationId, Revision, VmId};
-use crate::values::resources::ResourceClass;
-use crate::values::secret::Digest;
+use crate::id::{ClusterId, Epoch, NodeId, OperationId, Revision, VmId};
+use crate::resources::ResourceClass;
+use crate::secret::Digest;
 
 /// The value of one argument.
 #[derive(Clone, Debug, PartialEq, Eq)]

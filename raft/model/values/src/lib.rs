@@ -1,4 +1,5 @@
 //! Plain values: ids, amounts, limits, answers. They do not depend on records or on the state.
+//! Other crates use them through `holm-model`.
 
 pub mod codes;
 pub mod decimal;

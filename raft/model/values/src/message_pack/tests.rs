@@ -5,7 +5,7 @@ use serde::de::{DeserializeOwned, IgnoredAny};
 use serde::{Deserialize, Serialize};
 
 use super::{decode, decode_unnamed, encode};
-use crate::values::secret::Digest;
+use crate::secret::Digest;
 
 #[derive(Debug, PartialEq, Serialize, Deserialize)]
 enum Shape {

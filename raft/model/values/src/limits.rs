@@ -1,9 +1,9 @@
 //! Limits on everything a user can send, with messages that name the field and the fix.
 
-use crate::values::codes;
-use crate::values::message::{Message, TEXT_MAX, clipped};
-use crate::values::reply::Reason;
-use crate::values::resources::{PCPU, ResourceClass, Size};
+use crate::codes;
+use crate::message::{Message, TEXT_MAX, clipped};
+use crate::reply::Reason;
+use crate::resources::{PCPU, ResourceClass, Size};
 
 /// Longest name of anything.
 pub const NAME_MAX: usize = 63;
