@@ -138,6 +138,7 @@ mod tests {
                     kind,
                     number,
                     last_given: None,
+                    outdated_leases: Default::default(),
                     settings: Default::default(),
                     created_at,
                     revision,

@@ -315,6 +315,7 @@ async fn next_report(
         orphans,
         migration: None,
         replication: None,
+        lans: BTreeMap::new(),
         profile: here
             .profile
             .clone()

@@ -149,6 +149,7 @@ impl UpdateTracker {
         let backups = update.summary.backups.filter(|_| state.supports(Feature::Repositories));
         let problems = update.summary.problems.as_ref().filter(|_| state.supports(Feature::Problems));
         let hosts = update.summary.hosts.as_ref().filter(|_| state.supports(Feature::ReleaseArchives));
+        let roster = update.summary.roster.as_ref().filter(|_| state.supports(Feature::Lines));
         let report = ReportCell {
             up: cell.up || !update.has_more,
             known,
@@ -161,6 +162,7 @@ impl UpdateTracker {
                     .summary
                     .interval_s
                     .filter(|it| state.supports(Feature::LinkInterval) && INTERVAL_S.contains(it)),
+                roster: roster.map(holm_model::line::Roster::bounded),
                 ..update.summary.clone()
             }),
             vms: vms.filter(|vm| has_changes(state, self.cell, vm)).collect(),

@@ -6,6 +6,7 @@ use std::net::Ipv4Addr;
 
 use hickory_proto::rr::Name;
 use hickory_proto::serialize::binary::BinEncodable;
+use holm_model::network::LEASE_S;
 use ipnet::Ipv4Net;
 use smoltcp::phy::ChecksumCapabilities;
 use smoltcp::wire::{
@@ -40,8 +41,6 @@ pub struct Server {
     pub domain: Option<String>,
 }
 
-/// Duration of a lease. Guests renew it after half of that, so their networks work for days without a daemon.
-const LEASE_S: u32 = 7 * 24 * 3600;
 const SERVER_PORT: u16 = 67;
 const CLIENT_PORT: u16 = 68;
 /// A longer domain does not fit twice into the 576 bytes that every client accepts. Without a search list, clients

@@ -94,6 +94,7 @@ async fn readings(app: &Shared, state: &holm_model::State, has_quorum: bool) -> 
         now: app.raft.now(),
         disk_percent: current::disk_percent(app, state).await,
         without_quorum: (!has_quorum).then(|| app.raft.node_id()),
+        ..Readings::default()
     }
 }
 

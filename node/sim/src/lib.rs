@@ -12,6 +12,8 @@ pub mod cells;
 pub mod cluster;
 pub mod copies;
 pub mod fencing;
+#[cfg(test)]
+mod remote_repair;
 pub mod rng;
 pub mod rollouts;
 #[cfg(test)]

@@ -83,6 +83,7 @@ fn switching() -> (State, UpdateTracker) {
             secret: Digest::of(name.as_bytes()),
             enabled: true,
             draining: false,
+            recoveries: Vec::new(),
             up: true,
             up_changed_at: Timestamp(1),
             summary: None,

@@ -20,6 +20,7 @@ pub mod group;
 pub mod guest;
 pub mod host_devices;
 pub mod image;
+pub mod line;
 pub mod migration_facts;
 pub mod mirror;
 pub mod network;

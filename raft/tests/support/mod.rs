@@ -316,6 +316,7 @@ pub fn report(node: &Handle, addr: SocketAddr) -> Proposal {
         offer: Default::default(),
         replication: None,
         profile: None,
+        lans: Default::default(),
     };
     let command = Command::ReportNode(ReportNode {
         node: node.node_id(),

@@ -177,6 +177,22 @@ pub const TEXTS: &[(&str, &str)] = &[
         "problem_target_failing",
         "alert target {target} is failing: {cause}. Run `holm alert target show {target}`",
     ),
+    (
+        "problem_address_taken",
+        "VM {vm} has lost its address {address} to node {node}. Exclude the range of the VMs in the LAN's DHCP server and \
+         renew the host's lease, or run `holm network set {arguments}` and reboot the VM",
+    ),
+    (
+        "problem_lan_mismatch",
+        "VM {vm} may be cut off from its LAN: it uses {own}, but node {node} has {host} there. If the LAN has changed, \
+         check that no other machine uses this range, run `holm network set {arguments}`, and reboot the VM",
+    ),
+    (
+        "problem_lease_outdated",
+        "VM {vm} may be cut off from its LAN: it started before the addresses of network `{network}` changed. Run `holm \
+         vm reboot {vm}`",
+    ),
+    ("subnet_with_gateway", "{subnet} with the gateway {gateway}"),
     ("problem_causes", "{causes|semicolons}"),
     ("problem_ended", "this problem of {name} has ended"),
 ];

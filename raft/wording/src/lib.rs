@@ -18,6 +18,7 @@ mod field_text;
 mod fields;
 mod filters;
 mod fleet;
+mod lines;
 mod migrations;
 mod mirrors;
 mod networks;
@@ -72,6 +73,7 @@ const TEMPLATES: Templates = Templates {
         disks::TEXTS,
         fields::TEXTS,
         filters::TEXTS,
+        lines::TEXTS,
         migrations::TEXTS,
         mirrors::TEXTS,
         networks::TEXTS,

@@ -19,6 +19,13 @@ fn describe(kind: AlertKind) -> (&'static str, &'static str, Action) {
     use Action::{OnCluster, OnSubject, Run, Show};
     match kind {
         AlertKind::NoQuorum => ("has no quorum", "had no quorum", Run("cluster status")),
+        AlertKind::WritesStalled => ("cannot record changes", "could not record changes", Run("check")),
+        AlertKind::CellNodeFault => {
+            ("has a node that needs a repair", "had a node that needed a repair", OnSubject("cell node list"))
+        }
+        AlertKind::VmLanMismatch => {
+            ("may be cut off from its LAN", "may have been cut off from its LAN", Run("check"))
+        }
         AlertKind::NodeDown => ("is down", "was down", Show),
         AlertKind::NodeUnusable => ("has a fault", "had a fault", Show),
         AlertKind::CellDown => ("is unreachable", "was unreachable", Show),

@@ -294,6 +294,7 @@ fn report() -> NodeReport {
         offer: Default::default(),
         replication: None,
         profile: None,
+        lans: Default::default(),
     }
 }
 

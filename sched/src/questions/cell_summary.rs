@@ -4,8 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use holm_model::State;
 use holm_model::cell::{Amounts, CellSummary, ZoneRoom};
+use holm_model::line::{RegisteredNode, Roster};
 use holm_model::node::Node;
 use holm_model::node_summary::Free;
+use holm_model::version::Feature;
 use holm_model::vm::VMM_OVERHEAD_MIB;
 
 /// Sums up nodes and room of the cluster in `state`.
@@ -35,7 +37,14 @@ pub fn cell_summary(state: &State) -> CellSummary {
         hosts: None,
         version: Some(state.version()),
         interval_s: holm_model::link::wanted_interval_s(state),
+        // A top takes a missing line as evidence, so every node must have a release that opens one.
+        roster: state.supports(Feature::Lines).then(|| roster(state)),
     }
+}
+
+fn roster(state: &State) -> Roster {
+    let registered = |it: &Node| RegisteredNode { id: it.id, name: it.name.clone(), key: it.key, up: it.up };
+    Roster { generation: state.generation(), nodes: state.nodes.values().map(registered).collect() }
 }
 
 fn of_node(node: &Node) -> impl Iterator<Item = &String> {

@@ -371,5 +371,6 @@ fn report(size: HostSize) -> NodeReport {
         offer: Default::default(),
         replication: None,
         profile: None,
+        lans: Default::default(),
     }
 }

@@ -37,6 +37,7 @@ fn state() -> State {
         kind: NetworkKind::Nat { subnet },
         number: 1,
         last_given: None,
+        outdated_leases: Default::default(),
         settings: Default::default(),
         created_at: Timestamp(0),
         revision: Revision(1),

@@ -193,6 +193,7 @@ mod tests {
             kind: NetworkKind::Nat { subnet: "10.86.0.0/16".parse().unwrap() },
             number: 1,
             last_given: None,
+            outdated_leases: Default::default(),
             settings: NetworkSettings { is_encrypted, ..Default::default() },
             created_at: Timestamp(0),
             revision: Revision(1),

@@ -138,6 +138,7 @@ fn check_planned(cidr: IpNet, fields: Fields) -> Result<()> {
         kind: NetworkKind::Nat { subnet: Default::default() },
         number: 0,
         last_given: None,
+        outdated_leases: Default::default(),
         settings: Default::default(),
         created_at: Default::default(),
         revision: Default::default(),

@@ -88,6 +88,7 @@ fn network(state: &State, it: &mut CreateNetwork) -> Result<()> {
         kind: kind.clone().unwrap_or(NetworkKind::Nat { subnet: Default::default() }),
         number: 0,
         last_given: None,
+        outdated_leases: Default::default(),
         settings: settings::changed(state, Default::default(), &Default::default(), &patch)?,
         created_at: Default::default(),
         revision: Default::default(),

@@ -41,6 +41,7 @@ pub fn report(inventory: BTreeMap<ResourceClass, Inventory>) -> NodeReport {
         offer: Default::default(),
         replication: None,
         profile: None,
+        lans: Default::default(),
     }
 }
 

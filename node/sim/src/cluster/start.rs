@@ -113,5 +113,6 @@ pub fn report(boot_id: BootId) -> NodeReport {
         offer: Default::default(),
         replication: None,
         profile: None,
+        lans: Default::default(),
     }
 }

@@ -60,6 +60,7 @@ impl Cx<'_> {
                 summary: None,
                 known: Revision::default(),
                 common: Default::default(),
+                recoveries: Vec::new(),
                 joined_at: self.at,
                 revision: self.revision,
             },

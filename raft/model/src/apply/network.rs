@@ -29,6 +29,7 @@ impl Cx<'_> {
             number: 1,
             settings: Default::default(),
             last_given: None,
+            outdated_leases: Default::default(),
             created_at: self.at,
             revision: self.revision,
         };
@@ -57,6 +58,7 @@ impl Cx<'_> {
             number,
             settings: c.settings.clone(),
             last_given: None,
+            outdated_leases: Default::default(),
             created_at: self.at,
             revision: self.revision,
         };

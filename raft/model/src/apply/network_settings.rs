@@ -25,8 +25,11 @@ impl Cx<'_> {
         let kind = c.lan.clone().map_or_else(|| network.kind.clone(), NetworkKind::Bridge);
         let addresses = c.lan.as_ref().map(|lan| self.addresses_on(network, lan)).transpose()?;
         self.check_network_settings(c.id, &kind, &c.settings)?;
-        let network =
+        let mut network =
             Network { kind, settings: c.settings.clone(), revision: self.revision, ..network.clone() };
+        if let Some(addresses) = &addresses {
+            self.mark_outdated_leases(&mut network, addresses);
+        }
         self.event(Kind::Network, c.id, &network.name, "updated", "");
         self.state.networks.insert(c.id, network);
         self.renumber(c.id, addresses.unwrap_or_default())?;

@@ -1,9 +1,10 @@
-//! The addresses of a top and the secrets of its cells.
+//! The addresses of a top, and the secrets and repairs of its cells.
 
-use crate::apply::context::{Cx, invalid, not_found};
+use crate::apply::context::{Cx, invalid, not_found, wrong_state};
 use crate::apply::node::check_address;
 use crate::command::TopLinkChange;
 use crate::records::cell::Top;
+use crate::records::line::{GRANTS_MAX, RecoveryGrant};
 use crate::records::top_link::{FORMER_MAX, STANDBY_MAX};
 use crate::values::codes;
 use crate::values::id::ClusterId;
@@ -50,8 +51,35 @@ impl Cx<'_> {
                 self.switch_secret(&mut top, next);
                 self.state.top = Some(top);
             }
+            TopLinkChange::PermitRepair { cell, node, repair, recovery } => {
+                self.permit_repair(*cell, codes::repair_permitted(repair, node), recovery.as_ref())?
+            }
         }
         Ok(Outcome::Nothing)
+    }
+
+    fn permit_repair(
+        &mut self,
+        id: ClusterId,
+        repair: Message,
+        recovery: Option<&RecoveryGrant>,
+    ) -> Result<(), Reason> {
+        let mut cell = self.state.cells.cells.get(&id).cloned().ok_or_else(|| not_found(Kind::Cell, id))?;
+        if let Some(grant) = recovery {
+            if cell.roster().is_some_and(|it| it.generation > grant.generation) {
+                return Err(wrong_state(codes::recovery_outdated(&cell.name, &grant.node)));
+            }
+            if let Some(earlier) = cell.recoveries.iter().find(|it| it.conflicts_with(grant)) {
+                return Err(wrong_state(codes::recovery_granted(&cell.name, &earlier.node, &grant.node)));
+            }
+            cell.recoveries.retain(|it| it != grant);
+            cell.recoveries.insert(0, grant.clone());
+            cell.recoveries.truncate(GRANTS_MAX);
+            cell.revision = self.revision;
+        }
+        self.event(Kind::Cell, id, &cell.name, "repair-permitted", repair.clip());
+        self.state.cells.cells.insert(id, cell);
+        Ok(())
     }
 
     fn set_standby(&mut self, addresses: &[String]) -> Result<(), Reason> {

@@ -1,7 +1,8 @@
-//! Commands about the addresses of a top and the secrets of its cells.
+//! Commands about the addresses of a top, and the secrets and repairs of its cells.
 
 use serde::{Deserialize, Serialize};
 
+use crate::records::line::RecoveryGrant;
 use crate::values::id::ClusterId;
 use crate::values::secret::{Digest, Secret};
 
@@ -19,4 +20,6 @@ pub enum TopLinkChange {
     PrepareSecret(Secret),
     /// In a cell, after the top has accepted the next secret.
     ConfirmSecret(Digest),
+    /// On a top, before it sends a repair over the line of a node.
+    PermitRepair { cell: ClusterId, node: String, repair: String, recovery: Option<RecoveryGrant> },
 }

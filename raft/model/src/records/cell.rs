@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
+use crate::records::line::{RecoveryGrant, Roster};
 use crate::values::id::{ClusterId, Revision, Timestamp};
 use crate::values::limits::{NODES_MAX, clip};
 use crate::values::resources::Resources;
@@ -39,6 +40,15 @@ pub struct Cell {
     pub common: AsOf,
     pub joined_at: Timestamp,
     pub revision: Revision,
+    /// The recoveries that this top has permitted, the latest first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub recoveries: Vec<RecoveryGrant>,
+}
+
+impl Cell {
+    pub fn roster(&self) -> Option<&Roster> {
+        self.summary.as_ref()?.roster.as_ref()
+    }
 }
 
 /// What a cell reports of itself, for the choice of a cell.
@@ -71,6 +81,9 @@ pub struct CellSummary {
     /// The time between two heartbeats, unless it is the default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub interval_s: Option<u32>,
+    /// None before both clusters have version 10.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub roster: Option<Roster>,
 }
 
 /// The software on the hosts of a cluster, according to the latest report of each.

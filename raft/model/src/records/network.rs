@@ -1,6 +1,7 @@
 //! Networks for VMs. The record says what a network is and which addresses it has; each node sets up its own part of
 //! it. Addresses and MACs are given out in apply, so that no two VMs ever share one (see [`crate::records::port`]).
 
+use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use ipnet::{Ipv4Net, Ipv6Net};
@@ -9,13 +10,16 @@ use serde::{Deserialize, Serialize};
 use crate::records::port::{Mac, ipv6_address};
 use crate::records::project::DEFAULT;
 use crate::values::defaults::is_default;
-use crate::values::id::{NetworkId, Revision, Timestamp};
+use crate::values::id::{NetworkId, Revision, Timestamp, VmId};
 
 /// The network of VMs that name none. Every cluster has it from the beginning; it belongs to the project of the same
 /// name, so all projects may use it.
 pub const DEFAULT_NETWORK: &str = "default";
 /// The subnet of [`DEFAULT_NETWORK`].
 pub const DEFAULT_SUBNET: Ipv4Net = Ipv4Net::new_assert(Ipv4Addr::new(10, 86, 0, 0), 16);
+
+/// Duration of a DHCP lease. Guests renew it after half of that, so their networks work for days without a daemon.
+pub const LEASE_S: u32 = 7 * 24 * 3600;
 
 /// One network.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -35,6 +39,31 @@ pub struct Network {
     pub settings: NetworkSettings,
     pub created_at: Timestamp,
     pub revision: Revision,
+    /// The guests that were running when their address, subnet or gateway changed, with that run and the time.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub outdated_leases: BTreeMap<VmId, (u64, Timestamp)>,
+}
+
+/// A host's own configuration on a LAN on which Holm assigns addresses.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct HostLan {
+    /// Each address with the length of its prefix.
+    pub addresses: Vec<Ipv4Net>,
+    /// The router of the host's default route, if that is on this LAN.
+    pub gateway: Option<Ipv4Addr>,
+    /// The network's gateway, if the host differs from the network and that gateway responds nevertheless.
+    pub responding: Option<Ipv4Addr>,
+}
+
+impl HostLan {
+    /// Whether the host has another subnet or another gateway than the guests.
+    pub fn differs_from(&self, guests: &Addresses) -> bool {
+        let is_inside = |ip: &Ipv4Addr| guests.subnet.contains(ip);
+        let is_router = self.addresses.iter().any(|it| Some(it.addr()) == guests.gateway);
+        let gateways = self.gateway.filter(is_inside).zip(guests.gateway);
+        !self.addresses.iter().any(|it| is_inside(&it.addr()))
+            || !is_router && gateways.is_some_and(|(own, theirs)| own != theirs)
+    }
 }
 
 /// The properties of a network that can change while it has VMs.
@@ -121,6 +150,14 @@ impl Network {
     /// Whether VMs of `project` may be on the network: networks of `default` are open to all.
     pub fn is_usable_by(&self, project: &str) -> bool {
         self.project == project || self.project == DEFAULT
+    }
+
+    /// The addresses that Holm assigns on a LAN.
+    pub fn lan_addresses(&self) -> Option<&Addresses> {
+        match &self.kind {
+            NetworkKind::Nat { .. } => None,
+            NetworkKind::Bridge(bridge) => bridge.addresses.as_ref(),
+        }
     }
 
     /// The subnet, if Holm gives out its addresses.

@@ -9,6 +9,7 @@ use crate::records::free_capacity::FreeCapacity;
 use crate::records::host_devices::Offer;
 use crate::records::migration_facts::MigrationFacts;
 use crate::records::mirror::ReplicationFacts;
+use crate::records::network::HostLan;
 use crate::records::node_profile::NodeProfile;
 use crate::records::scheduling::Taint;
 use crate::values::id::{BootId, Epoch, NetworkId, NodeId, Revision, Timestamp, VmId};
@@ -205,6 +206,9 @@ pub struct NodeReport {
     /// None before cluster version 8.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub profile: Option<Box<NodeProfile>>,
+    /// The LANs on which the host has an address. Empty before cluster version 10.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub lans: BTreeMap<NetworkId, HostLan>,
 }
 
 fn is_first(revision: &Revision) -> bool {

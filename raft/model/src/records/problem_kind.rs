@@ -106,4 +106,7 @@ kinds! {
     CertificateExpired: "certificate-expired", Critical, "web", WebName;
     WebUnavailable: "web-unavailable", Warning, "web", WebName;
     CellIgnoresTokens: "cell-ignores-tokens", Warning, "cells", IgnoredTokens;
+    WritesStalled: "writes-stalled", Critical, "conditions", Lines;
+    CellNodeFault: "cell-node-fault", Critical, "cells", Lines;
+    VmLanMismatch: "vm-lan-mismatch", Warning, "vms", LanChecks;
 }

@@ -20,6 +20,7 @@ use crate::records::node::Node;
 use crate::records::upgrade::ABANDONED;
 use crate::records::vm::{Vm, VmStatus};
 use crate::rules::disk_faults::missing_disk;
+use crate::rules::lines::Line;
 use crate::rules::lost_disks::unrestored;
 use crate::rules::{backup_alerts, power_setup};
 use crate::state::replicated::State;
@@ -33,6 +34,7 @@ enum Rule {
     Node(fn(&State, &Readings, AlertKind, &Node) -> Verdict),
     Vm(fn(&State, Timestamp, &Vm) -> Verdict),
     Cell(fn(&State, &Cell) -> Verdict),
+    Lines(fn(&State, &Cell, &[Line]) -> Verdict),
     Cluster(fn(&State) -> Vec<Message>),
     /// Lists only the subjects that have the problem.
     Listed(fn(&State) -> rollouts::Causes),
@@ -44,6 +46,7 @@ fn rules(kind: AlertKind) -> &'static [Rule] {
     use AlertKind as Kind;
     match kind {
         Kind::NoQuorum => &[Rule::Node(nodes::without_quorum)],
+        Kind::WritesStalled => &[Rule::Node(nodes::stalled)],
         Kind::NodeDown => &[Rule::Node(nodes::down)],
         Kind::NodeUnusable => &[Rule::Node(nodes::unusable)],
         Kind::OnBattery => &[Rule::Node(nodes::on_battery)],
@@ -62,6 +65,7 @@ fn rules(kind: AlertKind) -> &'static [Rule] {
         Kind::VmFailed => &[Rule::Vm(vms::failed), Rule::Listed(cells::failed_vms)],
         Kind::VmFailedOver => &[Rule::Vm(vms::failing_over)],
         Kind::VmImpaired => &[Rule::Vm(vms::impaired)],
+        Kind::VmLanMismatch => &[Rule::Vm(vms::lan_mismatch)],
         Kind::VmStuck => &[Rule::Vm(vms::stuck), Rule::Listed(cells::waiting_vms)],
         Kind::VmUnprotected => &[Rule::Vm(vms::unprotected)],
         Kind::FailoverImpaired => &[Rule::Vm(vms::cannot_fail_over)],
@@ -77,7 +81,8 @@ fn rules(kind: AlertKind) -> &'static [Rule] {
             Rule::Vm(|state, _, vm| backup_alerts::of_vm(state, Kind::DrillFailed, vm).into()),
         ],
         Kind::BackupCheckFailed => &[Rule::Repository],
-        Kind::CellDown => &[Rule::Cell(cells::down)],
+        Kind::CellDown => &[Rule::Lines(cells::down)],
+        Kind::CellNodeFault => &[Rule::Lines(cells::node_faults)],
         Kind::CellUnhealthy => &[Rule::Cell(cells::unhealthy)],
         Kind::CellWarning => &[Rule::Cell(cells::warnings)],
         Kind::CellIgnoresTokens => &[Rule::Cell(cells::ignores_tokens)],
@@ -135,6 +140,12 @@ impl Rule {
             }
             Self::Cell(rule) => {
                 state.cells.cells.values().for_each(|cell| add(Subject::Cell(cell.id), rule(state, cell)))
+            }
+            Self::Lines(rule) => {
+                for cell in state.cells.cells.values() {
+                    let lines = readings.lines.get(&cell.id).map_or(&[][..], Vec::as_slice);
+                    add(Subject::Cell(cell.id), rule(state, cell, lines));
+                }
             }
             Self::Cluster(rule) => {
                 let causes = rule(state);

@@ -20,5 +20,6 @@ pub fn empty(boot_id: BootId) -> NodeReport {
         offer: Default::default(),
         replication: None,
         profile: None,
+        lans: Default::default(),
     }
 }

@@ -96,6 +96,7 @@ pub fn commands() -> Vec<Command> {
                 hosts: None,
                 version: None,
                 interval_s: None,
+                roster: None,
                 nodes: 3,
                 nodes_up: 2,
                 zones: BTreeMap::from([("bow".into(), zone)]),

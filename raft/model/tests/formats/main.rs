@@ -107,6 +107,7 @@ fn report() -> NodeReport {
         offer: Default::default(),
         replication: None,
         profile: None,
+        lans: Default::default(),
     }
 }
 

@@ -145,6 +145,7 @@ pub fn report(boot_id: BootId, vcpus: u64, memory: u64) -> NodeReport {
         offer: Default::default(),
         replication: (memory > 2_000).then(Default::default),
         profile: None,
+        lans: Default::default(),
     }
 }
 

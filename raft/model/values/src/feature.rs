@@ -128,4 +128,6 @@ features! {
     DeviceChecks = 10, // A node detects a worn disk and a failed device of a VM.
     IgnoredTokens = 10, // An alert reports a cell that ignores the tokens of people.
     LastSteps = 10, // A job or a cold migration includes the start of its VM, and a drain includes its last migration.
+    Lines = 10, // A cell registers the keys of its nodes with its top, which alerts their faults and permits their repairs.
+    LanChecks = 10, // Nodes report their own addresses on each LAN, which are compared with those of the VMs.
 }

@@ -95,8 +95,18 @@ impl Records {
         for (id, number, kind) in [(NAT, 1, nat), (LAN, 2, lan)] {
             let (project, name, settings) = ("default".into(), format!("net{number}"), Default::default());
             let (created_at, revision) = (Timestamp(0), Revision(1));
-            let mut network =
-                Network { id, project, name, kind, number, last_given: None, settings, created_at, revision };
+            let mut network = Network {
+                id,
+                project,
+                name,
+                kind,
+                number,
+                last_given: None,
+                outdated_leases: Default::default(),
+                settings,
+                created_at,
+                revision,
+            };
             network.settings.subnet6 = "fd00:86::/64".parse().ok().filter(|_| id == NAT);
             state.networks.insert(id, network);
         }

@@ -8,6 +8,7 @@ use crate::records::network::{Addresses, Bridge, Network, NetworkKind};
 use crate::values::codes;
 use crate::values::id::{NetworkId, VmId};
 use crate::values::reply::{Kind, Reason};
+use crate::values::version::Feature;
 
 /// The address of each VM on one network. None if the site's DHCP server assigns it.
 type VmAddresses = BTreeMap<VmId, Option<Ipv4Addr>>;
@@ -45,6 +46,21 @@ impl Cx<'_> {
             *ip = Some(free.next().ok_or_else(too_small)?);
         }
         Ok(changed)
+    }
+
+    /// Call this before `network` is stored with its `changed` addresses.
+    pub(super) fn mark_outdated_leases(&self, network: &mut Network, changed: &VmAddresses) {
+        if !self.supports(Feature::LanChecks) {
+            return;
+        }
+        let routing = |it: &Network| (it.subnet(), it.gateway());
+        let affects_all = self.state.networks.get(&network.id).map(routing) != Some(routing(network));
+        let running = self.state.users_of_network(network.id).filter(|vm| vm.is_on());
+        let outdated = running.filter_map(|vm| match affects_all || changed.contains_key(&vm.id) {
+            true => Some((vm.id, (vm.power.run, self.at))),
+            false => Some((vm.id, *network.outdated_leases.get(&vm.id)?)),
+        });
+        network.outdated_leases = outdated.collect();
     }
 
     /// Stores the result of [`Self::addresses_on`]. No new address is the old one of another VM, so the order is free.

@@ -2,7 +2,7 @@
 
 use crate::command::{
     BackupChange, BackupReport, CellVmReport, Command, CreateVm, FleetChange, MoveStep, NewPort,
-    NewRepository, RolloutChange, SiteChange, SiteReport, SiteRestoreChange, TurnEnd,
+    NewRepository, RolloutChange, SiteChange, SiteReport, SiteRestoreChange, TopLinkChange, TurnEnd,
 };
 use crate::records::access::{AccessRole, needs_people};
 use crate::records::cell_vm::MovePhase;
@@ -76,6 +76,7 @@ impl Needs {
                 self.add(Feature::Migrations, c.report.migration.is_some());
                 self.add(Feature::TwoCopies, c.report.replication.is_some());
                 self.add(Feature::ReleaseArchives, c.report.profile.is_some());
+                self.add(Feature::LanChecks, !c.report.lans.is_empty());
             }
             Command::ReportFiles(c) => {
                 for orphan in &c.files.orphans {
@@ -134,6 +135,9 @@ impl Needs {
             }
             Command::ChooseCells(c) => self.messages(c.refused.iter().map(|it| &it.message)),
             Command::RefuseCellVm(c) => self.messages([&c.message]),
+            Command::ChangeTopLink(c) => {
+                self.add(Feature::Lines, matches!(c, TopLinkChange::PermitRepair { .. }))
+            }
             Command::ReportCell(c) => {
                 self.add(Feature::CellVmDetails, c.vms.iter().any(CellVmReport::has_details));
                 if let Some(summary) = &c.summary {
@@ -142,6 +146,7 @@ impl Needs {
                     self.add(Feature::ReleaseArchives, summary.hosts.is_some());
                     self.add(Feature::People, summary.version.is_some());
                     self.add(Feature::LinkInterval, summary.interval_s.is_some());
+                    self.add(Feature::Lines, summary.roster.is_some());
                 }
             }
             Command::ReportCellMove(c) => match &c.step {

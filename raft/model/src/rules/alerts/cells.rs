@@ -6,23 +6,43 @@ use crate::records::alert::{AlertKind, Subject};
 use crate::records::cell::Cell;
 use crate::records::cell_vm::CellVm;
 use crate::records::vm::VmStatus;
+use crate::rules::lines::Line;
 use crate::rules::names::qualified_name;
 use crate::state::replicated::State;
 use crate::values::codes;
 use crate::values::message::Message;
 use crate::values::version::Feature;
 
+/// Most lines that one alert describes.
+const LINES_MAX: usize = 5;
+
 /// Whether a firing alert is replaced when its message changes. It sums up several problems, and must not hide a new one.
 pub fn is_renewable(state: &State, kind: AlertKind) -> bool {
     matches!(kind, AlertKind::CellUnhealthy | AlertKind::CellWarning | AlertKind::NodeDegraded)
         && state.supports(Feature::CellWarnings)
+        || matches!(kind, AlertKind::CellDown | AlertKind::CellNodeFault) && state.supports(Feature::Lines)
 }
 
-pub fn down(_: &State, cell: &Cell) -> Verdict {
+pub fn down(_: &State, cell: &Cell, lines: &[Line]) -> Verdict {
+    let message = || match lines.iter().any(|it| !it.statement.faults.is_empty()) {
+        true => codes::alert_cell_broken(&cell.name),
+        false => codes::alert_cell_down(&cell.name),
+    };
     match (cell.up, cell.enabled) {
         (true, _) => Verdict::Clear,
-        (false, true) => Verdict::Problem(codes::alert_cell_down(&cell.name)),
-        (false, false) => Verdict::Expected(codes::alert_cell_down(&cell.name)),
+        (false, true) => Verdict::Problem(message()),
+        (false, false) => Verdict::Expected(message()),
+    }
+}
+
+/// A line also ends with the site's uplink, so only the cell's own report shows that a node works again.
+pub fn node_faults(state: &State, cell: &Cell, lines: &[Line]) -> Verdict {
+    let problems: Vec<_> = lines.iter().filter_map(|it| it.problem(state, cell)).take(LINES_MAX).collect();
+    let is_whole = cell.up && cell.summary.as_ref().is_some_and(|it| it.nodes_up == it.nodes);
+    match problems.is_empty() {
+        false => Verdict::Problem(codes::problem_causes(&problems)),
+        true if is_whole || cell.roster().is_none() => Verdict::Clear,
+        true => Verdict::Undecided,
     }
 }
 

@@ -21,6 +21,11 @@ pub fn without_quorum(_: &State, readings: &Readings, _: AlertKind, node: &Node)
     (readings.without_quorum == Some(node.id)).then(|| codes::alert_no_quorum(&node.name)).into()
 }
 
+pub fn stalled(_: &State, readings: &Readings, _: AlertKind, node: &Node) -> Verdict {
+    let own = readings.stalled.as_ref().filter(|(id, _)| *id == node.id);
+    own.map(|(_, cause)| codes::problem_writes_stalled(&node.name, cause)).into()
+}
+
 pub fn down(state: &State, readings: &Readings, _: AlertKind, node: &Node) -> Verdict {
     match node.up {
         true => Verdict::Clear,

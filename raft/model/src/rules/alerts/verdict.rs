@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 
 use crate::records::node::Node;
-use crate::values::id::{NodeId, Timestamp};
+use crate::rules::lines::Line;
+use crate::values::id::{ClusterId, NodeId, Timestamp};
 use crate::values::message::Message;
 
 /// How long a drain or maintenance explains a node's absence. A node that does not return must still be reported.
@@ -17,6 +18,10 @@ pub struct Readings {
     pub disk_percent: BTreeMap<NodeId, u8>,
     /// The observing node, if it cannot reach a majority.
     pub without_quorum: Option<NodeId>,
+    /// The observing node and the cause, if it cannot record changes.
+    pub stalled: Option<(NodeId, Message)>,
+    /// On a top, the lines of each cell to the observing node.
+    pub lines: BTreeMap<ClusterId, Vec<Line>>,
 }
 
 /// Whether a problem exists.

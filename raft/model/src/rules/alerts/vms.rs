@@ -11,6 +11,7 @@ use crate::records::vm::{
 use crate::rules::backups::covers;
 use crate::rules::disk_faults::obstacle_to_copy;
 use crate::rules::fitness;
+use crate::rules::lan_addresses;
 use crate::rules::names::qualified_name;
 use crate::rules::replication::{ProtectionState, protection};
 use crate::rules::risk::accepts_no_backup;
@@ -101,7 +102,16 @@ pub fn impaired(state: &State, _: Timestamp, vm: &Vm) -> Verdict {
     if !node.up || vm.status == VmStatus::Error {
         return Verdict::Undecided;
     }
-    fitness::impairment(state, vm).into()
+    fitness::impairment(state, vm).or_else(|| lan_addresses::conflict(state, vm)).into()
+}
+
+/// A VM that is off would meet the mismatch at its next start.
+pub fn lan_mismatch(state: &State, now: Timestamp, vm: &Vm) -> Verdict {
+    match vm.claim.as_ref().and_then(|claim| state.nodes.get(&claim.node)) {
+        Some(node) if node.up => lan_addresses::mismatch(state, now, vm, node).into(),
+        Some(_) => Verdict::Undecided,
+        None => clear_if_settled(vm),
+    }
 }
 
 /// The record keeps its last status while the node cannot determine the VM's state.

@@ -32,7 +32,7 @@ fn verdict_at(site: &Site, key: AlertKey, disk_percent: &[(NodeId, u8)]) -> Stri
     let readings = Readings {
         now: site.now,
         disk_percent: disk_percent.iter().copied().collect(),
-        without_quorum: None,
+        ..Readings::default()
     };
     match alerts::verdicts(&site.state, &readings)
         .into_iter()

@@ -69,6 +69,10 @@ codes! {
     problem_rollout_failed(rollout, cell, cause);
     problem_cell_ahead(cell, site);
     problem_cell_ignores_tokens(cell);
+    problem_address_taken(vm, address, node, arguments);
+    problem_lan_mismatch(vm, own, node, host, arguments);
+    problem_lease_outdated(vm, network);
+    subnet_with_gateway(subnet, gateway);
     problem_target_failing(target, cause);
     problem_causes(causes);
     problem_ended(name);
