@@ -13,6 +13,7 @@ pub mod health;
 mod once;
 pub mod path;
 pub mod relay;
+mod slow_link;
 #[cfg(test)]
 pub mod test_authority;
 #[cfg(test)]
@@ -158,7 +159,7 @@ impl Client {
         }
     }
 
-    /// A client for requests that the node can answer only after it has used a backup store.
+    /// A client for requests that the node can answer only after it has used a backup store or another cluster.
     pub fn for_store(&self) -> Self {
         Self {
             timeouts: Timeouts { answer: STORE_LIMIT, ..TIMEOUTS },

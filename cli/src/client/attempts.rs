@@ -19,6 +19,7 @@ use hyper::{HeaderMap, Method, Request, Response, StatusCode};
 use tokio::time::{sleep, timeout};
 
 use super::failures::FailureLog;
+use super::slow_link::{UNLIMITED, patiently};
 use super::transport::{Body, Connection, Failure, broken, whole};
 use super::{Client, Endpoint, Ticket, path};
 use crate::error::Error;
@@ -215,14 +216,14 @@ impl Client {
         }
         let left = limit.saturating_sub(start.elapsed()).max(Duration::from_millis(100));
         let request = call.request(self, endpoint, *seen, left.saturating_sub(self.timeouts.grace));
-        let response = connection.send(request, left).await?;
+        let response = patiently(endpoint, left, connection.send(request, UNLIMITED)).await?;
         self.learn_from(response.headers());
         let status = response.status();
         if call.open && (status.is_success() || status == StatusCode::SWITCHING_PROTOCOLS) {
             return Ok(Ok(ApiResponse::Open(response)));
         }
         let headers = response.headers().clone();
-        let bytes = read(response, left).await?;
+        let bytes = patiently(endpoint, left, read(response, UNLIMITED)).await?;
         classify(status, &headers, &bytes).map(|verdict| {
             verdict.map(|()| ApiResponse::Whole {
                 endpoint: endpoint.to_string(),

@@ -9,6 +9,7 @@ use hyper::header::DATE;
 use hyper::{HeaderMap, Method};
 
 use super::attempts::{Attempt, classify, read};
+use super::slow_link::{UNLIMITED, patiently};
 use super::transport::{Connection, Failure, whole};
 use super::{Client, Endpoint};
 
@@ -34,7 +35,11 @@ impl Client {
         };
         let request = self.request(&Method::GET, "/health", endpoint);
         let request = request.body(whole(Bytes::new())).expect("a fixed request is well-formed");
-        let response = connection.send(request, limit).await.map_err(unsent)?;
+        let response = match self.cell() {
+            Some(_) => patiently(endpoint, limit, connection.send(request, UNLIMITED)).await,
+            None => connection.send(request, limit).await,
+        };
+        let response = response.map_err(unsent)?;
         let (status, headers) = (response.status(), response.headers().clone());
         let bytes = read(response, limit).await.map_err(unsent)?;
         let Ok(health) = serde_json::from_slice::<Health>(&bytes) else {

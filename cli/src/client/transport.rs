@@ -50,6 +50,10 @@ pub enum Failure {
 }
 
 impl Failure {
+    pub fn silent_for(limit: Duration) -> Self {
+        Self::NoAnswer(format!("no response within {} s", limit.as_secs_f32().ceil()))
+    }
+
     /// Whether the request may have taken effect all the same.
     pub fn may_have_happened(&self) -> bool {
         matches!(self, Self::NoAnswer(_) | Self::Unknown(_))
@@ -124,7 +128,7 @@ impl Connection {
     ) -> Result<Response<Incoming>, Failure> {
         match timeout(limit, self.sender.send_request(request)).await {
             Ok(answer) => answer.map_err(|error| broken(&error)),
-            Err(_) => Err(Failure::NoAnswer(format!("no response within {} s", limit.as_secs_f32().ceil()))),
+            Err(_) => Err(Failure::silent_for(limit)),
         }
     }
 }

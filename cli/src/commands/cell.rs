@@ -92,7 +92,7 @@ async fn remove(cx: &Context, typed: &Remove) -> Result<(), Error> {
 async fn leave(cx: &Context, typed: &Leave) -> Result<(), Error> {
     let query = LeaveTopQuery { without_top: typed.without_top };
     let target = path::with_query("/v1/top", &query, &[]);
-    let deleted: Deleted = cx.client.write(Method::DELETE, &target, &(), "holm cell top").await?;
+    let deleted: Deleted = cx.client.for_store().write(Method::DELETE, &target, &(), "holm cell top").await?;
     crate::output::warn(&deleted.warnings);
     let top = deleted.name.clone().unwrap_or_default();
     cx.output.done(&deleted, &format!("this cluster is no longer a cell of {top}. Its VMs keep running"))

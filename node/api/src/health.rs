@@ -25,4 +25,7 @@ pub struct Health {
     /// The node's previous address, if its address has changed and the other nodes still use the old one.
     #[serde(default)]
     pub moved_from: Option<String>,
+    /// On a top, the extra time that a client should allow for a request that may cross a slow link. Absent if all links are fast.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub slow_link_s: Option<u64>,
 }

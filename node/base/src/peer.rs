@@ -11,9 +11,12 @@ mod image;
 mod json;
 mod kept;
 pub mod links;
+mod transport;
+pub mod uplink;
 
-pub use self::client::{Peer, Timeouts, read_body};
+pub use self::client::{Peer, Timeouts};
 pub use self::health::read_health;
 pub use self::image::{Denial, REFUSED, open_distant_image, open_image};
 pub use self::json::{Header, exchange_json, post_for_json, read_json};
 pub use self::kept::KeptConnection;
+pub use self::transport::{read_body, refusal};

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use holm_node_base::peer::frames::{Frames, SILENCE_LIMIT, Socket};
 use holm_node_base::peer::heartbeat::{Heartbeat, ROUTER_PERIOD};
+use holm_node_base::peer::uplink;
 use tokio::io::DuplexStream;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
@@ -105,9 +106,11 @@ async fn beat_until_lost(
         *silence = if is_busy { Duration::ZERO } else { silent_since.elapsed() };
         beats = (beats + 1) % BEATS_PER_PING;
         let needs_ping = is_doubtful || beats == 0 || changes.borrow().is_untested(*silence);
+        let sent = Instant::now();
         if is_busy || !needs_ping {
             frames.beat();
-        } else if timeout(PING_TIMEOUT, frames.ping()).await.is_ok() {
+        } else if timeout(PING_TIMEOUT + uplink::allowance(), frames.ping()).await.is_ok() {
+            uplink::note_round_trip(sent.elapsed());
             heartbeat.send_if_modified(|it| {
                 it.note_survival(*silence);
                 false

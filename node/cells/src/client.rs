@@ -158,7 +158,7 @@ impl CellClient {
                 .await
                 .map_err(|error| RequestError::Unreachable(error.to_string()))
         };
-        tokio::time::timeout(timeout, exchange).await.unwrap_or_else(|_| Err(timed_out()))
+        self.links.within(self.cell, timeout, exchange).await.unwrap_or_else(|_| Err(timed_out()))
     }
 
     /// Sends a request whose body or response is a disk or an image.

@@ -4,7 +4,6 @@
 
 use std::collections::BTreeMap;
 use std::io;
-use std::os::fd::AsFd;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -16,12 +15,11 @@ use holm_model::command::SetTop;
 use holm_model::secret::{Digest, Secret};
 use holm_model::{Actor, ClusterId, Command, Proposal};
 use holm_node_base::app::{App, Shared};
+use holm_node_base::peer::Peer;
 use holm_node_base::peer::frames::disable_tcp_keepalive;
-use holm_node_base::peer::{Peer, Timeouts};
+use holm_node_base::peer::uplink::{self, Security};
 use holm_node_base::tasks::{Attempt, Backoff, Supervisor};
-use hyper::header::{CONNECTION, UPGRADE};
 use hyper::{Request, StatusCode};
-use hyper_util::rt::TokioIo;
 use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -45,6 +43,7 @@ const REMOVED_AFTER: Duration = Duration::from_secs(20);
 
 /// Keeps connections to the top while this process leads a cell, until cancelled.
 pub async fn run(app: Shared, router: Router, stop: CancellationToken) {
+    uplink::use_members_of(&app.raft);
     let mut states =
         app.raft.watch_part(|before, now| endpoint_of(before.top.as_ref()) == endpoint_of(now.top.as_ref()));
     let mut status = app.raft.status();
@@ -142,7 +141,9 @@ async fn link_to(app: Shared, address: String, top: Top, router: Router, refusal
             _ = heartbeat.changed() => continue,
             Some(_) = served.join_next() => continue,
         }
-        match connect(&app, &address, &top, Some(session)).await {
+        let connected = connect(&app, &address, &top, Some(session)).await;
+        uplink::note_failure(&address, connected.as_ref().err().map(ToString::to_string));
+        match connected {
             Ok(connection) => {
                 failures = 0;
                 refusals.0.lock().clear();
@@ -215,25 +216,26 @@ async fn open(
 ) -> Result<Connection, DialError> {
     let secret = String::from_utf8_lossy(top.secret.reveal());
     let peer = Peer::Top { address, fingerprint: top.fingerprint, secret: &secret };
-    let request = Request::get(LINK).header(CONNECTION, "upgrade").header(UPGRADE, PROTOCOL);
+    let request = Request::get(LINK);
     let request = match session {
         Some(session) => request.header(SESSION, session.to_string()),
         None => request.header(PROBE, "true"),
     };
-    let request = request.header(CELL_ID, cell.to_string()).body(Body::empty()).map_err(io::Error::other)?;
-    let timeouts = Timeouts { response: TIMEOUT, ..Timeouts::DEFAULT };
-    let stream = peer.open(timeouts).await?;
-    let socket = stream.socket().as_fd().try_clone_to_owned()?;
-    let response = peer.send_on(stream, request, timeouts).await?;
-    match response.status() {
-        StatusCode::SWITCHING_PROTOCOLS => {
-            let session = session.filter(|_| response.headers().contains_key(SESSION));
-            if session.is_some() {
-                disable_tcp_keepalive(&socket);
+    let mut request =
+        request.header(CELL_ID, cell.to_string()).body(Body::empty()).map_err(io::Error::other)?;
+    peer.add_headers(&mut request)?;
+    let refusal =
+        match uplink::upgrade(address, Security::of_cell(top.fingerprint), PROTOCOL, request).await? {
+            Ok((uplink::Connection { socket, tcp }, headers)) => {
+                let session = session.filter(|_| headers.contains_key(SESSION));
+                if session.is_some() {
+                    disable_tcp_keepalive(&tcp);
+                }
+                return Ok(Connection { socket, session });
             }
-            let upgraded = hyper::upgrade::on(response).await.map_err(io::Error::other)?;
-            Ok(Connection { socket: Box::new(TokioIo::new(upgraded)), session })
-        }
+            Err(refusal) => refusal,
+        };
+    match refusal.status() {
         StatusCode::UNAUTHORIZED => Err(DialError::UnknownCell),
         StatusCode::FORBIDDEN => Err(DialError::WrongSecret),
         status => Err(io::Error::other(format!("the top responded with {status}")).into()),

@@ -159,7 +159,7 @@ async fn poll(
 ) -> Result<Option<CellUpdate>, String> {
     let (cell, links, before) = (client.cell, &app.links, *heard);
     let (is_held, session) = (query.known.is_some(), links.session(cell));
-    let patience = link::absent_after(&app.raft.state().state, cell);
+    let patience = absent_after(app, cell);
     let last_heard = || links.heard_at(cell).filter(|_| is_held).map_or(before, |at| at.max(before));
     let silence = async {
         while last_heard().elapsed() < patience {
@@ -177,10 +177,14 @@ async fn poll(
     outcome
 }
 
+fn absent_after(app: &App, cell: ClusterId) -> Duration {
+    link::absent_after(&app.raft.state().state, cell) + app.links.allowance(cell)
+}
+
 async fn note_failure(app: &Shared, cell: ClusterId, heard: Instant, why: &str) {
     let published = app.raft.state();
     let report = empty_report(&published.state, cell);
-    if report.up && heard.elapsed() >= link::absent_after(&published.state, cell) {
+    if report.up && heard.elapsed() >= absent_after(app, cell) {
         tracing::warn!(cell = %cell, why, "a cell does not respond");
         propose(app, Command::ReportCell(ReportCell { up: false, ..report })).await;
     }

@@ -4,8 +4,8 @@ mod proxy;
 mod tls;
 mod trust;
 
-pub use ureq::{Agent, AsSendBody, Body, BodyReader, Error, SendBody, http};
+pub use ureq::{Agent, AsSendBody, Body, BodyReader, Error, Proxy, ProxyProtocol, SendBody, http};
 
-pub use self::proxy::{Proxies, agent, config};
-pub use self::tls::tls_error;
+pub use self::proxy::{Proxies, agent, config, tunnel_proxy};
+pub use self::tls::{tls_config, tls_error};
 pub use self::trust::{Trust, Verifier, certificates};

@@ -40,6 +40,16 @@ pub fn agent(config: ConfigBuilder<AgentScope>, proxies: Proxies, trust: Trust) 
     Agent::with_parts(config.proxy(None).build(), router.clone(), router)
 }
 
+/// The proxy for a tunnel to `HOST:PORT`, and the variable that names it. If curl would use none, that of webhooks applies.
+///
+/// # Errors
+/// When that variable is not a valid address.
+pub fn tunnel_proxy(address: &str) -> io::Result<Option<(&'static str, Proxy)>> {
+    let target = format!("https://{address}").parse::<Uri>().map_err(io::Error::other)?;
+    let choose = |proxies| Settings::read(proxies, |name| std::env::var(name).ok()).choose(&target);
+    choose(Proxies::AsCurl).transpose().or_else(|| choose(Proxies::Leniently).transpose()).transpose()
+}
+
 /// Connects directly or through a proxy, as the settings require.
 #[derive(Clone, Debug)]
 struct Router {

@@ -33,13 +33,16 @@ impl Tls {
     pub fn new(trust: Trust) -> Self {
         Self { trust, config: OnceLock::new() }
     }
+}
 
-    fn load(&self) -> Result<Arc<ClientConfig>, rustls::Error> {
-        let builder =
-            ClientConfig::builder_with_provider(provider()).with_safe_default_protocol_versions()?;
-        let verifier = Arc::new(self.trust.verifier()?);
-        Ok(Arc::new(builder.dangerous().with_custom_certificate_verifier(verifier).with_no_client_auth()))
-    }
+/// Reads the authorities of `trust`.
+///
+/// # Errors
+/// When they cannot be used.
+pub fn tls_config(trust: &Trust) -> Result<Arc<ClientConfig>, rustls::Error> {
+    let builder = ClientConfig::builder_with_provider(provider()).with_safe_default_protocol_versions()?;
+    let verifier = Arc::new(trust.verifier()?);
+    Ok(Arc::new(builder.dangerous().with_custom_certificate_verifier(verifier).with_no_client_auth()))
 }
 
 impl<In: Transport> Connector<In> for Tls {
@@ -56,7 +59,8 @@ impl<In: Transport> Connector<In> for Tls {
         }
         let host = details.uri.host().unwrap_or_default().trim_matches(['[', ']']).to_owned();
         let name = ServerName::try_from(host).map_err(|_| Error::HostNotFound)?;
-        let mut tls = ClientConnection::new(self.config.get_or_init(|| self.load()).clone()?, name)?;
+        let mut tls =
+            ClientConnection::new(self.config.get_or_init(|| tls_config(&self.trust)).clone()?, name)?;
         let mut below = TransportAdapter::new(below, Arc::clone(&details.current_time));
         below.set_timeout(details.timeout);
         tls.complete_io(&mut below)?;

@@ -88,7 +88,15 @@ fn invitation(state: &Model, me: NodeId, id: JoinTokenId, secret: String) -> Opt
 }
 
 fn cell_invitation(app: &App, state: &Model, secret: String) -> String {
-    let addresses = members(state, app.raft.node_id()).map(|node| node.api_addr.clone()).collect();
+    let mut addresses = Vec::from_iter(members(state, app.raft.node_id()).map(|node| node.api_addr.clone()));
+    // The port of the web page has another certificate, which a cell would refuse.
+    let port = addresses.first().and_then(|it| it.rsplit(':').next());
+    let named = state.access.web.as_ref().zip(port).map(|(web, port)| format!("{}:{port}", web.name));
+    for public in state.top_link.standby.iter().cloned().chain(named) {
+        if !addresses.contains(&public) {
+            addresses.push(public);
+        }
+    }
     let fingerprint = fingerprint(app, state).map(|fingerprint| fingerprint.to_string());
     CellInvitation { addresses, fingerprint, secret }.to_string()
 }

@@ -18,6 +18,7 @@ mod remote;
 mod resize;
 mod top;
 mod top_link;
+mod uplink;
 
 use holm_node_server::Route;
 
@@ -32,6 +33,7 @@ pub fn routes() -> Vec<Route> {
         from_cells::routes(),
         from_top::routes(),
         remote::routes(),
+        uplink::routes(),
     ]
     .concat()
 }

@@ -109,7 +109,7 @@ async fn renew(app: &Shared, checks: &mut Checks) -> Result<CheckReport> {
         nodes::probe_others(app, state),
         members::cluster(app, state),
         readings(app, state, quorum.is_ok()),
-        top::notes(state)
+        top::notes(app, state)
     );
     let responses = nodes::with_own(state, others, &own_health);
     let responding = state.nodes.values().zip(&responses).filter(|(_, (_, response))| response.is_ok());

@@ -18,4 +18,4 @@ pub use members::Members;
 pub use peer::{Peer, PeerRelation};
 pub use slots::{BusyGuard, ConnectionSlot, ConnectionSlots};
 pub use stream::{Socket, Stream};
-pub use trust::{MemberWatcher, Trust, connect_pinned};
+pub use trust::{MemberWatcher, Trust, connect_pinned, connect_with_key};

@@ -12,6 +12,7 @@ use holm_model::{ClusterId, NodeId, State};
 use parking_lot::Mutex;
 use rustls::pki_types::{CertificateDer, ServerName};
 use rustls::{ClientConfig, CommonState, ServerConfig};
+use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::watch;
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
@@ -256,13 +257,28 @@ impl MemberWatcher {
 ///
 /// # Errors
 /// When the handshake fails, and when no such member is at the other end.
-pub async fn connect_pinned<S: Socket>(
+pub async fn connect_pinned<S: AsyncRead + AsyncWrite + Unpin>(
     socket: S,
     fingerprint: Digest,
     key: &NodeKey,
 ) -> io::Result<Stream<S>> {
-    let subject = Subject { cluster: ClusterId::default(), node: None, hosts: &[] };
-    let config = tls::client_pinned(fingerprint, key, chain(&subject, key, None));
+    connect_with_key(socket, Some(fingerprint), key).await
+}
+
+/// Proves `key` to another cluster. Without a fingerprint, which an open cluster lacks, the other end is not verified.
+///
+/// # Errors
+/// As for [`connect_pinned`].
+pub async fn connect_with_key<S: AsyncRead + AsyncWrite + Unpin>(
+    socket: S,
+    fingerprint: Option<Digest>,
+    key: &NodeKey,
+) -> io::Result<Stream<S>> {
+    let chain = chain(&Subject { cluster: ClusterId::default(), node: None, hosts: &[] }, key, None);
+    let config = match fingerprint {
+        Some(fingerprint) => tls::client_pinned(fingerprint, key, chain),
+        None => tls::client(&tls::Identity { key, chain }),
+    };
     let stream = Box::pin(TlsConnector::from(config).connect(nobody(), ReadAhead::new(socket))).await?;
     Ok(Stream::encrypted(stream, Peer::Encrypted(None)))
 }

@@ -11,13 +11,14 @@ use crate::error::Error;
 pub async fn run(cx: &Context, typed: Join) -> Result<(), Error> {
     let token = read_token(typed.token)?;
     let body = JoinTop { token, name: typed.name, accept_equal_names: typed.accept_equal_names };
-    let top: Top = cx.client.write(Method::PUT, "/v1/top", &body, "holm cell top").await?;
+    let top: Top = cx.client.for_store().write(Method::PUT, "/v1/top", &body, "holm cell top").await?;
     cx.output.done(&top, &format!("this cluster is now the cell {} of {}", top.cell, top.name))
 }
 
 pub async fn reconnect(cx: &Context, typed: Reconnect) -> Result<(), Error> {
     let body = ReconnectTop { address: typed.address, token: typed.token.map(read_token).transpose()? };
-    let top: Top = cx.client.write(Method::POST, "/v1/top/reconnect", &body, "holm cell top").await?;
+    let top: Top =
+        cx.client.for_store().write(Method::POST, "/v1/top/reconnect", &body, "holm cell top").await?;
     cx.output.done(&top, &format!("cell {} has reached its top {} at {}", top.cell, top.name, body.address))
 }
 

@@ -152,6 +152,7 @@ fn shapes_of_cluster_checkpoint_and_health_are_stable() {
         uptime_s: 5,
         revision: 38,
         removed: false,
+        slow_link_s: None,
         moved_from: None,
     };
     assert_json_snapshot!((cluster, checkpoint, health));

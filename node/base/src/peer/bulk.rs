@@ -17,13 +17,13 @@ use tokio::net::TcpStream;
 use tokio::time::{Duration, timeout};
 
 pub use self::paced::Pacer;
-use super::client::{Timeouts, detect_dead_link, handshake, read_body, timed_out};
+use super::client::Timeouts;
+use super::transport::{detect_dead_link, handshake, refusal, timed_out};
 
 /// The value of the `Upgrade` header.
 pub const PROTOCOL: &str = "holm-migration";
 /// The destination may have to wait for its replica before it responds.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(60);
-const REFUSAL_BYTES_MAX: usize = 16 * 1024;
 
 /// Sends `POST path` to a node, and returns the upgraded connection.
 ///
@@ -45,7 +45,7 @@ pub async fn open(trust: &Trust, node: NodeId, address: &str, path: &str, pacer:
     let upgrade = async {
         let response = sender.send_request(request).await.map_err(broken)?;
         if response.status() != StatusCode::SWITCHING_PROTOCOLS {
-            return Err(refusal(&read_body(response, REFUSAL_BYTES_MAX).await?));
+            return Err(refusal(response).await);
         }
         hyper::upgrade::on(response).await.map_err(broken)
     };
@@ -56,11 +56,4 @@ pub async fn open(trust: &Trust, node: NodeId, address: &str, path: &str, pacer:
 
 fn broken(error: hyper::Error) -> io::Error {
     io::Error::new(io::ErrorKind::ConnectionAborted, error)
-}
-
-/// The detail of a problem document, or else the whole body.
-fn refusal(body: &[u8]) -> io::Error {
-    let problem = serde_json::from_slice::<serde_json::Value>(body).unwrap_or_default();
-    let text = problem["detail"].as_str().map_or_else(|| String::from_utf8_lossy(body), Into::into);
-    io::Error::other(text.trim().to_owned())
 }

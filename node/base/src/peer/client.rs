@@ -3,24 +3,20 @@
 //! [`Peer::send`] opens one connection per request. The connection closes when the request is cancelled or its response is dropped.
 
 use std::io;
-use std::sync::OnceLock;
 use std::time::Duration;
 
 use axum::body::Body;
-use bytes::Bytes;
-use futures::future::BoxFuture;
 use holm_model::NodeId;
 use holm_model::secret::Digest;
-use holm_trust::{NodeKey, Stream, Trust, connect_pinned};
-use http_body_util::{BodyExt, Limited};
+use holm_trust::Trust;
 use hyper::body::Incoming;
-use hyper::client::conn::http1::{self, SendRequest};
 use hyper::header::{AUTHORIZATION, HOST, HeaderValue};
 use hyper::{Request, Response};
-use hyper_util::rt::TokioIo;
-use nix::sys::socket::{setsockopt, sockopt};
 use tokio::net::TcpStream;
 
+use super::frames::Socket;
+use super::transport::{start_http, timed_out};
+use super::uplink::{self, Security};
 use crate::access::access_token::TOKEN_PREFIX;
 
 /// The REST service of another daemon, and how the two authenticate each other.
@@ -35,6 +31,7 @@ pub enum Peer<'a> {
 /// Time limits of one request.
 #[derive(Clone, Copy)]
 pub struct Timeouts {
+    /// For a member. The time for a top depends on the uplink.
     pub connect: Duration,
     /// For sending the request and receiving the head of the response.
     pub response: Duration,
@@ -54,26 +51,40 @@ impl Peer<'_> {
         self.send_on(stream, request, timeouts).await
     }
 
-    /// The first half of [`Self::send`], for a caller that needs the socket.
-    pub async fn open(self, timeouts: Timeouts) -> io::Result<Stream<TcpStream>> {
-        let (Self::Member { address, .. } | Self::Top { address, .. }) = self;
-        let stream = tokio::time::timeout(timeouts.connect, self.connect(address)).await;
-        stream.map_err(|_| timed_out("the connection timed out"))?
+    /// The first half of [`Self::send`].
+    pub async fn open(self, timeouts: Timeouts) -> io::Result<Box<dyn Socket>> {
+        match self {
+            Self::Top { address, fingerprint, .. } => {
+                Ok(uplink::open(address, Security::of_cell(fingerprint)).await?.socket)
+            }
+            Self::Member { trust, node, address } => {
+                let connect = async {
+                    let stream = TcpStream::connect(address).await?;
+                    stream.set_nodelay(true)?;
+                    trust.connect(stream, node).await
+                };
+                let stream = tokio::time::timeout(timeouts.connect, connect).await;
+                Ok(Box::new(stream.map_err(|_| timed_out("the connection timed out"))??))
+            }
+        }
     }
 
     pub async fn send_on(
         self,
-        stream: Stream<TcpStream>,
+        stream: Box<dyn Socket>,
         mut request: Request<Body>,
         timeouts: Timeouts,
     ) -> io::Result<Response<Incoming>> {
         self.add_headers(&mut request)?;
+        if let Self::Top { address, .. } = self {
+            return uplink::send(address, stream, request, timeouts.response).await;
+        }
         let mut sender = start_http(stream).await?;
         let response = tokio::time::timeout(timeouts.response, sender.send_request(request)).await;
         response.map_err(|_| timed_out("the request timed out"))?.map_err(io::Error::other)
     }
 
-    pub(super) fn add_headers(self, request: &mut Request<Body>) -> io::Result<()> {
+    pub fn add_headers(self, request: &mut Request<Body>) -> io::Result<()> {
         let value = |text: &str| HeaderValue::from_str(text).map_err(io::Error::other);
         let (Self::Member { address, .. } | Self::Top { address, .. }) = self;
         request.headers_mut().insert(HOST, value(address)?);
@@ -82,69 +93,11 @@ impl Peer<'_> {
         }
         Ok(())
     }
-
-    async fn connect(self, address: &str) -> io::Result<Stream<TcpStream>> {
-        static KEY: OnceLock<NodeKey> = OnceLock::new();
-        let stream = TcpStream::connect(address).await?;
-        stream.set_nodelay(true)?;
-        match self {
-            Self::Member { trust, node, .. } => trust.connect(stream, node).await,
-            Self::Top { fingerprint, .. } => {
-                detect_dead_link(&stream)?;
-                match fingerprint {
-                    Some(pin) => connect_pinned(stream, pin, KEY.get_or_init(NodeKey::generate)).await,
-                    None => Ok(Stream::plain(stream)),
-                }
-            }
-        }
-    }
-}
-
-/// Closes the connection after the other end has been unreachable for 30 seconds.
-pub(super) fn detect_dead_link(stream: &TcpStream) -> nix::Result<()> {
-    setsockopt(stream, sockopt::TcpUserTimeout, &30_000)?;
-    setsockopt(stream, sockopt::KeepAlive, &true)?;
-    setsockopt(stream, sockopt::TcpKeepIdle, &10)?;
-    setsockopt(stream, sockopt::TcpKeepInterval, &5)?;
-    setsockopt(stream, sockopt::TcpKeepCount, &3)
-}
-
-/// Any byte stream. As a trait object, it lets hyper's client be compiled only once.
-pub(super) trait Transport: hyper::rt::Read + hyper::rt::Write + Send + Unpin {}
-
-impl<T: hyper::rt::Read + hyper::rt::Write + Send + Unpin> Transport for T {}
-
-/// Starts HTTP/1.1 on `transport`. The returned future drives the connection, and ends with it.
-pub(super) async fn handshake(
-    transport: Box<dyn Transport>,
-) -> io::Result<(SendRequest<Body>, BoxFuture<'static, ()>)> {
-    let (sender, connection) = http1::handshake(transport).await.map_err(io::Error::other)?;
-    // An error of the connection also fails the request that uses it.
-    Ok((sender, Box::pin(async { drop(connection.with_upgrades().await) })))
-}
-
-/// As [`handshake`], with a task that drives the connection.
-pub(super) async fn start_http(stream: Stream<TcpStream>) -> io::Result<SendRequest<Body>> {
-    let (sender, driver) = handshake(Box::new(TokioIo::new(stream))).await?;
-    holm_vmm::task::spawn(driver);
-    Ok(sender)
-}
-
-/// Reads a response body of at most `max_bytes`.
-///
-/// # Errors
-/// When the body is larger or the connection ends early.
-pub async fn read_body(response: Response<Incoming>, max_bytes: usize) -> io::Result<Bytes> {
-    let body = Limited::new(response.into_body(), max_bytes).collect().await;
-    Ok(body.map_err(io::Error::other)?.to_bytes())
-}
-
-pub(super) fn timed_out(message: &'static str) -> io::Error {
-    io::Error::new(io::ErrorKind::TimedOut, message)
 }
 
 #[cfg(test)]
 mod tests {
+    use http_body_util::BodyExt;
     use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
     use tokio::net::TcpListener;
 

@@ -19,7 +19,7 @@ use tokio::time::{Instant, sleep_until, timeout_at};
 use tokio_util::sync::CancellationToken;
 
 const BEAT: u16 = 0;
-/// The receiver responds with a beat.
+/// The receiver responds with a beat. A top responds with its own ping instead, which measures the round trip.
 const PING: u16 = u16::MAX;
 const HEAD_BYTES: usize = 2;
 /// A frame fits into one TLS record.
@@ -48,6 +48,8 @@ pub struct Frames {
     /// False while a slow local reader blocks the connection, and after its last frame.
     is_listening: AtomicBool,
     beat: Notify,
+    pinged: Notify,
+    is_measuring: AtomicBool,
     ping: Notify,
     /// Cancelled when this end has no more to send.
     pub closed: CancellationToken,
@@ -61,6 +63,8 @@ impl Frames {
             sent_at: Mutex::new(Instant::now()),
             is_listening: AtomicBool::new(true),
             beat: Notify::new(),
+            pinged: Notify::new(),
+            is_measuring: AtomicBool::new(false),
             ping: Notify::new(),
             closed: CancellationToken::new(),
         });
@@ -93,6 +97,17 @@ impl Frames {
         heard.changed().await.expect("`self` has the sender");
     }
 
+    /// Measures the round trip now, and after each ping of the other end. Only one end may call this. Never returns.
+    pub async fn measure(&self, report: impl Fn(Duration)) {
+        self.is_measuring.store(true, Relaxed);
+        loop {
+            let sent = Instant::now();
+            self.ping().await;
+            report(sent.elapsed());
+            self.pinged.notified().await;
+        }
+    }
+
     /// Returns when the other end has sent no frame for `limit`, which can change meanwhile.
     pub async fn until_silent(&self, limit: impl Fn() -> Duration) {
         loop {
@@ -113,6 +128,7 @@ impl Frames {
         loop {
             match peer.read_u16().await {
                 Ok(BEAT) => {}
+                Ok(PING) if self.is_measuring.load(Relaxed) => self.pinged.notify_one(),
                 Ok(PING) => self.beat(),
                 Ok(length) => {
                     let mut data = vec![0; length.into()];

@@ -11,7 +11,8 @@ use holm_trust::Trust;
 use hyper::Request;
 use hyper::header::DATE;
 
-use super::client::{Peer, Timeouts, read_body};
+use super::client::{Peer, Timeouts};
+use super::transport::read_body;
 
 const HEALTH_MAX_BYTES: usize = 64 << 10;
 

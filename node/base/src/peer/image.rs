@@ -13,7 +13,8 @@ use http_body_util::BodyDataStream;
 use hyper::header::{ACCEPT, CONTENT_TYPE, RANGE};
 use hyper::{Request, StatusCode};
 
-use super::client::{Peer, Timeouts, read_body, timed_out};
+use super::client::{Peer, Timeouts};
+use super::transport::{read_body, timed_out};
 
 /// Time limit for each wait for more bytes. Within a site, another holder is tried after it.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(10);

@@ -10,7 +10,8 @@ use holm_trust::Trust;
 use hyper::header::HeaderValue;
 use hyper::{Method, Request, StatusCode};
 
-use super::client::{Peer, Timeouts, read_body};
+use super::client::{Peer, Timeouts};
+use super::transport::read_body;
 
 /// A header of a request to another node.
 pub type Header = (&'static str, HeaderValue);

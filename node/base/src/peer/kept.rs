@@ -9,8 +9,9 @@ use hyper::Request;
 use hyper::client::conn::http1::SendRequest;
 use hyper::header::CONTENT_TYPE;
 
-use super::client::{Peer, Timeouts, start_http};
+use super::client::{Peer, Timeouts};
 use super::json::successful_body;
+use super::transport::start_http;
 
 /// An older connection gets no further request, because a router may have forgotten it. The peer closes it when it is idle.
 const MAX_AGE: Duration = Duration::from_secs(2);

@@ -12,6 +12,7 @@ use std::time::Duration;
 use axum::body::Body;
 use axum::extract::Request;
 use holm_model::ClusterId;
+use holm_model::link::{self, ROUND_TRIP_MAX};
 use holm_model::secret::Digest;
 use holm_trust::Stream;
 use hyper::Response;
@@ -23,12 +24,13 @@ use parking_lot::Mutex;
 use tokio::io::{AsyncReadExt, join, split};
 use tokio::net::TcpStream;
 use tokio::sync::Notify;
+use tokio::time::error::Elapsed;
 use tokio::time::{Instant, timeout_at};
 use uuid::Uuid;
 
 use super::cell_headers;
-use super::client::{Transport, handshake};
 use super::frames::{Frames, SILENCE_LIMIT, Socket, disable_tcp_keepalive};
+use super::transport::{Transport, handshake};
 
 /// How long a request waits for an idle connection. A cell that is reachable opens one within a round trip or two.
 const IDLE_WAIT: Duration = Duration::from_secs(2);
@@ -52,11 +54,23 @@ struct CellLinks {
     /// The cell's digest of its site files, and when that last changed.
     sites: Option<(Digest, Instant)>,
     changed: Arc<Notify>,
+    /// The two latest measurements. A frame that was already on its way can make one too short.
+    round_trips: [Duration; 2],
 }
 
 impl CellLinks {
     fn session(&self) -> Session {
         self.open.last()?.session
+    }
+
+    fn allowance(&self) -> Duration {
+        link::allowance(self.round_trips[0].max(self.round_trips[1]))
+    }
+
+    fn note_round_trip(&mut self, measured: Duration) {
+        if measured <= ROUND_TRIP_MAX {
+            self.round_trips = [measured, self.round_trips[0]];
+        }
     }
 
     fn take_idle(&mut self) -> Option<(Session, SendRequest<Body>)> {
@@ -120,6 +134,7 @@ impl Links {
         let drive = async {
             tokio::select! {
                 biased;
+                () = frames.measure(|took| self.with(cell, |links| links.note_round_trip(took))) => {}
                 // An error also fails the request that uses the connection.
                 _ = driver => {}
                 () = frames.until_silent(|| patience().max(SILENCE_LIMIT)) => {}
@@ -148,6 +163,29 @@ impl Links {
             links.idle.push((session, sender));
             links.changed.notify_waiters();
         });
+    }
+
+    /// The extra time for a request to the cell.
+    pub fn allowance(&self, cell: ClusterId) -> Duration {
+        self.with(cell, |links| links.allowance())
+    }
+
+    pub fn longest_allowance(&self) -> Duration {
+        let cells = self.cells.lock();
+        cells.values().filter(|it| !it.open.is_empty()).map(CellLinks::allowance).max().unwrap_or_default()
+    }
+
+    /// Limits the time of a request to the cell. `limit` is the time on a fast link.
+    ///
+    /// # Errors
+    /// When the time has passed.
+    pub fn within<F: Future>(
+        &self,
+        cell: ClusterId,
+        limit: Duration,
+        work: F,
+    ) -> impl Future<Output = Result<F::Output, Elapsed>> + use<F> {
+        tokio::time::timeout(limit + self.allowance(cell), work)
     }
 
     /// Whether the cell has had a connection to this process.
@@ -191,7 +229,7 @@ impl Links {
         cell: ClusterId,
         mut request: Request,
     ) -> Result<Response<Incoming>, Error> {
-        let deadline = Instant::now() + IDLE_WAIT;
+        let deadline = Instant::now() + IDLE_WAIT + self.allowance(cell) * 2 / 3;
         loop {
             let idle = timeout_at(deadline, self.until(cell, CellLinks::take_idle)).await;
             let (session, mut sender) = idle.map_err(|_| Error::Away)?;

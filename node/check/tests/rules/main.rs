@@ -47,6 +47,7 @@ fn answer(name: &str) -> NodeResponse {
         uptime_s: 60,
         revision: 9,
         removed: false,
+        slow_link_s: None,
         moved_from: None,
     };
     NodeResponse { health, clock_ahead_ms: Some(100) }

@@ -20,7 +20,7 @@ pub async fn list<T: DeserializeOwned>(app: &App, cell: &Cell, collection: &str)
     if !cell.up {
         return None;
     }
-    tokio::time::timeout(RESPONSE_TIMEOUT, pages(app, cell.id, collection)).await.ok()?
+    app.links.within(cell.id, RESPONSE_TIMEOUT, pages(app, cell.id, collection)).await.ok()?
 }
 
 async fn pages<T: DeserializeOwned>(app: &App, cell: ClusterId, collection: &str) -> Option<Vec<T>> {

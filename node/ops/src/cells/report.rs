@@ -11,6 +11,7 @@ use holm_model::version::Feature;
 use holm_model::{Actor, Command, Proposal, State as Model, Timestamp, link};
 use holm_node_base::app::disk_levels::MEASURE_PERIOD;
 use holm_node_base::app::{App, Shared};
+use holm_node_base::peer::uplink;
 use holm_node_cells::exchange::{CellUpdate, HOLD_MAX, UpdateQuery};
 use holm_node_cells::updates::{self, KEEP_UP};
 use holm_raft::Published;
@@ -39,6 +40,7 @@ impl<'a> PollGuard<'a> {
         let interval_s = link::wanted_interval_s(&app.raft.state().state).min(accepted_s);
         app.heartbeat.send_modify(|it| {
             it.polls += 1;
+            uplink::set_polled(true);
             it.set_interval(interval_s.map(|seconds| Duration::from_secs(seconds.into())));
         });
         Self(app)
@@ -47,7 +49,10 @@ impl<'a> PollGuard<'a> {
 
 impl Drop for PollGuard<'_> {
     fn drop(&mut self) {
-        self.0.heartbeat.send_modify(|it| it.polls -= 1);
+        self.0.heartbeat.send_modify(|it| {
+            it.polls -= 1;
+            uplink::set_polled(it.polls > 0);
+        });
     }
 }
 
@@ -161,6 +166,15 @@ fn change_of_top(state: &Model, query: &UpdateQuery) -> Option<Command> {
     }
     let nodes: Vec<_> = query.addresses.iter().filter(|it| !standby.contains(it)).cloned().collect();
     let known = &state.top_link.addresses;
+    // A top behind NAT does not report every name that its tokens have.
+    let has_worked = |address: &&String| uplink::has_worked(address);
+    if known.nodes.is_empty()
+        && known.given.is_none()
+        && !query.addresses.iter().any(|it| has_worked(&it))
+        && let Some(address) = top.addresses.iter().find(has_worked).cloned()
+    {
+        return Some(Command::ChangeTopLink(TopLinkChange::Reconnect { address, fingerprint, secret: None }));
+    }
     let is_new = known.nodes != nodes || known.standby != standby || top.fingerprint != fingerprint;
     is_new.then_some(Command::ChangeTopLink(TopLinkChange::Follow { nodes, standby, fingerprint }))
 }

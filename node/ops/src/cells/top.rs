@@ -138,7 +138,8 @@ pub(super) fn refused(error: top_client::Error) -> Failure {
         )
         .hint(
             "a cell opens the connections to its top. Check the route and the firewall from this cluster to \
-                 these addresses",
+                 these addresses. If the top is behind NAT, run `holm cell standby PUBLIC_ADDRESS` there, and create \
+                 a new token",
         ),
     }
 }

@@ -154,7 +154,7 @@ impl Search<'_> {
             let present = wanted..=it.state.common_as_of();
             it.state.cells.cells.get(&cell.id).is_some_and(|cell| present.contains(&cell.common))
         });
-        cell.up && tokio::time::timeout(CONFIRM_TIMEOUT, copied).await.is_ok_and(|it| it.is_ok())
+        cell.up && self.app.links.within(cell.id, CONFIRM_TIMEOUT, copied).await.is_ok_and(|it| it.is_ok())
     }
 
     /// The cell's valid tokens, except copies of present ones. Names are checked, because they become part of commands.

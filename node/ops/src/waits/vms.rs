@@ -44,7 +44,7 @@ pub async fn current(app: &Shared, state: &State, id: VmId, shown: Option<Vm>, g
         return status;
     };
     let (client, path) = (CellClient::new(app, cell), format!("/v1/vms/{id}"));
-    match tokio::time::timeout(CELL_TIMEOUT, client.find::<Vm>(&path)).await {
+    match app.links.within(cell, CELL_TIMEOUT, client.find::<Vm>(&path)).await {
         Ok(Ok(Some(vm))) => compare(
             id,
             Some(&Vm { cell: shown.cell, name_with_cell: shown.name_with_cell, cell_up: Some(true), ..vm }),

@@ -7,6 +7,7 @@ use axum::http::HeaderValue;
 use axum::response::Response;
 use holm_model::link::absent_after;
 use holm_node_base::app::Shared;
+use holm_node_base::peer::uplink::PADDING;
 use holm_node_cells::exchange::{CLASHES, JOIN, Join, Joined, LEAVE, LINK, Names, PROBE, PROTOCOL, SESSION};
 use holm_node_ops::cells::calling_cell;
 use holm_node_ops::{self as ops, Caller, Result};
@@ -48,11 +49,19 @@ async fn link(State(app): State<Shared>, caller: Caller, mut request: Request) -
         // The connection also ends when the cell is removed.
         Session::during(session, app.links.serve(cell, upgraded, link_session, patience)).await;
     });
-    let mut response = upgrade::switch_to(PROTOCOL);
+    let mut response = accept(PROTOCOL, &request);
     if link_session.is_some() {
         response.headers_mut().insert(SESSION, HeaderValue::from_static("accepted"));
     }
     Ok(response)
+}
+
+pub(super) fn accept(protocol: &'static str, request: &Request) -> Response {
+    let mut response = upgrade::switch_to(protocol);
+    if let Some(padding) = request.headers().get(PADDING) {
+        response.headers_mut().insert(PADDING, padding.clone());
+    }
+    response
 }
 
 /// Removes the calling cell.

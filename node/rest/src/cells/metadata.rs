@@ -82,7 +82,7 @@ async fn change(app: &Shared, state: &Model, vm: &CellVm, rest: &str, request: R
         let mut states = app.raft.watch();
         let recorded =
             states.wait_for(|published| published.state.cells.vms().get(&vm.id).is_none_or(is_recorded));
-        let _ = tokio::time::timeout(REPORT_TIMEOUT, recorded).await;
+        let _ = app.links.within(vm.cell.unwrap_or_default(), REPORT_TIMEOUT, recorded).await;
     }
     Ok(response)
 }

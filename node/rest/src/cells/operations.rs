@@ -127,7 +127,7 @@ async fn look_up(app: &Shared, cell: &Cell, parts: &Parts, prefix: &str) -> Look
             _ => None,
         }
     };
-    tokio::time::timeout(SEARCH_TIMEOUT, exchange).await.ok().flatten().unwrap_or(Lookup::NoResponse)
+    app.links.within(cell.id, SEARCH_TIMEOUT, exchange).await.ok().flatten().unwrap_or(Lookup::NoResponse)
 }
 
 /// Turns the parameter `vm=NAME@CELL` into `vm=NAME`, which cells of all releases understand.
@@ -153,7 +153,7 @@ async fn pass_on(app: &Shared, cell: &Cell, request: Request) -> Result<Response
     // The revisions of the top and of the cell are unrelated.
     request.headers_mut().remove(holm::SEEN);
     let code = if is_read { Code::CellUnreachable } else { Code::OutcomeUnknown };
-    let sent = tokio::time::timeout(RESPONSE_TIMEOUT, app.links.send(cell.id, request)).await;
+    let sent = app.links.within(cell.id, RESPONSE_TIMEOUT, app.links.send(cell.id, request)).await;
     let sent = sent.map_err(|_| failed(code, "the request timed out".to_owned()))?;
     let mut response = sent.map_err(|error| failed(code, error.to_string()))?.map(Body::new);
     let revision = app.raft.state().state.revision.0;

@@ -10,6 +10,7 @@ use axum::response::Response;
 use holm_api::{Code, Problem, header as holm};
 use holm_model::cell::Cell;
 use holm_model::cell_vm::CellVm;
+use holm_model::link::DEFAULT_INTERVAL;
 use holm_model::{Revision, State as Model};
 use holm_node_base::app::Shared;
 use holm_node_base::peer::links;
@@ -44,6 +45,12 @@ pub async fn check_link(app: &Shared, cell: &Cell) -> std::result::Result<(), St
 
 /// As [`check_link`], even if the cell is recorded as away.
 pub async fn probe(app: &Shared, cell: &Cell) -> std::result::Result<(), String> {
+    // On a slow link, a probe would double the time of each request.
+    let is_heard =
+        app.links.heard_at(cell.id).is_some_and(|at| at.elapsed() < DEFAULT_INTERVAL + RESPONSE_TIME);
+    if is_heard && app.links.allowance(cell.id) > RESPONSE_TIME {
+        return Ok(());
+    }
     let probe = async {
         let request = Request::get("/health").header(header::HOST, "cell").body(Body::empty());
         let response = app.links.send(cell.id, request.expect("the request is constant")).await;
@@ -53,7 +60,7 @@ pub async fn probe(app: &Shared, cell: &Cell) -> std::result::Result<(), String>
             .await;
         Ok(())
     };
-    tokio::time::timeout(RESPONSE_TIME, probe).await.unwrap_or_else(|_| Err(SILENT.to_owned()))
+    app.links.within(cell.id, RESPONSE_TIME, probe).await.unwrap_or_else(|_| Err(SILENT.to_owned()))
 }
 
 /// Passes the request on to the VM's cell, which knows the VM by its id.
@@ -119,7 +126,7 @@ pub async fn pass_on(
     if let Ok(project) = HeaderValue::from_str(vm.project()) {
         headers.insert(holm::PROJECT, project);
     }
-    let sent = tokio::time::timeout(patience, app.links.send(cell.id, request)).await;
+    let sent = app.links.within(cell.id, patience, app.links.send(cell.id, request)).await;
     let lost = |why: String| match is_read {
         true => unreachable(why),
         false => Failure::new(Code::OutcomeUnknown, format!("cell `{}`: {why}", cell.name)).hint(format!(

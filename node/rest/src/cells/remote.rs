@@ -119,7 +119,7 @@ async fn send_resize(app: Shared, cell: Cell, name: &str, query: &str, request: 
     })?;
     let target = format!("/v1/vms/{id}{}{query}", resize::PATH);
     resize::with_quota(app.clone(), vm, request, move |request| async move {
-        let sent = tokio::time::timeout(ANSWER_TIMEOUT, send(&app, &cell, &target, request)).await;
+        let sent = app.links.within(cell.id, ANSWER_TIMEOUT, send(&app, &cell, &target, request)).await;
         sent.unwrap_or_else(|_| Err(outcome_unknown(&cell, "the request timed out")))
     })
     .await

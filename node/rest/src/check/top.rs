@@ -8,19 +8,36 @@ use futures::{FutureExt, StreamExt};
 use holm_api::check::{Finding, Level, TOP_CHECK};
 use holm_model::State;
 use holm_model::cell::Top;
-use holm_node_base::peer::{Peer, Timeouts};
+use holm_model::version::Feature;
+use holm_node_base::app::App;
+use holm_node_base::peer::uplink::{self, Status};
+use holm_node_base::peer::{Peer, Timeouts, read_json};
+use holm_node_ops::node_name;
 use hyper::Request;
+use tokio::time::timeout;
 
 const TIMEOUT: Duration = Duration::from_secs(2);
 
-pub async fn notes(state: &State) -> Vec<Finding> {
+pub async fn notes(app: &App, state: &State) -> Vec<Finding> {
     let mut notes = Vec::new();
     let Some(top) = state.top.as_ref() else { return notes };
-    if !tokio::time::timeout(TIMEOUT, is_reachable(top)).await.unwrap_or(false) {
+    let (probe, of_leader) =
+        tokio::join!(timeout(TIMEOUT, is_reachable(top)), timeout(TIMEOUT, leaders_status(app, state)));
+    let link = of_leader.ok().flatten().unwrap_or_else(|| uplink::status(&top.addresses));
+    let has_responded = probe.unwrap_or(false);
+    if !(link.is_polled && link.is_slow || has_responded && (link.is_polled || link.failure.is_none())) {
         let message = format!(
-            "the top `{}` did not respond. The VMs keep running, and this cell reconnects automatically. \
+            "the top `{}` {}{}. The VMs keep running, and this cell reconnects automatically. \
              If the top has a new address, run `holm cell reconnect ADDRESS`",
-            top.name
+            top.name,
+            if has_responded { "has no link with this cell" } else { "did not respond" },
+            link.failure.map(|it| format!(". The last attempt failed at {it}")).unwrap_or_default()
+        );
+        notes.push(Finding::new(TOP_CHECK, Level::Note, message));
+    } else if let Some(carrier) = link.carrier.filter(|_| link.is_polled) {
+        let message = format!(
+            "node {} carries the link to the top, because the leader could not connect. Check the leader's default route",
+            node_name(state, carrier)
         );
         notes.push(Finding::new(TOP_CHECK, Level::Note, message));
     }
@@ -30,6 +47,18 @@ pub async fn notes(state: &State) -> Vec<Finding> {
         notes.push(Finding::new(TOP_CHECK, Level::Note, message));
     }
     notes
+}
+
+/// None unless another node leads and responds.
+async fn leaders_status(app: &App, state: &State) -> Option<Status> {
+    let leader = app
+        .raft
+        .status()
+        .borrow()
+        .leader
+        .filter(|it| *it != app.raft.node_id() && state.supports(Feature::Lines))?;
+    let (address, path) = (&state.nodes.get(&leader)?.api_addr, format!("/v1/from-nodes/{leader}/uplink"));
+    read_json(app.raft.trust(), leader, address, &path, []).await.ok()
 }
 
 async fn is_reachable(top: &Top) -> bool {

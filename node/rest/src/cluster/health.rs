@@ -53,6 +53,7 @@ pub async fn own_health(app: &App) -> Health {
         revision: state.revision.0,
         removed: app.removed(),
         moved_from: app.raft.moved_from(),
+        slow_link_s: Some(app.links.longest_allowance().as_secs()).filter(|it| *it > 0),
     }
 }
 

@@ -16,6 +16,15 @@ pub const DEFAULT_INTERVAL: Duration = Duration::from_secs(DEFAULT_INTERVAL_S as
 pub const INTERVAL_S: RangeInclusive<u32> = DEFAULT_INTERVAL_S..=3_600;
 /// After a long interval, a cell needs this time to detect a lost connection and to replace it.
 const RECOVERY_TIME: Duration = Duration::from_secs(30);
+/// The fixed time limits cover a round trip of this length.
+const ORDINARY_ROUND_TRIP: Duration = Duration::from_millis(400);
+/// A longer measurement shows an outage instead of a slow link.
+pub const ROUND_TRIP_MAX: Duration = Duration::from_secs(8);
+
+/// The time that is added to the limit of a request on a slow link. It may need a new connection, and lose a packet.
+pub fn allowance(round_trip: Duration) -> Duration {
+    round_trip.min(ROUND_TRIP_MAX).saturating_sub(ORDINARY_ROUND_TRIP) * 7
+}
 
 /// In a cell, the long interval that it requests from its top. The trial of a release uses the default.
 pub fn wanted_interval_s(state: &State) -> Option<u32> {

@@ -75,7 +75,7 @@ fn loses_snapshots(item: &TrashItem) -> bool {
 }
 
 async fn ask(app: &Shared, cell: &Cell, target: &str, read: Request) -> Result<Response> {
-    let sent = tokio::time::timeout(ANSWER_TIMEOUT, send(app, cell, target, read)).await;
+    let sent = app.links.within(cell.id, ANSWER_TIMEOUT, send(app, cell, target, read)).await;
     sent.unwrap_or_else(|_| Err(away(app, cell, "the request timed out")))
 }
 

@@ -66,7 +66,7 @@ async fn with_quota(
     }
     let item = HeaderValue::try_from(need.item.to_string()).expect("an id is visible ASCII");
     request.headers_mut().insert(RESERVED_HEADER, item);
-    let sent = tokio::time::timeout(ANSWER_TIMEOUT, send(app, cell, target, request)).await;
+    let sent = app.links.within(cell.id, ANSWER_TIMEOUT, send(app, cell, target, request)).await;
     let sent = sent.unwrap_or_else(|_| Err(outcome_unknown(cell, "the request timed out")));
     let is_refused = match &sent {
         Ok(response) => response.status().is_client_error(),
