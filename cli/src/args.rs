@@ -9,6 +9,7 @@ pub mod backup;
 pub mod backups;
 pub mod candidates;
 pub mod cell;
+pub mod cell_node;
 pub mod connect;
 pub mod delete;
 pub mod dev;

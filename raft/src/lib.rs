@@ -53,7 +53,7 @@ pub use leadership::loads::Load;
 pub use leadership::progress::ProgressTracker;
 pub use leadership::transfer::TransferError;
 pub use membership::address_overrides::tell_addresses;
-pub use membership::credentials::encrypts;
+pub use membership::credentials::{encrypts, stored_keys};
 pub use membership::erase::erase_node;
 pub use membership::join::{
     self, NewNode, init_closed_cluster, init_cluster, join_by_token, join_cluster, join_wishing,

@@ -34,6 +34,9 @@ pub enum Verb {
     List,
     /// Show a cell with its problems, its site files and its capacity for new VMs.
     Show(Target),
+    /// Show and repair the machines of a cell, also when their cluster does not work.
+    #[command(subcommand)]
+    Node(super::cell_node::Verb),
     /// Set or remove the labels by which rollouts select a cell.
     Label(Label),
     /// Allow new VMs in a cell again.

@@ -1,6 +1,7 @@
 //! `holm cell …`: clusters as cells of another one, their top.
 
 mod join;
+pub(super) mod node;
 mod standby;
 mod token;
 
@@ -30,6 +31,7 @@ pub async fn run(cx: &Context, verb: Verb) -> Result<(), Error> {
         Verb::Show(typed) => {
             cx.output.one(&cx.client.get::<Cell>(&path::of("cells", &typed.cell, "")?).await?)
         }
+        Verb::Node(verb) => Box::pin(node::run(cx, verb)).await,
         Verb::Label(typed) => label(cx, typed).await,
         Verb::Enable(typed) => set(cx, &typed, PatchCell { enabled: true, drain: false }).await,
         Verb::Disable(typed) => set(cx, &typed, PatchCell { enabled: false, drain: false }).await,

@@ -10,9 +10,11 @@ use flate2::write::GzEncoder;
 use holm_api::support::{SupportBundle, SupportBundleQuery};
 use serde::Serialize;
 
+use crate::args::cell_node::Machine;
 use crate::args::support;
 use crate::client::path;
 use crate::commands::Context;
+use crate::commands::cell::node;
 use crate::commands::dev::find_holmd;
 use crate::error::Error;
 use crate::output::text::{self, Now};
@@ -46,7 +48,13 @@ impl Record for Written {
 pub async fn run(cx: &Context, typed: support::SupportBundle) -> Result<(), Error> {
     let progress = Progress::new();
     progress.step(if typed.local { "collecting from this host" } else { "collecting from all nodes" });
-    let bundle = if typed.local { from_host().await? } else { from_cluster(cx, typed.cell).await? };
+    let bundle = match (typed.cell, typed.member) {
+        _ if typed.local => from_host().await?,
+        (Some(cell), Some(member)) => {
+            cx.client.for_store().get(&node::target(&Machine { cell, member }, "/support-bundle")?).await?
+        }
+        (cell, _) => from_cluster(cx, cell).await?,
+    };
     drop(progress);
     let time: String = bundle.collected_at.0.chars().take(19).filter(char::is_ascii_alphanumeric).collect();
     let folder = format!("holm-support-{}-{time}", bundle.cluster.replace('/', "-"));

@@ -17,6 +17,7 @@ pub mod backups;
 mod candidates;
 mod catalog;
 mod cell;
+mod cell_node;
 pub mod cluster;
 mod deleted;
 mod disk;

@@ -261,6 +261,7 @@ async fn next_report(
     found.extend(app.power.borrow().clone());
     found.extend(app.address_conditions.borrow().clone());
     found.extend(app.storage.unreadable_files.lock().clone().map(|problem| (FILES_UNREADABLE, problem)));
+    *app.disk_faults.lock() = STORAGE_FAULTS.iter().filter_map(|name| found.get(name).cloned()).collect();
     if !STORAGE_FAULTS.iter().any(|name| found.contains_key(name)) {
         found.extend(app.tasks.problem().map(|problem| (TASK_FAILING, problem)));
     }

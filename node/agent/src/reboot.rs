@@ -115,7 +115,7 @@ impl Attempt<'_> {
 }
 
 /// Runs the command, and describes its failure. An end by a signal is no failure, because the shutdown can cause it.
-pub(super) async fn execute(command: &[String]) -> Result<(), String> {
+pub async fn execute(command: &[String]) -> Result<(), String> {
     let (first, arguments) = command.split_first().ok_or("the command is empty")?;
     // A command that was written as one string has its password here.
     let program = holm_node_base::diagnostics::redact::settings::program(first);

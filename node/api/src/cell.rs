@@ -45,6 +45,9 @@ pub struct Cell {
     /// The problems that the cell last reported. Null if the cell or its top is too old for that.
     #[serde(default)]
     pub problems: Option<holm_model::cell::CellProblems>,
+    /// The machines that report a fault over their own lines. `problems` can be out of date while there is one.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub faulty_nodes: Vec<crate::cell_node::CellNode>,
     /// The releases and pending reboots that the cell last reported. Null if the cell or its top is too old for that.
     #[serde(default)]
     pub hosts: Option<crate::release::HostSummary>,

@@ -1,12 +1,14 @@
 //! The tasks behind alerts. They do nothing while the cluster has no alert target.
 //!
 //! The leader [watches](watch) for problems and [delivers](delivery) the changes of alerts. Both record their progress in the
-//! state, so that the next leader continues. Every node reports its own loss of the [quorum] and the failure of its
+//! state, so that the next leader continues. Every node reports its own loss of the [quorum], a [stall] and the failure of its
 //! [daemon], which it cannot record.
 
 mod daemon;
 mod delivery;
+mod direct;
 mod quorum;
+mod stall;
 mod timing;
 mod watch;
 
@@ -19,6 +21,7 @@ pub async fn run(app: Shared, data_dir: PathBuf) {
     tokio::select! {
         () = app.stopping.cancelled() => {}
         () = quorum::run(&app, &data_dir) => {}
+        () = stall::run(&app) => {}
         () = daemon::run(&app) => {}
         () = while_leading(&app) => {}
     }

@@ -7,6 +7,7 @@ pub mod backups;
 pub mod downloads;
 pub mod event_log;
 pub mod leader;
+pub mod own_faults;
 pub mod readiness;
 pub mod rollouts;
 pub mod sites;

@@ -9,6 +9,7 @@ pub mod imports;
 pub mod mirrored_files;
 pub mod mirrors;
 pub mod networks;
+pub mod own_faults;
 pub mod recognition;
 pub mod replication_links;
 pub mod storage;
@@ -20,6 +21,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::time::{Duration, Instant};
 
+use holm_model::alerts::Readings;
 use holm_model::{State, VmId};
 use parking_lot::Mutex;
 use tokio::sync::watch;
@@ -31,6 +33,7 @@ use self::image_downloads::ImageDownloads;
 use self::imports::Imports;
 use self::mirrors::Mirrors;
 use self::networks::HostNetworks;
+use self::own_faults::OwnFaults;
 use self::recognition::OwnStorage;
 use self::replication_links::ReplicationLinks;
 use self::transfers::Transfers;
@@ -42,6 +45,7 @@ pub use crate::diagnostics::error_chain::chain;
 use crate::host::guest_hold;
 use crate::lease::Current;
 use crate::peer::heartbeat::Heartbeat;
+use crate::peer::lines::Lines;
 use crate::peer::links::Links;
 use crate::tasks::Health;
 use crate::usage::Usage;
@@ -84,6 +88,12 @@ pub struct App {
     pub tasks: Health,
     /// Connections that the cells of this cluster have opened to this node.
     pub links: Arc<Links>,
+    /// The lines of single nodes of those cells.
+    pub lines: Lines,
+    /// The faults that this node cannot record in its cluster.
+    pub own_faults: watch::Sender<OwnFaults>,
+    /// The faults of this host's disks at the latest probe, whether or not the cluster has recorded them.
+    pub disk_faults: Mutex<Vec<String>>,
     /// The timing of this cell's connections to its top.
     pub heartbeat: watch::Sender<Heartbeat>,
     /// Whether a request of this cell's top has reached this process.
@@ -168,6 +178,9 @@ impl App {
             usage: Usage::default(),
             tasks: Health::from_environment(),
             links: Arc::default(),
+            lines: Lines::default(),
+            own_faults: watch::Sender::default(),
+            disk_faults: Mutex::default(),
             heartbeat: watch::Sender::default(),
             has_served_top: AtomicBool::new(false),
             fetches: Mutex::default(),
@@ -200,6 +213,12 @@ impl App {
             *n_plus_one = holm_sched::NPlusOneChecker::default();
             n_plus_one
         })
+    }
+
+    /// The inputs of the list of problems that need no measurement.
+    pub fn readings(&self) -> Readings {
+        let stalled = self.own_faults.borrow().stall().map(|cause| (self.raft.node_id(), cause));
+        Readings { now: self.raft.now(), stalled, lines: self.lines.all(), ..Readings::default() }
     }
 
     /// For how long no quorum has answered this process.

@@ -46,10 +46,12 @@ pub async fn run(app: Shared, router: Router, stop: CancellationToken) {
     uplink::use_members_of(&app.raft);
     let mut states =
         app.raft.watch_part(|before, now| endpoint_of(before.top.as_ref()) == endpoint_of(now.top.as_ref()));
-    let mut status = app.raft.status();
+    let (mut status, mut faults) = (app.raft.status(), app.own_faults.subscribe());
     loop {
         let top = states.borrow_and_update().state.top.clone();
         let leads = status.borrow_and_update().leading;
+        // Raft keeps a leader that has lost its majority, whose state would look healthy to the top.
+        let lacks_quorum = faults.borrow_and_update().lacks_quorum();
         let changed = async {
             loop {
                 tokio::select! {
@@ -59,12 +61,13 @@ pub async fn run(app: Shared, router: Router, stop: CancellationToken) {
                         }
                     }
                     changed = status.changed() => if changed.is_err() || status.borrow().leading != leads { return },
+                    _ = faults.wait_for(|it| it.lacks_quorum() != lacks_quorum) => return,
                 }
             }
         };
         let linked = async {
             match &top {
-                Some(top) if leads => {
+                Some(top) if leads && !lacks_quorum => {
                     tokio::join!(link_to_all(&app, top, &router), secret::renew(&app).boxed());
                 }
                 _ => std::future::pending().await,

@@ -83,6 +83,9 @@ pub enum Command {
     /// End the trial of a release if its daemon fails. The daemon of the previous release starts this process.
     #[command(hide = true)]
     Guard { id: String },
+    /// Hold this node's own line to the top of its cell. The daemon starts this process.
+    #[command(hide = true)]
+    Line { data_dir: PathBuf, run_dir: PathBuf },
     /// Write the built-in test guest, a kernel image of a few hundred bytes, to a file.
     TestGuest(TestGuest),
     /// Print the licences of the packages in the web page. Fails if this program does not include the page.

@@ -1,4 +1,4 @@
-//! The commands of `holmd`. All of them except `run` and `watchdog --enable` work on this host's files, without the REST API.
+//! The commands of `holmd`. All of them except `run`, `line` and `watchdog --enable` work on this host's files, without the REST API.
 
 mod check_release;
 mod download;
@@ -8,6 +8,7 @@ mod hypervisor_release;
 mod init;
 mod install_hypervisor;
 mod join;
+mod line;
 mod new_node;
 mod output;
 mod recover;
@@ -33,6 +34,7 @@ use holm_node_base::web::EmbeddedFiles;
 use holm_release::{Installation, archive, crashes, guard, launch};
 
 use crate::cli::{Cli, Command};
+use crate::line::files::Dirs;
 
 /// Runs the program and returns its exit code.
 pub fn main(page: EmbeddedFiles, version: &'static str) -> ExitCode {
@@ -41,8 +43,8 @@ pub fn main(page: EmbeddedFiles, version: &'static str) -> ExitCode {
     if words.first().is_some_and(|word| word == holm_vmm::screen::MODE) {
         return holm_vmm::screen::main(&words[1..]);
     }
-    // A shim and a guard belong to the daemon that starts them. A newer release can have commands that this one lacks.
-    if words.first().is_none_or(|word| word != "shim" && word != "guard") {
+    // A shim, a guard and a line belong to the daemon that starts them. A newer release can have commands that this one lacks.
+    if words.first().is_none_or(|word| word != "shim" && word != "guard" && word != "line") {
         let is_question =
             words.iter().any(|word| ["-h", "--help", "-V", "--version"].iter().any(|it| word == it));
         let is_daemon = words.first().is_some_and(|word| word == "run") && !is_question;
@@ -62,6 +64,7 @@ pub fn main(page: EmbeddedFiles, version: &'static str) -> ExitCode {
         Command::Guard { id } => guard::run(&Installation::any(), &id).map_err(Into::into),
         Command::InstallHypervisor(args) => install_hypervisor::run(&args),
         Command::InstallUnits => units::install(),
+        Command::Line { data_dir, run_dir } => line::run(Dirs { data: data_dir, run: run_dir }, version),
         Command::Run(args) => run::run(args, page),
         Command::Recover(args) => recover::run(&args),
         Command::SetAddress(args) => set_address::run(args),

@@ -3,4 +3,5 @@
 pub mod address;
 pub mod cli;
 pub mod commands;
-pub mod wiring;
+pub mod line;
+mod wiring;

@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow};
 use axum::Router;
-use holm_node_background::{alerts, audit_copies, event_log, leader};
+use holm_node_background::{alerts, audit_copies, event_log, leader, own_faults};
 use holm_node_base::app::{App, Shared};
 use holm_node_base::audit::{Audit, Destination, Source};
 use holm_node_base::config::{Config, FILE};
@@ -34,8 +34,8 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use self::tasks::{essential, essential_until_done};
-use crate::address;
 use crate::address::start::Start;
+use crate::{address, line};
 
 /// How often the daemon checks whether `holmd recover` has written a plan.
 const PLAN_POLL: Duration = Duration::from_millis(500);
@@ -50,18 +50,21 @@ pub enum End {
 }
 
 /// Runs the daemon until it receives SIGTERM or SIGINT, or must restart for a recovery, a new address or another hypervisor driver.
+/// The line requests a restart with SIGUSR1.
 ///
 /// # Errors
 /// When a part cannot be started.
 pub async fn serve(
     config: Config,
     page: Page,
-    data_dir: &Path,
+    line: &Arc<line::Start>,
     host: &address::Options,
     timing: Timing,
     raft_runtime: &Handle,
     vms: &Handle,
 ) -> Result<End> {
+    let data_dir = line.dirs.data.as_path();
+    let mut restart = signal(SignalKind::user_defined1())?;
     let mut terminate = signal(SignalKind::terminate())?;
     let mut interrupt = signal(SignalKind::interrupt())?;
     std::fs::create_dir_all(&config.run_dir)
@@ -139,6 +142,8 @@ pub async fn serve(
     agent::start(&app, &config, data_dir, &stop, &tasks, vms)?;
     essential(&tasks, &stop, "leader", leader::run(app.raft.clone(), stop.clone()));
     essential(&tasks, &stop, "connections to the top", cells::dial::run(app.clone(), router, stop.clone()));
+    essential(&tasks, &stop, "own faults", own_faults::run(app.clone(), data_dir.to_owned()));
+    essential(&tasks, &stop, "line", line.clone().follow(app.clone()));
     essential(&tasks, &stop, "cells", cells::supervisor::run(app.clone(), stop.clone()));
     essential(&tasks, &stop, "images of cells", cells::prefetch::run(app.clone(), stop.clone()));
     essential(&tasks, &stop, "site files", holm_node_background::sites::run(app.clone(), stop.clone()));
@@ -160,6 +165,7 @@ pub async fn serve(
         _ = terminate.recv() => End::Stopped,
         _ = interrupt.recv() => End::Stopped,
         () = address::watch::until_changed(&app, &config, data_dir, host) => End::Restart,
+        _ = restart.recv() => End::Restart,
         () = until_recovery_is_planned(data_dir) => End::Restart,
         () = hypervisor::until_outdated(app.hypervisor.as_ref(), &config, data_dir, &app.raft) => End::Restart,
     };

@@ -2,7 +2,10 @@
 
 pub mod arrival;
 pub mod from_top;
+pub mod nodes;
+pub mod repairs;
 pub mod report;
+mod takeover;
 pub mod top;
 pub mod top_link;
 pub mod vms;

@@ -9,8 +9,10 @@ mod copy;
 mod forward;
 mod from_cells;
 mod from_top;
+mod line;
 mod metadata;
 mod moving;
+mod nodes;
 mod operations;
 mod records;
 pub(super) mod relay;
@@ -27,6 +29,8 @@ pub use self::forward::to_cells;
 pub fn routes() -> Vec<Route> {
     [
         records::routes(),
+        line::routes(),
+        nodes::routes(),
         moving::routes(),
         top::routes(),
         top_link::routes(),

@@ -67,7 +67,7 @@ async fn check_cells(app: Shared, caller: Caller) -> Result<CheckReport> {
     let Json(listed) = list_problems(State(app.clone()), caller).await?;
     let published = app.raft.state();
     let state = &published.state;
-    let view = View { state, raft: &app.raft, project: &project };
+    let view = View { state, raft: &app.raft, lines: &app.lines, project: &project };
     let cells: Vec<Cell> = project.cells(state).filter_map(|cell| Cell::show(&view, &cell.id)).collect();
     Ok(CheckReport {
         node: node_name(state, app.raft.node_id()),
@@ -91,10 +91,9 @@ async fn list_problems(State(app): State<Shared>, caller: Caller) -> Result<Json
 
 async fn readings(app: &Shared, state: &holm_model::State, has_quorum: bool) -> Readings {
     Readings {
-        now: app.raft.now(),
         disk_percent: current::disk_percent(app, state).await,
         without_quorum: (!has_quorum).then(|| app.raft.node_id()),
-        ..Readings::default()
+        ..app.readings()
     }
 }
 

@@ -13,6 +13,7 @@ use holm_api::{Deleted, List, ListQuery, Paged, ReadQuery};
 use holm_model::State;
 use holm_model::reply::{Kind, Outcome};
 use holm_node_base::app::{App, Shared};
+use holm_node_base::peer::lines::Lines;
 use holm_node_ops::{Accepted, Failure, Intent, Project, Result, Snapshot};
 use holm_node_server::{Answer, Change, Keys, Named, NoBody, Page, Query};
 use holm_raft::{Handle, Published};
@@ -23,6 +24,7 @@ use serde::de::DeserializeOwned;
 pub struct View<'a> {
     pub state: &'a State,
     pub raft: &'a Handle,
+    pub lines: &'a Lines,
     /// The project that the request is about.
     pub project: &'a Project,
 }
@@ -122,7 +124,7 @@ impl<T: Listed> ListRequest<T> {
         let ListQuery { limit, marker, consistency } = query.clone().page();
         let page = Page::<T::Key>::new(limit, marker.as_deref())?;
         let snapshot = Snapshot::take(&app.raft, consistency).await?;
-        let view = View { state: snapshot.state(), raft: &app.raft, project: &project };
+        let view = View { state: snapshot.state(), raft: &app.raft, lines: &app.lines, project: &project };
         let list = page.cut(view.state.revision, T::list(&view, &query, page.keys())?);
         Ok(Answer::read(&snapshot, list))
     }
@@ -151,7 +153,12 @@ impl<T: Record> FromRequestParts<Shared> for ShowRequest<T> {
 impl<T: Record> ShowRequest<T> {
     pub async fn answer(self) -> Result<Answer<T>> {
         let snapshot = Snapshot::take(&self.app.raft, self.query.consistency).await?;
-        let view = View { state: snapshot.state(), raft: &self.app.raft, project: &self.project };
+        let view = View {
+            state: snapshot.state(),
+            raft: &self.app.raft,
+            lines: &self.app.lines,
+            project: &self.project,
+        };
         let id = T::find(view.state, &self.project, &self.name)?;
         let record = T::show(&view, &id).ok_or_else(|| Failure::not_found(T::KIND, &self.name))?;
         let revision = record.revision();
@@ -186,7 +193,12 @@ impl DeleteRequest {
         let id = T::changed(&accepted.done.outcome).ok_or_else(|| Failure::unexpected(accepted))?;
         let show = |published: &Published| {
             T::show(
-                &View { state: &published.state, raft: &self.app.raft, project: &self.intent.project },
+                &View {
+                    state: &published.state,
+                    raft: &self.app.raft,
+                    lines: &self.app.lines,
+                    project: &self.intent.project,
+                },
                 &id,
             )
         };
@@ -207,7 +219,12 @@ pub fn changed<T: Record>(
     accepted: &Accepted,
 ) -> Result<Answer<T>> {
     let id = T::changed(&accepted.done.outcome).ok_or_else(|| Failure::unexpected(accepted))?;
-    let view = View { state: &accepted.published.state, raft: &app.raft, project: &intent.project };
+    let view = View {
+        state: &accepted.published.state,
+        raft: &app.raft,
+        lines: &app.lines,
+        project: &intent.project,
+    };
     let record = T::show(&view, &id).ok_or_else(|| Failure::gone(T::KIND, accepted))?;
     let revision = record.revision();
     Ok(Answer::accepted(status, accepted, record).etag(revision))

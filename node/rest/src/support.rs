@@ -113,7 +113,7 @@ async fn from_cell(app: &Shared, name: &str, request: Request) -> Result<Respons
     let cell = &published.state.cells.cells[&ops::cells::find(&published.state, name)?];
     let unreachable = |why: String| {
         Failure::new(Code::CellUnreachable, format!("cell `{}` is unreachable: {why}", cell.name))
-            .hint("run `holm support-bundle` on a node of that cell")
+            .hint(format!("run `holm support-bundle` on a node of that cell, or add `--node` with a node that has a line in `holm cell node list {}`", cell.name))
     };
     // Without a quorum, the top's record of the link may be out of date.
     check_link(app, &holm_model::cell::Cell { up: true, ..cell.clone() }).await.map_err(unreachable)?;

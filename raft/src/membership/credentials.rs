@@ -166,6 +166,17 @@ pub fn encrypts(data_dir: &Path) -> Result<bool, Error> {
     Ok(members.is_some_and(|members| members.mode != AccessMode::Open || members.authority.is_some()))
 }
 
+/// The keys on the disk of the node in `data_dir`, the newest first.
+///
+/// # Errors
+/// When they are missing or cannot be read.
+pub fn stored_keys(data_dir: &Path) -> Result<Vec<Arc<NodeKey>>, Error> {
+    let path = data_dir.join(KEY_FILE);
+    files::read(&path).map_err(|error| Error::Read(path, error))?;
+    let Credentials { key, newer, .. } = Credentials::open(data_dir)?;
+    Ok(newer.into_iter().rev().chain(key).collect())
+}
+
 /// How many addresses a node has: where it says that it is, and as the state has its peer and its REST service.
 pub(crate) const HOSTS: usize = 3;
 

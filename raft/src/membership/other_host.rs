@@ -284,7 +284,10 @@ impl DuplicateDataDir {
     }
 
     /// The other host that an earlier start found, if it found one.
-    pub(crate) fn remembered(data_dir: &Path, name: &str) -> io::Result<Option<Self>> {
+    ///
+    /// # Errors
+    /// When the mark cannot be read.
+    pub fn remembered(data_dir: &Path, name: &str) -> io::Result<Option<Self>> {
         match files::read(data_dir.join(FILE)) {
             // The file marks a copy even if its address cannot be read.
             Ok(bytes) => {

@@ -18,7 +18,8 @@ pub fn holder_of(pem: &str) -> Option<Digest> {
     Some(holder(Digest::of(&parsed.subject_public_key_info())))
 }
 
-fn holder(key: Digest) -> Digest {
+/// The holder of the key with this digest.
+pub fn holder(key: Digest) -> Digest {
     Digest::of(&[DOMAIN, &key.0].concat())
 }
 

@@ -13,7 +13,7 @@ pub mod token;
 mod trust;
 
 pub use certificate::{NodeKey, new_authority, next_authority};
-pub use holder::holder_of;
+pub use holder::{holder, holder_of};
 pub use members::Members;
 pub use peer::{Peer, PeerRelation};
 pub use slots::{BusyGuard, ConnectionSlot, ConnectionSlots};

@@ -5,6 +5,7 @@ use holm_api::release::HostSummary;
 use holm_api::rollout::{CellSite, CellSiteState};
 use holm_api::{Cell, Top};
 
+use super::cell_node::explanation;
 use super::{Record, field, optional};
 use crate::output::table::{self, Table};
 use crate::output::text::{self, Now};
@@ -64,6 +65,11 @@ impl Record for Cell {
             ),
             optional("Drain waits", self.drain_waits_for.as_ref()),
             field("Problems", problems(self)),
+            optional(
+                "Node faults",
+                Some(Vec::from_iter(self.faulty_nodes.iter().filter_map(explanation)).join("\n"))
+                    .filter(|it| !it.is_empty()),
+            ),
             field("Site files", Vec::from_iter(self.sites.iter().map(revision)).join("\n")),
             field("Local edits", edits(self)),
             field("Nodes", nodes(self)),
@@ -92,12 +98,16 @@ impl Record for Cell {
 
     fn footer(cells: &[Self]) -> Vec<String> {
         let mut lines = Vec::new();
-        if cells.iter().any(|cell| !cell.up) {
+        if cells.iter().any(|cell| !cell.up && cell.faulty_nodes.is_empty()) {
             lines.push(
                 "The VMs of a disconnected cell keep running. Lists show their last reported state."
                     .to_owned(),
             );
         }
+        let faulty = cells.iter().find(|cell| !cell.faulty_nodes.is_empty());
+        lines.extend(faulty.map(|cell| {
+            format!("For the faults that the machines report, run `holm cell node list {}`.", cell.name)
+        }));
         lines.extend(cells.iter().find_map(|cell| cell.upgrade_advice.clone()));
         lines.extend(cells.iter().find(|cell| cell.up && problem_total(cell) > 0).map(check_advice));
         lines
@@ -132,6 +142,7 @@ fn problem_total(cell: &Cell) -> usize {
 
 fn problem_count(cell: &Cell) -> String {
     match cell.problems.as_ref().filter(|_| cell.up).map(|it| (it.failing, it.warnings)) {
+        _ if !cell.faulty_nodes.is_empty() => text::count(cell.faulty_nodes.len(), "faulty node"),
         None => "unknown".to_owned(),
         Some((0, 0)) => "none".to_owned(),
         Some((0, warnings)) => text::count(warnings as usize, "warning"),

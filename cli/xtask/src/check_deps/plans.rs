@@ -126,7 +126,7 @@ pub const PLANS: &[Plan] = &[
     Plan {
         folder: "node/background/src",
         layers: &[
-            &["event_log", "leader"],
+            &["event_log", "leader", "own_faults"],
             &[
                 "adoptions",
                 "alerts",
@@ -141,7 +141,7 @@ pub const PLANS: &[Plan] = &[
             ],
         ],
     },
-    Plan { folder: "node/daemon/src", layers: &[&["address", "cli"], &["wiring"], &["commands"]] },
+    Plan { folder: "node/daemon/src", layers: &[&["address", "cli"], &["line"], &["wiring"], &["commands"]] },
     Plan {
         folder: "node/rest/src",
         layers: &[

@@ -5,18 +5,19 @@
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use holm_model::alert::AlertTarget;
 use holm_model::command::ReportQuorumLoss;
-use holm_model::{Command, Timestamp};
+use holm_model::{Command, Timestamp, lines};
 use holm_node_base::app::App;
 use holm_node_base::consensus::propose::propose;
-use holm_node_base::notify::{Outgoing, Sent, notice};
+use holm_node_base::notify::notice;
 use holm_raft::{ReadError, cadence};
 use holm_vmm::durable::{self, Sync};
+use holm_wording::Worded;
 use tokio::time::timeout;
 use tokio_util::task::AbortOnDropHandle;
 
-use super::timing::{BACKOFF, PERIOD, SEND_TIMEOUT};
+use super::direct;
+use super::timing::PERIOD;
 
 /// The file in the data directory.
 const FILE: &str = "quorum-lost.json";
@@ -67,9 +68,11 @@ pub async fn run(app: &App, data_dir: &Path) {
                     .iter_mut()
                     .for_each(|alert| alert.message += &format!(". Possible cause: {cause}"));
             }
-            let start =
-                |target: &AlertTarget| tokio::spawn(send(target.clone(), Outgoing::new(notice.clone())));
-            senders = alerts.targets.values().map(start).map(AbortOnDropHandle::new).collect();
+            let vms = app.own_faults.borrow().vms.clone();
+            for alert in &mut notice.alerts {
+                alert.message = lines::with_vms(alert.message.as_str().into(), &vms).worded();
+            }
+            senders = direct::start(&published.state, &notice);
         }
     }
 }
@@ -78,18 +81,6 @@ pub async fn run(app: &App, data_dir: &Path) {
 async fn record(app: &App, since: Timestamp) -> bool {
     let report = ReportQuorumLoss { node: app.raft.node_id(), since };
     propose(&app.raft, Command::ReportQuorumLoss(report)).await.is_some()
-}
-
-async fn send(target: AlertTarget, outgoing: Outgoing) {
-    let mut backoff = BACKOFF;
-    while let Sent::Failed(problem) = outgoing.send(&target.channel, SEND_TIMEOUT).await {
-        tracing::warn!(
-            target = target.name,
-            problem,
-            "cannot report the loss of the quorum. This node keeps trying"
-        );
-        backoff.wait().await;
-    }
 }
 
 /// Writes or removes the file. The wait is limited, because a disk that hangs can be the cause of the loss.

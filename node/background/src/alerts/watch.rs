@@ -23,7 +23,7 @@ pub async fn run(app: &App) {
             readings.disk_percent = current::disk_percent(app, &published.state).await;
             measure_at = Instant::now() + MEASURE_PERIOD;
         }
-        readings.now = app.raft.now();
+        (readings.now, readings.lines) = (app.raft.now(), app.lines.all());
         let steady_ms = u64::try_from(began.elapsed().as_millis()).unwrap_or(u64::MAX);
         if let Some(command) = watch.decide(&app.raft.state().state, &readings, steady_ms)
             && let Err(error) = app.raft.propose_here(command, "controller/alerts").await

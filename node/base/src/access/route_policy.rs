@@ -24,6 +24,7 @@ pub struct Policy {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Scope {
     /// Only names, versions, a hash and the files of the web page. The route needs no credential, even in a closed cluster.
+    /// The handler of a line checks the key of its node itself.
     Public,
     /// The project of the request, or records that all projects share. A token that is limited to one project can use the route.
     Project,

@@ -9,7 +9,7 @@ use holm_model::cell::CellProblems;
 use holm_model::event::Since;
 use holm_model::names::qualified_name;
 use holm_model::problems::{self, Problem};
-use holm_model::{State, Timestamp};
+use holm_model::{State, Timestamp, fitness};
 use holm_wording::{Topic, Worded};
 
 /// How long a cell reports a failover. This exceeds the pause between two alerts about its warnings.
@@ -36,7 +36,7 @@ pub fn for_top(state: &State, readings: &Readings) -> CellProblems {
     // The kinds take turns, so that many problems of one kind do not take all headlines.
     let turns = all.chunk_by(|a, b| a.kind == b.kind).flat_map(|it| it.iter().enumerate());
     let mut lines: Vec<_> =
-        turns.map(|(turn, it)| (!it.severity.fails_check(), turn, topic(it).headline())).collect();
+        turns.map(|(turn, it)| (!it.severity.fails_check(), turn, headline_for_top(state, it))).collect();
     lines.extend(
         recent_failovers(state, readings.now).into_iter().enumerate().map(|(turn, it)| (true, turn, it)),
     );
@@ -53,6 +53,16 @@ pub fn for_top(state: &State, readings: &Readings) -> CellProblems {
             .collect(),
         nodes_down: down.take(CellProblems::NODES_DOWN_MAX).map(|node| node.name.clone()).collect(),
     }
+}
+
+/// The faults that stop a node's VMs have their cause.
+fn headline_for_top(state: &State, problem: &Problem) -> String {
+    let cause = match (problem.kind, problem.subject) {
+        (AlertKind::WritesStalled, _) => return problem.message.worded(),
+        (AlertKind::NodeUnusable, Subject::Node(id)) => state.nodes.get(&id).and_then(fitness::storage_fault),
+        _ => None,
+    };
+    topic(problem).headline() + &cause.map(|it| format!(": {}", it.worded())).unwrap_or_default()
 }
 
 /// A failover ends before a top would raise its alert, so the cell reports it from its events.

@@ -41,6 +41,11 @@ pub fn of_host(error: impl Into<anyhow::Error>) -> anyhow::Error {
     Fault(error.into()).into()
 }
 
+/// The error that [`of_host`] has marked, if it has this type.
+pub fn marked<T: Error + Send + Sync + 'static>(error: &anyhow::Error) -> Option<&T> {
+    error.downcast_ref::<Fault>()?.0.downcast_ref()
+}
+
 pub fn is_of_host(error: &anyhow::Error) -> bool {
     error.chain().any(|cause| {
         let errno = cause.downcast_ref::<io::Error>().and_then(io::Error::raw_os_error);

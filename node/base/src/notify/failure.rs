@@ -54,11 +54,16 @@ pub fn rearm(run_dir: &Path) -> io::Result<()> {
     durable::write_json(&file, &Failure { reached: BTreeSet::new(), retry_at_ns: 0, ..earlier }, Sync::No)
 }
 
-/// Makes a failed write of the log send the alert before it ends the process.
-pub fn watch_store(data_dir: PathBuf, run_dir: PathBuf) {
+/// Makes a failed write of the log send the alert before it ends the process. `record` gets the cause first.
+pub fn watch_store(
+    data_dir: PathBuf,
+    run_dir: PathBuf,
+    record: impl Fn(&str) + Send + std::marker::Sync + 'static,
+) {
     holm_raft::on_store_failure(move |error| {
         let cause =
             format!("the file system under {} accepts no writes: {}", data_dir.display(), chain(error));
+        record(&cause);
         let in_memory = || RUNNING.get().map(|(node, states)| (*node, states.borrow().state.clone()));
         // Just after a start, the state in memory lacks the end of the log.
         report(&run_dir, &cause, &|| {

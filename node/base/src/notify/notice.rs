@@ -6,7 +6,7 @@ use holm_api::check::statement;
 use holm_api::{Alert, AlertNotice, AlertState, Timestamp};
 use holm_model::alert::{self as model, AlertKind, AlertTarget, Channel, Subject, WebhookFormat};
 use holm_model::names::qualified_name;
-use holm_model::{NodeId, State, codes};
+use holm_model::{Message, NodeId, State, codes};
 use holm_wording::{Topic, Worded};
 
 use crate::diagnostics::problems::identify;
@@ -111,6 +111,27 @@ pub fn of_failure(
         alert.resolution = Some(format!("holmd runs again on node {name}"));
     }
     let key = format!("daemon-{sender}-{}-{}", since.0, alert.state);
+    notice(state, sender, &key, vec![alert], 0)
+}
+
+/// The message in which `sender` reports that it cannot record changes, or that this has ended.
+pub fn of_stall(
+    state: &State,
+    sender: NodeId,
+    cause: &Message,
+    since: holm_model::Timestamp,
+    ended_at: Option<holm_model::Timestamp>,
+) -> AlertNotice {
+    let (kind, name) = (AlertKind::WritesStalled, node_name(state, sender));
+    let topic = Topic { kind, subject: Subject::Node(sender), name: &name, project: None };
+    let message = codes::problem_writes_stalled(&name, cause).worded();
+    let mut alert = about_sender(state, sender, kind.as_str(), (topic.headline(), message), since);
+    if let Some(at) = ended_at {
+        (alert.state, alert.headline) = (AlertState::Resolved, topic.resolved_headline());
+        (alert.resolved_at, alert.resolution) =
+            (Some(timestamp(at)), Some(codes::problem_ended(&name).worded()));
+    }
+    let key = format!("stall-{sender}-{}-{}", since.0, alert.state);
     notice(state, sender, &key, vec![alert], 0)
 }
 

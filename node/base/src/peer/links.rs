@@ -270,7 +270,7 @@ impl Links {
     }
 }
 
-fn without_keepalive(upgraded: Upgraded) -> Box<dyn Socket> {
+pub(super) fn without_keepalive(upgraded: Upgraded) -> Box<dyn Socket> {
     match upgraded.downcast::<TokioIo<Stream<TcpStream>>>() {
         Ok(parts) => {
             disable_tcp_keepalive(parts.io.inner().socket());

@@ -41,7 +41,7 @@ pub(super) async fn handshake(
 }
 
 /// As [`handshake`], with a task that drives the connection.
-pub(super) async fn start_http(stream: Box<dyn Socket>) -> io::Result<SendRequest<Body>> {
+pub async fn start_http(stream: Box<dyn Socket>) -> io::Result<SendRequest<Body>> {
     let (sender, driver) = handshake(Box::new(TokioIo::new(stream))).await?;
     holm_vmm::task::spawn(driver);
     Ok(sender)

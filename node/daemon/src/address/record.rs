@@ -48,6 +48,17 @@ impl Record {
         self.interfaces = used.map(|it| (it.address, it.interface.clone())).collect();
     }
 
+    /// A new network card can have another name. It takes the place of an interface that has no IPv4 address any more.
+    pub fn follow_card(&mut self, missing: &BTreeSet<IpAddr>, here: &[HostAddress], new: &str) {
+        for (address, interface) in &mut self.interfaces {
+            if missing.contains(address)
+                && !here.iter().any(|it| it.interface == *interface && it.address.is_ipv4())
+            {
+                new.clone_into(interface);
+            }
+        }
+    }
+
     /// An address is replaced only by the single new IPv4 address of its interface. Others can belong to another network.
     pub fn replacements(&self, missing: &BTreeSet<IpAddr>, here: &[HostAddress]) -> Moves {
         let replacement = |old: &IpAddr| {

@@ -16,8 +16,14 @@ use super::{Options, PERIOD, settings};
 
 pub(super) const ADVICE: &str = "Restore the address, or run `holmd set-address --peer-listen IP:PORT \
      --api-listen IP:PORT` and restart holmd";
-const UNRECOGNISED: &str = "the hardware is not recognised, so this disk may be a copy. If no other host uses this \
-     node's data, start it once with `holmd run --moved`";
+
+/// The text before it describes a missing address.
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "{0}the hardware is not recognised, so this disk may be a copy. If no other host uses this node's data, start it \
+     once with `holmd run --moved`"
+)]
+pub struct Unrecognised(String);
 
 /// Why nodes must keep their addresses. Earlier versions cannot store the policy, and their nodes respond to no search.
 pub(super) fn why_fixed(state: &State) -> Option<&'static str> {
@@ -38,7 +44,7 @@ pub enum Start {
 /// # Errors
 /// If the address stays away, and the node must not start without it. Also on other hardware.
 pub async fn decide(config: &Config, data_dir: &Path, options: &Options) -> Result<Start> {
-    let (record, began) = (Record::read(data_dir), Instant::now());
+    let (mut record, began) = (Record::read(data_dir), Instant::now());
     let mut missing = settings::missing(config, &record);
     if !missing.is_empty() {
         tracing::warn!(wait_s = options.wait.as_secs(), "{}. Waiting for it", settings::describe(&missing));
@@ -51,7 +57,7 @@ pub async fn decide(config: &Config, data_dir: &Path, options: &Options) -> Resu
     if missing.is_empty() {
         // The original may have lost the address to this host, and run without it.
         if !options.moved && record.hardware.is_other_than(&hardware) && !settings::own(config).is_empty() {
-            bail!("{UNRECOGNISED}");
+            bail!(Unrecognised(String::new()));
         }
         return Ok(Start::Ordinary);
     }
@@ -60,16 +66,27 @@ pub async fn decide(config: &Config, data_dir: &Path, options: &Options) -> Resu
         bail!("{problem}. The node has no record of a start with that address. {ADVICE}");
     }
     if !options.moved && !record.hardware.is_same_as(&hardware) {
-        bail!("{problem}, and {UNRECOGNISED}");
+        bail!(Unrecognised(format!("{problem}, and ")));
     }
     let (_, state) = holm_raft::stored_state(data_dir).context("cannot read the cluster's policy")?;
     if let Some(why) = why_fixed(&state) {
         bail!("{problem}. {why}. {ADVICE}");
     }
-    let moves = record.replacements(&missing, &host_addresses()?);
+    let here = host_addresses()?;
+    if options.moved
+        && let Some(interface) = default_interface()
+    {
+        record.follow_card(&missing, &here, &interface);
+    }
+    let moves = record.replacements(&missing, &here);
     // The running daemon repeats a change that fails, and reports the error.
     let has_moved = state.access.mode == AccessMode::Closed
         && !moves.is_empty()
         && settings::change(data_dir, &record, &moves).is_ok();
     Ok(if has_moved { Start::Again } else { Start::WithoutAddress })
+}
+
+fn default_interface() -> Option<String> {
+    let defaults = procfs::net::route().ok()?.into_iter().filter(|it| it.mask.is_unspecified());
+    defaults.min_by_key(|it| it.metrics).map(|it| it.iface)
 }

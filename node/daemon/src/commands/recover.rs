@@ -14,8 +14,8 @@ use holm_raft::generation::verdict::Verdict;
 use holm_raft::generation::{Superseded, plan};
 use holm_raft::identity::{Generation, Identity};
 
-pub(super) use self::advice::{ACCESS_RETURNS, copies_in_doubt};
-use self::advice::{CommandLine, advice, names, next_steps, node_table};
+pub(super) use self::advice::{ACCESS_RETURNS, CommandLine, copies_in_doubt};
+use self::advice::{advice, names, next_steps, node_table};
 use super::output::print;
 use crate::cli::Recover;
 
@@ -30,16 +30,44 @@ const PAUSE: Duration = Duration::from_millis(200);
 /// When nothing is to be recovered here, or a needed statement is missing; the message says what to type.
 pub fn run(args: &Recover) -> Result<()> {
     let data_dir = std::path::absolute(&args.data_dir)?;
-    let config = Config::read(&data_dir)?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    runtime.block_on(recover(args, &data_dir, &config.peer.advertised()))
+    let decision = runtime.block_on(decide(args, CommandLine { data_dir: &data_dir, remote: None }))?;
+    runtime.block_on(decision.carry_out(&data_dir, &mut print))
 }
 
-async fn recover(args: &Recover, data_dir: &Path, addr: &str) -> Result<()> {
-    let command = CommandLine { data_dir };
-    if let Some(plan) = Plan::read(data_dir)? {
-        print("A recovery of this node is already in progress.");
-        return finish(data_dir, addr, plan.generation).await;
+/// The result of the checks, which change nothing.
+#[derive(Default)]
+pub(super) struct Decision {
+    /// The generation that this node would end.
+    pub ends: Option<Generation>,
+    plan: Option<Plan>,
+    is_written: bool,
+    /// The text before the wait for the daemon.
+    pub before: String,
+    after: Option<String>,
+}
+
+impl Decision {
+    pub async fn carry_out(self, data_dir: &Path, print: &mut dyn FnMut(&str)) -> Result<()> {
+        if let Some(plan) = self.plan.as_ref().filter(|_| !self.is_written) {
+            plan.write(data_dir)?;
+        }
+        print(&self.before);
+        if let Some(plan) = self.plan {
+            finish(data_dir, plan.generation).await?;
+            print("Done.");
+        }
+        self.after.iter().for_each(|text| print(text));
+        Ok(())
+    }
+}
+
+pub(super) async fn decide(args: &Recover, command: CommandLine<'_>) -> Result<Decision> {
+    let data_dir = command.data_dir;
+    let addr = &Config::read(data_dir)?.peer.advertised();
+    if let plan @ Some(_) = Plan::read(data_dir)? {
+        let before = "A recovery of this node is already in progress.".to_owned();
+        return Ok(Decision { plan, is_written: true, before, ..Decision::default() });
     }
     if let Some(member) = args.follow.as_deref().filter(|member| !member.is_empty()) {
         let own = Identity::load(data_dir)?.generation();
@@ -48,7 +76,7 @@ async fn recover(args: &Recover, data_dir: &Path, addr: &str) -> Result<()> {
                 "--follow is not needed, because this node and the node at {member} belong to the same generation of the \
                  cluster"
             ),
-            Some(generation) => follow(data_dir, addr, generation).await,
+            Some(generation) => Ok(follow(generation)),
             None => bail!(
                 "no node of this cluster responds at {member}. Give --follow the peer address of a running node, which has \
                  port 7461 by default"
@@ -57,9 +85,7 @@ async fn recover(args: &Recover, data_dir: &Path, addr: &str) -> Result<()> {
     }
     let Some(found) = survey(data_dir, addr).await? else {
         return match Superseded::remembered(data_dir)? {
-            Some(superseded) if args.follow.is_some() => {
-                follow(data_dir, addr, superseded.found.generation).await
-            }
+            Some(superseded) if args.follow.is_some() => Ok(follow(superseded.found.generation)),
             Some(superseded) => bail!("{superseded}"),
             None => bail!(
                 "the daemon of this node does not respond at {addr}. Start it with `systemctl start holmd`, and then run this \
@@ -69,7 +95,7 @@ async fn recover(args: &Recover, data_dir: &Path, addr: &str) -> Result<()> {
     };
     let verdict = found.verdict();
     if let (Verdict::Follow { generation, .. }, true) = (&verdict, args.follow.is_some()) {
-        return follow(data_dir, addr, *generation).await;
+        return Ok(follow(*generation));
     }
     if args.follow.is_some() {
         bail!(
@@ -78,9 +104,11 @@ async fn recover(args: &Recover, data_dir: &Path, addr: &str) -> Result<()> {
         );
     }
     if args.confirm_node_off.is_empty() {
-        print(&node_table(&found, SystemTime::now()));
-        print(&advice(&found, &verdict, command));
-        return Ok(());
+        let table = node_table(&found, SystemTime::now());
+        return Ok(Decision {
+            before: format!("{table}\n{}", advice(&found, &verdict, command)),
+            ..Decision::default()
+        });
     }
     let Verdict::Lost { missing, is_complete } = &verdict else {
         bail!("{}", advice(&found, &verdict, command))
@@ -90,36 +118,30 @@ async fn recover(args: &Recover, data_dir: &Path, addr: &str) -> Result<()> {
     let is_off = |member: &&Member| is_confirmed(member, &args.confirm_node_off);
     let off = found.own.members.iter().filter(is_off).map(|member| member.node).collect();
     let plan = Plan::open(found.own.generation, *is_complete, off);
-    plan.write(data_dir)?;
-    print(&format!(
+    let before = format!(
         "Node `{}` is starting generation {} of the cluster. {} keep running.",
         found.own.name,
         plan.generation.number,
         if found.own.replicated_vms.is_empty() { "VMs" } else { "Pinned VMs" }
-    ));
-    finish(data_dir, addr, plan.generation).await?;
-    print(&next_steps(&found, missing, *is_complete));
-    Ok(())
+    );
+    let after = Some(next_steps(&found, missing, *is_complete, command));
+    Ok(Decision { ends: Some(found.own.generation), plan: Some(plan), is_written: false, before, after })
 }
 
-async fn follow(data_dir: &Path, addr: &str, generation: Generation) -> Result<()> {
-    Plan::follow(generation).write(data_dir)?;
-    print(&format!(
-        "This node is rejoining the cluster in generation {}. VMs keep running.",
-        generation.number
-    ));
-    finish(data_dir, addr, generation).await
+fn follow(generation: Generation) -> Decision {
+    let before =
+        format!("This node is rejoining the cluster in generation {}. VMs keep running.", generation.number);
+    Decision { plan: Some(Plan::follow(generation)), before, ..Decision::default() }
 }
 
 /// Waits until the daemon has carried out the plan.
-async fn finish(data_dir: &Path, addr: &str, generation: Generation) -> Result<()> {
+async fn finish(data_dir: &Path, generation: Generation) -> Result<()> {
+    let addr = &Config::read(data_dir)?.peer.advertised();
     let begun = Instant::now();
     while begun.elapsed() < RESTART_TIMEOUT {
         let own = survey(data_dir, addr).await.ok().flatten().map(|found| found.own.generation);
         if own == Some(generation) {
-            await_socket(data_dir).await?;
-            print("Done.");
-            return Ok(());
+            return await_socket(data_dir).await;
         }
         tokio::time::sleep(PAUSE).await;
     }
@@ -155,8 +177,8 @@ fn check_confirmations(
     for name in stated {
         let is_it = |member: &&Member| member.name == *name || member.node.to_string() == *name;
         let member = found.own.members.iter().find(is_it);
-        let member = member.with_context(|| format!("--confirm-node-off {name}: there is no node `{name}` in the cluster. Run `holmd recover` without options to \
-         list the nodes"))?;
+        let member = member.with_context(|| format!("--confirm-node-off {name}: there is no node `{name}` in the cluster. Run `{}` without options to \
+         list the nodes", command.on(&found.own.name)))?;
         let answers =
             |(other, survey): &(Member, Option<Survey>)| other.node == member.node && survey.is_some();
         if member.node == found.own.node || found.others.iter().any(answers) {

@@ -88,6 +88,7 @@ pub fn run(args: &Reset) -> Result<()> {
             hypervisor::MARKER,
             holm_node_agent::guest_test::FILE,
             crate::address::FILE,
+            crate::line::files::ENDPOINT,
             holm_node_base::app::token_uses::FILE,
         ]
         .map(|name| data_dir.join(name))

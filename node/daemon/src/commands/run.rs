@@ -3,13 +3,16 @@
 use std::io::ErrorKind;
 use std::net::ToSocketAddrs;
 use std::os::unix::process::CommandExt;
+use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
+use holm_model::lines::FaultKind;
 use holm_node_base::config::Config;
 use holm_node_base::consensus::raft_thread::RaftThread;
 use holm_node_base::diagnostics::log;
+use holm_node_base::diagnostics::redact::{Redactor, settings};
 use holm_node_base::host::fault;
 use holm_node_base::notify::failure;
 use holm_node_base::web::{EmbeddedFiles, Page};
@@ -17,6 +20,8 @@ use holm_raft::Timing;
 
 use crate::address;
 use crate::cli::Run;
+use crate::line::Start;
+use crate::line::files::Dirs;
 use crate::wiring::{End, LAST_ERROR, serve};
 
 /// `holmd run`: runs until SIGTERM or SIGINT.
@@ -30,30 +35,43 @@ pub fn run(mut args: Run, embedded: EmbeddedFiles) -> Result<()> {
     let data_dir = args.data_dir.clone();
     let page = args.web_dir.take().map_or(Page::Embedded(embedded), Page::Folder);
     let wait = Duration::from_secs(args.address_wait.into());
-    let host = address::Options { moved: args.moved, wait, hardware_dir: args.hardware_dir.clone() };
+    let mut host = address::Options { moved: args.moved, wait, hardware_dir: args.hardware_dir.clone() };
     let timing = Timing {
         replace_voter_after: Duration::from_secs(args.replace_voter_after.into()),
         ..Timing::default()
     };
     // systemd names the run directory even if the settings cannot be read.
     let given_dir = args.run_dir.clone().or_else(|| std::env::var_os("RUNTIME_DIRECTORY").map(Into::into));
+    let begin = |run_dir: &Path| Start::begin(Dirs { data: data_dir.clone(), run: run_dir.to_owned() });
     let config = configuration(args).map_err(fault::of_host).inspect_err(|_| {
         if let Some(run_dir) = &given_dir {
             // The error can quote a password.
-            failure::report_start(&data_dir, run_dir, "its settings in holmd.toml cannot be used");
+            let cause = "its settings in holmd.toml cannot be used";
+            begin(run_dir).fail_as(FaultKind::DaemonFailed, cause);
+            failure::report_start(&data_dir, run_dir, cause);
         }
     })?;
     log::init(&config.log).context("cannot start the log")?;
     let run_dir = config.run_dir.clone();
-    failure::watch_store(data_dir.clone(), run_dir.clone());
-    let alert = |error: &anyhow::Error| failure::report_start(&data_dir, &run_dir, &format!("{error:#}"));
+    let start = begin(&run_dir);
+    host.moved |= start.is_confirmed();
+    let failing = start.clone();
+    failure::watch_store(data_dir.clone(), run_dir.clone(), move |cause| {
+        failing.fail_as(FaultKind::Disk, cause)
+    });
+    let redactor = Redactor::of(settings::passwords(&config).iter().map(String::as_str));
+    let alert = |error: &anyhow::Error| {
+        let cause = format!("{error:#}");
+        start.fail(error, &redactor.redact(&cause));
+        failure::report_start(&data_dir, &run_dir, &cause);
+    };
     super::vm_storage::root(&data_dir).map_err(fault::of_host).inspect_err(alert)?;
     let runtime = tokio::runtime::Builder::new_multi_thread().thread_name(log::TASKS).enable_all().build()?;
     // Work on VMs and images writes to disks on threads of its own. If a disk hangs, only they do: leases, leadership
     // and answers go on.
     let vms = tokio::runtime::Builder::new_multi_thread().thread_name(log::VM_TASKS).enable_all().build()?;
     let raft = RaftThread::start()?;
-    let result = runtime.block_on(serve(config, page, &data_dir, &host, timing, &raft.runtime, vms.handle()));
+    let result = runtime.block_on(serve(config, page, &start, &host, timing, &raft.runtime, vms.handle()));
     if let Err(error) = &result {
         // `holm` shows it to people who find no daemon here.
         let _ = std::fs::write(run_dir.join(LAST_ERROR), format!("{error:#}\n"));
@@ -62,7 +80,10 @@ pub fn run(mut args: Run, embedded: EmbeddedFiles) -> Result<()> {
     vms.shutdown_timeout(Duration::from_secs(1));
     raft.end();
     match result.inspect_err(alert)? {
-        End::Stopped => Ok(()),
+        End::Stopped => {
+            start.stop();
+            Ok(())
+        }
         End::Restart => {
             Err(restart()).context("holmd cannot restart itself. Run `systemctl start holmd` or `holmd run`")
         }

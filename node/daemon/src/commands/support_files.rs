@@ -16,6 +16,12 @@ use super::output::print;
 use crate::wiring::LAST_ERROR;
 
 pub fn run(data_dir: &Path, version: &str) -> Result<()> {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    print(&serde_json::to_string(&runtime.block_on(collect(data_dir, version))?)?);
+    Ok(())
+}
+
+pub async fn collect(data_dir: &Path, version: &str) -> Result<SupportBundle> {
     let mut files = vec![("version.txt".to_owned(), format!("holmd {version}\n"))];
     let mut missing = vec![
         "the cluster state, the logs of VMs and all other nodes: it was collected without a daemon"
@@ -37,18 +43,14 @@ pub fn run(data_dir: &Path, version: &str) -> Result<()> {
             ("this-host".to_owned(), Vec::new())
         }
     };
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    files.extend(runtime.block_on(host_logs::collect()));
+    files.extend(host_logs::collect().await);
     let redactor = Redactor::of(passwords.iter().map(String::as_str));
     let files = files
         .into_iter()
         .map(|(name, text)| (format!("nodes/{node}/{name}"), host_logs::printable(&redactor.redact(&text))))
         .collect();
     let collected_at = clock::timestamp(clock::now());
-    let bundle =
-        SupportBundle { cluster: "unknown".to_owned(), collected_by: node, collected_at, files, missing };
-    print(&serde_json::to_string(&bundle)?);
-    Ok(())
+    Ok(SupportBundle { cluster: "unknown".to_owned(), collected_by: node, collected_at, files, missing })
 }
 
 /// Whether this host has no node, or none that the user may read. A failing disk is neither.

@@ -117,6 +117,10 @@ async fn update(published: Arc<Published>, readings: Readings, query: UpdateQuer
         let mut update = updates::make(state, &query);
         update.summary.problems = Some(holm_node_base::diagnostics::problems::for_top(state, &readings));
         update.summary.hosts = Some(state.host_summary());
+        if readings.stalled.is_some() {
+            // The top must place no VM here.
+            update.summary.zones.clear();
+        }
         update.sites = Some(sites_digest(state, readings.now));
         update.digest = Some(digest(&(&update.summary, update.tally, update.common, update.sites)));
         update
@@ -143,7 +147,7 @@ async fn readings(app: &App) -> Readings {
     if levels.is_due() {
         levels.record(disk_percent(app, &app.raft.state().state).await);
     }
-    Readings { now: app.raft.now(), disk_percent: levels.percent.clone(), ..Readings::default() }
+    Readings { disk_percent: levels.percent.clone(), ..app.readings() }
 }
 
 /// Records the top's current addresses and certificate authority. Returns whether they were already recorded.

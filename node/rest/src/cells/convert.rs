@@ -36,6 +36,7 @@ pub fn cell(state: &State, cell: &Cell, now: Timestamp) -> api::Cell {
         vms_without_backup: summary.backups.map(|age| age.vms_without_backup),
         upgrade_advice: upgrade_advice(state, cell),
         problems: summary.problems,
+        faulty_nodes: Vec::new(),
         hosts: summary.hosts,
         labels: state.fleet.labels.get(&cell.id).cloned().unwrap_or_default(),
         sites: holm_node_ops::rollouts::cell_sites(state, cell.id),

@@ -99,6 +99,9 @@ fn shown(view: &View<'_>, cell: &holm_model::cell::Cell) -> Cell {
         shown.zones.clear();
         (shown.problems, shown.hosts, shown.oldest_backup_at, shown.vms_without_backup) =
             (None, None, None, None);
+    } else {
+        let faulty = view.lines.of(cell.id).into_iter().filter(|it| !it.statement.faults.is_empty());
+        shown.faulty_nodes = faulty.map(|line| ops::cells::nodes::of_line(state, cell, &line)).collect();
     }
     shown
 }

@@ -16,7 +16,7 @@ use crate::record::{Listed, View};
 
 /// Converts every VM, so it must run on a thread that may block. The caller adds the observations that need I/O.
 pub fn observe(app: &App, state: &State) -> Result<Observations> {
-    let view = View { state, raft: &app.raft, project: &Project::default() };
+    let view = View { state, raft: &app.raft, lines: &app.lines, project: &Project::default() };
     let mut vms: Vec<Vm> = all(&view, &VmListQuery { all_projects: true, ..VmListQuery::default() })?;
     for vm in &mut vms {
         vm.name = name_among_all(&vm.project, &vm.name);

@@ -97,7 +97,10 @@ impl Line {
 
 /// The causes, followed by the affected VMs.
 pub fn describe(faults: &[Fault], vms: &[String]) -> Message {
-    let causes = codes::problem_causes(&Vec::from_iter(faults.iter().map(|it| &it.cause)));
+    with_vms(codes::problem_causes(&Vec::from_iter(faults.iter().map(|it| &it.cause))), vms)
+}
+
+pub fn with_vms(causes: Message, vms: &[String]) -> Message {
     let mut named: Vec<Message> = vms.iter().take(VMS_NAMED_MAX).map(|it| it.as_str().into()).collect();
     named.extend((vms.len() > VMS_NAMED_MAX).then(|| codes::more(&(vms.len() - VMS_NAMED_MAX))));
     if named.is_empty() { causes } else { codes::problem_affects_vms(&causes, &named) }

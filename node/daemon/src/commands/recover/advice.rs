@@ -16,10 +16,23 @@ pub const ACCESS_RETURNS: &str = "\nWarning: an earlier state can bring back rem
 #[derive(Clone, Copy)]
 pub struct CommandLine<'a> {
     pub data_dir: &'a Path,
+    /// The names of this cell and this node, if the commands are typed on its top.
+    pub remote: Option<(&'a str, &'a str)>,
 }
 
 impl CommandLine<'_> {
+    /// The command for any node, whose data directory may differ.
+    pub fn on(self, node: &str) -> String {
+        self.remote.map_or_else(
+            || "holmd recover".to_owned(),
+            |(cell, _)| format!("holm cell node recover {cell} {node}"),
+        )
+    }
+
     fn with(self, options: &str) -> String {
+        if let Some((_, node)) = self.remote {
+            return self.on(node) + options;
+        }
         let data_dir = if self.data_dir == Path::new(DEFAULT_DATA_DIR) {
             String::new()
         } else {
@@ -103,9 +116,8 @@ pub fn advice(found: &SurveyResults, verdict: &Verdict, command: CommandLine<'_>
             command.with(" --follow")
         ),
         Verdict::Behind(member) => format!(
-            "Node `{}` has at least all the changes that `{}` has, and only one node can start the recovery. Run `holmd \
-             recover` on that node.",
-            member.name, own.name
+            "Node `{}` has at least all the changes that `{}` has, and only one node can start the recovery. Run `{}` {}.",
+            member.name, own.name, command.on(&member.name), if command.remote.is_some() { "instead" } else { "on that node" }
         ),
         Verdict::Empty => format!(
             "Node `{}` has not received the state of generation {} yet, so it has no list of the other nodes. Start them, \
@@ -171,18 +183,27 @@ pub fn names(nodes: &[Member]) -> String {
 }
 
 /// Names the commands that follow after a new generation was opened.
-pub fn next_steps(found: &SurveyResults, missing: &[Member], is_complete: bool) -> String {
+pub fn next_steps(
+    found: &SurveyResults,
+    missing: &[Member],
+    is_complete: bool,
+    command: CommandLine<'_>,
+) -> String {
+    let place = if command.remote.is_some() { ("for", "For") } else { ("on", "On") };
     let mut text = String::new();
     for (member, _) in found.others.iter().filter(|(_, survey)| survey.is_some()) {
-        let _ = writeln!(text, "Next, on `{}`: `holmd recover --follow`", member.name);
+        let _ =
+            writeln!(text, "Next, {} `{}`: `{} --follow`", place.0, member.name, command.on(&member.name));
     }
     let lost = names(missing);
     let _ = writeln!(
         text,
-        "The cluster keeps the records of {lost}, including the VMs. On a host that returns, run `holmd recover \
+        "The cluster keeps the records of {lost}, including the VMs. {} a host that returns, run `{} \
          --follow`. For each node that is permanently lost, run `holm node remove NAME --confirm-node-off`. Then restore \
          its VMs before you start them, with `holm backup restore --all` or, from files, `holm vm restore`. If a VM has no \
-         backup, `holm vm start VM` starts it on another node with a new disk. `holm check` lists the remaining steps."
+         backup, `holm vm start VM` starts it on another node with a new disk. `holm check` lists the remaining steps.",
+        place.1,
+        command.on("NAME")
     );
     if !is_complete {
         text += ACCESS_RETURNS;
@@ -199,12 +220,15 @@ mod tests {
     fn replicated_vms_are_named_only_if_changes_may_be_lost() {
         let own = Survey { replicated_vms: vec!["db".into(), "shop/till".into()], ..Survey::default() };
         let found = SurveyResults { own, others: Vec::new() };
-        for text in [loss(&found.own, false), next_steps(&found, &[], false)] {
+        let command = CommandLine { data_dir: Path::new(DEFAULT_DATA_DIR), remote: None };
+        for text in [loss(&found.own, false), next_steps(&found, &[], false, command)] {
             assert!(text.contains("bring back removed people"), "{text}");
             assert!(text.contains("in doubt and stay off: db, shop/till."), "{text}");
             assert!(text.contains("`holm vm copies keep VM --node NODE --accept-data-loss`"), "{text}");
         }
-        for text in [loss(&found.own, true), next_steps(&found, &[], true), loss(&Survey::default(), false)] {
+        for text in
+            [loss(&found.own, true), next_steps(&found, &[], true, command), loss(&Survey::default(), false)]
+        {
             assert!(!text.contains("in doubt"), "{text}");
         }
     }

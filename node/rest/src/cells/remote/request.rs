@@ -42,6 +42,13 @@ pub fn away(app: &Shared, cell: &Cell, why: &str) -> Failure {
             format!("cell `{}` has been unreachable since {}", cell.name, timestamp(cell.up_changed_at)),
         ),
     };
+    if app.lines.of(cell.id).iter().any(|it| !it.statement.faults.is_empty()) {
+        let detail = format!(
+            "{}. A machine there reports a fault: run `holm cell node list {}`",
+            failure.detail, cell.name
+        );
+        return Failure { detail, ..failure };
+    }
     if !cell.up && cell.summary.as_ref().is_some_and(|it| it.nodes == 1) {
         return failure.hint(format!(
             "check the site's link and power. If its machine is lost, {}",

@@ -14,10 +14,9 @@ use super::text::Text;
 pub fn render(text: &mut Text, app: &App, project: &Project) {
     let own = app.raft.node_id();
     let readings = Readings {
-        now: app.raft.now(),
         disk_percent: own_disk_percent(app).map(|used| (own, used)).into_iter().collect(),
         without_quorum: app.raft.status().borrow().leader.is_none().then_some(own),
-        ..Readings::default()
+        ..app.readings()
     };
     let mut counts: BTreeMap<_, u64> =
         AlertKind::ALL.iter().map(|kind| ((*kind, kind.severity()), 0)).collect();
