@@ -16,6 +16,7 @@ const PING_TIMEOUT: Duration = Duration::from_secs(10);
 const BEATS_PER_PING: u32 = 8;
 /// After this silence, the connection of a poll always gets a ping, so that it is replaced before the top misses the cell.
 const LONG_SILENCE: Duration = Duration::from_secs(10);
+const NOTABLE_CHANGE: Duration = Duration::from_secs(2);
 
 /// The present use of a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -32,13 +33,14 @@ pub fn start(
     socket: Box<dyn Socket>,
     heartbeat: watch::Sender<Heartbeat>,
     session: Uuid,
+    announces: bool,
     activity: watch::Receiver<Activity>,
 ) -> DuplexStream {
     let (frames, http, driver) = Frames::over(socket);
     holm_vmm::task::spawn(async move {
         let mut silence = Duration::ZERO;
         let supervision = async {
-            let beats = beat_until_lost(&frames, &heartbeat, activity, &mut silence);
+            let beats = beat_until_lost(&frames, &heartbeat, announces, activity, &mut silence);
             if frames.closed.run_until_cancelled(beats).await.is_none() {
                 // The other direction of a tunnel may still be in use.
                 sleep(SILENCE_LIMIT).await;
@@ -77,10 +79,12 @@ fn end_session(heartbeat: &watch::Sender<Heartbeat>, session: Uuid, silence: Dur
 async fn beat_until_lost(
     frames: &Frames,
     heartbeat: &watch::Sender<Heartbeat>,
+    announces: bool,
     mut activity: watch::Receiver<Activity>,
     silence: &mut Duration,
 ) {
     let (mut changes, mut beats) = (heartbeat.subscribe(), 0);
+    let mut allowance = uplink::allowance();
     loop {
         let is_http = activity.has_changed().is_ok();
         let present = if is_http { *activity.borrow_and_update() } else { Activity::Busy };
@@ -108,9 +112,15 @@ async fn beat_until_lost(
         let needs_ping = is_doubtful || beats == 0 || changes.borrow().is_untested(*silence);
         let sent = Instant::now();
         if is_busy || !needs_ping {
-            frames.beat();
+            if announces { frames.announce(uplink::round_trip()) } else { frames.beat() }
         } else if timeout(PING_TIMEOUT + uplink::allowance(), frames.ping()).await.is_ok() {
             uplink::note_round_trip(sent.elapsed());
+            // With a long interval, every beat is a ping.
+            if announces
+                && std::mem::replace(&mut allowance, uplink::allowance()).abs_diff(allowance) > NOTABLE_CHANGE
+            {
+                frames.announce(uplink::round_trip());
+            }
             heartbeat.send_if_modified(|it| {
                 it.note_survival(*silence);
                 false

@@ -104,15 +104,18 @@ pub struct Connection {
     pub socket: Box<dyn Socket>,
     /// None without frames, which a top before 0.6.0 lacks.
     pub session: Option<Uuid>,
+    /// Whether the top accepts beats with the round trip.
+    pub announces: bool,
 }
 
 impl Connection {
     /// Serves requests until the connection ends, is upgraded or is no longer needed.
     pub async fn serve(self, router: Router, heartbeat: watch::Sender<Heartbeat>, mut slot: Slot) {
-        let Self { mut socket, session } = self;
+        let Self { mut socket, session, announces } = self;
         let (activity, mut sessions) = (watch::Sender::new(Activity::Idle), heartbeat.subscribe());
         if let Some(session) = session {
-            socket = Box::new(beats::start(socket, heartbeat.clone(), session, activity.subscribe()));
+            socket =
+                Box::new(beats::start(socket, heartbeat.clone(), session, announces, activity.subscribe()));
         }
         let (router, counts) = (TowerToHyperService::new(router), slot.counts.clone());
         let service = service_fn(|mut request: Request<Incoming>| {

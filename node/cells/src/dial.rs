@@ -234,7 +234,7 @@ async fn open(
                 if session.is_some() {
                     disable_tcp_keepalive(&tcp);
                 }
-                return Ok(Connection { socket, session });
+                return Ok(Connection { socket, session, announces: headers.contains_key(uplink::PADDING) });
             }
             Err(refusal) => refusal,
         };

@@ -1,13 +1,13 @@
 //! Frames on a connection between a cell and its top, so that two bytes can show that it still works.
 //!
-//! Each frame begins with a big-endian `u16`: [`BEAT`], [`PING`], or the length of the HTTP bytes that follow. TCP keepalive
+//! Each frame begins with a big-endian `u16`: [`BEAT`], [`PING`], [`ROUND_TRIP`], or the length of the HTTP bytes that follow. TCP keepalive
 //! cannot do this job, because proxies acknowledge it themselves, and so does the kernel of a daemon that hangs.
 
 use std::io;
 use std::os::fd::AsFd;
 use std::pin::pin;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::sync::atomic::{AtomicBool, AtomicU16, Ordering::Relaxed};
 use std::time::Duration;
 
 use futures::future::{BoxFuture, try_join};
@@ -19,8 +19,10 @@ use tokio::time::{Instant, sleep_until, timeout_at};
 use tokio_util::sync::CancellationToken;
 
 const BEAT: u16 = 0;
-/// The receiver responds with a beat. A top responds with its own ping instead, which measures the round trip.
+/// The receiver responds with a beat.
 const PING: u16 = u16::MAX;
+/// A beat with a round trip, whose milliseconds are added to this value. A top before 0.7.0 does not know it.
+const ROUND_TRIP: u16 = 0x8000;
 const HEAD_BYTES: usize = 2;
 /// A frame fits into one TLS record.
 const FRAME_BYTES: usize = 16 << 10;
@@ -48,8 +50,8 @@ pub struct Frames {
     /// False while a slow local reader blocks the connection, and after its last frame.
     is_listening: AtomicBool,
     beat: Notify,
-    pinged: Notify,
-    is_measuring: AtomicBool,
+    next_beat: AtomicU16,
+    round_trip: watch::Sender<Duration>,
     ping: Notify,
     /// Cancelled when this end has no more to send.
     pub closed: CancellationToken,
@@ -63,8 +65,8 @@ impl Frames {
             sent_at: Mutex::new(Instant::now()),
             is_listening: AtomicBool::new(true),
             beat: Notify::new(),
-            pinged: Notify::new(),
-            is_measuring: AtomicBool::new(false),
+            next_beat: AtomicU16::new(BEAT),
+            round_trip: watch::Sender::default(),
             ping: Notify::new(),
             closed: CancellationToken::new(),
         });
@@ -97,14 +99,20 @@ impl Frames {
         heard.changed().await.expect("`self` has the sender");
     }
 
-    /// Measures the round trip now, and after each ping of the other end. Only one end may call this. Never returns.
+    /// Sends a beat that carries this end's measurement.
+    pub fn announce(&self, round_trip: Duration) {
+        let ms = u16::try_from(round_trip.as_millis()).unwrap_or(u16::MAX);
+        self.next_beat.store(ROUND_TRIP.saturating_add(ms).min(PING - 1), Relaxed);
+        self.beat();
+    }
+
+    /// Measures the round trip once, and then reports those that the other end announces. Never returns.
     pub async fn measure(&self, report: impl Fn(Duration)) {
-        self.is_measuring.store(true, Relaxed);
-        loop {
-            let sent = Instant::now();
-            self.ping().await;
-            report(sent.elapsed());
-            self.pinged.notified().await;
+        let (sent, mut announced) = (Instant::now(), self.round_trip.subscribe());
+        self.ping().await;
+        report(sent.elapsed());
+        while announced.changed().await.is_ok() {
+            report(*announced.borrow_and_update());
         }
     }
 
@@ -128,8 +136,10 @@ impl Frames {
         loop {
             match peer.read_u16().await {
                 Ok(BEAT) => {}
-                Ok(PING) if self.is_measuring.load(Relaxed) => self.pinged.notify_one(),
                 Ok(PING) => self.beat(),
+                Ok(head @ ROUND_TRIP..) => {
+                    _ = self.round_trip.send_replace(Duration::from_millis((head - ROUND_TRIP).into()))
+                }
                 Ok(length) => {
                     let mut data = vec![0; length.into()];
                     peer.read_exact(&mut data).await?;
@@ -173,10 +183,10 @@ impl Frames {
             let (head, length) = tokio::select! {
                 biased;
                 () = self.ping.notified() => (PING, 0),
-                () = self.beat.notified() => (BEAT, 0),
+                () = self.beat.notified() => (self.next_beat.swap(BEAT, Relaxed), 0),
                 read = http.read(&mut frame[HEAD_BYTES..]) => match read? {
                     0 => break,
-                    length => (u16::try_from(length).expect("FRAME_BYTES is below PING"), length),
+                    length => (u16::try_from(length).expect("FRAME_BYTES is below ROUND_TRIP"), length),
                 },
             };
             frame[..HEAD_BYTES].copy_from_slice(&head.to_be_bytes());

@@ -54,8 +54,7 @@ struct CellLinks {
     /// The cell's digest of its site files, and when that last changed.
     sites: Option<(Digest, Instant)>,
     changed: Arc<Notify>,
-    /// The two latest measurements. A frame that was already on its way can make one too short.
-    round_trips: [Duration; 2],
+    round_trip: Duration,
 }
 
 impl CellLinks {
@@ -64,12 +63,12 @@ impl CellLinks {
     }
 
     fn allowance(&self) -> Duration {
-        link::allowance(self.round_trips[0].max(self.round_trips[1]))
+        link::allowance(self.round_trip)
     }
 
     fn note_round_trip(&mut self, measured: Duration) {
         if measured <= ROUND_TRIP_MAX {
-            self.round_trips = [measured, self.round_trips[0]];
+            self.round_trip = measured;
         }
     }
 

@@ -24,12 +24,14 @@ use tokio::time::{Instant, sleep, timeout};
 
 pub use self::member::{ADDRESS, PROTOCOL as RELAY_PROTOCOL, use_members_of};
 use self::routes::Way;
-pub use self::routes::{Status, allowance, has_worked, note_failure, note_round_trip, set_polled, status};
+pub use self::routes::{
+    Status, allowance, has_worked, note_failure, note_round_trip, round_trip, set_polled, status,
+};
 pub use self::tcp::Connection;
 use super::frames::Socket;
 use super::transport::{start_http, timed_out, upgraded};
 
-/// A header that fills a segment in each direction, so that a path that drops large packets fails at once. The top returns it.
+/// A header that fills a segment in each direction, so that a path that drops large packets fails at once. A top from 0.7.0 returns it.
 pub const PADDING: &str = "holm-padding";
 /// The time after which the next way is tried beside an unfinished one.
 const HEAD_START: Duration = Duration::from_secs(2);

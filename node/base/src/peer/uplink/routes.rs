@@ -118,9 +118,13 @@ pub fn note_round_trip(measured: Duration) {
     }
 }
 
+pub fn round_trip() -> Duration {
+    KNOWN.lock().round_trip
+}
+
 /// The extra time for a request to the top.
 pub fn allowance() -> Duration {
-    link::allowance(KNOWN.lock().round_trip)
+    link::allowance(round_trip())
 }
 
 pub fn set_polled(is_polled: bool) {
