@@ -1,5 +1,5 @@
 //! A file that only reserves disk space. When the disk is full it is deleted, so that the node can be started again,
-//! finish its log and purge it; it is created again when there is plenty of space.
+//! finish its log and purge it; it is created again when there is plenty of space. Empty files reserve inodes in the same way.
 
 use std::fs::{self, File, OpenOptions};
 use std::io;
@@ -16,15 +16,24 @@ const BYTES: u64 = 32 << 20;
 const SCARCE: u64 = BYTES / 4;
 /// With less free space than this, in bytes, the reserve would do more harm than good.
 const PLENTY: u64 = 2 * BYTES;
+pub(crate) const INODES_DIR: &str = "reserve-inodes";
+const INODES: u64 = 96;
+/// A shortage releases only so many, because the program that has used up the others may take these too.
+const INODES_NEEDED: u64 = 32;
 
-/// Creates or deletes the reserve, depending on free space. Errors are ignored: the caller has more urgent things to
-/// do.
-pub(crate) fn adjust(data_dir: &Path) {
+/// Takes or releases the reserves, and returns whether any was released. Errors are only logged, because the caller has more
+/// urgent work.
+pub(crate) fn adjust(data_dir: &Path) -> bool {
     if simulated::is_on() {
-        return;
+        return false;
     }
+    let has_freed_inodes = adjust_inodes(data_dir).unwrap_or_else(|error| {
+        tracing::warn!(%error, "cannot reserve emergency inodes for the log");
+        false
+    });
     let path = data_dir.join(FILE);
-    let adjusted = room(data_dir).and_then(|room| match path.exists() {
+    let had_space = path.exists();
+    let adjusted = room(data_dir).and_then(|room| match had_space {
         true if room < SCARCE => fs::remove_file(&path).inspect(|()| warn(data_dir)),
         false if room >= PLENTY => take(&path),
         _ => Ok(()),
@@ -32,6 +41,28 @@ pub(crate) fn adjust(data_dir: &Path) {
     if let Err(error) = adjusted {
         tracing::warn!(%error, path = %path.display(), "cannot reserve emergency disk space for the log");
     }
+    has_freed_inodes || had_space && !path.exists()
+}
+
+fn adjust_inodes(data_dir: &Path) -> io::Result<bool> {
+    let (disk, dir) = (statvfs(data_dir)?, data_dir.join(INODES_DIR));
+    let (free, files) = (disk.files_available(), (0..INODES).map(|number| dir.join(number.to_string())));
+    if free > 2 * INODES_NEEDED {
+        let mut missing = files.filter(|file| !file.exists()).take((free - 2 * INODES_NEEDED) as usize);
+        fs::create_dir_all(&dir)?;
+        missing.try_for_each(|file| File::create(file).map(drop))?;
+    }
+    // A file system without a number of inodes makes them as needed.
+    if free >= INODES_NEEDED || disk.files() == 0 || !dir.exists() {
+        return Ok(false);
+    }
+    let released = Vec::from_iter(fs::read_dir(&dir)?.flatten().take((INODES_NEEDED - free) as usize));
+    released.iter().try_for_each(|file| fs::remove_file(file.path()))?;
+    tracing::error!(
+        released = released.len(),
+        "the disk has no free inodes, so Holm uses its reserve. Delete small files"
+    );
+    Ok(!released.is_empty())
 }
 
 fn warn(data_dir: &Path) {

@@ -23,8 +23,8 @@ const FILES: [&str; 10] = [
     store::PROBE_FILE,
     reserve::FILE,
 ];
-/// Directories beside the log: the snapshot, and what a recovery of the cluster makes and keeps.
-const DIRS: [&str; 3] = [snapshot::DIR, plan::NEXT, plan::BEFORE];
+/// Directories beside the log: the snapshot, the reserve, and what a recovery of the cluster makes and keeps.
+const DIRS: [&str; 4] = [snapshot::DIR, reserve::INODES_DIR, plan::NEXT, plan::BEFORE];
 
 /// Removes log, snapshot, key and identity of the node in `data_dir`; other files stay. The identity goes last, so that an
 /// interrupted removal can be repeated. `first` runs before, while no other process can use the node.

@@ -267,10 +267,7 @@ impl Thread {
 
     /// Ends the process. If the disk is full, the space freed here lets the node start again.
     fn fail(&self, error: &io::Error) -> ! {
-        let has_reserve = || self.data_dir.join(reserve::FILE).exists();
-        let had_reserve = has_reserve();
-        reserve::adjust(&self.data_dir);
-        if !had_reserve || has_reserve() {
+        if !reserve::adjust(&self.data_dir) {
             announce_store_failure(error);
         }
         stop_for_outside_cause(&format!("cannot write the store: {error}"))
