@@ -2,15 +2,18 @@
 //! depend only on time run periodically alone. They run one after another, and each decision waits for the outcome of
 //! the one before.
 
+mod succession;
+
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use holm_model::node::Node;
 use holm_model::{Command, NodeId, Revision, State};
 use holm_node_base::host::time_window::{is_known_zone, is_open};
 use holm_raft::{Handle, Published, cadence};
 use holm_sched::{Controller, Facts, IdleDecision};
 use tokio_util::sync::CancellationToken;
+
+use self::succession::Succession;
 
 /// Decisions that depend on time are made at least this often.
 const PERIOD: Duration = Duration::from_millis(500);
@@ -26,7 +29,7 @@ const MARK_PERIOD: Duration = Duration::from_secs(5);
 /// Runs the controllers whenever this process leads, until cancelled.
 pub async fn run(raft: Handle, stop: CancellationToken) {
     let controllers = holm_sched::controllers::all();
-    let mut status = raft.status();
+    let (mut status, mut succession) = (raft.status(), Succession::default());
     loop {
         tokio::select! {
             () = stop.cancelled() => return,
@@ -35,13 +38,13 @@ pub async fn run(raft: Handle, stop: CancellationToken) {
         tracing::info!(node = %raft.node_id(), "this node is now the leader");
         tokio::select! {
             () = stop.cancelled() => return,
-            () = lead(&raft, &controllers) => tracing::info!(node = %raft.node_id(), "this node is no longer the leader"),
+            () = lead(&raft, &controllers, &mut succession) => tracing::info!(node = %raft.node_id(), "this node is no longer the leader"),
         }
     }
 }
 
 /// Runs the controllers for one term of leadership.
-async fn lead(raft: &Handle, controllers: &[Box<dyn Controller>]) {
+async fn lead(raft: &Handle, controllers: &[Box<dyn Controller>], succession: &mut Succession) {
     let mut states = raft.watch();
     let mut urgent = raft.watch_part(|before, now| !is_urgent(before, now));
     let mut status = raft.status();
@@ -94,7 +97,7 @@ async fn lead(raft: &Handle, controllers: &[Box<dyn Controller>]) {
             }
         }
         if is_due {
-            hand_over(raft).await;
+            succession.hand_over(raft, began.elapsed()).await;
         }
         let gathered = async {
             let _ = states.changed().await;
@@ -142,26 +145,6 @@ impl LogMark {
             *self = now;
         }
         self.index
-    }
-}
-
-/// Hands leadership over if this node is being drained or maintained, and another node can lead.
-async fn hand_over(raft: &Handle) {
-    let published = raft.state();
-    let nodes = &published.state.nodes;
-    let goes = |node: &Node| node.drain.is_some() || node.maintenance.is_some();
-    if !nodes.get(&raft.node_id()).is_some_and(goes) {
-        return;
-    }
-    for node in nodes.values().filter(|node| node.up && !goes(node)) {
-        match raft.transfer_leadership(Some(node.id)).await {
-            Ok(to) => {
-                return tracing::info!(node = %to, "another node has taken over as leader, because this node is being drained or is in maintenance");
-            }
-            Err(error) => {
-                tracing::debug!(node = %node.id, %error, "the other node did not take over as leader")
-            }
-        }
     }
 }
 
