@@ -20,6 +20,7 @@ mod hypervisor_wait;
 pub mod image_deletions;
 pub mod images;
 pub mod jobs;
+mod lan_facts;
 pub mod load;
 pub mod migration;
 mod migration_facts;

@@ -39,7 +39,7 @@ use super::hypervisor_facts::{self, HypervisorProbe};
 use super::migration_facts::{self, MigrationProbe};
 use super::orphans::Orphans;
 use super::recovery_survey::RecoverySurvey;
-use super::{failed_devices, load, replication_facts};
+use super::{failed_devices, lan_facts, load, replication_facts};
 
 /// How often the host is examined.
 const PERIOD: Duration = Duration::from_secs(10);
@@ -316,7 +316,7 @@ async fn next_report(
         orphans,
         migration: None,
         replication: None,
-        lans: BTreeMap::new(),
+        lans: lan_facts::facts(app).await,
         profile: here
             .profile
             .clone()

@@ -113,7 +113,7 @@ pub(crate) fn obstacle(scope: Scope, lan: &Lan, observed: &ObservedHost) -> Opti
 }
 
 /// An interface has each VLAN once. If the host uses this one itself, guests share its interface.
-fn on_this_host(scope: Scope, lan: &Lan, observed: &ObservedHost) -> Lan {
+pub(crate) fn on_this_host(scope: Scope, lan: &Lan, observed: &ObservedHost) -> Lan {
     let vlan = lan.vlan.zip(observed.named(&lan.device).map(|(number, _)| number));
     let is_it = |interface: &&Interface| interface.vlan == vlan && !scope.owns(&interface.name);
     match vlan.and_then(|_| observed.interfaces.values().find(is_it)) {

@@ -14,6 +14,7 @@ mod firewall;
 mod flows;
 pub mod groups;
 pub mod host;
+pub mod host_lan;
 pub mod interfaces;
 mod ipv6;
 pub mod lan;

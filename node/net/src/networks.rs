@@ -11,6 +11,7 @@ use crate::devices::{Device, Kind};
 use crate::firewall::Firewall;
 use crate::groups::{Groups, Watch};
 use crate::host::{Error, Host, HostPlan};
+use crate::host_lan::{Attachment, attachments};
 use crate::managers::Managers;
 use crate::names::Scope;
 use crate::netlink::Netlink;
@@ -56,6 +57,8 @@ pub struct Outcome {
     pub problems: BTreeSet<Problem>,
     /// The numbers of the networks to which this host cannot connect a guest. None if the host was not observed.
     pub missing: Option<BTreeSet<u16>>,
+    /// The LANs on which the host has an address, by the number of the network.
+    pub lans: BTreeMap<u16, Attachment>,
     /// Whether everything is as it should be; otherwise another run may do more.
     pub is_settled: bool,
 }
@@ -149,6 +152,7 @@ impl Networks {
         let mtu = |device: &Device| u16::try_from(device.mtu).unwrap_or(u16::MAX);
         let taps = taps.map(|(name, device)| (name.clone(), mtu(device))).collect();
         let missing = Some(missing::networks(scope, wanted, &after, &errors));
+        let lans = attachments(scope, wanted, &after.observed);
         let mut problems = self.problems(&after, &errors, urgency);
         problems.extend(unlimited);
         // If the other rules were refused, this problem has the same cause.
@@ -160,7 +164,7 @@ impl Networks {
         let is_routing = is_unchanged || after.forward.is_empty();
         let is_settled = after.steps.is_empty() && after.moves.is_empty() && is_routing && refused.is_none();
         problems.extend(refused.map(|refused| Problem::GroupsRefused { cause: refused.source.to_string() }));
-        Ok(Outcome { taps, closed_taps, problems, missing, is_settled })
+        Ok(Outcome { taps, closed_taps, problems, missing, lans, is_settled })
     }
 
     fn problems(&mut self, now: &HostPlan, errors: &[Error], urgency: Urgency) -> BTreeSet<Problem> {

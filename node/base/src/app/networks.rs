@@ -8,6 +8,7 @@ use std::time::Duration;
 use holm_model::VmId;
 use holm_model::port::Port;
 use holm_net::desired::DesiredState;
+use holm_net::host_lan::Attachment;
 use holm_net::{Outcome, Problem, Scope, tap_name};
 use holm_vmm::hypervisor::Nic;
 use parking_lot::Mutex;
@@ -153,6 +154,13 @@ impl HostNetworks {
     /// The numbers of the networks to which this host cannot connect a guest. None while that is unknown.
     pub fn missing(&self) -> Option<BTreeSet<u16>> {
         self.checked.borrow().outcome.missing.clone()
+    }
+
+    /// The LANs on which this host has an address, by the number of the network. None while that is unknown.
+    pub fn lans(&self) -> Option<BTreeMap<u16, Attachment>> {
+        let checked = self.checked.borrow();
+        (checked.outcome.missing.is_some() || checked.served_requests == u64::MAX)
+            .then(|| checked.outcome.lans.clone())
     }
 
     /// Changes with the missing networks and with their causes.
