@@ -83,7 +83,7 @@ step_matrix() {
     "$programs/holm-jepsen" matrix --profile "$profile" --seed 1 --store "$target/jepsen"
 }
 
-# Six rounds have every partial fault. Sixteen also have each one alone, and those that last for minutes.
+# Six rounds have every partial fault, and three small sites. Sixteen also have each one alone, and those that last for minutes.
 step_partial() {
     local rounds=6
     [ "${HOLM_TEST_FULL:-}" != 1 ] || rounds=16

@@ -34,6 +34,7 @@ pub mod settled;
 pub mod states;
 #[cfg(test)]
 mod testing;
+pub mod top_knows;
 pub mod unique;
 pub mod vacuity;
 pub mod works_or_alerts;

@@ -7,6 +7,7 @@ pub mod journal;
 pub mod operation;
 pub mod partial;
 pub mod recorder;
+pub mod small_site;
 pub mod stored;
 pub mod witness;
 

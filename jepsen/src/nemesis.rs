@@ -13,6 +13,7 @@ pub mod migration;
 mod observed;
 pub mod partial;
 mod progress;
+pub mod small_site;
 
 pub use choice::{Nemesis, RunLength};
 pub use observed::WorstMeasurements;

@@ -18,6 +18,7 @@ mod migration;
 mod parameters;
 mod partial;
 mod register;
+mod small_sites;
 mod stale_read;
 mod stored;
 mod test;
@@ -131,12 +132,12 @@ pub async fn run_under(test: Test, options: &Options, plan: Option<FaultPlan>) -
             workload::disks::backup_faults::run(options.seed, options.rounds, scratch.path()).await;
         return conclude(parameters, began, store, Ok(serde_json::to_value(episodes)?), Some(&mut scratch));
     }
-    if test == Test::Partial {
+    if matches!(test, Test::Partial | Test::SmallSites) {
         anyhow::ensure!(
             plan.is_none() && options.nodes == 3,
             "this test has its own faults and three nodes. Omit --nemesis and --nodes"
         );
-        let episodes = serde_json::to_value(partial::run(options, &store).await?)?;
+        let episodes = serde_json::to_value(partial::run(test, options, &store).await?)?;
         return conclude(parameters, began, store, Ok(episodes), None);
     }
     let stand_in = test.uses_stand_in().then(StandIn::install).transpose()?;
@@ -226,7 +227,9 @@ async fn gather(test: Test, context: &mut TestContext) -> Result<serde_json::Val
         Test::Migration => serde_json::to_value(migration::run(context).await?),
         Test::Copies => anyhow::bail!("this test runs on emulated hosts"),
         Test::Disks => serde_json::to_value(Box::pin(disks::run(context)).await?),
-        Test::BackupFaults | Test::Partial => anyhow::bail!("this test starts its own clusters"),
+        Test::BackupFaults | Test::Partial | Test::SmallSites => {
+            anyhow::bail!("this test starts its own clusters")
+        }
         Test::Wiped => serde_json::to_value(wiped::run(context).await?),
     };
     Ok(evidence?)

@@ -12,6 +12,7 @@ pub mod partial;
 pub mod power;
 pub mod prober;
 pub mod registers;
+pub mod small_site;
 pub mod vm_lifecycle;
 
 use std::time::Duration;

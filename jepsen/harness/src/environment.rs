@@ -25,7 +25,7 @@ pub struct NodeEnvironment {
     disk: PathBuf,
     boot_id: PathBuf,
     /// Replaces `/sys/class` as the source of the hardware's identity.
-    hardware: PathBuf,
+    pub hardware: PathBuf,
 }
 
 impl NodeEnvironment {

@@ -27,6 +27,7 @@ pub mod site;
 mod steps;
 pub mod uml;
 mod unreadable;
+pub mod uplink;
 pub mod ups;
 pub mod vms;
 pub mod wait;

@@ -128,7 +128,11 @@ impl Network {
         in_namespace(self.path(self.clients()), || Ok(TcpListener::bind((BEYOND_ROUTER, 0))?))
     }
 
-    pub(crate) fn shell(&self, node: usize, script: &str) -> Result<()> {
+    /// Runs a script in the namespace of a node.
+    ///
+    /// # Errors
+    /// If it fails.
+    pub fn shell(&self, node: usize, script: &str) -> Result<()> {
         call(self.command(node, "sh").args(["-ec", script])).map(drop)
     }
 
@@ -294,7 +298,7 @@ impl Network {
 }
 
 /// Makes something in the network namespace `path`, by a thread that ends there.
-pub(crate) fn in_namespace<T: Send + 'static>(
+pub fn in_namespace<T: Send + 'static>(
     path: PathBuf,
     make: impl FnOnce() -> Result<T> + Send + 'static,
 ) -> Result<T> {

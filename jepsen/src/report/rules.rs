@@ -67,6 +67,9 @@ pub fn of(checker: &str) -> &'static str {
         "unique" => "No two things of a kind ever have the same id.",
         "untouched" => "A guest is not touched by a host whose replica has not seen why it runs.",
         "vacuity" => "Every kind of operation succeeded at every node: the run put the promises to the test.",
+        "top-knows" => {
+            "The top of a small site alerts the cause of a fault with its VM, and its advice repairs it. A bad uplink still works."
+        }
         "works-or-alerts" => {
             "Every VM runs once, writes and reaches its LAN. If Holm cannot repair that, an alert names the VM."
         }

@@ -5,12 +5,14 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
 use futures::{StreamExt, TryStreamExt, stream};
+use serde::{Deserialize, Serialize};
 use tokio_util::task::AbortOnDropHandle;
 
-use super::{Options, TestResult};
+use super::{Options, Test, TestResult, small_sites};
 use crate::checker::{runs_once, works_or_alerts};
 use crate::harness::real::StandIn;
 use crate::history::partial::{Defect, Episode, Observation, Step, describe};
+use crate::history::small_site;
 use crate::nemesis::partial::{Hosts, episodes};
 use crate::seed;
 use crate::workload::migration::LEASE;
@@ -23,9 +25,28 @@ const LIMIT: Duration = Duration::from_secs(120);
 const LASTING_STORAGE: Duration = Duration::from_millis(4 * LEASE.ttl_ms);
 const LASTING_LAN: Duration = Duration::from_millis(20 * LEASE.ttl_ms);
 
-/// Runs the episodes, and saves the logs of each in a numbered directory in `store`.
-pub(super) async fn run(options: &Options, store: &Path) -> Result<Vec<Episode>> {
+#[derive(Serialize, Deserialize)]
+pub(super) struct Evidence {
+    clusters: Vec<Episode>,
+    sites: Vec<small_site::Episode>,
+}
+
+/// Runs the episodes, and saves the logs of each in a numbered directory in `store`. Every second round also has a small site.
+pub(super) async fn run(test: Test, options: &Options, store: &Path) -> Result<Evidence> {
     let stand_in = StandIn::install()?;
+    let (clusters, sites) = match test {
+        Test::SmallSites => {
+            (Vec::new(), small_sites::run(options.seed, options.rounds, &stand_in, store).await?)
+        }
+        _ => tokio::try_join!(
+            clusters(options, &stand_in, store),
+            small_sites::run(options.seed, options.rounds / 2, &stand_in, store)
+        )?,
+    };
+    Ok(Evidence { clusters, sites })
+}
+
+async fn clusters(options: &Options, stand_in: &StandIn, store: &Path) -> Result<Vec<Episode>> {
     let all = episodes(seed::stream(options.seed, "nemesis", 0)).into_iter().cycle();
     let tasks = (1..=options.rounds).zip(all).map(|(number, steps)| {
         let episode = record(steps, stand_in.search_path(), store.join(format!("episode-{number}")));
@@ -79,7 +100,19 @@ async fn play(hosts: &mut Hosts, episode: &mut Episode) -> Result<()> {
     Ok(())
 }
 
-pub(super) fn judge(episodes: &[Episode]) -> TestResult {
+pub(super) fn judge(Evidence { clusters, sites }: &Evidence) -> TestResult {
+    let mut result = if clusters.is_empty() && !sites.is_empty() {
+        TestResult::default()
+    } else {
+        judge_clusters(clusters)
+    };
+    if !sites.is_empty() {
+        small_sites::judge(sites, &mut result);
+    }
+    result
+}
+
+fn judge_clusters(episodes: &[Episode]) -> TestResult {
     let stints: Vec<_> = episodes.iter().flat_map(|episode| episode.stints.clone()).collect();
     let verdicts = vec![works_or_alerts::check(episodes), runs_once::check(&stints)];
     let mut result = TestResult { verdicts, ..TestResult::default() };

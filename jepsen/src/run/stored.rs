@@ -112,7 +112,7 @@ pub(super) fn judge(folder: &Path) -> Result<(Parameters, TestResult)> {
         Test::BackupFaults => {
             Ok(backup_faults::judge(&stored.typed::<Vec<Episode>>()?.evidence, TestResult::default()))
         }
-        Test::Partial => Ok(partial::judge(&stored.typed::<Vec<_>>()?.evidence)),
+        Test::Partial | Test::SmallSites => Ok(partial::judge(&stored.typed()?.evidence)),
         Test::Wiped => wiped::judge(&stored.typed()?),
     };
     Ok((parameters, judged?))

@@ -40,6 +40,8 @@ pub enum Test {
     BackupFaults,
     /// Take an address, a LAN, a VMM or the ability to write from hosts, alone and in pairs. Six rounds have each fault.
     Partial,
+    /// Run only the part of `partial` with sites of one and two machines behind a top. A round is one fault.
+    SmallSites,
 }
 
 impl Test {
@@ -60,12 +62,13 @@ impl Test {
                 | Self::Copies
                 | Self::Disks
                 | Self::Partial
+                | Self::SmallSites
         )
     }
 
     /// Whether the test always runs real shims with `stand-in-vmm`, whichever hypervisor is requested.
     pub fn uses_stand_in(self) -> bool {
-        matches!(self, Self::Migration | Self::Copies | Self::Partial)
+        matches!(self, Self::Migration | Self::Copies | Self::Partial | Self::SmallSites)
     }
 
     /// Why the test's nodes cannot get networks and disks of their own here, if they cannot.
@@ -73,7 +76,7 @@ impl Test {
         match self {
             Self::Copies => uml::missing(),
             Self::Disks => FileSystem::Ext4.missing(),
-            Self::Partial if !Path::new("/dev/net/tun").exists() => {
+            Self::Partial | Self::SmallSites if !Path::new("/dev/net/tun").exists() => {
                 Some("there are no tap devices".to_owned())
             }
             _ => cluster::isolation_missing(),
@@ -86,6 +89,7 @@ impl Test {
             Self::Disks => 10_000,
             Self::Copies => 200,
             Self::Partial => 78,
+            Self::SmallSites => crate::history::small_site::Fault::ALL.len() as u64,
             Self::VmLifecycle | Self::Migration => 30,
             Self::StaleRead => 20,
             Self::Register | Self::Append | Self::Limits | Self::Failover => 10,

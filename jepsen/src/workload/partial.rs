@@ -1,7 +1,7 @@
 //! A closed cluster whose stand-in guests write to their disks and broadcast on a LAN. After the setup, Holm gets no request.
 //! The guests are observed through `/proc`, their witness file, the LAN's switch and a webhook.
 
-mod webhook;
+pub(super) mod webhook;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -22,7 +22,8 @@ use crate::nemesis::partial::{Hosts, NODES};
 
 /// A guest writes and sends five times during one observation.
 const WINDOW: Duration = Duration::from_secs(1);
-const OPTIONS: &str = "stand-in.rate=5 stand-in.blocks=1 stand-in.broadcast=1 stand-in.ignore_errors=1";
+pub(super) const OPTIONS: &str =
+    "stand-in.rate=5 stand-in.blocks=1 stand-in.broadcast=1 stand-in.ignore_errors=1";
 
 pub struct Guests {
     pub witness: Witness,

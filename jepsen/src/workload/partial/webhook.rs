@@ -18,10 +18,17 @@ use tokio_util::task::AbortOnDropHandle;
 
 use crate::history::partial::Alert;
 
-/// The alerts by their kind and subject.
-type Firing = Arc<Mutex<BTreeMap<String, Alert>>>;
+#[derive(Default)]
+struct Received {
+    /// The alerts by their kind and subject.
+    alerts: BTreeMap<String, Alert>,
+    /// The kind of each alert that has begun.
+    raised: Vec<String>,
+}
 
-pub(super) struct Webhook {
+type Firing = Arc<Mutex<Received>>;
+
+pub struct Webhook {
     pub url: String,
     firing: Firing,
     _server: AbortOnDropHandle<()>,
@@ -36,7 +43,11 @@ impl Webhook {
     }
 
     pub fn firing(&self) -> Vec<Alert> {
-        self.firing.lock().values().cloned().collect()
+        self.firing.lock().alerts.values().cloned().collect()
+    }
+
+    pub fn raised(&self) -> Vec<String> {
+        self.firing.lock().raised.clone()
     }
 }
 
@@ -55,10 +66,13 @@ async fn receive(firing: Firing, request: Request<Incoming>) -> Result<Response<
     alerts.sort_by_key(|alert| alert["state"] == "firing");
     for alert in alerts.iter() {
         let key = format!("{} {}", alert["kind"], alert["subject_id"]);
-        match alert["state"] == "firing" {
-            true => firing.lock().insert(key, Alert::deserialize(alert)?),
-            false => firing.lock().remove(&key),
-        };
+        let (mut received, parsed) = (firing.lock(), Alert::deserialize(alert)?);
+        if alert["state"] == "firing" {
+            received.raised.push(parsed.kind.clone());
+            received.alerts.insert(key, parsed);
+        } else {
+            received.alerts.remove(&key);
+        }
     }
     Ok(Response::default())
 }
