@@ -106,6 +106,15 @@ pub async fn first_of<T>(attempts: Vec<BoxFuture<'_, io::Result<T>>>) -> io::Res
 
 async fn attempt(way: Way, address: &str, security: Security<'_>) -> io::Result<Connection> {
     let is_small = routes::needs_small_segments(address);
+    match connect(way, address, security, is_small).await {
+        Err(_) if !is_small && routes::needs_small_segments(address) => {
+            connect(way, address, security, true).await
+        }
+        ended => ended,
+    }
+}
+
+async fn connect(way: Way, address: &str, security: Security<'_>, is_small: bool) -> io::Result<Connection> {
     let connection = match way {
         Way::Direct => tcp::connect(address, is_small).await?,
         Way::Proxy => proxy::tunnel(address, is_small).await?,
@@ -120,7 +129,9 @@ async fn attempt(way: Way, address: &str, security: Security<'_>) -> io::Result<
 
 fn stalled(address: &str) -> io::Error {
     routes::note_stall(address);
-    timed_out("the connection opened, but no response arrived. Further attempts use smaller packets")
+    timed_out(
+        "the connection opened, but no response arrived. The top may hang, or a router may drop large packets",
+    )
 }
 
 /// Sends one request. A slow link extends `limit`.
