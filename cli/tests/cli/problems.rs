@@ -235,9 +235,18 @@ fn every_kind_has_a_case() {
     let all = holm_api::check::AlertKind::ALL.iter().map(|kind| kind.as_str());
     // The first needs DRBD, so the lab's proof `no-kvm` has its case. The second needs a restored top. The third needs a
     // service manager, so `hosts::upgrades` has its case.
-    // Only a cell has `rollout-disk-lost`, so `sites::holds` has its case. `sites::people` has the last one.
-    let elsewhere =
-        ["vm-unprotected", "cell-ahead", "upgrade-failed", "rollout-disk-lost", "cell-ignores-tokens"];
+    // Only a cell has `rollout-disk-lost`, so `sites::holds` has its case. `sites::people` has the next one.
+    // The last three need disks and networks of their own. `addresses::lines` and the small sites of `partial` have them.
+    let elsewhere = [
+        "vm-unprotected",
+        "cell-ahead",
+        "upgrade-failed",
+        "rollout-disk-lost",
+        "cell-ignores-tokens",
+        "writes-stalled",
+        "cell-node-fault",
+        "vm-lan-mismatch",
+    ];
     assert_eq!(Vec::from_iter(all.filter(|kind| !covered.contains(kind))), elsewhere);
 }
 

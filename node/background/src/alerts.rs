@@ -21,7 +21,7 @@ pub async fn run(app: Shared, data_dir: PathBuf) {
     tokio::select! {
         () = app.stopping.cancelled() => {}
         () = quorum::run(&app, &data_dir) => {}
-        () = stall::run(&app) => {}
+        () = stall::run(&app, &data_dir) => {}
         () = daemon::run(&app) => {}
         () = while_leading(&app) => {}
     }

@@ -95,7 +95,12 @@ async fn link_to_all(app: &Shared, top: &Top, router: &Router) {
             let link = link_to(app.clone(), address.clone(), top.clone(), router.clone(), refusals.clone());
             links.start(index, format!("the connection to the top at {address}"), link.boxed());
         }
-        links.changed().await;
+        tokio::select! {
+            _ = links.changed() => {}
+            () = uplink::until_route_returns(&top.addresses, Security::of_cell(top.fingerprint)).boxed() => {
+                app.heartbeat.send_modify(|it| it.session = Uuid::new_v4());
+            }
+        }
     }
 }
 

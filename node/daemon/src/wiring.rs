@@ -86,6 +86,8 @@ pub async fn serve(
     let api =
         api.map_err(|error| fault::of_host(listen::bind_error("api", config.api.listen, &settings, error)))?;
     holm_node_base::host::release::limit_cluster_version().map_err(fault::of_host)?;
+    Plan::discard_if_late(data_dir, holm_vmm::host::boot_id()?, holm_node_base::host::clock::boot_ns())
+        .map_err(holm_raft::StartError::from)?;
     let raft = holm_raft::start(holm_raft::Config {
         data_dir: data_dir.to_owned(),
         listen: config.peer.listen,

@@ -41,7 +41,7 @@ const SECTIONS: &[(&[&str], &str, &[&str])] = &[
     (&["alert target"], "Alerts", &["alerts"]),
     (&["backup undelete", "backup list --deleted"], "Expired and deleted backups", &["backups", "deleted"]),
     (&["backup"], "Backups", &["backups"]),
-    (&["cell list", "cell show", "cell remove"], "Cells", &["cells"]),
+    (&["cell list", "cell show", "cell node", "cell remove"], "Cells", &["cells"]),
     (&["check"], "Health", &[]),
     (&["flavor"], "Flavors", &["flavors"]),
     (&["image"], "Images", &["images"]),

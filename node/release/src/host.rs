@@ -35,6 +35,12 @@ impl Process {
     pub fn is_alive(self) -> bool {
         Self::find(self.pid.cast_unsigned()) == Some(self)
     }
+
+    /// Whether it has exited, but a thread still waits in the kernel. Its parent does not see its end until then.
+    pub fn is_stuck(self) -> bool {
+        let stat = procfs::process::Process::new(self.pid).and_then(|it| it.stat());
+        stat.is_ok_and(|it| it.starttime == self.start_ticks && it.state == 'Z' && it.num_threads > 1)
+    }
 }
 
 /// A reader sees the old or the new content. With `is_synced`, that also holds after a power cut.

@@ -27,6 +27,7 @@ enum Rule {
     Ended41c,
     Observed41d,
     Mark41e,
+    Leader41f,
     Off42a,
     Grant42b,
 }
@@ -35,6 +36,8 @@ enum Rule {
 enum Site {
     /// A clone that wants its hardware confirmed, beside its original. The original has the link, or only a line.
     Clone { is_linked: bool },
+    /// A clone whose original follows a leader without a link. The top hears only that leader.
+    CloneOfFollower,
     /// Two machines without a quorum, which are two nodes, or one node and its clone.
     Split { is_clone: bool },
 }
@@ -96,16 +99,21 @@ impl Model {
     }
 
     fn node(&self, machine: usize) -> NodeId {
-        NodeId(if self.site == (Site::Split { is_clone: false }) { machine as u64 + 1 } else { 1 })
+        NodeId(if matches!(self.site, Site::Split { is_clone: false } | Site::CloneOfFollower) {
+            machine as u64 + 1
+        } else {
+            1
+        })
     }
 
     fn grant(&self, machine: usize) -> RecoveryGrant {
-        let line = Incarnation(Uuid::from_u128(machine as u128));
+        let ticket = Uuid::from_u128(machine as u128);
         RecoveryGrant {
             generation: 1,
             group: ClusterId::default(),
             node: self.node(machine).to_string(),
-            line,
+            ticket,
+            replaces: Some(ticket),
         }
     }
 
@@ -114,8 +122,12 @@ impl Model {
         let ms = |ticks: u8| u64::from(ticks) * 1_000;
         let ended_ms = other.closed.filter(|_| self.has(Rule::Ended41c)).map(|ticks| ms(ticks) + 1);
         let closed_ms = other.open.filter(|_| self.has(Rule::Line41b)).map(|_| 0).or(ended_ms);
-        let contact =
-            |closed_ms| Contact { node: self.node(1 - at), line: self.grant(1 - at).line, closed_ms };
+        let contact = |closed_ms| Contact {
+            node: self.node(1 - at),
+            line: Incarnation(self.grant(1 - at).ticket),
+            closed_ms,
+            may_lead: !self.is_recovery() && self.has(Rule::Leader41f),
+        };
         let open_ms = if self.has(Rule::Observed41d) { ms(open) } else { u64::MAX };
         let evidence = Evidence {
             linked: (is_linked && other.open.is_some() && self.has(Rule::Link41a))
@@ -126,8 +138,11 @@ impl Model {
         };
         let off =
             || Some(NodeId(3 - self.node(at).0)).filter(|_| self.has(Rule::Off42a)).into_iter().collect();
-        let takeover =
-            Takeover { node: self.node(at), line: self.grant(at).line, off: self.is_recovery().then(off) };
+        let takeover = Takeover {
+            node: self.node(at),
+            line: Incarnation(self.grant(at).ticket),
+            off: self.is_recovery().then(off),
+        };
         let earlier = world.granted.filter(|_| self.has(Rule::Grant42b));
         obstacle(&takeover, &evidence).is_none()
             && !earlier.is_some_and(|it| self.grant(it).conflicts_with(&self.grant(at)))
@@ -216,8 +231,10 @@ impl Model {
 
 #[test]
 fn repairs_are_possible_and_safe_with_all_rules() {
-    for site in
-        [true, false].into_iter().flat_map(|it| [Site::Clone { is_linked: it }, Site::Split { is_clone: it }])
+    for site in [true, false]
+        .into_iter()
+        .flat_map(|it| [Site::Clone { is_linked: it }, Site::Split { is_clone: it }])
+        .chain([Site::CloneOfFollower])
     {
         let found = Model { site, without: None }.search();
         assert!(matches!(found, Ok(1..)), "{site:?}: {found:?}");
@@ -236,6 +253,7 @@ fn every_rule_has_a_counterexample() {
         (Rule::Ended41c, Site::Split { is_clone: false }, RunsBesideLiveMachine),
         (Rule::Observed41d, Site::Clone { is_linked: true }, RunsBesideLiveMachine),
         (Rule::Mark41e, Site::Clone { is_linked: true }, MarkedCopyStarts),
+        (Rule::Leader41f, Site::CloneOfFollower, RunsBesideLiveMachine),
         (Rule::Off42a, Site::Split { is_clone: false }, RunsBesideLiveMachine),
         (Rule::Grant42b, Site::Split { is_clone: false }, TwoRecoveries),
         (Rule::Grant42b, Site::Split { is_clone: true }, TwoRecoveries),

@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::{Path, PathBuf};
 
-use holm_model::{ClusterId, NodeId, Revision, State};
+use holm_model::{BootId, ClusterId, NodeId, Revision, State};
 use openraft::Membership as Config;
 use openraft::entry::RaftEntry;
 use openraft::storage::RaftLogReader;
@@ -39,6 +39,16 @@ pub(crate) const BEFORE: &str = "before-recovery";
 pub struct Plan {
     pub generation: Generation,
     pub step: Step,
+    /// A plan from the top must begin in time (FENCING.md, rule 40c).
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub deadline: Option<Deadline>,
+}
+
+/// A time on the clock of one boot.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Deadline {
+    pub boot: BootId,
+    pub boot_ns: u64,
 }
 
 /// The part that a node takes in a new generation.
@@ -81,12 +91,12 @@ impl Plan {
     /// The plan of a survivor that goes on from what it has.
     pub fn open(earlier: Generation, is_complete: bool, off: BTreeSet<NodeId>) -> Self {
         let generation = Generation { number: earlier.number + 1, group: ClusterId(Uuid::new_v4()) };
-        Self { generation, step: Step::Open { is_complete, off } }
+        Self { generation, step: Step::Open { is_complete, off }, deadline: None }
     }
 
     /// The plan of a node that joins a generation which others have opened.
     pub const fn follow(generation: Generation) -> Self {
-        Self { generation, step: Step::Follow }
+        Self { generation, step: Step::Follow, deadline: None }
     }
 
     /// Has the next start of the node in `data_dir` carry this out.
@@ -97,6 +107,23 @@ impl Plan {
         let path = data_dir.join(FILE);
         let bytes = serde_json::to_vec_pretty(self).expect("plain data always encodes into memory");
         durable::replace(&path, &bytes).map_err(|source| Error::Write(path, source))
+    }
+
+    /// Removes a plan that has not taken effect by its deadline.
+    ///
+    /// # Errors
+    /// If its files cannot be read or removed.
+    pub fn discard_if_late(data_dir: &Path, boot: BootId, boot_ns: u64) -> Result<(), Error> {
+        let Some(Self { generation, deadline: Some(deadline), .. }) = Self::read(data_dir)? else {
+            return Ok(());
+        };
+        if (deadline.boot != boot || deadline.boot_ns < boot_ns)
+            && Identity::load(data_dir)?.generation() != generation
+        {
+            tracing::warn!("a recovery from the top did not begin in time, and was cancelled");
+            clear(data_dir)?;
+        }
+        Ok(())
     }
 
     /// The plan that the next start carries out, if there is one.

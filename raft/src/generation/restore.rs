@@ -9,7 +9,7 @@ use holm_trust::Members;
 use holm_wording::Worded;
 use uuid::Uuid;
 
-use super::plan::{self, Plan, Step, prepared};
+use super::plan::{self, Plan, prepared};
 use crate::host::{durable, files};
 use crate::identity::{self, Error, Generation, Identity};
 use crate::log_clock::wall;
@@ -69,7 +69,7 @@ pub fn restore_cluster(node: NewNode<'_>, mut state: State, taken_at: &str) -> R
     let identity = identity.of_generation(generation);
     // The first start puts the store in its place. Without `node.json` nothing of this counts.
     prepared(node.data_dir, &identity, &state)?;
-    Plan { generation, step: Step::Follow }.write(node.data_dir)?;
+    Plan::follow(generation).write(node.data_dir)?;
     identity.save(node.data_dir)?;
     Ok(identity)
 }

@@ -40,8 +40,8 @@ pub const TEXTS: &[(&str, &str)] = &[
     ),
     (
         "recovery_granted",
-        "the top permits one recovery per generation of cell {cell}, and has given it to node {earlier} over another \
-         line. If that machine runs, use `holm cell node recover {cell} {node} --follow`. Otherwise, a person at the site \
+        "the top permits one recovery per generation of cell {cell}, and has given it to another machine, as \
+         node {earlier}. If that machine runs, use `holm cell node recover {cell} {node} --follow`. Otherwise, a person at the site \
          must run `holmd recover`",
     ),
 ];

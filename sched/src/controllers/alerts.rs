@@ -73,7 +73,7 @@ impl AlertWatch {
             let since_ms = earlier.map_or(steady_ms, |(since_ms, _)| *since_ms);
             self.contradictions.insert(key, (since_ms, problem.is_some()));
             let is_due = drops >= UNSTEADY_DROPS && !firing.contains(&key)
-                || steady_ms.saturating_sub(since_ms) >= delay_ms(state, key.0, problem.is_some(), drops);
+                || steady_ms.saturating_sub(since_ms) >= delay_ms(state, key, problem.is_some(), drops);
             if !is_due || change.raise.len() + change.resolve.len() >= CHANGES_MAX {
                 continue;
             }
@@ -136,12 +136,17 @@ fn needs_renewal(state: &State, now: Timestamp, key: AlertKey, message: &Message
     })
 }
 
+/// Whether the firing alert states that a machine responds. Its line drops with the uplink, too.
+fn is_reported_broken(state: &State, key: AlertKey) -> bool {
+    state.alerts.firing.get(&key).is_some_and(|it| it.message == codes::alert_cell_broken(&it.name))
+}
+
 /// A delay below the default shortens other waits in proportion.
 fn scaled(state: &State, wait_ms: u64) -> u64 {
     wait_ms.min(wait_ms * u64::from(state.alerts.policy.delay_s) / u64::from(AlertPolicy::default().delay_s))
 }
 
-fn delay_ms(state: &State, kind: AlertKind, begins: bool, drops: u32) -> u64 {
+fn delay_ms(state: &State, key @ (kind, _): AlertKey, begins: bool, drops: u32) -> u64 {
     let policy_ms = u64::from(state.alerts.policy.delay_s) * 1_000;
     match kind {
         _ if alerts::is_urgent(state, kind) => 0,
@@ -151,10 +156,15 @@ fn delay_ms(state: &State, kind: AlertKind, begins: bool, drops: u32) -> u64 {
         }
         // A link that keeps dropping is one alert. Only a longer outage changes its message.
         AlertKind::CellDown if !begins && drops > 1 => policy_ms.max(scaled(state, STEADY_MS)),
+        AlertKind::CellDown if begins && is_reported_broken(state, key) => {
+            policy_ms.max(scaled(state, STEADY_MS))
+        }
         AlertKind::CellDown if !begins && drops == 1 || drops >= UNSTEADY_DROPS => {
             policy_ms.max(scaled(state, CATCH_UP_MS_MAX))
         }
         AlertKind::CellWarning => policy_ms.max(scaled(state, CATCH_UP_MS_MAX)),
+        // After an outage, the link can return before a line.
+        AlertKind::CellNodeFault if !begins => policy_ms * 3,
         // These cannot come and go quickly.
         AlertKind::VmFailedOver | AlertKind::BackupTooOld => 0,
         _ => policy_ms,

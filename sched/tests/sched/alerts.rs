@@ -5,6 +5,7 @@ use holm_model::alert::{Channel, Webhook};
 use holm_model::alerts::Readings;
 use holm_model::cell::CellProblems;
 use holm_model::command::CreateAlertTarget;
+use holm_model::lines::{Fault, FaultKind, Line, Statement};
 use holm_model::secret::Secret;
 use holm_sched::controllers::AlertWatch;
 
@@ -98,4 +99,61 @@ fn changing_problems_of_a_cell_do_not_flood_its_top() {
     assert_eq!(minutes_with_alerts(9, 150, |minute| (0, minute + 1)), [2, 64, 126]);
     assert_eq!(minutes_with_alerts(9, 15, |minute| (minute + 1, 0)), [1, 7, 13]);
     assert_eq!(minutes_with_alerts(8, 15, |minute| (minute + 1, 1)), [1]);
+}
+
+/// The kinds of the alerts that a top raises for a cell with a warning, whose link drops in each of the first periods.
+fn alerts_with_dropouts(away_s: u64, period_s: u64, periods: u64) -> Vec<(&'static str, u64)> {
+    let (mut top, mut watch, mut raised) = (with_target(cells::top()), AlertWatch::default(), Vec::new());
+    let began = top.now;
+    for second in 0..period_s * periods + 1_000 {
+        let (mut report, before) = (cells::report(&top, cells::BERLIN, 0, 0), top.state.alerts.last_id);
+        report.up = second % period_s >= away_s || second >= period_s * periods;
+        report.summary.as_mut().unwrap().problems =
+            Some(CellProblems { warnings: 1, headlines: vec!["low".into()], ..Default::default() });
+        top.now = began.after_ms(second * 1_000);
+        top.done(Command::ReportCell(report));
+        firing_at(&mut top, &mut watch, second * 1_000);
+        raised.extend(
+            top.state.alerts.firing.values().filter(|it| it.id > before).map(|it| (it.kind.as_str(), second)),
+        );
+    }
+    assert_eq!(top.state.alerts.firing.len(), 1, "only the warning remains");
+    raised
+}
+
+#[test]
+fn absence_pauses_the_timer_of_a_warning() {
+    assert_eq!(alerts_with_dropouts(13, 90, 20), [("cell-warning", 146), ("cell-down", 270)]);
+}
+
+#[test]
+fn link_that_keeps_dropping_is_one_alert() {
+    assert_eq!(alerts_with_dropouts(45, 120, 8), [("cell-down", 15), ("cell-warning", 210)]);
+}
+
+#[test]
+fn line_that_keeps_dropping_sends_no_further_alerts() {
+    let (mut top, mut watch) = (with_target(cells::top()), AlertWatch::default());
+    let (mut report, began) = (cells::report(&top, cells::BERLIN, 0, 0), top.now);
+    report.up = false;
+    report.summary.as_mut().unwrap().roster = Some(Default::default());
+    top.done(Command::ReportCell(report));
+    let faults = vec![Fault { kind: FaultKind::NoQuorum, cause: "alone".into() }];
+    let line = Line {
+        id: Default::default(),
+        node: Default::default(),
+        name: "n1".into(),
+        statement: Statement { faults, vms: None },
+    };
+    for second in 0..3_600 {
+        top.now = began.after_ms(second * 1_000);
+        let lines = (second % 400 < 200).then(|| (cells::BERLIN, vec![line.clone()])).into_iter().collect();
+        if let Some(command) =
+            watch.decide(&top.state, &Readings { now: top.now, lines, ..Readings::default() }, second * 1_000)
+        {
+            assert_eq!(second, 15, "{command:?}");
+            top.done(command);
+        }
+    }
+    assert_eq!(top.state.alerts.firing.len(), 2);
 }

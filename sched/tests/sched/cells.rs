@@ -5,8 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use holm_model::alert::AlertKind;
 use holm_model::cell::{Amounts, CellSummary, ZoneRoom};
 use holm_model::cell_vm::{Demands, MovePhase};
+use holm_model::command::TopLinkChange;
 use holm_model::command::*;
 use holm_model::flavor::Size;
+use holm_model::line::{RecoveryGrant, Roster};
 use holm_model::secret::Digest;
 use holm_model::vm::VmStatus;
 use holm_model::*;
@@ -292,4 +294,30 @@ fn drain_names_only_the_vms_that_no_cell_takes() {
     cluster.done(Command::RemoveCell(RemoveCell { cell: HAMBURG, confirm_cell_gone: false, expected: None }));
     let alone = "no cell accepts VM vm300: there is no other cell (3 more VMs cannot move either)";
     assert_eq!(why(&cluster).as_deref(), Some(alone));
+}
+
+#[test]
+fn top_grants_one_recovery_per_generation() {
+    let mut top = top();
+    let permits = |top: &mut Cluster, generation: u32, ticket, replaces| {
+        let group = ClusterId(Uuid::from_u128(generation.into()));
+        let (ticket, replaces) = (Uuid::from_u128(ticket), Some(Uuid::from_u128(replaces)));
+        let recovery = Some(RecoveryGrant { generation, group, node: "n1".into(), ticket, replaces });
+        let permit = TopLinkChange::PermitRepair {
+            cell: BERLIN,
+            node: "n1".into(),
+            repair: "recover".into(),
+            recovery,
+        };
+        matches!(top.apply(Command::ChangeTopLink(permit)), holm_model::Reply::Done(_))
+    };
+    let granted = [(1, 1, 0), (1, 2, 0), (1, 3, 1), (2, 4, 0), (1, 5, 1)]
+        .map(|(generation, ticket, replaces)| permits(&mut top, generation, ticket, replaces));
+    assert_eq!(granted, [true, false, true, true, false]);
+
+    let mut recovered_at_the_site = report(&top, BERLIN, 0, 0);
+    recovered_at_the_site.summary.as_mut().unwrap().roster =
+        Some(Roster { generation: 4, nodes: Vec::new() });
+    top.done(Command::ReportCell(recovered_at_the_site));
+    assert_eq!([3, 4].map(|generation| permits(&mut top, generation, 9, 0)), [false, true]);
 }

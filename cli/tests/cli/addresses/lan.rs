@@ -78,7 +78,7 @@ impl Lan {
         self.until(host, &format!("holm node show n{host} -o json | grep '\"up\": true'"));
     }
 
-    fn dir(&self, host: usize) -> PathBuf {
+    pub fn dir(&self, host: usize) -> PathBuf {
         self.scratch.path().join(host.to_string())
     }
 
@@ -125,11 +125,22 @@ impl Lan {
             host,
             "rm -rf run; cat /proc/sys/kernel/random/uuid > boot; : > log; echo 'hosts: files' > no-dns",
         );
+        self.start_daemon(host, options);
+    }
+
+    fn start_daemon(&mut self, host: usize, options: &str) {
         let script = format!(
             "mount --bind boot /proc/sys/kernel/random/boot_id; mount --bind no-dns /etc/nsswitch.conf
              exec \"$DAEMON\" run {options} >> log 2>&1"
         );
         self.daemons[host] = Some(self.shell(host, &script).spawn().unwrap());
+    }
+
+    /// Starts a daemon that has ended again, as a service manager would.
+    pub fn revive(&mut self, host: usize) {
+        if self.daemons[host].as_mut().is_some_and(|it| it.try_wait().unwrap().is_some()) {
+            self.start_daemon(host, "");
+        }
     }
 
     /// Boots a host whose daemon must end without starting the VM, and returns its log.

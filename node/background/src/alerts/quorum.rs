@@ -2,7 +2,7 @@
 //! node records the loss in the cluster, and the leader delivers the notice of recovery. A file keeps the time of the loss
 //! across restarts until then.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::{Duration, Instant};
 
 use holm_model::command::ReportQuorumLoss;
@@ -11,9 +11,8 @@ use holm_node_base::app::App;
 use holm_node_base::consensus::propose::propose;
 use holm_node_base::notify::notice;
 use holm_raft::{ReadError, cadence};
-use holm_vmm::durable::{self, Sync};
+use holm_vmm::durable;
 use holm_wording::Worded;
-use tokio::time::timeout;
 use tokio_util::task::AbortOnDropHandle;
 
 use super::direct;
@@ -22,7 +21,6 @@ use super::timing::PERIOD;
 /// The file in the data directory.
 const FILE: &str = "quorum-lost.json";
 const READ_TIMEOUT: Duration = Duration::from_secs(3);
-const STORE_TIMEOUT: Duration = Duration::from_secs(20);
 /// An election is not a loss of the quorum, even if the policy has no delay.
 const ELECTION_ALLOWANCE: Duration = Duration::from_secs(5);
 
@@ -48,7 +46,7 @@ pub async fn run(app: &App, data_dir: &Path) {
                 && record(app, since).await
             {
                 lost_at = None;
-                store(file.clone(), None).await;
+                direct::remember(file.clone(), None::<()>).await;
             }
             continue;
         }
@@ -59,7 +57,7 @@ pub async fn run(app: &App, data_dir: &Path) {
         if senders.is_empty() && silent.elapsed() >= delay {
             let since = *lost_at.get_or_insert(since);
             // Without this record, a restart would leave the alert firing at its targets permanently.
-            store(file.clone(), Some(since)).await;
+            direct::remember(file.clone(), Some(since)).await;
             tracing::warn!("this node has no quorum, and reports that to the alert targets");
             let mut notice = notice::of_quorum_loss(&published.state, app.raft.node_id(), since);
             for cause in app.address_conditions.borrow().values() {
@@ -81,22 +79,4 @@ pub async fn run(app: &App, data_dir: &Path) {
 async fn record(app: &App, since: Timestamp) -> bool {
     let report = ReportQuorumLoss { node: app.raft.node_id(), since };
     propose(&app.raft, Command::ReportQuorumLoss(report)).await.is_some()
-}
-
-/// Writes or removes the file. The wait is limited, because a disk that hangs can be the cause of the loss.
-async fn store(file: PathBuf, lost_at: Option<Timestamp>) {
-    let storing = holm_vmm::task::spawn_blocking(move || {
-        let stored = match lost_at {
-            Some(at) => durable::write_json(&file, &at, Sync::Yes),
-            None => std::fs::remove_file(&file),
-        };
-        if let Err(error) = stored {
-            tracing::warn!(%error, file = %file.display(), "cannot update the record of a lost quorum");
-        }
-    });
-    if timeout(STORE_TIMEOUT, storing).await.is_err() {
-        tracing::warn!(
-            "the disk has not stored the record of a lost quorum yet. This node continues without it"
-        );
-    }
 }

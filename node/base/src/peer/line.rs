@@ -55,6 +55,8 @@ pub enum Call {
     Prepare {
         key: String,
         repair: Repair,
+        /// The tickets of the recoveries that the top has granted.
+        granted: Vec<Uuid>,
     },
     Perform {
         ticket: Uuid,
@@ -92,9 +94,13 @@ pub enum Reply {
     Prepared {
         ticket: Uuid,
         ends: Option<Generation>,
+        /// The earlier tickets of this machine.
+        issued: Vec<Uuid>,
     },
     Done(String),
     Failed(String),
+    /// The repair may still take effect.
+    Unfinished(String),
 }
 
 /// Messages with their lengths before them.

@@ -8,7 +8,7 @@ use std::time::Duration;
 use holm_model::limits::clip;
 use holm_model::lines::{FaultKind, Line, Statement};
 use holm_model::takeover::Contact;
-use holm_model::{ClusterId, Incarnation, NodeId, link};
+use holm_model::{ClusterId, NodeId, link};
 use hyper::upgrade::Upgraded;
 use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot};
@@ -42,7 +42,7 @@ struct NodeLines {
     /// The oldest first.
     open: Vec<Arc<Connection>>,
     /// The latest first.
-    ended: VecDeque<(Incarnation, Instant)>,
+    ended: VecDeque<(Contact, Instant)>,
 }
 
 pub struct Connection {
@@ -61,8 +61,9 @@ impl Connection {
         line
     }
 
-    fn id(&self) -> Incarnation {
-        self.line.lock().id
+    fn contact(&self) -> Contact {
+        let line = self.line.lock();
+        Contact { node: line.node, line: line.id, closed_ms: 0, may_lead: line.statement.may_lead() }
     }
 
     /// The extra time on a slow link.
@@ -107,11 +108,11 @@ struct OpenGuard<'a>(&'a Lines, ClusterId, NodeId, Arc<Connection>);
 
 impl Drop for OpenGuard<'_> {
     fn drop(&mut self) {
-        let id = self.3.id();
+        let contact = self.3.contact();
         self.0.with(self.1, self.2, |lines| {
             lines.open.retain(|it| !Arc::ptr_eq(it, &self.3));
-            lines.ended.retain(|(other, _)| *other != id);
-            lines.ended.push_front((id, Instant::now()));
+            lines.ended.retain(|(other, _)| other.line != contact.line);
+            lines.ended.push_front((contact, Instant::now()));
             lines.ended.truncate(CONNECTIONS_MAX);
         });
     }
@@ -148,7 +149,7 @@ impl Lines {
     pub fn connections(&self, cell: ClusterId) -> Vec<Arc<Connection>> {
         let mut newest = BTreeMap::new();
         for (node, lines) in self.0.lock().get(&cell).into_iter().flatten() {
-            newest.extend(lines.open.iter().map(|it| ((*node, it.id()), it.clone())));
+            newest.extend(lines.open.iter().map(|it| ((*node, it.contact().line), it.clone())));
         }
         newest.into_values().collect()
     }
@@ -164,11 +165,12 @@ impl Lines {
 
     pub fn contacts(&self, cell: ClusterId) -> Vec<Contact> {
         let mut contacts = Vec::new();
-        for (&node, lines) in self.0.lock().get(&cell).into_iter().flatten() {
-            let ended =
-                lines.ended.iter().map(|(line, at)| (*line, (at.elapsed().as_millis() as u64).max(1)));
-            let all = lines.open.iter().map(|it| (it.id(), 0)).chain(ended);
-            contacts.extend(all.map(|(line, closed_ms)| Contact { node, line, closed_ms }));
+        for lines in self.0.lock().get(&cell).into_iter().flat_map(BTreeMap::values) {
+            let ended = lines
+                .ended
+                .iter()
+                .map(|(it, at)| Contact { closed_ms: (at.elapsed().as_millis() as u64).max(1), ..*it });
+            contacts.extend(lines.open.iter().map(|it| it.contact()).chain(ended));
         }
         contacts
     }

@@ -1,6 +1,6 @@
 //! Opens every connection from a cell to its top: directly, through a proxy, or through another node of the cell.
 //!
-//! TLS runs from end to end on each of these ways. The knowledge about them belongs to the process, like its routing table.
+//! TLS to a closed top runs from end to end on each way. The knowledge about them belongs to the process, like its routing table.
 
 mod member;
 mod proxy;
@@ -30,11 +30,13 @@ pub use self::routes::{
 pub use self::tcp::Connection;
 use super::frames::Socket;
 use super::transport::{start_http, timed_out, upgraded};
+use crate::tasks::Backoff;
 
 /// A header that fills a segment in each direction, so that a path that drops large packets fails at once. A top from 0.7.0 returns it.
 pub const PADDING: &str = "holm-padding";
 /// The time after which the next way is tried beside an unfinished one.
 const HEAD_START: Duration = Duration::from_secs(2);
+const ROUTE_CHECKS: Backoff = Backoff::new(Duration::from_secs(30), Duration::from_secs(600));
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 const UPGRADE_TIMEOUT: Duration = Duration::from_secs(15);
 
@@ -80,6 +82,24 @@ pub async fn open_for_member(address: &str) -> io::Result<Connection> {
     let mut attempts = vec![tcp::connect(address, true).boxed()];
     attempts.extend(proxy::is_set(address).then(|| proxy::tunnel(address, true).boxed()));
     first_of(attempts).await
+}
+
+/// Returns when another node carries the link, although this one reaches the top again. New connections then try that first.
+pub async fn until_route_returns(addresses: &[String], security: Security<'_>) {
+    let mut backoff = ROUTE_CHECKS;
+    loop {
+        backoff.wait().await;
+        if status(&[]).carrier.is_none() {
+            backoff = ROUTE_CHECKS;
+            continue;
+        }
+        let ways = addresses.iter().flat_map(|it| [(Way::Direct, it), (Way::Proxy, it)]);
+        let ways = ways.filter(|(way, address)| *way == Way::Direct || proxy::is_set(address));
+        let attempts = ways.map(|(way, address)| attempt(way, address, security).boxed()).collect();
+        if first_of(attempts).await.is_ok() {
+            return routes::forget_detours();
+        }
+    }
 }
 
 /// Begins each attempt when the one before it has failed or has had its head start, and returns the first success.

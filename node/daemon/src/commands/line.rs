@@ -6,11 +6,13 @@ mod connection;
 mod evidence;
 mod observer;
 mod repairs;
+mod tickets;
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Result;
+use holm_model::lines::{Fault, FaultKind};
 use holm_node_base::config::LogConfig;
 use holm_node_base::diagnostics::log;
 use tokio::sync::watch;
@@ -46,12 +48,17 @@ async fn serve(host: Arc<Host>, first: Status) {
         open: 0.into(),
     });
     let (mut observer, mut connections) = (Observer::default(), JoinSet::new());
-    let (mut endpoint, mut loaded) = (first.endpoint, None);
+    let (mut endpoint, mut daemon, mut loaded) = (first.endpoint, first.process, None);
     loop {
         let status = Status::read(&host.dirs).filter(|it| it.program == first.program);
-        let verdict = status
-            .as_ref()
-            .map_or(Verdict::End, |it| observer.tick(it, it.process.is_alive(), Failure::read(&host.dirs)));
+        daemon = status.as_ref().map_or(daemon, |it| it.process);
+        let verdict = match &status {
+            _ if daemon.is_stuck() => {
+                Verdict::of(Fault { kind: FaultKind::Disk, cause: repairs::STUCK.to_owned() })
+            }
+            Some(status) => observer.tick(status, daemon.is_alive(), Failure::read(&host.dirs)),
+            None => Verdict::End,
+        };
         // The result of a repair must reach the top.
         let is_free = line.calls.is_idle();
         if let Some(status) = status {

@@ -8,10 +8,11 @@ use std::time::{Duration, Instant, SystemTime};
 
 use anyhow::{Context, Result, bail};
 use holm_node_base::config::Config;
-use holm_raft::generation::plan::Plan;
+use holm_node_base::host::clock;
+use holm_raft::generation::Superseded;
+use holm_raft::generation::plan::{Deadline, Plan};
 use holm_raft::generation::survey::{Member, Survey, SurveyResults, generation_at, survey};
 use holm_raft::generation::verdict::Verdict;
-use holm_raft::generation::{Superseded, plan};
 use holm_raft::identity::{Generation, Identity};
 
 pub(super) use self::advice::{ACCESS_RETURNS, CommandLine, copies_in_doubt};
@@ -35,6 +36,11 @@ pub fn run(args: &Recover) -> Result<()> {
     runtime.block_on(decision.carry_out(&data_dir, &mut print))
 }
 
+/// The error of work that may still take effect.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+pub(super) struct Unfinished(pub &'static str);
+
 /// The result of the checks, which change nothing.
 #[derive(Default)]
 pub(super) struct Decision {
@@ -48,13 +54,22 @@ pub(super) struct Decision {
 }
 
 impl Decision {
+    /// Lets the plan expire when the wait for the daemon ends.
+    pub fn with_deadline(mut self) -> Result<Self> {
+        if let Some(plan) = self.plan.as_mut().filter(|_| !self.is_written) {
+            let boot_ns = clock::boot_ns() + RESTART_TIMEOUT.as_nanos() as u64;
+            plan.deadline = Some(Deadline { boot: holm_vmm::host::boot_id()?, boot_ns });
+        }
+        Ok(self)
+    }
+
     pub async fn carry_out(self, data_dir: &Path, print: &mut dyn FnMut(&str)) -> Result<()> {
         if let Some(plan) = self.plan.as_ref().filter(|_| !self.is_written) {
             plan.write(data_dir)?;
         }
         print(&self.before);
         if let Some(plan) = self.plan {
-            finish(data_dir, plan.generation).await?;
+            finish(data_dir, &plan).await?;
             print("Done.");
         }
         self.after.iter().for_each(|text| print(text));
@@ -135,17 +150,20 @@ fn follow(generation: Generation) -> Decision {
 }
 
 /// Waits until the daemon has carried out the plan.
-async fn finish(data_dir: &Path, generation: Generation) -> Result<()> {
+async fn finish(data_dir: &Path, plan: &Plan) -> Result<()> {
     let addr = &Config::read(data_dir)?.peer.advertised();
     let begun = Instant::now();
     while begun.elapsed() < RESTART_TIMEOUT {
         let own = survey(data_dir, addr).await.ok().flatten().map(|found| found.own.generation);
-        if own == Some(generation) {
+        if own == Some(plan.generation) {
             return await_socket(data_dir).await;
         }
         tokio::time::sleep(PAUSE).await;
     }
-    match plan::Plan::read(data_dir)? {
+    match Plan::read(data_dir)? {
+        _ if plan.deadline.is_some() => bail!(Unfinished(
+            "holmd has not finished the recovery in time, and cancels it unless it has begun"
+        )),
         Some(_) => {
             bail!(
                 "the daemon is not running. The recovery continues when you start it with `systemctl start holmd`"

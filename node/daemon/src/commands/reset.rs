@@ -16,6 +16,7 @@ use holm_vmm::storage::Storage;
 use super::guests;
 use super::vm_storage::{self, is_mount_point};
 use crate::cli::Reset;
+use crate::line::files::Dirs;
 
 /// `holmd reset`
 ///
@@ -89,6 +90,7 @@ pub fn run(args: &Reset) -> Result<()> {
             holm_node_agent::guest_test::FILE,
             crate::address::FILE,
             crate::line::files::ENDPOINT,
+            crate::line::files::TICKETS,
             holm_node_base::app::token_uses::FILE,
         ]
         .map(|name| data_dir.join(name))
@@ -102,7 +104,9 @@ pub fn run(args: &Reset) -> Result<()> {
         remove(&data_dir.join(holm_node_base::web::certificate::DIR))?;
         remove(&disks).and_then(|()| remove(&data_dir.join("images")))
     })?;
-    if config.is_some() {
+    if let Some(config) = &config {
+        let run = args.run_dir.as_ref().unwrap_or(&config.run_dir).clone();
+        Dirs { data: data_dir.clone(), run }.end_line().context("cannot end this node's line to its top")?;
         std::fs::rename(&settings, data_dir.join(format!("{FILE}.before-reset")))
             .with_context(|| format!("cannot rename {}", settings.display()))?;
     }

@@ -65,7 +65,10 @@ pub fn run(mut args: Run, embedded: EmbeddedFiles) -> Result<()> {
         start.fail(error, &redactor.redact(&cause));
         failure::report_start(&data_dir, &run_dir, &cause);
     };
-    super::vm_storage::root(&data_dir).map_err(fault::of_host).inspect_err(alert)?;
+    super::vm_storage::root(&data_dir)
+        .and_then(|_| super::vm_storage::require_units(&data_dir))
+        .map_err(fault::of_host)
+        .inspect_err(alert)?;
     let runtime = tokio::runtime::Builder::new_multi_thread().thread_name(log::TASKS).enable_all().build()?;
     // Work on VMs and images writes to disks on threads of its own. If a disk hangs, only they do: leases, leadership
     // and answers go on.

@@ -24,8 +24,8 @@ use nix::fcntl::{FallocateFlags, OFlag, fallocate};
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
-pub use self::mounts::is_mount_point;
 use self::mounts::{FOLDERS, Source};
+pub use self::mounts::{is_mount_point, require_units};
 use self::program::run;
 use super::output::print;
 use crate::cli::VmStorage;

@@ -16,6 +16,8 @@ use uuid::Uuid;
 
 /// The file in the data directory with the [`Endpoint`]. It is readable when the settings, the log or the snapshot are not.
 pub const ENDPOINT: &str = "line.json";
+/// The file in the data directory with the tickets of recoveries.
+pub const TICKETS: &str = "line-tickets.json";
 
 /// The top of this node. It contains no secret.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -116,6 +118,10 @@ pub struct Dirs {
 }
 
 impl Dirs {
+    pub fn end_line(&self) -> io::Result<()> {
+        Status::remove(self).and_then(|()| Failure::remove(self))
+    }
+
     /// The lock that the process of the line holds. None if that is running.
     pub fn lock(&self) -> io::Result<Option<File>> {
         let file = File::options().create(true).append(true).mode(0o600).open(self.run.join("line.lock"))?;

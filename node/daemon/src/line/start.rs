@@ -83,7 +83,7 @@ impl Start {
 
     /// Ends the line after an orderly stop.
     pub fn stop(&self) {
-        self.finish(|| Status::remove(&self.dirs));
+        self.finish(|| self.dirs.end_line());
     }
 
     fn finish(&self, write: impl FnOnce() -> io::Result<()>) {

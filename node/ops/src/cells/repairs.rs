@@ -119,10 +119,12 @@ impl Machine {
     pub async fn repair(&self, app: &App, intent: &Intent, repair: Repair) -> Result<RepairReport> {
         intent.refuse_if_match()?;
         let key = format!("{} {}", intent.key().key, intent.key().fingerprint);
-        let (ticket, ends) = match self.call(Call::Prepare { key, repair: repair.clone() }).await? {
-            Reply::Prepared { ticket, ends } => (ticket, ends),
-            other => return self.report(other),
-        };
+        let granted = self.cell.recoveries.iter().map(|it| it.ticket).collect();
+        let (ticket, ends, issued) =
+            match self.call(Call::Prepare { key, repair: repair.clone(), granted }).await? {
+                Reply::Prepared { ticket, ends, issued } => (ticket, ends, issued),
+                other => return self.report(other),
+            };
         let (cell, node) = (self.cell.id, &self.line.name);
         match &repair {
             Repair::Restart | Repair::Reboot => {}
@@ -133,7 +135,14 @@ impl Machine {
             generation: it.number,
             group: it.group,
             node: node.clone(),
-            line: self.line.id,
+            ticket,
+            replaces: self
+                .cell
+                .recoveries
+                .iter()
+                .find(|earlier| earlier.group == it.group)
+                .map(|it| it.ticket)
+                .filter(|it| issued.contains(it)),
         });
         let permit = TopLinkChange::PermitRepair {
             cell,
@@ -169,6 +178,7 @@ impl Machine {
             Reply::Done(text) => {
                 Ok(RepairReport { node: self.line.name.clone(), text: for_top(&text, &self.cell.name) })
             }
+            Reply::Unfinished(why) => Err(self.outcome_unknown(&printable(&why))),
             other => Err(self.failure(other)),
         }
     }

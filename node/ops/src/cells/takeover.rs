@@ -6,7 +6,7 @@ use futures::future::try_join_all;
 use holm_api::Code;
 use holm_model::node::Node;
 use holm_model::takeover::{Contact, Evidence, Obstacle, QUIET_MS, Takeover, obstacle};
-use holm_model::{ClusterId, Kind};
+use holm_model::{ClusterId, Kind, NodeId};
 use holm_node_base::app::App;
 use holm_node_base::peer::lines::Connection;
 use holm_node_base::peer::read_json;
@@ -50,6 +50,9 @@ pub async fn check(app: &App, cell: ClusterId, connection: &Connection, off: &[S
         quiet_ms: QUIET_MS + connection.allowance().as_millis() as u64,
     };
     let list = format!("`holm cell node list {name}` shows the machines that the top hears");
+    let name_of = |node: NodeId| {
+        roster.nodes.iter().find(|it| it.id == node).map_or_else(|| node.to_string(), |it| it.name.clone())
+    };
     Err(match obstacle(&takeover, &evidence) {
         None => return Ok(()),
         Some(Obstacle::Linked) => refusal(format!("cell `{name}` has its link, so a majority of its voters may be running"))
@@ -58,11 +61,10 @@ pub async fn check(app: &App, cell: ClusterId, connection: &Connection, off: &[S
             .hint("if the node was running a moment ago, try again later. Otherwise, have one of the two machines switched off"),
         Some(Obstacle::Line(node)) if node == line.node => refusal(format!("another machine has a line as node `{}`, so one of them is a copy", line.name))
             .hint(format!("have one of them switched off permanently. {list}")),
-        Some(Obstacle::Line(node)) => {
-            let other = roster.nodes.iter().find(|it| it.id == node).map_or_else(|| node.to_string(), |it| it.name.clone());
-            refusal(format!("node `{other}` has a line to the top, so it is not off"))
-                .hint(format!("have the network between the machines repaired, or that machine switched off. {list}"))
-        }
+        Some(Obstacle::Line(node)) => refusal(format!("node `{}` has a line to the top, so it is not off", name_of(node)))
+            .hint(format!("have the network between the machines repaired, or that machine switched off. {list}")),
+        Some(Obstacle::Leader(node)) => refusal(format!("node `{}` may lead a working cell without a link, so the top would not notice an original of this machine", name_of(node)))
+            .hint(format!("repair that node or the link first. {list}")),
         Some(Obstacle::TooEarly { left_ms }) => refusal(format!("the top has not listened long enough for other machines of cell `{name}`"))
             .hint(format!("try again in {} seconds", left_ms.div_ceil(1_000))),
     })

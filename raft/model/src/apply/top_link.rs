@@ -72,7 +72,7 @@ impl Cx<'_> {
             if let Some(earlier) = cell.recoveries.iter().find(|it| it.conflicts_with(grant)) {
                 return Err(wrong_state(codes::recovery_granted(&cell.name, &earlier.node, &grant.node)));
             }
-            cell.recoveries.retain(|it| it != grant);
+            cell.recoveries.retain(|it| it.group != grant.group);
             cell.recoveries.insert(0, grant.clone());
             cell.recoveries.truncate(GRANTS_MAX);
             cell.revision = self.revision;

@@ -1,8 +1,9 @@
 //! The records of a top that let the nodes of its cells open their own lines, and be repaired over them.
 
 use serde::{Deserialize, Serialize};
+use uuid::Uuid;
 
-use crate::values::id::{ClusterId, Incarnation, NodeId};
+use crate::values::id::{ClusterId, NodeId};
 use crate::values::limits::{self, NODES_MAX};
 use crate::values::secret::Digest;
 
@@ -46,13 +47,15 @@ pub struct RecoveryGrant {
     /// The Raft group of that generation. A restore can repeat a number, but not a group.
     pub group: ClusterId,
     pub node: String,
-    /// A clone has the node's name and key, but another line.
-    pub line: Incarnation,
+    /// The machine has stored this on its disk. A clone has the node's name and key, but not its ticket.
+    pub ticket: Uuid,
+    /// The ticket of an earlier grant that the same machine has not used.
+    pub replaces: Option<Uuid>,
 }
 
 impl RecoveryGrant {
     /// Whether the two would let two machines continue the same generation (FENCING.md, rule 42b).
-    pub fn conflicts_with(&self, other: &Self) -> bool {
-        self.group == other.group && (self.line, &self.node) != (other.line, &other.node)
+    pub fn conflicts_with(&self, later: &Self) -> bool {
+        self.group == later.group && (self.node != later.node || later.replaces != Some(self.ticket))
     }
 }

@@ -54,6 +54,16 @@ pub struct Statement {
     pub vms: Option<Vec<String>>,
 }
 
+impl Statement {
+    /// False if the node has no quorum, or no daemon.
+    pub fn may_lead(&self) -> bool {
+        self.faults.iter().all(|it| match self.vms {
+            Some(_) => it.kind != FaultKind::NoQuorum,
+            None => it.kind == FaultKind::DaemonHung,
+        })
+    }
+}
+
 /// An open line.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Line {

@@ -18,6 +18,8 @@ pub struct Contact {
     pub line: Incarnation,
     /// The time since its end. 0 while it is open.
     pub closed_ms: u64,
+    /// The followers of a leader open no lines, even if it has no link.
+    pub may_lead: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -47,6 +49,8 @@ pub enum Obstacle {
     NodeUp,
     /// Another machine has a line as this node.
     Line(NodeId),
+    /// This node may lead the original, and has no link to report that.
+    Leader(NodeId),
     TooEarly {
         left_ms: u64,
     },
@@ -55,11 +59,19 @@ pub enum Obstacle {
 pub fn obstacle(takeover: &Takeover, evidence: &Evidence) -> Option<Obstacle> {
     let is_rival = |it: &&Contact| match it.node == takeover.node {
         true => it.line != takeover.line,
-        false => takeover.off.as_ref().is_some_and(|off| off.contains(&it.node)),
+        false => takeover
+            .off
+            .as_ref()
+            .map_or(it.may_lead && evidence.linked.is_none(), |off| off.contains(&it.node)),
     };
     let rival = evidence.contacts.iter().filter(is_rival).min_by_key(|it| it.closed_ms);
     match (&evidence.linked, rival) {
-        (_, Some(rival)) if rival.closed_ms == 0 => Some(Obstacle::Line(rival.node)),
+        (_, Some(rival)) if rival.closed_ms == 0 => {
+            Some(match rival.node == takeover.node || takeover.off.is_some() {
+                true => Obstacle::Line(rival.node),
+                false => Obstacle::Leader(rival.node),
+            })
+        }
         (Some(_), _) if takeover.off.is_some() => Some(Obstacle::Linked),
         (Some(up), _) if up.contains(&takeover.node) => Some(Obstacle::NodeUp),
         _ => {

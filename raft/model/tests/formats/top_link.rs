@@ -1,6 +1,8 @@
 //! The addresses of a top and the secrets of its cells.
 
 use holm_model::command::TopLinkChange;
+use holm_model::line::{RecoveryGrant, RegisteredNode, Roster};
+use holm_model::network::HostLan;
 use holm_model::secret::{Digest, Secret};
 use holm_model::top_link::{SecretRenewal, TopAddresses, TopLink};
 use holm_model::{ClusterId, Command, Entry, State};
@@ -13,6 +15,16 @@ fn addresses() -> Vec<String> {
 
 fn secret() -> Secret {
     Secret::new(vec![1])
+}
+
+fn grant() -> RecoveryGrant {
+    RecoveryGrant {
+        generation: 2,
+        group: ClusterId(uuid(2)),
+        node: "n1".into(),
+        ticket: uuid(3),
+        replaces: Some(uuid(4)),
+    }
 }
 
 pub fn commands() -> Vec<Command> {
@@ -34,6 +46,15 @@ fn changes_are_read_and_written_unchanged() {
             TopLinkChange::Reconnect { address: "top:1".into(), fingerprint, secret: Some(secret()) },
         ),
         ("prepare", TopLinkChange::PrepareSecret(secret())),
+        (
+            "repair",
+            TopLinkChange::PermitRepair {
+                cell: ClusterId(uuid(1)),
+                node: "n1".into(),
+                repair: "recover".into(),
+                recovery: Some(grant()),
+            },
+        ),
         ("confirm", TopLinkChange::ConfirmSecret(digest)),
     ] {
         let entry = entry(Command::ChangeTopLink(change));
@@ -55,4 +76,48 @@ fn link_is_read_and_written_unchanged() {
     };
     *renewal = SecretRenewal { is_due: true, next: Some(secret()), former: vec![secret()] };
     cells::check("snapshot-top-link.mp", &state);
+}
+
+#[test]
+fn roster_and_lans_are_read_and_written_unchanged() {
+    let nodes = vec![RegisteredNode {
+        id: holm_model::NodeId(1),
+        name: "n1".into(),
+        key: Some(Digest::of(b"a")),
+        up: true,
+    }];
+    let gateway = Some([10, 0, 0, 1].into());
+    let lan = HostLan { addresses: vec!["10.0.0.2/24".parse().unwrap()], gateway, responding: gateway };
+    let Some(Command::ReportNode(mut node)) =
+        super::samples().into_iter().find(|it| it.name() == "ReportNode")
+    else {
+        panic!()
+    };
+    node.report.lans.insert(holm_model::NetworkId(uuid(1)), lan);
+    let Some(Command::ReportCell(mut cell)) =
+        cells::commands().into_iter().find(|it| it.name() == "ReportCell")
+    else {
+        panic!()
+    };
+    cell.summary.as_mut().unwrap().roster = Some(Roster { generation: 2, nodes });
+    for (name, command) in
+        [("ReportNode-lans", Command::ReportNode(node)), ("ReportCell-roster", Command::ReportCell(cell))]
+    {
+        let entry = entry(command);
+        let committed = committed(&format!("entry-{name}.mp"), &entry.encode());
+        assert_eq!((entry.encode(), Entry::decode(&committed).unwrap()), (committed, entry));
+    }
+}
+
+#[test]
+fn grants_and_outdated_leases_are_read_and_written_unchanged() {
+    let records = [cells::token(), cells::commands().remove(0), super::networks::commands().remove(0)];
+    let mut state = cells::state_under(10, super::samples().into_iter().take(2).chain(records));
+    let (mut cell, mut network) =
+        (state.cells.cells.values().next().unwrap().clone(), state.networks.values().next().unwrap().clone());
+    cell.recoveries.push(grant());
+    network.outdated_leases.insert(super::vm(), (1, holm_model::Timestamp(5)));
+    state.cells.cells.insert(cell.id, cell);
+    state.networks.insert(network.id, network);
+    cells::check("snapshot-repairs.mp", &state);
 }

@@ -38,10 +38,10 @@ pub fn candidates() -> Vec<NodeId> {
     let state = &raft.state().state;
     let can_relay = state.top.is_some() && state.supports(Feature::Lines);
     let others = state.nodes.values().filter(|node| can_relay && node.up && node.id != raft.node_id());
-    let mut others = Vec::from_iter(others.map(|node| node.id));
-    others.sort_by_cached_key(|_| Uuid::new_v4());
-    others.truncate(TRIED_MAX);
-    others
+    let mut others = Vec::from_iter(others);
+    // The uplink of a witness may be metered.
+    others.sort_by_cached_key(|node| (node.witness, Uuid::new_v4()));
+    others.iter().take(TRIED_MAX).map(|node| node.id).collect()
 }
 
 pub async fn tunnel(id: NodeId, address: &str) -> io::Result<Connection> {

@@ -95,6 +95,12 @@ pub fn note_way(address: &str, way: Way) {
     });
 }
 
+pub fn forget_detours() {
+    for (way, _) in KNOWN.lock().routes.values_mut().filter_map(|route| route.way.as_mut()) {
+        *way = Way::Direct;
+    }
+}
+
 pub fn has_worked(address: &str) -> bool {
     with(address, |route| route.way.is_some())
 }

@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::{Context, Result, anyhow, ensure};
+use anyhow::{Context, Result, ensure};
 use futures::FutureExt;
 use futures::future::LocalBoxFuture;
 use holm_node_base::host::clock::boot_ns;
@@ -17,6 +17,8 @@ use uuid::Uuid;
 
 use super::evidence;
 use super::repairs::{Checked, Host};
+use super::tickets;
+use crate::commands::recover::Unfinished;
 use crate::line::files::Endpoint;
 
 const TICKET_NS: u64 = 20_000_000_000;
@@ -91,12 +93,18 @@ impl Calls {
                     self.apart(|host| host.decide_recovery(endpoint, Default::default()).boxed_local());
                 Ok(Reply::Done(decision.await?.before))
             }
-            Call::Prepare { key, repair } => self.prepare(endpoint, key, repair).await,
+            Call::Prepare { key, repair, granted } => self.prepare(endpoint, key, repair, granted).await,
             Call::Perform { ticket, actor } => self.perform(ticket, &actor).await,
         }
     }
 
-    async fn prepare(&self, endpoint: Endpoint, key: String, repair: Repair) -> Result<Reply> {
+    async fn prepare(
+        &self,
+        endpoint: Endpoint,
+        key: String,
+        repair: Repair,
+        granted: Vec<Uuid>,
+    ) -> Result<Reply> {
         let (mut repairs, has_waited) = match self.repairs.try_lock() {
             Ok(repairs) => (repairs, false),
             Err(_) => (self.repairs.lock().await, true),
@@ -111,8 +119,17 @@ impl Calls {
         let name = repair.name();
         let repair = self.apart(|host| host.check(endpoint, repair).boxed_local()).await?;
         let (id, ends) = (Uuid::new_v4(), repair.ends());
+        let issued = match ends {
+            Some(_) => {
+                self.apart(move |host| {
+                    std::future::ready(tickets::add(&host.dirs.data, id, &granted)).boxed_local()
+                })
+                .await?
+            }
+            None => Vec::new(),
+        };
         repairs.ticket = Some(Ticket { id, until_ns: boot_ns() + TICKET_NS, key, name, repair });
-        Ok(Reply::Prepared { ticket: id, ends })
+        Ok(Reply::Prepared { ticket: id, ends, issued })
     }
 
     async fn perform(&self, id: Uuid, actor: &str) -> Result<Reply> {
@@ -121,8 +138,10 @@ impl Calls {
         let Ticket { key, name, repair, .. } = ticket
             .context("the request arrived too late, or after another one, and had no effect. Try again")?;
         tracing::warn!(repair = name, actor, "the top has requested a repair of this node");
-        let result =
-            self.apart(|host| host.perform(repair).boxed_local()).await.map_or_else(failed, Reply::Done);
+        let result = match self.apart(|host| host.perform(repair).boxed_local()).await {
+            Err(error) if error.is::<Unfinished>() => Reply::Unfinished(error.to_string()),
+            ended => ended.map_or_else(failed, Reply::Done),
+        };
         repairs.results.push_front((key, result.clone()));
         repairs.results.truncate(RESULTS_MAX);
         Ok(result)
@@ -136,9 +155,7 @@ impl Calls {
         let (host, runtime) = (self.host.clone(), Handle::current());
         match timeout(CALL_TIMEOUT, spawn_blocking(move || runtime.block_on(work(&host)))).await {
             Ok(ended) => ended?,
-            Err(_) => {
-                Err(anyhow!("the work has not ended in time, and may still take effect. The disk may hang"))
-            }
+            Err(_) => Err(Unfinished("the work has not ended in time. The disk may hang").into()),
         }
     }
 }

@@ -6,7 +6,7 @@ use holm_model::lines::{Fault, FaultKind, Statement};
 use holm_release::trial::Process;
 use uuid::Uuid;
 
-use crate::line::files::{Failure, Status};
+use crate::line::files::{Failure, Running, Status};
 
 /// An election, a restart or a new connection takes less.
 const UNLINKED_S: u64 = 10;
@@ -27,6 +27,13 @@ pub enum Verdict {
     End,
 }
 
+impl Verdict {
+    /// A fault of the daemon itself.
+    pub fn of(fault: Fault) -> Self {
+        Self::Open(Statement { faults: vec![fault], vms: None })
+    }
+}
+
 #[derive(Default)]
 pub struct Observer {
     process: Option<Process>,
@@ -36,6 +43,9 @@ pub struct Observer {
     unlinked_s: u64,
     dead_s: u64,
     crashes: u32,
+    was_stable: bool,
+    /// Why the previous process has ended.
+    last_fault: Option<Fault>,
 }
 
 impl Observer {
@@ -46,9 +56,14 @@ impl Observer {
         count(&mut self.unchanged_s, is_same);
         count(&mut self.dead_s, is_same && !is_alive);
         count(&mut self.unlinked_s, !is_alive || !running.is_some_and(|it| it.is_linked));
-        self.crashes +=
-            u32::from(self.process.replace(status.process).is_some_and(|it| it != status.process));
-        if failure.is_some() || uptime_s >= Some(STEADY_S) {
+        if self.process.replace(status.process).is_some_and(|it| it != status.process) {
+            // A refused start keeps its own record, which ends with its cause.
+            let was_refused = !std::mem::take(&mut self.was_stable) && failure.is_some();
+            self.crashes = if was_refused { 0 } else { self.crashes + 1 };
+            self.last_fault = failure.as_ref().map(|it| it.fault.clone());
+        }
+        self.was_stable |= running.is_some_and(Running::is_stable);
+        if uptime_s >= Some(STEADY_S) {
             self.crashes = 0;
         }
         if self.dead_s > if failure.is_some() { REFUSAL_S } else { RESTART_S } {
@@ -63,9 +78,10 @@ impl Observer {
                 own(FaultKind::DaemonHung, "holmd does not finish its start. Its disk may hang")
             }
             (Some(failure), _) => failure.fault,
-            (None, _) if self.crashes >= CRASHES => {
-                own(FaultKind::DaemonFailed, "holmd keeps ending soon after its start")
-            }
+            (None, _) if self.crashes >= CRASHES => self
+                .last_fault
+                .clone()
+                .unwrap_or_else(|| own(FaultKind::DaemonFailed, "holmd keeps ending soon after its start")),
             (None, _) => {
                 let statement = running.map(|it| it.statement.clone()).unwrap_or_default();
                 let is_needed = self.unlinked_s >= UNLINKED_S
@@ -73,7 +89,7 @@ impl Observer {
                 return if is_needed { Verdict::Open(statement) } else { Verdict::Closed };
             }
         };
-        Verdict::Open(Statement { faults: vec![fault], vms: None })
+        Verdict::of(fault)
     }
 }
 
@@ -82,23 +98,26 @@ mod tests {
     use holm_model::secret::Digest;
 
     use super::*;
-    use crate::line::files::{Endpoint, Running};
+    use crate::line::files::Endpoint;
+
+    fn status(pid: u64, uptime_s: u64, is_linked: bool) -> Status {
+        let (addresses, fingerprint, cell, cell_name, node, node_name, key) = Default::default();
+        Status {
+            start: Uuid::from_u128(pid.into()),
+            process: Process { pid: pid as i32, start_ticks: 0 },
+            is_supervised: true,
+            program: Digest::of(b""),
+            endpoint: Endpoint { addresses, fingerprint, cell, cell_name, node, node_name, key },
+            running: Some(Running { uptime_s, is_linked, statement: Statement::default() }),
+        }
+    }
 
     /// The first verdict other than a closed line, with its second. `daemon` gives the pid, the uptime, the link and the life.
     fn first(daemon: impl Fn(u64) -> (u64, u64, bool, bool)) -> Option<(u64, Option<Vec<FaultKind>>)> {
         let mut observer = Observer::default();
         (0..100).find_map(|second| {
             let (pid, uptime_s, is_linked, is_alive) = daemon(second);
-            let (addresses, fingerprint, cell, cell_name, node, node_name, key) = Default::default();
-            let status = Status {
-                start: Uuid::from_u128(pid.into()),
-                process: Process { pid: pid as i32, start_ticks: 0 },
-                is_supervised: true,
-                program: Digest::of(b""),
-                endpoint: Endpoint { addresses, fingerprint, cell, cell_name, node, node_name, key },
-                running: Some(Running { uptime_s, is_linked, statement: Statement::default() }),
-            };
-            match observer.tick(&status, is_alive, None) {
+            match observer.tick(&status(pid, uptime_s, is_linked), is_alive, None) {
                 Verdict::Closed => None,
                 Verdict::Open(it) => Some((second, Some(it.faults.iter().map(|it| it.kind).collect()))),
                 Verdict::End => Some((second, None)),
@@ -114,5 +133,17 @@ mod tests {
         assert_eq!(first(|_| (1, 7, true, true)), Some((20, Some(vec![FaultKind::DaemonHung]))));
         assert_eq!(first(|s| (s, 0, false, false)), Some((3, Some(vec![FaultKind::DaemonFailed]))));
         assert_eq!(first(|_| (1, 7, true, false)), Some((6, None)));
+    }
+
+    #[test]
+    fn cause_of_a_slow_loop_is_stated_without_a_break() {
+        let (mut observer, fault) =
+            (Observer::default(), Fault { kind: FaultKind::Disk, cause: "EIO".into() });
+        for second in 0..100 {
+            let failure = (second % 20 < 4).then(|| Failure { start: Uuid::nil(), fault: fault.clone() });
+            let verdict = observer.tick(&status(second / 20, second % 20, true), true, failure);
+            assert!(second < 60 || verdict == Verdict::of(fault.clone()), "{second}");
+        }
+        assert_eq!(observer.tick(&status(4, STEADY_S, true), true, None), Verdict::Closed);
     }
 }

@@ -18,7 +18,7 @@ use parking_lot::Mutex;
 use tokio::time::sleep;
 
 use crate::cli::Recover;
-use crate::commands::recover::{self, CommandLine, Decision};
+use crate::commands::recover::{self, CommandLine, Decision, Unfinished};
 use crate::line::files::{Confirmation, Dirs, Endpoint, Failure, RunFile, Status};
 
 /// Each of two starts can wait for a missing address.
@@ -27,6 +27,7 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(15);
 /// The time in which a service manager starts the next daemon.
 const RESTART_TIMEOUT: Duration = Duration::from_secs(20);
 const PAUSE: Duration = Duration::from_millis(200);
+pub const STUCK: &str = "holmd cannot end, because it waits for a disk";
 
 pub struct Host {
     pub dirs: Dirs,
@@ -134,7 +135,10 @@ impl Host {
             }
             Checked::Recover(decision) => {
                 let mut lines = Vec::new();
-                decision.carry_out(&self.dirs.data, &mut |text| lines.push(text.to_owned())).await?;
+                decision
+                    .with_deadline()?
+                    .carry_out(&self.dirs.data, &mut |text| lines.push(text.to_owned()))
+                    .await?;
                 Ok(lines.join("\n"))
             }
         }
@@ -179,14 +183,14 @@ impl Host {
                 None if running.is_some_and(|it| it.is_stable()) => return Ok(()),
                 _ => sleep(PAUSE).await,
             }
-            ensure!(
-                alive_at.elapsed() < RESTART_TIMEOUT,
-                "no service manager has started holmd again. Run it as holmd.service"
-            );
+            if alive_at.elapsed() >= RESTART_TIMEOUT {
+                ensure!(!before.process.is_stuck(), "{STUCK}. Reboot the host");
+                ensure!(
+                    before.is_supervised,
+                    "no service manager has started holmd again. Run it as holmd.service"
+                );
+            }
         }
-        bail!(
-            "holmd has not come up within {} seconds. If its disk hangs, reboot the host",
-            START_TIMEOUT.as_secs()
-        )
+        bail!(Unfinished("holmd has not come up in time. If its disk hangs, reboot the host"))
     }
 }

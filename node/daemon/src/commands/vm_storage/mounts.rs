@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
+use holm_node_base::host::release;
 use uuid::Uuid;
 
 use super::program::run;
@@ -29,7 +30,7 @@ struct Mount {
     lasting_source: String,
     target: PathBuf,
     kind: &'static str,
-    /// `nofail` lets the host boot without the disk. `holmd.service` requires the mounts.
+    /// `nofail` lets the host boot without the disk. The daemon then refuses to start.
     options: &'static str,
 }
 
@@ -54,6 +55,24 @@ pub fn is_mount_point(dir: &Path) -> bool {
 pub fn is_mounted(data_dir: &Path, folder: &Path) -> bool {
     let (root, device) = (data_dir.join(ROOT), |path: &Path| fs::metadata(path).map(|it| it.dev()).ok());
     is_mount_point(&root) && device(&root) == device(folder)
+}
+
+/// Fails if a mount that `holmd.service` waits for is configured, but missing. The daemon would find no VM and no image.
+pub fn require_units(data_dir: &Path) -> Result<()> {
+    if data_dir != Path::new("/var/lib/holm") || !release::is_supervised() || !units::systemd_runs() {
+        return Ok(());
+    }
+    for name in FOLDERS.into_iter().filter(|name| !is_mount_point(&data_dir.join(name))) {
+        let unit = format!("var-lib-holm-{name}.mount");
+        let shown =
+            run(Command::new("systemctl").args(["show", "--property=LoadState,FragmentPath", &unit]))?;
+        ensure!(
+            !shown.contains("LoadState=loaded") || !shown.contains("FragmentPath=/"),
+            "{} is not mounted, so its disk may have failed. No data was changed. On the host, `systemctl status {unit}` shows the cause",
+            data_dir.join(name).display()
+        );
+    }
+    Ok(())
 }
 
 /// Mounts the storage now and at each boot. Returns its mount point.

@@ -35,13 +35,12 @@ pub fn down(_: &State, cell: &Cell, lines: &[Line]) -> Verdict {
     }
 }
 
-/// A line also ends with the site's uplink, so only the cell's own report shows that a node works again.
+/// A line also ends with the site's uplink, so the alert lasts until the cell reports for its nodes again.
 pub fn node_faults(state: &State, cell: &Cell, lines: &[Line]) -> Verdict {
     let problems: Vec<_> = lines.iter().filter_map(|it| it.problem(state, cell)).take(LINES_MAX).collect();
-    let is_whole = cell.up && cell.summary.as_ref().is_some_and(|it| it.nodes_up == it.nodes);
     match problems.is_empty() {
         false => Verdict::Problem(codes::problem_causes(&problems)),
-        true if is_whole || cell.roster().is_none() => Verdict::Clear,
+        true if cell.up || cell.roster().is_none() => Verdict::Clear,
         true => Verdict::Undecided,
     }
 }
