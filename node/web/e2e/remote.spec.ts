@@ -52,3 +52,30 @@ test('the form asks for the site, and a confirmation names it', async ({ page, n
   await expect(dialog.getByRole('heading')).toHaveText('Reboot till@harbour?');
   await expect(command(page)).toContainText('holm vm reboot till@harbour');
 });
+
+test('a cell without a quorum is recovered from the page of its top', async ({ page, newCluster }) => {
+  test.setTimeout(300_000);
+  const [top, cell] = [await newCluster(1), await newCluster(2)];
+  await top.close();
+  await cell.close();
+  await cell.sh(`holm cell join ${await top.sh('holm cell token create')} --name harbour`);
+  await expect(() => top.sh('holm cell node list harbour')).toPass();
+  await cell.kill('n2');
+  await page.goto(await top.proxy());
+  await goTo(page, 'Cells');
+  await expect(row(page, 'harbour')).toContainText('no quorum', { timeout: 90_000 });
+  await link(page, 'Machines and repairs').click();
+  await expectAccessible(page);
+  await button(page, 'Repair n1').click();
+  await button(page, 'Show the cost').click();
+  const dialog = page.getByRole('dialog');
+  await expect(dialog).toContainText('no acknowledged change is lost');
+  await field(page, 'n2 is switched off, and stays off').check({ timeout: 60_000 });
+  await expect(command(page)).toContainText('holm cell node recover harbour n1 --confirm-node-off n2');
+  // The top first listens for the other machine.
+  await expect(async () => {
+    await button(page, 'Recover from quorum loss').click();
+    await expect(dialog).toContainText('Done.', { timeout: 20_000 });
+  }).toPass();
+  await top.sh('holm --in-cell harbour node remove n2 --confirm-node-off');
+});

@@ -11,6 +11,7 @@ import { Menu } from '../widgets/menu';
 import { Age, Prose } from '../widgets/prose';
 import { SearchedTable } from '../widgets/searched-table';
 import { Stat } from '../widgets/stat';
+import { NodeFaults, NodesPanel } from './cell-nodes';
 import { CellPanel } from './cell-panels';
 import { Hosts, Problems, Sites } from './cell-reports';
 import { cellStatus } from './cell-state';
@@ -40,7 +41,17 @@ function Health({ cell }: { cell: Cell }): VNode {
       <p class="muted">
         {cell.nodes_up} of {cell.nodes} up{!cell.up && `, as of ${moment(cell.up_changed_at)}`}
       </p>
+      {cell.faulty_nodes?.map((node) => (
+        <NodeFaults key={node.line} node={node} />
+      ))}
       <Problems cell={cell} />
+      {cellStatus(cell).tone === 'bad' && may('GET /v1/cells/{cell}/nodes') && (
+        <p>
+          <a class="inline" href={panelHref('machines', cell.id)}>
+            Machines and repairs
+          </a>
+        </p>
+      )}
       {cell.drain_waits_for && (
         <p class="muted">
           <Prose text={cell.drain_waits_for} />
@@ -102,6 +113,7 @@ export function CellList({ cells, rollouts }: { cells: Cell[]; rollouts: Rollout
   const rank = (cell: Cell): number => (isSick(cell) ? 0 : isStuck(cell) ? 1 : lacksBackups(cell) ? 2 : 3);
   const canChange = may('PATCH /v1/cells/{cell}');
   const chosen = canChange && panelTarget(param('do'), cells);
+  const examined = panelTarget('machines', cells);
   const share = (label: string, isGood: (cell: Cell) => boolean): VNode => {
     const good = cells.filter(isGood).length;
     return (
@@ -185,6 +197,7 @@ export function CellList({ cells, rollouts }: { cells: Cell[]; rollouts: Rollout
           canChange && { title: '', cell: actions },
         ]}
       />
+      {examined && <NodesPanel key={examined.id} cell={examined} />}
       {chosen && <CellPanel key={param('do')} form={param('do')} cell={chosen} />}
     </>
   );

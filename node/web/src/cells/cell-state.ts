@@ -19,7 +19,8 @@ export function useCells(): Query<Cell[]> {
   });
 }
 
-export function cellStatus({ up, draining, enabled, nodes, nodes_up, problems }: Cell): Status {
+export function cellStatus({ up, draining, enabled, nodes, nodes_up, problems, faulty_nodes }: Cell): Status {
+  if (faulty_nodes?.length) return { label: 'needs a repair', tone: 'bad' };
   if (!up) return { label: 'disconnected', tone: 'bad' };
   if (nodes_up < nodes) return { label: 'node down', tone: 'bad' };
   if (problems?.failing) return { label: 'has problems', tone: 'bad' };
