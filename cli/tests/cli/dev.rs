@@ -211,3 +211,18 @@ fn a_local_cluster_comes_up_works_loses_a_daemon_comes_back_and_goes_without_a_t
     let again = dev.holm(&["dev", "down"]);
     assert_eq!(again.status.code(), Some(1));
 }
+
+#[test]
+fn down_ends_the_line_of_a_cell() {
+    let (Some(top), Some(cell)) = (Dev::new(), Dev::new()) else { return };
+    for dev in [&top, &cell] {
+        dev.good(&["dev", "up", "--nodes", "1", "--hypervisor", "simulated"]);
+    }
+    cell.good(&["cell", "join", "--name", "shop", top.good(&["cell", "token", "create"]).trim()]);
+    holm_testing::until("the line has started", holm_testing::PATIENCE, || {
+        cell.path().join("n1/run/line.lock").exists()
+    });
+    cell.kill_daemons();
+    cell.good(&["dev", "down"]);
+    assert!(!cell.path().exists());
+}

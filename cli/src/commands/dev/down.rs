@@ -50,6 +50,12 @@ pub async fn run(output: &Output, typed: &Down) -> Result<(), Error> {
     for node in &cluster.nodes {
         stopped(node).await;
     }
+    // A line outlasts a daemon that has failed.
+    let lines = left(&dir, &cluster).into_iter().filter(|(_, command)| is_line(command));
+    for line in lines.filter_map(|(pid, _)| process::Process::find(pid)) {
+        line.signal(Signal::SIGKILL);
+        line.ended_within(KILL_LIMIT).await;
+    }
     drop(progress);
     let left = left(&dir, &cluster);
     if typed.keep {
@@ -90,7 +96,7 @@ pub async fn run(output: &Output, typed: &Down) -> Result<(), Error> {
 fn restart_stopped(cluster: &mut DevCluster, dir: &Path) {
     let Ok(holmd) = daemon::find() else { return };
     let daemons: Vec<_> = cluster.nodes.iter().filter_map(|node| Some(node.process?.pid)).collect();
-    if left(dir, cluster).iter().all(|(pid, _)| daemons.contains(pid)) {
+    if left(dir, cluster).iter().all(|(pid, command)| daemons.contains(pid) || is_line(command)) {
         return;
     }
     for at in 0..cluster.nodes.len() {
@@ -177,6 +183,10 @@ async fn stopped(node: &DevNode) {
     note(&format!("{} did not stop in time. Killing process {}", node.name, process.pid));
     process.signal(Signal::SIGKILL);
     process.ended_within(KILL_LIMIT).await;
+}
+
+fn is_line(command: &str) -> bool {
+    command.starts_with("holmd line ")
 }
 
 fn left(dir: &Path, cluster: &DevCluster) -> Vec<(i32, String)> {

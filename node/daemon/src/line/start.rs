@@ -83,7 +83,15 @@ impl Start {
 
     /// Ends the line after an orderly stop.
     pub fn stop(&self) {
-        self.finish(|| self.dirs.end_line());
+        self.finish(|| {
+            let (had_line, began) = (Status::read(&self.dirs).is_some(), Instant::now());
+            self.dirs.end_line()?;
+            // A script may expect that no process remains. Only a line that serves a repair stays longer.
+            while had_line && self.dirs.lock()?.is_none() && began.elapsed() < PERIOD {
+                std::thread::sleep(Duration::from_millis(20));
+            }
+            Ok(())
+        });
     }
 
     fn finish(&self, write: impl FnOnce() -> io::Result<()>) {
