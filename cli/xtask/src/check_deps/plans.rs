@@ -11,7 +11,7 @@ pub struct Plan {
 pub const PLANS: &[Plan] = &[
     Plan {
         folder: "raft/model/src",
-        layers: &[&["records"], &["command"], &["state"], &["rules"], &["invariant", "apply"]],
+        layers: &[&["values"], &["records"], &["command"], &["state"], &["rules"], &["invariant", "apply"]],
     },
     Plan {
         folder: "raft/src",

@@ -50,7 +50,7 @@ const EXEMPT: &[(&str, &str)] = &[
     ("vmm/src/transfer/writer.rs", "sizes a file that it is receiving"),
     ("node/agent/src/power.rs", "its marker"),
     ("node/base/src/audit/files.rs", "the audit log"),
-    ("node/background/src/alerts/quorum.rs", "its record"),
+    ("node/background/src/alerts/direct.rs", "its record"),
     ("node/background/src/backups/cache.rs", "copies of a repository's metadata"),
     ("node/daemon/src/commands/install_hypervisor.rs", "programs"),
     (
@@ -61,6 +61,7 @@ const EXEMPT: &[(&str, &str)] = &[
     ("node/daemon/src/commands/spare", "its code, and the archive of a release"),
     ("node/daemon/src/commands/spare.rs", "its code"),
     ("node/daemon/src/commands/vm_storage.rs", "sizes a file that contains only zeros"),
+    ("node/daemon/src/line/files.rs", "its own records"),
     ("node/base/src/host/guest_hold.rs", "its marker"),
     ("node/base/src/notify/failure.rs", "its record"),
     ("node/ops/src/images/inspect.rs", "images"),
