@@ -138,6 +138,19 @@ fn clone_is_confirmed_only_without_its_original_and_its_mark() {
 }
 
 #[test]
+fn cell_that_reaches_only_a_follower_of_its_top_says_so() {
+    let test = "cell_that_reaches_only_a_follower_of_its_top_says_so";
+    let Some(mut lan) = cell(test, 1, CLOSED, CLOSED) else { return };
+    lan.add(1, &format!("join {}", lan.run(TOP, "holm node token create").trim()));
+    lan.until(0, "grep 10.0.0.2:7460 data/line.json");
+    lan.power_off(0);
+    let leader = lan.run(TOP, "holm cluster status | grep ' leader ' | grep -o '10[.0-9]*:' | tr -d ':\n'");
+    lan.run(0, &format!("ip route add unreachable {leader}"));
+    lan.boot(0, "");
+    lan.until(0, &format!("holm check | grep 'cannot reach {leader}:7460.*each node of the top'"));
+}
+
+#[test]
 fn open_top_only_listens_and_a_removed_node_loses_its_line() {
     let Some(mut lan) = cell("open_top_only_listens_and_a_removed_node_loses_its_line", 3, CLOSED, OPEN)
     else {

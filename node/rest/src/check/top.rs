@@ -34,6 +34,14 @@ pub async fn notes(app: &App, state: &State) -> Vec<Finding> {
             link.failure.map(|it| format!(". The last attempt failed at {it}")).unwrap_or_default()
         );
         notes.push(Finding::new(TOP_CHECK, Level::Note, message));
+    } else if !link.is_polled && !link.unreached.is_empty() {
+        let message = format!(
+            "a node of the top `{}` responds, but its leader has no link with this cell, which cannot reach {}. \
+             Behind NAT, forward a port to each node of the top, and name them all in `holm cell standby` there",
+            top.name,
+            link.unreached.join(", ")
+        );
+        notes.push(Finding::new(TOP_CHECK, Level::Note, message));
     } else if let Some(carrier) = link.carrier.filter(|_| link.is_polled) {
         let message = format!(
             "node {} carries the link to the top, because the leader could not connect. Check the leader's default route",

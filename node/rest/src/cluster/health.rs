@@ -39,7 +39,7 @@ async fn probe(State(app): State<Shared>) -> impl IntoResponse {
 pub async fn own_health(app: &App) -> Health {
     let reason = app.raft.read(PROBE_TIMEOUT).await.err().map(|error| error.to_string());
     // This route needs no credential, so it names no path and no VM.
-    let stalled = || "its writes have stalled. Run `holm check` on this node".to_owned();
+    let stalled = || "its writes have stalled".to_owned();
     let reason = app.own_faults.borrow().is_stalled.then(stalled).or(reason);
     let published = app.raft.state();
     let state = &published.state;

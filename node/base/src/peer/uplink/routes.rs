@@ -56,6 +56,8 @@ pub struct Status {
     pub carrier: Option<NodeId>,
     /// The latest error at each address, unless one of them has none.
     pub failure: Option<String>,
+    /// The addresses with an error.
+    pub unreached: Vec<String>,
 }
 
 pub fn status(addresses: &[String]) -> Status {
@@ -67,6 +69,7 @@ pub fn status(addresses: &[String]) -> Status {
         is_slow: known.latest != Way::Direct || !link::allowance(known.round_trip).is_zero(),
         carrier: if let Way::Member(node) = known.latest { Some(node) } else { None },
         failure: addresses.iter().map(failure).collect::<Option<Vec<_>>>().map(|all| all.join(". ")),
+        unreached: addresses.iter().filter(|it| failure(it).is_some()).cloned().collect(),
     }
 }
 
