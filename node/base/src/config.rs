@@ -113,6 +113,14 @@ impl Config {
             .map_err(|error| Error::Parse { path, source: Box::new(settings::without_values(text, &error)) })
     }
 
+    /// The run directory according to settings that may have mistakes in other lines.
+    pub fn run_dir_of(data_dir: &Path) -> PathBuf {
+        let bytes = std::fs::read(data_dir.join(FILE)).unwrap_or_default();
+        let named =
+            |line: &str| Some(toml::from_str::<toml::Table>(line).ok()?.get("run_dir")?.as_str()?.into());
+        String::from_utf8_lossy(&bytes).lines().find_map(named).unwrap_or_else(default_run_dir)
+    }
+
     /// Writes `<data_dir>/holmd.toml`, durably: a node that lost it to a power cut would not start again.
     ///
     /// # Errors

@@ -36,7 +36,9 @@ pub const TEXTS: &[(&str, &str)] = &[
     ("repair_permitted", "`{repair}` on node {node}"),
     (
         "recovery_outdated",
-        "cell {cell} has already been recovered without node {node}. Run `holm cell node recover {cell} {node} --follow`",
+        "cell {cell} has already been recovered without node {node}, which lacks all changes since then. When a node of the \
+         recovered cell runs, use `holm cell node recover {cell} {node} --follow`. If they are all lost, a person at the site must \
+         restore a backup, or discard those changes with `holmd recover`",
     ),
     (
         "recovery_granted",

@@ -116,6 +116,10 @@ fn clone_is_confirmed_only_without_its_original_and_its_mark() {
     lan.until(TOP, "holm --in-cell shop node list");
     lan.refusal(CLONE);
     until_refused(&lan, confirm, "reports over its link that node `n0` is up");
+    until_refused(&lan, "cell node reboot shop n0 --allow-restart", "may be a copy");
+    let line = r"$(holm cell node list shop | sed -n 's/^n0 .*fault *//p')";
+    until_refused(&lan, &format!("cell node confirm-hardware shop {line}"), "so this machine may be a copy");
+    lan.run(TOP, "holm cell node list shop | grep '^n0 *up'");
 
     lan.run(2, "cp -a ../0/dmi .");
     assert!(lan.refusal(2).contains("is a copy"));
@@ -148,6 +152,42 @@ fn cell_that_reaches_only_a_follower_of_its_top_says_so() {
     lan.run(0, &format!("ip route add unreachable {leader}"));
     lan.boot(0, "");
     lan.until(0, &format!("holm check | grep 'cannot reach {leader}:7460.*each node of the top'"));
+}
+
+#[test]
+fn mistake_in_the_settings_reaches_the_top() {
+    let Some(mut lan) = cell("mistake_in_the_settings_reaches_the_top", 1, CLOSED, CLOSED) else { return };
+    lan.power_off(0);
+    lan.run(0, r#"sed -i -e '1i log_levle = 1' -e "s|^run_dir.*|run_dir = '$PWD/run'|" data/holmd.toml"#);
+    lan.run(0, "grep ^run_dir data/holmd.toml; unset HOLMD_RUN_DIR; ! holmd run");
+    lan.until(TOP, "holm cell node list shop | grep 'line 1: .*log_levle'");
+    lan.run(TOP, "holm cell node logs shop n0 | grep log_levle");
+}
+
+#[test]
+#[ignore = "slow: two machines lose their quorum in turn"]
+fn machine_that_was_left_behind_gets_no_false_promise() {
+    let test = "machine_that_was_left_behind_gets_no_false_promise";
+    let Some(mut lan) = cell(test, 2, CLOSED, CLOSED) else { return };
+    lan.power_off(1);
+    lan.until(0, "holmd recover --confirm-node-off n1");
+    lan.until(0, "holm vm set db --description recovered");
+    lan.until(TOP, "holm vm list -o json | grep recovered");
+    lan.power_off(0);
+    lan.boot(1, "");
+    until_refused(&lan, "cell node recover shop n1", "lacks all changes since then");
+
+    lan.power_off(1);
+    lan.boot(0, "");
+    lan.until(0, "holm node remove n1 --confirm-node-off");
+    lan.refusal(1);
+    lan.run(1, "(holmd recover --follow || true; touch ended) > follow.log 2>&1 &");
+    until("the end of --follow", PATIENCE, || {
+        lan.revive(1);
+        lan.dir(1).join("ended").exists()
+    });
+    let said = lan.run(1, "cat follow.log");
+    assert!(said.contains("removed") && !said.contains("Done."), "{said}");
 }
 
 #[test]

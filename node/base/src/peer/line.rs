@@ -90,6 +90,11 @@ impl Repair {
 pub enum Reply {
     Logs(NodeLogs),
     SupportBundle(SupportBundle),
+    /// The text of `holmd recover`, from a machine in this generation.
+    Described {
+        text: String,
+        generation: Generation,
+    },
     /// `ends` is the generation that a recovery would end.
     Prepared {
         ticket: Uuid,

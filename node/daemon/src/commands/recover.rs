@@ -10,7 +10,7 @@ use anyhow::{Context, Result, bail};
 use holm_node_base::config::Config;
 use holm_node_base::host::clock;
 use holm_raft::generation::Superseded;
-use holm_raft::generation::plan::{Deadline, Plan};
+use holm_raft::generation::plan::{Deadline, Plan, Step};
 use holm_raft::generation::survey::{Member, Survey, SurveyResults, generation_at, survey};
 use holm_raft::generation::verdict::Verdict;
 use holm_raft::identity::{Generation, Identity};
@@ -24,6 +24,9 @@ use crate::cli::Recover;
 const RESTART_TIMEOUT: Duration = Duration::from_secs(60);
 const SOCKET_WAIT: Duration = Duration::from_secs(5);
 const PAUSE: Duration = Duration::from_millis(200);
+const MEMBER_WAIT: Duration = Duration::from_secs(15);
+const NOT_YET_A_MEMBER: &str = "This node has not rejoined yet, because the recovered cluster has not contacted it. It keeps waiting. \
+    If it was removed there, it can only join as a new node, with `holmd reset` and `holmd join`.";
 
 /// `holmd recover`
 ///
@@ -70,7 +73,8 @@ impl Decision {
         print(&self.before);
         if let Some(plan) = self.plan {
             finish(data_dir, &plan).await?;
-            print("Done.");
+            let is_done = !matches!(plan.step, Step::Follow) || is_member(data_dir).await?;
+            print(if is_done { "Done." } else { NOT_YET_A_MEMBER });
         }
         self.after.iter().for_each(|text| print(text));
         Ok(())
@@ -173,6 +177,19 @@ async fn finish(data_dir: &Path, plan: &Plan) -> Result<()> {
             bail!("the daemon does not respond at {addr} yet. To find the reason, run `journalctl -u holmd`")
         }
     }
+}
+
+/// Waits for a state that contains this node. A node that follows begins without one, so it cannot know that it was removed.
+async fn is_member(data_dir: &Path) -> Result<bool> {
+    let (addr, begun) = (&Config::read(data_dir)?.peer.advertised(), Instant::now());
+    while begun.elapsed() < MEMBER_WAIT {
+        let own = survey(data_dir, addr).await.ok().flatten().map(|found| found.own);
+        if own.is_some_and(|own| own.members.iter().any(|it| it.node == own.node)) {
+            return Ok(true);
+        }
+        tokio::time::sleep(PAUSE).await;
+    }
+    Ok(false)
 }
 
 /// Waits until `holm` can reach the restarted daemon, which opens its socket shortly after its peer service. A daemon that was

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result};
 use holm_model::lines::FaultKind;
-use holm_node_base::config::Config;
+use holm_node_base::config::{self, Config};
 use holm_node_base::consensus::raft_thread::RaftThread;
 use holm_node_base::diagnostics::log;
 use holm_node_base::diagnostics::redact::{Redactor, settings};
@@ -21,7 +21,7 @@ use holm_raft::Timing;
 use crate::address;
 use crate::cli::Run;
 use crate::line::Start;
-use crate::line::files::Dirs;
+use crate::line::files::{Dirs, ENDPOINT};
 use crate::wiring::{End, LAST_ERROR, serve};
 
 /// `holmd run`: runs until SIGTERM or SIGINT.
@@ -43,13 +43,17 @@ pub fn run(mut args: Run, embedded: EmbeddedFiles) -> Result<()> {
     // systemd names the run directory even if the settings cannot be read.
     let given_dir = args.run_dir.clone().or_else(|| std::env::var_os("RUNTIME_DIRECTORY").map(Into::into));
     let begin = |run_dir: &Path| Start::begin(Dirs { data: data_dir.clone(), run: run_dir.to_owned() });
-    let config = configuration(args).map_err(fault::of_host).inspect_err(|_| {
-        if let Some(run_dir) = &given_dir {
-            // The error can quote a password.
-            let cause = "its settings in holmd.toml cannot be used";
-            begin(run_dir).fail_as(FaultKind::DaemonFailed, cause);
-            failure::report_start(&data_dir, run_dir, cause);
-        }
+    let config = configuration(args).map_err(fault::of_host).inspect_err(|error| {
+        let cause = "its settings in holmd.toml cannot be used";
+        let of_cell = || data_dir.join(ENDPOINT).exists().then(|| Config::run_dir_of(&data_dir));
+        let Some(run_dir) = given_dir.or_else(of_cell) else { return };
+        let detail = match fault::marked(error) {
+            Some(config::Error::Parse { source, .. }) => format!(": {}", source.message()),
+            // Other errors can quote a password.
+            _ => String::new(),
+        };
+        begin(&run_dir).fail_as(FaultKind::DaemonFailed, &format!("{cause}{detail}"));
+        failure::report_start(&data_dir, &run_dir, cause);
     })?;
     log::init(&config.log).context("cannot start the log")?;
     let run_dir = config.run_dir.clone();

@@ -11,13 +11,14 @@ use holm_model::cell::Cell;
 use holm_model::command::TopLinkChange;
 use holm_model::line::RecoveryGrant;
 use holm_model::lines::{Line, Statement};
-use holm_model::{Command, Kind};
+use holm_model::{Command, Kind, codes};
 use holm_node_base::app::App;
 use holm_node_base::diagnostics::host_logs::printable;
 use holm_node_base::peer::line::{CALL_TIMEOUT, Call, Repair, Reply};
 use holm_node_base::peer::lines::{Connection, for_top};
+use holm_wording::Worded;
 
-use super::nodes::roster;
+use super::nodes::{is_beside_original, roster};
 use super::takeover;
 use crate::{Basis, Caller, Failure, Intent, Project, READ_TIMEOUT, Result, perform};
 
@@ -49,6 +50,11 @@ impl Machine {
         found.retain(|(line, _)| node.is_some_and(|it| it.id == line.node) || line.id.to_string() == name);
         let (site, list) = (&cell.name, format!("`holm cell node list {}`", cell.name));
         Err(match (found.pop(), node) {
+            (Some((line, _)), Some(_)) if is_beside_original(cell, &line) => Failure::new(
+                Code::WrongState,
+                format!("cell `{site}` reports over its link that node `{name}` is up, so the machine with the line may be a copy"),
+            )
+            .hint(format!("try again in a minute, or address that machine by the id of its line, {}", line.id)),
             (Some((line, connection)), _) if found.is_empty() => {
                 return Ok(Self { cell: cell.clone(), line, connection });
             }
@@ -90,8 +96,22 @@ impl Machine {
         }
     }
 
+    /// The machine cannot know of a recovery without it, and would then understate the cost of its own.
     pub async fn describe_recovery(&self) -> Result<RepairReport> {
-        self.report(self.call(Call::DescribeRecovery).await?)
+        let (text, generation) = match self.call(Call::DescribeRecovery).await? {
+            Reply::Described { text, generation } => (text, generation),
+            other => return Err(self.failure(other)),
+        };
+        let (cell, node) = (&self.cell, &self.line.name);
+        let refusal = match cell.recoveries.iter().find(|it| it.group == generation.group && it.node != *node)
+        {
+            _ if cell.roster().is_some_and(|it| it.generation > generation.number) => {
+                codes::recovery_outdated(&cell.name, node)
+            }
+            Some(earlier) => codes::recovery_granted(&cell.name, &earlier.node, node),
+            None => return self.report(Reply::Done(text)),
+        };
+        Err(Failure::new(Code::WrongState, refusal.worded()))
     }
 
     pub async fn reboot(&self, app: &App, intent: &Intent, body: &RebootCellNode) -> Result<RepairReport> {

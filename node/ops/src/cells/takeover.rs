@@ -62,7 +62,7 @@ pub async fn check(app: &App, cell: ClusterId, connection: &Connection, off: &[S
         Some(Obstacle::Line(node)) if node == line.node => refusal(format!("another machine has a line as node `{}`, so one of them is a copy", line.name))
             .hint(format!("have one of them switched off permanently. {list}")),
         Some(Obstacle::Line(node)) => refusal(format!("node `{}` has a line to the top, so it is not off", name_of(node)))
-            .hint(format!("have the network between the machines repaired, or that machine switched off. {list}")),
+            .hint(format!("have the network between the machines repaired, or that machine switched off. Its line ends up to a minute later. {list}")),
         Some(Obstacle::Leader(node)) => refusal(format!("node `{}` may lead a working cell without a link, so the top would not notice an original of this machine", name_of(node)))
             .hint(format!("repair that node or the link first. {list}")),
         Some(Obstacle::TooEarly { left_ms }) => refusal(format!("the top has not listened long enough for other machines of cell `{name}`"))

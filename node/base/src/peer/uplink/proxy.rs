@@ -20,6 +20,7 @@ use crate::peer::frames::Socket;
 use crate::peer::transport::{start_http, timed_out, upgraded};
 
 const TIMEOUT: Duration = Duration::from_secs(20);
+const CHECK_LOGIN: &str = ". Check USER:PASSWORD@ in that variable";
 
 /// An invalid setting counts, so that its error is shown.
 pub fn is_set(address: &str) -> bool {
@@ -55,7 +56,12 @@ async fn request(proxy: &Proxy, socket: Box<dyn Socket>, address: &str) -> io::R
                 }
                 None => Socks5Stream::connect_with_socket(socket, address).await,
             };
-            Ok(stream.map_err(io::Error::other)?.into_inner())
+            stream.map(Socks5Stream::into_inner).map_err(|error| match error {
+                tokio_socks::Error::PasswordAuthFailure(_) => {
+                    io::Error::other(format!("the login was refused{CHECK_LOGIN}"))
+                }
+                other => io::Error::other(other),
+            })
         }
         _ => Err(io::Error::other("this protocol is not supported. Use http://, https:// or socks5h://")),
     }
@@ -75,9 +81,7 @@ async fn connect(
     let response = start_http(socket).await?.send_request(request).await.map_err(io::Error::other)?;
     let advice = match response.status() {
         status if status.is_success() => return upgraded(response).await,
-        StatusCode::PROXY_AUTHENTICATION_REQUIRED | StatusCode::UNAUTHORIZED => {
-            ". Check USER:PASSWORD@ in that variable"
-        }
+        StatusCode::PROXY_AUTHENTICATION_REQUIRED | StatusCode::UNAUTHORIZED => CHECK_LOGIN,
         StatusCode::FORBIDDEN => {
             ". Allow CONNECT to this port there, or give the top a standby address with port 443"
         }

@@ -88,11 +88,7 @@ impl Calls {
             Call::SupportBundle => {
                 self.apart(|host| evidence::bundle(host).boxed_local()).await.map(Reply::SupportBundle)
             }
-            Call::DescribeRecovery => {
-                let decision =
-                    self.apart(|host| host.decide_recovery(endpoint, Default::default()).boxed_local());
-                Ok(Reply::Done(decision.await?.before))
-            }
+            Call::DescribeRecovery => self.apart(|host| host.describe_recovery(endpoint).boxed_local()).await,
             Call::Prepare { key, repair, granted } => self.prepare(endpoint, key, repair, granted).await,
             Call::Perform { ticket, actor } => self.perform(ticket, &actor).await,
         }

@@ -9,8 +9,8 @@ use holm_api::cell_node::RecoverCellNode;
 use holm_model::lines::FaultKind;
 use holm_node_base::config::{Config, RebootConfig};
 use holm_node_base::host::clock::boot_ns;
-use holm_node_base::peer::line::Repair;
-use holm_raft::identity::Generation;
+use holm_node_base::peer::line::{Repair, Reply};
+use holm_raft::identity::{Generation, Identity};
 use holm_trust::NodeKey;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
@@ -98,6 +98,9 @@ impl Host {
                     "this machine has met another one with its identity, and is marked as a copy. Only a person at the site \
                      can clear that mark, with `holmd run --moved`"
                 ),
+                None if self.status()?.running.is_none() => {
+                    bail!("holmd is still starting, so try again in a minute")
+                }
                 _ => bail!("holmd does not wait for a confirmation of its hardware"),
             },
             Repair::Recover(options) => {
@@ -111,7 +114,12 @@ impl Host {
         })
     }
 
-    pub async fn decide_recovery(&self, endpoint: Endpoint, options: RecoverCellNode) -> Result<Decision> {
+    pub async fn describe_recovery(&self, endpoint: Endpoint) -> Result<Reply> {
+        let text = self.decide_recovery(endpoint, RecoverCellNode::default()).await?.before;
+        Ok(Reply::Described { text, generation: Identity::load(&self.dirs.data)?.generation() })
+    }
+
+    async fn decide_recovery(&self, endpoint: Endpoint, options: RecoverCellNode) -> Result<Decision> {
         let RecoverCellNode { confirm_node_off, follow } = options;
         let args =
             Recover { data_dir: self.dirs.data.clone(), confirm_node_off, follow: follow.then(String::new) };
