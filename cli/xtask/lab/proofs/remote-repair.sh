@@ -4,22 +4,24 @@
 # needs: two-hosts busybox systemd
 source /lab/copies.sh
 
-# The card eth1 is the later replacement. Until /etc/new-card exists, its address counts as assigned, so holmd ignores it.
+# The second card is the later replacement. Until /etc/new-card exists, its address counts as assigned, so holmd ignores it.
 prepare_cards() {
     cat >/usr/local/bin/cards <<'SCRIPT'
 #!/bin/sh -e
+# udev renames the cards.
+udevadm settle
+card() { ip -o address show to "$1" | cut -d ' ' -f 2; }
 if [ -e /etc/new-card ]; then
-    echo 1 >/sys/class/net/eth0/device/../remove
+    echo 1 >"/sys/class/net/$(card 192.0.2.1)/device/../remove"
     ip route add default via 198.51.100.3
 else
-    ip link set eth1 address 02:00:00:00:99:01
+    ip link set "$(card 198.51.100.1)" address 02:00:00:00:01:01
 fi
 SCRIPT
     chmod +x /usr/local/bin/cards
     printf '[Unit]\nBefore=holmd.service\n[Service]\nType=oneshot\nRemainAfterExit=yes\nExecStart=/usr/local/bin/cards\n[Install]\nWantedBy=multi-user.target\n' \
         >/etc/systemd/system/cards.service
     systemctl --quiet enable --now cards
-    printf '[reboot]\nenabled = true\n' >>/var/lib/holm/holmd.toml
 }
 
 top() {
@@ -63,8 +65,8 @@ booted host1
 booted host2
 run holmd init --cluster top --name top --address 192.0.2.3
 start_holmd
-run on host1 holmd init --cluster shop --name host1 --address 192.0.2.1
 on host1 prepare_cards
+run on host1 holmd init --cluster shop --name host1 --address 192.0.2.1 --set reboot.enabled=true
 on host1 start_holmd
 on host1 holm node token create | run on host2 holmd join - --name host2
 on host2 start_holmd
