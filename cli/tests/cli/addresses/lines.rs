@@ -176,6 +176,7 @@ fn machine_that_was_left_behind_gets_no_false_promise() {
     lan.power_off(0);
     lan.boot(1, "");
     until_refused(&lan, "cell node recover shop n1", "lacks all changes since then");
+    lan.until(1, "holmd recover | grep 'unless the cluster has already been recovered without .n1.'");
 
     lan.power_off(1);
     lan.boot(0, "");

@@ -26,7 +26,8 @@ const SOCKET_WAIT: Duration = Duration::from_secs(5);
 const PAUSE: Duration = Duration::from_millis(200);
 const MEMBER_WAIT: Duration = Duration::from_secs(15);
 const NOT_YET_A_MEMBER: &str = "This node has not rejoined yet, because the recovered cluster has not contacted it. It keeps waiting. \
-    If it was removed there, it can only join as a new node, with `holmd reset` and `holmd join`.";
+    If it was removed there, it can only join as a new node, with `holmd reset` and `holmd join`. \
+    It still has the disks of its VMs, which may be their only copies.";
 
 /// `holmd recover`
 ///

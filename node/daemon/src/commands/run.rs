@@ -49,10 +49,15 @@ pub fn run(mut args: Run, embedded: EmbeddedFiles) -> Result<()> {
         let Some(run_dir) = given_dir.or_else(of_cell) else { return };
         let detail = match fault::marked(error) {
             Some(config::Error::Parse { source, .. }) => format!(": {}", source.message()),
+            Some(config::Error::Read { error, .. }) => format!(": {error}"),
+            Some(error @ config::Error::Encoding { .. }) => format!(": {error}"),
             // Other errors can quote a password.
             _ => String::new(),
         };
-        begin(&run_dir).fail_as(FaultKind::DaemonFailed, &format!("{cause}{detail}"));
+        begin(&run_dir).fail_as(
+            FaultKind::DaemonFailed,
+            &format!("{cause}{detail}. Have the file corrected at the site"),
+        );
         failure::report_start(&data_dir, &run_dir, cause);
     })?;
     log::init(&config.log).context("cannot start the log")?;

@@ -141,7 +141,12 @@ pub fn advice(found: &SurveyResults, verdict: &Verdict, command: CommandLine<'_>
 /// What going on costs, at most.
 fn loss(own: &Survey, is_complete: bool) -> String {
     if is_complete {
-        return "no acknowledged change is lost.".to_owned();
+        // A node cannot know of a recovery during its absence.
+        return format!(
+            "no acknowledged change is lost, unless the cluster has already been recovered without `{}`. In that case, you \
+             lose all changes since that recovery, and its machines must stay off permanently.",
+            own.name
+        );
     }
     let since = match own.heard_ms {
         Some(ms) => {
