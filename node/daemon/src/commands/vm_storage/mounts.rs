@@ -64,15 +64,23 @@ pub fn require_units(data_dir: &Path) -> Result<()> {
     }
     for name in FOLDERS.into_iter().filter(|name| !is_mount_point(&data_dir.join(name))) {
         let unit = format!("var-lib-holm-{name}.mount");
-        let shown =
-            run(Command::new("systemctl").args(["show", "--property=LoadState,FragmentPath", &unit]))?;
         ensure!(
-            !shown.contains("LoadState=loaded") || !shown.contains("FragmentPath=/"),
+            !is_configured(&unit),
             "{} is not mounted, so its disk may have failed. No data was changed. On the host, `systemctl status {unit}` shows the cause",
             data_dir.join(name).display()
         );
     }
     Ok(())
+}
+
+/// A failure of `systemctl` must not keep the VMs off, so the files of Holm and of /etc/fstab decide then.
+fn is_configured(unit: &str) -> bool {
+    match run(Command::new("systemctl").args(["show", "--property=LoadState,FragmentPath", unit])) {
+        Ok(shown) => shown.contains("LoadState=loaded") && shown.contains("FragmentPath=/"),
+        Err(_) => ["/etc/systemd/system", "/run/systemd/generator"]
+            .iter()
+            .any(|it| Path::new(it).join(unit).is_file()),
+    }
 }
 
 /// Mounts the storage now and at each boot. Returns its mount point.
