@@ -41,8 +41,8 @@ pub fn measure(
         return Ok(());
     }
     let mut cases = vec![
-        ("idle link", programs, None, "target < 250"),
-        ("idle link, interval of 2 minutes", programs, Some(LONG_INTERVAL), "target < 30"),
+        ("idle link", programs, None, "target < 130"),
+        ("idle link, interval of 2 minutes", programs, Some(LONG_INTERVAL), "target < 15"),
     ];
     cases.extend(baseline.map(|it| ("idle link, baseline", it, None, "")));
     let rows = thread::scope(|scope| {

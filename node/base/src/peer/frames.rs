@@ -111,6 +111,8 @@ impl Frames {
         let (sent, mut announced) = (Instant::now(), self.round_trip.subscribe());
         self.ping().await;
         report(sent.elapsed());
+        // This carries the ACK. After a delayed one, Linux would acknowledge the cell's first ping in a separate packet.
+        self.beat();
         while announced.changed().await.is_ok() {
             report(*announced.borrow_and_update());
         }
