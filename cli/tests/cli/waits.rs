@@ -52,12 +52,27 @@ fn lose_volumes(site: &Cluster) {
     }
 }
 
+fn return_volumes(site: &Cluster) {
+    for name in ["one", "two"] {
+        std::fs::rename(site.path(name), volume_file(site, name)).unwrap();
+    }
+}
+
 /// A VM whose volumes have lost their files, and the error of its start.
 fn without_volumes() -> Option<(Cluster, String)> {
     let site = with_volumes()?;
     site.good("vm stop db --force");
-    lose_volumes(&site);
-    let refusal = site.dev.bad(&["vm", "start", "db"]);
+    // If the node's regular scan finds the loss first, the start is refused instead of failing.
+    let refusal = holm_testing::until_some("a start has failed", || {
+        lose_volumes(&site);
+        let refusal = site.dev.bad(&["vm", "start", "db"]);
+        if site.json("vm show db")["status"] == "ERROR" {
+            return Some(refusal);
+        }
+        return_volumes(&site);
+        until("the node has found the volumes", || site.json("vm show db")["fault"].is_null());
+        None
+    });
     Some((site, refusal))
 }
 
@@ -92,9 +107,7 @@ fn resize_is_not_failed_by_a_missing_volume() {
 fn failed_start_announces_the_next_attempt() {
     let Some((site, refusal)) = without_volumes() else { return };
     assert!(refusal.contains("Holm will try again") && refusal.contains("`holm vm stop db`"), "{refusal}");
-    for name in ["one", "two"] {
-        std::fs::rename(site.path(name), volume_file(&site, name)).unwrap();
-    }
+    return_volumes(&site);
     until("the VM runs without another command", || site.json("vm show db")["status"] == "ACTIVE");
 }
 
@@ -141,9 +154,7 @@ fn operation_fails_with_the_start_of_its_vm_and_keeps_that_result() {
         serde_json::from_slice::<serde_json::Value>(&read.unwrap().stdout).unwrap()["state"].clone()
     };
     assert_eq!(state_for("holm/0.6.0"), "failed", "that release would not wait for a VM that is off");
-    for name in ["one", "two"] {
-        std::fs::rename(site.path(name), volume_file(&site, name)).unwrap();
-    }
+    return_volumes(&site);
     until("the VM runs again", || site.json("vm show db")["status"] == "ACTIVE");
     assert_eq!(result(), "not_started");
     assert_eq!(["holm/0.6.0", "holm/0.60.0", "curl/8"].map(state_for), ["succeeded", "failed", "failed"]);
