@@ -1,0 +1,17 @@
+//! The host's packages, through apt and dpkg.
+
+mod cache;
+mod install;
+mod plan;
+mod simulation;
+mod space;
+mod state;
+
+pub use self::cache::discard;
+pub use self::install::install;
+pub use self::plan::{Plan, Request, Versions, prepare};
+pub use self::simulation::Change;
+pub use self::state::{
+    Link, changed_at, check_complete, check_supported, inputs, is_busy, lists_as_of, pending, refresh,
+    refresh_failure,
+};
