@@ -361,6 +361,7 @@ impl Noun {
                 matches!(
                     verb,
                     node::Verb::List
+                        | node::Verb::Updates
                         | node::Verb::Show(_)
                         | node::Verb::Usage(_)
                         | node::Verb::Orphans { .. }
@@ -416,11 +417,11 @@ pub enum ClusterVerb {
     /// Without options, the command raises the cluster version. Every node must run the new release. Afterwards, you cannot go
     /// back to an older release. A command that needs a new feature does this automatically.
     Upgrade(upgrade::Upgrade),
-    /// Reboot the hosts of the nodes one after another, without stopping a guest.
+    /// Reboot or update the hosts of the nodes one after another.
     ///
-    /// Each node is drained by migration, rebooted and checked. The leader is last. The rolling reboot never risks the
-    /// quorum, stops at the first problem, and continues if this command ends. Each node must allow reboots in its
-    /// holmd.toml.
+    /// Each node is drained by migration, rebooted and checked. The leader is last. Without --allow-restart, the rolling reboot
+    /// stops no guest and never risks the quorum. It stops at the first problem, and continues if this command ends.
+    /// Each node must allow reboots in its holmd.toml.
     Reboot(reboot::Reboot),
     /// Stop all guests in reverse start order, and power the hosts off.
     ///

@@ -46,6 +46,11 @@ pub enum Verb {
     /// `on` cordons and drains the node, and prevents it from being fenced while it is off or rebooting. It then
     /// reports whether you can switch the node off. `off` uncordons the node and starts the VMs that the drain stopped.
     Maintenance(Maintenance),
+    /// List the system, the kernels and the pending updates of each host.
+    ///
+    /// On a top, the list includes the hosts of every cell. The command downloads nothing, and CHECKED is the age of a host's package
+    /// lists. To install the updates, run `holm cluster reboot --update` or `holm rollout start --update`.
+    Updates,
     /// List the VMs that exist on nodes but not in the cluster state.
     ///
     /// Holm does not stop or delete these VMs. `holm orphan` adopts or deletes them, and also covers volumes and snapshots.

@@ -1,10 +1,13 @@
 //! The arguments of `holm cluster reboot`.
 
-use clap::Args;
+use clap::{ArgGroup, Args};
 
 use super::value;
 
-const OPTIONS: [&str; 9] = [
+const OPTIONS: [&str; 12] = [
+    "update",
+    "retry_kernel",
+    "allow_restart",
     "nodes",
     "return_vms",
     "no_return_vms",
@@ -17,15 +20,25 @@ const OPTIONS: [&str; 9] = [
 ];
 
 #[derive(Debug, Args)]
+#[command(group(ArgGroup::new("may_update").multiple(true).args(["resume", "update"])))]
 pub struct Reboot {
     /// The names or ids of the nodes to reboot, in order. The leader is always last [default: all nodes].
     #[arg(value_name = "NODE")]
     pub nodes: Vec<String>,
+    /// Install the pending updates of each host first. A new kernel stays only if the node and its VMs work on it.
+    #[arg(long)]
+    pub update: bool,
+    /// Give a kernel that has failed before another trial.
+    #[arg(long, requires = "may_update")]
+    pub retry_kernel: bool,
+    /// Stop the guests that cannot migrate, and start them again. A cluster of one or two nodes needs this.
+    #[arg(long)]
+    pub allow_restart: bool,
     /// Migrate each node's VMs back after its reboot.
     #[arg(long)]
     pub return_vms: bool,
-    /// With --resume, leave VMs on the nodes to which they have migrated.
-    #[arg(long, requires = "resume", conflicts_with = "return_vms")]
+    /// With --resume or --update, leave VMs on the nodes to which they have migrated.
+    #[arg(long, requires = "may_update", conflicts_with = "return_vms")]
     pub no_return_vms: bool,
     /// The longest pause of a guest in a live migration [default: 2s].
     #[arg(long, value_name = "DURATION", value_parser = value::milliseconds)]

@@ -79,8 +79,9 @@ pub struct Target {
 }
 
 #[derive(Debug, Args)]
-#[command(group(ArgGroup::new("work").required(true).multiple(true).args(["file", "archive", "reboot"])))]
-#[command(group(ArgGroup::new("hosts").multiple(true).args(["archive", "reboot"]).conflicts_with_all(FOR_FILES)))]
+#[command(group(ArgGroup::new("work").required(true).multiple(true).args(["file", "archive", "reboot", "update"])))]
+#[command(group(ArgGroup::new("hosts").multiple(true).args(["archive", "reboot", "update"]).conflicts_with_all(FOR_FILES)))]
+#[command(group(ArgGroup::new("tried").args(["archive", "update"])))]
 pub struct Release {
     /// The site file, or `-` for standard input.
     #[arg(short, long, value_name = "FILE", conflicts_with_all = ["Trial", "trial_soak"])]
@@ -94,6 +95,15 @@ pub struct Release {
     /// Instead of a site file, reboot the hosts of each cell one after another. With --release, the reboot follows the upgrade.
     #[arg(long, value_enum, value_name = "HOSTS", num_args = 0..=1, default_missing_value = "pending")]
     pub reboot: Option<Hosts>,
+    /// Instead of a site file, update the operating system of each cell's hosts. Later waves get the versions of the first.
+    #[arg(long, conflicts_with_all = ["reboot", "signature", "allow_downgrade", "keep_version", "trial_soak"])]
+    pub update: bool,
+    /// With --update, give a kernel that has failed before another trial.
+    #[arg(long, conflicts_with_all = ["file", "archive", "reboot"])]
+    pub retry_kernel: bool,
+    /// With --update, the longest pause of a guest in a live migration [default: 2s].
+    #[arg(long, value_name = "DURATION", value_parser = super::value::milliseconds, conflicts_with_all = ["file", "archive", "reboot"])]
+    pub max_pause: Option<u64>,
     /// A CSV file with a column `cell`, and one column for each variable [default: all cells, with their stored variables].
     #[arg(long, value_name = "FILE")]
     pub cells: Option<PathBuf>,
@@ -127,17 +137,8 @@ pub struct Release {
     pub trial_soak: Option<u32>,
 }
 
-const FOR_FILES: [&str; 9] = [
-    "file",
-    "variables",
-    "reset",
-    "follow",
-    "allow_restart",
-    "allow_rebuild",
-    "allow_replace",
-    "prune",
-    "revert_edits",
-];
+const FOR_FILES: [&str; 8] =
+    ["file", "variables", "reset", "follow", "allow_rebuild", "allow_replace", "prune", "revert_edits"];
 
 #[derive(Clone, Copy, Debug, ValueEnum)]
 pub enum Hosts {

@@ -15,7 +15,7 @@ use super::value;
     .conflicts_with_all(["archive", "Trial", "soak", "no_wait"])))]
 pub struct Upgrade {
     /// The release archive to install, such as holm-0.5.1.tar.zst.
-    #[arg(long = "to", value_name = "FILE")]
+    #[arg(long = "to", value_name = "FILE", group = "tried")]
     pub archive: Option<PathBuf>,
     #[command(flatten)]
     pub trial: Trial,
@@ -40,7 +40,7 @@ pub struct Upgrade {
     pub settled: Option<Duration>,
 }
 
-/// The command must have an argument `archive`.
+/// The command must have an argument `archive`, and a group `tried`.
 #[derive(Debug, Args)]
 pub struct Trial {
     /// The signature of the archive [default: its name with .minisig].
@@ -52,11 +52,12 @@ pub struct Trial {
     /// Do not raise the cluster version at the end, so that you can still go back.
     #[arg(long, requires = "archive")]
     pub keep_version: bool,
-    /// A node returns to its old release if the new one is unhealthy for this long [default: 2m].
-    #[arg(long, value_name = "DURATION", value_parser = value::seconds, requires = "archive")]
+    /// A node returns to its old release if the new one is unhealthy for this long [default: 2m]. For a rollout with --update,
+    /// the limit of each step and of a kernel's trial [default: 30m].
+    #[arg(long, value_name = "DURATION", value_parser = value::seconds, requires = "tried")]
     pub node_timeout: Option<u32>,
     /// How long a node must be healthy before the next one follows [default: 15s].
-    #[arg(long, value_name = "DURATION", value_parser = value::seconds, requires = "archive")]
+    #[arg(long, value_name = "DURATION", value_parser = value::seconds, requires = "tried")]
     pub settle: Option<u32>,
 }
 

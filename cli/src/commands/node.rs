@@ -14,6 +14,7 @@ mod show;
 mod storage;
 
 use futures::FutureExt;
+use holm_api::updates::NodeUpdates;
 
 use super::Context;
 use super::access::join_token;
@@ -35,6 +36,7 @@ pub async fn run(cx: &Context, verb: Verb) -> Result<(), Error> {
         Verb::SetInventory(typed) => describe::set_inventory(cx, &typed).boxed_local().await,
         Verb::Drain(typed) => drain::drain(cx, &typed).boxed_local().await,
         Verb::Maintenance(typed) => maintenance::run(cx, &typed).boxed_local().await,
+        Verb::Updates => cx.output.list(&cx.client.get::<Vec<NodeUpdates>>("/v1/host-updates").await?),
         Verb::Orphans { node } => orphans::run(cx, node.as_deref()).boxed_local().await,
         Verb::AcceptStorage { node } => storage::accept(cx, &node).boxed_local().await,
         Verb::Remove(typed) => remove::run(cx, &typed).boxed_local().await,

@@ -55,6 +55,7 @@ pub mod snapshot;
 mod spare;
 mod sso;
 pub mod trash;
+mod updates;
 pub mod usage;
 pub mod vm;
 pub mod vm_backup;

@@ -7,4 +7,5 @@ mod returns;
 mod rollouts;
 pub mod site;
 pub mod spares;
+mod updates;
 mod upgrades;

@@ -236,7 +236,7 @@ fn every_kind_has_a_case() {
     // The first needs DRBD, so the lab's proof `no-kvm` has its case. The second needs a restored top. The third needs a
     // service manager, so `hosts::upgrades` has its case.
     // Only a cell has `rollout-disk-lost`, so `sites::holds` has its case. `sites::people` has the next one.
-    // The last three need disks and networks of their own. `addresses::lines` and the small sites of `partial` have them.
+    // The next three need disks and networks of their own. `addresses::lines` and the small sites of `partial` have them.
     let elsewhere = [
         "vm-unprotected",
         "cell-ahead",
@@ -246,6 +246,10 @@ fn every_kind_has_a_case() {
         "writes-stalled",
         "cell-node-fault",
         "vm-lan-mismatch",
+        // `hosts::updates` has these.
+        "host-update-failed",
+        "security-updates-due",
+        "updates-unknown",
     ];
     assert_eq!(Vec::from_iter(all.filter(|kind| !covered.contains(kind))), elsewhere);
 }

@@ -12,6 +12,7 @@ use holm_model::condition::{
     TEST_GUEST_FAILED,
 };
 use holm_model::host_devices::Offer;
+use holm_model::host_software::HostSoftware;
 use holm_model::node::{HypervisorFacts, NodeReport};
 use holm_model::node_profile::NodeProfile;
 use holm_model::reply::Done;
@@ -74,6 +75,8 @@ pub struct NodeSettings {
     pub binary: Option<PathBuf>,
     /// Why the latest test guest has failed.
     pub guest_failure: tokio::sync::watch::Receiver<Option<String>>,
+    /// None until the host has been examined.
+    pub software: tokio::sync::watch::Receiver<Option<HostSoftware>>,
     /// Whether `hypervisor.kind` is `auto`.
     pub is_auto: bool,
     pub cpu: Cpu,
@@ -98,6 +101,7 @@ pub async fn run(app: Shared, here: NodeSettings, drbd: Drbd, found: Arc<Orphans
     let mut power = app.power.subscribe();
     let mut address = app.address_conditions.subscribe();
     let mut guest_failure = here.guest_failure.clone();
+    let mut software = here.software.clone();
     let mut tasks = app.tasks.watch();
     let mut web = app.web.facts.subscribe();
     let mut inputs = app.raft.watch_part(|before, now| {
@@ -177,6 +181,7 @@ pub async fn run(app: Shared, here: NodeSettings, drbd: Drbd, found: Arc<Orphans
             Ok(()) = power.changed() => {}
             Ok(()) = address.changed() => {}
             Ok(()) = guest_failure.changed() => {}
+            Ok(()) = software.changed() => {}
             Ok(()) = tasks.changed() => {}
             Ok(()) = web.changed() => {}
         }
@@ -298,6 +303,7 @@ async fn next_report(
         .extend(here.reboot.capability().map(|value| (rolling_reboot::CAPABILITY.into(), value.into())));
     let powers_off = here.power_off.capability().filter(|_| here.power_off.enabled);
     capabilities.extend(powers_off.map(|value| (holm_model::shutdown::CAPABILITY.into(), value.into())));
+    let software = here.software.borrow().clone().map(Box::new).or_else(|| last?.software.clone());
     let load = || load::thousandths(topology.cpus().unwrap_or(1));
     let reported_load = last.map_or(0, |last| last.load_thousandths);
     let mut report = NodeReport {
@@ -316,6 +322,7 @@ async fn next_report(
         orphans,
         migration: None,
         replication: None,
+        software: software.filter(|_| known.state.supports(Feature::HostUpdates)),
         lans: lan_facts::facts(app).await,
         profile: here
             .profile

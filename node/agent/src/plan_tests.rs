@@ -49,6 +49,7 @@ fn on() -> PlanContext {
         migration: None,
         has_booted_again: false,
         turn: true,
+        was_stopped_for_reboot: false,
     }
 }
 

@@ -60,6 +60,10 @@ impl Attempt<'_> {
 
     async fn answer(&self, command: &[String]) {
         let Some(state) = self.accept().await else { return };
+        // An update has its own record on the host, and reboots it after the installation.
+        if state.running_reboot().is_some_and(|run| run.update.is_some()) {
+            return;
+        }
         let obstacle = state.nodes.get(&self.raft.node_id()).and_then(|node| check_now(&state, node).err());
         let result = match obstacle {
             Some(obstacle) => Err(format!("the command was not run, because {}", obstacle.worded())),

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use holm_model::names::qualified_name;
+use holm_model::reboot_guests;
 use holm_model::{BootId, Epoch, NodeId, State, VmId};
 use holm_node_base::diagnostics::error_chain::chain;
 use holm_node_base::host::clock;
@@ -91,6 +92,7 @@ impl WorkerContext {
             migration,
             has_booted_again: migration.is_some_and(|it| it.is_handed_over)
                 && app.hypervisor.storage().guest_lost_path(vm).exists(),
+            was_stopped_for_reboot: reboot_guests::starts_in_order(state, vm, app.raft.now()),
             turn: record.is_none_or(|record| self.order.is_turn(record, state, me)),
         }
     }
@@ -191,8 +193,13 @@ pub async fn work(context: Arc<WorkerContext>, vm: VmId, wake: Arc<Notify>) {
         };
         let step = context.unless_power_is_unsafe(decide(on, &published), &published.state);
         let epoch = published.state.vms.get(&vm).and_then(epoch_of);
+        let is_held_off = published.state.vms.get(&vm).is_some_and(|it| it.recovery.stopped_for.is_some());
         drop(published);
-        context.note_turn(vm, epoch, &observed, &step);
+        match is_held_off {
+            // Its turn comes when its node returns to service.
+            true => context.order.forget(vm),
+            false => context.note_turn(vm, epoch, &observed, &step),
+        }
         match step {
             Step::Nothing => {
                 let gone = matches!(observed, Observation::Absent);

@@ -75,6 +75,7 @@ pub mod support;
 pub mod text;
 pub mod time;
 pub mod trash;
+pub mod updates;
 pub mod usage;
 pub mod user_data;
 pub mod vm;

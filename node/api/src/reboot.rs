@@ -17,7 +17,7 @@ pub struct RebootCluster {
     /// Continues the latest rolling reboot, which has failed or was cancelled. Omitted options keep their values.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub resume: bool,
-    /// Whether VMs migrate back to their node after its reboot. The default is false.
+    /// Whether VMs migrate back to their node after its reboot. The default is the value of `update`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub return_vms: Option<bool>,
     /// The time limit of each step of a node in seconds, from 1 to 86400. The default is 1800.
@@ -29,6 +29,15 @@ pub struct RebootCluster {
     /// The longest pause of a guest in a live migration, in milliseconds. The default is 2000.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub max_pause_ms: Option<u64>,
+    /// Installs the pending updates of each host before its reboot, and skips the hosts that are up to date.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub update: bool,
+    /// With `update`, gives a kernel that has failed before another trial.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub retry_kernel: bool,
+    /// Stops the guests that cannot migrate, and starts them again. A cluster of one or two nodes needs this.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub allow_restart: bool,
 }
 
 /// Query parameters for beginning a rolling reboot.
@@ -64,6 +73,26 @@ pub struct RollingReboot {
     pub started_at: Timestamp,
     pub ended_at: Option<Timestamp>,
     pub revision: u64,
+    #[serde(default)]
+    pub update: bool,
+    #[serde(default)]
+    pub allow_restart: bool,
+    /// The effects on running guests. Only the response to the request has them.
+    #[serde(default)]
+    pub downtimes: Vec<Downtime>,
+    /// The limits of the rollback before the first turn, and then the updates that were left out.
+    #[serde(default)]
+    pub warnings: Vec<String>,
+}
+
+/// The expected effect of one node's turn on a guest.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Downtime {
+    pub vm: String,
+    pub node: String,
+    /// An estimate of the time for which the guest is off. Null if it migrates live.
+    pub off_s: Option<u32>,
+    pub message: String,
 }
 
 /// One node of a rolling reboot.
@@ -76,6 +105,9 @@ pub struct RebootNode {
     pub step: Option<RebootStep>,
     /// The number of VMs that are on the node now.
     pub vms: u64,
+    /// The changes of the host, once it has downloaded them.
+    #[serde(default)]
+    pub update: Option<String>,
 }
 
 /// The progress of a rolling reboot that has not succeeded.

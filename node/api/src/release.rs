@@ -11,6 +11,7 @@ use crate::operation::OperationState;
 use crate::rollout::RolloutRow;
 use crate::scheduling::{Requirement, Term};
 use crate::time::Timestamp;
+use crate::updates::UpdateHosts;
 
 /// Body of `POST /v1/cluster/release`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -72,13 +73,19 @@ pub struct UpgradeNode {
     pub reason: Option<String>,
 }
 
-/// Body of `POST /v1/host-rollouts` and `POST /v1/host-rollout-plan`. It needs `release`, `reboot` or both.
+/// Body of `POST /v1/host-rollouts` and `POST /v1/host-rollout-plan`. It needs `release`, `reboot` or both, or only `update`.
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct StartHostRollout {
     pub release: Option<InstallRelease>,
     /// A rolling reboot of each cell. It follows the cell's upgrade.
     pub reboot: Option<RebootHosts>,
+    /// Updates the operating system of the hosts that allow it. Later waves get the versions that the first has proved.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub update: Option<UpdateHosts>,
+    /// With `reboot` or `update`, stops the guests that cannot migrate, and starts them again.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub allow_restart: bool,
     /// In the order in which they fill the waves. If you omit them, all cells. The only variables are `window` and `time_zone`.
     pub cells: Vec<RolloutRow>,
     /// Leaves out the cells whose labels do not meet all these requirements.

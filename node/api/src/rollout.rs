@@ -80,6 +80,12 @@ pub struct Rollout {
     /// The hosts that the cells reboot.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reboot: Option<crate::release::RebootHosts>,
+    /// Set if the rollout updates the operating system of the hosts.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub update: Option<crate::updates::UpdateHosts>,
+    /// Whether a rollout for hosts may stop guests.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub allow_restart: bool,
     pub project: String,
     pub state: RolloutState,
     /// Whether the cells are returning, or have returned, to their state before the rollout.

@@ -11,18 +11,20 @@ use futures::FutureExt;
 use holm_api::Code;
 use holm_api::check::ProblemList;
 use holm_model::cell::AsOf;
-use holm_model::command::{FleetChange, RolloutChange};
+use holm_model::command::FleetChange;
 use holm_model::rollout::Rollout;
-use holm_model::rollouts::{next_move, wants_proof};
+use holm_model::rollouts::wants_proof;
 use holm_model::site::Progress;
 use holm_model::version::Feature;
 use holm_model::{ClusterId, State, Timestamp, wanted};
 use holm_node_base::app::Shared;
 use holm_node_base::tasks::{Backoff, Supervisor};
 use holm_node_cells::client::{CellClient, RequestError, is_final};
-use holm_node_cells::exchange::{HOSTS, SITE, SITE_STATES, SiteCall, SiteReply, SiteStates, StatesQuery};
+use holm_node_cells::exchange::{
+    HOSTS, SITE, SITE_STATES, SiteCall, SiteReply, SiteStates, StatesQuery, UpdateReply,
+};
 use holm_node_ops::rollouts::visits::{self, Next};
-use holm_node_ops::rollouts::{hosts, problems, refusal};
+use holm_node_ops::rollouts::{absences, hosts, problems, refusal};
 use holm_node_ops::sites::command;
 use holm_node_ops::{Project, run_blocking};
 use parking_lot::Mutex;
@@ -115,15 +117,10 @@ async fn drive(app: &Shared) {
             continue;
         }
         let now = app.raft.now();
-        let moving: Vec<u32> = state
-            .fleet
-            .rollouts
-            .values()
-            .filter(|it| next_move(&state, it, now).is_some())
-            .map(|it| it.number)
-            .collect();
-        for number in moving {
-            record(app, FleetChange::Rollout { number, change: RolloutChange::Advance }).await;
+        for change in Vec::from_iter(
+            state.fleet.rollouts.values().filter_map(|it| absences::next_change(&state, it, now)),
+        ) {
+            record(app, change).await;
         }
         contacts = present_contacts(&state, now, contacts);
         let mut due: Vec<_> = contacts
@@ -230,11 +227,17 @@ async fn ask(
 ) -> Vec<FleetChange> {
     let cell = client.cell;
     let mut reply: Result<Option<SiteReply>, RequestError> = if rollout.is_for_hosts() {
-        let call = match hosts::call(rollout, cell, &call) {
+        let mut call = match hosts::call(state, rollout, cell, &call) {
             Ok(call) => call,
             Err(failure) => return vec![visits::failure(cell, call.ticket, failure.with_hint())],
         };
-        let reply = client.post_for(&rollout.project, HOSTS, &call, TIMEOUT).await;
+        // The evidence of an update includes its versions.
+        let limit = if call.wants_evidence && call.order.update.is_some() { ORDER_TIMEOUT } else { TIMEOUT };
+        let mut reply: Result<SiteReply, _> = client.post_for(&rollout.project, HOSTS, &call, limit).await;
+        if reply.as_ref().is_ok_and(|it| it.update == Some(UpdateReply::WantsVersions)) {
+            call.versions = Some(rollout.versions.clone());
+            reply = client.post_for(&rollout.project, HOSTS, &call, ORDER_TIMEOUT).await;
+        }
         reply.map(Some).map_err(hosts::explained)
     } else {
         client.post_for(&rollout.project, SITE, &call, TIMEOUT).await

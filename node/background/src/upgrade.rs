@@ -142,7 +142,7 @@ async fn begin_trial(app: &App, run: &Upgrade) -> Result<(), String> {
     let installation = release::upgradable()?;
     // A package may have brought a newer release since the archive was unpacked.
     staging::refuse_downgrade(run)?;
-    let needs_top = trial::reaches_top(app).await;
+    let needs_top = crate::top_contact::reaches_top(app).await;
     // The probe can take long, and the cluster may have given up meanwhile.
     let Ok(published) = app.raft.read(PROPOSE_TIMEOUT).await else { return Ok(()) };
     if published.state.upgrade.as_deref() != Some(run) || !has_long_lease(app, run) {

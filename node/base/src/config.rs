@@ -7,6 +7,7 @@ mod power;
 pub mod profile;
 mod reboot;
 mod sections;
+mod updates;
 
 use std::net::ToSocketAddrs;
 use std::path::{Path, PathBuf};
@@ -22,6 +23,7 @@ pub use self::sections::{
     HypervisorChoice, HypervisorConfig, InventoryConfig, Listen, LogConfig, LogFormat, NetworksConfig,
     WebConfig,
 };
+pub use self::updates::UpdatesConfig;
 use crate::access::web_origin::{OwnOrigins, Service};
 use crate::diagnostics::redact::settings;
 
@@ -60,6 +62,8 @@ pub struct Config {
     pub web: WebConfig,
     #[serde(default, skip_serializing_if = "RebootConfig::is_default")]
     pub reboot: RebootConfig,
+    #[serde(default, skip_serializing_if = "UpdatesConfig::is_default")]
+    pub updates: UpdatesConfig,
     #[serde(default, skip_serializing_if = "ShutdownConfig::is_default")]
     pub shutdown: ShutdownConfig,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -88,6 +92,7 @@ impl Config {
             networks: NetworksConfig::default(),
             web: WebConfig::default(),
             reboot: RebootConfig::default(),
+            updates: UpdatesConfig::default(),
             shutdown: ShutdownConfig::default(),
             ups: None,
             log: LogConfig::default(),

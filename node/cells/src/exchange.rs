@@ -11,7 +11,7 @@ use holm_model::secret::Digest;
 use holm_model::{ClusterId, ImageId, Revision, VmId};
 use serde::{Deserialize, Serialize};
 
-pub use super::host_exchange::{HOST_PLAN, HOSTS, HostCall, HostOrder, ReleaseOrder};
+pub use super::host_exchange::{HOST_PLAN, HOSTS, HostCall, HostOrder, ReleaseOrder, UpdateReply};
 pub use super::site_exchange::{
     ApprovedAt, Evidence, Expected, SITE_STATES, SiteCall, SiteOrder, SiteReply, SiteState, SiteStates,
     StatesQuery, UNDO_PLAN, UndoQuery,

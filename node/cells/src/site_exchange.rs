@@ -12,6 +12,7 @@ use holm_site_file::Approval;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
+use super::host_exchange::UpdateReply;
 use super::wanted_image::WantedImage;
 
 pub const SITE_STATES: &str = "/v1/from-top/site-states";
@@ -100,11 +101,13 @@ pub struct SiteReply {
     /// Set for a success, if the call wants it and the cell has recorded its changed VMs.
     #[serde(default)]
     pub evidence: Option<Evidence>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub update: Option<UpdateReply>,
 }
 
 impl From<Progress> for SiteReply {
     fn from(progress: Progress) -> Self {
-        Self { progress, is_conflict: false, evidence: None }
+        Self { progress, is_conflict: false, evidence: None, update: None }
     }
 }
 

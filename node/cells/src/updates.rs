@@ -162,6 +162,12 @@ impl UpdateTracker {
                     .summary
                     .interval_s
                     .filter(|it| state.supports(Feature::LinkInterval) && INTERVAL_S.contains(it)),
+                software: update
+                    .summary
+                    .software
+                    .as_ref()
+                    .filter(|_| state.supports(Feature::HostUpdates))
+                    .map(holm_model::cell::bounded_software),
                 roster: roster.map(holm_model::line::Roster::bounded),
                 ..update.summary.clone()
             }),

@@ -15,6 +15,7 @@ pub mod cluster;
 mod failure;
 pub mod flavors;
 pub mod groups;
+pub mod host_updates;
 pub mod http;
 pub mod images;
 mod intent;

@@ -2,6 +2,7 @@
 //!
 //! `since` is the end of the change, if that is known. An error is the message with which the cell fails.
 
+use holm_model::event::Since;
 use holm_model::shutdown::ShutdownPhase;
 use holm_model::upgrade::is_unreachable;
 use holm_model::vm::{Vm, VmStatus, WantPower};
@@ -107,4 +108,14 @@ pub fn no_longer_runs(vm: &Vm, since: Option<Timestamp>) -> String {
 pub fn new_fault(vm: &Vm, since: Option<Timestamp>) -> Option<String> {
     let since = since?;
     vm.fault.as_ref().filter(|fault| fault.at >= since).map(|fault| fault.message.worded())
+}
+
+/// Whether the VM has crashed, or has powered itself off repeatedly. Only the events tell the two apart after a restart.
+pub fn has_crashed(state: &State, vm: &Vm, since: Timestamp) -> bool {
+    if vm.recovery.restarts > 1 && vm.recovery.restarts_since >= Some(since) {
+        return true;
+    }
+    let Since::Events(events) = state.events.since(state.events.oldest()) else { return false };
+    let id = vm.id.to_string();
+    events.iter().any(|it| it.at >= since && it.what == "error" && it.id == id)
 }

@@ -1,5 +1,6 @@
 //! The requests about rollouts, labels of cells and pushes of images. `holm_node_background::rollouts` does the work.
 
+pub mod absences;
 mod approvals;
 pub mod hosts;
 mod lookup;
@@ -206,6 +207,8 @@ pub fn shown(state: &State, project: &Project, rollout: &Rollout) -> api::Rollou
         site: rollout.site.clone(),
         release: hosts.release.map(|release| release.version),
         reboot: hosts.reboot,
+        update: hosts.update,
+        allow_restart: hosts.allows_restart,
         project: rollout.project.clone(),
         state: rollout.state,
         is_undo: rollout.is_undo,

@@ -15,11 +15,15 @@ use holm_sched::controllers::shutdown::by_start_order;
 use holm_wording::Worded;
 
 use crate::placement::dry_run::state_after;
+use crate::reboot::update::refuse_during_installation;
 use crate::{Accepted, Basis, Failure, Intent, Result, Snapshot, perform, timestamp};
 
 pub async fn begin(app: &App, intent: &Intent, body: &ShutDownCluster) -> Result<Accepted> {
     check(intent)?;
-    perform(&app.raft, intent, Basis::Fresh, |_| Ok(command(body))).await
+    perform(&app.raft, intent, Basis::Fresh, |state| {
+        refuse_during_installation(state, app.raft.now()).map(|()| command(body))
+    })
+    .await
 }
 
 /// Returns the current state, and the shutdown that [`begin`] would start.
@@ -30,6 +34,7 @@ pub async fn simulate(
 ) -> Result<(Snapshot, api::Shutdown)> {
     check(intent)?;
     let snapshot = Snapshot::take(&app.raft, Consistency::Linearizable).await?;
+    refuse_during_installation(snapshot.state(), app.raft.now())?;
     let (after, _) = state_after(snapshot.state(), intent.actor(), command(body))?;
     let message = "this is only a plan".to_owned();
     Ok((snapshot, api::Shutdown { dry_run: true, message, ..shown(&after)? }))

@@ -60,6 +60,10 @@ impl Installation {
         Self { root }
     }
 
+    pub fn root(&self) -> &Path {
+        &self.root
+    }
+
     pub fn dir(&self) -> PathBuf {
         self.root.join("opt/holm")
     }

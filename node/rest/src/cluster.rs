@@ -13,6 +13,7 @@ pub mod quotas;
 pub mod reboot;
 mod release;
 mod shutdown;
+mod updates;
 
 use holm_node_server::Route;
 
@@ -30,6 +31,7 @@ pub fn routes() -> Vec<Route> {
         reboot::routes(),
         release::routes(),
         shutdown::routes(),
+        updates::routes(),
     ]
     .concat()
 }

@@ -72,7 +72,7 @@ async fn plan(
     Ok(Answer::read(&Snapshot::of(app.raft.state()), plan))
 }
 
-/// Upgrade or reboot the hosts of cells, in waves.
+/// Upgrade, update or reboot the hosts of cells, in waves.
 ///
 /// The cells are not asked, so request the plan first. The rollout is listed and steered like that of a site file, but has no undo.
 #[documented(post, path = "/v1/host-rollouts", tag = "rollouts", params(WriteHeaders),
@@ -86,7 +86,7 @@ async fn start_for_hosts(
     created(&app, &change.intent, "/v1/rollouts", &accepted)
 }
 
-/// Ask each cell for its plan to upgrade or reboot its hosts, without changing anything.
+/// Ask each cell for its plan to upgrade, update or reboot its hosts, without changing anything.
 #[documented(post, path = "/v1/host-rollout-plan", tag = "rollouts", params(WriteHeaders),
     request_body = StartHostRollout,
     responses((status = 200, body = RolloutPlan)))]

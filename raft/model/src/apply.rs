@@ -35,6 +35,7 @@ mod generation;
 mod group;
 mod guest;
 mod hardware;
+mod host_update;
 mod image;
 mod image_changes;
 mod inventory;

@@ -51,6 +51,7 @@ pub use {records::accepted_risk, rules::risk};
 pub use {records::alert, rules::alerts};
 pub use {records::backup, rules::backup_alerts, rules::backups, rules::disk_series, rules::retention};
 pub use {records::disk_snapshot, rules::snapshot_schedule};
+pub use {records::host_software, records::host_update, rules::reboot_guests};
 pub use {records::line, rules::lines, rules::takeover};
 pub use {records::mirror, rules::replication};
 pub use {records::node_files, records::trash, rules::disk_faults, state::Disposal};

@@ -19,6 +19,8 @@ pub mod free_capacity;
 pub mod group;
 pub mod guest;
 pub mod host_devices;
+pub mod host_software;
+pub mod host_update;
 pub mod image;
 pub mod line;
 pub mod migration_facts;

@@ -26,6 +26,7 @@ pub mod problems;
 pub mod quota;
 pub mod reachability;
 pub mod readiness;
+pub mod reboot_guests;
 pub mod rebootable;
 pub mod replication;
 pub mod required_node;

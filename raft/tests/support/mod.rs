@@ -317,6 +317,7 @@ pub fn report(node: &Handle, addr: SocketAddr) -> Proposal {
         replication: None,
         profile: None,
         lans: Default::default(),
+        software: None,
     };
     let command = Command::ReportNode(ReportNode {
         node: node.node_id(),

@@ -18,6 +18,7 @@ mod field_text;
 mod fields;
 mod filters;
 mod fleet;
+mod host_update;
 mod lines;
 mod migrations;
 mod mirrors;
@@ -82,6 +83,7 @@ const TEMPLATES: Templates = Templates {
         resize::TEXTS,
         resources::TEXTS,
         rolling_reboot::TEXTS,
+        host_update::TEXTS,
         scheduling::TEXTS,
         people::TEXTS,
         screens::TEXTS,

@@ -92,6 +92,11 @@ fn describe(kind: AlertKind) -> (&'static str, &'static str, Action) {
         AlertKind::UpgradeFailed => {
             ("has a failed upgrade", "had a failed upgrade", Run("cluster upgrade --status"))
         }
+        AlertKind::HostUpdateFailed => ("has a failed update", "had a failed update", Run("node updates")),
+        AlertKind::SecurityUpdatesDue => {
+            ("needs security updates", "needed security updates", Run("node updates"))
+        }
+        AlertKind::UpdatesUnknown => ("may need updates", "may have needed updates", Run("node updates")),
         AlertKind::AlertsFailing => {
             ("cannot deliver alerts", "could not deliver alerts", Run("alert target list"))
         }

@@ -63,7 +63,8 @@ pub const TEXTS: &[(&str, &str)] = &[
     ("reboot_vm_remains", "VM `{vm}` has not left node `{node}`"),
     (
         "reboot_vm_blocked",
-        "VM `{vm}` cannot leave node `{node}` without stopping: {reason}. Remove the obstacle or stop the VM",
+        "VM `{vm}` cannot leave node `{node}` without stopping: {reason}. Remove the obstacle or stop the VM. With \
+         --allow-restart, Holm stops a VM that has no destination",
     ),
     ("reboot_vm_not_returned", "VM `{vm}` has not returned to node `{node}`"),
     ("reboot_return_failed", "VM `{vm}` cannot return to node `{node}`: {reason}"),
@@ -71,16 +72,18 @@ pub const TEXTS: &[(&str, &str)] = &[
     (
         "reboot_return_to_cordoned",
         "VMs cannot return to node `{node}`, because it is cordoned. Run `holm node uncordon {node}`, or omit --return-vms. \
-         With --resume, add --no-return-vms",
+         To `holm cluster reboot` with --resume or --update, add --no-return-vms",
     ),
     (
         "reboot_single_node",
-        "`{node}` is the only node, so the cluster would be unavailable during its reboot. Reboot its host yourself",
+        "`{node}` is the only node, so the cluster would be unavailable during its reboot. To stop its guests and \
+         start them again, add --allow-restart",
     ),
     (
         "reboot_loses_quorum",
         "the cluster has {voters|count voter}, and would lose its quorum while node `{node}` reboots. A rolling reboot needs \
-         three voters. Add a node, or a witness with `holmd join --witness`",
+         three voters. Add a node, or a witness with `holmd join --witness`. To stop the guests and start them again \
+         instead, add --allow-restart",
     ),
     (
         "reboot_voters_unknown",

@@ -295,6 +295,7 @@ fn report() -> NodeReport {
         replication: None,
         profile: None,
         lans: Default::default(),
+        software: None,
     }
 }
 

@@ -10,12 +10,13 @@ use holm_model::codes;
 use holm_model::command::{BeginMigration, Command, StopForDrain, VacateVms};
 use holm_model::group::GroupPolicy;
 use holm_model::node::{Drain as Request, Node};
-use holm_model::vm::{StopMode, Vm, WantPower};
+use holm_model::reboot_guests::{halted, halting_node};
+use holm_model::vm::{StopMode, Vm, VmStatus, WantPower};
 use holm_model::{Revision, State, VmId};
 
 use crate::controllers::controller::{Controller, Facts};
 use crate::controllers::node_health::doubtful;
-use crate::decide::drain_outlook::{DrainAction, DrainOutlook, RemainingVm, draining, is_done};
+use crate::decide::drain_outlook::{DrainAction, DrainOutlook, RemainingVm, draining, is_done, may_run};
 use crate::decide::migrating_drain::{self, Step};
 use crate::rules::policy::Policy;
 
@@ -39,6 +40,7 @@ impl Controller for Drain {
             draining(state).filter(|(node, _)| node.up).partition(|(_, request)| request.migration.is_some());
         let next = |(node, request)| next_with_migration(state, leadership.revision, node, request);
         let mut commands: Vec<Command> = migrating.into_iter().filter_map(next).collect();
+        commands.extend(stop_for_reboot(state, leadership.revision));
         draining.retain(|(node, request)| !is_done(state, node, *request));
         if draining.is_empty() {
             return commands;
@@ -65,6 +67,18 @@ impl Controller for Drain {
         }
         commands
     }
+}
+
+/// Stops the guests that cannot run while a reboot takes the quorum away.
+fn stop_for_reboot(state: &State, leadership: Revision) -> Option<Command> {
+    let node = halting_node(state)?;
+    let running = halted(state)
+        .filter(|vm| may_run(vm) && vm.status != VmStatus::Deleting && state.migration_of(vm).is_none());
+    let next =
+        |vm: &Vm| if vm.power.want == WantPower::On { DrainAction::Stops } else { DrainAction::Stopping };
+    let left = Vec::from_iter(running.map(|vm| RemainingVm { vm, node, next: next(vm) }));
+    let vms = Vec::from_iter(due_to_stop(&Vec::from_iter(&left)).into_iter().map(|vm| vm.id));
+    (!vms.is_empty()).then_some(Command::StopForDrain(StopForDrain { leadership, vms }))
 }
 
 /// The next command of a drain that migrates. VMs are not queued ahead, because a VM refuses most actions while it migrates.

@@ -3,13 +3,16 @@
 
 mod copies;
 mod returning;
+mod update;
 mod verdict;
 
 use holm_model::command::{AdvanceReboot, Command, DrainRequest, RebootDecision};
 use holm_model::guests::longest_stop_timeout_s;
-use holm_model::node::{DrainMigration, DrainPinned, Node};
+use holm_model::host_update::UpdateStage;
+use holm_model::node::Node;
+use holm_model::reboot_guests::{self, halted, to_restore};
 use holm_model::rebootable::{check_drained_node, check_now};
-use holm_model::rolling_reboot::{RebootOptions, RebootStep, Turn};
+use holm_model::rolling_reboot::{RebootOptions, RebootStep, RollingReboot, Turn};
 use holm_model::{Message, State, codes};
 
 use self::verdict::{Delay, Verdict, check_no_guest_restarted};
@@ -22,6 +25,8 @@ use crate::decide::reboot::{obstacles_of, running_blockers};
 
 /// The time limit of the steps that need only messages between the nodes.
 pub const SHORT_STEP_S: u32 = 60;
+/// How long a new problem of a rebooted node may keep its guests off.
+const GUESTS_OFF_S: u32 = 120;
 
 /// Reboots nodes in turn.
 #[derive(Clone, Copy, Debug)]
@@ -33,18 +38,25 @@ impl Controller for Reboot {
     }
 
     fn decide(&self, state: &State, facts: &Facts) -> Vec<Command> {
-        let (Some(leadership), Some(run)) = (state.leadership, state.running_reboot()) else {
+        let (Some(leadership), Some(run)) = (state.leadership, state.reboot.as_deref()) else {
             return Vec::new();
         };
         let advance = |decision| {
             let (leadership, expected) = (leadership.revision, run.revision);
             vec![Command::AdvanceReboot(AdvanceReboot { leadership, expected, decision })]
         };
-        let Some(turn) = &run.turn else { return advance(RebootDecision::Next) };
+        if !run.is_running() {
+            return to_restore(state, facts.now)
+                .map(|_| advance(RebootDecision::Restore))
+                .unwrap_or_default();
+        }
+        let Some(turn) = &run.turn else {
+            return update::before_turns(state, facts, run).map(advance).unwrap_or_default();
+        };
         let Some(node) = state.nodes.get(&turn.node) else {
             return advance(RebootDecision::Fail(codes::reboot_node_removed(&turn.node)));
         };
-        let step = Step { state, facts, options: run.options, turn, node };
+        let step = Step { state, facts, run, options: run.options, turn, node };
         match step.verdict() {
             Ok(decision) => advance(decision),
             Err(Delay::Settling) => Vec::new(),
@@ -62,6 +74,7 @@ impl Controller for Reboot {
 struct Step<'a> {
     state: &'a State,
     facts: &'a Facts,
+    run: &'a RollingReboot,
     options: RebootOptions,
     turn: &'a Turn,
     node: &'a Node,
@@ -83,23 +96,28 @@ impl Step<'_> {
         let RebootOptions { timeout_s, settle_s, .. } = self.options;
         match self.turn.step {
             RebootStep::Checking | RebootStep::Requested => timeout_s.min(SHORT_STEP_S),
+            RebootStep::Recovering if self.options.allows_restart => timeout_s.min(GUESTS_OFF_S) + settle_s,
             RebootStep::Recovering => timeout_s + settle_s,
             RebootStep::Draining | RebootStep::Rebooting | RebootStep::Returning => timeout_s,
         }
     }
 
     fn has_lasted(&self, seconds: u32) -> bool {
-        self.facts.now.since_ms(self.turn.since) >= u64::from(seconds) * 1_000
+        // The time without a quorum does not count, because no node could report.
+        let led_since = self
+            .state
+            .leadership
+            .filter(|it| self.turn.loses_quorum && it.at <= self.facts.now)
+            .map(|it| it.at);
+        self.facts.now.since_ms(self.turn.since.max(led_since.unwrap_or_default()))
+            >= u64::from(seconds) * 1_000
     }
 
     fn checking(&self) -> Verdict {
         fail_at_first(obstacles_of(self.state, self.node, self.options, true))?;
         self.await_voters()?;
-        let migration =
-            DrainMigration { max_pause_ms: Some(self.options.max_pause_ms), ..DrainMigration::default() };
         let stop_timeout_s = longest_stop_timeout_s(self.state, self.state.vms_on(self.node.id));
-        let migration = Some(migration);
-        Ok(RebootDecision::Drain(DrainRequest { stop_timeout_s, pinned: DrainPinned::Keep, migration }))
+        Ok(RebootDecision::Drain(DrainRequest::for_reboot(self.options, stop_timeout_s)))
     }
 
     fn draining(&self) -> Verdict {
@@ -107,6 +125,11 @@ impl Step<'_> {
         check_drained_node(state, node).map_err(Delay::Failed)?;
         check_no_guest_restarted(state, self.turn)?;
         match status(state, node) {
+            None if self.turn.loses_quorum => {
+                if let Some(vm) = halted(state).find(|vm| may_run(vm) || state.migration_of(vm).is_some()) {
+                    return Err(Delay::Waiting(codes::reboot_guest_not_stopped(&vm.name)));
+                }
+            }
             None => return Err(Delay::Failed(codes::reboot_maintenance_changed(&node.name))),
             Some(Status::Blocked(blockers)) => fail_at_first(running_blockers(node, &blockers))?,
             Some(Status::Done) => {}
@@ -146,6 +169,7 @@ impl Step<'_> {
     }
 
     fn rebooting(&self) -> Verdict {
+        update::await_boot(self.run, self.node)?;
         match (self.turn.has_rebooted(self.node), self.node.up) {
             (true, _) => Ok(RebootDecision::Recover),
             (false, true) => Err(Delay::Waiting(codes::reboot_not_begun(&self.node.name))),
@@ -155,35 +179,48 @@ impl Step<'_> {
 
     /// A node that lost its vote while it was away recovers as a learner. The next turn checks the voters of its own time.
     fn recovering(&self) -> Verdict {
-        let node = &self.node.name;
-        let problem = match trouble(self.node, &self.turn.before, self.facts) {
-            None => return self.settling(),
-            Some(Trouble::Absent(problem)) => problem,
-            Some(Trouble::NewCondition(name, message)) => codes::reboot_new_condition(node, &name, &message),
-            Some(Trouble::OtherHypervisor) => codes::reboot_hypervisor_changed(node),
-        };
-        match self.turn.healthy_since {
-            Some(_) => Ok(RebootDecision::Settle { is_healthy: false }),
-            None => Err(Delay::Waiting(problem)),
-        }
+        self.settle(self.trouble(), RebootDecision::Reopen)
     }
 
-    /// A recovering node must be healthy for the whole time to settle.
-    fn settling(&self) -> Verdict {
+    fn trouble(&self) -> Option<Message> {
+        let node = &self.node.name;
+        Some(match trouble(self.node, &self.turn.before, self.facts)? {
+            Trouble::Absent(problem) => problem,
+            Trouble::NewCondition(name, message) => codes::reboot_new_condition(node, &name, &message),
+            Trouble::OtherHypervisor => codes::reboot_hypervisor_changed(node),
+        })
+    }
+
+    /// Makes the decision when there has been no problem for the whole time to settle.
+    fn settle(&self, problem: Option<Message>, decision: RebootDecision) -> Verdict {
         let settle_ms = u64::from(self.options.settle_s) * 1_000;
-        match self.turn.healthy_since {
-            Some(since) if self.facts.now.since_ms(since) >= settle_ms => Ok(RebootDecision::Reopen),
-            Some(_) => Err(Delay::Settling),
-            None => Ok(RebootDecision::Settle { is_healthy: true }),
+        match (problem, self.turn.healthy_since) {
+            (Some(_), Some(_)) => Ok(RebootDecision::Settle { is_healthy: false }),
+            (Some(problem), None) => Err(Delay::Waiting(problem)),
+            (None, Some(since)) if self.facts.now.since_ms(since) >= settle_ms => Ok(decision),
+            (None, Some(_)) => Err(Delay::Settling),
+            (None, None) => Ok(RebootDecision::Settle { is_healthy: true }),
         }
     }
 
     fn returning(&self) -> Verdict {
-        copies::await_current(self.state, self.node)?;
-        if !self.options.return_vms {
-            return Ok(RebootDecision::Next);
+        let guest = reboot_guests::awaited(self.state, self.turn).map_err(Delay::Failed)?;
+        // The loss of another node is no reason to reject a kernel, and to reboot the host with the last copy.
+        let is_judged = matches!(self.run.stage(self.node.id), Some(UpdateStage::Booted { .. }));
+        if !is_judged || self.state.nodes.values().all(|it| it.up || it.witness) {
+            copies::await_current(self.state, self.node)?;
         }
-        returning::verdict(self.state, self.turn, self.node, self.options.max_pause_ms)
+        if self.options.return_vms {
+            returning::await_all(self.state, self.turn, self.node, self.options.max_pause_ms)?;
+        }
+        match (self.run.stage(self.node.id), guest) {
+            (Some(UpdateStage::Booted { .. }), guest) => {
+                self.settle(guest.or_else(|| self.trouble()), RebootDecision::Approve)
+            }
+            (_, Some(guest)) => Err(Delay::Waiting(guest)),
+            (None | Some(UpdateStage::Passed), None) => Ok(RebootDecision::Next),
+            (Some(_), None) => Err(Delay::Waiting(codes::update_not_passed(&self.node.name))),
+        }
     }
 
     /// The state's own checks count the recorded voters, so those must be the ones that Raft uses.

@@ -1,12 +1,13 @@
-//! The obstacles to a rolling reboot that are known before a node's VMs move.
+//! The obstacles to a rolling reboot and its effects on guests, as far as they are known before a node's VMs move.
 
 use holm_model::names::qualified_name;
 use holm_model::node::{Drain, DrainMigration, DrainPinned, Node};
 use holm_model::operation::{MigrationCause, MigrationRequest};
-use holm_model::rebootable::check_turn;
+use holm_model::reboot_guests::stopped_with;
+use holm_model::rebootable::{check_turn, loses_quorum};
 use holm_model::rolling_reboot::{RebootOptions, RebootStep, RollingReboot};
 use holm_model::vm::Vm;
-use holm_model::{Message, NodeId, State, Timestamp, codes};
+use holm_model::{Message, NodeId, State, Timestamp, VmId, codes};
 
 use crate::decide::hypothetical_state::migrate;
 use crate::decide::migrating_drain::{Blocker, Step, blockers_of_emptying, plan};
@@ -35,8 +36,39 @@ pub fn obstacles(state: &State, nodes: &[NodeId], options: RebootOptions) -> Vec
     all
 }
 
-/// The state after the migrations that a drain of `node` would make.
+/// The effect of one node's turn on a running guest.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Interruption {
+    pub vm: VmId,
+    pub node: NodeId,
+    /// Otherwise the guest migrates live.
+    pub stops: bool,
+}
+
+/// The effects of the turns that have not begun.
+pub fn interruptions(before: &State, run: &RollingReboot) -> Vec<Interruption> {
+    let (mut state, mut all) = (before.clone(), Vec::new());
+    for node in before.reboot_order(run) {
+        let (after, halts) = (drained(&state, node), loses_quorum(&state, node));
+        let is_here = |vm: &Vm| vm.claim.as_ref().is_some_and(|claim| claim.node == node.id);
+        let guests = stopped_with(&state, node.id).filter(|vm| vm.is_on() && (halts || is_here(vm)));
+        all.extend(guests.map(|vm| Interruption {
+            vm: vm.id,
+            node: node.id,
+            stops: halts || is_here(&after.vms[&vm.id]),
+        }));
+        if !run.options.return_vms {
+            state = after;
+        }
+    }
+    all
+}
+
+/// The state after the migrations that the turn of `node` would make.
 fn drained(state: &State, node: &Node) -> State {
+    if loses_quorum(state, node) {
+        return state.clone();
+    }
     let migration = Some(DrainMigration { round: state.revision, ..DrainMigration::default() });
     let drain =
         Drain { since: Timestamp::default(), stop_timeout_s: 0, pinned: DrainPinned::Keep, migration };
@@ -75,10 +107,14 @@ pub(crate) fn obstacles_of(
     options: RebootOptions,
     is_resumed: bool,
 ) -> Vec<Message> {
-    if let Err(obstacle) = check_turn(state, node, is_resumed) {
+    if let Err(obstacle) = check_turn(state, node, options, is_resumed) {
         return vec![obstacle];
     }
-    let mut obstacles = running_blockers(node, &blockers_of_emptying(state, node));
+    let mut obstacles = match options.allows_restart {
+        true if loses_quorum(state, node) => return Vec::new(),
+        true => Vec::new(),
+        false => running_blockers(node, &blockers_of_emptying(state, node)),
+    };
     let is_cordoned = !node.enabled && !node.is_in_reboot_maintenance();
     if options.return_vms && is_cordoned && state.vms_on(node.id).next().is_some() {
         obstacles.push(codes::reboot_return_to_cordoned(&node.name));

@@ -38,6 +38,7 @@ pub fn cell_summary(state: &State) -> CellSummary {
         version: Some(state.version()),
         interval_s: holm_model::link::wanted_interval_s(state),
         // A top takes a missing line as evidence, so every node must have a release that opens one.
+        software: None,
         roster: state.supports(Feature::Lines).then(|| roster(state)),
     }
 }

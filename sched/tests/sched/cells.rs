@@ -44,6 +44,7 @@ pub fn report(cluster: &Cluster, cell: ClusterId, free: u64, largest: u64) -> Re
             version: None,
             interval_s: None,
             roster: None,
+            software: None,
             nodes: 2,
             nodes_up: 2,
             zones: BTreeMap::from([("bow".into(), zone)]),

@@ -372,5 +372,6 @@ fn report(size: HostSize) -> NodeReport {
         replication: None,
         profile: None,
         lans: Default::default(),
+        software: None,
     }
 }

@@ -2,6 +2,7 @@
 
 mod copies;
 mod settling;
+mod updates;
 
 use holm_model::command::{
     BeginLeadership, BeginReboot, CancelReboot, FailMigration, FinishMigration, HandOver, RebootReport,
@@ -22,8 +23,13 @@ use uuid::Uuid;
 
 use crate::cluster::{Cluster, MEDIUM, SMALL_VM};
 
-const OPTIONS: RebootOptions =
-    RebootOptions { return_vms: true, timeout_s: 600, settle_s: 0, max_pause_ms: 2_000 };
+const OPTIONS: RebootOptions = RebootOptions {
+    return_vms: true,
+    timeout_s: 600,
+    settle_s: 0,
+    max_pause_ms: 2_000,
+    allows_restart: false,
+};
 
 /// A cluster with its leader's facts. Node 1 leads, and `vm1` runs on node 2.
 struct Site {
@@ -71,7 +77,7 @@ impl Site {
 
     fn begin(&mut self, options: RebootOptions) {
         let nodes = self.cluster.state.nodes.keys().copied().collect();
-        self.cluster.done(Command::BeginReboot(BeginReboot { nodes, options }));
+        self.cluster.done(Command::BeginReboot(BeginReboot { nodes, options, update: None }));
     }
 
     fn cancel(&mut self) {
@@ -91,7 +97,11 @@ impl Site {
 
     /// The code with which a new run for node 3 would be refused.
     fn refusal_of_new_run(&self) -> Option<String> {
-        self.refusal_of(Command::BeginReboot(BeginReboot { nodes: vec![NodeId(3)], options: OPTIONS }))
+        self.refusal_of(Command::BeginReboot(BeginReboot {
+            nodes: vec![NodeId(3)],
+            options: OPTIONS,
+            update: None,
+        }))
     }
 
     fn refusal_of(&self, command: Command) -> Option<String> {

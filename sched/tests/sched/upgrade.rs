@@ -167,9 +167,15 @@ fn silent_node_times_out_and_may_confirm_its_return_later() {
 
 #[test]
 fn rolling_reboot_is_refused_during_trials() {
-    let options = RebootOptions { return_vms: true, timeout_s: 600, settle_s: 0, max_pause_ms: 2_000 };
+    let options = RebootOptions {
+        return_vms: true,
+        timeout_s: 600,
+        settle_s: 0,
+        max_pause_ms: 2_000,
+        allows_restart: false,
+    };
     for mut site in [Site::trying(), Site::soaking()] {
-        let reboot = Command::BeginReboot(BeginReboot { nodes: vec![NodeId(3)], options });
+        let reboot = Command::BeginReboot(BeginReboot { nodes: vec![NodeId(3)], options, update: None });
         assert_eq!(site.refusal_of(reboot), "upgrade_running");
     }
 }

@@ -11,7 +11,7 @@ use crate::client::{Client, Endpoint, Ticket, path};
 use crate::commands::Context;
 use crate::commands::wait::{Lines, Wait};
 use crate::error::Error;
-use crate::output::note;
+use crate::output::{note, warn};
 use crate::work::Work;
 
 const TARGET: &str = "/v1/cluster/reboot";
@@ -41,11 +41,18 @@ pub async fn run(cx: &Context, typed: &Reboot) -> Result<(), Error> {
         node_timeout_s: typed.node_timeout,
         settle_s: typed.settle,
         max_pause_ms: typed.max_pause,
+        update: typed.update,
+        retry_kernel: typed.retry_kernel,
+        allow_restart: typed.allow_restart,
     };
     let target = path::with_query(TARGET, &RebootClusterQuery { dry_run: typed.dry_run }, &[]);
     let (run, ticket) = cx.client.begin::<RollingReboot>(Method::POST, &target, &body, LOOK).await?;
     if typed.dry_run {
         return cx.output.one(&run);
+    }
+    warn(&run.warnings);
+    for it in run.downtimes.iter().filter(|it| it.off_s.is_some() && cx.output.format == Format::Table) {
+        note(&format!("VM {} will be {} during the turn of {}", it.vm, it.message, it.node));
     }
     if typed.no_wait {
         return cx.output.done(&run, &format!("the rolling reboot has begun\nhint: {FOLLOW}"));
@@ -81,6 +88,7 @@ async fn wait(cx: &Context, client: &Client, begun: RollingReboot, ticket: Ticke
     let status = wait.follow().await?;
     let run = wait.record::<RollingReboot>().filter(|run| run.id == begun.id);
     let run = run.ok_or_else(|| unknown("this rolling reboot has ended, and another one has begun"))?;
+    warn(&run.warnings);
     if status.state == OperationState::Succeeded {
         return cx.output.done(&run, &run.message);
     }

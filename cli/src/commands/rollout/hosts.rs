@@ -1,9 +1,10 @@
-//! `holm rollout plan` and `start` with `--release` or `--reboot`.
+//! `holm rollout plan` and `start` with `--release`, `--update` or `--reboot`.
 
 use std::collections::BTreeSet;
 
 use holm_api::release::{RebootHosts, StartHostRollout};
 use holm_api::rollout::{Rollout, RolloutPlan, RolloutRow};
+use holm_api::updates::UpdateHosts;
 use holm_api::{Cell, ListQuery};
 use hyper::Method;
 
@@ -48,6 +49,12 @@ async fn unless_refused<T>(
 }
 
 async fn prepare(cx: &Context, typed: &Release) -> Result<(StartHostRollout, Option<Archive>), Error> {
+    if typed.allowed.allow_restart && !typed.update && typed.reboot.is_none() {
+        return Err(Error::usage(
+            "--allow-restart does not apply to a release, which restarts no VM",
+            "omit it, or add --reboot",
+        ));
+    }
     let cells = rows(cx, typed).await?;
     let archive = match &typed.archive {
         Some(file) => Some(Archive::import(cx, file, typed.trial.signature.as_deref()).await?),
@@ -59,6 +66,13 @@ async fn prepare(cx: &Context, typed: &Release) -> Result<(StartHostRollout, Opt
             Hosts::Pending => RebootHosts::Pending,
             Hosts::All => RebootHosts::All,
         }),
+        update: typed.update.then_some(UpdateHosts {
+            retry_kernel: typed.retry_kernel,
+            node_timeout_s: typed.trial.node_timeout,
+            settle_s: typed.trial.settle,
+            max_pause_ms: typed.max_pause,
+        }),
+        allow_restart: typed.allowed.allow_restart,
         cells,
         selector: typed.selector.clone(),
         waves: typed.waves.clone(),

@@ -28,16 +28,43 @@ impl Record for RollingReboot {
             optional("Next step", self.next_step.as_ref()),
             optional("Started", Some(started).filter(|_| !self.dry_run)),
             optional("Ended", self.ended_at.as_ref().map(|at| format!("{} ago", now.age(at)))),
+            optional("Update", self.update.then_some("yes")),
+            optional("Allow restart", self.allow_restart.then_some("yes")),
             field("Return VMs", if self.return_vms { "yes" } else { "no" }),
             field("Longest pause", text::short(Duration::from_millis(self.max_pause_ms))),
             field("Node timeout", seconds(self.node_timeout_s)),
             field("Settle", seconds(self.settle_s)),
         ]);
-        let mut nodes = Table::new(&["NODE", "STEP", "VMS"]);
+        let has_updates = self.nodes.iter().any(|node| node.update.is_some());
+        let mut nodes = Table::new(if has_updates {
+            &["NODE", "STEP", "VMS", "UPDATE"]
+        } else {
+            &["NODE", "STEP", "VMS"]
+        });
         for node in &self.nodes {
-            nodes.row(vec![node.name.clone(), step(node).to_owned(), node.vms.to_string()]);
+            let update = has_updates.then(|| node.update.clone().unwrap_or_else(|| "-".to_owned()));
+            nodes.row(
+                [node.name.clone(), step(node).to_owned(), node.vms.to_string()]
+                    .into_iter()
+                    .chain(update)
+                    .collect(),
+            );
         }
-        format!("{fields}\n{}", nodes.render())
+        let mut text = format!("{fields}\n{}", nodes.render());
+        if !self.downtimes.is_empty() && (self.update || self.allow_restart) {
+            let mut guests = Table::new(&["VM", "TURN OF", "DOWNTIME"]);
+            for it in &self.downtimes {
+                guests.row(vec![it.vm.clone(), it.node.clone(), it.message.clone()]);
+            }
+            text += &format!("\n{}", guests.render());
+        }
+        if !self.warnings.is_empty() {
+            text += &format!(
+                "\n{}",
+                table::fields(&Vec::from_iter(self.warnings.iter().map(|it| field("Warning", it))))
+            );
+        }
+        text
     }
 }
 

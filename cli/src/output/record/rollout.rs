@@ -147,6 +147,7 @@ pub fn subject(rollout: &Rollout) -> String {
         (Some(release), None) => format!("release {release}"),
         (Some(release), Some(_)) => format!("release {release} and reboot"),
         (None, Some(_)) => "reboot".to_owned(),
+        (None, None) if rollout.update.is_some() => "update".to_owned(),
         (None, None) => rollout.site.clone(),
     }
 }
@@ -158,7 +159,7 @@ fn has_late_cells(rollout: &Rollout) -> bool {
 fn is_unproven(rollout: &Rollout) -> bool {
     rollout.state == RolloutState::Done
         && !rollout.is_undo
-        && (!rollout.is_for_hosts() || rollout.release.is_some())
+        && (!rollout.is_for_hosts() || rollout.release.is_some() || rollout.update.is_some())
         && rollout.cells.iter().all(|it| it.stage != Stage::Succeeded || it.unproven.is_some())
 }
 
@@ -196,11 +197,18 @@ impl Record for Rollout {
             field("Rollout", &self.id),
             field(if self.is_for_hosts() { "Hosts" } else { "Site file" }, subject(self)),
             project(&self.project),
+            optional("Allow restart", self.allow_restart.then_some("yes")),
             field("Status", state(self)),
             optional(
                 "Warning",
                 is_unproven(self).then(|| {
-                    let change = if self.is_for_hosts() { "release" } else { "file" };
+                    let change = if self.update.is_some() {
+                        "update"
+                    } else if self.is_for_hosts() {
+                        "release"
+                    } else {
+                        "file"
+                    };
                     format!("no cell has proved that the {change} works. Check the VMs in the cells")
                 }),
             ),

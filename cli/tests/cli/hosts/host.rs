@@ -83,12 +83,20 @@ impl Host {
     }
 
     fn command(&self, program: impl AsRef<OsStr>) -> Command {
-        let path = format!("{}:{}", holmd().parent().unwrap().display(), std::env::var("PATH").unwrap());
+        let path = format!(
+            "{}:{}:{}",
+            self.path("bin").display(),
+            holmd().parent().unwrap().display(),
+            std::env::var("PATH").unwrap()
+        );
         let mut command = Command::new(program);
         command.current_dir(&self.dir).stdin(Stdio::null()).env_clear().env("PATH", path);
         command.env("HOLM_INSTALL_ROOT", &self.dir).env("HOLMD_SUPERVISED", "true");
         command.env("HOLMD_DATA_DIR", self.path("data")).env("HOLMD_RUN_DIR", self.path("run/holm"));
-        command.env("HOLMD_HYPERVISOR", "simulated").env("HOLMD_NETWORKS", "false");
+        command
+            .env("HOLMD_HYPERVISOR", "simulated")
+            .env("HOLMD_NETWORKS", "false")
+            .env("HOLMD_SIMULATE_DISKS", "true");
         command
     }
 

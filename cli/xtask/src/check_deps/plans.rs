@@ -126,13 +126,14 @@ pub const PLANS: &[Plan] = &[
     Plan {
         folder: "node/background/src",
         layers: &[
-            &["event_log", "leader", "own_faults"],
+            &["event_log", "leader", "own_faults", "top_contact"],
             &[
                 "adoptions",
                 "alerts",
                 "audit_copies",
                 "backups",
                 "downloads",
+                "host_updates",
                 "readiness",
                 "rollouts",
                 "sites",

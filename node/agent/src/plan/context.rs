@@ -44,6 +44,8 @@ pub struct PlanContext {
     pub has_booted_again: bool,
     /// Whether it is this VM's turn among the VMs that start because the host was down, or that fail over to it.
     pub turn: bool,
+    /// Whether a rolling reboot has stopped the VM, so that it waits for its turn too.
+    pub was_stopped_for_reboot: bool,
 }
 
 /// The facts about a migration that are not in the VM's record.

@@ -80,7 +80,7 @@ fn start(on: PlanContext, vm: &Vm, epoch: Epoch, here: Option<&Instance>) -> Ste
     if let Some(reason) = obstacle(on, vm) {
         return Step::Wait(reason);
     }
-    if vm.recovery.failing_over && !on.turn {
+    if (vm.recovery.failing_over || on.was_stopped_for_reboot) && !on.turn {
         return Step::WaitForTurn;
     }
     let Some(here) = here else { return Step::Start { epoch, run, confirm: true } };

@@ -3,17 +3,15 @@
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 
-use futures::FutureExt;
-use futures::future::select_ok;
 use holm_model::command::UpgradeReport;
 use holm_model::upgrade::{NodeStage, Upgrade, UpgradePhase};
 use holm_node_base::app::App;
-use holm_node_cells::dial::dial;
 use holm_release::trial::{Moment, Renewal, Trial};
 use holm_release::{Installation, launch};
 use holm_vmm::task::spawn_blocking;
 
 use super::actions::{has_long_lease, report, restart};
+use crate::top_contact::still_has_top;
 
 const PERIOD: Duration = Duration::from_millis(500);
 const READ_TIMEOUT: Duration = Duration::from_secs(2);
@@ -49,21 +47,10 @@ pub async fn run(app: &App, installation: &Installation, trial: Trial) {
 
 async fn probe_top(app: &App, has_top: &AtomicBool, period: Duration) {
     loop {
-        // Only the leader serves the top, and a connection alone does not show that it does.
-        let serves = !app.raft.status().borrow().leading || app.has_served_top.load(Relaxed);
-        let is_fine =
-            app.raft.state().state.top.is_none() && app.caught_up() || serves && reaches_top(app).await;
+        let is_fine = still_has_top(app).await;
         has_top.store(is_fine, Relaxed);
         tokio::time::sleep(if is_fine { period } else { PERIOD }).await;
     }
-}
-
-/// False for a cluster without a top.
-pub async fn reaches_top(app: &App) -> bool {
-    let Some(top) = app.raft.state().state.top.clone().filter(|top| !top.addresses.is_empty()) else {
-        return false;
-    };
-    select_ok(top.addresses.iter().map(|address| dial(app, address, &top).boxed())).await.is_ok()
 }
 
 /// The error is the reason for leaving the trial. It is empty if the cluster has requested that.

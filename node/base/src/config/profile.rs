@@ -17,7 +17,7 @@ pub const XFS_FILE: &str = "xfs.img";
 /// The new node gets these from its own options.
 const OWN: [&str; 5] = ["name", "peer.listen", "api.listen", "run_dir", "insecure"];
 /// Beginnings of the keys that are valid on any machine. Every other setting is named as left out, including a future one.
-const PORTABLE: [&str; 14] = [
+const PORTABLE: [&str; 15] = [
     "hypervisor.kind",
     "hypervisor.first_user_id",
     "hypervisor.user_id_count",
@@ -26,6 +26,7 @@ const PORTABLE: [&str; 14] = [
     "web.allowed_origins",
     "web.listen",
     "reboot.",
+    "updates.",
     "shutdown.",
     "ups.name",
     "ups.timeout_s",
@@ -73,6 +74,7 @@ fn obstacle(key: &str, value: &Value, config: &Config) -> Option<&'static str> {
         }
         // The default command must not run in place of one that is left out.
         "reboot.enabled" if may_be_secret(&config.reboot.command) => Some("needs its command"),
+        "updates.enabled" if may_be_secret(&config.updates.command) => Some("needs its command"),
         "shutdown.enabled" if may_be_secret(&config.shutdown.command) => Some("needs its command"),
         "web.listen" if config.web.listen.is_some_and(|it| !it.ip().is_unspecified()) => {
             Some("is an address of the old host")
@@ -114,6 +116,7 @@ fn table(config: &Config) -> toml::Table {
     let sections = [
         ("reboot", Value::try_from(&config.reboot)),
         ("shutdown", Value::try_from(&config.shutdown)),
+        ("updates", Value::try_from(&config.updates)),
         ("web", Value::try_from(&config.web)),
     ];
     table.extend(sections.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value.ok()?))));

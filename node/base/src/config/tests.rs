@@ -16,6 +16,7 @@ fn config(listen: &str) -> Config {
         networks: NetworksConfig::default(),
         pci: Vec::new(),
         web: Default::default(),
+        updates: Default::default(),
         reboot: RebootConfig::default(),
         shutdown: Default::default(),
         ups: None,

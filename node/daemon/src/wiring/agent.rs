@@ -16,7 +16,7 @@ use holm_node_agent::{
     peer_addresses, power, reboot, replication_link, screens, snapshot_schedule, storage_identity, trash,
     usage, vms, volumes,
 };
-use holm_node_background::upgrade;
+use holm_node_background::{host_updates, upgrade};
 use holm_node_base::app::Shared;
 use holm_node_base::config::{Config, HypervisorChoice, profile};
 use holm_node_base::health::{ProbePaths, SmartSource};
@@ -29,12 +29,14 @@ use tokio_util::task::TaskTracker;
 
 use super::tasks::{essential, essential_until_done};
 
-/// Nodes for development and tests must not report the disks of the machine that they share.
-fn smart_source(config: &Config, data_dir: &Path) -> SmartSource {
-    if config.reboot.is_development
-        || config.hypervisor.kind == HypervisorChoice::Simulated
+/// Nodes for development and tests must not report the disks or the packages of the machine that they share.
+fn shares_host(config: &Config) -> bool {
+    config.reboot.is_development
         || std::env::var_os("HOLMD_SIMULATE_DISKS").is_some_and(|value| value == "true")
-    {
+}
+
+fn smart_source(config: &Config, data_dir: &Path) -> SmartSource {
+    if shares_host(config) || config.hypervisor.kind == HypervisorChoice::Simulated {
         return SmartSource::Simulated;
     }
     SmartSource::Below(vec![data_dir.to_owned(), vm_dir(data_dir), data_dir.join("images")])
@@ -68,7 +70,9 @@ pub fn start(
 ) -> Result<()> {
     let boot_id = holm_vmm::host::boot_id().context("cannot read the host's boot id")?;
     let guest_test = GuestTest::new(app.clone(), &config.hypervisor, data_dir)?;
+    let updates = host_updates::Context::new(app.clone(), config, data_dir, boot_id, shares_host(config));
     let here = NodeSettings {
+        software: updates.software.subscribe(),
         boot_id,
         peer_addr: config.peer.advertised(),
         api_addr: config.api.advertised(),
@@ -103,6 +107,7 @@ pub fn start(
         lease::renewal::run(app.raft.clone(), app.lease.clone(), boot_id, stop.clone()),
     );
     essential(tasks, stop, "fence", fence::run(app.clone(), boot_id, stop.clone()));
+    essential(tasks, stop, "host updates", host_updates::run(updates, stop.clone()));
     if let Some(command) = config.reboot.allowed_command() {
         essential(
             tasks,

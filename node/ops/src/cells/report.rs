@@ -117,6 +117,7 @@ async fn update(published: Arc<Published>, readings: Readings, query: UpdateQuer
         let mut update = updates::make(state, &query);
         update.summary.problems = Some(holm_node_base::diagnostics::problems::for_top(state, &readings));
         update.summary.hosts = Some(state.host_summary());
+        update.summary.software = crate::host_updates::for_top(state);
         if readings.stalled.is_some() {
             // The top must place no VM here.
             update.summary.zones.clear();

@@ -185,7 +185,8 @@ fn progress(state: &State, task: Task, began: Revision, vms: &[MovedVm]) -> Opti
         Task::Adoption(_) => WaitStatus::running("joining", "the spare is joining"),
         Task::RollingReboot(_) => {
             let (run, counts) = (state.reboot.as_deref()?, reboot::render::summary(state)?);
-            let (number, message) = (counts.nodes_done + 1, reboot::render::message(state, run));
+            let (number, message) =
+                ((counts.nodes_done + 1).min(counts.nodes_total), reboot::render::message(state, run));
             let step = counts.step.map_or("unknown", |step| step.as_str());
             WaitStatus::running(step, format!("[{number}/{}] {message}", counts.nodes_total))
         }

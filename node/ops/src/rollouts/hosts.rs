@@ -1,12 +1,16 @@
-//! Rollouts that upgrade or reboot the hosts of the cells. They have the waves, windows and visits of a site file.
+//! Rollouts that upgrade, update or reboot the hosts of the cells. They have the waves, windows and visits of a site file.
+
+use std::collections::BTreeSet;
 
 use futures::StreamExt;
 use holm_api::Code;
 use holm_api::release::StartHostRollout;
-use holm_api::rollout::{RolloutPlan, StartRollout, wave_sizes};
+use holm_api::rollout::{CellPlan, RolloutPlan, StartRollout, wave_sizes};
 use holm_model::command::{FleetChange, NewRollout};
 use holm_model::project::DEFAULT;
-use holm_model::rollout::{REBOOTS, RELEASES, Rollout};
+use holm_model::rollout::{REBOOTS, RELEASES, Rollout, UPDATES};
+use holm_model::site::Stage;
+use holm_model::version::Feature;
 use holm_model::{ClusterId, State};
 use holm_node_base::app::App;
 use holm_node_cells::client::{CellClient, RequestError};
@@ -19,7 +23,7 @@ use super::request::unheld_image;
 use super::{PLANS_AT_ONCE, ask_for_plan, cell_plan, read_as_administrator};
 use crate::sites::command;
 use crate::sites::order::{pack, unpack};
-use crate::{Accepted, Basis, Failure, Intent, Result, perform, upgrade};
+use crate::{Accepted, Basis, Failure, Intent, Result, perform, reboot, require_feature, upgrade};
 
 struct Checked {
     name: &'static str,
@@ -29,8 +33,26 @@ struct Checked {
 
 fn check(state: &State, intent: &Intent, body: &StartHostRollout) -> Result<Checked> {
     upgrade::require_version(state)?;
-    if body.release.is_none() && body.reboot.is_none() {
-        return Err(Failure::missing("release", "is required unless you set `reboot`"));
+    let name = match (&body.release, body.reboot, body.update) {
+        (None, None, None) => {
+            return Err(Failure::missing("release", "is required unless you set `reboot` or `update`"));
+        }
+        (Some(_), None, None) if body.allow_restart => {
+            return Err(Failure::invalid("allow_restart", "applies only to reboots and updates"));
+        }
+        (Some(_), _, None) => RELEASES,
+        (None, Some(_), None) => REBOOTS,
+        (None, None, Some(_)) => UPDATES,
+        (_, _, Some(_)) => {
+            return Err(Failure::invalid("update", "cannot be combined with a release or a reboot"));
+        }
+    };
+    if name == UPDATES || body.allow_restart {
+        require_feature(
+            state,
+            Feature::HostUpdates,
+            if name == UPDATES { "--update" } else { "--allow-restart" },
+        )?;
     }
     let mut variables = body.cells.iter().flat_map(|row| row.variables.keys());
     if let Some(name) = variables.find(|name| !["window", "time_zone"].contains(&name.as_str())) {
@@ -56,11 +78,17 @@ fn check(state: &State, intent: &Intent, body: &StartHostRollout) -> Result<Chec
         let image = WantedImage { project: DEFAULT.to_owned(), ..WantedImage::of(image) };
         Ok::<_, Failure>(ReleaseOrder { version: version.to_owned(), image, request: request.clone() })
     });
-    stored.hosts = Some(HostOrder { release: release.transpose()?, reboot: body.reboot, window: None });
+    stored.hosts = Some(HostOrder {
+        release: release.transpose()?,
+        reboot: body.reboot,
+        update: body.update,
+        allows_restart: body.allow_restart,
+        window: None,
+    });
     let sizes = wave_sizes(&body.waves, cells.len()).map_err(|why| Failure::invalid("waves", why))?;
     let mut cells = cells.into_iter();
     let waves = sizes.into_iter().map(|size| cells.by_ref().take(size).collect()).collect();
-    Ok(Checked { name: if body.release.is_some() { RELEASES } else { REBOOTS }, stored, waves })
+    Ok(Checked { name, stored, waves })
 }
 
 fn order(stored: &Stored, cell: ClusterId) -> Result<HostOrder> {
@@ -69,6 +97,16 @@ fn order(stored: &Stored, cell: ClusterId) -> Result<HostOrder> {
         .clone()
         .ok_or_else(|| Failure::new(Code::WrongState, "the rollout has no work for hosts"))?;
     Ok(HostOrder { window: stored.window_of(cell)?, ..order })
+}
+
+/// An earlier release would ignore the update in its order, and report a success.
+fn check_cell(state: &State, cell: ClusterId, order: &HostOrder) -> Result<()> {
+    let summary = state.cells.cells.get(&cell).and_then(|it| it.summary.as_ref());
+    if order.update.is_none() || summary.is_some_and(|it| it.software.is_some()) {
+        return Ok(());
+    }
+    let detail = format!("--update needs cluster version {} in the cell", Feature::HostUpdates.version());
+    Err(Failure::new(Code::WrongState, detail).hint("roll out a release of Holm to it first"))
 }
 
 /// Asks each cell for its own plan.
@@ -82,7 +120,17 @@ pub async fn plan(app: &App, intent: &Intent, body: &StartHostRollout) -> Result
     {
         let (cell, client, order) =
             (state.cells.cells[&id].clone(), CellClient::new(app, id), order(&stored, id)?);
+        let checked = check_cell(&state, id, &order);
         asked.push(async move {
+            if let Err(failure) = checked {
+                return CellPlan {
+                    cell: cell.name,
+                    wave,
+                    plan: None,
+                    is_away: !cell.up,
+                    problem: Some(failure.with_hint()),
+                };
+            }
             cell_plan(
                 cell.name,
                 wave,
@@ -93,6 +141,7 @@ pub async fn plan(app: &App, intent: &Intent, body: &StartHostRollout) -> Result
     let cells = futures::stream::iter(asked).buffer_unordered(PLANS_AT_ONCE).collect().await;
     let warning =
         body.release.as_ref().and_then(|release| unheld_image(&state, &intent.project, &release.image));
+    let warning = warning.or(body.update.map(|_| reboot::plan::ONLY_THE_KERNEL.to_owned()));
     Ok(RolloutPlan::new(name.to_owned(), cells, Vec::from_iter(warning)))
 }
 
@@ -108,10 +157,24 @@ pub async fn start(app: &App, intent: &Intent, body: &StartHostRollout) -> Resul
 }
 
 /// The call for one visit, from that which a site file would get.
-pub fn call(rollout: &Rollout, cell: ClusterId, call: &SiteCall) -> Result<HostCall> {
+pub fn call(state: &State, rollout: &Rollout, cell: ClusterId, call: &SiteCall) -> Result<HostCall> {
+    let order = order(&unpack(&rollout.order)?, cell)?;
+    check_cell(state, cell, &order)?;
+    let cells =
+        state.cells.cells.values().filter(|_| order.update.is_some() && !rollout.has_fixed_versions());
+    let hosts =
+        cells.filter_map(|it| it.summary.as_ref()?.software.as_ref()).flat_map(|it| it.values().flatten());
+    // A host that has got a newer kernel no longer counts.
+    let failed = BTreeSet::from_iter(
+        hosts.filter_map(|it| it.installed_kernel.clone().filter(|name| it.failed_kernels.contains(name))),
+    );
     Ok(HostCall {
+        failed_kernels: failed.into_iter().collect(),
         ticket: call.ticket,
-        order: order(&unpack(&rollout.order)?, cell)?,
+        order,
+        has_fixed_versions: rollout.has_fixed_versions(),
+        versions: None,
+        is_awaited: rollout.targets.get(&cell).is_some_and(|it| it.progress.stage == Stage::Applying),
         is_held: call.is_held,
         is_replaced: call.is_replaced,
         has_succeeded: call.is_soaking,

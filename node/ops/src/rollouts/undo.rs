@@ -25,10 +25,22 @@ use super::{PLANS_AT_ONCE, ask_for_plan, cell_plan, change, read_as_administrato
 use crate::sites::order::unpack;
 use crate::{Accepted, Failure, Intent, Result, run_blocking};
 
+fn refuse_update(rollout: &Rollout) -> Result<()> {
+    if rollout.site != holm_model::rollout::UPDATES {
+        return Ok(());
+    }
+    Err(Failure::new(
+        Code::WrongState,
+        "an update cannot be undone. Only a kernel that fails its trial is rolled back",
+    )
+    .hint(format!("to spare the remaining cells, run `holm rollout cancel {}`", rollout.number)))
+}
+
 pub async fn plan(app: &App, intent: &Intent, name: &str, body: UndoRollout) -> Result<RolloutPlan> {
     holm_node_base::audit::notes::dry_run();
     let state = read_as_administrator(app, intent).await?;
     let rollout = find_to_change(&state, intent, name)?;
+    refuse_update(rollout)?;
     if rollout.is_for_hosts() {
         return Err(Failure::new(
             Code::WrongState,
@@ -47,6 +59,7 @@ pub async fn plan(app: &App, intent: &Intent, name: &str, body: UndoRollout) -> 
 pub async fn start(app: &App, intent: &Intent, name: &str, body: UndoRollout) -> Result<Accepted> {
     let state = read_as_administrator(app, intent).await?;
     let rollout = find_to_change(&state, intent, name)?;
+    refuse_update(rollout)?;
     // Apply refuses the other cases, or repeats its reply to an earlier attempt of this request.
     if !body.ignore_plan
         && !rollout.is_undo

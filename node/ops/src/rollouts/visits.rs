@@ -11,7 +11,7 @@ use holm_model::site::{NOTES_MAX, Progress, Stage, Ticket};
 use holm_model::version::Feature;
 use holm_model::{ClusterId, State, Timestamp, wanted};
 use holm_node_cells::exchange::{
-    Evidence, Expected, SiteCall, SiteOrder, SiteReply, SiteStates, StatesQuery,
+    Evidence, Expected, SiteCall, SiteOrder, SiteReply, SiteStates, StatesQuery, UpdateReply,
 };
 use uuid::Uuid;
 
@@ -199,6 +199,15 @@ pub fn changes(
     if rollout.cancelled_by.is_some() && reply.progress.stage == Stage::Skipped {
         reply.progress = Progress::new(Stage::Skipped, "the rollout was cancelled");
     }
+    let versions = match reply.update {
+        Some(UpdateReply::LacksVersions) => {
+            let change =
+                RolloutChange::PauseFor { cell, issued: call.ticket.issued, progress: reply.progress };
+            return vec![FleetChange::Rollout { number: rollout.number, change }];
+        }
+        Some(UpdateReply::Installed(versions)) => versions,
+        Some(UpdateReply::WantsVersions) | None => Default::default(),
+    };
     let is_checked = call.wants_evidence && reply.progress.stage == Stage::Succeeded;
     if reply.progress != target.progress {
         changes.push(report(cell, call.ticket, reply.progress));
@@ -217,7 +226,7 @@ pub fn changes(
     if let Some(soak_since) = rollout.soak_since.filter(|_| is_checked && is_news) {
         changes.push(FleetChange::Rollout {
             number: rollout.number,
-            change: RolloutChange::Prove { cell, soak_since, proof, problems },
+            change: RolloutChange::Prove { cell, soak_since, proof, problems, versions },
         });
     }
     changes

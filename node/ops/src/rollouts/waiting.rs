@@ -72,6 +72,9 @@ pub fn progress(state: &State, rollout: &Rollout) -> WaitStatus {
 
 /// None while a cell is working or soaking.
 pub(super) fn reason(state: &State, rollout: &Rollout) -> Option<String> {
+    if let Some(reason) = super::absences::reason(state, rollout) {
+        return Some(reason);
+    }
     let is_up = |cell: &ClusterId| state.cells.cells.get(cell).is_some_and(|it| it.up);
     let reachable = || rollout.targets.iter().filter(|(cell, _)| is_up(cell)).map(|(_, target)| target);
     if rollout.state != RolloutState::Running || rollout.is_undo || reachable().any(Target::is_open) {

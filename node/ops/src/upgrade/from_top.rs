@@ -3,27 +3,28 @@
 //! The records of the upgrade and of the rolling reboot name their ticket, so a repeated call begins neither of them again.
 
 mod evidence;
+mod requests;
+mod update;
 
-use holm_api::release::RebootHosts;
-use holm_api::site::{SiteChange, SitePlan};
-use holm_api::{Code, RebootCluster};
+use holm_api::Code;
+use holm_api::site::{Effect, SiteChange, SitePlan};
 use holm_model::State;
 use holm_model::command::UpgradeStep;
 use holm_model::rolling_reboot::RebootResult;
 use holm_model::secret::Digest;
 use holm_model::site::{Progress, Stage};
 use holm_model::upgrade::{OBSTACLE, Upgrade, UpgradeOrder, UpgradePhase};
-use holm_node_base::app::{App, Shared};
-use holm_node_base::host::release;
-use holm_node_base::host::time_window::{is_known_zone, is_open};
+use holm_node_base::app::Shared;
+use holm_node_base::host::time_window::is_open;
 use holm_node_cells::exchange::{
     Evidence, HostCall, HostOrder, ImageState, ReleaseOrder, SiteReply, WantedImage,
 };
 use holm_node_cells::fetch;
 use uuid::Uuid;
 
+use self::requests::{check_host, check_zone, left_out, reboot_request};
 use super::{check_release, command, options, render};
-use crate::{Basis, Caller, Failure, Intent, READ_TIMEOUT, Result, node_name, perform, reboot};
+use crate::{Basis, Caller, Failure, Intent, READ_TIMEOUT, Result, perform, reboot};
 
 /// The state of one part of the order.
 enum Part {
@@ -62,11 +63,14 @@ struct Visit<'a> {
 impl Visit<'_> {
     async fn reply(&self) -> Result<SiteReply> {
         let (order, mut parts) = (&self.call.order, Vec::new());
+        if order.update.is_some() {
+            return Box::pin(update::take(self.app, &self.own_intent(), self.call, self.state)).await;
+        }
         if let Some(release) = &order.release {
             parts.push(self.upgrade(release).await?);
         }
-        if let Some(hosts) = order.reboot.filter(|_| !matches!(parts[..], [Part::Open(_)])) {
-            parts.push(self.reboot(hosts).await?);
+        if order.reboot.is_some() && !matches!(parts[..], [Part::Open(_)]) {
+            parts.push(self.reboot().await?);
         }
         let (mut messages, mut is_proof) = (Vec::new(), false);
         for part in parts {
@@ -191,7 +195,7 @@ impl Visit<'_> {
         Intent::new(caller, self.intent.project.clone(), &[])
     }
 
-    async fn reboot(&self, hosts: RebootHosts) -> Result<Part> {
+    async fn reboot(&self) -> Result<Part> {
         let (state, intent) = (self.state, self.own_intent());
         if let Some(run) = state.reboot.as_deref().filter(|run| run.actor == intent.caller.name) {
             let shown = reboot::render::rolling_reboot(state, run);
@@ -204,7 +208,8 @@ impl Visit<'_> {
                 ),
             };
         }
-        let Some(request) = reboot_request(state, hosts).filter(|_| !self.call.has_succeeded) else {
+        let Some(request) = reboot_request(state, &self.call.order).filter(|_| !self.call.has_succeeded)
+        else {
             return Ok(Part::Unneeded("no host needed a reboot".to_owned()));
         };
         if let Some(held) = self.held() {
@@ -220,36 +225,6 @@ impl Visit<'_> {
         Box::pin(reboot::begin(self.app, &intent, &request)).await?;
         open(Stage::Applying, "choosing the first node")
     }
-}
-
-/// None if no host needs a reboot.
-fn reboot_request(state: &State, hosts: RebootHosts) -> Option<RebootCluster> {
-    let nodes = state.nodes.values().filter(|node| hosts == RebootHosts::All || node.is_reboot_pending());
-    let nodes = Vec::from_iter(nodes.map(|node| node.name.clone()));
-    (!nodes.is_empty()).then(|| RebootCluster {
-        nodes: Some(nodes),
-        return_vms: Some(true),
-        ..RebootCluster::default()
-    })
-}
-
-fn check_zone(order: &HostOrder) -> Result<()> {
-    match order.window.as_ref().filter(|window| !is_known_zone(&window.time_zone)) {
-        Some(window) => {
-            let detail = format!("the time zone `{}` of the window is unknown in the cell", window.time_zone);
-            Err(Failure::new(Code::WrongState, detail)
-                .hint("update the package tzdata, or choose another --time-zone"))
-        }
-        None => Ok(()),
-    }
-}
-
-/// Saves the transfer to a cell that cannot install any release.
-fn check_host(app: &App, state: &State, order: &HostOrder) -> Result<()> {
-    let node = node_name(state, app.raft.node_id());
-    release::upgradable()
-        .map_err(|why| Failure::new(Code::WrongState, format!("on node `{node}`, {why}")))?;
-    check_zone(order)
 }
 
 pub async fn plan(app: &Shared, intent: &Intent, order: &HostOrder) -> Result<SitePlan> {
@@ -277,16 +252,35 @@ pub async fn plan(app: &Shared, intent: &Intent, order: &HostOrder) -> Result<Si
             );
         }
     }
-    if let Some(request) = order.reboot.and_then(|hosts| reboot_request(state, hosts)) {
+    if let Some(request) = reboot_request(state, order) {
         let to = request.nodes.as_ref().map(|nodes| nodes.join(", "));
         plan.changes.push(SiteChange {
             record: "hosts".to_owned(),
-            setting: Some("reboot".to_owned()),
+            setting: Some(if request.update { "update" } else { "reboot" }.to_owned()),
             to,
             ..SiteChange::default()
         });
-        let checked = Box::pin(reboot::simulate(app, intent, &request)).await.and_then(|_| check_zone(order));
-        plan.obstacles.extend(checked.err().map(|failure| failure.with_hint()));
+        match Box::pin(reboot::simulate(app, intent, &request))
+            .await
+            .and_then(|it| check_zone(order).map(|()| it))
+        {
+            Ok((_, after)) => {
+                let run = reboot::find(&after)?;
+                plan.warnings = reboot::plan::risks(&after, run);
+                plan.warnings.extend(left_out(state).into_iter().filter(|_| request.update));
+                let downtimes =
+                    reboot::plan::downtimes(&after, run).into_iter().filter(|_| run.restores_guests());
+                plan.changes.extend(downtimes.map(|it| SiteChange {
+                    record: format!("vms/{}", it.vm),
+                    setting: Some(format!("during the turn of {}", it.node)),
+                    from: Some("running".to_owned()),
+                    to: Some(it.message),
+                    effect: if it.off_s.is_some() { Effect::Restart } else { Effect::Live },
+                    ..SiteChange::default()
+                }));
+            }
+            Err(failure) => plan.obstacles.push(failure.with_hint()),
+        }
     }
     Ok(plan)
 }

@@ -6,7 +6,7 @@ use holm_api::{ReadQuery, RebootCluster, RebootClusterQuery, RollingReboot};
 use holm_macros::documented;
 use holm_model::State as Model;
 use holm_node_base::app::Shared;
-use holm_node_ops::{Result, Snapshot, reboot};
+use holm_node_ops::{Result, Snapshot, reboot, run_blocking};
 use holm_node_server::{Answer, Change, GoalHeader, NoBody, Query, Route, WriteHeaders, route};
 
 pub fn routes() -> Vec<Route> {
@@ -47,10 +47,13 @@ async fn begin_reboot(
         holm_node_base::audit::notes::dry_run();
         let (snapshot, after) = reboot::simulate(&app, &intent, &body).await?;
         let message = "no obstacle is known".to_owned();
-        return Ok(Answer::read(&snapshot, RollingReboot { dry_run: true, message, ..shown(&after)? }));
+        return Ok(Answer::read(
+            &snapshot,
+            RollingReboot { dry_run: true, message, ..planned(after).await? },
+        ));
     }
     let accepted = reboot::begin(&app, &intent, &body).await?;
-    Ok(Answer::accepted(StatusCode::ACCEPTED, &accepted, shown(&accepted.published.state)?))
+    Ok(Answer::accepted(StatusCode::ACCEPTED, &accepted, planned(accepted.published.state.clone()).await?))
 }
 
 /// Cancel the rolling reboot.
@@ -68,4 +71,8 @@ async fn cancel_reboot(
 
 fn shown(state: &Model) -> Result<RollingReboot> {
     Ok(reboot::render::rolling_reboot(state, reboot::find(state)?))
+}
+
+async fn planned(state: Model) -> Result<RollingReboot> {
+    run_blocking(move || Ok(reboot::render::with_plan(&state, reboot::find(&state)?))).await?
 }

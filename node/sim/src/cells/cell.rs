@@ -42,6 +42,7 @@ pub fn report(inventory: BTreeMap<ResourceClass, Inventory>) -> NodeReport {
         replication: None,
         profile: None,
         lans: Default::default(),
+        software: None,
     }
 }
 

@@ -104,6 +104,7 @@ impl Sim {
         let boot = self.hosts[node].boot;
         let record = daemon.state.nodes.get(&me);
         PlanContext {
+            was_stopped_for_reboot: false,
             me,
             cluster: self.cluster(),
             boot,

@@ -114,5 +114,6 @@ pub fn report(boot_id: BootId) -> NodeReport {
         replication: None,
         profile: None,
         lans: Default::default(),
+        software: None,
     }
 }

@@ -64,8 +64,12 @@ impl Cx<'_> {
         {
             freeze.since = moved(freeze.since, c.by_ms);
         }
+        let moves_settling = self.supports(Feature::HostUpdates);
         if let Some(turn) = self.state.reboot.as_mut().and_then(|run| run.turn.as_mut()) {
             turn.since = moved(turn.since, c.by_ms);
+            if moves_settling {
+                turn.healthy_since = turn.healthy_since.map(|at| moved(at, c.by_ms));
+            }
         }
         if let Some(run) = self.state.upgrade.as_mut() {
             run.since = moved(run.since, c.by_ms);

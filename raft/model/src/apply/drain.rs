@@ -6,6 +6,8 @@ use crate::records::node::{Drain, DrainMigration, Maintenance, Node};
 use crate::records::operation::{MAX_PAUSE_MS_MAX, Migration, MigrationCause, OperationResult};
 use crate::records::vm::{HostReason, StopMode, TaskState, Vacate, Vm, VmStatus, WantPower};
 use crate::rules::fitness;
+use crate::rules::guests::stop_timeout_s;
+use crate::rules::reboot_guests::{halted, halting_node};
 use crate::rules::required_node::required_node;
 use crate::values::id::{NodeId, VmId};
 use crate::values::reply::{Kind, Outcome, Reason};
@@ -131,8 +133,16 @@ impl Cx<'_> {
         node.disabled_reason = None;
         self.state.nodes.insert(id, node);
         self.cancel_migrations_of_ended_drain(id);
-        let stopped: Vec<Vm> =
-            self.state.vms_on(id).filter(|vm| vm.recovery.stopped_for == Some(id)).cloned().collect();
+        self.start_stopped_for(id);
+    }
+
+    /// A rolling reboot also stops VMs on other nodes.
+    pub(super) fn start_stopped_for(&mut self, id: NodeId) {
+        let is_elsewhere = |vm: &&Vm| {
+            self.supports(Feature::HostUpdates) && vm.claim.as_ref().is_some_and(|it| it.node != id)
+        };
+        let vms = self.state.vms_on(id).chain(self.state.vms.values().filter(is_elsewhere));
+        let stopped: Vec<Vm> = vms.filter(|vm| vm.recovery.stopped_for == Some(id)).cloned().collect();
         for mut vm in stopped {
             vm.recovery.stopped_for = None;
             if let Some(operation) = self.job_that_keeps_off(&vm) {
@@ -158,12 +168,17 @@ impl Cx<'_> {
             let Some(node) = vm.claim.as_ref().and_then(|claim| self.state.nodes.get(&claim.node)) else {
                 continue;
             };
-            let (node, Some(drain)) = (node.id, node.drain) else { continue };
+            let halting = halting_node(self.state).filter(|_| halted(self.state).any(|it| it.id == vm.id));
+            let (node, timeout_s) = match (halting, node.drain) {
+                (Some(halting), _) => (halting, stop_timeout_s(self.state, &vm)),
+                (None, Some(drain)) => (node.id, drain.stop_timeout_s),
+                (None, None) => continue,
+            };
             if vm.power.want == WantPower::Off || vm.status == VmStatus::Deleting {
                 continue;
             }
             vm.power.want = WantPower::Off;
-            vm.power.stop = StopMode::Graceful { timeout_s: drain.stop_timeout_s };
+            vm.power.stop = StopMode::Graceful { timeout_s };
             vm.task_state = Some(TaskState::PoweringOff);
             vm.recovery.stopped_for = Some(node);
             vm.recovery.next_restart_at = None;

@@ -1,6 +1,6 @@
 //! The steps of one node's turn in a rolling reboot.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::apply::context::{Cx, check_expected, not_found, wrong_state};
 use crate::command::{
@@ -10,7 +10,8 @@ use crate::records::node::Node;
 use crate::records::rolling_reboot::{
     Baseline, MAINTENANCE_REASON, RebootResult, RebootStep, RollingReboot, Turn,
 };
-use crate::rules::rebootable::{check_now, check_turn};
+use crate::rules::reboot_guests;
+use crate::rules::rebootable::{check_now, check_turn, loses_quorum};
 use crate::values::codes;
 use crate::values::id::BootId;
 use crate::values::reply::{Kind, Outcome, Reason};
@@ -18,18 +19,26 @@ use crate::values::reply::{Kind, Outcome, Reason};
 impl Cx<'_> {
     pub(super) fn advance_reboot(&mut self, c: &AdvanceReboot) -> Result<Outcome, Reason> {
         self.check_leadership(c.leadership)?;
-        let run =
+        if c.decision == RebootDecision::Restore {
+            return self.restore_after_reboot().then_some(Outcome::Nothing).ok_or(Reason::StaleReport);
+        }
+        let mut run =
             self.state.running_reboot().ok_or_else(|| wrong_state(codes::reboot_not_running()))?.clone();
         check_expected(Some(c.expected), run.revision)?;
         match (&c.decision, run.turn.clone()) {
-            (RebootDecision::Fail(reason), _) => {
-                self.end_reboot(run, RebootResult::Failed { reason: reason.clip() })
+            (RebootDecision::Fail(reason), _) => match self.reject_kernel_on_trial(&mut run, reason.clip()) {
+                true => self.put_reboot(run),
+                false => self.end_reboot(run, RebootResult::Failed { reason: reason.clip() }),
+            },
+            (RebootDecision::Proceed, None) => self.proceed_with_update(run)?,
+            (RebootDecision::Approve, Some(Turn { step: RebootStep::Returning, node, .. })) => {
+                self.approve_update(run, node)?
             }
             (RebootDecision::Next, None | Some(Turn { step: RebootStep::Returning, .. })) => {
                 self.next_turn(run)
             }
             (decision, Some(mut turn)) => {
-                self.advance_turn(&mut turn, decision)?;
+                self.advance_turn(&run, &mut turn, decision)?;
                 self.put_reboot(RollingReboot { turn: Some(turn), ..run });
             }
             (_, None) => return Err(Reason::StaleReport),
@@ -55,16 +64,23 @@ impl Cx<'_> {
             healthy_since: None,
             before: Baseline::of(node),
             vms: BTreeSet::new(),
+            loses_quorum: false,
+            guests: BTreeMap::new(),
         });
         self.put_reboot(run);
     }
 
-    fn advance_turn(&mut self, turn: &mut Turn, decision: &RebootDecision) -> Result<(), Reason> {
+    fn advance_turn(
+        &mut self,
+        run: &RollingReboot,
+        turn: &mut Turn,
+        decision: &RebootDecision,
+    ) -> Result<(), Reason> {
         let node =
             self.state.nodes.get(&turn.node).cloned().ok_or_else(|| not_found(Kind::Node, turn.node))?;
         let step = match (decision, turn.step) {
             (RebootDecision::Drain(request), RebootStep::Checking) => {
-                self.drain_for_reboot(turn, &node, *request)?;
+                self.drain_for_reboot(run, turn, &node, *request)?;
                 RebootStep::Draining
             }
             (RebootDecision::Request, RebootStep::Draining) => {
@@ -77,7 +93,10 @@ impl Cx<'_> {
                 self.event(Kind::Node, node.id, &node.name, "reboot-postponed", "");
                 RebootStep::Draining
             }
-            (RebootDecision::Settle { is_healthy }, RebootStep::Recovering) => {
+            (RebootDecision::Settle { is_healthy }, step)
+                if step == RebootStep::Recovering
+                    || step == RebootStep::Returning && run.update.is_some() =>
+            {
                 // The time limit of the step keeps running.
                 turn.healthy_since = is_healthy.then_some(self.at);
                 return Ok(());
@@ -95,15 +114,33 @@ impl Cx<'_> {
         Ok(())
     }
 
-    fn drain_for_reboot(&mut self, turn: &mut Turn, node: &Node, drain: DrainRequest) -> Result<(), Reason> {
-        check_turn(self.state, node, true).map_err(wrong_state)?;
+    pub(super) fn begin_reboot_maintenance(
+        &mut self,
+        turn: &Turn,
+        drain: DrainRequest,
+    ) -> Result<Outcome, Reason> {
         self.set_node_maintenance(&SetNodeMaintenance {
-            node: node.id,
+            node: turn.node,
             on: true,
             reason: Some(MAINTENANCE_REASON.to_owned()),
-            drain: Some(drain),
+            drain: (!turn.loses_quorum).then_some(drain),
             expected: None,
-        })?;
+        })
+    }
+
+    fn drain_for_reboot(
+        &mut self,
+        run: &RollingReboot,
+        turn: &mut Turn,
+        node: &Node,
+        drain: DrainRequest,
+    ) -> Result<(), Reason> {
+        check_turn(self.state, node, run.options, true).map_err(wrong_state)?;
+        turn.loses_quorum = run.options.allows_restart && loses_quorum(self.state, node);
+        self.begin_reboot_maintenance(turn, drain)?;
+        if run.restores_guests() {
+            turn.guests.extend(reboot_guests::running(self.state, turn));
+        }
         // A resumed turn keeps the state from before its first attempt.
         if !node.is_in_reboot_maintenance() {
             turn.before = Baseline::of(node);
@@ -114,6 +151,9 @@ impl Cx<'_> {
 
     pub(super) fn report_reboot(&mut self, c: &ReportReboot) -> Result<Outcome, Reason> {
         let run = self.state.reboot.as_deref().cloned().ok_or(Reason::StaleReport)?;
+        if let RebootReport::Update { id, report } = &c.report {
+            return self.report_update(run, c.node, *id, report);
+        }
         let turn = run.turn.clone().filter(|turn| turn.node == c.node && turn.boot_id == c.boot_id);
         let mut turn = turn.ok_or(Reason::StaleReport)?;
         let node = self.state.nodes.get(&c.node).cloned().ok_or_else(|| not_found(Kind::Node, c.node))?;

@@ -4,11 +4,13 @@ use std::collections::BTreeSet;
 
 use crate::apply::context::{Cx, invalid, not_found, wrong_state};
 use crate::command::{BeginReboot, CancelReboot, ResumeReboot, SetNodeMaintenance};
+use crate::records::host_update::HostUpdate;
 use crate::records::operation::MAX_PAUSE_MS_MAX;
 use crate::records::rolling_reboot::{
     RebootEnd, RebootOptions, RebootResult, RebootStep, RollingReboot, TIMEOUT_S_MAX, Turn,
 };
-use crate::rules::rebootable::{check_node, check_turn};
+use crate::rules::reboot_guests::to_restore;
+use crate::rules::rebootable::{check_node, check_turn, check_updatable};
 use crate::values::codes;
 use crate::values::id::Revision;
 use crate::values::message::Message;
@@ -34,8 +36,12 @@ impl Cx<'_> {
             if !seen.insert(id) {
                 return Err(invalid("nodes", codes::listed_twice(&node.name)));
             }
-            check_turn(self.state, node, false).map_err(wrong_state)?;
+            check_turn(self.state, node, c.options, false).map_err(wrong_state)?;
+            if c.update.is_some() {
+                check_updatable(node).map_err(wrong_state)?;
+            }
         }
+        self.restore_after_reboot();
         self.cluster_event("reboot-started", Message::default());
         self.put_reboot(RollingReboot {
             began: self.revision,
@@ -47,6 +53,10 @@ impl Cx<'_> {
             pending: c.nodes.clone(),
             end: None,
             revision: self.revision,
+            update: c
+                .update
+                .clone()
+                .map(|order| HostUpdate { order: *order, ..HostUpdate::default() }.into()),
         });
         Ok(Outcome::Nothing)
     }
@@ -60,6 +70,7 @@ impl Cx<'_> {
         match run.end.take().map(|end| end.result) {
             None => return Err(wrong_state(codes::reboot_running())),
             Some(RebootResult::Succeeded) => return Err(wrong_state(codes::reboot_not_stopped())),
+            Some(_) if run.update.is_some() => return Err(wrong_state(codes::update_not_resumed())),
             Some(RebootResult::Failed { .. } | RebootResult::Cancelled { .. }) => {}
         }
         run.turn = run.turn.filter(|turn| self.state.nodes.contains_key(&turn.node));
@@ -70,7 +81,7 @@ impl Cx<'_> {
             let step = if turn.has_rebooted(node) {
                 turn.step.max(RebootStep::Recovering)
             } else {
-                check_turn(self.state, node, true).map_err(wrong_state)?;
+                check_turn(self.state, node, c.options, true).map_err(wrong_state)?;
                 (turn.accepted_by, turn.has_command_failed) = (None, false);
                 RebootStep::Checking
             };
@@ -112,6 +123,14 @@ impl Cx<'_> {
         }
         run.end = Some(RebootEnd { at: self.at, result });
         self.put_reboot(run);
+    }
+
+    /// Returns whether the run that has ended had left a node or guests out of service.
+    pub(super) fn restore_after_reboot(&mut self) -> bool {
+        let Some(turn) = to_restore(self.state, self.at).cloned() else { return false };
+        self.end_reboot_maintenance(&turn);
+        self.start_stopped_for(turn.node);
+        true
     }
 
     /// Ends the maintenance unless an operator has replaced it, and restores an earlier cordon.

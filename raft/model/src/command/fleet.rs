@@ -8,8 +8,10 @@ use uuid::Uuid;
 use super::site::SiteChange;
 use crate::records::backup::Limits;
 use crate::records::cell::AsOf;
+use crate::records::host_update::Versions;
 use crate::records::rollout::{Follow, PresentState, Proof};
 use crate::records::site::Progress;
+use crate::values::defaults::is_default;
 use crate::values::id::{ClusterId, ImageId, NodeId, SnapshotId, Timestamp};
 use crate::values::secret::Secret;
 
@@ -109,6 +111,9 @@ pub enum RolloutChange {
         /// Identifies the problems that `proof` describes.
         #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
         problems: BTreeSet<String>,
+        /// The packages of a cell in the first wave of an update.
+        #[serde(default, skip_serializing_if = "is_default")]
+        versions: Versions,
     },
     /// Ends a rollout or an undo. The cells that have not begun drop their orders.
     Cancel,
@@ -120,5 +125,11 @@ pub enum RolloutChange {
     /// Stops waiting for the problems that the cells have reported. It also resumes a paused or failed rollout.
     AcceptProblems {
         skips_failed: bool,
+    },
+    /// As `Report`, for a cell that cannot begin. The rollout pauses instead of failing.
+    PauseFor {
+        cell: ClusterId,
+        issued: AsOf,
+        progress: Progress,
     },
 }

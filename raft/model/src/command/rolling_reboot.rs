@@ -1,8 +1,11 @@
 //! Commands of a [rolling reboot](crate::rolling_reboot).
 
 use serde::{Deserialize, Serialize};
+use uuid::Uuid;
 
 use crate::command::node::DrainRequest;
+use crate::records::host_update::{UpdateOrder, UpdateReport};
+use crate::records::node::{DrainMigration, DrainPinned};
 use crate::records::rolling_reboot::RebootOptions;
 use crate::values::id::{BootId, Incarnation, NodeId, Revision};
 use crate::values::message::Message;
@@ -12,6 +15,8 @@ use crate::values::message::Message;
 pub struct BeginReboot {
     pub nodes: Vec<NodeId>,
     pub options: RebootOptions,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub update: Option<Box<UpdateOrder>>,
 }
 
 /// Continues a rolling reboot that failed or was cancelled. No node that has rebooted is rebooted again.
@@ -59,6 +64,12 @@ pub enum RebootDecision {
     /// Ends the node's maintenance.
     Reopen,
     Fail(Message),
+    /// Lets an update that waits for the top begin its turns.
+    Proceed,
+    /// Records that the guests of an updated node have passed.
+    Approve,
+    /// Returns the node of a run that has ended to service, and starts the guests that were stopped for it.
+    Restore,
 }
 
 /// A node's answer to the request to reboot.
@@ -78,4 +89,18 @@ pub enum RebootReport {
     Accepted { request: Revision },
     /// The reboot command failed. The reason comes from the host.
     Failed { reason: String },
+    /// The progress of the update `id`. Any boot and any process of the node can report it.
+    Update { id: Uuid, report: Box<UpdateReport> },
+}
+
+impl DrainRequest {
+    /// The drain of a node that is to reboot.
+    pub fn for_reboot(options: RebootOptions, stop_timeout_s: u32) -> Self {
+        let (has_fallback, max_pause_ms) = (options.allows_restart, Some(options.max_pause_ms));
+        Self {
+            stop_timeout_s,
+            pinned: if has_fallback { DrainPinned::Stop } else { DrainPinned::Keep },
+            migration: Some(DrainMigration { has_fallback, max_pause_ms, ..DrainMigration::default() }),
+        }
+    }
 }

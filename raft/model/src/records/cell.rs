@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
+use crate::records::host_software::HostSoftware;
 use crate::records::line::{RecoveryGrant, Roster};
 use crate::values::id::{ClusterId, Revision, Timestamp};
 use crate::values::limits::{NODES_MAX, clip};
@@ -75,6 +76,9 @@ pub struct CellSummary {
     /// None if the cell cannot report them, and before cluster version 8.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub hosts: Option<HostSummary>,
+    /// The operating system of each node, by the node's name. None before cluster version 10.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub software: Option<BTreeMap<String, Option<HostSoftware>>>,
     /// The cell's cluster version. None if the cell cannot report it, and before the top has version 9.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub version: Option<u32>,
@@ -102,6 +106,16 @@ impl HostSummary {
         let bounded = |texts: &[String]| texts.iter().take(NODES_MAX).map(|text| clip(text)).collect();
         Self { releases: bounded(&self.releases), pending_reboots: bounded(&self.pending_reboots) }
     }
+}
+
+/// A report of [`CellSummary::software`] within the limits of the top.
+pub fn bounded_software(
+    nodes: &BTreeMap<String, Option<HostSoftware>>,
+) -> BTreeMap<String, Option<HostSoftware>> {
+    let mut bounded =
+        BTreeMap::from_iter(nodes.iter().take(NODES_MAX).map(|(name, host)| (clip(name), host.clone())));
+    bounded.values_mut().flatten().for_each(HostSoftware::clip);
+    bounded
 }
 
 /// The problems of a cell. They are texts, because the cell may know kinds that its top does not.

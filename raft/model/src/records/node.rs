@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::records::free_capacity::FreeCapacity;
 use crate::records::host_devices::Offer;
+use crate::records::host_software::HostSoftware;
 use crate::records::migration_facts::MigrationFacts;
 use crate::records::mirror::ReplicationFacts;
 use crate::records::network::HostLan;
@@ -209,6 +210,9 @@ pub struct NodeReport {
     /// The LANs on which the host has an address. Empty before cluster version 10.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub lans: BTreeMap<NetworkId, HostLan>,
+    /// None before cluster version 10.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub software: Option<Box<HostSoftware>>,
 }
 
 fn is_first(revision: &Revision) -> bool {
@@ -278,6 +282,7 @@ impl NodeReport {
         for orphan in self.orphans.values_mut() {
             *orphan = orphan.clip();
         }
+        self.software.iter_mut().for_each(|it| it.clip());
         if let Some(facts) = &mut self.replication {
             facts.no_drbd.iter_mut().chain(&mut facts.no_mesh).for_each(|cause| *cause = cause.clip());
         }

@@ -109,4 +109,7 @@ kinds! {
     WritesStalled: "writes-stalled", Critical, "conditions", Lines;
     CellNodeFault: "cell-node-fault", Critical, "cells", Lines;
     VmLanMismatch: "vm-lan-mismatch", Warning, "vms", LanChecks;
+    HostUpdateFailed: "host-update-failed", Warning, "updates", HostUpdates;
+    SecurityUpdatesDue: "security-updates-due", Warning, "updates", HostUpdates;
+    UpdatesUnknown: "updates-unknown", Note, "updates", HostUpdates;
 }

@@ -7,13 +7,17 @@
 //!
 //! The leader's controller makes every step except the one to `rebooting`, which the node makes before it runs its reboot command.
 //! If the run ends before that step, the node returns to service. Afterwards it stays in maintenance, because its host may go down
-//! at any time.
+//! at any time. A run that may stop guests or that [updates the hosts](crate::host_update) ends that maintenance when no reboot
+//! is expected any more.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
+use uuid::Uuid;
 
+use crate::records::host_update::{HostUpdate, UpdateReport, UpdateStage};
 use crate::records::node::{HypervisorKind, Node};
+use crate::values::defaults::is_default;
 use crate::values::id::{BootId, Incarnation, NodeId, Revision, Timestamp, VmId};
 use crate::values::message::Message;
 
@@ -47,6 +51,8 @@ pub struct RollingReboot {
     /// None while the run continues.
     pub end: Option<RebootEnd>,
     pub revision: Revision,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub update: Option<Box<HostUpdate>>,
 }
 
 /// The operator's choices.
@@ -60,6 +66,9 @@ pub struct RebootOptions {
     pub settle_s: u32,
     /// The longest pause of a guest in a migration from or to its node.
     pub max_pause_ms: u64,
+    /// Whether guests that cannot migrate stop for the reboot, and whether the cluster may lose its quorum meanwhile.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub allows_restart: bool,
 }
 
 /// The turn of one node.
@@ -82,6 +91,12 @@ pub struct Turn {
     pub before: Baseline,
     /// The VMs that are to return to the node.
     pub vms: BTreeSet<VmId>,
+    /// Whether the cluster has no quorum during the reboot. Guests then stop instead of migrating.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub loses_quorum: bool,
+    /// The VMs that must run after the turn, each with whether it must also be ready.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub guests: BTreeMap<VmId, bool>,
 }
 
 /// The state of a node before its maintenance, or before its trial of a release.
@@ -132,6 +147,38 @@ pub enum RebootResult {
 impl RollingReboot {
     pub fn is_running(&self) -> bool {
         self.end.is_none()
+    }
+
+    /// Whether the run answers for the guests: it checks them after each turn, and leaves no node in maintenance.
+    pub fn restores_guests(&self) -> bool {
+        self.options.allows_restart || self.update.is_some()
+    }
+
+    /// None for a plain reboot, and while the node downloads.
+    pub fn stage(&self, node: NodeId) -> Option<UpdateStage> {
+        Some(self.update.as_ref()?.nodes.get(&node)?.stage)
+    }
+
+    /// The stage to which the node's report about the update `id` leads. None if the report is outdated.
+    pub fn stage_after(&self, node: NodeId, id: Uuid, report: &UpdateReport) -> Option<UpdateStage> {
+        self.update.as_ref().filter(|it| it.order.id == id)?;
+        let has_accepted =
+            self.turn.as_ref().is_some_and(|turn| turn.node == node && turn.accepted_by.is_some());
+        let is_expected = match (self.stage(node), report) {
+            (None, _) => self.is_running() && self.pending.contains(&node),
+            (Some(_), UpdateReport::Booted { .. }) => self.is_running() && has_accepted,
+            (Some(_), _) => has_accepted,
+        };
+        // A recovered state can be older than the host's success.
+        let is_late = *report == UpdateReport::Passed
+            && !self.is_running()
+            && !matches!(self.stage(node), Some(UpdateStage::Passed | UpdateStage::Failed));
+        report.next_stage(self.stage(node)).or(is_late.then_some(UpdateStage::Passed)).filter(|_| is_expected)
+    }
+
+    /// The nodes that have not finished their downloads.
+    pub fn downloading(&self) -> impl Iterator<Item = NodeId> {
+        self.pending.iter().copied().filter(|node| self.update.is_some() && self.stage(*node).is_none())
     }
 
     /// The turn in progress, if it is that of `node`.

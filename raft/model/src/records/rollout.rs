@@ -7,8 +7,10 @@ use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use crate::records::cell::AsOf;
+use crate::records::host_update::Versions;
 use crate::records::scheduling::Requirement;
 use crate::records::site::{Progress, Stage, Ticket};
+use crate::values::defaults::is_default;
 use crate::values::id::{ClusterId, Revision, Timestamp};
 use crate::values::secret::Secret;
 
@@ -16,6 +18,7 @@ use crate::values::secret::Secret;
 /// one of the same name.
 pub const RELEASES: &str = "(release)";
 pub const REBOOTS: &str = "(reboot)";
+pub const UPDATES: &str = "(update)";
 /// Most rollouts that a top remembers, unless cells depend on more.
 pub const ROLLOUTS_MAX: usize = 50;
 /// Most rollouts, including those that cells depend on.
@@ -65,6 +68,9 @@ pub struct Rollout {
     /// The state is then `Replaced`, which released cells and clients understand.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cancelled_by: Option<String>,
+    /// The packages that the first wave of an update has proved.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub versions: Versions,
 }
 
 /// Distinguishes a rollout from one with the same number that a restored top has lost.
@@ -141,7 +147,7 @@ impl PresentFile {
 
 /// Whether rollouts with this name upgrade or reboot hosts.
 pub fn is_for_hosts(site: &str) -> bool {
-    [RELEASES, REBOOTS].contains(&site)
+    [RELEASES, REBOOTS, UPDATES].contains(&site)
 }
 
 /// The project of a site file, and the name in it.
@@ -216,6 +222,11 @@ impl Rollout {
     /// Whether it upgrades or reboots the hosts of the cells instead of applying a site file.
     pub fn is_for_hosts(&self) -> bool {
         is_for_hosts(&self.site)
+    }
+
+    /// Whether the first wave is over, so that cells get only [`Self::versions`].
+    pub fn has_fixed_versions(&self) -> bool {
+        self.wave > 1 || self.has_passed
     }
 
     pub fn id(&self) -> Option<Uuid> {

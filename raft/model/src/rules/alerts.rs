@@ -5,6 +5,7 @@ mod nodes;
 mod readiness;
 mod recovery;
 mod rollouts;
+mod updates;
 mod verdict;
 mod vms;
 mod web;
@@ -91,6 +92,9 @@ fn rules(kind: AlertKind) -> &'static [Rule] {
         Kind::CellAhead => &[Rule::Listed(rollouts::ahead)],
         Kind::PowerAtRisk => &[Rule::Cluster(power_setup::risks)],
         Kind::UpgradeFailed => &[Rule::Cluster(failed_upgrade)],
+        Kind::HostUpdateFailed => &[Rule::Node(updates::failed)],
+        Kind::SecurityUpdatesDue => &[Rule::Node(updates::due)],
+        Kind::UpdatesUnknown => &[Rule::Node(updates::unknown)],
         Kind::AlertsFailing => &[Rule::Cluster(failing_targets)],
         Kind::CertificateExpiring | Kind::CertificateExpired => {
             &[Rule::WebCertificate, Rule::Node(web::certificate_file)]

@@ -109,7 +109,7 @@ pub fn may_be_fenced(state: &State, node: &Node) -> Result<(), Refusal> {
     if node.fence.is_some() {
         return Err(codes::node_already_fenced(&node.name));
     }
-    if node.maintenance.is_some() {
+    if node.maintenance.is_some() && !state.has_guests_on_rejected_kernel(node) {
         return Err(codes::node_in_maintenance(&node.name));
     }
     if state.lease_extension_ms().is_none() {

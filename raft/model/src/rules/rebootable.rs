@@ -1,9 +1,10 @@
 //! The conditions for rebooting a node that the state alone decides. Apply, the controller and the node all check them.
 
 use crate::records::node::Node;
-use crate::records::rolling_reboot::{ALLOWED, CAPABILITY, NEVER, NO_COMMAND};
+use crate::records::rolling_reboot::{ALLOWED, CAPABILITY, NEVER, NO_COMMAND, RebootOptions};
 use crate::records::vm::WantPower;
-use crate::rules::switch_off::{VoteRisk, runs_orphan, vote_risks};
+use crate::rules::reboot_guests::{halted, halting_node};
+use crate::rules::switch_off::{VoteRisk, absence, runs_orphan, vote_risks};
 use crate::state::replicated::State;
 use crate::values::codes;
 use crate::values::message::Message;
@@ -12,7 +13,12 @@ use crate::values::message::Message;
 ///
 /// # Errors
 /// The first obstacle.
-pub fn check_turn(state: &State, node: &Node, is_resumed: bool) -> Result<(), Message> {
+pub fn check_turn(
+    state: &State,
+    node: &Node,
+    options: RebootOptions,
+    is_resumed: bool,
+) -> Result<(), Message> {
     check_node(node)?;
     if node.is_in_reboot_maintenance() {
         if !is_resumed {
@@ -23,7 +29,7 @@ pub fn check_turn(state: &State, node: &Node, is_resumed: bool) -> Result<(), Me
     } else if node.drain.is_some() {
         return Err(codes::reboot_node_draining(&node.name));
     }
-    check_quorum(state, node)
+    check_quorum(state, node, options.allows_restart)
 }
 
 /// Checks that the node can reboot at this moment.
@@ -32,7 +38,11 @@ pub fn check_turn(state: &State, node: &Node, is_resumed: bool) -> Result<(), Me
 /// The first obstacle.
 pub fn check_now(state: &State, node: &Node) -> Result<(), Message> {
     check_drained_node(state, node)?;
-    if state.leadership.is_some_and(|leadership| leadership.node == node.id) {
+    if let Some(vm) = halted(state).find(|vm| vm.power.want == WantPower::On) {
+        return Err(codes::reboot_guest_not_stopped(&vm.name));
+    }
+    if halting_node(state).is_none() && state.leadership.is_some_and(|leadership| leadership.node == node.id)
+    {
         return Err(codes::reboot_node_leads(&node.name));
     }
     match state.vms_on(node.id).find(|vm| vm.power.want == WantPower::On) {
@@ -47,10 +57,11 @@ pub fn check_now(state: &State, node: &Node) -> Result<(), Message> {
 /// The first obstacle.
 pub fn check_drained_node(state: &State, node: &Node) -> Result<(), Message> {
     check_node(node)?;
-    if !node.is_in_reboot_maintenance() || node.drain.is_none() {
+    let halts = halting_node(state) == Some(node.id);
+    if !node.is_in_reboot_maintenance() || node.drain.is_none() && !halts {
         return Err(codes::reboot_maintenance_changed(&node.name));
     }
-    check_quorum(state, node)
+    check_quorum(state, node, halts)
 }
 
 /// Checks the conditions that do not depend on other nodes.
@@ -73,11 +84,35 @@ pub(crate) fn check_node(node: &Node) -> Result<(), Message> {
     Ok(())
 }
 
+/// Checks that the node can install updates.
+///
+/// # Errors
+/// The obstacle.
+pub fn check_updatable(node: &Node) -> Result<(), Message> {
+    let host = node.software().ok_or_else(|| codes::update_host_unknown(&node.name))?;
+    match &host.obstacle {
+        _ if !host.is_enabled => Err(codes::update_not_allowed(&node.name)),
+        Some(obstacle) => Err(codes::update_obstacle(&node.name, obstacle)),
+        None => Ok(()),
+    }
+}
+
+/// Whether the other voters are too few for a quorum.
+pub fn loses_quorum(state: &State, node: &Node) -> bool {
+    matches!(vote_risks(state, node)[..], [VoteRisk::TooFew(_)])
+}
+
 /// A reboot runs unattended, so it accepts no risk even if a majority would remain.
-fn check_quorum(state: &State, node: &Node) -> Result<(), Message> {
-    match vote_risks(state, node).first() {
+fn check_quorum(state: &State, node: &Node, may_lose_it: bool) -> Result<(), Message> {
+    let risk = match may_lose_it && loses_quorum(state, node) {
+        true => {
+            state.voters.iter().filter(|voter| **voter != node.id).find_map(|voter| absence(state, *voter))
+        }
+        false => vote_risks(state, node).first().copied(),
+    };
+    match &risk {
         Some(VoteRisk::Unknown) => Err(codes::reboot_voters_unknown()),
-        _ if state.nodes.len() == 1 => Err(codes::reboot_single_node(&node.name)),
+        _ if state.nodes.len() == 1 && !may_lose_it => Err(codes::reboot_single_node(&node.name)),
         Some(VoteRisk::TooFew(voters)) => Err(codes::reboot_loses_quorum(&node.name, voters)),
         Some(VoteRisk::Changing) => Err(codes::reboot_voters_changing()),
         Some(VoteRisk::Down(voter)) => Err(codes::reboot_voter_down(&voter.name, &node.name)),

@@ -120,7 +120,7 @@ pub(crate) fn vote_risks<'a>(state: &'a State, node: &Node) -> Vec<VoteRisk<'a>>
     }
 }
 
-fn absence(state: &State, voter: NodeId) -> Option<VoteRisk<'_>> {
+pub(crate) fn absence(state: &State, voter: NodeId) -> Option<VoteRisk<'_>> {
     match state.nodes.get(&voter) {
         None => Some(VoteRisk::Changing),
         Some(voter) if !voter.up => Some(VoteRisk::Down(voter)),

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 pub use self::following::to_follow;
 pub(crate) use self::retention::to_retire;
 use crate::records::cell::{AsOf, Cell};
-use crate::records::rollout::{FileName, PresentFile, Rollout, RolloutState, Target};
+use crate::records::rollout::{FileName, PresentFile, Rollout, RolloutState, Target, UPDATES};
 use crate::records::site::Stage;
 use crate::rules::rollouts::is_watched;
 use crate::state::replicated::State;
@@ -262,8 +262,10 @@ pub fn site_state(state: &State, cell: ClusterId, file: FileName<'_>) -> Option<
 
 /// Each failed rollout, with its first failed cell that has no later order.
 pub fn failed_rollouts(state: &State) -> impl Iterator<Item = Part<'_>> {
-    let is_failed =
-        move |it: &&Rollout| it.state == RolloutState::Failed && state.supports(Feature::WantedStates);
+    let is_failed = move |it: &&Rollout| {
+        let has_paused_itself = it.state == RolloutState::Paused && it.site == UPDATES;
+        (it.state == RolloutState::Failed || has_paused_itself) && state.supports(Feature::WantedStates)
+    };
     state.fleet.rollouts.values().filter(is_failed).filter_map(move |rollout| {
         let failed = rollout.targets.iter().filter(|(cell, target)| {
             target.progress.stage == Stage::Failed

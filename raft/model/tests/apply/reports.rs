@@ -21,5 +21,6 @@ pub fn empty(boot_id: BootId) -> NodeReport {
         replication: None,
         profile: None,
         lans: Default::default(),
+        software: None,
     }
 }

@@ -38,7 +38,13 @@ fn prove(state: &mut State, rollout: u32, number: u128, proof: Proof) {
     steer(
         state,
         rollout,
-        RolloutChange::Prove { cell: cell(number), soak_since, proof, problems: [].into() },
+        RolloutChange::Prove {
+            cell: cell(number),
+            soak_since,
+            proof,
+            problems: [].into(),
+            versions: Default::default(),
+        },
     )
     .unwrap();
     while steer(state, rollout, RolloutChange::Advance).is_ok() {}

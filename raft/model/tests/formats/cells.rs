@@ -97,6 +97,7 @@ pub fn commands() -> Vec<Command> {
                 version: None,
                 interval_s: None,
                 roster: None,
+                software: None,
                 nodes: 3,
                 nodes_up: 2,
                 zones: BTreeMap::from([("bow".into(), zone)]),

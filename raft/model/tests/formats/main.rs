@@ -15,6 +15,7 @@ mod fields;
 mod fleet;
 mod full;
 mod history;
+mod host_updates;
 mod iso;
 mod jobs;
 mod members;
@@ -108,6 +109,7 @@ fn report() -> NodeReport {
         replication: None,
         profile: None,
         lans: Default::default(),
+        software: None,
     }
 }
 

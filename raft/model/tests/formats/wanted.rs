@@ -66,6 +66,7 @@ fn every_change_needs_version_8_and_is_written_unchanged() {
             soak_since: Timestamp(5),
             proof,
             problems: [].into(),
+            versions: Default::default(),
         })
         .chain([RolloutChange::Undo { is_urgent: true, accepts_data_loss: true }])
         .map(|change| FleetChange::Rollout { number: 1, change })
@@ -108,6 +109,7 @@ fn cancellations_problems_and_open_rollouts_need_version_9_and_are_written_uncha
             soak_since: Timestamp(5),
             proof: Proof::Problem("text".into()),
             problems: [].into(),
+            versions: Default::default(),
         },
     ];
     let mut commands = vec![command(FleetChange::SetOpenRollouts(Some([uuid(7)].into())))];
@@ -140,7 +142,13 @@ fn link_interval_needs_version_9() {
 fn accepted_problems_need_version_10_and_are_written_unchanged() {
     let (proof, problems) = (Proof::Problem("text".into()), ["node-down /n1".into()].into());
     let changes = [
-        RolloutChange::Prove { cell: CELL, soak_since: Timestamp(5), proof, problems },
+        RolloutChange::Prove {
+            cell: CELL,
+            soak_since: Timestamp(5),
+            proof,
+            problems,
+            versions: Default::default(),
+        },
         RolloutChange::AcceptProblems { skips_failed: true },
     ];
     for (number, change) in changes.into_iter().enumerate() {

@@ -12,8 +12,13 @@ use uuid::Uuid;
 use crate::steps::report;
 use crate::{begin, entry};
 
-const OPTIONS: RebootOptions =
-    RebootOptions { return_vms: false, timeout_s: 60, settle_s: 0, max_pause_ms: 2_000 };
+const OPTIONS: RebootOptions = RebootOptions {
+    return_vms: false,
+    timeout_s: 60,
+    settle_s: 0,
+    max_pause_ms: 2_000,
+    allows_restart: false,
+};
 
 #[derive(Clone, Copy, Debug)]
 enum Action {
@@ -81,6 +86,7 @@ fn proceed(state: &State) -> Command {
         return Command::BeginReboot(BeginReboot {
             nodes: state.nodes.keys().copied().collect(),
             options: OPTIONS,
+            update: None,
         });
     };
     if !run.is_running() {

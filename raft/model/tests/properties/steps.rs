@@ -146,6 +146,7 @@ pub fn report(boot_id: BootId, vcpus: u64, memory: u64) -> NodeReport {
         replication: (memory > 2_000).then(Default::default),
         profile: None,
         lans: Default::default(),
+        software: None,
     }
 }
 

@@ -130,4 +130,5 @@ features! {
     LastSteps = 10, // A job or a cold migration includes the start of its VM, and a drain includes its last migration.
     Lines = 10, // A cell registers the keys of its nodes with its top, which alerts their faults and permits their repairs.
     LanChecks = 10, // Nodes report their own addresses on each LAN, which are compared with those of the VMs.
+    HostUpdates = 10, // Nodes report their updates, and a rolling reboot can install them and can stop guests.
 }

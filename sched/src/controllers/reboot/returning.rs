@@ -1,7 +1,7 @@
 //! Migrates the VMs of a rebooted node back, one at a time. Each gets one attempt.
 
 use holm_model::actions::{self, VmAction};
-use holm_model::command::{BeginMigration, RebootDecision};
+use holm_model::command::BeginMigration;
 use holm_model::names::qualified_name;
 use holm_model::node::Node;
 use holm_model::operation::{MigrationCause, MigrationRequest, OperationResult};
@@ -9,16 +9,16 @@ use holm_model::rolling_reboot::Turn;
 use holm_model::vm::{Vm, VmStatus};
 use holm_model::{State, codes};
 
-use super::verdict::{Delay, Verdict, check_no_guest_restarted, migrations};
+use super::verdict::{Delay, check_no_guest_restarted, migrations};
 use crate::decide::reboot::{obstacle_to_return, return_request};
 
-pub fn verdict(state: &State, turn: &Turn, node: &Node, max_pause_ms: u64) -> Verdict {
+pub fn await_all(state: &State, turn: &Turn, node: &Node, max_pause_ms: u64) -> Result<(), Delay> {
     check_no_guest_restarted(state, turn)?;
     let vms = turn.vms.iter().filter_map(|id| state.vms.get(id));
     for vm in vms.filter(|vm| vm.status != VmStatus::Deleting) {
         await_return(state, turn, node, vm, max_pause_ms)?;
     }
-    Ok(RebootDecision::Next)
+    Ok(())
 }
 
 fn await_return(state: &State, turn: &Turn, node: &Node, vm: &Vm, max_pause_ms: u64) -> Result<(), Delay> {

@@ -2,13 +2,12 @@
 //!
 //! The guests themselves were not changed, so users may stop or delete them, and each may power itself off once.
 
-use holm_model::event::Since;
 use holm_model::upgrade::Upgrade;
 use holm_model::vm::{Vm, VmStatus};
 use holm_model::{State, Timestamp};
 use holm_node_cells::exchange::Evidence;
 
-use crate::proof::{self, Guest, is_meant_to_run, new_fault};
+use crate::proof::{self, Guest, has_crashed, is_meant_to_run, new_fault};
 
 /// `upgrade` has installed the release. Without `since`, as after a resume, only the present state of the VMs counts.
 pub fn of(state: &State, upgrade: Option<&Upgrade>, since: Option<Timestamp>) -> Result<Evidence, String> {
@@ -39,14 +38,4 @@ pub fn of(state: &State, upgrade: Option<&Upgrade>, since: Option<Timestamp>) ->
         (None, ..) if state.vms.is_empty() => Evidence::Unneeded,
         (None, ..) => Evidence::Nothing("no VM of the cell runs".to_owned()),
     })
-}
-
-/// Whether the VM has crashed, or has powered itself off repeatedly. Only the events tell the two apart after a restart.
-fn has_crashed(state: &State, vm: &Vm, since: Timestamp) -> bool {
-    if vm.recovery.restarts > 1 && vm.recovery.restarts_since >= Some(since) {
-        return true;
-    }
-    let Since::Events(events) = state.events.since(state.events.oldest()) else { return false };
-    let id = vm.id.to_string();
-    events.iter().any(|it| it.at >= since && it.what == "error" && it.id == id)
 }

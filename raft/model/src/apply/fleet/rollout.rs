@@ -23,13 +23,23 @@ impl Cx<'_> {
             (RolloutChange::Report { cell, issued, progress }, ..) => {
                 self.report_target(&mut rollout, *cell, *issued, progress)?
             }
-            (RolloutChange::Prove { cell, soak_since, proof, problems }, ..) => {
+            (RolloutChange::PauseFor { cell, issued, progress }, before, _) => {
+                self.report_target(&mut rollout, *cell, *issued, progress)?;
+                if rollout.state != before {
+                    rollout.state = RolloutState::Paused;
+                    self.rollout_event(&rollout, "paused");
+                }
+            }
+            (RolloutChange::Prove { cell, soak_since, proof, problems, versions }, ..) => {
                 let is_wanted = rollout.soak_since == Some(*soak_since)
                     && rollout.targets.get(cell).is_some_and(|it| wants_proof(&rollout, it, self.at));
                 let target =
                     rollout.targets.get_mut(cell).filter(|_| is_wanted).ok_or(Reason::StaleReport)?;
                 target.new_problems.clone_from(problems);
                 let has_waited = target.proof.replace(proof.clone()).is_some() && !lacks_proof(target);
+                if *proof == Proof::Given && !rollout.has_fixed_versions() {
+                    rollout.versions.add(versions);
+                }
                 // The other cells may have got new problems in the meantime.
                 if has_waited && self.supports(Feature::RolloutResults) {
                     let wave = rollout.wave;
@@ -137,6 +147,9 @@ impl Cx<'_> {
 
     fn advance_rollout(&mut self, rollout: &mut Rollout) -> Result<(), Reason> {
         let next = next_move(self.state, rollout, self.at).ok_or(Reason::StaleReport)?;
+        if next == Move::BeginSoak && !rollout.has_fixed_versions() {
+            rollout.versions = Default::default();
+        }
         if rollout.needs_proof() {
             let wave = rollout.wave;
             self.change_targets(rollout, |target, _| match next {

@@ -57,6 +57,7 @@ impl Cx<'_> {
             has_passed: false,
             accepts_data_loss: false,
             cancelled_by: None,
+            versions: Default::default(),
         };
         let mut previous: Vec<Rollout> = overlapping(self.state, &rollout).cloned().collect();
         if !self.supports(Feature::WantedStates) {

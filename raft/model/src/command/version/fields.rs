@@ -2,7 +2,8 @@
 
 use crate::command::{
     BackupChange, BackupReport, CellVmReport, Command, CreateVm, FleetChange, MoveStep, NewPort,
-    NewRepository, RolloutChange, SiteChange, SiteReport, SiteRestoreChange, TopLinkChange, TurnEnd,
+    NewRepository, RebootDecision, RebootReport, RolloutChange, SiteChange, SiteReport, SiteRestoreChange,
+    TopLinkChange, TurnEnd,
 };
 use crate::records::access::{AccessRole, needs_people};
 use crate::records::cell_vm::MovePhase;
@@ -10,7 +11,7 @@ use crate::records::network::NetworkKind;
 use crate::records::node_files::OrphanKind;
 use crate::records::operation::JobResult;
 use crate::records::readiness::Readiness;
-use crate::records::rollout::Proof;
+use crate::records::rollout::{Proof, UPDATES};
 use crate::records::vm::{ObservedState, RestoreRequest};
 use crate::values::defaults::is_default;
 use crate::values::message::Message;
@@ -40,6 +41,20 @@ impl Needs {
             Command::CreateVms(c) => c.items.iter().for_each(|vm| self.vm(vm)),
             Command::AdoptOrphan(c) => c.vm.iter().for_each(|vm| self.vm(vm)),
             Command::BeginRestore(c) => self.restore(&c.request),
+            Command::BeginReboot(c) => {
+                self.add(Feature::HostUpdates, c.options.allows_restart || c.update.is_some())
+            }
+            Command::ResumeReboot(c) => self.add(Feature::HostUpdates, c.options.allows_restart),
+            Command::AdvanceReboot(c) => self.add(
+                Feature::HostUpdates,
+                matches!(
+                    c.decision,
+                    RebootDecision::Proceed | RebootDecision::Approve | RebootDecision::Restore
+                ),
+            ),
+            Command::ReportReboot(c) => {
+                self.add(Feature::HostUpdates, matches!(c.report, RebootReport::Update { .. }))
+            }
             Command::ChangeBackups(change) => self.backups(change),
             Command::ChangeFleet(change) => self.fleet(change),
             Command::ChangeAlerts(c) => {
@@ -77,6 +92,7 @@ impl Needs {
                 self.add(Feature::TwoCopies, c.report.replication.is_some());
                 self.add(Feature::ReleaseArchives, c.report.profile.is_some());
                 self.add(Feature::LanChecks, !c.report.lans.is_empty());
+                self.add(Feature::HostUpdates, c.report.software.is_some());
             }
             Command::ReportFiles(c) => {
                 for orphan in &c.files.orphans {
@@ -147,6 +163,7 @@ impl Needs {
                     self.add(Feature::People, summary.version.is_some());
                     self.add(Feature::LinkInterval, summary.interval_s.is_some());
                     self.add(Feature::Lines, summary.roster.is_some());
+                    self.add(Feature::HostUpdates, summary.software.is_some());
                 }
             }
             Command::ReportCellMove(c) => match &c.step {
@@ -223,6 +240,7 @@ impl Needs {
             FleetChange::SetOpenRollouts(_) => self.add(Feature::TrashHolds, true),
             FleetChange::SetLinkWithInterval { .. } => self.add(Feature::LinkInterval, true),
             FleetChange::Observe { .. } => self.add(Feature::WantedStates, true),
+            FleetChange::StartRollout(new) if new.site == UPDATES => self.add(Feature::HostUpdates, true),
             FleetChange::StartRollout(new) => self.add(
                 Feature::WantedStates,
                 new.id.is_some()
@@ -234,7 +252,8 @@ impl Needs {
                 RolloutChange::Undo { accepts_data_loss, .. } => {
                     self.add(Feature::WantedStates, *accepts_data_loss)
                 }
-                RolloutChange::Prove { proof, problems, .. } => {
+                RolloutChange::Prove { proof, problems, versions, .. } => {
+                    self.add(Feature::HostUpdates, !is_default(versions));
                     self.add(Feature::WantedStates, true);
                     self.add(Feature::RolloutResults, matches!(proof, Proof::Problem(_)));
                     self.add(Feature::AcceptedProblems, !problems.is_empty());
@@ -242,6 +261,7 @@ impl Needs {
                 RolloutChange::Cancel | RolloutChange::NoteProblems { .. } => {
                     self.add(Feature::RolloutResults, true)
                 }
+                RolloutChange::PauseFor { .. } => self.add(Feature::HostUpdates, true),
                 RolloutChange::AcceptProblems { .. } => self.add(Feature::AcceptedProblems, true),
                 _ => {}
             },

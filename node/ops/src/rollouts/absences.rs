@@ -1,0 +1,59 @@
+//! The cells that are away because of a rollout.
+//!
+//! A rollout usually replaces a cell that is away. But a small site is away for each reboot, and for longer if its kernel hangs. Its
+//! replacement would go the same way, and so would the whole fleet. Such a cell therefore holds up its wave, and finally fails.
+
+use holm_model::cell::Cell;
+use holm_model::command::{FleetChange, RolloutChange};
+use holm_model::rollout::{Rollout, RolloutState};
+use holm_model::rollouts::{Move, is_watched, next_move};
+use holm_model::site::Stage;
+use holm_model::{State, Timestamp};
+
+use super::orders::host_work;
+use super::visits::{failure, ticket};
+use crate::reboot::DEFAULT_TIMEOUT_S;
+
+/// The time for a return to the old kernel, beyond the limits of a reboot and of a trial.
+const RETURN_S: u64 = 600;
+
+/// The cell that keeps the rollout from making its `next` move.
+fn awaited<'a>(state: &'a State, rollout: &Rollout, next: Option<Move>) -> Option<&'a Cell> {
+    if !rollout.is_for_hosts() || rollout.state != RolloutState::Running {
+        return None;
+    }
+    let begun = rollout.targets.iter().filter(|(_, it)| match it.progress.stage {
+        Stage::Applying => true,
+        // A cell that has gone during the soak matters only if no other has proved the wave.
+        Stage::Succeeded => matches!(next, Some(Move::Substitute(_))) && is_watched(rollout, it),
+        _ => false,
+    });
+    let away = begun.filter_map(|(id, _)| state.cells.cells.get(id)).filter(|cell| !cell.up);
+    away.min_by_key(|cell| cell.up_changed_at).filter(|_| {
+        let work = host_work(rollout);
+        work.update.is_some() || work.allows_restart
+    })
+}
+
+/// The change that the rollout makes without a cell's report.
+pub fn next_change(state: &State, rollout: &Rollout, now: Timestamp) -> Option<FleetChange> {
+    let next = next_move(state, rollout, now);
+    let Some(cell) = awaited(state, rollout, next) else {
+        return next.map(|_| FleetChange::Rollout { number: rollout.number, change: RolloutChange::Advance });
+    };
+    let timeout_s = host_work(rollout).update.and_then(|it| it.node_timeout_s).unwrap_or(DEFAULT_TIMEOUT_S);
+    let limit_s = 2 * u64::from(timeout_s) + RETURN_S;
+    let ticket =
+        ticket(state, cell.id, rollout).filter(|_| now.since_ms(cell.up_changed_at) >= limit_s * 1_000)?;
+    let message = format!(
+        "the cell has been away for {} minutes since the work on its hosts began. A host that hangs needs a power cycle",
+        limit_s / 60
+    );
+    Some(failure(cell.id, ticket, message))
+}
+
+/// Continues "Waiting, because".
+pub(super) fn reason(state: &State, rollout: &Rollout) -> Option<String> {
+    let cell = awaited(state, rollout, rollout.soak_until().and_then(|end| next_move(state, rollout, end)))?;
+    Some(format!("cell {} has been away since the work on its hosts began", cell.name))
+}
