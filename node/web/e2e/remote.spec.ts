@@ -79,3 +79,21 @@ test('a cell without a quorum is recovered from the page of its top', async ({ p
   }).toPass();
   await top.sh('holm --in-cell harbour node remove n2 --confirm-node-off');
 });
+
+test('the top lists the hosts of its cells, and refuses to update one that has not opted in', async ({
+  page,
+  newCluster,
+}) => {
+  const [top, cell] = [await newCluster(1), await newCluster(1)];
+  await cell.sh(`holm cell join ${await top.sh('holm cell token create')} --name harbour`);
+  await expect(() => top.sh('holm node updates | grep harbour/n1')).toPass();
+  await page.goto(top.url('cells/updates'));
+  await expect(row(page, 'harbour/n1')).toContainText('unknown');
+  await expectAccessible(page);
+  await link(page, 'Plan updates').click();
+  await field(page, 'Restart the VMs that cannot migrate').check();
+  await expect(command(page)).toContainText('holm rollout plan --update --allow-restart');
+  await button(page, 'Show plan').click();
+  await expect(page.getByRole('dialog')).toContainText('does not allow updates');
+  await expect(button(page, 'Start in 1 cell')).toBeDisabled();
+});

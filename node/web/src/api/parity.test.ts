@@ -15,8 +15,7 @@ const EXEMPT: Record<string, RegExp> = {
   'The page begins the same restore through the route of its backup.': /^POST \/v1\/restores$/,
   'The form of a schedule shows all its settings, and replaces them together.': /^PATCH \/v1\/backup-schedules\//,
   'A site file names local files and images, and is applied from version control.': /^\w+ \/v1\/site(s|-plan)\b/,
-  'A release archive and its signature are local files. The command that rolls them out also reboots the hosts of cells.':
-    /^POST \/v1\/(cluster\/release|host-rollouts|host-rollout-plan)$/,
+  'A release archive and its signature are local files.': /^POST \/v1\/cluster\/release$/,
   'The page prints the command, so that it never handles the code of a spare.': /^\w+ \/v1\/spares\/adopt(ion)?$/,
   'These tune placement in large clusters, whose operators use scripts.':
     /^\w+ \/v1\/(aggregates|server-groups|scheduler|rebalance|quotas\/\{project\}\/cells)\b/,

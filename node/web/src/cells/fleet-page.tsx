@@ -1,8 +1,10 @@
 import type { VNode } from 'preact';
 import { list } from '../api/client';
 import { useQuery } from '../live/query';
+import { HostUpdates } from '../nodes/host-updates';
 import { RolloutList } from '../rollouts/rollout-list';
 import { RolloutPage } from '../rollouts/rollout-page';
+import { UpdatePanel } from '../rollouts/update-panel';
 import { isLimitedToCells, may } from '../session/session';
 import { href, panelHref, param } from '../shell/router';
 import { CreateLink, Empty, Loaded, Page, Tabs } from '../widgets/page';
@@ -12,11 +14,42 @@ import { NO_MATCHING_CELL, useCells } from './cell-state';
 import { StandbySection } from './standby-section';
 import { TopSection } from './top-section';
 
+const SUMMARY = 'Other clusters that you manage from this one';
+
 export function FleetPage({ path: [tab, rollout] }: { path: string[] }): VNode {
+  if (tab === 'updates') return <FleetUpdates />;
   return tab === 'rollouts' && rollout ? (
     <RolloutPage key={rollout} id={rollout} />
   ) : (
     <Fleet showsRollouts={tab === 'rollouts'} />
+  );
+}
+
+function FleetTabs({ current }: { current: 'cells' | 'rollouts' | 'updates' }): VNode {
+  return (
+    <Tabs
+      label="Cells"
+      tabs={[
+        { label: 'All cells', href: href(['cells']), isCurrent: current === 'cells' },
+        { label: 'Rollouts', href: href(['cells', 'rollouts']), isCurrent: current === 'rollouts' },
+        { label: 'Updates', href: href(['cells', 'updates']), isCurrent: current === 'updates' },
+      ]}
+    />
+  );
+}
+
+function FleetUpdates(): VNode {
+  const canStart = may('POST /v1/rollouts');
+  return (
+    <Page
+      title="Cells"
+      summary={SUMMARY}
+      actions={canStart && <CreateLink href={panelHref('plan')} label="Plan updates" />}
+    >
+      <FleetTabs current="updates" />
+      <HostUpdates ofCells />
+      {canStart && param('do') === 'plan' && <UpdatePanel />}
+    </Page>
   );
 }
 
@@ -32,14 +65,8 @@ function Fleet({ showsRollouts }: { showsRollouts: boolean }): VNode {
       cells.data?.length !== 0 && <CreateLink href={panelHref('plan')} label="Plan rollout" />
     : canChange && <CreateLink href={panelHref('add')} label="Add cell" />;
   return (
-    <Page title="Cells" summary="Other clusters that you manage from this one" actions={create}>
-      <Tabs
-        label="Cells"
-        tabs={[
-          { label: 'All cells', href: href(['cells']), isCurrent: !showsRollouts },
-          { label: 'Rollouts', href: href(['cells', 'rollouts']), isCurrent: showsRollouts },
-        ]}
-      />
+    <Page title="Cells" summary={SUMMARY} actions={create}>
+      <FleetTabs current={showsRollouts ? 'rollouts' : 'cells'} />
       {showsRollouts ? (
         <Loaded query={rollouts}>{(all) => <RolloutList rollouts={all} />}</Loaded>
       ) : (

@@ -1,5 +1,4 @@
 import type { VNode } from 'preact';
-import { useState } from 'preact/hooks';
 import { dryRun, read, write } from '../api/client';
 import type { RollingReboot } from '../api/types';
 import { useQuery } from '../live/query';
@@ -11,6 +10,7 @@ import { number } from '../text/units';
 import { Badge } from '../widgets/badge';
 import { Callout } from '../widgets/callout';
 import { ConfirmPanel } from '../widgets/confirm-panel';
+import { useDraft } from '../widgets/draft';
 import { CheckField } from '../widgets/fields';
 import { ButtonLink, Loaded, Section } from '../widgets/page';
 import { FormPanel } from '../widgets/panel';
@@ -29,6 +29,7 @@ function Turns({ reboot: { nodes, state, dry_run } }: { reboot: RollingReboot })
       columns={[
         { title: 'Node', cell: ({ name }) => <span class="name">{name}</span> },
         { title: 'VMs', cell: ({ vms }) => number(vms) },
+        nodes.some(({ update }) => update) && { title: 'Update', cell: ({ update }) => update },
         !dry_run && {
           title: 'Step',
           cell: ({ done, step }) => (
@@ -40,10 +41,39 @@ function Turns({ reboot: { nodes, state, dry_run } }: { reboot: RollingReboot })
   );
 }
 
+function Effects({ reboot: { downtimes = [], warnings = [] } }: { reboot: RollingReboot }): VNode {
+  return (
+    <>
+      {downtimes.length > 0 && (
+        <Table
+          label="Downtime of the VMs"
+          rows={downtimes}
+          rowKey={({ vm, node }) => `${vm} ${node}`}
+          columns={[
+            { title: 'VM', cell: ({ vm }) => <span class="name">{vm}</span> },
+            { title: 'Turn of', cell: ({ node }) => node },
+            { title: 'Downtime', cell: ({ message }) => message },
+          ]}
+        />
+      )}
+      {warnings.length > 0 && <Callout tone="warn" text={warnings} />}
+    </>
+  );
+}
+
 export function RebootPanel(): VNode {
-  const [returnVms, setReturnVms] = useState(false);
-  const body = { return_vms: returnVms };
-  const plan = useQuery('plan', (signal) => dryRun('/v1/cluster/reboot', { body: {}, signal }), { isPreview: true });
+  const { values, bind } = useDraft({ returnVms: false, update: false, retry: false, restart: false });
+  const { returnVms, update, retry, restart } = values;
+  // A cell of an earlier release refuses the fields that it does not know.
+  const body = {
+    return_vms: returnVms || update,
+    update: update || undefined,
+    retry_kernel: (update && retry) || undefined,
+    allow_restart: restart || undefined,
+  };
+  const plan = useQuery(`plan ${JSON.stringify(body)}`, (signal) => dryRun('/v1/cluster/reboot', { body, signal }), {
+    isPreview: true,
+  });
   async function submit(): Promise<undefined> {
     await write('post', '/v1/cluster/reboot', { body });
     notify('The rolling reboot has begun.');
@@ -51,17 +81,43 @@ export function RebootPanel(): VNode {
   return (
     <FormPanel
       title="Rolling reboot"
-      command={holm('cluster reboot', [], { 'return-vms': returnVms })}
-      submitLabel="Reboot all nodes"
+      command={holm('cluster reboot', [], {
+        update,
+        'retry-kernel': body.retry_kernel,
+        'allow-restart': restart,
+        'return-vms': returnVms && !update,
+      })}
+      submitLabel={update ? 'Update all nodes' : 'Reboot all nodes'}
       isBlocked={!plan.data}
       onSubmit={submit}
     >
       <p>
-        Holm reboots one host at a time, for example after updates. It first migrates the VMs away, and stops at the
-        first problem. You can close this page meanwhile.
+        Holm reboots one host at a time. It first migrates the VMs away, and stops at the first problem. You can close
+        this page meanwhile.
       </p>
-      <CheckField label="Move the VMs back afterwards" value={returnVms} onChange={setReturnVms} />
-      <Loaded query={plan}>{(reboot) => <Turns reboot={reboot} />}</Loaded>
+      <CheckField
+        label="Install the updates of each host"
+        {...bind('update')}
+        help="A new kernel stays only if the VMs work on it."
+      />
+      {update ? (
+        <CheckField label="Try a failed kernel again" {...bind('retry')} />
+      ) : (
+        <CheckField label="Move the VMs back afterwards" {...bind('returnVms')} />
+      )}
+      <CheckField
+        label="Restart the VMs that cannot migrate"
+        {...bind('restart')}
+        help="A site of one or two machines needs this."
+      />
+      <Loaded query={plan}>
+        {(reboot) => (
+          <>
+            <Turns reboot={reboot} />
+            <Effects reboot={reboot} />
+          </>
+        )}
+      </Loaded>
     </FormPanel>
   );
 }
@@ -88,6 +144,7 @@ export function RebootStatus(): VNode | null {
     >
       <Callout tone={TONES[state]} text={[message, next_step]} />
       {state !== 'succeeded' && <Turns reboot={reboot} />}
+      <Effects reboot={reboot} />
       {action === 'cancel-reboot' && param('do') === action && (
         <ConfirmPanel
           action="Cancel reboot"
@@ -95,7 +152,12 @@ export function RebootStatus(): VNode | null {
           notice="The rolling reboot is cancelled."
           request={() => write('delete', '/v1/cluster/reboot', {})}
         >
-          <p>No further node reboots. A node that is already rebooting stays in maintenance until you end that.</p>
+          <p>
+            No further node reboots.{' '}
+            {reboot.update || reboot.allow_restart
+              ? 'A kernel on trial is rolled back, and stopped VMs start again.'
+              : 'A node that is already rebooting stays in maintenance until you end that.'}
+          </p>
         </ConfirmPanel>
       )}
       {action === 'resume-reboot' && param('do') === action && (

@@ -6,23 +6,20 @@ import { homeProject, isLimitedToCells } from '../session/session';
 import { notify } from '../shell/notices';
 import { href, navigate } from '../shell/router';
 import { holm } from '../text/command';
-import { parseSeconds } from '../text/durations';
 import { readText } from '../text/files';
 import type { Pair } from '../text/pairs';
 import { count } from '../text/units';
-import { words } from '../text/words';
 import { type Draft, useDraft } from '../widgets/draft';
-import { CheckField, TextField } from '../widgets/fields';
+import { CheckField } from '../widgets/fields';
 import { FileField, TextFileField } from '../widgets/file-fields';
 import { PairsField } from '../widgets/pairs-field';
 import { FormPanel } from '../widgets/panel';
 import { ProjectField } from '../widgets/project-field';
 import { obstaclesOf, PlanView } from './plan-view';
+import { DEFAULT_WAVES, LIMIT_MS, WaveFields, wavesOptions, wavesRequest } from './waves';
 
 const FILE_MAX_BYTES = 2 * 2 ** 20;
 const NAMED_FILE_MAX_BYTES = 128 * 1024;
-/** The top asks each cell for its plan. */
-const LIMIT_MS = 10 * 60_000;
 
 const PERMISSIONS = {
   allow_restart: 'Restart VMs',
@@ -37,11 +34,7 @@ const EMPTY = {
   files: [] as File[],
   variables: [] as Pair[],
   project: '',
-  selector: '',
-  waves: '1, 10%, 100%',
-  soak: '',
-  from: '',
-  to: '',
+  ...DEFAULT_WAVES,
   allow_restart: false,
   allow_rebuild: false,
   allow_replace: false,
@@ -51,14 +44,11 @@ const EMPTY = {
 };
 
 function requestOf(draft: typeof EMPTY, files: Record<string, string> = {}): StartRollout {
-  const { text, allow_restart, allow_rebuild, allow_replace, prune, from, to } = draft;
+  const { text, allow_restart, allow_rebuild, allow_replace, prune } = draft;
   return {
     source: { text, files, variables: Object.fromEntries(draft.variables.filter(([name]) => name !== '')) },
     options: { allow_restart, allow_rebuild, allow_replace, prune, local_edits: 'keep' },
-    selector: draft.selector.trim() ? [draft.selector.trim()] : [],
-    waves: words(draft.waves),
-    soak_s: parseSeconds(draft.soak),
-    window: from && to ? `${from}-${to}` : undefined,
+    ...wavesRequest(draft),
     follow: draft.follow,
     reset: draft.reset,
   };
@@ -88,14 +78,11 @@ export function PlanPanel(): VNode {
     navigate(href(['cells', 'rollouts', id]), { replace: true });
   }
 
-  const { source, selector, waves, soak_s, window, follow, reset } = requestOf(draft.values);
+  const { source, follow, reset } = requestOf(draft.values);
   const command = holm(`rollout ${planned ? 'start' : 'plan'}`, [], {
     file: 'FILE',
     set: Object.keys(source.variables ?? {}).map((name) => `${name}=VALUE`),
-    selector: selector as string[],
-    waves: waves?.join(),
-    soak: soak_s ? `${soak_s}s` : undefined,
-    window,
+    ...wavesOptions(draft.values),
     follow,
     reset,
     ...Object.fromEntries(
@@ -141,7 +128,6 @@ export function PlanPanel(): VNode {
 }
 
 function Fields({ values, edit, bind }: Draft<typeof EMPTY>): VNode {
-  const hasWindow = Boolean(values.from || values.to);
   return (
     <>
       <TextFileField
@@ -152,42 +138,15 @@ function Fields({ values, edit, bind }: Draft<typeof EMPTY>): VNode {
         help="The YAML text that describes one site. Its images must already be on the Images page."
       />
       <ProjectField {...bind('project')} />
-      <TextField
-        label="Only cells with this label"
-        {...bind('selector')}
-        placeholder="All cells"
-        help="For example, `region=north`."
-      />
-      {!isLimitedToCells() && (
-        <CheckField
-          label="Include new cells"
-          {...bind('follow')}
-          help="After the last wave, cells that join or get the label also receive the file."
-        />
-      )}
-      <div class="field-row">
-        <TextField label="Waves" required {...bind('waves')} help="The total of cells after each wave." />
-        <TextField
-          label="Wait between waves"
-          {...bind('soak')}
-          placeholder="No wait"
-          error={
-            values.soak.trim() && parseSeconds(values.soak) === undefined
-              ? 'Enter a duration such as `1 h`.'
-              : undefined
-          }
-        />
-      </div>
-      <div class="field-row">
-        <TextField
-          label="Begin only from"
-          type="time"
-          required={hasWindow}
-          {...bind('from')}
-          help="In the local time of each cell."
-        />
-        <TextField label="Until" type="time" required={hasWindow} {...bind('to')} />
-      </div>
+      <WaveFields values={values} bind={bind}>
+        {!isLimitedToCells() && (
+          <CheckField
+            label="Include new cells"
+            {...bind('follow')}
+            help="After the last wave, cells that join or get the label also receive the file."
+          />
+        )}
+      </WaveFields>
       <fieldset class="pairs">
         <legend>The rollout may</legend>
         {(Object.keys(PERMISSIONS) as Permission[]).map((key) => (

@@ -1,4 +1,4 @@
-// A rollout applies a site file, or it upgrades or reboots the hosts of cells.
+// A rollout applies a site file, or it upgrades, updates or reboots the hosts of cells.
 
 import type { Rollout } from '../api/types';
 import { isOpen } from './stages';
@@ -7,6 +7,7 @@ import { isOpen } from './stages';
 const HOST_WORK = new Map([
   ['(release)', 'Upgrade'],
   ['(reboot)', 'Reboot'],
+  ['(update)', 'Host updates'],
 ]);
 
 export function isForHosts({ site }: Pick<Rollout, 'site'>): boolean {
@@ -21,6 +22,7 @@ export function siteLabel(site: string): string {
 /** Completes "Rollout 3 of". */
 export function subjectOf({ site, release, reboot }: Rollout): string {
   if (release) return reboot ? `release ${release} and reboots` : `release ${release}`;
+  if (site === '(update)') return 'host updates';
   return reboot ? 'reboots' : site;
 }
 
