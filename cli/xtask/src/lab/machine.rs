@@ -51,6 +51,8 @@ pub struct Job<'a> {
 pub struct Hardware<'a> {
     /// Folder with the kernel and the root disk.
     pub host: &'a Path,
+    /// Folder with the firmware, the root disk and the updates of hosts that boot through UEFI. The witness never does.
+    pub uefi: Option<&'a Path>,
     /// Folder with the guest image.
     pub images: &'a Path,
     pub memory_mib: u32,
@@ -143,7 +145,7 @@ pub fn run(job: &Job, hardware: &Hardware, scratch: &Path) -> anyhow::Result<()>
 
 /// The command for the machine `name`. It runs in `scratch`, because the path of a Unix socket must be short.
 fn qemu(name: &str, hardware: &Hardware, scratch: &Path) -> Command {
-    let Hardware { host, images, memory_mib, slowness } = *hardware;
+    let Hardware { host, uefi, images, memory_mib, slowness } = *hardware;
     let mut command = Command::new("qemu-system-x86_64");
     command.current_dir(scratch).stdout(Stdio::null());
     command.env("LD_PRELOAD", scratch.join(SLOW_CLOCK)).env("SLOWCLOCK", slowness.to_string());
@@ -153,12 +155,32 @@ fn qemu(name: &str, hardware: &Hardware, scratch: &Path) -> Command {
     command.args(["-accel", "tcg", "-cpu", "max,-la57", "-smp", "1", "-m", &memory_mib.to_string()]);
     // The date follows the slow clock too, so a host that reboots agrees with the other machines.
     command.args(["-nodefaults", "-display", "none", "-device", "virtio-rng-pci", "-rtc", "clock=rt"]);
-    command.arg("-kernel").arg(host.join("vmlinuz")).arg("-initrd").arg(host.join("initrd"));
-    command.arg("-append").arg(format!("{CMDLINE} lab_machine={name}"));
+    if uefi.is_some() {
+        // With this feature, programs copy memory with an instruction that QEMU emulates byte by byte.
+        command.args(["-global", "max-x86_64-cpu.erms=off"]);
+    }
+    let system = if let Some(uefi) = uefi
+        && name != site::WITNESS
+    {
+        for (file, mode) in [("code.fd", "readonly"), ("vars.fd", "snapshot")] {
+            let file = uefi.join(file);
+            command.arg("-drive").arg(format!("file={},if=pflash,format=raw,{mode}=on", file.display()));
+        }
+        command.arg("-smbios").arg(format!("type=1,serial={name}"));
+        // Unlike the watchdog of a chipset, this one keeps running through a reset.
+        command.args(["-device", "ipmi-bmc-sim,id=bmc", "-device", "isa-ipmi-kcs,bmc=bmc"]);
+        uefi
+    } else {
+        command.arg("-kernel").arg(host.join("vmlinuz")).arg("-initrd").arg(host.join("initrd"));
+        command.arg("-append").arg(format!("{CMDLINE} lab_machine={name}"));
+        host
+    };
     command.arg("-serial").arg(format!("file:{}", console(name)));
-    let disk = host.join("root.qcow2");
+    let disk = system.join("root.qcow2");
     command.arg("-drive").arg(format!("file={},if=virtio,snapshot=on,cache=unsafe", disk.display()));
-    for (tag, folder, rights) in [("lab", Path::new("shared"), "off"), ("images", images, "on")] {
+    let mut folders = vec![("lab", Path::new("shared"), "off"), ("images", images, "on")];
+    folders.extend(uefi.map(|uefi| ("uefi", uefi, "on")));
+    for (tag, folder, rights) in folders {
         let path = folder.display();
         command
             .arg("-virtfs")
@@ -188,6 +210,7 @@ fn share(job: &Job, shared: &Path) -> anyhow::Result<()> {
         "copies.sh",
         "online.sh",
         "upgrades.sh",
+        "updates.sh",
         "screens.sh",
         "screen-rom.sh",
         "verifier.py",

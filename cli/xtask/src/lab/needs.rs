@@ -34,6 +34,8 @@ pub struct Needs {
     pub spare: bool,
     /// `releases`: `/lab/releases` holds the signed archives of `releases.sh`.
     pub releases: bool,
+    /// `uefi`: two hosts boot from the disk of `uefi.sh`, have a watchdog, and get their packages from the witness.
+    pub uefi: bool,
 }
 
 impl Needs {
@@ -63,10 +65,11 @@ impl Needs {
                 "failing-nvme" => needs.failing_nvme = true,
                 "spare" => needs.spare = true,
                 "releases" => needs.releases = true,
+                "uefi" => needs.uefi = true,
                 _ => bail!(
                     "the script needs `{word}`, which the lab does not provide. Use `systemd`, `linux-6.1`, \
                      `real-time`, `two-hosts`, `spare`, `releases`, `unequal-cpus`, `failing-nvme`, \
-                     `browser`, `cds`, `installed` or `busybox`"
+                     `uefi`, `browser`, `cds`, `installed` or `busybox`"
                 ),
             }
         }

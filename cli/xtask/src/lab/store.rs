@@ -22,6 +22,8 @@ pub enum Part {
     Host,
     /// The emulated host with the kernel of Debian 12.
     OldHost,
+    /// An emulated host that boots from its own disk, and a repository with newer kernels.
+    Uefi,
     /// A guest image like Debian's own.
     Debian,
     /// The guest image with less to do at its boot.
@@ -39,6 +41,7 @@ impl Part {
         match self {
             Self::Host => "host",
             Self::OldHost => "old-host",
+            Self::Uefi => "uefi",
             Self::Debian => "debian",
             Self::Fast => "fast",
             Self::Busybox => "busybox",
@@ -50,6 +53,7 @@ impl Part {
     fn script(self) -> &'static str {
         match self {
             Self::Host | Self::OldHost => "host.sh",
+            Self::Uefi => "uefi.sh",
             Self::Debian | Self::Fast => "image.sh",
             Self::Busybox => "busybox.sh",
             Self::Installed => "installed.sh",
@@ -61,6 +65,7 @@ impl Part {
         match self {
             Self::Host => "the emulated host, with Debian, its kernel and the guest firmware",
             Self::OldHost => "the emulated host with the kernel of Debian 12",
+            Self::Uefi => "an emulated host with UEFI and GRUB, and a repository with newer kernels",
             Self::Debian => "a guest image similar to Debian's cloud image",
             Self::Fast => "a guest image similar to Debian's cloud image that boots faster",
             Self::Busybox => "a guest with Debian's cloud kernel and busybox",

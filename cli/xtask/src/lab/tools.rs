@@ -8,6 +8,7 @@ use nix::unistd::Uid;
 const TOOLS: &[(&str, &str)] = &[
     ("cc", "gcc"),
     ("cpio", "cpio"),
+    ("gpg", "gpg gpg-agent"),
     ("grub-mkstandalone", "grub-common grub-efi-amd64-bin"),
     ("mcopy", "mtools"),
     ("mkfs.ext4", "e2fsprogs"),
