@@ -217,3 +217,19 @@ fn old_security_updates_are_a_warning_only_after_opting_in() {
         });
     }
 }
+
+#[test]
+fn host_without_a_rollback_is_not_sent_to_its_failed_kernel() {
+    let Some(fleet) = Fleet::new("a host without a rollback") else { return };
+    let mut site = fleet.site(1, "enabled = true");
+    fleet.on(
+        &site.hosts[0],
+        "kernel 6.2; publish; echo lvm >layers; mkdir -p sys/module/wireguard; ln -s /bin/false bin/modprobe",
+    );
+    site.good(&format!("cluster reboot {OPTIONS} --no-wait"));
+    fleet.reboot(&mut site, "rmdir sys/module/wireguard; boot");
+    until_ended(&site, "cluster reboot --status", "failed", "No update was rolled back");
+    until_till_runs_on(&site, "6.2-amd64");
+    site.good("cluster reboot --resume --no-wait");
+    until_ended(&site, "cluster reboot --status", "failed", "has no rollback and would boot it");
+}

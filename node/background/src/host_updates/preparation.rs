@@ -8,7 +8,7 @@ use holm_node_base::app::App;
 use holm_node_base::config::UpdatesConfig;
 use holm_updates::attempt::{Attempt, Phase};
 use holm_updates::steps::{Baseline, Record};
-use holm_updates::{Error, Host, apt, boot};
+use holm_updates::{Error, Host, apt, boot, kernel};
 
 use super::context::{Context, is_link_open, share_of_link};
 use super::survey::why_no_rollback;
@@ -81,6 +81,9 @@ fn download(
         true => apt::prepare(host, &request, apt::Link { bytes_per_s, interrupt: &interrupt })?,
         false => apt::Plan::default(),
     };
+    if !has_rollback && plan.kernel.is_none() {
+        refuse_failed_default(host, &request)?;
+    }
     let has_changes = !uses_apt || !plan.changes.is_empty() || plan.repairs || plan.kernel.is_some();
     let work = UpdateWork {
         needs_turn: has_changes || must_prove || host.path("run/reboot-required").exists(),
@@ -102,4 +105,18 @@ fn download(
         apt::discard(host)?;
     }
     Ok(UpdateReport::Prepared { work, versions: Versions(plan.versions.into_iter().collect()) })
+}
+
+/// A host without a rollback boots its newest kernel, so it cannot leave that one out.
+fn refuse_failed_default(host: &Host, request: &apt::Request) -> Result<(), Error> {
+    let installed = host.installed_kernels();
+    match kernel::newest(installed.iter().map(String::as_str), &request.old_kernel)
+        .filter(|it| request.failed_kernels.contains(*it))
+    {
+        Some(name) => Err(Error::BootLoader(format!(
+            "kernel {name} has failed, but this host has no rollback and would boot it. Boot an older kernel from the menu and remove \
+             the package linux-image-{name}, or use --update --retry-kernel"
+        ))),
+        None => Ok(()),
+    }
 }
