@@ -12,6 +12,5 @@ pub use self::install::install;
 pub use self::plan::{Plan, Request, Versions, prepare};
 pub use self::simulation::Change;
 pub use self::state::{
-    Link, changed_at, check_complete, check_supported, inputs, is_busy, lists_as_of, pending, refresh,
-    refresh_failure,
+    Link, changed_at, check_complete, check_supported, doubt, inputs, is_busy, lists_as_of, pending, refresh,
 };

@@ -181,14 +181,13 @@ impl Attempt {
             }
             _ if self.kernel_to_try().is_some() && *kernel == self.old_kernel => {
                 format!(
-                    "{reason}. The host runs its old kernel {kernel}. Only the kernel is rolled back, and the other updates stay"
+                    "{reason}. The host returned to kernel {kernel}. Only the kernel is rolled back, and the other updates stay"
                 )
             }
             _ if *kernel != self.old_kernel => format!(
-                "{reason}. No update was rolled back. To leave kernel {kernel}, boot {} from the menu",
-                self.old_kernel
+                "{reason}. No update was rolled back. To leave kernel {kernel}, boot one that has worked from the menu"
             ),
-            _ => format!("{reason}. The host runs kernel {kernel}, and no update was rolled back"),
+            _ => format!("{reason}. The host booted kernel {kernel}, and no update was rolled back"),
         };
         vec![Effect::Disarm, Effect::Record(Phase::Failed(Failure { reason, cause }))]
     }

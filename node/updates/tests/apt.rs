@@ -139,3 +139,11 @@ fn local_package_of_the_first_wave_holds_up_no_other_host() {
     debian.update(proved_by(&first));
     assert_eq!(debian.files(["usr/ssl", "usr/tool"]), ["2", "1"]);
 }
+
+#[test]
+fn host_that_gets_no_kernels_is_in_doubt() {
+    let Some(debian) = Debian::new("a host without a meta package") else { return };
+    assert_eq!(apt::doubt(&debian.host), None);
+    debian.run("dpkg --remove linux-image-amd64");
+    assert!(apt::doubt(&debian.host).unwrap().contains("gets no new kernels"));
+}

@@ -159,6 +159,12 @@ fn failed_proof_returns_to_the_old_kernel_which_stays() {
     until_ended(&site, "cluster reboot --status", "succeeded", "kernel 6.2-amd64 was left out");
     fleet.on(&site.hosts[0], "apt-get -y -oAPT::Protect-Kernels=false autoremove; boot");
     until_till_runs_on(&site, "6.1-amd64");
+
+    // A failed kernel that was booted from the menu sets no new baseline.
+    fleet.on(&site.hosts[0], "echo 6.2-amd64 >proc/sys/kernel/osrelease; rmdir sys/module/wireguard");
+    site.good(&format!("cluster reboot {OPTIONS} --retry-kernel --no-wait"));
+    (0..2).for_each(|_| fleet.reboot(&mut site, "boot"));
+    until_ended(&site, "cluster reboot --status", "failed", "the module wireguard does not load");
 }
 
 #[test]

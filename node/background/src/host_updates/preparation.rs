@@ -98,8 +98,8 @@ fn download(
         new_kernel: plan.kernel,
         has_rollback,
     };
-    let mut before = if record.is_unproved { record.before.clone() } else { Baseline::default() };
-    before.has_top |= has_top;
+    let before =
+        Baseline { has_top: has_top || record.is_unproved && record.before.has_top, ..record.before.clone() };
     Record { attempt: Some(attempt), changes: plan.changes, before, ..record }.write(host)?;
     if !work.needs_turn {
         apt::discard(host)?;
@@ -114,8 +114,8 @@ fn refuse_failed_default(host: &Host, request: &apt::Request) -> Result<(), Erro
         .filter(|it| request.failed_kernels.contains(*it))
     {
         Some(name) => Err(Error::BootLoader(format!(
-            "kernel {name} has failed, but this host has no rollback and would boot it. Boot an older kernel from the menu and remove \
-             the package linux-image-{name}, or use --update --retry-kernel"
+            "kernel {name} has failed, but this host has no rollback and would boot it. Wait for a newer kernel, or use \
+             --update --retry-kernel"
         ))),
         None => Ok(()),
     }

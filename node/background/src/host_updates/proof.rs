@@ -34,7 +34,14 @@ pub fn run_of<'a>(state: &'a State, id: &str) -> Option<&'a RollingReboot> {
 
 /// A part that was broken before any attempt must not block the update that may repair it.
 pub async fn baseline(cx: &Context, state: &State, record: &Record) -> Baseline {
-    let (earlier, turn) = (&record.before, state.reboot.as_deref().and_then(|run| run.turn.as_ref()));
+    let runs_failed =
+        cx.host.running_kernel().is_ok_and(|own| record.failed_kernels.iter().any(|(it, _)| *it == own));
+    let may_be_damaged = record.is_unproved || runs_failed;
+    let fresh = Baseline { has_top: record.before.has_top, ..Baseline::default() };
+    let (earlier, turn) = (
+        if may_be_damaged { &record.before } else { &fresh },
+        state.reboot.as_deref().and_then(|run| run.turn.as_ref()),
+    );
     let guests = turn
         .iter()
         .flat_map(|it| &it.guests)
@@ -53,7 +60,7 @@ pub async fn baseline(cx: &Context, state: &State, record: &Record) -> Baseline 
         cards: &earlier.cards | &cx.host.connected_cards(),
         guests: guests.chain(earlier.guests.clone()).collect(),
         conditions: turn
-            .filter(|_| !record.is_unproved)
+            .filter(|_| !may_be_damaged)
             .map_or(&earlier.conditions, |it| &it.before.conditions)
             .clone(),
         has_default_route: earlier.has_default_route || cx.host.has_default_route(),

@@ -72,7 +72,7 @@ fn examine(host: &Host, config: &UpdatesConfig, data_dir: &Path) -> HostSoftware
     found.installed_kernel =
         kernel::newest(kernels.iter().map(String::as_str), &found.running_kernel).map(str::to_owned);
     match pending(host, data_dir) {
-        Ok(pending) => (found.pending, found.unknown) = (Some(pending), apt::refresh_failure(host)),
+        Ok(pending) => (found.pending, found.unknown) = (Some(pending), apt::doubt(host)),
         Err(Error::Unsupported) => {
             found.unknown = Some("Holm can list the updates only on Debian and Ubuntu".into())
         }
@@ -100,7 +100,9 @@ fn examine_managed(host: &Host, config: &UpdatesConfig, found: &mut HostSoftware
             .map(|(_, reason)| format!("{reason}. To try that kernel again, use --update --retry-kernel"))
     });
     found.needs_reboot = record.is_unproved;
-    if !record.attempt.as_ref().is_some_and(Attempt::is_under_way) {
+    if record.attempt.as_ref().is_some_and(Attempt::is_under_way) {
+        found.failure = None;
+    } else {
         boot::follow_menu(host)?;
     }
     found.risks = match why_no_rollback(host, config)? {

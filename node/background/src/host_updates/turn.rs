@@ -213,7 +213,10 @@ impl Step<'_> {
         let (state, options) = self.await_turn(true).await?;
         self.record.before = proof::baseline(self.cx, &state, &self.record).await;
         self.record.timeout_s = (options.timeout_s + 2 * options.settle_s).into();
-        self.apply(self.attempt.begin()).await.map_err(of_host)
+        self.apply(self.attempt.begin()).await.map_err(of_host)?;
+        // The alert of an earlier failure ends, so that another failure sends a new one.
+        self.cx.software.send_modify(|software| software.iter_mut().for_each(|it| it.failure = None));
+        Ok(())
     }
 
     /// Returns only if the host has not gone down.

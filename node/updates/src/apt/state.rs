@@ -11,6 +11,7 @@ use nix::libc;
 use super::simulation::{self, Change};
 use crate::error::Error;
 use crate::host::Host;
+use crate::kernel;
 use crate::process::{self, Interrupt, query};
 
 /// Holm has its own upgrades.
@@ -90,8 +91,17 @@ pub fn changed_at(host: &Host) -> Option<SystemTime> {
     modified(host, "var/lib/dpkg/status")
 }
 
+/// Why the result of [`pending`] may be incomplete.
+pub fn doubt(host: &Host) -> Option<String> {
+    refresh_failure(host).or_else(|| {
+        let names = Vec::from_iter(installed(host).ok()?.into_keys().filter(|it| it.starts_with("linux-image-")));
+        let is_fixed = !names.is_empty() && names.iter().all(|it| kernel::in_package(it).is_some());
+        is_fixed.then(|| "the host gets no new kernels. Install a package such as linux-image-amd64 or linux-image-generic".into())
+    })
+}
+
 /// The failure of the latest refresh, unless the lists have been current since.
-pub fn refresh_failure(host: &Host) -> Option<String> {
+fn refresh_failure(host: &Host) -> Option<String> {
     host.read(FAILURE).ok().filter(|it| !it.is_empty() && modified(host, FAILURE) > lists_as_of(host).ok())
 }
 
