@@ -58,9 +58,9 @@ console_here() {
     cat /var/lib/holm/vms/*/console.log
 }
 
-# Replaces the function of copies.sh, which needs the link to the top.
+# Replaces the function of copies.sh, which needs the link to the top. A guest that powers off can leave half a line.
 printed() {
-    on host1 console_here | sed -n "s/^$1 \(.*\)\r\$/\1/p" | tail -n 1 | grep .
+    on host1 console_here | sed -n "s/^.*$1 \(.*\)\r\$/\1/p" | tail -n 1 | grep .
 }
 
 has_found_beyond() {
