@@ -185,7 +185,7 @@ impl Attempt {
                 )
             }
             _ if *kernel != self.old_kernel => format!(
-                "{reason}. No update was rolled back. To leave kernel {kernel}, boot one that has worked from the menu"
+                "{reason}. No update was rolled back. To leave kernel {kernel}, make one that has worked the boot loader's default"
             ),
             _ => format!("{reason}. The host booted kernel {kernel}, and no update was rolled back"),
         };

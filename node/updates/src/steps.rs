@@ -75,6 +75,10 @@ impl Record {
         }
     }
 
+    pub fn has_failed(&self, kernel: &str) -> bool {
+        self.failed_kernels.iter().any(|(it, _)| it == kernel)
+    }
+
     pub fn write(&self, host: &Host) -> Result<(), Error> {
         host.write(FILE, &serde_json::to_string(self).expect("the record is plain data"), 0o644)
     }

@@ -160,7 +160,11 @@ fn failed_proof_returns_to_the_old_kernel_which_stays() {
     fleet.on(&site.hosts[0], "apt-get -y -oAPT::Protect-Kernels=false autoremove; boot");
     until_till_runs_on(&site, "6.1-amd64");
 
-    // A failed kernel that was booted from the menu sets no new baseline.
+    // An update leaves a failed kernel that was booted from the menu, and takes no baseline from it.
+    fleet.on(&site.hosts[0], "echo 6.2-amd64 >proc/sys/kernel/osrelease");
+    site.good(&format!("cluster reboot {OPTIONS} --no-wait"));
+    fleet.reboot(&mut site, "boot");
+    until_ended(&site, "cluster reboot --status", "succeeded", "updated n1");
     fleet.on(&site.hosts[0], "echo 6.2-amd64 >proc/sys/kernel/osrelease; rmdir sys/module/wireguard");
     site.good(&format!("cluster reboot {OPTIONS} --retry-kernel --no-wait"));
     (0..2).for_each(|_| fleet.reboot(&mut site, "boot"));

@@ -85,8 +85,10 @@ fn download(
         refuse_failed_default(host, &request)?;
     }
     let has_changes = !uses_apt || !plan.changes.is_empty() || plan.repairs || plan.kernel.is_some();
+    // A host that runs a failed kernel must leave it, or pass on it.
+    let runs_failed = record.has_failed(&host.running_kernel()?);
     let work = UpdateWork {
-        needs_turn: has_changes || must_prove || host.path("run/reboot-required").exists(),
+        needs_turn: has_changes || must_prove || runs_failed || host.path("run/reboot-required").exists(),
         packages: uses_apt.then_some(plan.changes.len() as u32),
         kernel: plan.kernel.clone(),
         omissions: plan.omissions,

@@ -34,8 +34,7 @@ pub fn run_of<'a>(state: &'a State, id: &str) -> Option<&'a RollingReboot> {
 
 /// A part that was broken before any attempt must not block the update that may repair it.
 pub async fn baseline(cx: &Context, state: &State, record: &Record) -> Baseline {
-    let runs_failed =
-        cx.host.running_kernel().is_ok_and(|own| record.failed_kernels.iter().any(|(it, _)| *it == own));
+    let runs_failed = cx.host.running_kernel().is_ok_and(|own| record.has_failed(&own));
     let may_be_damaged = record.is_unproved || runs_failed;
     let fresh = Baseline { has_top: record.before.has_top, ..Baseline::default() };
     let (earlier, turn) = (
