@@ -8,7 +8,7 @@ mod space;
 mod state;
 
 pub use self::cache::discard;
-pub use self::install::install;
+pub use self::install::{install, renew_initramfs};
 pub use self::plan::{Plan, Request, Versions, prepare};
 pub use self::simulation::Change;
 pub use self::state::{

@@ -185,7 +185,7 @@ impl Attempt {
                 )
             }
             _ if *kernel != self.old_kernel => format!(
-                "{reason}. No update was rolled back. To leave kernel {kernel}, make one that has worked the boot loader's default"
+                "{reason}. No update was rolled back. To leave kernel {kernel}, boot an earlier one from the menu, and remove the package of the failed one"
             ),
             _ => format!("{reason}. The host booted kernel {kernel}, and no update was rolled back"),
         };

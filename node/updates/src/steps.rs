@@ -116,7 +116,11 @@ impl Record {
             }
             Effect::Pin(kernel) => boot::pin(host, &kernel),
             Effect::Install => match command {
-                [] => apt::install(host, &self.changes),
+                [] if self.changes.is_empty() => apt::install(host, &[]),
+                [] => {
+                    apt::install(host, &self.changes)?;
+                    apt::renew_initramfs(host, attempt.new_kernel.as_ref().unwrap_or(&attempt.old_kernel))
+                }
                 [program, arguments @ ..] => {
                     host.run_logged(host.command(program).args(arguments)).and_then(|()| host.sync())
                 }

@@ -146,4 +146,12 @@ fn host_that_gets_no_kernels_is_in_doubt() {
     assert_eq!(apt::doubt(&debian.host), None);
     debian.run("dpkg --remove linux-image-amd64");
     assert!(apt::doubt(&debian.host).unwrap().contains("gets no new kernels"));
+    assert!(debian.prepare(Request::default()).unwrap().omissions[0].contains("gets no new kernels"));
+}
+
+#[test]
+fn timer_and_other_sources_do_not_renew_the_security_lists() {
+    let Some(debian) = Debian::new("the age of the lists") else { return };
+    debian.run("cd var/lib/apt; touch -d -20days lists/dists_trixie-security_InRelease; mkdir periodic; touch periodic/update-stamp");
+    assert_eq!(apt::lists_as_of(&debian.host).unwrap().elapsed().unwrap().as_secs() / 86_400 / 7, 2);
 }

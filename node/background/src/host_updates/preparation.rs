@@ -81,8 +81,8 @@ fn download(
         true => apt::prepare(host, &request, apt::Link { bytes_per_s, interrupt: &interrupt })?,
         false => apt::Plan::default(),
     };
-    if !has_rollback && plan.kernel.is_none() {
-        refuse_failed_default(host, &request)?;
+    if !has_rollback {
+        check_next_kernel(host, &record, &request, plan.kernel.as_ref(), uses_apt)?;
     }
     let has_changes = !uses_apt || !plan.changes.is_empty() || plan.repairs || plan.kernel.is_some();
     // A host that runs a failed kernel must leave it, or pass on it.
@@ -110,15 +110,27 @@ fn download(
 }
 
 /// A host without a rollback boots its newest kernel, so it cannot leave that one out.
-fn refuse_failed_default(host: &Host, request: &apt::Request) -> Result<(), Error> {
-    let installed = host.installed_kernels();
-    match kernel::newest(installed.iter().map(String::as_str), &request.old_kernel)
-        .filter(|it| request.failed_kernels.contains(*it))
-    {
-        Some(name) => Err(Error::BootLoader(format!(
-            "kernel {name} has failed, but this host has no rollback and would boot it. Wait for a newer kernel, or use \
-             --update --retry-kernel"
-        ))),
-        None => Ok(()),
-    }
+fn check_next_kernel(
+    host: &Host,
+    record: &Record,
+    request: &apt::Request,
+    planned: Option<&String>,
+    uses_apt: bool,
+) -> Result<(), Error> {
+    let (installed, running) = (host.installed_kernels(), &request.old_kernel);
+    let Some(name) = kernel::newest(installed.iter().chain(planned).map(String::as_str), running) else {
+        return Ok(());
+    };
+    // The failure on another host says little about one that already runs this kernel.
+    let (fault, remedy) =
+        if request.failed_kernels.contains(name) && (name != running || record.has_failed(name)) {
+            ("has failed", "wait for a newer kernel, or use --update --retry-kernel")
+        } else if uses_apt && kernel::is_newer(name, planned.unwrap_or(running)) {
+            ("was not proved by the first wave", "or update this host with `holm cluster reboot --update`")
+        } else {
+            return Ok(());
+        };
+    Err(Error::BootLoader(format!(
+        "kernel {name} {fault}, but this host has no rollback and would boot it. Remove its package, {remedy}"
+    )))
 }

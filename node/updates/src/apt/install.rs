@@ -6,6 +6,7 @@ use super::simulation::Change;
 use super::{cache, space, state};
 use crate::error::Error;
 use crate::host::Host;
+use crate::kernel;
 
 /// An edited configuration file stays as it is.
 const KEEP_FILES: [&str; 2] = ["--force-confdef", "--force-confold"];
@@ -53,5 +54,15 @@ fn repair(host: &Host, changes: &[Change]) -> Result<(), Error> {
         }
     }
     _ = host.run_logged(host.command("dpkg").args(KEEP_FILES).args(["--configure", "--pending"]));
+    Ok(())
+}
+
+/// A package such as the CPU's microcode renews only the initramfs of the newest kernel, which may be one that has failed.
+pub fn renew_initramfs(host: &Host, next_kernel: &str) -> Result<(), Error> {
+    let is_skipped = host.installed_kernels().iter().any(|it| kernel::is_newer(it, next_kernel));
+    if is_skipped && host.path("etc/initramfs-tools").exists() {
+        host.run_logged(host.command("update-initramfs").args(["-u", "-k", next_kernel]))?;
+        host.sync()?;
+    }
     Ok(())
 }

@@ -111,6 +111,7 @@ fn choose(host: &Host, request: &Request) -> Result<Plan, Error> {
             some_of(&left)
         ));
     }
+    omissions.extend(state::doubt(host));
     let mut versions = BTreeMap::from_iter(
         installed
             .iter()

@@ -18,12 +18,8 @@ use crate::process::{self, Interrupt, query};
 pub const HOLM: &str = "holm";
 pub const LISTS: &str = "var/lib/apt/lists";
 const FAILURE: &str = "var/lib/holm-updates/refresh-failure";
-/// Holm, Ubuntu's hook and apt's timer write these after a successful refresh.
-const STAMPS: [&str; 3] = [
-    "var/lib/apt/periodic/holm-stamp",
-    "var/lib/apt/periodic/update-success-stamp",
-    "var/lib/apt/periodic/update-stamp",
-];
+/// Marks a complete refresh. apt's timer also writes its stamps if a source is unreachable.
+const STAMP: &str = "var/lib/apt/periodic/holm-stamp";
 
 /// The limits of a download.
 #[derive(Clone, Copy)]
@@ -74,9 +70,12 @@ pub fn apt_get(host: &Host) -> Command {
 /// When the package lists were last known to be current. A list has the time of its publication.
 pub fn lists_as_of(host: &Host) -> Result<SystemTime, Error> {
     let names = host.names(LISTS);
-    let releases =
-        names.iter().filter(|name| name.ends_with("Release")).map(|name| format!("{LISTS}/{name}"));
-    let newest = releases.chain(STAMPS.map(str::to_owned)).filter_map(|file| modified(host, &file)).max();
+    let mut releases = Vec::from_iter(names.iter().filter(|name| name.ends_with("Release")));
+    if releases.iter().any(|name| name.contains("security")) {
+        releases.retain(|name| name.contains("security"));
+    }
+    let files = releases.iter().map(|name| format!("{LISTS}/{name}")).chain([STAMP.to_owned()]);
+    let newest = files.filter_map(|file| modified(host, &file)).max();
     newest.filter(|_| names.iter().any(|name| name.contains("_Packages"))).ok_or(Error::NoLists)
 }
 
@@ -84,7 +83,7 @@ pub fn lists_as_of(host: &Host) -> Result<SystemTime, Error> {
 pub fn inputs(host: &Host) -> Vec<Option<SystemTime>> {
     let files =
         [LISTS, FAILURE, "var/lib/dpkg/status", "etc/apt", "etc/apt/sources.list.d", "etc/apt/preferences.d"];
-    files.iter().chain(&STAMPS).map(|file| modified(host, file)).collect()
+    files.iter().chain(&[STAMP]).map(|file| modified(host, file)).collect()
 }
 
 pub fn changed_at(host: &Host) -> Option<SystemTime> {
@@ -139,7 +138,7 @@ pub fn refresh(host: &Host, link: Link<'_>) -> Result<(), Error> {
         link.pause()?;
     }
     match link.run(apt_get(host).args(["update", "-oAPT::Update::Error-Mode=any"])) {
-        Ok(()) => host.write(STAMPS[0], "", 0o644),
+        Ok(()) => host.write(STAMP, "", 0o644),
         Err(error @ Error::Download(_)) => host.write(FAILURE, &error.to_string(), 0o644).and(Err(error)),
         Err(error) => Err(error),
     }

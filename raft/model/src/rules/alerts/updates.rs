@@ -27,7 +27,7 @@ pub fn due(_: &State, readings: &Readings, _: AlertKind, node: &Node) -> Verdict
 
 pub fn unknown(_: &State, readings: &Readings, _: AlertKind, node: &Node) -> Verdict {
     let Some(host) = node.software().filter(|host| !host.is_simulated) else { return Verdict::Clear };
-    match host.pending {
+    match host.pending.filter(|_| host.unknown.is_none()) {
         None => Verdict::Expected(codes::problem_updates_unknown(
             &node.name,
             &host.unknown.clone().unwrap_or_default(),
