@@ -139,6 +139,7 @@ pub async fn change(app: &App, intent: &Intent, name: &str, change: RolloutChang
         if accepts_problems || matches!(change, RolloutChange::Resume { .. }) {
             approvals::require_current(state, rollout)?;
         }
+        absences::check_resumption(state, rollout, &change)?;
         Ok(command(FleetChange::Rollout { number: rollout.number, change: change.clone() }))
     })
     .await

@@ -114,6 +114,15 @@ fn later_wave_gets_only_what_the_first_has_proved() {
     until_equal(&json!("failed"), || top.items("node updates").unwrap()[1]["status"].clone());
     assert_eq!((file(&second, "usr/ssl"), second.read("cluster reboot --status")), ("1".to_owned(), None));
 
+    // The top cannot know whether a failed cell that is away has been killed by its kernel.
+    first.hosts[0].stop();
+    top.until_cell("first", false);
+    top.bad("rollout resume", &["cell first has failed and is away", "--skip-failed"]);
+    top.bad(&start, &["a cell of rollout 1", "--retry-kernel"]);
+    first.hosts[0].start();
+    top.until_cell("first", true);
+    until_some("the site can reboot", || first.read("cluster reboot --allow-restart --dry-run"));
+
     top.good(&format!("{start} --retry-kernel"));
     fleet.reboot(&mut first, "kernel 6.3; package ssl 3; withdraw ssl 2; publish; boot");
     until_ended(&top, "rollout status", "paused", "ssl 2");
@@ -150,8 +159,13 @@ fn failed_proof_returns_to_the_old_kernel_which_stays() {
         String::from_utf8_lossy(&site.run("check -o json").stdout).contains("host-update-failed")
     });
 
+    fleet.on(
+        &site.hosts[0],
+        "package ssl 2; publish; mkdir etc/initramfs-tools; ln -s /bin/echo bin/update-initramfs",
+    );
     site.good("cluster reboot --resume --no-wait");
     fleet.reboot(&mut site, "boot");
+    assert!(file(&site, "var/log/holm-updates.log").contains("-u -k 6.1-amd64"));
     // The old kernel has the fault too, and a second attempt must not take it for granted.
     until_ended(&site, "cluster reboot --status", "failed", "the module wireguard does not load");
     site.good("cluster reboot --resume --no-wait");

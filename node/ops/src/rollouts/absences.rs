@@ -3,9 +3,10 @@
 //! A rollout usually replaces a cell that is away. But a small site is away for each reboot, and for longer if its kernel hangs. Its
 //! replacement would go the same way, and so would the whole fleet. Such a cell therefore holds up its wave, and finally fails.
 
+use holm_api::Code;
 use holm_model::cell::Cell;
 use holm_model::command::{FleetChange, RolloutChange};
-use holm_model::rollout::{Rollout, RolloutState};
+use holm_model::rollout::{Rollout, RolloutState, UPDATES};
 use holm_model::rollouts::{Move, is_watched, next_move};
 use holm_model::site::Stage;
 use holm_model::{State, Timestamp};
@@ -13,6 +14,7 @@ use holm_model::{State, Timestamp};
 use super::orders::host_work;
 use super::visits::{failure, ticket};
 use crate::reboot::DEFAULT_TIMEOUT_S;
+use crate::{Failure, Result};
 
 /// The time for a return to the old kernel, beyond the limits of a reboot and of a trial.
 const RETURN_S: u64 = 600;
@@ -29,10 +31,50 @@ fn awaited<'a>(state: &'a State, rollout: &Rollout, next: Option<Move>) -> Optio
         _ => false,
     });
     let away = begun.filter_map(|(id, _)| state.cells.cells.get(id)).filter(|cell| !cell.up);
-    away.min_by_key(|cell| cell.up_changed_at).filter(|_| {
-        let work = host_work(rollout);
-        work.update.is_some() || work.allows_restart
-    })
+    away.min_by_key(|cell| cell.up_changed_at).filter(|_| takes_cells_away(rollout))
+}
+
+fn takes_cells_away(rollout: &Rollout) -> bool {
+    let work = host_work(rollout);
+    work.update.is_some() || work.allows_restart
+}
+
+fn away_in<'a>(state: &'a State, rollout: &Rollout, stages: &[Stage]) -> Option<&'a Cell> {
+    let targets = rollout.targets.iter().filter(|(_, it)| stages.contains(&it.progress.stage));
+    targets.filter_map(|(id, _)| state.cells.cells.get(id)).find(|cell| !cell.up)
+}
+
+/// A resumption forgets that a failed cell had begun.
+pub(super) fn check_resumption(state: &State, rollout: &Rollout, change: &RolloutChange) -> Result<()> {
+    let (RolloutChange::Resume { skips_failed: false }
+    | RolloutChange::AcceptProblems { skips_failed: false }) = change
+    else {
+        return Ok(());
+    };
+    let Some(cell) = away_in(state, rollout, &[Stage::Failed]).filter(|_| takes_cells_away(rollout)) else {
+        return Ok(());
+    };
+    let detail =
+        format!("cell {} has failed and is away, so the same work could take down the next cell", cell.name);
+    Err(Failure::new(Code::WrongState, detail)
+        .hint("wait until `holm cell list` shows it as up. To give other cells the same updates anyway, add --skip-failed"))
+}
+
+/// A cell that is away has not reported which kernel a new update must leave out.
+pub(super) fn check_new_update(state: &State) -> Result<()> {
+    let mut updates =
+        state.fleet.rollouts.values().filter(|it| it.site == UPDATES && it.state != RolloutState::Replaced);
+    let Some(earlier) = updates.find(|it| away_in(state, it, &[Stage::Applying, Stage::Failed]).is_some())
+    else {
+        return Ok(());
+    };
+    let number = earlier.number;
+    let detail = format!(
+        "a cell of rollout {number} is away and has not passed its update, so the newest kernel may be bad"
+    );
+    Err(Failure::new(Code::WrongState, detail).hint(format!(
+        "wait for the cell that `holm rollout status {number}` names. To try the newest kernel anyway, add --retry-kernel"
+    )))
 }
 
 /// The change that the rollout makes without a cell's report.

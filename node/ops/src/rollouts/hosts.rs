@@ -54,6 +54,9 @@ fn check(state: &State, intent: &Intent, body: &StartHostRollout) -> Result<Chec
             if name == UPDATES { "--update" } else { "--allow-restart" },
         )?;
     }
+    if body.update.is_some_and(|it| !it.retry_kernel) {
+        super::absences::check_new_update(state)?;
+    }
     let mut variables = body.cells.iter().flat_map(|row| row.variables.keys());
     if let Some(name) = variables.find(|name| !["window", "time_zone"].contains(&name.as_str())) {
         return Err(Failure::invalid(
