@@ -100,6 +100,9 @@ fn later_wave_gets_only_what_the_first_has_proved() {
     let plan = top.good(&start);
     assert!(plan.contains("off for an estimated") && plan.contains("needs a power cycle"), "{plan}");
     until("the host reboots", PATIENCE, || fs::remove_file(first.hosts[0].path("rebooting")).is_ok());
+    top.good("rollout pause");
+    top.bad(&start, &["has not returned from its update"]);
+    top.good("rollout resume");
     first.hosts[0].stop();
     top.until_cell("first", false);
     assert_eq!(

@@ -64,13 +64,21 @@ pub(super) fn check_resumption(state: &State, rollout: &Rollout, change: &Rollou
 pub(super) fn check_new_update(state: &State) -> Result<()> {
     let mut updates =
         state.fleet.rollouts.values().filter(|it| it.site == UPDATES && it.state != RolloutState::Replaced);
-    let Some(earlier) = updates.find(|it| away_in(state, it, &[Stage::Applying, Stage::Failed]).is_some())
+    // The top needs some seconds to notice that a cell has gone.
+    let is_busy = |it: &Rollout| {
+        it.state == RolloutState::Paused
+            && it.targets.iter().any(|(cell, target)| {
+                target.progress.stage == Stage::Applying && state.cells.cells.contains_key(cell)
+            })
+    };
+    let Some(earlier) =
+        updates.find(|it| is_busy(it) || away_in(state, it, &[Stage::Applying, Stage::Failed]).is_some())
     else {
         return Ok(());
     };
     let number = earlier.number;
     let detail = format!(
-        "a cell of rollout {number} is away and has not passed its update, so the newest kernel may be bad"
+        "a cell of rollout {number} has not returned from its update, so the newest kernel may be bad"
     );
     Err(Failure::new(Code::WrongState, detail).hint(format!(
         "wait for the cell that `holm rollout status {number}` names. To try the newest kernel anyway, add --retry-kernel"
