@@ -7,6 +7,7 @@ mod succession;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
+use holm_model::rolling_reboot::RebootStep;
 use holm_model::{Command, NodeId, Revision, State};
 use holm_node_base::host::time_window::{is_known_zone, is_open};
 use holm_raft::{Handle, Published, cadence};
@@ -134,7 +135,10 @@ struct LogMark {
 
 impl LogMark {
     fn at(published: &Published) -> Self {
-        let reboot = published.state.reboot.as_ref().map(|run| run.revision);
+        let reboot =
+            published.state.reboot.as_ref().map(|run| {
+                latest_step(run.revision, run.turn.as_ref().map(|it| (it.step, it.step_revision)))
+            });
         Self { index: published.log_index, set_at: Instant::now(), reboot }
     }
 
@@ -145,6 +149,14 @@ impl LogMark {
             *self = now;
         }
         self.index
+    }
+}
+
+/// The entry that begins the time to settle is not a step. A node that stores it last would lag at once, and never settle.
+fn latest_step(latest_change: Revision, turn: Option<(RebootStep, Revision)>) -> Revision {
+    match turn {
+        Some((RebootStep::Recovering | RebootStep::Returning, began)) => began,
+        _ => latest_change,
     }
 }
 
@@ -173,5 +185,16 @@ fn facts(state: &State, raft: &Handle, began: Instant, mark: u64) -> Facts {
         caught_up: caught_up.chain([me]).collect(),
         is_upgrade_window_closed: window
             .is_some_and(|it| !is_known_zone(&it.time_zone) || !is_open(window, raft.now())),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn settling_does_not_move_the_mark() {
+        let steps = [RebootStep::Rebooting, RebootStep::Recovering, RebootStep::Returning];
+        assert_eq!(steps.map(|step| latest_step(Revision(9), Some((step, Revision(7)))).0), [9, 7, 7]);
     }
 }
