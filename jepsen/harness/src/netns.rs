@@ -8,6 +8,7 @@ use std::io::Write as _;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, UdpSocket};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
+use std::sync::atomic::{AtomicU16, Ordering::Relaxed};
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
@@ -65,7 +66,8 @@ impl Network {
     /// # Errors
     /// As [`new`](Self::new).
     pub fn on(subnet: [u8; 3], nodes: usize) -> Result<Self> {
-        let id = format!("{PREFIX}{}-{:04x}", leftovers::owner()?, rand::random::<u16>());
+        static NEXT: AtomicU16 = AtomicU16::new(0);
+        let id = format!("{PREFIX}{}-{:04x}", leftovers::owner()?, NEXT.fetch_add(1, Relaxed));
         let network = Self { id, subnet, nodes };
         let switch = network.switch();
         ip(&["netns", "add", &switch])?;
