@@ -135,8 +135,7 @@ is_undone() {
     until_so 300 "the cell has alerted" has_alert shop1 host-update-failed
     until_so 300 "the top has alerted" has_alert top rollout-failed
     run top node updates
-    # The lab's watchdog keeps running through a power cut, and can reset the host once more.
-    same "boots of host1" "$(boots host1 | sed 's/good first first$/good first/')" "$earlier $1 first"
+    same "boots of host1" "$(boots host1)" "$earlier $1 first"
     same "boots of host2" "$(boots host2)" first
     same "installations on host2" "$(on host2 md5sum /var/log/dpkg.log)" "$untouched"
 }
