@@ -9,6 +9,7 @@ pub mod backup;
 pub mod backups;
 pub mod candidates;
 pub mod cell;
+pub mod cell_adoption;
 pub mod cell_node;
 pub mod connect;
 pub mod delete;

@@ -17,6 +17,12 @@ pub enum Verb {
     /// This cluster keeps its VMs and settings. The top lists these VMs too, and can place new VMs here. Only the
     /// cell opens connections, so it can be behind NAT. The cell keeps working when it cannot reach the top.
     Join(Join),
+    /// Add the settings of this fleet to a copy of the installer image. The copy contains no secret of the fleet.
+    Stick(super::cell_adoption::Stick),
+    /// List the machines that have dialled this top, and wait for their adoption.
+    Spares,
+    /// Make a waiting machine a new cell, add it to a cell, or restore a lost site on it.
+    Adopt(Box<super::cell_adoption::Adopt>),
     /// Show the top that this cluster has joined.
     Top,
     /// Connect this cell to its top at another address, for example after the top was restored.

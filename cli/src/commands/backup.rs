@@ -3,7 +3,7 @@
 mod choose;
 mod extract;
 pub mod recover;
-mod repository;
+pub(super) mod repository;
 mod restore;
 mod restore_all;
 mod schedule;

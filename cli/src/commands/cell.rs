@@ -1,8 +1,10 @@
 //! `holm cell …`: clusters as cells of another one, their top.
 
+mod adopt;
 mod join;
 pub(super) mod node;
 mod standby;
+mod stick;
 mod token;
 
 use holm_api::rollout::LabelCell;
@@ -20,6 +22,9 @@ pub async fn run(cx: &Context, verb: Verb) -> Result<(), Error> {
     match verb {
         Verb::Token(verb) => token::run(cx, verb).await,
         Verb::Join(typed) => join::run(cx, typed).await,
+        Verb::Stick(typed) => stick::run(cx, &typed).await,
+        Verb::Spares => adopt::list(cx).await,
+        Verb::Adopt(typed) => Box::pin(adopt::run(cx, *typed)).await,
         Verb::Top => cx.output.one(&cx.client.get::<Top>("/v1/top").await?),
         Verb::Reconnect(typed) => join::reconnect(cx, typed).await,
         Verb::Standby(typed) => standby::run(cx, typed).await,

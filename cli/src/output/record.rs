@@ -52,7 +52,7 @@ mod sessions;
 mod shutdown;
 pub mod site;
 pub mod snapshot;
-mod spare;
+pub mod spare;
 mod sso;
 pub mod trash;
 mod updates;

@@ -1,5 +1,6 @@
 //! Upgrades from release archives and spare machines, with real daemons and simulated guests.
 
+mod adoptions;
 pub mod host;
 pub mod publisher;
 mod refusals;

@@ -250,6 +250,8 @@ fn every_kind_has_a_case() {
         "host-update-failed",
         "security-updates-due",
         "updates-unknown",
+        // Simulated nodes do not report it, so the model's tests have its case.
+        "lvm-unfiltered",
     ];
     assert_eq!(Vec::from_iter(all.filter(|kind| !covered.contains(kind))), elsewhere);
 }

@@ -67,7 +67,7 @@ const CPU_TRAITS: &[(&str, &str)] = &[
 ];
 
 /// Capability of a host that is reset when a VM outlives its lease there: seconds until the reset.
-const WATCHDOG: &str = "watchdog";
+pub(crate) const WATCHDOG: &str = "watchdog";
 
 /// Steps in which the reported load moves, in thousandths: a report each period would be of no use to anybody.
 const LOAD_STEP: u64 = 250;

@@ -14,6 +14,7 @@ mod hardware_attempt;
 mod hardware_interfaces;
 pub mod host_facts;
 pub mod host_parts;
+mod host_setup;
 pub mod host_topology;
 mod hypervisor_facts;
 mod hypervisor_wait;

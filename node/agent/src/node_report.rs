@@ -25,7 +25,7 @@ use holm_node_base::app::Shared;
 use holm_node_base::app::recognition::Recognition;
 use holm_node_base::config::{InventoryConfig, RebootConfig};
 use holm_node_base::consensus::propose::propose_after;
-use holm_node_base::health::{self, Facts, HostProbe, ProbePaths, SmartWatch};
+use holm_node_base::health::{self, Facts, HostProbe, ProbePaths, SmartSource, SmartWatch};
 use holm_node_base::host::clock;
 use holm_node_base::host::time_window::is_known_zone;
 use holm_vmm::cloud_hypervisor::{firmware, landlock};
@@ -35,6 +35,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::host_facts::{self, Cpu};
 use super::host_parts::{DedicatedParts, DetectedParts};
+use super::host_setup::SetupProbe;
 use super::host_topology::Topology;
 use super::hypervisor_facts::{self, HypervisorProbe};
 use super::migration_facts::{self, MigrationProbe};
@@ -94,6 +95,8 @@ pub async fn run(app: Shared, here: NodeSettings, drbd: Drbd, found: Arc<Orphans
     let mut smart = SmartWatch::start(here.places.smart.clone(), here.places.data_dir.clone());
     let mut probe = HostProbe::new(here.places.clone());
     let mut hypervisor = HypervisorProbe::new(here.binary.clone());
+    // Nodes for development and tests do not examine the machine that they share.
+    let mut setup = matches!(here.places.smart, SmartSource::Below(_)).then(SetupProbe::default);
     let mut survey = RecoverySurvey::new(&app, Arc::clone(&found));
     let migration = MigrationProbe::new(&app).await;
     let mut networks = app.networks.watch_missing();
@@ -124,6 +127,9 @@ pub async fn run(app: Shared, here: NodeSettings, drbd: Drbd, found: Arc<Orphans
             next_report(&app, &here, &mut probe, facts, orphans, found.volumes(), last.as_ref()).await;
         report.capabilities.extend(of_hypervisor);
         report.capabilities.extend(app.web.capabilities());
+        if let Some(setup) = &mut setup {
+            setup.add_to(&app, &mut report).await;
+        }
         add_disk_health(&app, &mut smart, &mut report, last.as_ref());
         let replication = replication_facts::facts(&app, &drbd).await;
         let report = NodeReport { migration: migration.facts(&app).await, replication, ..report };

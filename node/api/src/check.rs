@@ -15,6 +15,10 @@ use crate::Timestamp;
 pub const TOP_CHECK: &str = "top";
 /// The capability of a node with its kernel's setting `shmem_enabled`, such as `never`.
 pub const SHMEM_HUGE_PAGES: &str = "shmem_huge_pages";
+/// Begins the name of each capability that describes a gap in the setup of a node's host.
+pub const SETUP_MISSING: &str = "setup_missing_";
+/// As [`SETUP_MISSING`], for an item that the node could not examine.
+pub const SETUP_UNKNOWN: &str = "setup_unknown_";
 
 /// Response of `GET /v1/check`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]

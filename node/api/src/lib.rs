@@ -11,6 +11,7 @@ pub mod backups;
 pub mod candidates;
 pub mod catalog;
 pub mod cell;
+pub mod cell_adoption;
 pub mod cell_node;
 pub mod check;
 pub mod cluster;

@@ -7,7 +7,8 @@ use utoipa::{IntoParams, ToSchema};
 pub const SILENT: &str = "waiting_for_spare";
 
 /// The procedure for a site that has no other node to adopt a spare.
-pub const ONLY_NODE: &str = "a spare cannot replace the only node of a site. With the old machine off, restore the site on the new one, as \
+pub const ONLY_NODE: &str = "a spare cannot replace the only node of a site. For a cell, run `holm cell adopt CODE --replace CELL` \
+    on its top. Otherwise, with the old machine off, restore the site on the new one, as \
     root: `holm backup recover LOCATION --to cluster.holm`, `holmd init --restore cluster.holm --name NEW --address IP --install-hypervisor --start`, \
     `holm node remove OLD --confirm-node-off`, `holm backup restore --all` and `holm backup repository take-over NAME`. See \
     \"Restore a whole site\" in the manual";

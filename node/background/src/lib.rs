@@ -1,5 +1,6 @@
 //! The work that continues without a request. Each task reads the cluster state, so another node or a new process can take over.
 
+pub mod adopted;
 pub mod adoptions;
 pub mod alerts;
 pub mod audit_copies;

@@ -126,6 +126,8 @@ async fn drive(app: &Shared) {
         let mut due: Vec<_> = contacts
             .iter_mut()
             .filter(|(cell, it)| it.is_due(app, &state, **cell) && running.is_due(cell))
+            // A site file could create a blank VM with the name of one that is still to be restored.
+            .filter(|(cell, _)| !holm_node_ops::cells::adoption::is_being_replaced(&state, **cell))
             .collect();
         due.sort_by_key(|(_, contact)| contact.visited_at);
         due.truncate(VISITS_AT_ONCE.saturating_sub(running.running().count()));

@@ -47,6 +47,7 @@ use crate::lease::Current;
 use crate::peer::heartbeat::Heartbeat;
 use crate::peer::lines::Lines;
 use crate::peer::links::Links;
+use crate::spare::lobby::Lobby;
 use crate::tasks::Health;
 use crate::usage::Usage;
 use crate::web::Web;
@@ -90,6 +91,8 @@ pub struct App {
     pub links: Arc<Links>,
     /// The lines of single nodes of those cells.
     pub lines: Lines,
+    /// The machines that wait for an adoption, and those that were replaced.
+    pub lobby: Lobby,
     /// The faults that this node cannot record in its cluster.
     pub own_faults: watch::Sender<OwnFaults>,
     /// The faults of this host's disks at the latest probe, whether or not the cluster has recorded them.
@@ -98,6 +101,8 @@ pub struct App {
     pub heartbeat: watch::Sender<Heartbeat>,
     /// Whether a request of this cell's top has reached this process.
     pub has_served_top: AtomicBool,
+    /// Whether this node is bringing back a lost site. Schedules and new VMs wait meanwhile.
+    pub is_replacing_site: AtomicBool,
     /// Images that this node fetches from the top.
     pub fetches: Mutex<Fetches>,
     /// How fast each address on the network makes requests.
@@ -179,10 +184,12 @@ impl App {
             tasks: Health::from_environment(),
             links: Arc::default(),
             lines: Lines::default(),
+            lobby: Lobby::default(),
             own_faults: watch::Sender::default(),
             disk_faults: Mutex::default(),
             heartbeat: watch::Sender::default(),
             has_served_top: AtomicBool::new(false),
+            is_replacing_site: AtomicBool::new(false),
             fetches: Mutex::default(),
             requests: Mutex::new(RateLimiter::new(REQUESTS_AT_ONCE, REQUESTS_A_SECOND)),
             stopping: CancellationToken::new(),
@@ -218,7 +225,13 @@ impl App {
     /// The inputs of the list of problems that need no measurement.
     pub fn readings(&self) -> Readings {
         let stalled = self.own_faults.borrow().stall().map(|cause| (self.raft.node_id(), cause));
-        Readings { now: self.raft.now(), stalled, lines: self.lines.all(), ..Readings::default() }
+        Readings {
+            now: self.raft.now(),
+            stalled,
+            lines: self.lines.all(),
+            returned: self.lobby.returned(&self.raft.state().state),
+            ..Readings::default()
+        }
     }
 
     /// For how long no quorum has answered this process.

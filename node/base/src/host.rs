@@ -5,6 +5,7 @@ pub mod fault;
 pub mod guest_hold;
 pub mod guest_stop;
 pub mod hypervisor;
+pub mod lvm;
 pub mod release;
 pub mod reserved_ports;
 pub mod systemd;

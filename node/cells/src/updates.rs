@@ -168,6 +168,12 @@ impl UpdateTracker {
                     .as_ref()
                     .filter(|_| state.supports(Feature::HostUpdates))
                     .map(holm_model::cell::bounded_software),
+                repository: update
+                    .summary
+                    .repository
+                    .as_deref()
+                    .filter(|_| state.supports(Feature::CellAdoptions))
+                    .map(|it| holm_model::limits::clip(&it.replace(char::is_control, ""))),
                 roster: roster.map(holm_model::line::Roster::bounded),
                 ..update.summary.clone()
             }),

@@ -28,6 +28,7 @@ pub fn all(observed: &Observations) -> Vec<Finding> {
     let shutdown = observed.cluster.as_ref().and_then(|cluster| cluster.shutdown.clone());
     findings.extend(shutdown.map(|progress| Finding::new("shutdown", Level::Note, progress)));
     findings.extend(limits(observed));
+    findings.extend(crate::host_setup::all(observed));
     findings.extend(crate::screens::all(observed));
     findings.extend(without_smart_data(observed));
     findings.extend(failover::all(observed));

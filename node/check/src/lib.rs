@@ -5,6 +5,7 @@ mod cells;
 mod cluster;
 mod evaluate;
 mod failover;
+mod host_setup;
 mod hypervisor_builds;
 mod lists;
 mod nodes;

@@ -13,7 +13,7 @@ use clap::{Parser, Subcommand};
 
 pub use self::guests::{AllowGuests, Shim, StopGuests, TestGuest, Variant, Watchdog};
 pub use self::install::{HypervisorRelease, Init, InstallHypervisor, Join, Node, VmStorage};
-pub use self::release::{CheckRelease, Spare};
+pub use self::release::{Adopt, CheckRelease, Spare};
 pub use self::repair::{Recover, Reset, SetAddress};
 pub use self::run::Run;
 
@@ -80,6 +80,9 @@ pub enum Command {
         #[arg(long, value_name = "DIR")]
         data_dir: PathBuf,
     },
+    /// Create the node that a top has ordered on standard input. `holmd spare` starts this process.
+    #[command(hide = true)]
+    Adopt(Adopt),
     /// End the trial of a release if its daemon fails. The daemon of the previous release starts this process.
     #[command(hide = true)]
     Guard { id: String },

@@ -1,5 +1,6 @@
 //! The commands of `holmd`. All of them except `run`, `line` and `watchdog --enable` work on this host's files, without the REST API.
 
+mod adopt;
 mod check_release;
 mod download;
 mod fallback;
@@ -60,6 +61,7 @@ pub fn main(page: EmbeddedFiles, version: &'static str) -> ExitCode {
         Command::Join(args) => join::run(args),
         Command::Spare(args) => spare::run(&args, version),
         Command::CheckSpare { data_dir } => spare::fitness::run(&data_dir),
+        Command::Adopt(args) => adopt::run(&args),
         Command::CheckRelease(args) => check_release::run(&args),
         Command::Guard { id } => guard::run(&Installation::any(), &id).map_err(Into::into),
         Command::InstallHypervisor(args) => install_hypervisor::run(&args),

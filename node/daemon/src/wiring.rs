@@ -152,6 +152,11 @@ pub async fn serve(
     essential(&tasks, &stop, "downloads", holm_node_background::downloads::run(app.clone(), stop.clone()));
     essential(&tasks, &stop, "rollouts", holm_node_background::rollouts::run(app.clone(), stop.clone()));
     essential(&tasks, &stop, "adoptions", holm_node_background::adoptions::run(app.clone(), stop.clone()));
+    essential_until_done(
+        &tasks,
+        "own adoption",
+        holm_node_background::adopted::run(app.clone(), data_dir.to_owned()),
+    );
     essential(&tasks, &stop, "workflows", holm_node_background::workflows::run(app.clone(), stop.clone()));
     essential(&tasks, &stop, "alerts", alerts::run(app.clone(), data_dir.to_owned()));
     essential(&tasks, &stop, "audit log", app.audit.clone().follow(app.raft.clone(), stop.clone()));

@@ -1,5 +1,6 @@
 //! The cells of this cluster.
 
+pub mod adoption;
 pub mod arrival;
 pub mod from_top;
 pub mod nodes;

@@ -1,5 +1,6 @@
 //! Tokens that admit nodes, or other clusters as cells.
 
+use holm_api::cell_adoption::TopContact;
 use holm_api::{Code, CreateJoinToken};
 use holm_model::access::{self, AccessRole};
 use holm_model::reply::{Kind, Outcome};
@@ -88,6 +89,11 @@ fn invitation(state: &Model, me: NodeId, id: JoinTokenId, secret: String) -> Opt
 }
 
 fn cell_invitation(app: &App, state: &Model, secret: String) -> String {
+    let TopContact { addresses, fingerprint } = top_contact(app, state);
+    CellInvitation { addresses, fingerprint, secret }.to_string()
+}
+
+pub(crate) fn top_contact(app: &App, state: &Model) -> TopContact {
     let mut addresses = Vec::from_iter(members(state, app.raft.node_id()).map(|node| node.api_addr.clone()));
     // The port of the web page has another certificate, which a cell would refuse.
     let port = addresses.first().and_then(|it| it.rsplit(':').next());
@@ -98,7 +104,7 @@ fn cell_invitation(app: &App, state: &Model, secret: String) -> String {
         }
     }
     let fingerprint = fingerprint(app, state).map(|fingerprint| fingerprint.to_string());
-    CellInvitation { addresses, fingerprint, secret }.to_string()
+    TopContact { addresses, fingerprint }
 }
 
 /// The nodes that a token names, this one first.

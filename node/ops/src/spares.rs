@@ -3,33 +3,34 @@
 //! An adoption changes the cluster only through an ordinary join. The dead node therefore stays until the spare has passed its
 //! checks and has prepared its storage.
 
+pub(crate) mod failures;
 mod place;
+pub(crate) mod release;
 pub mod verdict;
 
 use std::collections::BTreeSet;
-use std::io;
 use std::net::{IpAddr, SocketAddr};
 
 use holm_api::spare::{AdoptSpare, Adoption, ONLY_NODE, Spare, SpareState};
 use holm_api::{Code, CreateJoinToken};
 use holm_model::access::AccessRole;
 use holm_model::command::AdoptionChange;
-use holm_model::image::{Image, RELEASE_SIGNATURE};
 use holm_model::node::Node;
 use holm_model::version::Feature;
 use holm_model::{Command, Outcome, Reason, State, codes, workflow};
-use holm_node_agent::images::Images;
 use holm_node_agent::peer_addresses;
-use holm_node_base::app::{App, Shared, chain};
+use holm_node_base::app::{App, Shared};
 use holm_node_base::consensus::propose::propose;
 use holm_node_base::spare::fitness::{Fitness, Needs};
 use holm_node_base::spare::{Connection, PORT, Request, discovery};
-use holm_release::{Installation, launch, version};
+use holm_release::Installation;
 use holm_trust::pairing::PairingCode;
 
+use self::failures::{lost, refused};
 use self::place::Place;
+use self::release::{find_image, install, keep_release};
 use crate::nodes::{self, setup};
-use crate::{Basis, Failure, Intent, Result, join_tokens, perform, upgrade};
+use crate::{Basis, Failure, Intent, Result, join_tokens, perform};
 
 /// The spares on this node's network, or at `address`.
 pub async fn list(app: &App, address: Option<&str>) -> Result<Vec<Spare>> {
@@ -44,16 +45,7 @@ pub async fn list(app: &App, address: Option<&str>) -> Result<Vec<Spare>> {
     let found = found.map_err(|error| {
         Failure::new(Code::WrongState, format!("cannot look for spares at {target}: {error}"))
     })?;
-    let spare = |(address, it): (SocketAddr, discovery::Announcement)| Spare {
-        id: it.id,
-        host_name: it.host_name,
-        address: address.to_string(),
-        release: it.release,
-        memory_mib: it.memory_mib,
-        state: it.state,
-        message: it.message,
-    };
-    Ok(found.into_iter().map(spare).collect())
+    Ok(found.into_iter().map(|(address, it)| it.shown(address.to_string())).collect())
 }
 
 fn broadcast_address(app: &App) -> Result<IpAddr> {
@@ -94,22 +86,14 @@ pub async fn adopt(app: &Shared, intent: &Intent, body: &AdoptSpare) -> Result<A
     if body.replace_keys && keys.is_empty() {
         return Err(Failure::invalid("replace_keys", "needs a release key on this node, which has none"));
     }
-    let release = match find_image(state, intent, body)? {
-        Some(image) => install(app, &mut connection, image, &keys, body).await?,
+    let release = match find_image(state, intent, body.image.as_deref())? {
+        Some(image) => {
+            install(app, &mut connection, image, &keys, body.replace_keys, body.spare_signature.clone())
+                .await?
+        }
         None => keep_release(&spare)?,
     };
-    let own = launch::running_release();
-    // An operator can change the version in the record of an image, but not that in the signed archive.
-    if let Some(image) = find_image(state, intent, body)?.filter(|image| image.release() != Some(&release)) {
-        return Err(refused(format!(
-            "image `{}` contains release {release}, although its record names another",
-            image.name
-        ))
-        .hint("delete that image, and add --release FILE with the signed archive"));
-    }
-    warnings.extend(
-        (release != own).then(|| format!("the new node runs release {release}, but the cluster runs {own}")),
-    );
+    warnings.extend(release::difference(&release));
     let needs = place.needs();
     let fitness = check(&mut connection, &needs, old, body).await?;
     warnings.extend(key_warning(&fitness, &keys).filter(|_| !body.replace_keys));
@@ -217,74 +201,6 @@ async fn connect(app: &App, code: &PairingCode, body: &AdoptSpare) -> Result<(Sp
         ),
     };
     Err(Failure::new(Code::WrongState, format!("{detail}. Nothing was adopted")).hint(hint))
-}
-
-fn refused(why: String) -> Failure {
-    Failure::new(Code::WrongState, format!("the spare was not adopted: {why}"))
-}
-
-fn lost(error: io::Error) -> Failure {
-    refused(format!("the connection to it has failed ({error})"))
-        .hint("check its power and its cable, and repeat the command")
-}
-
-fn find_image<'a>(state: &'a State, intent: &Intent, body: &AdoptSpare) -> Result<Option<&'a Image>> {
-    if let Some(name) = &body.image {
-        return upgrade::find_release(state, &intent.project, name).map(|(image, _)| Some(image));
-    }
-    let own = launch::running_release();
-    let installed = state.upgrade.as_deref().map(|run| run.order.image);
-    let images = state.images.values().filter(|image| {
-        image.release() == Some(&own)
-            && image.properties.contains_key(RELEASE_SIGNATURE)
-            && state.holds_image(image)
-    });
-    Ok(images.max_by_key(|image| Some(image.id) == installed))
-}
-
-/// Without an archive, the spare's own release must do.
-fn keep_release(spare: &Spare) -> Result<String> {
-    let own = launch::running_release();
-    match version::is_earlier_release(&spare.release, &own) {
-        true => Err(refused(format!(
-            "it has release {}, and the cluster has no archive of its release {own}",
-            spare.release
-        ))
-        .hint("add --release FILE with the signed archive")),
-        false => Ok(spare.release.clone()),
-    }
-}
-
-/// Returns the version in the archive.
-async fn install(
-    app: &Shared,
-    connection: &mut Connection,
-    image: &Image,
-    keys: &[String],
-    body: &AdoptSpare,
-) -> Result<String> {
-    let unreadable = |why: String| refused(format!("the archive `{}` cannot be read: {why}", image.name));
-    let path = Images::new(app.clone())
-        .ensure(image, |_| async {})
-        .await
-        .map_err(|error| unreadable(chain(&error)))?;
-    let own = image.properties.get(RELEASE_SIGNATURE).cloned().unwrap_or_default();
-    // An earlier attempt may have replaced the spare's keys, so the signature for its old key is only the second choice.
-    let attempts = [Some((own, body.replace_keys)), body.spare_signature.clone().map(|it| (it, false))];
-    let mut why = String::new();
-    for attempt in attempts {
-        let Some((signature, replace_keys)) = attempt else { break };
-        let file = tokio::fs::File::open(&path).await.map_err(|error| unreadable(error.to_string()))?;
-        let request =
-            Request::Install { size_bytes: image.size_bytes, signature, keys: keys.to_vec(), replace_keys };
-        match connection.call(&request, file).await.map_err(lost)? {
-            Ok(release) => return Ok(release),
-            Err(refusal) => why = refusal,
-        }
-    }
-    Err(refused(format!("on the spare, {why}")).hint(
-        "if the spare has only a retired release key, add --replace-keys. A spare with Holm 0.5.0 also needs --spare-signature FILE, a signature of the same archive by that key. Without it, copy the current key to the spare's /etc/holm/release-keys",
-    ))
 }
 
 async fn check(connection: &mut Connection, needs: &Needs, old: &Node, body: &AdoptSpare) -> Result<Fitness> {

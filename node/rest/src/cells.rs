@@ -18,6 +18,7 @@ mod records;
 pub(super) mod relay;
 mod remote;
 mod resize;
+mod spares;
 mod top;
 mod top_link;
 mod uplink;
@@ -32,6 +33,7 @@ pub fn routes() -> Vec<Route> {
         line::routes(),
         nodes::routes(),
         moving::routes(),
+        spares::routes(),
         top::routes(),
         top_link::routes(),
         from_cells::routes(),

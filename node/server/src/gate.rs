@@ -190,6 +190,11 @@ async fn identify(app: &App, credential: Credential, origin: &Origin, headers: &
     // The token may have been created a moment ago, through another node.
     app.raft.read(READ_TIMEOUT).await?;
     let (published, now) = state_and_time(app, credential).await;
+    if let (Credential::Token(secret), Origin::Remote { address, .. }) = (credential, origin)
+        && let Some(cell) = published.state.cells.cells.values().find(|it| it.revoked.contains(&secret))
+    {
+        app.lobby.note_returned(cell.id, address.ip());
+    }
     let cell_id = headers.get(holm_node_cells::exchange::CELL_ID).and_then(|id| id.to_str().ok());
     find(&published.state, now)?
         .ok_or_else(|| holm_node_ops::cells::top_link::unknown_secret(&published.state, cell_id))

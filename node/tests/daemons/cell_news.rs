@@ -84,6 +84,7 @@ fn switching() -> (State, UpdateTracker) {
             enabled: true,
             draining: false,
             recoveries: Vec::new(),
+            revoked: Vec::new(),
             up: true,
             up_changed_at: Timestamp(1),
             summary: None,

@@ -14,6 +14,7 @@ mod attachment;
 mod availability;
 mod backup;
 mod cell;
+mod cell_adoption;
 mod cell_move;
 mod cell_tokens;
 mod cell_vm;

@@ -197,6 +197,14 @@ pub fn is_under_way(data_dir: &Path) -> bool {
     files::exists(data_dir.join(REQUEST_FILE)).unwrap_or(false)
 }
 
+/// Gives up a join that has failed, so that the directory can begin a cluster instead.
+pub fn forget(data_dir: &Path) -> std::io::Result<()> {
+    if is_under_way(data_dir) {
+        files::remove_file(data_dir.join(REQUEST_FILE))?;
+    }
+    Ok(())
+}
+
 /// Makes the node's store and then, with `node.json`, the node.
 fn finish(data_dir: &Path, identity: Identity) -> Result<Identity, data_dir::Error> {
     store::create(data_dir, &identity)?;

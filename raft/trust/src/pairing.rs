@@ -46,6 +46,11 @@ impl PairingCode {
         format!("{:.8}", self.derive("id").to_string())
     }
 
+    /// The name under which the spare waits at a top. Unlike the id, it is never shown, so no other machine can claim it.
+    pub fn ticket(&self) -> Digest {
+        self.derive("ticket")
+    }
+
     /// Serves TLS to a client that knows the code.
     ///
     /// # Errors

@@ -34,7 +34,8 @@ pub const TEXTS: &[(&str, &str)] = &[
         "alert_cell_down",
         "cell {cell} is unreachable. Check the power and the link of its site, and run `holm cell show {cell}`. \
          It reconnects automatically. If the top has a new address, or either cluster was restored, run \
-         `holm cell reconnect ADDRESS` in the cell. If it is permanently lost, run `holm cell remove {cell}`",
+         `holm cell reconnect ADDRESS` in the cell. If its machines are lost, restore it on a new one with \
+         `holm cell adopt CODE --replace {cell}`, or run `holm cell remove {cell}`",
     ),
     ("alert_cell_back", "cell {cell} is reachable again"),
     ("alert_cell_removed", "cell {cell} was removed"),

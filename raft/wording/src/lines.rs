@@ -46,4 +46,20 @@ pub const TEXTS: &[(&str, &str)] = &[
          node {earlier}. If that machine runs, use `holm cell node recover {cell} {node} --follow`. Otherwise, a person at the site \
          must run `holmd recover`",
     ),
+    (
+        "problem_lvm_unfiltered",
+        "LVM on node {node} can see the disks of guests, and can damage their data. {advice}",
+    ),
+    (
+        "cell_being_adopted",
+        "another machine is becoming cell {cell}. Choose another name, or cancel that adoption, which `holm operation list` shows",
+    ),
+    (
+        "replaced_cell_responds",
+        "cell {cell} still responds, so its machines are not off. Have them switched off, and try again a minute later. After a theft, add --stolen",
+    ),
+    (
+        "problem_replaced_machine",
+        "a replaced machine of cell {cell} has called from {address} in the last minutes. It is locked out, but may run old copies of the VMs with their addresses. Have it switched off. It can have newer data than the backups, so erase it only after you have checked the restored site",
+    ),
 ];

@@ -26,6 +26,7 @@ fn describe(kind: AlertKind) -> (&'static str, &'static str, Action) {
         AlertKind::VmLanMismatch => {
             ("may be cut off from its LAN", "may have been cut off from its LAN", Run("check"))
         }
+        AlertKind::LvmUnfiltered => ("needs an LVM filter", "needed an LVM filter", Run("check")),
         AlertKind::NodeDown => ("is down", "was down", Show),
         AlertKind::NodeUnusable => ("has a fault", "had a fault", Show),
         AlertKind::CellDown => ("is unreachable", "was unreachable", Show),

@@ -39,6 +39,7 @@ pub fn cell_summary(state: &State) -> CellSummary {
         interval_s: holm_model::link::wanted_interval_s(state),
         // A top takes a missing line as evidence, so every node must have a release that opens one.
         software: None,
+        repository: None,
         roster: state.supports(Feature::Lines).then(|| roster(state)),
     }
 }

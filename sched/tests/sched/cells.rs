@@ -45,6 +45,7 @@ pub fn report(cluster: &Cluster, cell: ClusterId, free: u64, largest: u64) -> Re
             interval_s: None,
             roster: None,
             software: None,
+            repository: None,
             nodes: 2,
             nodes_up: 2,
             zones: BTreeMap::from([("bow".into(), zone)]),

@@ -5,7 +5,7 @@ use std::time::SystemTime;
 
 use holm_api::restore::shell_word;
 use holm_backup::Backup;
-use holm_restic::{Id, Reader, Records, Repository, STATE_FILE, STATE_TAG, Snapshot, Survey};
+use holm_restic::{Repository, Snapshot};
 use holm_store::{S3, Store};
 
 use crate::args::Global;
@@ -41,48 +41,17 @@ pub fn run(global: &Global, typed: &Recover) -> Result<(), Error> {
         Error::Failed { detail: error.to_string(), hint }
     };
     let (repository, _) = Repository::unlock(store, &passphrase).map_err(failed)?;
-    let mut last_error = None;
-    for (id, snapshot) in states(&repository, typed.backup.as_deref()).map_err(failed)? {
-        match Reader::new(&repository).and_then(|reader| reader.open(id, STATE_FILE)?.read_to_end()) {
-            Ok(state) => {
-                output::note(&format!("using backup {} of {}", id.short(), snapshot.time));
-                return save(global, typed, &state, &snapshot, &passphrase);
-            }
-            Err(error) if error.is_damage() => {
-                output::note(&format!(
-                    "warning: skipped backup {} from {}: {error}",
-                    id.short(),
-                    snapshot.time
-                ));
-                last_error = Some(failed(error));
-            }
-            Err(error) => return Err(failed(error)),
-        }
+    let warn = &mut |warning: String| output::warn(&[warning]);
+    let snapshots =
+        repository.readable_snapshots(typed.backup.as_deref().unwrap_or(""), warn).map_err(failed)?;
+    if let Some((id, snapshot, state)) = repository.first_state(snapshots.iter(), warn).map_err(failed)? {
+        output::note(&format!("using backup {} of {}", id.short(), snapshot.time));
+        return save(global, typed, &state, snapshot, &passphrase);
     }
-    Err(last_error.unwrap_or_else(|| Error::Failed {
+    Err(Error::Failed {
         detail: format!("{} has no such backup of the cluster state", repository.place()),
         hint: Some("create a new cluster, add the repository with `holm backup repository create --existing`, and run `holm backup restore --all`".to_owned()),
-    }))
-}
-
-/// The snapshots of the cluster state whose ids begin with `prefix`, newest first.
-fn states(repository: &Repository, prefix: Option<&str>) -> holm_restic::Result<Vec<(Id, Snapshot)>> {
-    let mut found = Vec::new();
-    let survey = Survey::take(repository, &Records::default(), &|| Ok(()))?;
-    for id in survey.unlisted.iter().filter(|id| !survey.present.contains_key(id)) {
-        output::note(&format!("warning: the newest snapshot, {}, is missing from the store", id.short()));
-    }
-    for id in survey.present.into_keys().filter(|id| id.to_string().starts_with(prefix.unwrap_or(""))) {
-        match repository.snapshot(id) {
-            Ok(snapshot) => {
-                found.extend(snapshot.tags.iter().any(|tag| tag == STATE_TAG).then_some((id, snapshot)))
-            }
-            Err(error) if error.is_damage() => output::note(&format!("warning: skipped a snapshot: {error}")),
-            Err(error) => return Err(error),
-        }
-    }
-    found.sort_by_key(|(_, snapshot)| std::cmp::Reverse((snapshot.sequence(), snapshot.taken_at())));
-    Ok(found)
+    })
 }
 
 fn save(

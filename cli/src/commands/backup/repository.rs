@@ -257,7 +257,7 @@ fn window(typed: &Limits) -> Option<BackupWindow> {
     })
 }
 
-fn s3_settings() -> Result<S3Settings, Error> {
+pub fn s3_settings() -> Result<S3Settings, Error> {
     let settings = store::bucket_settings()?;
     if settings.session_token.is_some() {
         let hint = "create a permanent access key for the backups, and unset AWS_SESSION_TOKEN";

@@ -24,6 +24,7 @@ pub async fn run(app: &App) {
             measure_at = Instant::now() + MEASURE_PERIOD;
         }
         (readings.now, readings.lines) = (app.raft.now(), app.lines.all());
+        readings.returned = app.lobby.returned(&app.raft.state().state);
         let steady_ms = u64::try_from(began.elapsed().as_millis()).unwrap_or(u64::MAX);
         if let Some(command) = watch.decide(&app.raft.state().state, &readings, steady_ms)
             && let Err(error) = app.raft.propose_here(command, "controller/alerts").await

@@ -18,7 +18,12 @@ pub async fn run(turn: &Turn, writer: Option<WriterId>) -> Ending {
 }
 
 fn scan(turn: &Turn, repository: &Repository, writer: Option<WriterId>) -> Result<TurnEnd, Error> {
-    let records = turn.records();
+    let (records, trusted) = (turn.records(), turn.repository().trusted_after_theft.clone());
+    if trusted.is_some() && writer.is_some() {
+        return Ok(TurnEnd::Failed(
+            "its key was stolen, so it stays read-only. `holm check` names the next step".to_owned(),
+        ));
+    }
     let survey = Survey::take(repository, &records, &|| turn.progress(Step::ReadingIndex, 0, 0))?;
     if survey.present.is_empty() && !records.backups.is_empty() && !survey.is_ahead {
         return Ok(TurnEnd::Failed(
@@ -26,7 +31,11 @@ fn scan(turn: &Turn, repository: &Repository, writer: Option<WriterId>) -> Resul
         ));
     }
     turn.record_survey(&survey)?;
-    let unknown: Vec<Id> = survey.present.keys().copied().filter(|id| !records.contains(id)).collect();
+    let (unknown, untrusted): (Vec<Id>, Vec<Id>) = survey
+        .present
+        .keys()
+        .filter(|id| !records.contains(id))
+        .partition(|id| trusted.as_ref().is_none_or(|only| only.contains(&Digest(id.0))));
     let (found, mut saved_vms) = read(turn, repository, &unknown)?;
     for backups in found.chunks(TEXTS_MAX) {
         let report = BackupReport::Found { backups: backups.to_vec(), saved_vms: saved_vms.take() };
@@ -53,6 +62,9 @@ fn scan(turn: &Turn, repository: &Repository, writer: Option<WriterId>) -> Resul
     summary.extend(
         counted(unknown.len() - found.len(), "snapshot")
             .map(|it| format!("Skipped {it} that Holm did not write or cannot read")),
+    );
+    summary.extend(
+        counted(untrusted.len(), "snapshot").map(|it| format!("Skipped {it} that a thief may have written")),
     );
     summary.extend(writer.map(|_| "This cluster now writes to the repository".to_owned()));
     // A snapshot from an interrupted turn may be incomplete.

@@ -1,5 +1,6 @@
 //! On the leader, begins the runs that are due and deletes the VMs of finished drills. Apply checks each step again.
 
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use holm_model::backup::Schedule;
@@ -23,7 +24,9 @@ pub async fn run(app: &App) {
         let published = app.raft.state();
         let (state, now) = (&published.state, app.raft.now());
         pause = cadence::pause(PERIOD);
-        if !app.caught_up() || state.leadership.is_none_or(|leadership| leadership.node != app.raft.node_id())
+        if !app.caught_up()
+            || app.is_replacing_site.load(Relaxed)
+            || state.leadership.is_none_or(|leadership| leadership.node != app.raft.node_id())
         {
             continue;
         }

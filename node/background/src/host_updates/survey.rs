@@ -5,7 +5,7 @@ use std::path::Path;
 use std::time::{Duration, Instant, SystemTime};
 
 use holm_model::Timestamp;
-use holm_model::host_software::{HostSoftware, PendingUpdates};
+use holm_model::host_software::{HostSoftware, NO_BOOT_WATCHDOG, PendingUpdates};
 use holm_node_base::config::UpdatesConfig;
 use holm_node_base::host::clock;
 use holm_updates::attempt::Attempt;
@@ -108,7 +108,7 @@ fn examine_managed(host: &Host, config: &UpdatesConfig, found: &mut HostSoftware
     found.risks = match why_no_rollback(host, config)? {
         Some(why) => vec![format!("a bad kernel is not rolled back, because {why}")],
         None if boot::has_boot_watchdog(host) => Vec::new(),
-        None => vec!["no watchdog is known to stay armed across the reboot, so a kernel that hangs needs a power cycle".into()],
+        None => vec![NO_BOOT_WATCHDOG.into()],
     };
     Ok(())
 }

@@ -14,6 +14,7 @@ mod log;
 mod pack;
 mod prune;
 mod reader;
+mod recovery;
 mod repository;
 mod reserve;
 mod scratch;

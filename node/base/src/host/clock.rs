@@ -27,3 +27,13 @@ pub fn timestamp(at: Timestamp) -> holm_api::Timestamp {
     let at = UNIX_EPOCH + Duration::from_millis(at.0.min(LATEST_MS));
     holm_api::Timestamp(humantime::format_rfc3339_millis(at).to_string())
 }
+
+/// Whether any time service keeps the wall clock correct, by the same test as `timedatectl`.
+pub fn is_synchronised() -> std::io::Result<bool> {
+    const UNSYNCHRONISED_ERROR_US: nix::libc::c_long = 16_000_000;
+    // SAFETY: the structure contains only integers.
+    let mut status: nix::libc::timex = unsafe { std::mem::zeroed() };
+    // SAFETY: the pointer is valid. Without any mode, the call changes no clock.
+    nix::errno::Errno::result(unsafe { nix::libc::adjtimex(&raw mut status) })?;
+    Ok(status.maxerror < UNSYNCHRONISED_ERROR_US)
+}

@@ -5,7 +5,7 @@ use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::time::Duration;
 
-use holm_api::spare::SpareState;
+use holm_api::spare::{Spare, SpareState};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use tokio::net::UdpSocket;
@@ -13,7 +13,7 @@ use tokio::time::{Instant, timeout_at};
 
 const PROBE: &[u8] = b"holm spare?";
 /// A probe is padded to this size, and no response is larger. A forged sender therefore gains no traffic.
-const PACKET_BYTES: usize = 1_200;
+pub(super) const PACKET_BYTES: usize = 1_200;
 const PROBES: u32 = 3;
 const PROBE_PERIOD: Duration = Duration::from_millis(300);
 const RESPONSES_MAX: usize = 256;
@@ -29,7 +29,12 @@ pub struct Announcement {
 }
 
 impl Announcement {
-    fn packet(mut self) -> Vec<u8> {
+    pub fn shown(self, address: String) -> Spare {
+        let Self { id, host_name, release, memory_mib, state, message } = self;
+        Spare { id, host_name, address, release, memory_mib, state, message }
+    }
+
+    pub(super) fn packet(mut self) -> Vec<u8> {
         loop {
             let bytes = serde_json::to_vec(&self).expect("an announcement is plain data");
             if bytes.len() <= PACKET_BYTES || self.message.pop().is_none() {
@@ -39,7 +44,7 @@ impl Announcement {
     }
 
     /// The texts reach terminals.
-    fn printable(mut self) -> Self {
+    pub(super) fn printable(mut self) -> Self {
         for text in [&mut self.id, &mut self.host_name, &mut self.release, &mut self.message] {
             text.retain(|c| !c.is_control());
         }

@@ -4,6 +4,7 @@ mod cells;
 #[path = "../../../api/tests/shapes/fixtures.rs"]
 #[allow(dead_code)] // Other crates use the others.
 mod fixtures;
+mod host_setup;
 mod observations;
 mod problems;
 mod replication;

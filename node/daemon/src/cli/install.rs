@@ -47,6 +47,10 @@ pub struct Node {
     pub release: HypervisorRelease,
     #[command(flatten)]
     pub storage: VmStorage,
+    /// Set up the LVM filter, huge pages, time synchronisation and, with --start, the watchdog. Allow reboots, shutdowns and
+    /// updates through Holm. Prints the steps that remain for you.
+    #[arg(long)]
+    pub prepare_host: bool,
     /// A setting for holmd.toml, such as reboot.enabled=true. Can be repeated.
     #[arg(long = "set", value_name = "SECTION.KEY=VALUE")]
     pub settings: Vec<String>,

@@ -1,6 +1,6 @@
 //! The arguments of the commands for releases and spares. An older release runs the hidden ones, so their options only grow.
 
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 
 use clap::Args;
@@ -35,4 +35,24 @@ pub struct Spare {
     /// Print the code, and let systemd run the spare now and after each boot.
     #[arg(long)]
     pub start: bool,
+    /// Also dial the top at this address, from now on. Can be repeated. `holm cell spares` on the top prints these options.
+    #[arg(long, value_name = "HOST:PORT")]
+    pub top: Vec<String>,
+    /// Accept only a top whose certificate authority has this fingerprint.
+    #[arg(long, value_name = "HEX", requires = "top", value_parser = super::values::sha256)]
+    pub fingerprint: Option<String>,
+}
+
+/// `holmd adopt`
+#[derive(Debug, Args)]
+pub struct Adopt {
+    /// Data directory of the future node.
+    #[arg(long, value_name = "DIR")]
+    pub data_dir: PathBuf,
+    /// The address on which the spare listens.
+    #[arg(long, value_name = "IP")]
+    pub listen: IpAddr,
+    /// Only check this host and the backups, and print the result.
+    #[arg(long)]
+    pub plan: bool,
 }

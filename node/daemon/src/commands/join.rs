@@ -143,7 +143,7 @@ fn check_reachable(
 }
 
 /// The address of this host by which it reaches `other`, as the routing table says; sends no packet.
-fn address_towards(other: SocketAddr) -> Option<IpAddr> {
+pub(super) fn address_towards(other: SocketAddr) -> Option<IpAddr> {
     let any: IpAddr =
         if other.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() };
     let socket = UdpSocket::bind((any, 0)).ok()?;

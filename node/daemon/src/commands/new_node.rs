@@ -1,13 +1,17 @@
 //! The steps that `holmd init` and `holmd join` share.
 
+mod host;
+pub mod settings;
+
 use std::io::ErrorKind;
 use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context, Result, anyhow, bail};
-use holm_node_base::config::{Config, DEFAULT_DATA_DIR, Listen, profile};
+use anyhow::{Context, Result, bail};
+use holm_node_base::config::{Config, DEFAULT_DATA_DIR, Listen};
 use holm_raft::join::Members;
 use holm_raft::{ClusterHypervisor, Identity};
+use holm_release::Installation;
 
 use super::output::print;
 use super::{install_hypervisor, units, vm_storage};
@@ -16,6 +20,9 @@ use crate::cli::Node;
 /// Starts the daemon if `--start` was given. Then prints the text that `summary` makes from the next command to run.
 pub fn finish(node: &Node, summary: &dyn Fn(&str) -> String) -> Result<()> {
     let started = if node.start { units::start() } else { Ok(()) };
+    if node.prepare_host {
+        host::enable_watchdog(Installation::any().root(), &node.run_dir, node.start && started.is_ok());
+    }
     let next = if node.start && started.is_ok() {
         "holm check".to_owned()
     } else if node.data_dir == Path::new(DEFAULT_DATA_DIR) {
@@ -38,7 +45,7 @@ pub fn config(node: &mut Node) -> Result<Config> {
     let api = Listen { listen: node.api_listen, advertise: node.api_advertise.clone() };
     let config =
         Config { run_dir: absolute(&node.run_dir)?, insecure: node.insecure, ..Config::new(name, peer, api) };
-    profile::apply(&config, &node.settings).map_err(|why| anyhow!("--set {why}"))
+    settings::apply(&config, Installation::any().root(), node.prepare_host, &node.settings)
 }
 
 /// Validates the options, installs the hypervisor if requested, and creates the data directory and the storage. `members` are the
@@ -86,7 +93,11 @@ pub fn prepare(node: &Node, config: &Config, is_closed: bool, members: Option<&M
     std::fs::create_dir_all(data_dir)
         .with_context(|| format!("cannot create --data-dir {}", data_dir.display()))?;
     vm_storage::create(data_dir, &node.storage)
-        .context("cannot set up the storage, so the node was not created")
+        .context("cannot set up the storage, so the node was not created")?;
+    if node.prepare_host {
+        host::prepare(&Installation::any(), config, data_dir);
+    }
+    Ok(())
 }
 
 fn hypervisor_of(members: &Members) -> Option<ClusterHypervisor> {

@@ -1,14 +1,17 @@
 //! `holmd spare`: waits for an adoption, and then becomes a node. [`holm_node_base::spare`] describes the exchange.
 
+pub mod dial;
 pub mod fitness;
 mod record;
 mod server;
 mod storage;
 
+use std::convert::Infallible;
 use std::fs;
 use std::io::IsTerminal;
 use std::os::unix::process::CommandExt;
 use std::path::Path;
+use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use holm_release::Installation;
@@ -55,7 +58,13 @@ pub fn run(args: &Spare, version: &'static str) -> Result<()> {
         }
     };
     let label = format!("Holm spare {}\nCode: {code}", code.id());
+    if !args.top.is_empty() {
+        dial::store(data_dir, &args.top, args.fingerprint.clone())?;
+    }
     if args.start {
+        if !args.top.is_empty() {
+            units::systemctl(&["try-restart", UNIT])?;
+        }
         units::systemctl(&["enable", "--quiet", "--now", UNIT])?;
         // People switch the machine off next.
         nix::unistd::sync();
@@ -78,10 +87,10 @@ pub fn run(args: &Spare, version: &'static str) -> Result<()> {
         } else {
             label.clone()
         });
-        if is_service && let Err(error) = show_on_screen(Some(&label)) {
-            print(&format!("Warning: cannot show the code on the screen: {error}"));
+        tokio::select! {
+            joined = server.run(record.and_then(|record| record.order)) => joined,
+            never = show_status(&server, is_service.then_some(label.as_str())) => match never {},
         }
-        server.run(record.and_then(|record| record.order)).await
     })?;
     drop(runtime);
     retire(data_dir, joined)
@@ -103,12 +112,29 @@ fn warn_of_gaps(data_dir: &Path) {
     gaps.into_iter().flatten().for_each(|gap| print(&format!("Warning: {gap}.")));
 }
 
+/// Prints each change. With a `label`, it also appears on the screen.
+async fn show_status(server: &Server<'_>, label: Option<&str>) -> Infallible {
+    let mut shown = String::new();
+    loop {
+        let status = server.status();
+        if status != shown {
+            status.lines().filter(|line| !shown.lines().any(|it| it == *line)).for_each(print);
+            if let Some(Err(error)) = label.map(|label| show_on_screen(Some(&format!("{label}\n{status}")))) {
+                print(&format!("Warning: cannot show the code on the screen: {error}"));
+            }
+            shown = status;
+        }
+        tokio::time::sleep(Duration::from_secs(2)).await;
+    }
+}
+
 fn show_on_screen(label: Option<&str>) -> std::io::Result<()> {
     let file = Path::new(SCREEN);
     match label {
         Some(label) => {
             file.parent().map_or(Ok(()), fs::create_dir_all)?;
-            durable::replace(file, format!("{label}\n\n").as_bytes(), 0o600, Sync::No)?;
+            // agetty would expand a backslash.
+            durable::replace(file, format!("{label}\n\n").replace('\\', "/").as_bytes(), 0o600, Sync::No)?;
         }
         None => fs::remove_file(file)?,
     }

@@ -1,6 +1,6 @@
 //! `holmd watchdog`: feeds the hardware watchdog.
 
-mod enable;
+pub(super) mod enable;
 
 use anyhow::Result;
 use holm_node_base::config::Config;

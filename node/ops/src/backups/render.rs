@@ -128,9 +128,33 @@ pub fn all_warnings(state: &State) -> Vec<String> {
     state.vault.repositories.values().flat_map(|it| warnings(state, it)).collect()
 }
 
+/// The first two cases follow the cancellation of a site's replacement.
+fn advice_after_theft(state: &State, stolen: &Repository) -> String {
+    let is_empty = |id| state.vault.in_repository(id).next().is_none();
+    let due = state.vault.schedules.values().find(|it| it.repository == stolen.id || is_empty(it.repository));
+    match due.map(|it| (&it.name, it.repository == stolen.id)) {
+        Some((schedule, true)) => format!(
+            "Run `holm backup repository create NAME LOCATION` and `holm backup schedule set {schedule} --repository NAME`"
+        ),
+        Some((schedule, false)) => {
+            format!("Its successor is empty, so run `holm backup schedule run {schedule}`")
+        }
+        None => format!(
+            "When you no longer need the earlier ones, run `holm backup repository delete {}`",
+            stolen.name
+        ),
+    }
+}
+
 /// The risks that block nothing, each with the next step.
 fn warnings(state: &State, it: &Repository) -> Vec<String> {
     let (name, mut warnings) = (&it.name, Vec::new());
+    if it.trusted_after_theft.is_some() {
+        let advice = advice_after_theft(state, it);
+        return vec![format!(
+            "a thief has the key of repository {name}, so Holm ignores its later backups. {advice}"
+        )];
+    }
     if !state.supports(Feature::BackupSeries) {
         warnings.push(format!("repository {name} has no grace period, and an empty disk can displace the backups of a lost one, until you \
              run `holm cluster upgrade`"));

@@ -216,15 +216,7 @@ async fn location(
 ) -> Result<Location> {
     limits::text("location", place, limits::PATH_MAX)?;
     match (place.strip_prefix(S3), s3) {
-        (Some(path), Some(s3)) => Ok(Location::Bucket(Bucket {
-            path: bucket_path(path)?,
-            endpoint: endpoint(&s3.endpoint)?,
-            region: s3.region.clone().unwrap_or_else(|| "us-east-1".to_owned()),
-            access_key: Secret::new(s3.access_key_id.trim().into()),
-            secret_key: Secret::new(s3.secret_access_key.trim().into()),
-            authorities: s3.ca_bundle.clone(),
-            reads_earlier_versions,
-        })),
+        (Some(path), Some(s3)) => bucket(path, s3, reads_earlier_versions),
         (Some(_), None) => Err(Failure::missing("s3", "is needed for a repository in an S3 store")),
         (None, Some(_)) => Err(Failure::invalid("s3", "applies only to a location that begins with s3://")),
         (None, None) if place.starts_with('/') => {
@@ -240,6 +232,19 @@ async fn location(
             "must be s3://BUCKET/FOLDER, or the absolute path of a directory on the nodes",
         )),
     }
+}
+
+/// `path` is `BUCKET/FOLDER`.
+pub fn bucket(path: &str, s3: &S3Settings, reads_earlier_versions: bool) -> Result<Location> {
+    Ok(Location::Bucket(Bucket {
+        path: bucket_path(path)?,
+        endpoint: endpoint(&s3.endpoint)?,
+        region: s3.region.clone().unwrap_or_else(|| "us-east-1".to_owned()),
+        access_key: Secret::new(s3.access_key_id.trim().into()),
+        secret_key: Secret::new(s3.secret_access_key.trim().into()),
+        authorities: s3.ca_bundle.clone(),
+        reads_earlier_versions,
+    }))
 }
 
 pub fn bucket_path(path: &str) -> Result<String> {

@@ -69,7 +69,7 @@ pub async fn changes(app: &Shared, query: UpdateQuery) -> Result<CellUpdate> {
         await_urgent_change(app, &before.state, Duration::from_millis(query.wait_ms).min(WAIT_MAX)).await;
     }
     let readings = readings(app).await;
-    update(app.raft.state(), readings, query).await
+    update(app, app.raft.state(), readings, query).await
 }
 
 /// Returns the first update that differs from the known one.
@@ -78,7 +78,7 @@ async fn hold(app: &App, query: &UpdateQuery) -> Result<CellUpdate> {
     loop {
         let readings = readings(app).await;
         let published = states.borrow_and_update().clone();
-        let update = update(published.clone(), readings, query.clone()).await?;
+        let update = update(app, published.clone(), readings, query.clone()).await?;
         let is_known = update.digest == query.known
             && update.vms.is_empty()
             && update.deleted.is_empty()
@@ -111,14 +111,22 @@ async fn await_urgent_change(app: &App, before: &Model, limit: Duration) {
     let _ = timeout(limit, states.wait_for(|published| !is_old(&published.state))).await;
 }
 
-async fn update(published: Arc<Published>, readings: Readings, query: UpdateQuery) -> Result<CellUpdate> {
+async fn update(
+    app: &App,
+    published: Arc<Published>,
+    readings: Readings,
+    query: UpdateQuery,
+) -> Result<CellUpdate> {
+    let takes_no_vms =
+        readings.stalled.is_some() || app.is_replacing_site.load(std::sync::atomic::Ordering::Relaxed);
     run_blocking(move || {
         let state = &published.state;
         let mut update = updates::make(state, &query);
         update.summary.problems = Some(holm_node_base::diagnostics::problems::for_top(state, &readings));
         update.summary.hosts = Some(state.host_summary());
         update.summary.software = crate::host_updates::for_top(state);
-        if readings.stalled.is_some() {
+        update.summary.repository = super::adoption::repository_for_top(state);
+        if takes_no_vms {
             // The top must place no VM here.
             update.summary.zones.clear();
         }

@@ -4,9 +4,10 @@ use std::time::Duration;
 
 use futures::future::try_join_all;
 use holm_api::Code;
+use holm_model::cell::Cell;
 use holm_model::node::Node;
 use holm_model::takeover::{Contact, Evidence, Obstacle, QUIET_MS, Takeover, obstacle};
-use holm_model::{ClusterId, Kind, NodeId};
+use holm_model::{ClusterId, Kind, NodeId, Reason, State, codes};
 use holm_node_base::app::App;
 use holm_node_base::peer::lines::Connection;
 use holm_node_base::peer::read_json;
@@ -38,10 +39,7 @@ pub async fn check(app: &App, cell: ClusterId, connection: &Connection, off: &[S
         line: line.id,
         off: (!off.is_empty()).then(|| declared.map(|it| it.id).collect()),
     };
-    let others = state.nodes.values().filter(|node| node.up && node.id != app.raft.node_id());
-    let mut contacts =
-        try_join_all(Vec::from_iter(others.map(|node| contacts_of(app, node, cell.id)))).await?.concat();
-    contacts.extend(app.lines.contacts(cell.id));
+    let contacts = contacts(app, state, cell.id).await?;
     let evidence = Evidence {
         linked: cell.up.then(|| roster.nodes.iter().filter(|it| it.up).map(|it| it.id).collect()),
         contacts,
@@ -68,6 +66,32 @@ pub async fn check(app: &App, cell: ClusterId, connection: &Connection, off: &[S
         Some(Obstacle::TooEarly { left_ms }) => refusal(format!("the top has not listened long enough for other machines of cell `{name}`"))
             .hint(format!("try again in {} seconds", left_ms.div_ceil(1_000))),
     })
+}
+
+/// Checks that no machine of the cell has been heard for so long that a running one would have called.
+pub async fn check_silent(app: &App, state: &State, cell: &Cell) -> Result<()> {
+    let silences = Vec::from_iter(contacts(app, state, cell.id).await?.into_iter().map(|it| it.closed_ms));
+    if cell.up || silences.contains(&0) {
+        return Err(Reason::WrongState { message: codes::replaced_cell_responds(&cell.name) }.into());
+    }
+    let observed_ms =
+        app.raft.now().since_ms(cell.up_changed_at).min(app.started_at.elapsed().as_millis() as u64);
+    match QUIET_MS.saturating_sub(silences.into_iter().fold(observed_ms, u64::min)) {
+        0 => Ok(()),
+        left_ms => Err(Failure::new(
+            Code::WrongState,
+            format!("the top has not listened long enough for the machines of cell `{}`", cell.name),
+        )
+        .hint(format!("try again in {} seconds", left_ms.div_ceil(1_000)))),
+    }
+}
+
+async fn contacts(app: &App, state: &State, cell: ClusterId) -> Result<Vec<Contact>> {
+    let others = state.nodes.values().filter(|node| node.up && node.id != app.raft.node_id());
+    let mut contacts =
+        try_join_all(Vec::from_iter(others.map(|node| contacts_of(app, node, cell)))).await?.concat();
+    contacts.extend(app.lines.contacts(cell));
+    Ok(contacts)
 }
 
 async fn contacts_of(app: &App, node: &Node, cell: ClusterId) -> Result<Vec<Contact>> {

@@ -117,7 +117,7 @@ fn address(field: &str, text: &str) -> Result<String> {
 }
 
 /// A name is not resolved, because it may lead to another machine when it is needed.
-fn with_port(text: &str) -> Option<String> {
+pub fn with_port(text: &str) -> Option<String> {
     let ip = text.parse::<IpAddr>().map(|ip| SocketAddr::new(ip, DEFAULT_PORT));
     if let Ok(address) = ip.or_else(|_| text.parse::<SocketAddr>()) {
         return (address.port() != 0 && !address.ip().is_unspecified()).then(|| address.to_string());

@@ -1,6 +1,7 @@
 //! The set-up of a node, as far as its replacement can take it over.
 
 use holm_api::spare::NodeSetup;
+use holm_model::ResourceClass;
 use holm_model::node::{HypervisorKind, Node};
 use holm_model::node_profile::{NodeProfile, StorageLayout};
 use holm_node_base::spare::fitness::Storage;
@@ -23,6 +24,15 @@ pub fn settings(node: &Node) -> Vec<String> {
         .flat_map(|it| &it.settings)
         .map(|(key, value)| format!("{key}={value}"))
         .collect()
+}
+
+/// The hardware that `allocated` needs. An administrator's override of the inventory holds whatever the hardware has.
+pub fn hardware_for(node: &Node, class: &ResourceClass, allocated: u64) -> u64 {
+    let ratio = node.inventory.get(class).map_or(1_000, |it| it.allocation_ratio_thousandths.max(1));
+    match node.inventory_overrides.get(class).is_some_and(|it| it.total.is_some() || it.reserved.is_some()) {
+        true => 0,
+        false => allocated.saturating_mul(1_000).div_ceil(ratio),
+    }
 }
 
 pub fn as_arguments(settings: &[String]) -> impl Iterator<Item = String> {

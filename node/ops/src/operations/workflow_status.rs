@@ -96,6 +96,10 @@ fn outcomes(state: &State, task: Task, vms: &[MovedVm]) -> (String, String) {
             "The spare has joined".into(),
             "Check the spare with `holm node spares` and `holm node list`. A spare that is erasing a disk continues until you switch it off. Unless it has joined or is still joining, repeat `holm node adopt`".into(),
         ),
+        Task::CellAdoption => (
+            "The machine serves its cell".into(),
+            "Finished steps stay, and any work that the cell has begun continues. If `holm cell spares` still lists the machine, you can adopt it again. Otherwise, check the cell with `holm cell list`. A machine that is in neither list must be installed again".into(),
+        ),
         Task::Evacuation(vm) => ("The VM has left the node that was down".into(), show(vm)),
         Task::Rebalance { .. } => (
             format!("{} moved", counted(vms.len())),
@@ -182,7 +186,7 @@ fn progress(state: &State, task: Task, began: Revision, vms: &[MovedVm]) -> Opti
                 }),
             )
         }
-        Task::Adoption(_) => WaitStatus::running("joining", "the spare is joining"),
+        Task::Adoption(_) | Task::CellAdoption => WaitStatus::running("joining", "the spare is joining"),
         Task::RollingReboot(_) => {
             let (run, counts) = (state.reboot.as_deref()?, reboot::render::summary(state)?);
             let (number, message) =

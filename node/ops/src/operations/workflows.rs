@@ -14,6 +14,7 @@ use holm_wording::Worded;
 
 use super::rendered::Rendered;
 use super::workflow_status::status;
+use crate::cells::adoption::progress;
 use crate::spares::verdict;
 use crate::{Failure, Intent, Result, node_name, timestamp};
 
@@ -21,6 +22,7 @@ pub fn render(state: &State, workflow: &Workflow) -> Rendered {
     let (target, end) = (&workflow.target, workflow.end.as_ref());
     let WaitStatus { state: current, progress, next_step, result, .. } = match (&workflow.adoption, end) {
         (Some(adoption), Some((_, ending))) => verdict::result(state, adoption, ending),
+        (_, None) if let Some(adoption) = &workflow.cell_adoption => progress::status(state, adoption),
         _ => status(state, workflow.task, workflow.began, &workflow.vms, end.map(|(_, ending)| ending)),
     };
     let (kind, description) = described(state, workflow);
@@ -61,6 +63,7 @@ pub fn render(state: &State, workflow: &Workflow) -> Rendered {
                 vec![format!("these cells had not {work}: {}", notes.join(", "))]
             }
             Task::Evacuation(vm) => loss_warning(state, workflow, vm).into_iter().collect(),
+            Task::CellAdoption => workflow.cell_adoption.iter().flat_map(|it| it.warnings.clone()).collect(),
             _ => notes,
         },
         next_actions: Vec::new(),
@@ -91,6 +94,10 @@ fn described(state: &State, workflow: &Workflow) -> (OperationKind, String) {
     let name = &workflow.target.name;
     match workflow.task {
         Task::Adoption(_) => (OperationKind::Adoption, format!("Adopt a spare as node {name}")),
+        Task::CellAdoption => (
+            OperationKind::Adoption,
+            workflow.cell_adoption.as_deref().map(progress::description).unwrap_or_default(),
+        ),
         Task::Drain(_) => (OperationKind::Drain, format!("Drain node {name}")),
         Task::Return(_) => (OperationKind::Return, format!("Return the VMs of node {name}")),
         Task::Evacuation(_) => (OperationKind::Evacuation, format!("Evacuate VM {name}")),
@@ -135,7 +142,9 @@ fn cancellation(state: &State, workflow: &Workflow) -> std::result::Result<Comma
         Task::Adoption(old) if state.access.authority.is_none() && state.nodes.contains_key(&old) => {
             Err("the spare needs no token to join an open cluster. To stop it, switch it off".into())
         }
-        Task::Adoption(_) => Ok(Command::ChangeAdoption(AdoptionChange::Cancel(workflow.began))),
+        Task::Adoption(_) | Task::CellAdoption => {
+            Ok(Command::ChangeAdoption(AdoptionChange::Cancel(workflow.began)))
+        }
         Task::RollingReboot(run) => Ok(Command::CancelReboot(CancelReboot { run })),
         Task::Upgrade(id) => Ok(crate::upgrade::command(id, UpgradeStep::Cancel)),
         Task::SiteApplication => Ok(Command::ChangeFleet(Box::new(FleetChange::Site {

@@ -27,10 +27,8 @@ pub fn select(state: &State, names: &[String], selector: &[Requirement]) -> Resu
     let is_met =
         |id: &ClusterId| selector.iter().all(|it| it.holds(state.fleet.labels.get(id).unwrap_or(&none)));
     match Vec::from_iter(cells.iter().map(|cell| cell.id).filter(is_met)) {
-        _ if cells.is_empty() => {
-            Err(Failure::new(Code::WrongState, "this cluster has no cells")
-                .hint("run this command on the top"))
-        }
+        _ if cells.is_empty() => Err(Failure::new(Code::WrongState, "this cluster has no cells")
+            .hint("run this command on the top, after its first cell has joined")),
         chosen if chosen.is_empty() => {
             Err(Failure::invalid("selector", "matches no cell").hint("`holm cell list` shows the labels"))
         }

@@ -97,18 +97,8 @@ impl<'a> Place<'a> {
         all.into_values().filter(|vm| vm.status != VmStatus::Deleting)
     }
 
-    /// An administrator's override of the inventory passes to the new node, whatever its hardware has.
     fn amount(&self, class: &ResourceClass, of: impl Fn(&Vm) -> u64) -> u64 {
-        let ratio = self.old.inventory.get(class).map_or(1_000, |it| it.allocation_ratio_thousandths.max(1));
-        match self
-            .old
-            .inventory_overrides
-            .get(class)
-            .is_some_and(|it| it.total.is_some() || it.reserved.is_some())
-        {
-            true => 0,
-            false => self.vms().map(of).sum::<u64>().saturating_mul(1_000).div_ceil(ratio),
-        }
+        setup::hardware_for(self.old, class, self.vms().map(of).sum())
     }
 
     pub fn needs(&self) -> Needs {

@@ -4,6 +4,7 @@ use axum::extract::{Request, State};
 use axum::response::Response;
 use axum::{Extension, Json};
 use holm_api::Code;
+use holm_model::cell::Cell;
 use holm_model::lines::{Line, Statement};
 use holm_model::takeover::Contact;
 use holm_model::{ClusterId, Incarnation, State as Model};
@@ -32,13 +33,17 @@ async fn line(
     let unknown =
         || Failure::new(Code::Unauthenticated, "no cell of this cluster has registered the key of this node");
     let uuid = |name| request.headers().get(name)?.to_str().ok()?.parse().ok();
-    let (Origin::Remote { holder: Some(holder), .. }, Some(cell), Some(id)) =
+    let (Origin::Remote { holder: Some(holder), address, .. }, Some(cell), Some(id)) =
         (origin, uuid(CELL_ID).map(ClusterId), uuid(ID).map(Incarnation))
     else {
         return Err(unknown());
     };
+    let has_revoked = move |cell: &Cell| cell.revoked.iter().any(|key| holm_trust::holder(*key) == holder);
+    if app.raft.state().state.cells.cells.get(&cell).is_some_and(has_revoked) {
+        app.lobby.note_returned(cell, address.ip());
+    }
     let identify = move |state: &Model| {
-        let cell = state.cells.cells.get(&cell)?;
+        let cell = state.cells.cells.get(&cell).filter(|it| !has_revoked(it))?;
         let node = cell.roster()?.nodes.iter().find(|it| it.key.map(holm_trust::holder) == Some(holder))?;
         Some((
             cell.name.clone(),

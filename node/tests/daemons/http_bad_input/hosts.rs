@@ -20,6 +20,12 @@ pub fn cases() -> Vec<Case> {
         invalid("/v1/host-rollouts", json!({"reboot": "some"}), "reboot"),
         Case::new(Method::GET, "/v1/spares?address=nowhere", 422, "invalid_field", Some("address")),
         Case::new(Method::GET, "/v1/spares/adoption?wait=x", 404, "not_found", None),
+        invalid("/v1/cell-spares/adopt", json!({"code": "7F3KD", "name": "a"}), "code"),
+        invalid(
+            "/v1/cell-spares/adopt",
+            json!({"code": "7F3KD-9QW2M-XH4TB-0RZ61", "name": "a", "stolen": true}),
+            "stolen",
+        ),
         invalid("/v1/spares/adopt", json!({"code": "7F3KD", "replaces": "n1"}), "code"),
     ]
 }

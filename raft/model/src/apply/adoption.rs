@@ -10,25 +10,31 @@ impl Cx<'_> {
     pub(super) fn change_adoption(&mut self, change: &AdoptionChange) -> Result<Outcome, Reason> {
         let began = match change {
             AdoptionChange::Begin(adoption) => return self.begin_adoption(adoption),
+            AdoptionChange::BeginOfCell(adoption) => return self.begin_cell_adoption(adoption),
+            AdoptionChange::ReportOfCell { began, cluster, step, warnings, ending } => {
+                return self.report_cell_adoption(*began, *cluster, step, warnings, ending.clone());
+            }
             AdoptionChange::Confirm(began)
             | AdoptionChange::End { began, .. }
             | AdoptionChange::Cancel(began) => *began,
         };
         let mut workflow = self.running_workflow(began)?;
-        let adoption = workflow.adoption.as_mut().ok_or(Reason::StaleReport)?;
-        let end = match change {
-            AdoptionChange::Begin(_) | AdoptionChange::Confirm(_) => {
+        let cancelled = Some(Ending::Cancelled(self.actor.name.clone()));
+        let end = match (change, workflow.adoption.as_mut()) {
+            (AdoptionChange::Confirm(_), Some(adoption)) => {
                 adoption.is_confirmed = true;
                 None
             }
-            AdoptionChange::End { ending, vms, .. } => {
+            (AdoptionChange::End { ending, vms, .. }, Some(adoption)) => {
                 adoption.vms.clone_from(vms);
                 Some(ending.clone())
             }
-            AdoptionChange::Cancel(_) => {
+            (AdoptionChange::Cancel(_), Some(adoption)) => {
                 self.revoke_replacements_of(adoption.old);
-                Some(Ending::Cancelled(self.actor.name.clone()))
+                cancelled
             }
+            (AdoptionChange::Cancel(_), None) if workflow.task == Task::CellAdoption => cancelled,
+            _ => return Err(Reason::StaleReport),
         };
         self.put_workflow(workflow, end);
         Ok(Outcome::Nothing)

@@ -11,33 +11,17 @@ use crate::rules::quota::usage_of_size;
 use crate::values::id::{ClusterId, JoinTokenId, Revision, VmId};
 use crate::values::message::Message;
 use crate::values::reply::{Kind, Outcome, Reason};
+use crate::values::secret::Digest;
 use crate::values::shared::{Scoped, Shared};
 use crate::values::version::Feature;
 use crate::values::{codes, limits};
 
 impl Cx<'_> {
     pub(super) fn add_cell(&mut self, c: &AddCell) -> Result<Outcome, Reason> {
-        limits::name("name", &c.name)?;
-        let own = self.state.cluster.as_ref().map(|cluster| (cluster.id, cluster.name.clone()));
-        let (own_id, own_name) = own.unwrap_or_default();
-        if c.cell == own_id {
-            return Err(invalid("cell", codes::cell_is_self()));
-        }
-        if let Some(top) = &self.state.top {
-            let message = codes::top_is_a_cell(&top.name);
-            return Err(wrong_state(message));
-        }
-        let is_same_name = |cell: &&Cell| cell.name == c.name && cell.id != c.cell;
-        if c.name == own_name || self.state.cells.cells.values().any(|cell| is_same_name(&cell)) {
-            return Err(Reason::NameTaken { kind: Kind::Cell, name: c.name.clone() });
-        }
-        let before = self.state.cells.cells.get(&c.cell).cloned();
-        if before.is_none() && self.state.cells.cells.len() >= limits::CELLS_MAX {
-            return Err(Reason::Limit { message: codes::too_many_cells(&limits::CELLS_MAX) });
-        }
+        self.check_joining_cell(Some(c.cell), &c.name)?;
         // A cell that repeats its request, since the answer was lost, uses the token once.
         let mut token = self.cell_token(c.token)?;
-        if before.is_none() {
+        if !self.state.cells.cells.contains_key(&c.cell) {
             if token.uses_left == 0 {
                 return Err(wrong_state(codes::cell_token_used_up()));
             }
@@ -45,14 +29,42 @@ impl Cx<'_> {
             token.revision = self.revision;
             self.state.access.join_tokens.insert(c.token, token);
         }
-        let cell = match before {
+        self.put_joined_cell(c.cell, &c.name, c.secret);
+        Ok(Outcome::Cell(c.cell))
+    }
+
+    pub(super) fn check_joining_cell(&self, id: Option<ClusterId>, name: &str) -> Result<(), Reason> {
+        limits::name("name", name)?;
+        let own = self.state.cluster.as_ref().map(|cluster| (cluster.id, cluster.name.clone()));
+        let (own_id, own_name) = own.unwrap_or_default();
+        if id == Some(own_id) {
+            return Err(invalid("cell", codes::cell_is_self()));
+        }
+        if let Some(top) = &self.state.top {
+            let message = codes::top_is_a_cell(&top.name);
+            return Err(wrong_state(message));
+        }
+        let is_same_name = |cell: &&Cell| cell.name == name && Some(cell.id) != id;
+        if name == own_name || self.state.cells.cells.values().any(|cell| is_same_name(&cell)) {
+            return Err(Reason::NameTaken { kind: Kind::Cell, name: name.to_owned() });
+        }
+        let is_new = id.is_none_or(|id| !self.state.cells.cells.contains_key(&id));
+        if is_new && self.state.cells.cells.len() >= limits::CELLS_MAX {
+            return Err(Reason::Limit { message: codes::too_many_cells(&limits::CELLS_MAX) });
+        }
+        Ok(())
+    }
+
+    pub(super) fn put_joined_cell(&mut self, id: ClusterId, name: &str, secret: Digest) {
+        let cell = match self.state.cells.cells.get(&id).cloned() {
+            // A token can readmit machines that were locked out for a replacement.
             Some(before) => {
-                Cell { name: c.name.clone(), secret: c.secret, revision: self.revision, ..before }
+                Cell { name: name.to_owned(), secret, revoked: Vec::new(), revision: self.revision, ..before }
             }
             None => Cell {
-                id: c.cell,
-                name: c.name.clone(),
-                secret: c.secret,
+                id,
+                name: name.to_owned(),
+                secret,
                 enabled: true,
                 draining: false,
                 up: false,
@@ -61,15 +73,15 @@ impl Cx<'_> {
                 known: Revision::default(),
                 common: Default::default(),
                 recoveries: Vec::new(),
+                revoked: Vec::new(),
                 joined_at: self.at,
                 revision: self.revision,
             },
         };
-        self.state.cells.cells.insert(c.cell, cell);
+        self.state.cells.cells.insert(id, cell);
         // `common_changed` stands still while the cluster has no cells, so the new cell copies everything.
         self.state.cells.common_changed = self.revision;
-        self.event(Kind::Cell, c.cell, &c.name, "joined", "");
-        Ok(Outcome::Cell(c.cell))
+        self.event(Kind::Cell, id, name, "joined", "");
     }
 
     fn cell_token(&self, id: JoinTokenId) -> Result<JoinToken, Reason> {
@@ -81,7 +93,7 @@ impl Cx<'_> {
         Ok(token)
     }
 
-    fn cell(&self, id: ClusterId) -> Result<Cell, Reason> {
+    pub(super) fn cell(&self, id: ClusterId) -> Result<Cell, Reason> {
         self.state.cells.cells.get(&id).cloned().ok_or_else(|| not_found(Kind::Cell, id))
     }
 

@@ -149,6 +149,7 @@ impl Cx<'_> {
             end: None,
             revision: self.revision,
             adoption: None,
+            cell_adoption: None,
         };
         self.put_workflow(workflow, None);
     }
@@ -178,6 +179,7 @@ impl Cx<'_> {
             | Task::RollingReboot(_)
             | Task::Shutdown
             | Task::KeyRotation
+            | Task::CellAdoption
             | Task::Upgrade(_) => (None, Kind::Cluster, cluster.id.0, cluster.name.as_str()),
         };
         Some((project.map(str::to_owned), Target { kind, id, name: name.to_owned() }))

@@ -2,8 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::records::workflow::{Adoption, Ending};
-use crate::values::id::{NodeId, Revision, VmId};
+use crate::records::workflow::{Adoption, CellAdoption, Ending};
+use crate::values::id::{ClusterId, NodeId, Revision, VmId};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum WorkflowChange {
@@ -34,4 +34,14 @@ pub enum AdoptionChange {
     },
     /// Also revokes the join tokens for the dead node's place.
     Cancel(Revision),
+    /// On a top. A replacement locks out the cell's machines.
+    BeginOfCell(Box<CellAdoption>),
+    /// The first report with a `cluster` admits a new cell.
+    ReportOfCell {
+        began: Revision,
+        cluster: Option<ClusterId>,
+        step: String,
+        warnings: Vec<String>,
+        ending: Option<Ending>,
+    },
 }

@@ -44,6 +44,9 @@ pub struct Cell {
     /// The recoveries that this top has permitted, the latest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub recoveries: Vec<RecoveryGrant>,
+    /// The secrets and the keys of the machines that were replaced, the latest first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub revoked: Vec<Digest>,
 }
 
 impl Cell {
@@ -88,6 +91,9 @@ pub struct CellSummary {
     /// None before both clusters have version 10.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub roster: Option<Roster>,
+    /// The location from which the site can be restored. None before the top has version 10.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub repository: Option<String>,
 }
 
 /// The software on the hosts of a cluster, according to the latest report of each.

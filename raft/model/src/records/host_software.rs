@@ -11,6 +11,9 @@ use crate::values::limits::clip;
 pub const OLD_DAYS: u64 = 14;
 /// The length of each list of texts about one host.
 pub const TEXTS_MAX: usize = 8;
+/// The only one of [`HostSoftware::risks`] that is left on a host with a rollback.
+pub const NO_BOOT_WATCHDOG: &str =
+    "no watchdog is known to stay armed across the reboot, so a kernel that hangs needs a power cycle";
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]

@@ -20,6 +20,11 @@ use crate::values::message::Message;
 use crate::values::resources::{Inventory, InventoryOverride, ResourceClass, Resources};
 use crate::values::secret::Digest;
 
+/// The capability of a node whose LVM can damage the disks of guests. Its value is the advice.
+pub const LVM_GAP: &str = "setup_lvm";
+/// The capability of a node that could not find this out.
+pub const LVM_UNKNOWN: &str = "setup_unknown_lvm";
+
 /// One member of the cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Node {

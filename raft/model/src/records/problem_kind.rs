@@ -112,4 +112,5 @@ kinds! {
     HostUpdateFailed: "host-update-failed", Warning, "updates", HostUpdates;
     SecurityUpdatesDue: "security-updates-due", Warning, "updates", HostUpdates;
     UpdatesUnknown: "updates-unknown", Note, "updates", HostUpdates;
+    LvmUnfiltered: "lvm-unfiltered", Warning, "setup", HostUpdates;
 }

@@ -3,6 +3,8 @@
 //! Most workflows do their work through other records, which a later request replaces. This record gives the work an id, and keeps
 //! its result. It never changes after its end. Clusters before version 8 have none.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
@@ -10,6 +12,7 @@ use crate::records::operation::{MigrationRequest, Target};
 use crate::values::id::{ClusterId, Epoch, NodeId, OperationId, Revision, Timestamp, VmId};
 use crate::values::message::Message;
 use crate::values::reply::Reason;
+use crate::values::secret::Digest;
 
 /// Number of finished workflows that the state keeps.
 pub const FINISHED_MAX: usize = 500;
@@ -34,6 +37,49 @@ pub struct Workflow {
     /// Set for [`Task::Adoption`]. From cluster version 9.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub adoption: Option<Box<Adoption>>,
+    /// Set for [`Task::CellAdoption`]. From cluster version 10.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cell_adoption: Option<Box<CellAdoption>>,
+}
+
+/// A machine that a top has adopted. Only the machine stores its order, which can contain credentials.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CellAdoption {
+    pub spare_id: String,
+    /// The name of the cell.
+    pub name: String,
+    pub purpose: Purpose,
+    /// The machine reports with this secret. Unless it is a further node, this is also the secret of the cell.
+    pub secret: Digest,
+    /// After a theft, the digests of the keys of the cell's repositories.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub stolen_keys: Vec<Digest>,
+    /// The latest report of the machine. Empty before the first.
+    pub step: String,
+    pub warnings: Vec<String>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Purpose {
+    /// `cell` is known when the machine has created its cluster.
+    NewCell {
+        labels: BTreeMap<String, String>,
+        cell: Option<ClusterId>,
+    },
+    FurtherNode(ClusterId),
+    Replacement {
+        cell: ClusterId,
+        is_stolen: bool,
+    },
+}
+
+impl Purpose {
+    pub fn cell(&self) -> Option<ClusterId> {
+        match *self {
+            Self::NewCell { cell, .. } => cell,
+            Self::FurtherNode(cell) | Self::Replacement { cell, .. } => Some(cell),
+        }
+    }
 }
 
 /// A spare that takes the place of a dead node. Only the spare stores its code and its join token.
@@ -81,6 +127,7 @@ pub enum Task {
     Upgrade(Uuid),
     /// By the node that the spare replaces.
     Adoption(NodeId),
+    CellAdoption,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

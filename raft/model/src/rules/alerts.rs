@@ -36,6 +36,7 @@ enum Rule {
     Vm(fn(&State, Timestamp, &Vm) -> Verdict),
     Cell(fn(&State, &Cell) -> Verdict),
     Lines(fn(&State, &Cell, &[Line]) -> Verdict),
+    CellWarnings,
     Cluster(fn(&State) -> Vec<Message>),
     /// Lists only the subjects that have the problem.
     Listed(fn(&State) -> rollouts::Causes),
@@ -85,7 +86,7 @@ fn rules(kind: AlertKind) -> &'static [Rule] {
         Kind::CellDown => &[Rule::Lines(cells::down)],
         Kind::CellNodeFault => &[Rule::Lines(cells::node_faults)],
         Kind::CellUnhealthy => &[Rule::Cell(cells::unhealthy)],
-        Kind::CellWarning => &[Rule::Cell(cells::warnings)],
+        Kind::CellWarning => &[Rule::CellWarnings],
         Kind::CellIgnoresTokens => &[Rule::Cell(cells::ignores_tokens)],
         Kind::RolloutFailed => &[Rule::Listed(rollouts::failed)],
         Kind::RolloutDiskLost => &[Rule::Node(rollouts::disk_lost)],
@@ -95,6 +96,7 @@ fn rules(kind: AlertKind) -> &'static [Rule] {
         Kind::HostUpdateFailed => &[Rule::Node(updates::failed)],
         Kind::SecurityUpdatesDue => &[Rule::Node(updates::due)],
         Kind::UpdatesUnknown => &[Rule::Node(updates::unknown)],
+        Kind::LvmUnfiltered => &[Rule::Node(nodes::lvm_unfiltered)],
         Kind::AlertsFailing => &[Rule::Cluster(failing_targets)],
         Kind::CertificateExpiring | Kind::CertificateExpired => {
             &[Rule::WebCertificate, Rule::Node(web::certificate_file)]
@@ -144,6 +146,14 @@ impl Rule {
             }
             Self::Cell(rule) => {
                 state.cells.cells.values().for_each(|cell| add(Subject::Cell(cell.id), rule(state, cell)))
+            }
+            Self::CellWarnings => {
+                for cell in state.cells.cells.values() {
+                    add(
+                        Subject::Cell(cell.id),
+                        cells::warnings(state, cell, readings.returned.get(&cell.id)),
+                    );
+                }
             }
             Self::Lines(rule) => {
                 for cell in state.cells.cells.values() {

@@ -127,6 +127,8 @@ pub fn ending(state: &State, task: Task, began: Revision, vms: &[MovedVm], actor
         },
         // Only the leader can contact the spare.
         Task::Adoption(_) => None,
+        // The machine reports the end.
+        Task::CellAdoption => None,
         Task::KeyRotation => state.access.rotation.is_none().then_some(Ending::Succeeded),
         Task::Move { vm, to } => of_move(state, vm, to, began),
         Task::SiteApplication => match site_of(state, began).map(|site| &site.application.progress) {

@@ -11,6 +11,7 @@ use crate::records::rollout::{PresentState, Rollout};
 use crate::records::site::Site;
 use crate::state::table::Table;
 use crate::values::id::{ClusterId, ImageId, Timestamp};
+use crate::values::secret::Digest;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Fleet {
@@ -37,6 +38,9 @@ pub struct Fleet {
     /// The time between two heartbeats to the top, unless it is the default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub link_interval_s: Option<u32>,
+    /// On a top, the digests of the repository keys that a stolen machine of each cell had. They outlast the cell's removal.
+    #[serde(default, skip_serializing_if = "OrdSet::is_empty")]
+    pub stolen_keys: OrdSet<(ClusterId, Digest)>,
 }
 
 impl Fleet {

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::records::workflow::{Adoption, Task, Workflow};
+use crate::records::workflow::{Adoption, CellAdoption, Task, Workflow};
 use crate::state::table::Table;
 use crate::values::id::Revision;
 
@@ -20,6 +20,11 @@ impl Workflows {
     /// The running adoptions.
     pub fn adoptions(&self) -> Vec<(&Workflow, &Adoption)> {
         self.running.values().filter_map(|it| Some((it, it.adoption.as_deref()?))).collect()
+    }
+
+    /// The running adoptions of a top.
+    pub fn cell_adoptions(&self) -> impl Iterator<Item = (&Workflow, &CellAdoption)> {
+        self.running.values().filter_map(|it| Some((it, it.cell_adoption.as_deref()?)))
     }
 
     /// The workflow that the entry with this revision began, or that it continued by requesting `task` again.

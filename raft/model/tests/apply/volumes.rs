@@ -1,6 +1,7 @@
 //! Shared volumes: one writer each, none deleted while a VM uses it, and failover only where the storage itself keeps
 //! an old writer out (FENCING.md, rule 22).
 
+mod host_lvm;
 mod local;
 
 use std::collections::BTreeMap;

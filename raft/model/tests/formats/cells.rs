@@ -98,6 +98,7 @@ pub fn commands() -> Vec<Command> {
                 interval_s: None,
                 roster: None,
                 software: None,
+                repository: None,
                 nodes: 3,
                 nodes_up: 2,
                 zones: BTreeMap::from([("bow".into(), zone)]),

@@ -99,10 +99,14 @@ fn roster_and_lans_are_read_and_written_unchanged() {
     else {
         panic!()
     };
+    let mut saved = cell.clone();
+    saved.summary.as_mut().unwrap().repository = Some("s3://backups/berlin".into());
     cell.summary.as_mut().unwrap().roster = Some(Roster { generation: 2, nodes });
-    for (name, command) in
-        [("ReportNode-lans", Command::ReportNode(node)), ("ReportCell-roster", Command::ReportCell(cell))]
-    {
+    for (name, command) in [
+        ("ReportNode-lans", Command::ReportNode(node)),
+        ("ReportCell-roster", Command::ReportCell(cell)),
+        ("ReportCell-repository", Command::ReportCell(saved)),
+    ] {
         let entry = entry(command);
         let committed = committed(&format!("entry-{name}.mp"), &entry.encode());
         assert_eq!((entry.encode(), Entry::decode(&committed).unwrap()), (committed, entry));
@@ -120,4 +124,53 @@ fn grants_and_outdated_leases_are_read_and_written_unchanged() {
     state.cells.cells.insert(cell.id, cell);
     state.networks.insert(network.id, network);
     cells::check("snapshot-repairs.mp", &state);
+}
+
+#[test]
+fn adoptions_of_cells_are_read_and_written_unchanged() {
+    use holm_model::command::AdoptionChange;
+    use holm_model::workflow::{CellAdoption, Ending, Purpose};
+
+    let join @ Command::AddCell(holm_model::command::AddCell { cell, .. }) = cells::commands().remove(0)
+    else {
+        panic!()
+    };
+    let purposes = [
+        Purpose::FurtherNode(cell),
+        Purpose::Replacement { cell, is_stolen: true },
+        Purpose::NewCell { labels: [("region".into(), "north".into())].into(), cell: Some(cell) },
+    ];
+    let begin = |(at, purpose)| {
+        let (spare_id, name, step, warnings) =
+            (format!("{at}"), format!("cell{at}"), "waiting".into(), vec!["late".into()]);
+        let adoption = CellAdoption {
+            spare_id,
+            name,
+            purpose,
+            secret: Digest([at; 32]),
+            stolen_keys: vec![Digest([9; 32])],
+            step,
+            warnings,
+        };
+        Command::ChangeAdoption(AdoptionChange::BeginOfCell(Box::new(adoption)))
+    };
+    let begun = Vec::from_iter((1..).zip(purposes).map(begin));
+    let report = AdoptionChange::ReportOfCell {
+        began: holm_model::Revision(7),
+        cluster: Some(cell),
+        step: "done".into(),
+        warnings: Vec::new(),
+        ending: Some(Ending::Succeeded),
+    };
+    for (name, command) in [("cell", begun[2].clone()), ("report", Command::ChangeAdoption(report))] {
+        let entry = entry(command);
+        let committed = committed(&format!("entry-ChangeAdoption-{name}.mp"), &entry.encode());
+        assert_eq!((entry.encode(), Entry::decode(&committed).unwrap()), (committed, entry));
+    }
+    let state = cells::state_under(
+        10,
+        super::samples().into_iter().take(2).chain([cells::token(), join]).chain(begun),
+    );
+    assert_eq!((state.workflows.running.len(), state.access.join_tokens.len()), (2, 0));
+    cells::check("snapshot-cell-adoptions.mp", &state);
 }

@@ -171,6 +171,7 @@ fn records_are_read_and_written_unchanged() {
             id: OperationId(uuid(9)),
             task: Task::Upgrade(run.id),
             adoption: None,
+            cell_adoption: None,
             project: None,
             target: Target { kind: Kind::Cluster, id: uuid(2), name: "ship".into() },
             actor: "admin".into(),

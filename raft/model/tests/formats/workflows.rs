@@ -54,6 +54,7 @@ fn adoption_is_read_and_written_unchanged() {
         end: None,
         revision: began,
         adoption: Some(Box::new(adoption())),
+        cell_adoption: None,
     };
     let mut state = State::default();
     state.workflows.running.insert(began, workflow);
@@ -136,6 +137,7 @@ fn records_are_read_and_written_unchanged() {
             end: end.map(|end| (Timestamp(5), end)),
             revision: began,
             adoption: None,
+            cell_adoption: None,
         };
         table.insert(began, workflow);
     }

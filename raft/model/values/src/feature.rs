@@ -131,4 +131,5 @@ features! {
     Lines = 10, // A cell registers the keys of its nodes with its top, which alerts their faults and permits their repairs.
     LanChecks = 10, // Nodes report their own addresses on each LAN, which are compared with those of the VMs.
     HostUpdates = 10, // Nodes report their updates, and a rolling reboot can install them and can stop guests.
+    CellAdoptions = 10, // A top adopts waiting machines, and knows the backup repository of each cell.
 }

@@ -16,6 +16,11 @@ use crate::commands::output::print;
 
 pub fn run(data_dir: &Path) -> Result<()> {
     let needs: Needs = serde_json::from_reader(std::io::stdin()).context("cannot read the demands")?;
+    print(&serde_json::to_string(&examine(data_dir, &needs)?)?);
+    Ok(())
+}
+
+pub fn examine(data_dir: &Path, needs: &Needs) -> Result<Fitness> {
     let keys = Some(holm_release::Installation::any().keys()?.keys);
     let mut fitness = Fitness { keys, ..Fitness::default() };
     let mut require = |what: &str, result: Result<()>| {
@@ -77,7 +82,7 @@ pub fn run(data_dir: &Path) -> Result<()> {
     {
         fitness.warnings.push(format!("the spare cannot give VMs their screens: {why}"));
     }
-    check_settings(&needs, &mut fitness);
+    check_settings(needs, &mut fitness);
     let is_missing = |device: &&String| nix::net::if_::if_nametoindex(device.as_str()).is_err();
     let missing = |device| {
         format!(
@@ -92,8 +97,7 @@ pub fn run(data_dir: &Path) -> Result<()> {
             .filter(is_missing)
             .map(|it| format!("on the spare, {}", missing(it))),
     );
-    print(&serde_json::to_string(&fitness)?);
-    Ok(())
+    Ok(fitness)
 }
 
 fn compare(offered_bytes: u64, needed_bytes: u64) -> Result<()> {

@@ -27,6 +27,9 @@ pub struct Order {
     pub input: String,
     pub keys: Vec<String>,
     pub release: Option<String>,
+    /// Whether the input is for `holmd adopt`.
+    #[serde(default)]
+    pub is_from_top: bool,
 }
 
 pub fn has_node(data_dir: &Path) -> bool {

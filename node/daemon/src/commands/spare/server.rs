@@ -1,25 +1,32 @@
 //! Serves the requests of the node that knows the spare's code, one connection at a time.
 
 use std::cell::RefCell;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow, bail, ensure};
-use futures::StreamExt;
+use futures::channel::mpsc;
+use futures::{StreamExt, TryStreamExt};
 use holm_api::spare::SpareState;
+use holm_node_base::diagnostics::host_logs::printable;
 use holm_node_base::host::release::run_check;
+use holm_node_base::peer::frames::Socket;
 use holm_node_base::spare::discovery::{self, Announcement};
-use holm_node_base::spare::{HANDSHAKE_TIMEOUT, REQUEST_TIMEOUT, Reply, Request, receive, send};
+use holm_node_base::spare::{
+    HANDSHAKE_TIMEOUT, REQUEST_TIMEOUT, Reply, Request, lobby, receive, send, transfer_timeout,
+};
 use holm_release::{Installation, archive, launch};
 use holm_trust::pairing::PairingCode;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
-use tokio::net::{TcpListener, TcpStream, UdpSocket};
+use tokio::net::{TcpListener, UdpSocket};
 use tokio::time::timeout;
 use tokio_rustls::TlsStream;
 
+use super::dial::Dialler;
 use super::record::{Order, has_node, save};
+use crate::commands::adopt::lan_addresses;
 use crate::commands::output::print;
 
 const HANDSHAKES_MAX: usize = 64;
@@ -34,6 +41,10 @@ pub struct Server<'a> {
     data_dir: &'a Path,
     version: &'static str,
     announcement: RefCell<Announcement>,
+    listen: IpAddr,
+    top: Dialler,
+    /// The signature and the version of the archive that was unpacked last.
+    staged: RefCell<Option<(String, String)>>,
 }
 
 impl<'a> Server<'a> {
@@ -59,7 +70,29 @@ impl<'a> Server<'a> {
             memory_mib: holm_vmm::host::memory_mib().context("cannot read the size of the memory")?,
             ..Announcement::default()
         });
-        Ok(Self { tcp, udp, code, data_dir, version, announcement })
+        Ok(Self {
+            tcp,
+            udp,
+            code,
+            data_dir,
+            version,
+            announcement,
+            listen: address.ip(),
+            top: Dialler::read(data_dir)?,
+            staged: RefCell::default(),
+        })
+    }
+
+    /// The text for the person at the machine.
+    pub fn status(&self) -> String {
+        let addresses = match Vec::from_iter(lan_addresses().map(|it| it.address.to_string())).join(", ") {
+            none if none.is_empty() => {
+                "This machine has no address. Check its network cable and the router.".to_owned()
+            }
+            some => format!("Addresses: {some}"),
+        };
+        let message = self.announcement.borrow().message.clone();
+        printable([vec![addresses], self.top.status(), vec![message]].concat().join("\n").trim())
     }
 
     /// The `holmd` of an unpacked release, or this program.
@@ -75,16 +108,27 @@ impl<'a> Server<'a> {
     /// Returns when the host is a node. After an adoption, the result is the program for its daemon.
     pub async fn run(&self, interrupted: Option<Order>) -> Result<Option<Command>> {
         let announce = discovery::announce(&self.udp, || self.announcement.borrow().clone());
+        let greeting = || lobby::greeting(self.code.ticket(), self.announcement.borrow().clone());
+        // The calls continue during an adoption, and report its progress.
+        let (sender, dialled) = mpsc::channel(1);
+        let dial = self.top.connections(&greeting).chain(futures::stream::pending()).map(Ok).forward(sender);
         tokio::select! {
+            _ = dial => bail!("the spare has stopped dialling its top"),
             () = announce => bail!("the spare has stopped announcing itself"),
-            joined = self.serve(interrupted) => Ok(joined),
+            joined = self.serve(interrupted, dialled) => Ok(joined),
         }
     }
 
-    async fn serve(&self, mut interrupted: Option<Order>) -> Option<Command> {
-        let accepted = futures::stream::repeat(()).then(|()| self.tcp.accept());
-        let handshakes = accepted
-            .map(|accepted| async { timeout(HANDSHAKE_TIMEOUT, self.code.accept(accepted?.0)).await? });
+    async fn serve(
+        &self,
+        mut interrupted: Option<Order>,
+        dialled: mpsc::Receiver<Box<dyn Socket>>,
+    ) -> Option<Command> {
+        let accepted = futures::stream::repeat(())
+            .then(|()| self.tcp.accept())
+            .map_ok(|(socket, _)| Box::new(socket) as Box<dyn Socket>);
+        let handshakes = futures::stream::select(accepted, dialled.map(Ok))
+            .map(|accepted| async { timeout(HANDSHAKE_TIMEOUT, self.code.accept(accepted?)).await? });
         let mut connections = std::pin::pin!(handshakes.buffer_unordered(HANDSHAKES_MAX));
         while !has_node(self.data_dir) {
             let order = match interrupted.take() {
@@ -116,6 +160,12 @@ impl<'a> Server<'a> {
         Self::program_of(release.map(String::as_str), self.version)
     }
 
+    fn adopt_command(&self, release: Option<&String>) -> Command {
+        let mut command = self.program(release);
+        command.args(["adopt", &format!("--listen={}", self.listen), "--data-dir"]).arg(self.data_dir);
+        command
+    }
+
     fn show(&self, state: SpareState, message: &str) {
         print(message);
         let mut announcement = self.announcement.borrow_mut();
@@ -123,7 +173,7 @@ impl<'a> Server<'a> {
     }
 
     /// None if the connection ends without an order to join.
-    async fn converse(&self, mut stream: TlsStream<TcpStream>) -> Option<Order> {
+    async fn converse(&self, mut stream: TlsStream<Box<dyn Socket>>) -> Option<Order> {
         let mut release = None;
         loop {
             let reply: Reply = match timeout(REQUEST_TIMEOUT, receive(&mut stream)).await.ok()?.ok()? {
@@ -131,6 +181,7 @@ impl<'a> Server<'a> {
                     let installed =
                         self.install(&mut stream, size_bytes, &signature, keys, replace_keys).await;
                     release = installed.as_ref().ok().cloned();
+                    self.staged.replace(release.clone().map(|it| (signature, it)));
                     installed.map_err(|error| format!("{error:#}"))
                 }
                 Request::Check { input } => {
@@ -145,16 +196,35 @@ impl<'a> Server<'a> {
                     self.show(SpareState::Joining, "An administrator has adopted this spare.");
                     // The order stands even if the node does not hear this reply.
                     _ = send(&mut stream, &Reply::Ok(String::new())).await;
-                    return Some(Order { arguments, input, keys, release });
+                    return Some(Order { arguments, input, keys, release, is_from_top: false });
+                }
+                Request::Reuse { signature } => {
+                    release = self.staged.borrow().clone().filter(|it| it.0 == signature).map(|it| it.1);
+                    release.clone().ok_or_else(|| "it lacks this archive".to_owned())
+                }
+                Request::Plan { input } => {
+                    let mut plan = self.adopt_command(release.as_ref());
+                    plan.arg("--plan");
+                    let output = run_check(plan, input.as_bytes(), REQUEST_TIMEOUT - HANDSHAKE_TIMEOUT).await;
+                    output.map(|bytes| String::from_utf8_lossy(&bytes).into_owned())
+                }
+                Request::Adopt { input, keys } => {
+                    let order = Order { arguments: Vec::new(), input, keys, release, is_from_top: true };
+                    let saved = save(self.data_dir, &self.code, Some(order.clone()));
+                    let reply: Reply = saved.map(|()| String::new()).map_err(|error| format!("{error:#}"));
+                    // The order stands even if the top does not hear this reply.
+                    _ = send(&mut stream, &reply).await;
+                    return reply.is_ok().then_some(order);
                 }
             };
+            self.top.active_at.set(tokio::time::Instant::now());
             send(&mut stream, &reply).await.ok()?;
         }
     }
 
     async fn install(
         &self,
-        stream: &mut TlsStream<TcpStream>,
+        stream: &mut TlsStream<Box<dyn Socket>>,
         size_bytes: u64,
         signature: &str,
         offered: Vec<String>,
@@ -173,7 +243,7 @@ impl<'a> Server<'a> {
             tokio::io::copy(&mut content, &mut tokio::io::sink()).await?;
             received.with_context(|| format!("cannot write {}", path.display()))
         };
-        let staged = timeout(REQUEST_TIMEOUT, work)
+        let staged = timeout(transfer_timeout(size_bytes), work)
             .await
             .map_err(|_| anyhow!("the transfer took too long"))
             .flatten()
@@ -206,8 +276,13 @@ impl<'a> Server<'a> {
                 .iter()
                 .try_for_each(|release| installation.commit(release, &packaged(self.version)))?;
         }
-        let mut command = tokio::process::Command::from(self.program(order.release.as_ref()));
-        command.arg("join").args(&order.arguments).args(["--timeout", "2m", "--data-dir"]).arg(self.data_dir);
+        let mut join = self.program(order.release.as_ref());
+        join.arg("join").args(&order.arguments).args(["--timeout", "2m", "--data-dir"]).arg(self.data_dir);
+        let mut command = tokio::process::Command::from(if order.is_from_top {
+            self.adopt_command(order.release.as_ref())
+        } else {
+            join
+        });
         command
             .env_remove("NOTIFY_SOCKET")
             .stdin(Stdio::piped())

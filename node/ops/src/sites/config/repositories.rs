@@ -126,6 +126,20 @@ pub async fn put(app: &App, intent: &Intent, state: &State, it: &Config) -> Resu
     let old = shown(present);
     // Only these changes need the store to be reachable.
     let is_moved = S3_KEYS.into_iter().chain(["location"]).any(|key| it.text(key) != old.text(key));
+    let is_other = |other: &&Repository| {
+        other.key != present.key
+            && other.location.place() == new.location
+            && other.location.endpoint() == new.endpoint.as_deref()
+    };
+    if let Some(other) = state.vault.repositories.values().find(is_other).filter(|_| is_moved) {
+        let cause = format!(
+            "{} holds repository {}. Change it in the file to {}",
+            new.location,
+            other.name,
+            present.location.place()
+        );
+        return Err(Failure::invalid("location", cause));
+    }
     let patch = PatchBackupRepository {
         location: is_moved.then(|| new.location.clone()),
         s3: new.s3()?.filter(|_| is_moved),

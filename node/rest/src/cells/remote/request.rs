@@ -51,8 +51,7 @@ pub fn away(app: &Shared, cell: &Cell, why: &str) -> Failure {
     }
     if !cell.up && cell.summary.as_ref().is_some_and(|it| it.nodes == 1) {
         return failure.hint(format!(
-            "check the site's link and power. If its machine is lost, {}",
-            holm_api::spare::ONLY_NODE
+            "check the site's link and power. If its machine is lost, restore the site on a new one with `holm cell adopt CODE --replace {}` on the top", cell.name
         ));
     }
     failure.hint("check the site's link and power. A cell connects to its top only while a majority of its voters is up")

@@ -59,6 +59,7 @@ impl Cx<'_> {
             // An existing repository was opened with its passphrase.
             is_sheet_confirmed: self.supports(Feature::BackupSeries) && writer.is_none(),
             open_turns: Default::default(),
+            trusted_after_theft: None,
             unlisted: Default::default(),
             unchecked: Default::default(),
         };

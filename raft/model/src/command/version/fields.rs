@@ -1,9 +1,9 @@
 //! The features of the fields that were added to a command after it was introduced. The order of the lines has no effect.
 
 use crate::command::{
-    BackupChange, BackupReport, CellVmReport, Command, CreateVm, FleetChange, MoveStep, NewPort,
-    NewRepository, RebootDecision, RebootReport, RolloutChange, SiteChange, SiteReport, SiteRestoreChange,
-    TopLinkChange, TurnEnd,
+    AdoptionChange, BackupChange, BackupReport, CellVmReport, Command, CreateVm, FleetChange, MoveStep,
+    NewPort, NewRepository, RebootDecision, RebootReport, RolloutChange, SiteChange, SiteReport,
+    SiteRestoreChange, TopLinkChange, TurnEnd,
 };
 use crate::records::access::{AccessRole, needs_people};
 use crate::records::cell_vm::MovePhase;
@@ -151,6 +151,10 @@ impl Needs {
             }
             Command::ChooseCells(c) => self.messages(c.refused.iter().map(|it| &it.message)),
             Command::RefuseCellVm(c) => self.messages([&c.message]),
+            Command::ChangeAdoption(c) => self.add(
+                Feature::CellAdoptions,
+                matches!(c, AdoptionChange::BeginOfCell(_) | AdoptionChange::ReportOfCell { .. }),
+            ),
             Command::ChangeTopLink(c) => {
                 self.add(Feature::Lines, matches!(c, TopLinkChange::PermitRepair { .. }))
             }
@@ -164,6 +168,7 @@ impl Needs {
                     self.add(Feature::LinkInterval, summary.interval_s.is_some());
                     self.add(Feature::Lines, summary.roster.is_some());
                     self.add(Feature::HostUpdates, summary.software.is_some());
+                    self.add(Feature::CellAdoptions, summary.repository.is_some());
                 }
             }
             Command::ReportCellMove(c) => match &c.step {

@@ -60,6 +60,9 @@ pub struct Repository {
     /// The new index files and snapshots. The next check begins with their data.
     #[serde(default, skip_serializing_if = "is_default")]
     pub unchecked: OrdSet<Digest>,
+    /// Set if a thief has the key. A scan then accepts only these further snapshots.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub trusted_after_theft: Option<OrdSet<Digest>>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -60,7 +60,21 @@ pub fn unhealthy(state: &State, cell: &Cell) -> Verdict {
     (problems.failing > 0).then(|| codes::problem_of_cell(&cell.name, &failing)).into()
 }
 
-pub fn warnings(state: &State, cell: &Cell) -> Verdict {
+/// `returned` is the address of a machine that was replaced.
+pub fn warnings(state: &State, cell: &Cell, returned: Option<&String>) -> Verdict {
+    match (
+        returned.map(|address| codes::problem_replaced_machine(&cell.name, address)),
+        own_warnings(state, cell),
+    ) {
+        (Some(machine), Verdict::Problem(own)) => {
+            Verdict::Problem(codes::problem_causes(&vec![machine, own]))
+        }
+        (Some(machine), _) => Verdict::Problem(machine),
+        (None, own) => own,
+    }
+}
+
+fn own_warnings(state: &State, cell: &Cell) -> Verdict {
     let Some(problems) = cell.summary.as_ref().filter(|_| cell.up).and_then(|it| it.problems.as_ref()) else {
         return Verdict::Undecided;
     };

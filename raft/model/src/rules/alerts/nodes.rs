@@ -3,7 +3,7 @@
 use super::verdict::{Readings, Verdict, has_planned_work};
 use crate::records::alert::{AlertKind, Subject};
 use crate::records::condition::problem_kind;
-use crate::records::node::Node;
+use crate::records::node::{LVM_GAP, LVM_UNKNOWN, Node};
 use crate::records::shutdown::ShutdownPhase;
 use crate::rules::disk_faults::{missing_besides_vms, unexplained};
 use crate::state::replicated::State;
@@ -123,4 +123,12 @@ fn if_up(node: &Node, verdict: Verdict) -> Verdict {
 
 fn is_powering_off(state: &State) -> bool {
     state.shutdown.as_ref().is_some_and(|it| it.phase == ShutdownPhase::Off && it.powers_off)
+}
+
+pub fn lvm_unfiltered(_: &State, _: &Readings, _: AlertKind, node: &Node) -> Verdict {
+    let reported = |name| node.report.as_ref()?.capabilities.get(name);
+    match reported(LVM_UNKNOWN) {
+        Some(_) => Verdict::Undecided,
+        None => reported(LVM_GAP).map(|gap| codes::problem_lvm_unfiltered(&node.name, gap)).into(),
+    }
 }

@@ -22,6 +22,8 @@ pub struct Readings {
     pub stalled: Option<(NodeId, Message)>,
     /// On a top, the lines of each cell to the observing node.
     pub lines: BTreeMap<ClusterId, Vec<Line>>,
+    /// On a top, the address from which a replaced machine of each cell has recently called.
+    pub returned: BTreeMap<ClusterId, String>,
 }
 
 /// Whether a problem exists.

@@ -19,3 +19,11 @@ fn operator_and_retired_disks_are_written_unchanged() {
     state.vault.retired.insert(DiskId(uuid(206)), Retirement::Displaced);
     check("snapshot-backups-retired.mp", &state);
 }
+
+#[test]
+fn stolen_repository_is_written_unchanged() {
+    let mut state = state_under(10, crate::samples().into_iter().take(1).chain(commands()));
+    state.vault.repositories.get_mut(&REPOSITORY).unwrap().trusted_after_theft =
+        Some([Digest([7; 32])].into_iter().collect());
+    check("snapshot-backups-stolen.mp", &state);
+}

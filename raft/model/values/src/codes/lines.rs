@@ -16,4 +16,8 @@ codes! {
     repair_permitted(repair, node);
     recovery_outdated(cell, node);
     recovery_granted(cell, earlier, node);
+    problem_lvm_unfiltered(node, advice);
+    cell_being_adopted(cell);
+    replaced_cell_responds(cell);
+    problem_replaced_machine(cell, address);
 }

@@ -1,0 +1,312 @@
+//! Brings a site back on its restored cluster state, with the requests that an administrator would send.
+
+use std::convert::Infallible;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
+
+use futures::FutureExt;
+use futures::future::BoxFuture;
+use holm_api::backups::{CreateBackupRepository, PatchBackupSchedule, RestoreSite};
+use holm_api::cell_adoption::AdoptCellSpare;
+use holm_api::{Code, Operation, OperationState, PatchAggregate, PatchNode, PatchVm, text};
+use holm_model::access::AccessRole;
+use holm_model::backup::{SiteEnd, SiteRestore, SiteVm, SiteVmState};
+use holm_model::command::BackupRequest;
+use holm_model::vm::{Vm, VmStatus};
+use holm_model::{Kind, OperationId, Outcome, State, WriterId, lost_disks};
+use holm_node_base::app::Shared;
+use holm_node_base::spare::order::{LostSite, Order};
+use holm_node_base::tasks::Backoff;
+use holm_node_ops::backups::{find_repository, render, repositories, schedules, site};
+use holm_node_ops::{
+    Accepted, Caller, Failure, Intent, Project, READ_TIMEOUT, Result, aggregates, nodes, operations, vm_name,
+    vms,
+};
+use holm_store::S3;
+
+use super::reporter::{Reporter, Unwanted};
+
+const ACTOR: &str = "controller/adoption";
+const PERIOD: Duration = Duration::from_secs(1);
+/// Each report is an entry in the log of the top.
+const PROGRESS_PERIOD: Duration = Duration::from_secs(60);
+const RETRY: Backoff = Backoff::new(Duration::from_secs(5), Duration::from_secs(600));
+
+/// The inner error names the parts of the site that have not returned.
+pub async fn restore(
+    app: &Shared,
+    Order { request, younger_vms, .. }: &Order,
+    lost: &LostSite,
+    reporter: &mut Reporter<'_>,
+) -> std::result::Result<std::result::Result<(), String>, Unwanted> {
+    let (site, mut failures) = (Site { app, request, lost }, Vec::new());
+    step(&site, reporter, "removing the old nodes", &|| site.remove_old_nodes().boxed()).await?;
+    // An old machine can write to the repository until this step, so it precedes the long one. The VMs do not wait for a
+    // store that is full or refuses writes.
+    reporter.begin(site.next_backups_step()).await?;
+    if let Err(failure) = site.secure_next_backups().boxed().await {
+        tracing::warn!(cause = failure.detail, "cannot prepare the next backups, so the VMs come first");
+    }
+    let restored = step(&site, reporter, "restoring the VMs", &|| site.restore_vms().boxed()).await?;
+    restored.warnings.iter().for_each(|it| reporter.warn(it.clone()));
+    step(&site, reporter, site.next_backups_step(), &|| site.secure_next_backups().boxed()).await?;
+    if request.stolen {
+        step(&site, reporter, "beginning the first backup", &|| site.run_schedules().boxed()).await?;
+    }
+    failures.extend(site.take_over_others().boxed().await);
+    let state = app.raft.state().state.clone();
+    let is_faulty = |vm: &&Vm| vm.status == VmStatus::Error && !state.vault.drill_vms.contains_key(&vm.id);
+    let faulty = Vec::from_iter(state.vms.values().filter(is_faulty).map(|vm| advice(&state, vm)));
+    failures.extend(succeeded(restored).err().map(|it| it.detail).filter(|_| faulty.is_empty()));
+    failures.extend(faulty);
+    failures.extend(
+        younger_vms.iter().map(|it| {
+            format!("VM {it} was not restored, because it was created or renamed after the backups")
+        }),
+    );
+    failures.extend(
+        lost.volumes
+            .iter()
+            .map(|it| format!("Volume {it} was not restored, because it was attached to no VM")),
+    );
+    Ok(if failures.is_empty() { Ok(()) } else { Err(failures.join(". ")) })
+}
+
+/// Repeats the work until it succeeds. The cell has its link meanwhile, so an administrator can remove the cause.
+async fn step<'a, T>(
+    site: &Site<'_>,
+    reporter: &mut Reporter<'_>,
+    name: &str,
+    work: &(dyn Fn() -> BoxFuture<'a, Result<T>> + Sync),
+) -> std::result::Result<T, Unwanted> {
+    let mut backoff = RETRY;
+    loop {
+        reporter.begin(name).await?;
+        let result = tokio::select! {
+            result = work() => result,
+            Err(unwanted) = site.report_progress(reporter) => return Err(unwanted),
+        };
+        let failure = match result {
+            Ok(done) => return Ok(done),
+            Err(failure) => failure.with_hint(),
+        };
+        reporter.begin(&format!("{name} has failed, and will be repeated: {failure}")).await?;
+        backoff.wait().await;
+    }
+}
+
+fn advice(state: &State, vm: &Vm) -> String {
+    let name = vm_name(state, vm.id);
+    match lost_disks::awaits_restore(state, vm) && lost_disks::unrestored(state, vm).is_none() {
+        true => format!("VM {name} has no backup. To start it with empty disks, run `holm vm start {name}`"),
+        false => format!("VM {name} does not run. Check it with `holm vm show {name}`"),
+    }
+}
+
+/// The cause for which a finished restore is to be repeated.
+fn obstacle(state: &State, restore: &SiteRestore) -> Option<String> {
+    let is_damaged = |key| state.vault.catalog.get(&key).is_some_and(|it| it.damage.is_some());
+    let may_return = |vm: &&SiteVm| vm.state == SiteVmState::Failed && !vm.backup.is_some_and(is_damaged);
+    match &restore.end.as_ref()?.1 {
+        SiteEnd::Failed { reason } => Some(reason.clone()),
+        _ => restore.vms.values().find(may_return)?.messages.last().cloned(),
+    }
+}
+
+fn intent() -> Intent {
+    Intent::new(Caller::new(ACTOR.to_owned(), AccessRole::Administrator, None), Project::default(), &[])
+}
+
+fn operation_of(accepted: &Accepted) -> Result<OperationId> {
+    let Outcome::Operation(id) = accepted.done.outcome else { return Err(Failure::unexpected(accepted)) };
+    Ok(id)
+}
+
+fn succeeded(ended: Operation) -> Result<()> {
+    match ended.state {
+        OperationState::Succeeded => Ok(()),
+        _ => Err(Failure::new(Code::WrongState, ended.result.map(|it| it.message).unwrap_or_default())),
+    }
+}
+
+struct Site<'a> {
+    app: &'a Shared,
+    request: &'a AdoptCellSpare,
+    lost: &'a LostSite,
+}
+
+impl Site<'_> {
+    async fn state(&self) -> Result<State> {
+        Ok(self.app.raft.read(READ_TIMEOUT).await?.state.clone())
+    }
+
+    async fn report_progress(
+        &self,
+        reporter: &mut Reporter<'_>,
+    ) -> std::result::Result<Infallible, Unwanted> {
+        loop {
+            tokio::time::sleep(PROGRESS_PERIOD).await;
+            let state = self.app.raft.state().state.clone();
+            if let Some(running) = state.vault.running_site_restore()
+                && let Some(Operation { progress: Some(progress), next_step, .. }) =
+                    operations::show(&self.app.raft, &state, running.id.0).await
+            {
+                let advice = next_step.map(|it| format!(". {it}")).unwrap_or_default();
+                reporter
+                    .begin(&format!(
+                        "{}, {} done{advice}",
+                        progress.message,
+                        text::bytes(progress.done_bytes)
+                    ))
+                    .await?;
+            }
+        }
+    }
+
+    async fn until_ended(&self, id: OperationId) -> Result<Operation> {
+        loop {
+            let shown = operations::show(&self.app.raft, &self.state().await?, id.0).await;
+            match shown.ok_or_else(|| Failure::not_found(Kind::Operation, &id.to_string()))? {
+                running if running.state == OperationState::Running => tokio::time::sleep(PERIOD).await,
+                ended => return Ok(ended),
+            }
+        }
+    }
+
+    /// A node that joins meanwhile gets a greater id.
+    async fn remove_old_nodes(&self) -> Result<()> {
+        let (state, me) = (self.state().await?, self.app.raft.node_id());
+        let old = Vec::from_iter(state.nodes.keys().copied().filter(|id| *id < me));
+        if !old.is_empty() && !self.lost.labels.is_empty() {
+            let labels =
+                self.lost.labels.iter().map(|(key, value)| (key.clone(), Some(value.clone()))).collect();
+            nodes::update(
+                self.app,
+                &intent(),
+                &me.to_string(),
+                &PatchNode { labels, ..PatchNode::default() },
+            )
+            .await?;
+        }
+        for name in self.lost.aggregates.iter().filter(|_| !old.is_empty()) {
+            let patch = PatchAggregate { add_nodes: vec![me.to_string()], ..PatchAggregate::default() };
+            aggregates::update(self.app, &intent(), name, &patch).await?;
+        }
+        for node in old {
+            self.set_protected(false).await?;
+            nodes::remove(self.app, &intent(), &node.to_string(), true).await?;
+        }
+        self.set_protected(true).await
+    }
+
+    async fn set_protected(&self, protected: bool) -> Result<()> {
+        let (state, patch) =
+            (self.state().await?, PatchVm { protected: Some(protected), ..PatchVm::default() });
+        for id in &self.lost.protected_vms {
+            if let Some(vm) = state.vms.get(id).filter(|vm| vm.metadata.protected != protected) {
+                let mut intent = intent();
+                intent.project = intent.project.of_record(&vm.project);
+                Box::pin(vms::settings::update(self.app, &intent, &id.to_string(), &patch)).await?;
+            }
+        }
+        Ok(())
+    }
+
+    fn next_backups_step(&self) -> &'static str {
+        if self.request.stolen { "creating the new repository" } else { "taking over the repository" }
+    }
+
+    async fn secure_next_backups(&self) -> Result<()> {
+        match &self.request.new_location {
+            Some(place) => self.move_schedules(place).await,
+            None => self.take_over(&self.lost.repository).await,
+        }
+    }
+
+    /// Returns the failures.
+    async fn take_over_others(&self) -> Vec<String> {
+        let mut failures = Vec::new();
+        for name in self.lost.other_repositories.iter().filter(|_| !self.request.stolen) {
+            if let Err(Failure { detail, .. }) = self.take_over(name).await {
+                failures.push(format!(
+                    "Repository {name} gets no backups until you run `holm backup repository take-over {name}`: {detail}"
+                ));
+            }
+        }
+        failures
+    }
+
+    async fn take_over(&self, name: &str) -> Result<()> {
+        if find_repository(&self.state().await?, name)?.writer.is_some() {
+            return Ok(());
+        }
+        let scan = BackupRequest::Scan { writer: Some(WriterId(uuid::Uuid::new_v4())) };
+        let id = operation_of(&repositories::begin(self.app, &intent(), name, scan).await?)?;
+        succeeded(self.until_ended(id).await?)
+    }
+
+    /// The thief has the keys of all earlier repositories, which therefore stay read-only.
+    async fn move_schedules(&self, place: &str) -> Result<()> {
+        let state = self.state().await?;
+        let name = self.lost.original_name.clone();
+        if !find_repository(&state, &name).is_ok_and(|it| it.writer.is_some()) {
+            let old = render::repository(
+                &state,
+                find_repository(&state, &self.lost.repository)?,
+                self.app.raft.now(),
+            );
+            let body = CreateBackupRepository {
+                name: name.clone(),
+                location: place.to_owned(),
+                passphrase: self.request.passphrase.clone().unwrap_or_default(),
+                s3: self.request.s3.clone().filter(|_| place.starts_with(S3)),
+                existing: false,
+                earlier_versions: false,
+                bandwidth_bytes_per_s: old.bandwidth_bytes_per_s,
+                window: old.window,
+                off_site: None,
+            };
+            repositories::create(self.app, &intent(), &body).await?;
+        }
+        let patch = PatchBackupSchedule { repository: Some(name), ..PatchBackupSchedule::default() };
+        for schedule in Vec::from_iter(state.vault.schedules.keys().cloned()) {
+            schedules::update(self.app, &intent(), &schedule, &patch).await?;
+        }
+        Ok(())
+    }
+
+    async fn restore_vms(&self) -> Result<Operation> {
+        let state = self.state().await?;
+        let since = state.generations.last().map(|it| it.began).unwrap_or_default();
+        let begun =
+            state.vault.site_restores.values().filter(|it| it.began > since).max_by_key(|it| it.began);
+        let body = RestoreSite { repository: Some(self.lost.repository.clone()), off: false };
+        let id = match begun.filter(|it| obstacle(&state, it).is_none()) {
+            Some(begun) => begun.id,
+            None => operation_of(&site::begin(self.app, &intent(), &body).await?)?,
+        };
+        let ended = self.until_ended(id).await?;
+        // The VMs that are back need their backups. Site files still wait, because they would create the others blank.
+        self.app.is_replacing_site.store(false, Relaxed);
+        let state = self.state().await?;
+        if let Some(cause) = state.vault.site_restores.get(&id).and_then(|it| obstacle(&state, it)) {
+            // This step may never succeed. The end of the operation reports any failure here.
+            self.take_over_others().boxed().await;
+            return Err(Failure::new(Code::WrongState, cause));
+        }
+        Ok(ended)
+    }
+
+    /// A new repository must not stay empty until the next night.
+    async fn run_schedules(&self) -> Result<()> {
+        let state = self.state().await?;
+        for schedule in Vec::from_iter(state.vault.schedules.keys().cloned()) {
+            match schedules::run(self.app, &intent(), &schedule).await {
+                // It is running already.
+                Err(failure) if failure.code == Code::WrongState => {}
+                begun => drop(begun?),
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,182 @@
+//! Finds out whether the host's LVM can see the disks of guests, and hides them.
+//!
+//! LVM itself reads its configuration, which can be spread over several files.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::io::{self, ErrorKind};
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use holm_vmm::durable::{self, Sync};
+use regex_lite::Regex;
+
+pub const PATTERNS: &str = r#""r|^/dev/drbd|", "r|^/dev/loop|", "r|^/dev/holm/|""#;
+/// A name of the kind that udev gives to every physical volume.
+const UDEV_NAME: &str = "/dev/disk/by-id/lvm-pv-uuid-0";
+const TIME_LIMIT: &str = "30s";
+
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    #[error("`lvm {command}` failed ({cause})")]
+    Program { command: String, cause: String },
+    #[error("Holm cannot interpret LVM's setting `{0}`")]
+    Setting(&'static str),
+    #[error("this host has its own global_filter, which does not hide the disks of guests")]
+    OwnFilter,
+    #[error("the filter would hide {0}, which this host may need")]
+    OwnDevice(String),
+    #[error("LVM did not accept the filter, so lvm.conf was restored")]
+    NotAccepted,
+    #[error("cannot access LVM's files ({0})")]
+    Io(#[from] io::Error),
+}
+
+pub struct Lvm {
+    root: PathBuf,
+    program: PathBuf,
+}
+
+impl Lvm {
+    /// None if LVM is not installed below `root`.
+    pub fn find(root: &Path) -> Option<Self> {
+        let programs =
+            ["usr/local/sbin", "usr/sbin", "sbin", "usr/bin"].map(|dir| root.join(dir).join("lvm"));
+        Some(Self { root: root.to_owned(), program: programs.into_iter().find(|it| it.is_file())? })
+    }
+
+    /// Reads no device, so a paused disk cannot block it.
+    pub fn visibility(&self) -> Result<Visibility, Error> {
+        let text = self.run(&["config", "--typeconfig", "full", "devices"])?;
+        let file = setting(&text, "devicesfile").unwrap_or_default().trim_matches('"');
+        let file = self.root.join("etc/lvm/devices").join(file);
+        if setting(&text, "use_devicesfile") == Some("1") && file.is_file() {
+            return Ok(Visibility::DevicesFile(fs::read_to_string(file)?));
+        }
+        let filter = |key| setting(&text, key).and_then(Filter::parse).ok_or(Error::Setting(key));
+        Ok(Visibility::Filters([filter("global_filter")?, filter("filter")?]))
+    }
+
+    /// Adds the filter to `lvm.conf`. Returns false if the disks were already hidden.
+    pub fn hide_guest_disks(&self) -> Result<bool, Error> {
+        if self.visibility()?.hides_guest_disks() {
+            return Ok(false);
+        }
+        if setting(&self.run(&["config"])?, "global_filter").is_some() {
+            return Err(Error::OwnFilter);
+        }
+        let line = format!("global_filter = [ {PATTERNS} ]");
+        self.check_own_devices(&line)?;
+        let file = self.root.join("etc/lvm/lvm.conf");
+        let file = file.canonicalize().unwrap_or(file);
+        let old = match fs::read_to_string(&file) {
+            Err(error) if error.kind() == ErrorKind::NotFound => String::new(),
+            read => read?,
+        };
+        let mode = file.metadata().map_or(0o644, |it| it.mode() & 0o777);
+        durable::replace(&file, with_device_setting(&old, &line).as_bytes(), mode, Sync::Yes)?;
+        if !self.visibility().is_ok_and(|it| it.hides_guest_disks()) {
+            durable::replace(&file, old.as_bytes(), mode, Sync::Yes)?;
+            return Err(Error::NotAccepted);
+        }
+        Ok(true)
+    }
+
+    fn check_own_devices(&self, line: &str) -> Result<(), Error> {
+        // LVM cannot read a secondary DRBD device, so `pvs` would not list it.
+        let mut devices = fs::read_dir(self.root.join("sys/block"))?.flatten();
+        if let Some(drbd) = devices.find(|it| it.file_name().to_string_lossy().starts_with("drbd")) {
+            return Err(Error::OwnDevice(format!("/dev/{}", drbd.file_name().display())));
+        }
+        let list = |line: &str| {
+            let config = format!("devices {{ hints = \"none\" {line} }}");
+            let text = self.run(&["pvs", "--readonly", "--noheadings", "-o", "pv_name", "--config", &config]);
+            text.map(|text| BTreeSet::from_iter(text.split_whitespace().map(str::to_owned)))
+        };
+        let (before, after) = (list("")?, list(line)?);
+        before.difference(&after).next().map_or(Ok(()), |lost| Err(Error::OwnDevice(lost.clone())))
+    }
+
+    fn run(&self, arguments: &[&str]) -> Result<String, Error> {
+        let failed = |cause| Error::Program { command: arguments[0].to_owned(), cause };
+        let mut command = Command::new("timeout");
+        command.args(["-s", "KILL", TIME_LIMIT]).arg(&self.program).args(arguments);
+        command.env("LVM_SYSTEM_DIR", self.root.join("etc/lvm")).env_remove("NOTIFY_SOCKET");
+        let output = command.output().map_err(|error| failed(error.to_string()))?;
+        match output.status.success() {
+            true => Ok(String::from_utf8_lossy(&output.stdout).into_owned()),
+            false => {
+                let last =
+                    String::from_utf8_lossy(&output.stderr).lines().last().map(|it| it.trim().to_owned());
+                Err(failed(last.unwrap_or_else(|| output.status.to_string())))
+            }
+        }
+    }
+}
+
+fn setting<'a>(text: &'a str, key: &str) -> Option<&'a str> {
+    text.lines().find_map(|line| line.trim().strip_prefix(key)?.strip_prefix('='))
+}
+
+fn with_device_setting(text: &str, line: &str) -> String {
+    let added = format!("\n\t# Added by Holm, to hide the disks of guests.\n\t{line}\n");
+    let section = Regex::new(r"(?m)^\s*devices\s*\{").expect("the pattern is constant");
+    match section.find(text).map(|found| text.split_at(found.end())) {
+        Some((before, after)) => format!("{before}{added}{after}"),
+        None => format!("{text}\ndevices {{{added}}}\n"),
+    }
+}
+
+/// The settings by which LVM selects devices.
+pub enum Visibility {
+    /// The content of a file that lists the visible devices. LVM then ignores its filters.
+    DevicesFile(String),
+    Filters([Filter; 2]),
+}
+
+impl Visibility {
+    /// Whether the devices that Holm creates are hidden.
+    pub fn hides_guest_disks(&self) -> bool {
+        self.hides(&["/dev/drbd1000", "/dev/holm/vm/disk"]) && self.hides(&["/dev/loop1000"])
+    }
+
+    /// Whether the one device that has all these names is hidden.
+    pub fn hides(&self, names: &[&str]) -> bool {
+        match self {
+            Self::DevicesFile(text) => {
+                let mut listed = text.split_whitespace().filter_map(|word| word.strip_prefix("DEVNAME="));
+                // A partition's name begins with that of its disk.
+                !listed.any(|device| names.iter().any(|name| device.starts_with(name)))
+            }
+            Self::Filters(filters) => filters.iter().any(|filter| filter.rejects(names)),
+        }
+    }
+}
+
+/// Each pattern, and whether it accepts.
+pub struct Filter(Vec<(Regex, bool)>);
+
+impl Filter {
+    /// LVM prints a string or a list of strings, both with the escapes of JSON.
+    fn parse(value: &str) -> Option<Self> {
+        let rules: Vec<String> =
+            serde_json::from_str(&format!("[{}]", value.trim_matches(['[', ']']))).ok()?;
+        let parse = |rule: &String| {
+            let pattern = rule.strip_prefix(['a', 'r'])?;
+            Some((Regex::new(pattern.get(1..pattern.len().checked_sub(1)?)?).ok()?, rule.starts_with('a')))
+        };
+        rules.iter().map(parse).collect::<Option<_>>().map(Self)
+    }
+
+    /// The first match decides for each name, and one accepted name makes the device visible.
+    fn rejects(&self, names: &[&str]) -> bool {
+        let accepts =
+            |name: &&str| self.0.iter().find(|(pattern, _)| pattern.is_match(name)).map(|rule| rule.1);
+        let verdicts = Vec::from_iter(names.iter().chain(&[UDEV_NAME]).filter_map(accepts));
+        !verdicts.is_empty() && !verdicts.contains(&true)
+    }
+}
+
+#[cfg(test)]
+mod tests;
