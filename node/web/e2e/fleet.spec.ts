@@ -107,3 +107,20 @@ test('a cell joins, gets a rollout, and shows its health, backups and revision @
   await link(page.getByRole('navigation', { name: 'VM' }), 'Backups').click();
   await expect(page.getByText('Cell harbour makes its own backups')).toBeVisible();
 });
+
+test('a waiting machine is checked, and adopted as a cell', async ({ page, newCluster }) => {
+  const top = await newCluster(1);
+  const code = await top.startSpare();
+  await page.goto(await top.proxy());
+  await goTo(page, 'Cells');
+  await link(page, 'Adopt machine').click();
+  await expect(page.getByRole('list', { name: 'Spares' })).toContainText('waiting', { ignoreCase: true });
+  await field(page, 'Code').fill(code);
+  await field(page, 'Name').fill('harbour');
+  await field(page, 'Labels').fill('region=north');
+  await button(page, 'Check the machine').click();
+  await expect(page.getByText('The machine becomes node-')).toBeVisible();
+  await expectAccessible(page);
+  await submit(page, 'Adopt');
+  await expect(row(page, 'harbour')).toContainText('region=north');
+});

@@ -71,6 +71,7 @@ export type SecurityRule = Schemas['SecurityRule'];
 export type SiteLink = Schemas['SiteLink'];
 export type SmtpTls = Schemas['SmtpTls'];
 export type Snapshot = Schemas['Snapshot'];
+export type CellAdoptionPlan = Schemas['CellAdoptionPlan'];
 export type Spare = Schemas['Spare'];
 export type SsoGroup = Schemas['SsoGroup'];
 export type SsoSettings = Schemas['SsoSettings'];

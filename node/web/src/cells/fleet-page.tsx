@@ -7,7 +7,8 @@ import { RolloutPage } from '../rollouts/rollout-page';
 import { UpdatePanel } from '../rollouts/update-panel';
 import { isLimitedToCells, may } from '../session/session';
 import { href, panelHref, param } from '../shell/router';
-import { CreateLink, Empty, Loaded, Page, Tabs } from '../widgets/page';
+import { ButtonLink, CreateLink, Empty, Loaded, Page, Tabs } from '../widgets/page';
+import { AdoptPanel } from './adopt-panel';
 import { CellList } from './cell-list';
 import { AddCellPanel } from './cell-panels';
 import { NO_MATCHING_CELL, useCells } from './cell-state';
@@ -63,7 +64,12 @@ function Fleet({ showsRollouts }: { showsRollouts: boolean }): VNode {
   const create = showsRollouts
     ? may('POST /v1/rollouts') &&
       cells.data?.length !== 0 && <CreateLink href={panelHref('plan')} label="Plan rollout" />
-    : canChange && <CreateLink href={panelHref('add')} label="Add cell" />;
+    : canChange && (
+        <>
+          <ButtonLink href={panelHref('adopt')} label="Adopt machine" />
+          <CreateLink href={panelHref('add')} label="Add cell" />
+        </>
+      );
   return (
     <Page title="Cells" summary={SUMMARY} actions={create}>
       <FleetTabs current={showsRollouts ? 'rollouts' : 'cells'} />
@@ -97,6 +103,7 @@ function Fleet({ showsRollouts }: { showsRollouts: boolean }): VNode {
             cells.data &&
             (cells.data.length === 0 ? <TopSection /> : <StandbySection canChange={canChange} />)}
           {canChange && param('do') === 'add' && <AddCellPanel />}
+          {canChange && param('do') === 'adopt' && <AdoptPanel cells={cells.data ?? []} />}
         </>
       )}
     </Page>

@@ -16,20 +16,14 @@ import { adoptCommand } from './replacement';
 const TONES: Record<Spare['state'], Tone> = { waiting: 'neutral', joining: 'info', failed: 'bad' };
 
 /** Any machine on the LAN can send these texts. They do not go through `Prose`, which would show parts as commands. */
-function SpareList({ spares }: { spares: Spare[] }): VNode {
+export function SpareList({ spares, advice }: { spares: Spare[]; advice: string }): VNode {
   if (spares.length === 0) {
-    return (
-      <Empty
-        icon="node"
-        title="No spare has responded"
-        text="A spare must be switched on, and on the same network as the nodes. For another network, run `holm node spares --address IP`."
-      />
-    );
+    return <Empty icon="node" title="No spare has responded" text={advice} />;
   }
   return (
     <ul class="card list ruled" aria-label="Spares">
       {spares.map(({ id, host_name, address, release, memory_mib, state, message }) => (
-        <li key={address}>
+        <li key={`${id} ${address}`}>
           <div class="grow lines">
             <p>
               <span class="strong">{host_name}</span> <span class="mono">{id}</span>
@@ -60,7 +54,14 @@ export function SparesPanel({ nodes }: { nodes: ClusterNode[] }): VNode {
   return (
     <InfoPanel title="Spare machines">
       <p>A spare takes the name, labels, settings and copies of a node that has failed permanently.</p>
-      <Loaded query={query}>{({ items }) => <SpareList spares={items} />}</Loaded>
+      <Loaded query={query}>
+        {({ items }) => (
+          <SpareList
+            spares={items}
+            advice="A spare must be switched on, and on the same network as the nodes. For another network, run `holm node spares --address IP`."
+          />
+        )}
+      </Loaded>
       <div class="row">
         <button type="button" class="button" onClick={() => setSearches(searches + 1)}>
           Search again
