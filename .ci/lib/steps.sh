@@ -15,7 +15,8 @@ step_clippy() { nice -n 19 cargo clippy --workspace --all-targets -- -D warnings
 
 step_shell() {
     require 'shell lints' shellcheck
-    grep -rlZ '^#!/usr/bin/env bash' .ci | xargs -0 shellcheck --shell bash --external-sources .ci/*/*.sh
+    grep -rlZ '^#!/usr/bin/env bash' .ci cli/xtask/stick |
+        xargs -0 shellcheck --shell bash --external-sources .ci/*/*.sh cli/xtask/stick/*/*.sh
 }
 
 step_python() {

@@ -1,8 +1,9 @@
 //! `cargo xtask package`: a Debian package and a tarball, each with both programs, the systemd units, completions and manual pages,
-//! and a release archive for `holm cluster upgrade --to`.
+//! and a release archive for `holm cluster upgrade --to`. With `--stick`, it also builds the installer image.
 //! The templates and the scripts that run at installation lie in `cli/xtask/package/`.
 
 mod notices;
+mod stick;
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
@@ -38,6 +39,9 @@ pub struct Arguments {
     /// Make the option ROM for screens from this `ovmf` package instead of downloading one.
     #[arg(long, value_name = "FILE")]
     screen_rom: Option<PathBuf>,
+    /// Also build the installer image for a USB stick. This needs root, and downloads Debian.
+    #[arg(long, requires = "hypervisor")]
+    stick: bool,
 }
 
 /// Builds the package, the tarball, the release archive and their checksums, and prints their paths.
@@ -47,6 +51,9 @@ pub struct Arguments {
 pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let architecture = process::capture(Command::new("dpkg").arg("--print-architecture"))
         .context("a package is built with `dpkg-deb`, which Debian and Ubuntu have")?;
+    if arguments.stick {
+        stick::check()?;
+    }
     let programs = match &arguments.programs {
         Some(folder) => workspace::released(Some(folder), workspace::Profile::Dist)?,
         None => {
@@ -78,7 +85,12 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
         rom.path(),
         arguments.hypervisor.as_deref(),
     )?;
-    let names = [&package, &tarball, &release].map(|file| file.file_name().unwrap_or_default());
+    let image = match &arguments.hypervisor {
+        Some(hypervisor) if arguments.stick => Some(stick::build(&out, &version, &package, hypervisor)?),
+        _ => None,
+    };
+    let files = [&package, &tarball, &release].into_iter().chain(&image);
+    let names = files.map(|file| file.file_name().unwrap_or_default());
     let sums = out.join("SHA256SUMS");
     put(&sums, process::capture(Command::new("sha256sum").args(names).current_dir(&out))?.as_bytes(), FILE)?;
     println!("{}\n  install it with: apt install {0}", package.display());
@@ -87,6 +99,12 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
         tarball.display()
     );
     println!("{}\n  sign it with: minisign -Sm {0}", release.display());
+    if let Some(image) = image {
+        println!(
+            "{}\n  add your fleet's settings with: holm cell stick {0} --out stick.img",
+            image.display()
+        );
+    }
     println!("{}\n  verify copies with: sha256sum --check --ignore-missing SHA256SUMS", sums.display());
     Ok(())
 }

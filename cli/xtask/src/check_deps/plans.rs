@@ -116,8 +116,8 @@ pub const PLANS: &[Plan] = &[
                 "tasks",
                 "access/web_origin",
             ],
-            &["config", "health", "lease", "notify", "peer", "spare", "usage"],
-            &["host/guest_stop", "host/hypervisor", "diagnostics/log", "web"],
+            &["config", "health", "lease", "notify", "peer", "usage"],
+            &["host/guest_stop", "host/hypervisor", "diagnostics/log", "spare", "web"],
             &["audit", "consensus/raft_thread"],
             &["app", "listen"],
             &["access", "consensus", "diagnostics", "host"],
@@ -128,6 +128,7 @@ pub const PLANS: &[Plan] = &[
         layers: &[
             &["event_log", "leader", "own_faults", "top_contact"],
             &[
+                "adopted",
                 "adoptions",
                 "alerts",
                 "audit_copies",

@@ -64,6 +64,7 @@ const EXEMPT: &[(&str, &str)] = &[
     ("node/daemon/src/line/files.rs", "its own records"),
     ("node/base/src/host/guest_hold.rs", "its marker"),
     ("node/base/src/notify/failure.rs", "its record"),
+    ("node/base/src/spare/order.rs", "its order"),
     ("node/ops/src/images/inspect.rs", "images"),
     ("node/base/src/web/sessions.rs", "the sessions of browsers"),
     ("node/base/src/usage/store.rs", "the usage history"),
