@@ -13,7 +13,8 @@
 
 static int (*real_clock_gettime)(clockid_t, struct timespec *);
 static int (*real_ppoll)(struct pollfd *, nfds_t, const struct timespec *, const sigset_t *);
-static long long start, factor = 1;
+static long long start;
+static double factor = 1;
 
 static long long nanoseconds(const struct timespec *time) {
   return time->tv_sec * SECOND + time->tv_nsec;
@@ -30,7 +31,7 @@ __attribute__((constructor)) static void init(void) {
   real_clock_gettime(CLOCK_MONOTONIC, &now);
   start = nanoseconds(&now);
   const char *given = getenv("SLOWCLOCK");
-  factor = given && atoi(given) > 0 ? atoi(given) : 1;
+  factor = given && atof(given) > 1 ? atof(given) : 1;
 }
 
 int clock_gettime(clockid_t clock, struct timespec *time) {
@@ -38,7 +39,7 @@ int clock_gettime(clockid_t clock, struct timespec *time) {
   if (!real_clock_gettime) real_clock_gettime = dlsym(RTLD_NEXT, "clock_gettime");
   int result = real_clock_gettime(clock, time);
   if (result == 0 && clock == CLOCK_MONOTONIC && factor > 1)
-    *time = timespec(start + (nanoseconds(time) - start) / factor);
+    *time = timespec(start + (long long)((nanoseconds(time) - start) / factor));
   return result;
 }
 

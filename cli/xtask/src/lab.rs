@@ -8,6 +8,7 @@ mod browser;
 mod machine;
 mod needs;
 mod site;
+mod stick;
 mod store;
 mod tools;
 
@@ -32,7 +33,7 @@ const MEMORY_MIB: u32 = 6144;
 pub struct Arguments {
     /// The script to run as root in the emulated host: `cloud-image`, `changes`, `scheduled-backup`, `rollout`, `failed-pause`, `vlan`, `migrate`,
     /// `migrate-upgraded`, `rolling-reboot`, `readiness`, `release`, `remote-repair`, `spare`, `copies`, `copies-encrypted`, `rollout-copies`, `networks`, `networks-encrypted`, `no-kvm`,
-    /// `kernels`, `kernels-copies`,
+    /// `kernels`, `kernels-copies`, `stick`, `stick-site`,
     /// `bios-disk`, `iso`, `screen`, `screen-iso`, `screen-installer`, `netboot`, `guest-agent`, `failing-disk`, `power-failure`, `security-groups`, `tap-down`, `dev-download`, `systemd`, `package`, `upgrade`, `install`, `address-width`, `old-kernel`, `hypervisor`, or your own bash script.
     ///
     /// `cloud-image` imports Debian's cloud image into a cluster of one node, logs in to its VM, and backs it up and
@@ -98,8 +99,6 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
             workspace::released(arguments.programs.as_deref(), workspace::Profile::Release)?;
         programs.extend([holm, holmd]);
     }
-    let host = store.part(if needs.old_kernel { Part::OldHost } else { Part::Host })?;
-    let uefi = needs.uefi.then(|| store.part(Part::Uefi)).transpose()?;
     let image = store.part(match arguments.image {
         _ if needs.busybox => Part::Busybox,
         _ if needs.installed => Part::Installed,
@@ -108,7 +107,6 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
         Image::Debian => Part::Debian,
     })?;
 
-    step(&format!("Starting the emulated host, which runs {}", script.display()));
     let job = Job {
         script: &script,
         needs,
@@ -118,14 +116,22 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
         out: arguments.out.as_deref(),
     };
     let slowness = arguments.slowness.unwrap_or(if needs.real_time { 1 } else { SLOWNESS });
-    let hardware = Hardware {
-        host: &host,
-        uefi: uefi.as_deref(),
-        images: &image,
-        memory_mib: arguments.memory_mib,
-        slowness,
-    };
-    machine::run(&job, &hardware, store.folder())?;
+    if needs.stick {
+        step(&format!("Running {}", script.display()));
+        stick::run(&job, &image, arguments.memory_mib, slowness, store.folder())?;
+    } else {
+        let host = store.part(if needs.old_kernel { Part::OldHost } else { Part::Host })?;
+        let uefi = needs.uefi.then(|| store.part(Part::Uefi)).transpose()?;
+        step(&format!("Starting the emulated host, which runs {}", script.display()));
+        let hardware = Hardware {
+            host: &host,
+            uefi: uefi.as_deref(),
+            images: &image,
+            memory_mib: arguments.memory_mib,
+            slowness,
+        };
+        machine::run(&job, &hardware, store.folder())?;
+    }
     println!("\nlab: passed in {} min", start.elapsed().as_secs().div_ceil(60));
     Ok(())
 }
@@ -191,7 +197,7 @@ mod tests {
         let error = script("hypervisr").expect_err("no such proof");
         assert_eq!(
             error.to_string(),
-            "hypervisr is neither a file nor one of the lab's tests. Use one of address-width, bios-disk, changes, cloud-image, copies, copies-encrypted, dev-download, failed-pause, failing-disk, guest-agent, hypervisor, install, iso, kernels, kernels-copies, migrate, migrate-upgraded, netboot, networks, networks-encrypted, new-subnet, no-kvm, old-kernel, openstack, package, password, power-failure, readiness, release, remote-repair, rolling-reboot, rollout, rollout-copies, scheduled-backup, screen, screen-installer, screen-iso, security-groups, spare, systemd, tap-down, trash, upgrade, vlan, web-console"
+            "hypervisr is neither a file nor one of the lab's tests. Use one of address-width, bios-disk, changes, cloud-image, copies, copies-encrypted, dev-download, failed-pause, failing-disk, guest-agent, hypervisor, install, iso, kernels, kernels-copies, migrate, migrate-upgraded, netboot, networks, networks-encrypted, new-subnet, no-kvm, old-kernel, openstack, package, password, power-failure, readiness, release, remote-repair, rolling-reboot, rollout, rollout-copies, scheduled-backup, screen, screen-installer, screen-iso, security-groups, spare, stick, stick-site, systemd, tap-down, trash, upgrade, vlan, web-console"
         );
     }
 }

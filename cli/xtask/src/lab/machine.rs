@@ -22,7 +22,7 @@ use crate::{interrupt, workspace};
 
 const SLOW_CLOCK: &str = "slowclock.so";
 /// Time limit for a script.
-const LIMIT: Duration = Duration::from_secs(2 * 3600);
+pub const LIMIT: Duration = Duration::from_secs(2 * 3600);
 /// Number of lines of the console that are shown when the machine fails.
 const CONSOLE_LINES: usize = 20;
 
@@ -81,7 +81,9 @@ pub fn run(job: &Job, hardware: &Hardware, scratch: &Path) -> anyhow::Result<()>
     let slow_clock = scratch.join(SLOW_CLOCK);
     let mut cc = Command::new("cc");
     process::show(
-        cc.args(["-O2", "-shared", "-fPIC", "-o"]).arg(&slow_clock).arg(scripts().join("slowclock.c")),
+        cc.args(["-O2", "-shared", "-fPIC", "-o"])
+            .arg(&slow_clock)
+            .args(["slowclock.c", "interrupts.c"].map(|name| scripts().join(name))),
     )?;
 
     let mut cc = Command::new("cc");
@@ -234,14 +236,14 @@ fn share(job: &Job, shared: &Path) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn copy(from: &Path, to: &Path) -> anyhow::Result<()> {
+pub fn copy(from: &Path, to: &Path) -> anyhow::Result<()> {
     fs::create_dir_all(to).with_context(|| format!("cannot create {}", to.display()))?;
     process::show(Command::new("cp").arg("-r").arg(from.join(".")).arg(to))
 }
 
 /// The script's output, shown line by line as it arrives.
 #[derive(Debug)]
-struct Log {
+pub struct Log {
     file: File,
     start: Instant,
     /// The beginning of an incomplete line.
@@ -249,11 +251,11 @@ struct Log {
 }
 
 impl Log {
-    fn open(path: &Path) -> anyhow::Result<Self> {
+    pub fn open(path: &Path) -> anyhow::Result<Self> {
         Ok(Self { file: File::open(path)?, start: Instant::now(), rest: Vec::new() })
     }
 
-    fn show(&mut self) -> anyhow::Result<()> {
+    pub fn show(&mut self) -> anyhow::Result<()> {
         for line in self.lines()? {
             println!("{:5} s  {line}", self.start.elapsed().as_secs());
         }

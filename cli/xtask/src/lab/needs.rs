@@ -36,6 +36,8 @@ pub struct Needs {
     pub releases: bool,
     /// `uefi`: two hosts boot from the disk of `uefi.sh`, have a watchdog, and get their packages from the witness.
     pub uefi: bool,
+    /// `stick`: the script runs in namespaces on this machine, and starts empty machines with the functions of `stick.sh`.
+    pub stick: bool,
 }
 
 impl Needs {
@@ -66,10 +68,11 @@ impl Needs {
                 "spare" => needs.spare = true,
                 "releases" => needs.releases = true,
                 "uefi" => needs.uefi = true,
+                "stick" => needs.stick = true,
                 _ => bail!(
                     "the script needs `{word}`, which the lab does not provide. Use `systemd`, `linux-6.1`, \
                      `real-time`, `two-hosts`, `spare`, `releases`, `unequal-cpus`, `failing-nvme`, \
-                     `uefi`, `browser`, `cds`, `installed` or `busybox`"
+                     `uefi`, `stick`, `browser`, `cds`, `installed` or `busybox`"
                 ),
             }
         }
