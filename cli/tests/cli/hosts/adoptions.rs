@@ -214,6 +214,36 @@ fn removed_site_returns_before_a_rollout_and_names_its_losses() {
 }
 
 #[test]
+fn each_vm_returns_from_the_repository_with_its_newest_backup() {
+    let Some(publisher) = Publisher::new("the replacement of a site with two repositories") else { return };
+    let mut top = fleet(&publisher);
+    let (before, adopt) = (till(&top), format!("cell adopt {} {REPLACE}", add_machine(&mut top)));
+    disk(&top, 1).write_all_at(b"stale", 0).unwrap();
+    for line in [
+        "backup repository create second @/new --passphrase-file @/passphrase",
+        "backup schedule create other --repository second --at 03:00 --no-drills",
+        "backup schedule run other",
+    ] {
+        top.good(&format!("--in-cell berlin {line}"));
+    }
+    disk(&top, 1).write_all_at(b"sales", 0).unwrap();
+    top.good("--in-cell berlin vm create late --image disk --memory 64M --disk 1G");
+    until_idle(&top);
+    top.good("--in-cell berlin backup schedule run nightly");
+    until_idle(&top);
+    until_equal(&Some(json!(publisher.path("nas"))), || {
+        Some(top.read(&format!("{adopt} --dry-run"))?["plan"]["restore"]["location"].clone())
+    });
+    top.hosts[1].stop();
+    top.until_cell("berlin", false);
+    let adopt = format!("{adopt} --from @/new --confirm-node-off");
+    until_some("the site is silent", || top.read(&format!("{adopt} --dry-run")));
+    top.good(&adopt);
+    assert_is_back(&top, &before);
+    assert_eq!(top.json("--in-cell berlin vm show late")["status"], "ACTIVE");
+}
+
+#[test]
 fn token_readmits_the_machine_of_a_cancelled_replacement() {
     let Some(publisher) = Publisher::new("the return of a locked-out machine") else { return };
     let mut top = fleet(&publisher);

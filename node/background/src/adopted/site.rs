@@ -12,6 +12,7 @@ use holm_api::{Code, Operation, OperationState, PatchAggregate, PatchNode, Patch
 use holm_model::access::AccessRole;
 use holm_model::backup::{SiteEnd, SiteRestore, SiteVm, SiteVmState};
 use holm_model::command::BackupRequest;
+use holm_model::names::qualified_name;
 use holm_model::vm::{Vm, VmStatus};
 use holm_model::{Kind, OperationId, Outcome, State, WriterId, lost_disks};
 use holm_node_base::app::Shared;
@@ -27,6 +28,7 @@ use holm_store::S3;
 use super::reporter::{Reporter, Unwanted};
 
 const ACTOR: &str = "controller/adoption";
+const PATIENCE: &str = "If its store does not accept writes, this takes some minutes";
 const PERIOD: Duration = Duration::from_secs(1);
 /// Each report is an entry in the log of the top.
 const PROGRESS_PERIOD: Duration = Duration::from_secs(60);
@@ -39,37 +41,54 @@ pub async fn restore(
     lost: &LostSite,
     reporter: &mut Reporter<'_>,
 ) -> std::result::Result<std::result::Result<(), String>, Unwanted> {
-    let (site, mut failures) = (Site { app, request, lost }, Vec::new());
+    let site = Site { app, request, lost };
     step(&site, reporter, "removing the old nodes", &|| site.remove_old_nodes().boxed()).await?;
-    // An old machine can write to the repository until this step, so it precedes the long one. The VMs do not wait for a
-    // store that is full or refuses writes.
-    reporter.begin(site.next_backups_step()).await?;
+    // An old machine can write to the repositories until these steps, so they precede the long one. The VMs do not wait for a
+    // store that is full or away, so both steps are repeated afterwards.
+    reporter.begin(&format!("{}. {PATIENCE}", site.next_backups_step())).await?;
     if let Err(failure) = site.secure_next_backups().boxed().await {
         tracing::warn!(cause = failure.detail, "cannot prepare the next backups, so the VMs come first");
     }
+    site.take_over_others(reporter).boxed().await?;
     let restored = step(&site, reporter, "restoring the VMs", &|| site.restore_vms().boxed()).await?;
     restored.warnings.iter().for_each(|it| reporter.warn(it.clone()));
     step(&site, reporter, site.next_backups_step(), &|| site.secure_next_backups().boxed()).await?;
     if request.stolen {
         step(&site, reporter, "beginning the first backup", &|| site.run_schedules().boxed()).await?;
     }
-    failures.extend(site.take_over_others().boxed().await);
+    let repositories = site.take_over_others(reporter).boxed().await?;
     let state = app.raft.state().state.clone();
+    let failures = [losses(&state, restored, younger_vms, lost), repositories].concat();
+    let running = state.vms.values().filter(|vm| vm.status == VmStatus::Active).count();
+    Ok(match failures.is_empty() {
+        true => Ok(()),
+        false => Err(format!(
+            "The site is back, but not completely. Running VMs: {running}. {}",
+            failures.join(". ")
+        )),
+    })
+}
+
+fn losses(state: &State, restored: Operation, younger_vms: &[String], lost: &LostSite) -> Vec<String> {
     let is_faulty = |vm: &&Vm| vm.status == VmStatus::Error && !state.vault.drill_vms.contains_key(&vm.id);
-    let faulty = Vec::from_iter(state.vms.values().filter(is_faulty).map(|vm| advice(&state, vm)));
-    failures.extend(succeeded(restored).err().map(|it| it.detail).filter(|_| faulty.is_empty()));
-    failures.extend(faulty);
-    failures.extend(
-        younger_vms.iter().map(|it| {
+    let mut losses = Vec::from_iter(state.vms.values().filter(is_faulty).map(|vm| advice(state, vm)));
+    if losses.is_empty() {
+        losses.extend(succeeded(restored).err().map(|it| it.detail));
+    }
+    // Another repository may have had a backup.
+    let is_absent =
+        |name: &&String| !state.vms.values().any(|vm| qualified_name(&vm.project, &vm.name) == **name);
+    losses.extend(
+        younger_vms.iter().filter(is_absent).map(|it| {
             format!("VM {it} was not restored, because it was created or renamed after the backups")
         }),
     );
-    failures.extend(
+    losses.extend(
         lost.volumes
             .iter()
             .map(|it| format!("Volume {it} was not restored, because it was attached to no VM")),
     );
-    Ok(if failures.is_empty() { Ok(()) } else { Err(failures.join(". ")) })
+    losses
 }
 
 /// Repeats the work until it succeeds. The cell has its link meanwhile, so an administrator can remove the cause.
@@ -224,16 +243,20 @@ impl Site<'_> {
     }
 
     /// Returns the failures.
-    async fn take_over_others(&self) -> Vec<String> {
+    async fn take_over_others(
+        &self,
+        reporter: &mut Reporter<'_>,
+    ) -> std::result::Result<Vec<String>, Unwanted> {
         let mut failures = Vec::new();
         for name in self.lost.other_repositories.iter().filter(|_| !self.request.stolen) {
+            reporter.begin(&format!("taking over repository {name}. {PATIENCE}")).await?;
             if let Err(Failure { detail, .. }) = self.take_over(name).await {
                 failures.push(format!(
                     "Repository {name} gets no backups until you run `holm backup repository take-over {name}`: {detail}"
                 ));
             }
         }
-        failures
+        Ok(failures)
     }
 
     async fn take_over(&self, name: &str) -> Result<()> {
@@ -280,7 +303,9 @@ impl Site<'_> {
         let since = state.generations.last().map(|it| it.began).unwrap_or_default();
         let begun =
             state.vault.site_restores.values().filter(|it| it.began > since).max_by_key(|it| it.began);
-        let body = RestoreSite { repository: Some(self.lost.repository.clone()), off: false };
+        // A repository that the cell has not taken over is out of reach, or has the backups of another site or of a thief.
+        let uses_all = state.vault.repositories.values().all(|it| it.writer.is_some());
+        let body = RestoreSite { repository: (!uses_all).then(|| self.lost.repository.clone()), off: false };
         let id = match begun.filter(|it| obstacle(&state, it).is_none()) {
             Some(begun) => begun.id,
             None => operation_of(&site::begin(self.app, &intent(), &body).await?)?,
@@ -290,8 +315,6 @@ impl Site<'_> {
         self.app.is_replacing_site.store(false, Relaxed);
         let state = self.state().await?;
         if let Some(cause) = state.vault.site_restores.get(&id).and_then(|it| obstacle(&state, it)) {
-            // This step may never succeed. The end of the operation reports any failure here.
-            self.take_over_others().boxed().await;
             return Err(Failure::new(Code::WrongState, cause));
         }
         Ok(ended)

@@ -44,7 +44,9 @@ pub fn run(args: &Adopt) -> Result<()> {
         .map_err(|_| anyhow!("the top has ended this adoption"));
     let created = permitted.and_then(|()| create(args, &order));
     if let Err(error) = &created {
-        runtime.block_on(reporter.end(Err(format!("{error:#}"))));
+        runtime.block_on(
+            reporter.end(Err(format!("The machine has created no node: {error:#}. You can adopt it again"))),
+        );
         Pending::remove(&args.data_dir)?;
     }
     created

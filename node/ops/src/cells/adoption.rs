@@ -55,7 +55,7 @@ pub(super) fn repository_for_top(state: &State) -> Option<String> {
             it.writer.is_some(),
             it.location.endpoint().is_some(),
             it.off_site == Some(true),
-            it.created_at,
+            state.vault.in_repository(it.id).map(|backup| backup.content.taken_at).max(),
         )
     });
     best.map(|it| it.location.place())

@@ -98,7 +98,7 @@ fn outcomes(state: &State, task: Task, vms: &[MovedVm]) -> (String, String) {
         ),
         Task::CellAdoption => (
             "The machine serves its cell".into(),
-            "Finished steps stay, and any work that the cell has begun continues. If `holm cell spares` still lists the machine, you can adopt it again. Otherwise, check the cell with `holm cell list`. A machine that is in neither list must be installed again".into(),
+            "Finished steps stay. If `holm cell spares` still lists the machine, you can adopt it again. If `holm cell list` shows its cell as up, `holm --in-cell CELL backup restore --all` restores any VMs that still lack their disks. Otherwise, install the machine again".into(),
         ),
         Task::Evacuation(vm) => ("The VM has left the node that was down".into(), show(vm)),
         Task::Rebalance { .. } => (

@@ -8,7 +8,7 @@ use holm_model::command::{
     WorkflowChange,
 };
 use holm_model::project::DEFAULT;
-use holm_model::workflow::{Task, Workflow};
+use holm_model::workflow::{Ending, Task, Workflow};
 use holm_model::{Command, State, VmId, lost_disks};
 use holm_wording::Worded;
 
@@ -22,6 +22,10 @@ pub fn render(state: &State, workflow: &Workflow) -> Rendered {
     let (target, end) = (&workflow.target, workflow.end.as_ref());
     let WaitStatus { state: current, progress, next_step, result, .. } = match (&workflow.adoption, end) {
         (Some(adoption), Some((_, ending))) => verdict::result(state, adoption, ending),
+        // The machine's report includes the next step.
+        (_, Some((_, Ending::Failed(reason)))) if workflow.cell_adoption.is_some() => {
+            WaitStatus::failed("failed", reason.worded())
+        }
         (_, None) if let Some(adoption) = &workflow.cell_adoption => progress::status(state, adoption),
         _ => status(state, workflow.task, workflow.began, &workflow.vms, end.map(|(_, ending)| ending)),
     };

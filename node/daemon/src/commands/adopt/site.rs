@@ -87,7 +87,17 @@ impl Site {
         labels.retain(|key, value| hosts.iter().all(|it| it.labels.get(key) == Some(value)));
         let others =
             Vec::from_iter(repositories.values().filter(|it| it.id != repository && it.writer.is_some()));
-        warnings.extend(others.iter().map(|it| format!("repository {} may have further or newer backups, which are not used. To see them, add --from {}", it.name, it.location.place())));
+        let usage = match order.request.stolen {
+            true => "are not used",
+            false => "reduce these losses if the machine reaches all repositories",
+        };
+        warnings.extend(others.iter().map(|it| {
+            format!(
+                "repository {} may have further or newer backups, which {usage}. To see them, add --from {}",
+                it.name,
+                it.location.place()
+            )
+        }));
         let lost = LostSite {
             repository: repositories[&repository].name.clone(),
             other_repositories: others.iter().map(|it| it.name.clone()).collect(),

@@ -48,7 +48,13 @@ pub async fn record(app: &App, report: Report) -> Result<bool> {
     if let Reply::Rejected(reason) =
         propose(&app.raft, change(report.cluster, ending)).await.ok_or_else(unrecorded)?
     {
-        let ending = Ending::Failed(Failure::from(reason).detail.into());
+        let ending = Ending::Failed(
+            format!(
+                "The top has refused the machine, which must be installed again: {}",
+                Failure::from(reason).detail
+            )
+            .into(),
+        );
         propose(&app.raft, change(None, Some(ending))).await.ok_or_else(unrecorded)?;
     }
     Ok(app.raft.read(READ_TIMEOUT).await?.state.workflows.running.contains_key(&workflow.began))
