@@ -129,6 +129,8 @@ install_machines() {
 
 open_site() {
     await_spare old
+    # The test guest misses its time limit while the emulated machines are busy with their boots.
+    until_so 900 "the machine passes its checks" holm cell adopt "$code" --name berlin --dry-run
     run holm cell adopt "$code" --name berlin --label region=north
 }
 
@@ -151,7 +153,7 @@ is_restoring() {
 restore() {
     await_spare new
     local replace=(holm cell adopt "$code" --replace berlin --confirm-node-off --passphrase-file passphrase)
-    until_so 180 "the top accepts that the old machine is off" "${replace[@]}" --dry-run
+    until_so 600 "the top accepts that the old machine is off" "${replace[@]}" --dry-run
     run "${replace[@]}" --no-wait
     until_so 1800 "the guest's disk is being restored" is_restoring
     cut_power new
