@@ -56,7 +56,8 @@ start_top() {
     mkdir -p store/backups
     rclone serve s3 --addr $outside:9000 --auth-key "$AWS_ACCESS_KEY_ID,$AWS_SECRET_ACCESS_KEY" store >out/store.log 2>&1 &
     run holmd init --data-dir top --cluster top --name top --address $outside
-    holmd run --data-dir top --hypervisor simulated --networks false >out/top.log 2>&1 &
+    { printf Ed && head -c 40 /dev/zero; } | base64 | install -D -m 644 /dev/stdin top-host/etc/holm/release-keys/fleet.pub
+    HOLM_INSTALL_ROOT=$PWD/top-host holmd run --data-dir top --hypervisor simulated --networks false >out/top.log 2>&1 &
     until_so 120 "the top responds" holm node list
     echo "$AWS_ACCESS_KEY_ID" >key-id
     echo "$AWS_SECRET_ACCESS_KEY" >secret
