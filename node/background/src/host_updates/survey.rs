@@ -76,6 +76,11 @@ fn examine(host: &Host, config: &UpdatesConfig, data_dir: &Path) -> HostSoftware
         Err(Error::Unsupported) => {
             found.unknown = Some("Holm can list the updates only on Debian and Ubuntu".into())
         }
+        Err(Error::NoLists) if config.refresh => {
+            found.unknown = Some(
+                "the host has not downloaded its package lists yet. If this lasts, check that it reaches its distribution's servers".into(),
+            )
+        }
         Err(error) => found.unknown = Some(error.to_string()),
     }
     found.is_enabled = config.enabled;
