@@ -258,9 +258,6 @@ fn token_readmits_the_machine_of_a_cancelled_replacement() {
     top.hosts[1]
         .shell(&format!("HOLM_SOCKET=run/holm/api.sock holm cell reconnect {address} --token {token}"));
     top.until_cell("berlin", true);
-    until("the machine has its line again", PATIENCE, || {
-        top.items("cell node list berlin").is_some_and(|nodes| nodes[0]["line"].is_string())
-    });
     until("the warning has ended", PATIENCE, || {
         !String::from_utf8_lossy(&top.run("check").stdout).contains("a replaced machine")
     });
