@@ -141,8 +141,8 @@ fn adoptions_of_cells_are_read_and_written_unchanged() {
         Purpose::NewCell { labels: [("region".into(), "north".into())].into(), cell: Some(cell) },
     ];
     let begin = |(at, purpose)| {
-        let (spare_id, name, step, warnings) =
-            (format!("{at}"), format!("cell{at}"), "waiting".into(), vec!["late".into()]);
+        let name = if matches!(purpose, Purpose::NewCell { .. }) { "cell3" } else { "berlin" }.to_owned();
+        let (spare_id, step, warnings) = (format!("{at}"), "waiting".into(), vec!["late".into()]);
         let adoption = CellAdoption {
             spare_id,
             name,
