@@ -11,7 +11,8 @@ fn missing_lvm_filter_is_a_warning() {
     let verdict = |state: &State| verdicts(state, &Readings::default()).into_iter().find(|it| it.0 == key);
     assert!(verdict(&state).is_none());
     let mut node = state.nodes[&NodeId(1)].clone();
-    node.report.as_mut().unwrap().capabilities.insert("setup_lvm".into(), "Add a filter".into());
+    let report = node.report.insert(reports::empty(BootId(Uuid::nil())));
+    report.capabilities.insert("setup_lvm".into(), "Add a filter".into());
     state.nodes.insert(node.id, node);
     let Some((_, Verdict::Problem(message))) = verdict(&state) else { panic!() };
     assert!(message.worded().ends_with("can damage their data. Add a filter"));
