@@ -69,6 +69,12 @@ pub fn missing_disk(state: &State, vm: &Vm) -> Option<Message> {
     vm.root.is_missing.then(|| root_missing(state, vm)).or_else(|| missing_volume(state, vm))
 }
 
+/// Describes each disk of `vm` that its node has reported as missing.
+pub fn missing_disks(state: &State, vm: &Vm) -> Vec<Message> {
+    let volumes = vm.spec.volumes.iter().filter_map(|id| missing_volume_with_id(state, vm, *id));
+    vm.root.is_missing.then(|| root_missing(state, vm)).into_iter().chain(volumes).collect()
+}
+
 /// The fault to show for `vm`. A missing volume and a fault of the node are not in the VM's own record.
 pub fn shown_fault(state: &State, vm: &Vm) -> Option<Fault> {
     let node = vm.claim.as_ref().map(|claim| claim.node);
@@ -225,9 +231,7 @@ pub fn missing_besides_vms(state: &State, node: NodeId) -> impl Iterator<Item = 
 
 /// Every difference that `node` has reported.
 pub fn differences(state: &State, node: NodeId) -> Vec<Difference> {
-    let missing = state.vms_on(node).flat_map(|vm| {
-        vm.root.is_missing.then(|| root_missing(state, vm)).into_iter().chain(missing_volume(state, vm))
-    });
+    let missing = state.vms_on(node).flat_map(|vm| missing_disks(state, vm));
     let missing = missing
         .chain(missing_besides_vms(state, node))
         .map(|message| Difference { is_missing: true, message });

@@ -3,6 +3,7 @@
 use crate::records::alert::{AlertKind, Subject};
 use crate::records::problem_kind::Severity;
 use crate::rules::alerts::{Readings, Verdict, details, name_of, verdicts};
+use crate::rules::disk_faults::missing_disks;
 use crate::state::replicated::State;
 use crate::values::message::Message;
 
@@ -35,6 +36,9 @@ pub fn all(state: &State, readings: &Readings) -> Vec<Problem> {
         let (name, project) = name_of(state, subject)?;
         let details = match subject {
             Subject::Node(node) => details(state, readings, kind, state.nodes.get(&node)?),
+            Subject::Vm(vm) if kind == AlertKind::DiskMissing => {
+                state.vms.get(&vm).map(|vm| missing_disks(state, vm)).unwrap_or_default()
+            }
             _ => Vec::new(),
         };
         Some(Problem { kind, severity, subject, name, project, message, details })

@@ -232,6 +232,29 @@ fn missing_volume_is_a_fault_of_its_vm() {
 }
 
 #[test]
+fn each_missing_disk_of_a_vm_is_listed() {
+    let mut state = nodes();
+    let flavor = state.flavors.keys().copied().next().unwrap();
+    state.flavors.get_mut(&flavor).unwrap().size.disk_gib = 10;
+    for n in [1, 2] {
+        tell(&mut state, create(n, 10)).unwrap();
+    }
+    run(&mut state, 1, Availability::Pinned, &[1, 2], 1);
+    let seen = state.revision;
+    report_root(&mut state, seen, false);
+    for n in [1, 2] {
+        state.volumes.get_mut(&id(n)).unwrap().file.problem = Some(volume::FileProblem::Missing);
+    }
+    let all = problems::all(&state, &Default::default());
+    let problem = all.iter().find(|it| it.kind == alert::AlertKind::DiskMissing).unwrap();
+    let of_node = disk_faults::differences(&state, NodeId(1)).into_iter().map(|it| it.message).collect();
+    for messages in [problem.details.clone(), of_node] {
+        let text = messages.iter().map(|it| it.worded()).collect::<Vec<_>>().join("\n");
+        assert!(["root disk", "`v1`", "`v2`"].iter().all(|it| text.contains(it)), "{text}");
+    }
+}
+
+#[test]
 fn item_does_not_expire_while_its_disk_is_missing() {
     let ((former, id), mut state) = (deleted(), with_root_disk());
     let item = former.trash[&id].clone();
