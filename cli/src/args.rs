@@ -20,6 +20,7 @@ mod guidance;
 pub mod image;
 pub mod invocation;
 pub mod keypair;
+pub mod log_server;
 pub mod login;
 pub mod network;
 pub mod node;
@@ -354,7 +355,7 @@ impl Noun {
             Self::Vm(verb) => match verb {
                 vm::Verb::List(typed) => !typed.watch,
                 vm::Verb::Top(_) | vm::Verb::Usage(_) => true,
-                vm::Verb::Show(_) | vm::Verb::Explain(_) => true,
+                vm::Verb::Show(_) | vm::Verb::Explain(_) | vm::Verb::History(_) => true,
                 vm::Verb::Copies(verb) => matches!(verb, vm_copies::Verb::Show(_)),
                 _ => false,
             },

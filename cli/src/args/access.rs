@@ -30,7 +30,7 @@ pub enum Verb {
     /// Manage the access tokens of people and programs.
     #[command(subcommand)]
     Token(TokenVerb),
-    /// List people, and remove a person who has left.
+    /// List people, link their tokens, and remove a person who has left.
     #[command(subcommand)]
     Person(PersonVerb),
     /// Set up single sign-on with an OpenID Connect provider.
@@ -42,6 +42,9 @@ pub enum Verb {
     /// Limit how long browsers stay signed in to the web page.
     #[command(subcommand)]
     Sessions(super::sessions::Verb),
+    /// Send the audit log to a syslog server or to the journal.
+    #[command(subcommand)]
+    LogServer(super::log_server::Verb),
     /// Show the audit log of all nodes and cells, newest first.
     ///
     /// The log records every change, every node that joined and every refused request, with the user, the source
@@ -104,12 +107,37 @@ pub struct Close {
 
 #[derive(Debug, Subcommand)]
 pub enum PersonVerb {
-    /// List the people who have used single sign-on or were removed.
+    /// List the people who have used single sign-on, were added or were removed.
     List,
+    /// Add a person who can own tokens, or set a display name.
+    ///
+    /// This gives no rights. If the name is an email address, the first sign-in with that verified address is this person.
+    Set {
+        /// An email address, or 1 to 63 letters, digits, `-`, `_` and `.`.
+        name: String,
+        /// The name in any script. An empty one returns to the provider's.
+        #[arg(long, value_name = "TEXT")]
+        display_name: Option<String>,
+    },
+    /// Make a person the owner of tokens, so that removing the person deletes them. The tokens keep their rights.
+    Link {
+        /// The name of the person.
+        name: String,
+        /// The names of the tokens.
+        #[arg(required = true, value_name = "TOKEN")]
+        tokens: Vec<String>,
+    },
+    /// Remove the owner of tokens, for example of one that a program must keep.
+    Unlink {
+        /// The names of the tokens.
+        #[arg(required = true, value_name = "TOKEN")]
+        tokens: Vec<String>,
+    },
     /// Remove a person, with their sessions, open consoles and personal tokens.
     ///
     /// Their account and email address can no longer sign in. The command names the access that remains, such as tokens
-    /// that they created. Repeat it to check a cell that was away.
+    /// that they created. Repeat it to check a cell that was away. It exits with 1 if an account or a token that is
+    /// probably theirs remains.
     Remove {
         /// The name of the person, or of their token.
         name: String,
@@ -160,6 +188,9 @@ pub struct CreateToken {
     /// Prometheus can authenticate this way.
     #[arg(long, value_name = "FILE")]
     pub certificate: Option<PathBuf>,
+    /// The person who owns the token. Removing that person deletes it.
+    #[arg(long = "owner", value_name = "PERSON")]
+    pub person: Option<String>,
 }
 
 /// The permissions of a token.

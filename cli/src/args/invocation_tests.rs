@@ -12,6 +12,8 @@ const REQUESTS: &[(&str, &str, &str)] = &[
     ("access audit", "get /v1/audit", ""),
     ("access close", "put /v1/access", "mode"),
     ("access group set", "put /v1/sso/groups/{}", ""),
+    ("access log-server set", "put /v1/log-server", ""),
+    ("access person set", "put /v1/people/{}", ""),
     ("access sso set", "put /v1/sso", ""),
     ("access token create", "post /v1/access-tokens", ""),
     ("aggregate add-node", "patch /v1/aggregates/{}", "name metadata inventory"),

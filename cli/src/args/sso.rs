@@ -15,6 +15,11 @@ pub enum Verb {
     /// First register a client with the redirect URI that `holm access sso show` prints. If the issuer and the client id
     /// stay the same, an option that you omit keeps its value.
     Set(Set),
+    /// Sign in as a trial, and show the provider's claims and the rights that they would give. Nothing is saved.
+    ///
+    /// Without an issuer, the command tries the saved settings, with the options that you add. It exits with 1 if the
+    /// person would be refused.
+    Try(Try),
     /// Show the settings and the redirect URI.
     Show,
     /// Turn off single sign-on, and sign out all people who used it. Access tokens stay valid.
@@ -28,6 +33,30 @@ pub struct Set {
     /// The id of the client that you registered with the provider.
     #[arg(long, value_name = "ID")]
     pub client_id: String,
+    #[command(flatten)]
+    pub options: Options,
+    /// Only test the settings.
+    #[arg(long)]
+    pub dry_run: bool,
+}
+
+#[derive(Debug, Args)]
+pub struct Try {
+    /// The provider's URL [default: the saved one].
+    #[arg(requires = "client_id")]
+    pub issuer: Option<String>,
+    /// The id of the client that you registered with the provider.
+    #[arg(long, value_name = "ID", requires = "issuer")]
+    pub client_id: Option<String>,
+    #[command(flatten)]
+    pub options: Options,
+    /// Only print the link, instead of opening it in a browser.
+    #[arg(long)]
+    pub no_browser: bool,
+}
+
+#[derive(Debug, Args)]
+pub struct Options {
     /// The file with the client's secret, or `-` for standard input.
     #[arg(long = "client-secret-file", value_name = "FILE")]
     pub client_secret: Option<PathBuf>,
@@ -46,9 +75,6 @@ pub struct Set {
     /// The claim that lists a person's groups, or a path such as `realm_access.roles` [default: groups].
     #[arg(long, value_name = "CLAIM")]
     pub groups_claim: Option<String>,
-    /// Only test the settings.
-    #[arg(long)]
-    pub dry_run: bool,
 }
 
 #[derive(Debug, Subcommand)]

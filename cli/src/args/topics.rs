@@ -21,7 +21,10 @@ const TOPICS: Topics = &[
 ];
 
 const VM_TOPICS: Topics = &[
-    ("Create and inspect", &["create", "clone", "delete", "list", "show", "top", "usage", "guest"]),
+    (
+        "Create and inspect",
+        &["create", "clone", "delete", "list", "show", "history", "top", "usage", "guest"],
+    ),
     ("Power", &["start", "stop", "reboot", "pause", "resume"]),
     ("Connect", &["console", "log", "screen", "screenshot", "ssh", "port-forward", "tunnel"]),
     ("Change", &["set", "rename", "resize", "attach", "detach", "interface", "insert", "eject"]),

@@ -103,6 +103,8 @@ pub enum Verb {
     PortForward(connect::PortForward),
     /// Connect standard input and output to a port of a guest, for use as a `ProxyCommand`.
     Tunnel(connect::Tunnel),
+    /// List a VM's latest events, and who caused them.
+    History(Target),
     /// Explain why a VM was placed on its node, or why each node was refused.
     ///
     /// For a VM that has a node, the command also shows where it would migrate, or what prevents that.

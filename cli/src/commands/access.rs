@@ -3,6 +3,7 @@
 mod audit;
 mod close;
 pub mod join_token;
+mod log_server;
 mod person;
 mod rotate;
 mod sessions;
@@ -22,6 +23,7 @@ pub async fn run(cx: &Context, verb: Verb) -> Result<(), Error> {
         Verb::Show => cx.output.one(&cx.client.get::<AccessStatus>("/v1/access").await?),
         Verb::Close(typed) => Box::pin(close::run(cx, &typed)).await,
         Verb::Web(verb) => web_name::run(cx, verb).await,
+        Verb::LogServer(verb) => log_server::run(cx, verb).await,
         Verb::Audit(typed) => audit::run(cx, typed).await,
         Verb::Rotate(typed) => Box::pin(rotate::run(cx, &typed)).await,
         Verb::Person(verb) => person::run(cx, verb).await,

@@ -8,7 +8,10 @@ use crate::client::Client;
 use crate::error::Error;
 
 pub async fn applies(client: &Client) -> Result<bool, Error> {
-    Ok(client.cell().is_none() && !client.get::<WhoAmI>("/v1/whoami").await?.cells.is_empty())
+    let is_limited = |who: WhoAmI| {
+        !who.cells.is_empty() && who.grants.iter().all(|it| !it.cells.is_empty() || it.project.is_some())
+    };
+    Ok(client.cell().is_none() && is_limited(client.get("/v1/whoami").await?))
 }
 
 /// Chooses the caller's only cell for a command about records that each cell keeps itself.

@@ -1,6 +1,6 @@
 //! `holm login` and `holm logout`. A login is stored only if the cluster accepts its token.
 
-mod redirect;
+pub mod redirect;
 mod sso;
 
 use std::io::{self, IsTerminal, Read};
@@ -19,6 +19,7 @@ use crate::client::{Client, Endpoint};
 use crate::contexts::{self, Contexts};
 use crate::error::Error;
 use crate::login::{Fingerprint, Login, Unreadable};
+use crate::output::record::access::grant_text;
 use crate::output::{Output, note};
 
 /// Longer input is not a login.
@@ -83,7 +84,10 @@ fn store_and_report(
     let sentence = format!(
         "logged in to cluster {cluster} as {} ({}). The current context is `{context}`{}",
         who.name,
-        who.effective_role().as_str(),
+        match who.grants.as_slice() {
+            [] => who.effective_role().as_str().to_owned(),
+            all => all.iter().map(grant_text).collect::<Vec<_>>().join(", and "),
+        },
         kept.unwrap_or_default()
     );
     Output::new(global.output).done(who, &sentence)?;

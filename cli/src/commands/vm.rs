@@ -13,6 +13,7 @@ mod download;
 mod evacuate;
 mod explain;
 mod guest;
+mod history;
 mod interface;
 mod iso;
 mod list;
@@ -80,6 +81,7 @@ pub async fn run(cx: &Context, verb: Verb) -> Result<(), Error> {
         Verb::Ssh(typed) => ssh::run(cx, &typed).boxed_local().await,
         Verb::PortForward(typed) => port_forward::run(cx, &typed).boxed_local().await,
         Verb::Tunnel(typed) => tunnel::run(cx, &typed).boxed_local().await,
+        Verb::History(typed) => history::run(cx, &typed).boxed_local().await,
         Verb::Explain(typed) => explain::run(cx, &typed).boxed_local().await,
         Verb::Replay(typed) => replay::run(cx, &typed).boxed_local().await,
         Verb::Set(typed) => set::run(cx, &typed).boxed_local().await,

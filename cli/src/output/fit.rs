@@ -26,6 +26,25 @@ pub fn folded(text: &str, width: usize) -> String {
     text.split_inclusive('\n').map(|line| folded_line(line, width)).collect()
 }
 
+/// The lines of `text`, of which the first has at most `first` characters and the others `rest`. There is at least one. A word
+/// is broken only if no line can hold it.
+pub fn wrapped(text: &str, first: usize, rest: usize) -> Vec<String> {
+    let (mut lines, mut line) = (Vec::new(), String::new());
+    for word in text.split_whitespace() {
+        let chars: Vec<char> = word.chars().collect();
+        for piece in chars.chunks(if lines.is_empty() && line.is_empty() { first } else { rest }) {
+            let width = if lines.is_empty() { first } else { rest };
+            if !line.is_empty() && line.chars().count() + 1 + piece.len() > width {
+                lines.push(std::mem::take(&mut line));
+            }
+            line.extend((!line.is_empty()).then_some(' '));
+            line.extend(piece);
+        }
+    }
+    lines.push(line);
+    lines
+}
+
 fn folded_line(line: &str, width: usize) -> String {
     let length = line.trim_end_matches('\n').chars().count();
     let indent = last_column(line);

@@ -9,9 +9,10 @@ macro_rules! name_from_field {
     };
 }
 
-mod access;
+pub mod access;
 mod aggregate;
 mod alert;
+pub mod audit;
 pub mod backup;
 pub mod backups;
 mod candidates;
@@ -22,12 +23,13 @@ pub mod cluster;
 mod deleted;
 mod disk;
 pub mod drain;
-mod event;
+pub mod event;
 pub mod explain;
 mod flavor;
 mod group;
 mod guest;
 mod image;
+mod log_server;
 pub mod migrating_drain;
 pub mod migration;
 pub mod network;

@@ -1,6 +1,8 @@
 //! Aligned text: columns under a header in capitals, two spaces apart, no boxes, nothing after the last
 //! column; and the field-by-field view of one record.
 
+use unicode_width::UnicodeWidthStr;
+
 /// Rows under a header.
 pub struct Table {
     rows: Vec<Vec<String>>,
@@ -25,16 +27,16 @@ impl Table {
         true
     }
 
-    /// Characters of the longest line.
+    /// Terminal columns of the longest line.
     pub fn width(&self) -> usize {
-        self.render().lines().map(|line| line.chars().count()).max().unwrap_or(0)
+        self.render().lines().map(UnicodeWidthStr::width).max().unwrap_or(0)
     }
 
     fn widths(&self) -> Vec<usize> {
         let columns = self.rows.iter().map(Vec::len).max().unwrap_or(0);
         let width = |column: usize| {
             let cells = self.rows.iter().filter_map(|row| row.get(column));
-            cells.map(|cell| cell.chars().count()).max().unwrap_or(0)
+            cells.map(|cell| cell.width()).max().unwrap_or(0)
         };
         (0..columns).map(width).collect()
     }
@@ -44,7 +46,10 @@ impl Table {
         let widths = self.widths();
         let mut text = String::new();
         for row in &self.rows {
-            let cells = row.iter().zip(&widths).map(|(cell, width)| format!("{cell:<width$}"));
+            let cells = row
+                .iter()
+                .zip(&widths)
+                .map(|(cell, width)| format!("{cell}{}", " ".repeat(width - cell.width())));
             let line = cells.collect::<Vec<_>>().join("  ");
             text += line.trim_end();
             text.push('\n');

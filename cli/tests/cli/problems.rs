@@ -252,6 +252,9 @@ fn every_kind_has_a_case() {
         "updates-unknown",
         // Simulated nodes do not report it, so the model's tests have its case.
         "lvm-unfiltered",
+        // These need a provider or a log server, which the tests of the daemon have.
+        "sign-ins-failing",
+        "audit-export-failing",
     ];
     assert_eq!(Vec::from_iter(all.filter(|kind| !covered.contains(kind))), elsewhere);
 }

@@ -123,6 +123,27 @@ pub struct AccessToken {
     /// Omitted when the token is created, and by releases up to 0.5.0.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_use: Option<LastUse>,
+    /// The name of the person who owns the token. Removing that person deletes it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub person: Option<String>,
+}
+
+/// Body of `PATCH /v1/access-tokens/{token}`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct PatchAccessToken {
+    /// The name of the person who owns the token. An empty text removes the owner.
+    pub person: String,
+}
+
+/// A role with its limits. A request must fit one grant with its role, its project and its cell together.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Grant {
+    pub role: AccessRole,
+    /// Null for all projects.
+    pub project: Option<String>,
+    /// The requirements for the labels of cells. Empty for no limit.
+    pub cells: Vec<Requirement>,
 }
 
 /// The latest request with a token, according to the present nodes and cells.
@@ -164,6 +185,9 @@ pub struct CreateAccessToken {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schema(value_type = Vec<Term>)]
     pub cells: Vec<Requirement>,
+    /// The name of the person who owns the token. It gives the token none of that person's rights.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub person: Option<String>,
 }
 
 /// The caller of a request.
@@ -181,9 +205,15 @@ pub struct WhoAmI {
     /// The requirements for the labels of the cells that the caller is limited to. Empty for no limit.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub cells: Vec<Requirement>,
-    /// The id of the person, after single sign-on.
+    /// The id of the person, after single sign-on or for a token that has an owner.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub person: Option<Uuid>,
+    /// The name of that person in any script.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub display_name: Option<String>,
+    /// All grants of a person who has several. The other fields show only the first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub grants: Vec<Grant>,
 }
 
 impl WhoAmI {

@@ -73,7 +73,7 @@ pub struct AuditRecord {
     /// Name of the object's cell at that time. Null for an object of a cluster that is not a cell.
     pub cell: Option<String>,
     pub cell_id: Option<Uuid>,
-    /// Id of the person, if the caller used single sign-on.
+    /// Id of the person, if the caller used single sign-on or a token that has an owner.
     pub person: Option<Uuid>,
     /// Ids of the VMs that the request concerns. At most 32.
     #[serde(default)]

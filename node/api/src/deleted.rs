@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 /// A record whose deletion was accepted.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Deleted {
     pub id: String,
     /// Null if the request was repeated and the record was already deleted.
@@ -20,4 +20,10 @@ pub struct Deleted {
     /// How long the trash keeps the deleted disks at most. Omitted if it does not keep them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub trash_ms: Option<u64>,
+    /// For a removed person, the sign-ins and tokens that have ended.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub ended: Vec<String>,
+    /// For a removed person, those `warnings` that name access which is probably theirs and does not end by itself.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub remaining: Vec<String>,
 }

@@ -79,3 +79,17 @@ impl fmt::Display for EventKind {
         f.pad(self.as_str())
     }
 }
+
+/// The latest events of one VM.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct VmHistory {
+    /// Oldest first. The revisions are those of the cluster that runs the VM.
+    pub items: Vec<Event>,
+    /// The events that are missing, each with the reason.
+    pub gaps: Vec<String>,
+}
+
+impl VmHistory {
+    /// The actor of a change that a top has only observed. No token can have this name.
+    pub const UNKNOWN_ACTOR: &str = "(unknown)";
+}

@@ -34,6 +34,7 @@ pub mod image_kind;
 pub mod keep;
 pub mod keypair;
 pub mod list;
+pub mod log_server;
 pub mod maintenance;
 pub mod message;
 pub mod migration;
@@ -86,8 +87,8 @@ pub mod web_name;
 pub mod what_if;
 
 pub use access::{
-    AccessMode, AccessRole, AccessStatus, AccessToken, CreateAccessToken, CreateJoinToken, JoinToken,
-    NodeAccess, SetAccess, WhoAmI,
+    AccessMode, AccessRole, AccessStatus, AccessToken, CreateAccessToken, CreateJoinToken, Grant, JoinToken,
+    NodeAccess, PatchAccessToken, SetAccess, WhoAmI,
 };
 pub use aggregate::{Aggregate, AvailabilityZone, CreateAggregate, PatchAggregate};
 pub use alert::{

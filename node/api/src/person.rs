@@ -1,14 +1,14 @@
-//! People who have signed in through the identity provider, and people who were removed.
+//! People, with their grants and their tokens.
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use uuid::Uuid;
 
-use crate::access::AccessRole;
+use crate::access::{AccessRole, Grant};
 use crate::scheduling::Requirement;
 use crate::time::Timestamp;
 
-/// A person who has signed in through the provider, or who was removed.
+/// A person who has signed in through the provider, whom an administrator has added, or who was removed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Person {
     pub id: Uuid,
@@ -16,12 +16,12 @@ pub struct Person {
     pub name: String,
     /// The latest address that the provider reported.
     pub email: Option<String>,
-    /// Identifies the account, with `subject`. Both are null for a removed person who only had a token.
+    /// Identifies the account, with `subject`. Both are null for a person without an account.
     pub issuer: Option<String>,
     pub subject: Option<String>,
     /// The person's groups that had rights at the last sign-in.
     pub groups: Vec<String>,
-    /// The role that these groups have now. Null if they have none, or if the person was removed.
+    /// The role of the first of `grants`. Null if they have none, or if the person was removed.
     pub role: Option<AccessRole>,
     /// The only project that the role applies to. Null for all projects.
     pub project: Option<String>,
@@ -32,6 +32,24 @@ pub struct Person {
     /// Null unless the person was removed.
     pub removed_at: Option<Timestamp>,
     pub revision: u64,
+    /// The name in any script, from an administrator or else from the provider.
+    #[serde(default)]
+    pub display_name: Option<String>,
+    /// The rights that the groups have now. They add up.
+    #[serde(default)]
+    pub grants: Vec<Grant>,
+    /// The names of the access tokens that the person owns. Each has its own rights.
+    #[serde(default)]
+    pub tokens: Vec<String>,
+}
+
+/// Body of `PUT /v1/people/{person}`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct SetPerson {
+    /// The name in any script. Omit it to keep the present one. An empty text returns to the provider's.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub display_name: Option<String>,
 }
 
 /// A person who can sign in and get a token again.

@@ -1,11 +1,13 @@
 //! Single sign-on with OpenID Connect: its settings, the rights of groups, and the steps of a sign-in. The types that hold
 //! secrets do not implement `Debug`.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::scheduling::{Requirement, Term};
-use crate::{AccessRole, Timestamp};
+use crate::{AccessRole, Grant, Timestamp};
 
 /// The path of the only redirect URI, below the cluster's web name.
 pub const CALLBACK_PATH: &str = "/v1/sso/callback";
@@ -68,6 +70,9 @@ pub struct SsoGroup {
     pub project: Option<String>,
     /// The requirements for the labels of the cells that the members are limited to. Empty for no limit.
     pub cells: Vec<Requirement>,
+    /// For example, that the limit matches no cell.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<String>,
 }
 
 /// Body of `PUT /v1/sso/groups/{group}`. It replaces all rights of the group.
@@ -139,4 +144,51 @@ pub struct SsoLogin {
     pub endpoints: Vec<String>,
     /// The SHA-256 of the cluster's certificate authority, which the endpoints use.
     pub fingerprint: String,
+}
+
+/// Body of `POST /v1/sso/trial`.
+#[derive(Clone, Default, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct BeginSsoTrial {
+    /// The settings to try, as for `PUT /v1/sso`. The default is the saved ones.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub settings: Option<SetSso>,
+    /// The port of 127.0.0.1 on which a program waits for the browser. Without it, the browser returns to
+    /// `/ui/#sso-trial=QUERY`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub loopback_port: Option<u16>,
+}
+
+/// Body of `POST /v1/sso/trial/result`.
+#[derive(Clone, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct FinishSsoTrial {
+    /// The same settings as at the beginning.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub settings: Option<SetSso>,
+    pub attempt: String,
+    /// The query with which the browser has returned, without `?` and without decoding it.
+    pub response: String,
+}
+
+/// The result that a real sign-in would have. All texts from the provider are untrusted.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct SsoTrial {
+    /// The name that the person has, or would get.
+    pub name: String,
+    pub display_name: Option<String>,
+    pub subject: String,
+    pub email: Option<String>,
+    /// All groups that Holm has found in the claim.
+    pub groups: Vec<String>,
+    pub groups_with_rights: Vec<String>,
+    /// Empty if the sign-in would be refused.
+    pub grants: Vec<Grant>,
+    /// Why the sign-in would be refused. Null if it would succeed.
+    pub refusal: Option<String>,
+    pub warnings: Vec<String>,
+    /// The claims in the ID token.
+    pub id_token: BTreeMap<String, serde_json::Value>,
+    /// The claims in the user info. Null if they were not needed or not available.
+    pub user_info: Option<BTreeMap<String, serde_json::Value>>,
 }

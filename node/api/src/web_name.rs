@@ -13,11 +13,17 @@ pub const PEM_BYTES_MAX: usize = 64 << 10;
 /// The cluster's web name, and the nodes that serve it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct WebStatus {
-    /// Null if the cluster has no web name.
+    /// Null unless the nodes have the certificate of a web name.
     pub web: Option<WebName>,
     pub nodes: Vec<WebNode>,
     pub warnings: Vec<String>,
     pub revision: u64,
+    /// The address of the web page, if only reverse proxies have its certificate.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub proxied_url: Option<String>,
+    /// The addresses and ranges whose `X-Forwarded-For` and `X-Forwarded-Proto` are believed.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub trusted_proxies: Vec<String>,
 }
 
 /// A web name and its certificate. The key is never returned.
@@ -50,11 +56,16 @@ pub struct SetWebName {
     /// The default is the current port, or else 443.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub port: Option<u16>,
-    /// The certificate and its issuers in PEM format, in any order.
-    pub certificate: String,
+    /// The certificate and its issuers in PEM format, in any order. With `trusted_proxies`, you can omit it to keep the
+    /// stored one, or leave it empty to remove that. Without any certificate, the proxies must end TLS.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub certificate: Option<String>,
     /// The unencrypted private key in PEM format. You can omit it if `certificate` contains it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub key: Option<String>,
+    /// The IP addresses or ranges of your reverse proxies. Omit it to keep the present ones.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub trusted_proxies: Option<Vec<String>>,
 }
 
 /// Hides the key from logs.

@@ -9,9 +9,10 @@ mod link;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use holm_model::web_service::AUDIT_COPY_ERROR;
 use holm_model::{NodeId, State};
 use holm_node_base::app::{App, Shared};
-use holm_node_base::audit::{Copied, Destination};
+use holm_node_base::audit::{Copied, Destination, export};
 use holm_node_ops::audit::removal;
 use tokio::time::Instant;
 
@@ -23,6 +24,9 @@ const KEEPERS: usize = 2;
 const GATHER: Duration = Duration::from_millis(100);
 /// Time limit for the round of a daemon that stops.
 const LAST_ROUND: Duration = Duration::from_millis(500);
+
+/// A node that is down stops being the exporter sooner.
+const EXPORT_PATIENCE: Duration = Duration::from_secs(60);
 
 /// The receivers, in the order of preference.
 fn receivers(state: &State, destination: Destination) -> Vec<Receiver> {
@@ -53,7 +57,7 @@ pub async fn run(app: Shared, destination: Destination) {
     let (mut status, mut urgency) = (app.raft.status(), app.audit.urgency());
     let mut links = BTreeMap::new();
     let rounds = async {
-        let mut before = app.raft.state();
+        let (mut before, mut missed_since) = (app.raft.state(), None);
         loop {
             let now = states.borrow_and_update().clone();
             let leads = status.borrow().leading;
@@ -64,7 +68,15 @@ pub async fn run(app: Shared, destination: Destination) {
             before = now;
             urgency.mark_unchanged();
             let change = *changes.borrow_and_update();
-            let Round { is_copied, again_at } = round(&app, destination, &mut links).await;
+            let Round { is_copied, again_at, missed_exporter } = round(&app, destination, &mut links).await;
+            if destination == Destination::Nodes {
+                missed_since = missed_exporter.as_ref().and(missed_since.or_else(|| Some(Instant::now())));
+                let is_lasting =
+                    missed_since.is_some_and(|since: Instant| since.elapsed() >= EXPORT_PATIENCE);
+                let cause = missed_exporter
+                    .map(|node| format!("it cannot copy them to node {node}, which exports them"));
+                app.web.report(AUDIT_COPY_ERROR, cause.filter(|_| is_lasting));
+            }
             app.audit.copied(destination).send_replace(Copied { change, is_complete: is_copied });
             if destination == Destination::Nodes {
                 Box::pin(removal::limit_copies(&app)).await;
@@ -90,6 +102,8 @@ struct Round {
     /// Whether another machine has all records that this node is responsible for.
     is_copied: bool,
     again_at: Option<Instant>,
+    /// The node that exports the log, if it has not accepted a stream.
+    missed_exporter: Option<String>,
 }
 
 async fn round(app: &App, destination: Destination, links: &mut BTreeMap<Receiver, Link>) -> Round {
@@ -99,7 +113,7 @@ async fn round(app: &App, destination: Destination, links: &mut BTreeMap<Receive
     let receivers = if is_removed { Vec::new() } else { receivers(state, destination) };
     let relay = app.raft.status().borrow().leader.filter(|_| state.top.is_some());
     links.retain(|receiver, _| receivers.contains(receiver));
-    let mut round = Round { is_copied: true, again_at: None };
+    let mut round = Round { is_copied: true, again_at: None, missed_exporter: None };
     for (stream, newest) in app.audit.store().positions() {
         let source = &stream.source;
         let is_responsible = if source.cell.is_some() {
@@ -130,6 +144,12 @@ async fn round(app: &App, destination: Destination, links: &mut BTreeMap<Receive
                 }
             }
             outcomes.extend(futures::future::join_all(updates).await);
+        }
+        if let Some(node) = export::sender(state) {
+            let outcome = outcomes.get(&Receiver::Node { id: node.id, up_since: node.up_changed_at });
+            if matches!(outcome, Some(Outcome::PausedUntil(_))) {
+                round.missed_exporter = Some(node.name.clone());
+            }
         }
         let mut is_copied = false;
         for outcome in outcomes.into_values() {

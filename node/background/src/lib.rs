@@ -4,6 +4,7 @@ pub mod adopted;
 pub mod adoptions;
 pub mod alerts;
 pub mod audit_copies;
+pub mod audit_export;
 pub mod backups;
 pub mod downloads;
 pub mod event_log;

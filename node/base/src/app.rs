@@ -222,6 +222,12 @@ impl App {
         })
     }
 
+    /// Follows the cluster's list of trusted proxies.
+    pub fn is_proxy(&self) -> crate::listen::IsProxy {
+        let raft = self.raft.clone();
+        Arc::new(move |address| raft.state().state.access.proxies.trusts(address))
+    }
+
     /// The inputs of the list of problems that need no measurement.
     pub fn readings(&self) -> Readings {
         let stalled = self.own_faults.borrow().stall().map(|cause| (self.raft.node_id(), cause));

@@ -8,6 +8,7 @@ pub mod action;
 mod bounds;
 #[cfg(test)]
 mod copy_tests;
+pub mod export;
 mod files;
 mod filter;
 pub mod gaps;
@@ -141,7 +142,8 @@ impl Audit {
             self.0.writes.write_line(&line(&record));
             return;
         }
-        let from = record.from.parse::<SocketAddr>().map_or(Ipv4Addr::LOCALHOST.into(), |from| from.ip());
+        let from = record.from.parse::<SocketAddr>().map(|from| from.ip()).or_else(|_| record.from.parse());
+        let from = from.unwrap_or_else(|_| Ipv4Addr::LOCALHOST.into());
         let Some(left_out) = self.0.limiter.lock().admit(from, Instant::now()) else { return };
         record.left_out = left_out;
         self.0.refusals.write_line(&line(&record));

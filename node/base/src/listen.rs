@@ -8,6 +8,7 @@ mod held_body;
 mod limits;
 mod origin;
 mod plain_text;
+mod proxy;
 
 use std::io;
 use std::net::{IpAddr, Ipv4Addr};
@@ -28,6 +29,7 @@ pub use self::held_body::HeldBody;
 use self::limits::HEAD_BYTES;
 pub use self::limits::Limits;
 pub use self::origin::Origin;
+pub use self::proxy::{IsProxy, PROXY_HEADERS, address_text};
 use crate::audit::Audit;
 
 /// Longest wait for requests under way when the service stops.
@@ -41,6 +43,7 @@ pub async fn serve(
     router: Router,
     limits: Limits,
     audit: Audit,
+    is_proxy: IsProxy,
     stop: CancellationToken,
 ) {
     let open = TaskTracker::new();
@@ -65,7 +68,7 @@ pub async fn serve(
             },
         };
         let (http, router, audit) = (http.clone(), router.clone(), audit.clone());
-        let connection = Connection { from, place, http, router, audit };
+        let connection = Connection { from, place, http, router, audit, is_proxy: Arc::clone(&is_proxy) };
         open.spawn(connection.serve(opening, limits.head, stop.clone()));
     }
     drop(listener);
@@ -111,7 +114,7 @@ mod tests {
         let stop = CancellationToken::new();
         let remote = Remote { listener, trust: Arc::new(trust) };
         let audit = Audit::unwritten(Path::new(""), Arc::new(Timestamp::default));
-        let task = tokio::spawn(serve(remote, router, limits, audit, stop.clone()));
+        let task = tokio::spawn(serve(remote, router, limits, audit, Arc::new(|_| false), stop.clone()));
         (address, stop, task)
     }
 

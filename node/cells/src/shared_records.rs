@@ -14,10 +14,10 @@ pub fn for_cell(state: &State, cell: ClusterId) -> CopyCommon {
         projects: state.projects.values().cloned().collect(),
         flavors: state.flavors.values().cloned().collect(),
         keypairs: state.keypairs.values().cloned().collect(),
-        // The top has applied the limit to cells. A creator would need version 9 in the cell.
+        // The top has applied the limit to cells. The cell does not know its people, and a creator would need version 9.
         access_tokens: state
             .tokens_for_cell(cell)
-            .map(|it| AccessToken { creator: None, cells: Vec::new(), ..it.clone() })
+            .map(|it| AccessToken { creator: None, person: None, cells: Vec::new(), ..it.clone() })
             .collect(),
         lent: state
             .quotas

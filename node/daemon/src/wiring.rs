@@ -163,6 +163,7 @@ pub async fn serve(
     for destination in [Destination::Nodes, Destination::Top] {
         essential(&tasks, &stop, "copies of the audit log", audit_copies::run(app.clone(), destination));
     }
+    essential(&tasks, &stop, "export of the audit log", holm_node_background::audit_export::run(app.clone()));
     essential(&tasks, &stop, "event log", event_log::run(app.raft.clone(), stop.clone()));
     essential_until_done(&tasks, "removal", log_if_removed(app.clone(), data_dir.to_owned()));
     hypervisor::close_files(app.hypervisor.as_ref(), data_dir).await;
@@ -223,8 +224,13 @@ fn start_http(
     let limits = listen::Limits::of_this_host();
     let remote = listen::Remote { listener: api, trust: Arc::clone(app.raft.trust()) };
     let audit = || app.audit.clone();
-    essential(tasks, stop, "REST", listen::serve(remote, tcp, limits, audit(), stop.clone()));
-    essential(tasks, stop, "local REST", listen::serve(local, unix, limits, audit(), stop.clone()));
+    essential(tasks, stop, "REST", listen::serve(remote, tcp, limits, audit(), app.is_proxy(), stop.clone()));
+    essential(
+        tasks,
+        stop,
+        "local REST",
+        listen::serve(local, unix, limits, audit(), app.is_proxy(), stop.clone()),
+    );
     Ok(())
 }
 

@@ -106,9 +106,18 @@ impl Attempt {
     }
 }
 
-/// The port on which a program waits for this response of the provider. None for the web page, and for an unknown state.
-pub fn loopback_port(key: &[u8], query: &str) -> Option<u16> {
-    port_of(Key::new(key).verify("state", &parameter(query, "state")?)?)
+/// The client that has begun a sign-in.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Recipient {
+    Page,
+    /// It waits on this port of 127.0.0.1.
+    Program(u16),
+}
+
+/// The client that waits for this response of the provider. None if its state was not made with this key.
+pub fn recipient(key: &[u8], query: &str) -> Option<Recipient> {
+    let port = port_of(Key::new(key).verify("state", &parameter(query, "state")?)?);
+    Some(port.map_or(Recipient::Page, Recipient::Program))
 }
 
 fn port_text(port: Option<u16>) -> String {
@@ -157,7 +166,7 @@ mod tests {
     #[test]
     fn port_in_the_state_cannot_be_changed() {
         let query = format!("code=1&state={}", Attempt::new(KEY, Some(4000), NOW).state());
-        assert_eq!(loopback_port(KEY, &query), Some(4000));
-        assert_eq!(loopback_port(KEY, &query.replace("=4000.", "=4001.")), None);
+        assert_eq!(recipient(KEY, &query), Some(Recipient::Program(4000)));
+        assert_eq!(recipient(KEY, &query.replace("=4000.", "=4001.")), None);
     }
 }

@@ -33,14 +33,19 @@ impl Provider {
     /// # Errors
     /// The first fault.
     pub fn check(&self, attempt: &Attempt, scopes: &[String]) -> Result<Vec<String>> {
-        self.keys()?;
+        match self.keys() {
+            Err(_) if self.may_sign_with_secret() => {}
+            keys => drop(keys?),
+        }
         let results = [
             ("the client secret", self.confirm_secret(attempt)?),
             ("the redirect URI", self.confirm_registration(attempt, scopes)?),
         ];
         let unknown = results.into_iter().filter(|(_, is_confirmed)| !is_confirmed);
         Ok(unknown
-            .map(|(what, _)| format!("the provider did not confirm {what}. Sign in once to test it"))
+            .map(|(what, _)| {
+                format!("the provider did not confirm {what}. Run `holm access sso try` to test it")
+            })
             .collect())
     }
 
@@ -50,8 +55,9 @@ impl Provider {
         match self.exchange(attempt, PROBE, secret) {
             Err(Error::Code(_)) => Ok(secret.is_none()
                 || matches!(self.exchange(attempt, PROBE, Some(PROBE)), Err(Error::Client(_)))),
+            // No standard says how a provider responds to a code that it has never issued.
+            Err(Error::Unusable(_) | Error::Unreachable(_)) | Ok(_) => Ok(false),
             Err(error) => Err(error),
-            Ok(_) => Ok(false),
         }
     }
 

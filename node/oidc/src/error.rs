@@ -1,6 +1,7 @@
 //! The failures of a sign-in, and of the test of new settings.
 
 const QUOTED_CHARS_MAX: usize = 300;
+pub(crate) const WRONG_NONCE: &str = "has the wrong nonce";
 
 pub(crate) type Result<T> = std::result::Result<T, Error>;
 
@@ -17,6 +18,8 @@ pub enum Error {
     OtherIssuer(String),
     #[error("the identity provider publishes no usable signing key")]
     NoKeys,
+    #[error("the identity provider signs its tokens with a client secret, but Holm has none")]
+    NeedsSecret,
     #[error("the identity provider refused the client id or the client secret")]
     Client(String),
     #[error("the identity provider refused the client id, the redirect URI or the scopes")]
@@ -36,11 +39,48 @@ pub enum Error {
 }
 
 impl Error {
+    /// Whether the provider or its settings are at fault. A person who misuses their own sign-in cannot cause these.
+    pub fn is_of_provider(&self) -> bool {
+        match self {
+            Self::Token { problem, .. } => *problem != WRONG_NONCE,
+            Self::UnknownAttempt | Self::ExpiredAttempt | Self::State | Self::Denied(_) | Self::Code(_) => {
+                false
+            }
+            Self::Setting { .. }
+            | Self::Unreachable(_)
+            | Self::Unusable(_)
+            | Self::OtherIssuer(_)
+            | Self::NoKeys
+            | Self::NeedsSecret
+            | Self::Client(_)
+            | Self::Registration(_) => true,
+        }
+    }
+
+    /// The untrusted details. Empty if there are none.
+    pub fn cause(&self) -> &str {
+        match self {
+            Self::Unreachable(cause)
+            | Self::Unusable(cause)
+            | Self::OtherIssuer(cause)
+            | Self::Client(cause)
+            | Self::Registration(cause)
+            | Self::Denied(cause)
+            | Self::Code(cause)
+            | Self::Token { cause, .. } => cause,
+            _ => "",
+        }
+    }
+
     /// The cause, and the next step.
     pub fn hint(&self) -> String {
         let (cause, step) = match self {
             Self::Setting { .. } => return "`holm access sso set --help` describes the settings".to_owned(),
             Self::NoKeys => return "select an RSA or elliptic-curve signing key at the provider".to_owned(),
+            Self::NeedsSecret => {
+                return "add `--client-secret-file FILE` to the settings, or select RS256 at the provider"
+                    .to_owned();
+            }
             Self::UnknownAttempt | Self::ExpiredAttempt | Self::State => return "sign in again".to_owned(),
             Self::Unreachable(cause) => (
                 cause,

@@ -7,7 +7,7 @@ mod error;
 mod provider;
 mod transport;
 
-pub use self::account::Account;
-pub use self::attempt::{ATTEMPT_TTL, Attempt, loopback_port};
+pub use self::account::{Account, SignedAccount};
+pub use self::attempt::{ATTEMPT_TTL, Attempt, Recipient, recipient};
 pub use self::error::{Error, quoted};
 pub use self::provider::{Cache, Provider, Settings, base_url};

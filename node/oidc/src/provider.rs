@@ -12,15 +12,15 @@ use openidconnect::core::{
 };
 use openidconnect::{
     AuthType, AuthorizationCode, ClaimsVerificationError, ClientId, ClientSecret, CsrfToken,
-    EndpointMaybeSet, EndpointNotSet, EndpointSet, OAuth2TokenResponse, PkceCodeChallenge, RedirectUrl,
-    RequestTokenError, Scope, TokenUrl, UserInfoUrl,
+    EndpointMaybeSet, EndpointNotSet, EndpointSet, JwsSigningAlgorithm, OAuth2TokenResponse,
+    PkceCodeChallenge, RedirectUrl, RequestTokenError, Scope, TokenUrl, UserInfoUrl,
 };
 use parking_lot::Mutex;
 use serde_json::Value;
 
-use crate::account::Account;
+use crate::account::{Account, Claims, SignedAccount};
 use crate::attempt::Attempt;
-use crate::error::{Error, Result};
+use crate::error::{Error, Result, WRONG_NONCE};
 use crate::transport::Transport;
 
 const DISCOVERY_PATH: &str = "/.well-known/openid-configuration";
@@ -132,23 +132,39 @@ impl Provider {
     ///
     /// # Errors
     /// When the provider fails or refuses the code, or its token is not valid for this attempt.
-    pub fn account(&self, attempt: &Attempt, code: &str, now: Duration) -> Result<Account> {
+    pub fn account(&self, attempt: &Attempt, code: &str, now: Duration) -> Result<SignedAccount> {
         let tokens = self.exchange(attempt, code, self.settings.client_secret.as_deref())?;
         let id_token = tokens.extra_fields().id_token();
         let id_token = id_token.ok_or_else(|| Error::Unusable("it sent no ID token".to_owned()))?;
-        let claims = self.verify(id_token, attempt, now)?;
-        let account = Account::of(&[&claims], &self.settings.groups_claim);
-        let is_incomplete = account.groups.is_none() || account.email.is_none();
-        let Some(url) = self.metadata.userinfo_endpoint().filter(|_| is_incomplete) else {
-            return Ok(account);
-        };
-        let info: Value =
-            self.transport.json(url.url().as_str(), Some(tokens.access_token().secret().as_str()))?;
-        if info["sub"] != claims["sub"] {
+        let id_token = self.verify(id_token, attempt, now)?;
+        let mut account = Account::of(&[&id_token], &self.settings.groups_claim);
+        let (mut user_info, mut user_info_failure) = (None, None);
+        if let Some(url) = self.metadata.userinfo_endpoint().filter(|_| !account.is_complete()) {
+            match self.user_info(url, tokens.access_token().secret(), &id_token) {
+                Ok(info) => {
+                    account = Account::of(&[&id_token, &info], &self.settings.groups_claim);
+                    user_info = Some(info);
+                }
+                // AD FS refuses its own access tokens there.
+                Err(error) => user_info_failure = Some(error),
+            }
+        }
+        Ok(SignedAccount { account, id_token, user_info, user_info_failure })
+    }
+
+    fn user_info(&self, url: &UserInfoUrl, access_token: &str, id_token: &Claims) -> Result<Claims> {
+        let info: Claims = self.transport.json(url.url().as_str(), Some(access_token))?;
+        if info.get("sub") != id_token.get("sub") {
             let cause = "the ID token and the user info describe different people".to_owned();
             return Err(Error::Token { problem: "has the wrong subject", cause });
         }
-        Ok(Account::of(&[&claims, &info], &self.settings.groups_claim))
+        Ok(info)
+    }
+
+    /// Whether the provider may sign with the client's secret, and then needs no keys.
+    pub(crate) fn may_sign_with_secret(&self) -> bool {
+        let mut offered = self.metadata.id_token_signing_alg_values_supported().iter();
+        self.settings.client_secret.is_some() && offered.any(JwsSigningAlgorithm::uses_shared_secret)
     }
 
     pub(crate) fn keys(&self) -> Result<CoreJsonWebKeySet> {
@@ -185,15 +201,19 @@ impl Provider {
         send(AuthType::BasicAuth)
     }
 
-    /// Returns all claims of a valid token.
-    fn verify(&self, token: &CoreIdToken, attempt: &Attempt, now: Duration) -> Result<Value> {
-        let client_id = self.client.client_id();
-        // This verifier accepts only the provider's own keys, and no signature with the client's secret.
-        let verifier = CoreIdTokenVerifier::new_public_client(
-            client_id.clone(),
-            self.metadata.issuer().clone(),
-            self.keys()?,
-        )
+    /// Returns all claims of a valid token. It must come from the token endpoint, because everyone who has the client's secret
+    /// can make a signature with it.
+    fn verify(&self, token: &CoreIdToken, attempt: &Attempt, now: Duration) -> Result<Claims> {
+        let (client_id, issuer) = (self.client.client_id(), self.metadata.issuer().clone());
+        let uses_secret = token.signing_alg().is_ok_and(JwsSigningAlgorithm::uses_shared_secret);
+        let verifier = match (uses_secret, self.settings.client_secret.clone()) {
+            (false, _) => CoreIdTokenVerifier::new_public_client(client_id.clone(), issuer, self.keys()?),
+            (true, None) => return Err(Error::NeedsSecret),
+            (true, Some(secret)) => {
+                let (secret, keys) = (ClientSecret::new(secret), CoreJsonWebKeySet::default());
+                CoreIdTokenVerifier::new_confidential_client(client_id.clone(), secret, issuer, keys)
+            }
+        }
         .set_allowed_algs(self.metadata.id_token_signing_alg_values_supported().clone())
         .set_other_audience_verifier_fn(|_| true)
         .set_time_fn(move || (UNIX_EPOCH + now).into());
@@ -225,10 +245,11 @@ fn exchange_error(error: CoreRequestTokenError<Error>, secret: Option<&str>) -> 
                 CoreErrorResponseType::InvalidClient | CoreErrorResponseType::UnauthorizedClient => {
                     Error::Client(cause)
                 }
-                // Older versions of Dex report an unknown code as an invalid request.
+                // Older versions of Dex report an unknown code as an invalid request, and Glewlwyd has its own word.
                 CoreErrorResponseType::InvalidGrant | CoreErrorResponseType::InvalidRequest => {
                     Error::Code(cause)
                 }
+                CoreErrorResponseType::Extension(word) if word == "invalid_code" => Error::Code(cause),
                 _ => Error::Unusable(cause),
             }
         }
@@ -244,7 +265,7 @@ fn token_error(error: ClaimsVerificationError) -> Error {
         ClaimsVerificationError::Expired(cause) => ("has expired", cause),
         ClaimsVerificationError::InvalidAudience(cause) => (WRONG_AUDIENCE, cause),
         ClaimsVerificationError::InvalidIssuer(cause) => ("has the wrong issuer", cause),
-        ClaimsVerificationError::InvalidNonce(cause) => ("has the wrong nonce", cause),
+        ClaimsVerificationError::InvalidNonce(cause) => (WRONG_NONCE, cause),
         ClaimsVerificationError::SignatureVerification(cause) => {
             ("has no valid signature", cause.to_string())
         }

@@ -3,8 +3,9 @@
 pub mod cells;
 pub mod last_use;
 
-use holm_api::CreateAccessToken;
+use holm_api::{CreateAccessToken, PatchAccessToken};
 use holm_model::access::{AccessRole, Grant};
+use holm_model::command::PeopleChange;
 use holm_model::reply::Kind;
 use holm_model::secret::Digest;
 use holm_model::{Command, State as Model, command, limits};
@@ -39,6 +40,9 @@ pub async fn create(
         let allowed = intent.caller.require_all_cells("a token with the name of a person");
         allowed.map_err(|failure| failure.hint("choose another name"))?;
     }
+    if body.person.as_ref().is_some_and(|owner| *owner != intent.caller.name) {
+        intent.caller.require_all_cells("a token for another person")?;
+    }
     let secret = new_secret();
     let digest = match &body.certificate {
         Some(pem) => holder_of(pem).ok_or_else(|| {
@@ -54,6 +58,7 @@ pub async fn create(
         role: grant.role,
         project: grant.project,
         cells: grant.cells,
+        person: body.person.clone(),
         ttl_ms: body.ttl_s.map(|ttl| ttl.saturating_mul(1_000)),
     };
     let accepted =
@@ -73,6 +78,18 @@ pub fn find(state: &Model, project: &Project, name: &str) -> Result<String> {
         .filter(|token| project.sees_token(token))
         .map(|token| token.name.clone())
         .ok_or_else(|| Failure::not_found(Kind::AccessToken, name))
+}
+
+/// Sets or removes the owner of an access token.
+pub async fn link(app: &App, intent: &Intent, name: &str, body: &PatchAccessToken) -> Result<Accepted> {
+    intent.require(AccessRole::Administrator)?;
+    intent.caller.require_all_cells("changing the owner of a token")?;
+    intent.refuse_if_match()?;
+    let person = Some(body.person.clone()).filter(|it| !it.is_empty());
+    perform(&app.raft, intent, Basis::Fresh, |state| {
+        Ok(PeopleChange::Link { token: find(state, &intent.project, name)?, person: person.clone() }.into())
+    })
+    .await
 }
 
 /// Deletes an access token.

@@ -1,6 +1,7 @@
 //! The audit log of the whole cluster. It is outside Raft, so the nodes call each other directly.
 
 pub mod list;
+pub mod log_server;
 pub mod removal;
 
 use std::io;

@@ -1,5 +1,9 @@
 //! The caller of an operation: its name, its role and its limits.
 
+mod choice;
+
+use std::sync::Arc;
+
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use holm_api::Code;
@@ -29,14 +33,29 @@ pub struct Caller {
     pub project: Option<String>,
     /// The requirements for the labels of the cells that the caller is limited to. Empty for no limit.
     pub cells: Vec<Requirement>,
-    /// Set for a sign-in through the provider, and for its application credentials.
+    /// Further limits, in whose cells the caller has the same role and project. Empty if `cells` is.
+    pub other_cells: Vec<Vec<Requirement>>,
+    /// The person who has signed in, or who owns the token.
     pub person: Option<Uuid>,
+    /// All grants of a person who has several, on the node that has identified them. The fields above are the choice for this request.
+    pub grants: Arc<[Grant]>,
 }
+
+#[derive(Default, serde::Deserialize)]
+struct EncodedLimits(Vec<Requirement>, Option<Uuid>, #[serde(default)] Vec<Vec<Requirement>>);
 
 impl Caller {
     /// A caller that is not limited to cells and has not signed in through the provider.
     pub fn new(name: String, role: AccessRole, project: Option<String>) -> Self {
-        Self { name, role, project, cells: Vec::new(), person: None }
+        Self {
+            name,
+            role,
+            project,
+            cells: Vec::new(),
+            other_cells: Vec::new(),
+            person: None,
+            grants: Arc::default(),
+        }
     }
 
     /// The caller that may do everything.
@@ -64,17 +83,16 @@ impl Caller {
             }
             return Err(Self::unauthenticated(format!("the access token `{}` has expired", token.name)));
         }
-        Ok(Some(Self::of_record(token)))
+        let grants = Some(access.grants_of_token(token)).filter(|all| all.len() > 1).unwrap_or_default();
+        Ok(Some(Self { grants: grants.into(), ..Self::of_record(token) }))
     }
 
     /// The holder of a token that has been checked.
     pub fn of_record(token: &AccessToken) -> Self {
         Self {
-            name: token.name.clone(),
-            role: token.role,
-            project: token.project.clone(),
             cells: token.cells.clone(),
             person: token.person,
+            ..Self::new(token.name.clone(), token.role, token.project.clone())
         }
     }
 
@@ -125,8 +143,12 @@ impl Caller {
         if self.cells.is_empty() && self.person.is_none() {
             return text;
         }
-        let more = serde_json::to_vec(&(&self.cells, self.person)).expect("limits are plain data");
-        format!("{text} {}", URL_SAFE_NO_PAD.encode(more))
+        // Release 0.6.0 refuses a third element.
+        let more = match self.other_cells.as_slice() {
+            [] => serde_json::to_vec(&(&self.cells, self.person)),
+            others => serde_json::to_vec(&(&self.cells, self.person, others)),
+        };
+        format!("{text} {}", URL_SAFE_NO_PAD.encode(more.expect("limits are plain data")))
     }
 
     /// Reads the result of [`Self::encode`].
@@ -138,11 +160,11 @@ impl Caller {
         if project.as_ref().is_some_and(|project| limits::name("project", project).is_err()) {
             return None;
         }
-        let (cells, person) = match words.next() {
+        let EncodedLimits(cells, person, other_cells) = match words.next() {
             Some(more) => serde_json::from_slice(&URL_SAFE_NO_PAD.decode(more).ok()?).ok()?,
-            None => (Vec::new(), None),
+            None => EncodedLimits::default(),
         };
-        Some(Self { name: name.to_owned(), role, project, cells, person })
+        Some(Self { cells, other_cells, person, ..Self::new(name.to_owned(), role, project) })
     }
 
     pub fn grant(&self) -> Grant {
@@ -151,7 +173,8 @@ impl Caller {
 
     /// Whether the caller has access to `cell`. None stands for the VMs and nodes of this cluster itself.
     pub fn covers(&self, state: &State, cell: Option<ClusterId>) -> bool {
-        cell.map_or(self.cells.is_empty(), |cell| state.cell_is_within(cell, &self.cells))
+        let mut limits = self.other_cells.iter().chain([&self.cells]);
+        cell.map_or(self.cells.is_empty(), |cell| limits.any(|it| state.cell_is_within(cell, it)))
     }
 
     /// Checks that the caller is not limited to cells.
@@ -169,12 +192,18 @@ impl Caller {
         Err(Failure::new(Code::Forbidden, detail).hint(hint))
     }
 
+    /// Whether one of the caller's limits to cells, with its role and project, has all the rights of `grant`.
+    pub fn includes(&self, grant: &Grant) -> bool {
+        let mut limits = self.other_cells.iter().chain([&self.cells]);
+        limits.any(|cells| Grant { cells: cells.clone(), ..self.grant() }.includes(grant))
+    }
+
     /// Checks that the caller has all the rights of `grant`.
     ///
     /// # Errors
     /// `forbidden`.
     pub fn require_grant(&self, grant: &Grant, what: &str) -> Result<()> {
-        if self.grant().includes(grant) {
+        if self.includes(grant) {
             return Ok(());
         }
         let detail = format!("{what} exceeds the rights of `{}`", self.name);
@@ -192,6 +221,10 @@ impl Caller {
         }
         let (name, has, needs) = (&self.name, self.role.as_str(), role.as_str());
         let detail = format!("{what} requires the role {needs}, but `{name}` has the role {has}");
+        if self.grants.iter().any(|it| it.role >= role) {
+            let hint = "your higher role is for other cells or projects. `holm whoami` shows them";
+            return Err(Failure::new(Code::Forbidden, format!("{detail} there")).hint(hint));
+        }
         Err(Failure::new(Code::Forbidden, detail).hint(format!(
             "an administrator can create a token with that role: `holm access token create NAME --role {needs}`"
         )))

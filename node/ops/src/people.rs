@@ -1,22 +1,78 @@
-//! Removes people, and admits them again.
+//! Adds, names and removes people, and admits them again.
 
+pub mod grants;
+mod likeness;
 pub mod remaining;
 
+use std::collections::BTreeMap;
+
 use holm_api::Code;
-use holm_model::access::AccessRole;
+use holm_api::person::SetPerson;
+use holm_api::text::count;
+use holm_model::access::{AccessRole, AccessToken};
 use holm_model::command::PeopleChange;
-use holm_model::{State, limits};
+use holm_model::{State, Timestamp, limits};
 use holm_node_base::app::App;
 use uuid::Uuid;
 
 use super::{Accepted, Basis, Failure, Intent, Result, perform};
 
-/// Ends the sign-ins of a person, deletes the token with their name, and bars them.
+/// Adds a person who has no record, and sets their display name.
+pub async fn set(app: &App, intent: &Intent, name: &str, body: &SetPerson) -> Result<Accepted> {
+    check_request(intent)?;
+    let wanted = body.display_name.as_deref().map(str::trim);
+    if let Some(text) = wanted.filter(|it| !it.is_empty()) {
+        limits::text("display_name", text, limits::KEY_BYTES_MAX)?;
+        if text.contains(is_unreadable) {
+            return Err(Failure::invalid(
+                "display_name",
+                "must not contain characters that reverse the text",
+            ));
+        }
+    }
+    let new_id = Uuid::now_v7();
+    perform(&app.raft, intent, Basis::Fresh, |state| {
+        let present = state.access.person_named(name).and_then(|it| it.display_name.as_deref());
+        let display_name = wanted.or(present).filter(|it| !it.is_empty()).map(str::to_owned);
+        Ok(PeopleChange::Describe { name: name.to_owned(), new_id, display_name }.into())
+    })
+    .await
+}
+
+/// A name from the provider that fits into a record, and cannot disturb the text around it. None if nothing is left.
+pub(crate) fn readable(name: &str) -> Option<String> {
+    let name = name.replace(is_unreadable, " ");
+    let name = name.trim();
+    Some(name[..name.floor_char_boundary(limits::KEY_BYTES_MAX)].to_owned()).filter(|it| !it.is_empty())
+}
+
+fn is_unreadable(c: char) -> bool {
+    c.is_control() || matches!(c, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
+}
+
+/// The valid sign-ins and tokens of `name` that `before` has and `after` lacks.
+pub fn ended(name: &str, before: &State, after: &State, now: Timestamp) -> Vec<String> {
+    let person = before.access.person_behind(name);
+    let is_gone = |it: &&AccessToken| after.access.token_of(it.secret).is_none() && !it.has_expired(now);
+    let sign_ins: Vec<_> =
+        person.iter().flat_map(|it| before.access.sign_ins_of(it.id)).filter(is_gone).collect();
+    let owned = person.iter().flat_map(|it| before.access.tokens_of(it));
+    let tokens: BTreeMap<_, _> =
+        owned.chain(before.access.tokens_named(name)).map(|it| (&it.name, it)).collect();
+    let owners = sign_ins.iter().chain(tokens.values());
+    let credentials = owners.flat_map(|it| before.access.credentials_of(it.secret)).map(|(it, _)| it);
+    let mut ended = Vec::from_iter((!sign_ins.is_empty()).then(|| count(sign_ins.len(), "sign-in")));
+    ended.extend(tokens.values().copied().filter(is_gone).map(|it| format!("the token {}", it.name)));
+    ended.extend(credentials.filter(is_gone).map(|it| format!("the application credential {}", it.name)));
+    ended
+}
+
+/// Ends the sign-ins of a person, deletes their tokens and the token with this name, and bars them.
 pub async fn remove(app: &App, intent: &Intent, name: &str) -> Result<Accepted> {
     check_request(intent)?;
     let new_id = Uuid::new_v4();
     let removed = perform(&app.raft, intent, Basis::Fresh, |state| {
-        if state.access.personal_tokens(name).next().is_none() {
+        if state.access.tokens_named(name).next().is_none() && state.access.person_behind(name).is_none() {
             check_exists(state, name)?;
         }
         Ok(PeopleChange::Remove { name: name.to_owned(), new_id }.into())
@@ -41,7 +97,9 @@ async fn explain_unknown(app: &App, intent: &Intent, name: &str, mut failure: Fa
              and repeat the removal"
         ));
     }
-    hints.extend(remaining::warnings(app, &intent.caller, name, state, state).await);
+    hints.extend(
+        remaining::find(app, &intent.caller, name, state, state).await.into_iter().map(|it| it.warning),
+    );
     failure.hint(hints.join("\n"))
 }
 

@@ -22,8 +22,8 @@ pub struct Project {
     name: String,
     /// Whether the caller has access to no other project.
     is_only: bool,
-    /// As [`Caller::cells`].
-    cells: Vec<Requirement>,
+    /// [`Caller::cells`] and [`Caller::other_cells`]. Empty for no limit.
+    cells: Vec<Vec<Requirement>>,
 }
 
 impl Default for Project {
@@ -41,7 +41,12 @@ impl Project {
     /// # Errors
     /// `forbidden`, when the caller has no access to the project.
     pub fn new(caller: &Caller, named: Option<String>) -> Result<Self> {
-        let cells = caller.cells.clone();
+        let cells = [&caller.cells]
+            .into_iter()
+            .chain(&caller.other_cells)
+            .filter(|it| !it.is_empty())
+            .cloned()
+            .collect();
         let Some(only) = &caller.project else {
             return Ok(Self { name: named.unwrap_or_else(|| DEFAULT.to_owned()), is_only: false, cells });
         };
@@ -84,13 +89,15 @@ impl Project {
         !self.cells.is_empty()
     }
 
-    pub fn cell_limit(&self) -> &[Requirement] {
-        &self.cells
+    /// Whether the caller's limit to cells mentions this label.
+    pub fn is_limited_by(&self, label: &str) -> bool {
+        self.cells.iter().flatten().any(|it| it.key == label)
     }
 
     /// As [`Caller::covers`].
     pub fn covers(&self, state: &Model, cell: Option<ClusterId>) -> bool {
-        cell.map_or(self.cells.is_empty(), |cell| state.cell_is_within(cell, &self.cells))
+        self.cells.is_empty()
+            || cell.is_some_and(|cell| self.cells.iter().any(|it| state.cell_is_within(cell, it)))
     }
 
     /// The cells that the caller has access to.
@@ -109,8 +116,12 @@ impl Project {
 
     /// Whether an administrator with the caller's limit to cells has all the rights of `token`.
     pub fn sees_token(&self, token: &AccessToken) -> bool {
-        Grant { role: AccessRole::Administrator, project: None, cells: self.cells.clone() }
-            .includes(&token.grant())
+        let own = |cells: &Vec<Requirement>| Grant {
+            role: AccessRole::Administrator,
+            project: None,
+            cells: cells.clone(),
+        };
+        self.cells.is_empty() || self.cells.iter().any(|cells| own(cells).includes(&token.grant()))
     }
 
     /// The name of any VM for the caller. A caller of one project learns only the ids of VMs of others.

@@ -3,6 +3,7 @@
 mod access_tokens;
 mod audit_log;
 mod join_tokens;
+mod log_server;
 mod people;
 mod session_limits;
 mod sessions;
@@ -20,6 +21,7 @@ pub fn routes() -> Vec<Route> {
         join_tokens::routes(),
         access_tokens::routes(),
         people::routes(),
+        log_server::routes(),
         sessions::routes(),
         session_limits::routes(),
         sso::routes(),

@@ -26,6 +26,7 @@ pub fn routes() -> Vec<Route> {
         projects::routes(),
         quotas::routes(),
         events::routes(),
+        events::history::routes(),
         health::routes(),
         backup::routes(),
         reboot::routes(),

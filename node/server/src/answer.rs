@@ -98,14 +98,7 @@ impl Answer<Vm> {
 impl Answer<Deleted> {
     /// The answer to an accepted delete.
     pub fn deleted(accepted: &Accepted, id: String, name: Option<String>) -> Self {
-        let body = Deleted {
-            trash_ms: None,
-            id,
-            name,
-            revision: accepted.done.revision.0,
-            warnings: Vec::new(),
-            kept_volumes: Vec::new(),
-        };
+        let body = Deleted { id, name, revision: accepted.done.revision.0, ..Deleted::default() };
         Self::accepted(StatusCode::ACCEPTED, accepted, body)
     }
 }

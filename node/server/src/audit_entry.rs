@@ -12,7 +12,7 @@ use holm_node_base::app::App;
 use holm_node_base::audit::action::Action;
 use holm_node_base::audit::notes::Notes;
 use holm_node_base::audit::{Audit, Record, options};
-use holm_node_base::listen::Origin;
+use holm_node_base::listen::{Origin, address_text};
 use holm_node_ops::{Caller, Failure, timestamp};
 use parking_lot::Mutex;
 use uuid::Uuid;
@@ -230,7 +230,7 @@ impl Drop for Entry {
             from: match self.origin {
                 Origin::Local => "local".to_owned(),
                 Origin::Top => "top".to_owned(),
-                Origin::Remote { address, .. } => address.to_string(),
+                Origin::Remote { address, .. } => address_text(address),
             },
             method: self.method.to_string(),
             path: match self.variant {

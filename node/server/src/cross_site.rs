@@ -20,8 +20,7 @@ pub fn check(app: &App, connection: &Origin, headers: &HeaderMap, is_write: bool
     let is_https = matches!(connection, Origin::Remote { encrypted: true, .. });
     let is_local =
         |address| host_addresses().is_ok_and(|all| all.iter().any(|carrier| carrier.address == address));
-    let web_name =
-        || -> Option<WebOrigin> { app.raft.state().state.access.web.as_ref()?.origin().parse().ok() };
+    let web_name = || -> Option<WebOrigin> { app.raft.state().state.access.web_origin()?.parse().ok() };
     let is_own = |value: &HeaderValue| {
         let origin: Option<WebOrigin> = value.to_str().ok().and_then(|text| text.parse().ok());
         origin.is_some_and(|origin| {
@@ -33,8 +32,8 @@ pub fn check(app: &App, connection: &Origin, headers: &HeaderMap, is_write: bool
         let detail =
             format!("the request comes from a web page at {quoted:?}, which is not an address of this node");
         return Err(Failure::new(Code::Forbidden, detail).field("Origin").hint(
-            "if that is your reverse proxy or another name of this node, add it to `allowed_origins` under `[web]` in holmd.toml \
-             and restart holmd",
+            "if that is your reverse proxy, run `holm access web set NAME --trusted-proxy ADDRESS`. Add another name of this node \
+             to `allowed_origins` under `[web]` in holmd.toml, and restart holmd",
         ));
     }
     // Links and images send no `Origin`, and a GET that starts a backup pauses the VM.

@@ -26,7 +26,7 @@ use super::extract::drain;
 use super::problem::{method_not_allowed, no_such_route};
 use super::route::changes_something;
 use super::session::Session;
-use super::{browser, cross_site, openstack, relayed_problem, rights};
+use super::{browser, cross_site, grant_choice, openstack, relayed_problem, rights};
 
 /// Time after the start of the daemon within which a leader normally sets the cluster's clock.
 const STARTING: Duration = Duration::from_secs(60);
@@ -85,6 +85,14 @@ pub async fn gate<F: Future<Output = Response>>(
             Err(failure) => Err(failure),
         }
     };
+    let caller = match (caller, policy) {
+        (Ok(caller), Some(policy)) if !caller.grants.is_empty() => {
+            let (method, uri) = (request.method().clone(), request.uri().clone());
+            let may = move |choice: &Caller| rights::check(policy, effect, choice, &method, &uri).is_ok();
+            Ok(Box::pin(grant_choice::choose(app, caller, &mut request, &may)).await)
+        }
+        (caller, _) => caller,
+    };
     let (known, allowed) = match caller {
         Ok(caller) => {
             let checked = match policy {
@@ -113,7 +121,7 @@ pub async fn gate<F: Future<Output = Response>>(
             if let Credential::Token(secret) | Credential::Certificate(secret) = credential {
                 app.token_uses.record(&app.raft, secret);
             }
-            let session = Session::new(app, credential, &origin, signed_in);
+            let session = Session::new(app, credential, &caller, &origin, signed_in);
             request.extensions_mut().insert(caller);
             request.extensions_mut().insert(session.clone());
             session.bind(notes::collect(notes.clone(), next(request)).await)

@@ -11,6 +11,7 @@ pub mod edge;
 pub mod extract;
 pub mod framing;
 pub mod gate;
+mod grant_choice;
 mod headers;
 pub mod openstack;
 pub mod page;

@@ -145,6 +145,9 @@ pub fn readdressed(request: Request, target: &str, host: &str) -> Result<Request
     // This node has accepted the web page, which is foreign to the other one.
     parts.headers.remove(header::ORIGIN);
     parts.headers.remove("sec-fetch-site");
+    for name in holm_node_base::listen::PROXY_HEADERS {
+        parts.headers.remove(name);
+    }
     let caller = Caller::of(&parts.extensions)?;
     parts.headers.insert(holm::CALLER, caller.to_header());
     // In an open cluster the other node does not ask who calls.

@@ -26,7 +26,12 @@ pub fn check(
         let inner = inner.map_err(|_| Failure::new(Code::Forbidden, "the path in the cell is not valid"))?;
         let target =
             target.unwrap_or(Policy { role: AccessRole::Administrator, scope: Scope::Cluster, ..policy });
-        check_rights(target, &Caller { cells: Vec::new(), ..caller.clone() }, method, &inner)?;
+        check_rights(
+            target,
+            &Caller { cells: Vec::new(), other_cells: Vec::new(), ..caller.clone() },
+            method,
+            &inner,
+        )?;
     }
     match policy.cell_limit {
         CellLimit::AllCells if !caller.cells.is_empty() => require_all_cells(caller, method, uri.path()),

@@ -9,11 +9,12 @@ use axum::extract::Request;
 use axum::http::StatusCode;
 use axum::response::Response;
 use futures::StreamExt;
-use holm_model::access::{AccessMode, Grant};
+use holm_model::access::{AccessMode, AccessToken};
 use holm_model::secret::Digest;
 use holm_model::{ClusterId, State};
 use holm_node_base::app::App;
 use holm_node_base::listen::Origin;
+use holm_node_ops::Caller;
 use holm_raft::Handle;
 use hyper::body::Body as _;
 use parking_lot::Mutex;
@@ -38,30 +39,37 @@ pub struct Session {
 
 /// The rights that the token had at the beginning of the request.
 struct Admission {
-    grant: Grant,
-    /// The cells that the answer can be about. Their labels must stay within the grant.
+    caller: Caller,
+    /// The cells that the answer can be about. Their labels must stay within the caller's limit.
     cells: Mutex<Vec<ClusterId>>,
 }
 
 impl Admission {
-    fn of(state: &State, credential: Credential) -> Option<Self> {
+    fn of(state: &State, credential: Credential, caller: &Caller) -> Option<Self> {
         let (Credential::Token(secret) | Credential::Certificate(secret)) = credential else { return None };
-        let grant = state.access.token_of(secret)?.grant();
+        state.access.token_of(secret)?;
         let mut cells = Vec::new();
-        if !grant.cells.is_empty() {
-            cells.extend(state.cells.cells.keys().copied().filter(|cell| grant.covers(state, *cell)));
+        if !caller.cells.is_empty() {
+            cells.extend(state.cells.cells.keys().copied().filter(|cell| caller.covers(state, Some(*cell))));
         }
-        Some(Self { grant, cells: Mutex::new(cells) })
+        Some(Self { caller: caller.clone(), cells: Mutex::new(cells) })
     }
 
-    fn holds(&self, state: &State, grant: &Grant) -> bool {
-        self.grant == *grant && self.cells.lock().iter().all(|cell| grant.covers(state, *cell))
+    fn holds(&self, state: &State, token: &AccessToken) -> bool {
+        self.caller.held() == state.access.grants_of_token(token)
+            && self.cells.lock().iter().all(|cell| self.caller.covers(state, Some(*cell)))
     }
 }
 
 impl Session {
-    pub fn new(app: &App, credential: Credential, origin: &Origin, browser: Option<SignedIn>) -> Self {
-        let admission = Admission::of(&app.raft.state().state, credential).map(Arc::new);
+    pub fn new(
+        app: &App,
+        credential: Credential,
+        caller: &Caller,
+        origin: &Origin,
+        browser: Option<SignedIn>,
+    ) -> Self {
+        let admission = Admission::of(&app.raft.state().state, credential, caller).map(Arc::new);
         Self { raft: app.raft.clone(), credential, is_root: *origin == Origin::Local, admission, browser }
     }
 
@@ -103,7 +111,7 @@ impl Session {
                 let token = state.access.token_of(secret);
                 token.is_some_and(|token| {
                     !token.has_expired(self.raft.now())
-                        && self.admission.as_ref().is_none_or(|it| it.holds(state, &token.grant()))
+                        && self.admission.as_ref().is_none_or(|it| it.holds(state, token))
                 })
             }
             Credential::Node(node) => state.nodes.contains_key(&node),

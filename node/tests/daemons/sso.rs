@@ -1,8 +1,10 @@
 //! Single sign-on against a scripted provider. The tests of the web page use a real one.
 
 mod changes;
-mod provider;
+mod people;
+pub mod provider;
 mod site;
+mod trials;
 
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
@@ -198,7 +200,7 @@ async fn settings_are_tested_before_they_are_saved() {
     let tried =
         site.set(json!({"groups_claim": "roles", "dry_run": true})).await.expect(200).json.to_string();
     assert!(
-        tried.contains("did not confirm the client secret") && tried.contains("signs all people out"),
+        tried.contains("did not confirm the client secret") && tried.contains("signs out all people"),
         "{tried}"
     );
     site.provider.script().redirect_uri = "";

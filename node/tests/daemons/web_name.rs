@@ -1,6 +1,7 @@
 //! The cluster's web name and certificate.
 
 mod guests;
+mod proxies;
 
 use std::net::{SocketAddr, TcpListener};
 use std::process::Command;

@@ -11,6 +11,7 @@ mod aggregate;
 mod alert;
 mod alert_target;
 mod attachment;
+mod audit_export;
 mod availability;
 mod backup;
 mod cell;
@@ -83,6 +84,7 @@ mod sign_in;
 mod snapshot_restore;
 mod snapshot_schedule;
 mod storage;
+mod token_owners;
 mod top_link;
 mod trash;
 mod trash_intake;
@@ -336,6 +338,7 @@ impl Cx<'_> {
             Command::UpdateNetwork(c) => self.update_network(c),
             Command::SetOpenStack(c) => self.set_openstack(c),
             Command::ReserveQuota(c) => self.reserve_quota(c),
+            Command::ChangeAuditExport(c) => self.change_audit_export(c),
             Command::SetWebName(c) => self.set_web_name(c),
             Command::RevokeSession(c) => self.revoke_session(c),
             Command::CreateCredential(c) => self.create_credential(c),

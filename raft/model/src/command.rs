@@ -5,6 +5,7 @@
 mod access;
 mod aggregate;
 mod alert;
+mod audit_export;
 mod backup;
 mod cell;
 mod cluster;
@@ -55,6 +56,7 @@ pub use self::alert::{
     ChangeAlerts, CreateAlertTarget, DeleteAlertTarget, Delivered, RecordBackup, ReportDelivery,
     ReportQuorumLoss, SetAlertPolicy,
 };
+pub use self::audit_export::AuditExportChange;
 pub use self::backup::{
     BackupChange, BackupReport, BackupRequest, Checked, NewRepository, ScheduleCause, SiteRestoreChange,
     SiteRestoreStep, TurnEnd,
@@ -375,6 +377,7 @@ pub enum Command {
     ChangePeople(Box<PeopleChange>),
     SetWebName(SetWebName),
     ReserveQuota(ReserveQuota),
+    ChangeAuditExport(Box<AuditExportChange>),
 }
 
 /// Names the cluster and its first node. Refused when the cluster already has a name.

@@ -44,4 +44,21 @@ pub const TEXTS: &[(&str, &str)] = &[
     ),
     ("owner_lost_rights", "its owner no longer has these rights"),
     ("user_mapped_group", "single sign-on group {name}"),
+    (
+        "person_not_added",
+        "there is no person `{name}`. Check the name with `holm access person list`, or add the person with \
+         `holm access person set {name}`",
+    ),
+    ("person_name_reserved", "cannot be `{name}`, because that would suggest Holm itself or root on a node"),
+    (
+        "credential_has_owner",
+        "`{name}` is an application credential, so it belongs to the owner of the token that created it",
+    ),
+    ("token_of_top", "`{name}` is a copy of a token of the top `{top}`. Set its owner there"),
+    (
+        "problem_sign_ins_failing",
+        "the latest sign-ins at node {node} have failed, because {cause}. Run `holm access sso try` to see the details. \
+         The next successful sign-in ends this warning",
+    ),
+    ("problem_audit_export", "node {node} keeps trying to send the records, but {cause}"),
 ];

@@ -27,6 +27,12 @@ fn describe(kind: AlertKind) -> (&'static str, &'static str, Action) {
             ("may be cut off from its LAN", "may have been cut off from its LAN", Run("check"))
         }
         AlertKind::LvmUnfiltered => ("needs an LVM filter", "needed an LVM filter", Run("check")),
+        AlertKind::SignInsFailing => {
+            ("cannot sign people in", "could not sign people in", Run("access sso show"))
+        }
+        AlertKind::AuditExportFailing => {
+            ("cannot export its audit log", "could not export its audit log", Run("access log-server show"))
+        }
         AlertKind::NodeDown => ("is down", "was down", Show),
         AlertKind::NodeUnusable => ("has a fault", "had a fault", Show),
         AlertKind::CellDown => ("is unreachable", "was unreachable", Show),

@@ -9,7 +9,8 @@ use crate::args::access::Audit;
 use crate::client::path;
 use crate::commands::Context;
 use crate::error::Error;
-use crate::output::warn;
+use crate::output::record::audit::for_terminal;
+use crate::output::{print, warn};
 
 pub async fn run(cx: &Context, typed: Audit) -> Result<(), Error> {
     let Audit { actor, project, node, vm, cell, since, until, hide_handshakes, refused, limit: mut left } =
@@ -45,7 +46,10 @@ pub async fn run(cx: &Context, typed: Audit) -> Result<(), Error> {
             break;
         }
     }
-    cx.output.list(&records)?;
+    match cx.output.width {
+        Some(width) => print(&for_terminal(&records, width))?,
+        None => cx.output.list(&records)?,
+    }
     warnings.extend(omissions(&query, &records));
     warn(&warnings);
     Ok(())

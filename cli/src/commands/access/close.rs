@@ -128,6 +128,7 @@ async fn own_token(client: &Client) -> Result<Secret, Error> {
             ttl_s: None,
             certificate: None,
             cells: Vec::new(),
+            person: None,
         };
         match token::create_token(client, &body).await {
             Err(Error::Problem(problem)) if problem.code == Code::NameTaken => number += 1,

@@ -1,9 +1,11 @@
 //! `holm access person …`
 
-use holm_api::person::{Person, Readmitted};
-use holm_api::{Deleted, ListQuery};
+use holm_api::person::{Person, Readmitted, SetPerson};
+use holm_api::text::count;
+use holm_api::{AccessToken, Deleted, ListQuery, PatchAccessToken};
 use hyper::Method;
 
+use crate::args::Format;
 use crate::args::access::PersonVerb;
 use crate::client::path;
 use crate::commands::Context;
@@ -18,20 +20,81 @@ pub async fn run(cx: &Context, verb: PersonVerb) -> Result<(), Error> {
             let people: Vec<Person> = cx.client.list("/v1/people", &ListQuery::default()).await?;
             cx.output.list(&people)
         }
-        PersonVerb::Remove { name } => {
+        PersonVerb::Set { name, display_name } => {
             let target = path::of("people", &name, "")?;
-            let removed: Deleted = cx.client.write(Method::DELETE, &target, &(), LOOK).await?;
+            let person: Person =
+                cx.client.write(Method::PUT, &target, &SetPerson { display_name }, LOOK).await?;
+            let shown = person.display_name.as_ref().map(|it| format!(" ({it})")).unwrap_or_default();
+            let account = if person.issuer.is_some() {
+                "has signed in through the provider"
+            } else {
+                "has no account at a provider"
+            };
             cx.output.done(
-                &removed,
-                &format!("{name} removed, with their sessions, consoles and personal tokens"),
-            )?;
-            warn(&removed.warnings);
-            Ok(())
+                &person,
+                &format!(
+                    "the person {}{shown} {account}, and owns {}",
+                    person.name,
+                    count(person.tokens.len(), "token")
+                ),
+            )
         }
+        PersonVerb::Link { name, tokens } if name.is_empty() => Err(Error::usage(
+            "the name of the person is empty",
+            format!("to remove an owner, run `holm access person unlink {}`", tokens.join(" ")),
+        )),
+        PersonVerb::Link { name, tokens } => link(cx, name, &tokens).await,
+        PersonVerb::Unlink { tokens } => link(cx, String::new(), &tokens).await,
+        PersonVerb::Remove { name } => remove(cx, &name).await,
         PersonVerb::Readmit { name } => {
             let target = path::of("people", &name, "/readmit")?;
             let person: Readmitted = cx.client.write(Method::POST, &target, &(), LOOK).await?;
             cx.output.done(&person, &format!("{name} is no longer barred. Deleted tokens stay deleted"))
         }
     }
+}
+
+/// An empty `person` removes the owner.
+async fn link(cx: &Context, person: String, tokens: &[String]) -> Result<(), Error> {
+    let (body, mut changed) = (PatchAccessToken { person }, Vec::new());
+    for name in tokens {
+        let target = path::of("access-tokens", name, "")?;
+        let before: AccessToken = cx.client.get(&target).await?;
+        let token: AccessToken =
+            cx.client.write(Method::PATCH, &target, &body, "holm access token list").await?;
+        if let Some(former) = before.person.filter(|it| token.person.as_ref() != Some(it)) {
+            warn(&[format!("the token {name} belonged to {former}")]);
+        }
+        if cx.output.format == Format::Table {
+            let owner = token
+                .person
+                .as_ref()
+                .map_or_else(|| "has no owner".to_owned(), |it| format!("belongs to {it}"));
+            cx.output.done(&token, &format!("the token {name} {owner}"))?;
+        }
+        changed.push(token);
+    }
+    if cx.output.format == Format::Table { Ok(()) } else { cx.output.list(&changed) }
+}
+
+async fn remove(cx: &Context, name: &str) -> Result<(), Error> {
+    let removed: Deleted = cx.client.write(Method::DELETE, &path::of("people", name, "")?, &(), LOOK).await?;
+    let person = removed.name.as_deref().unwrap_or(name);
+    let ended: String = removed.ended.iter().flat_map(|it| ["\nended: ", it]).collect();
+    cx.output.done(
+        &removed,
+        &format!("{person} removed, with their sessions, consoles and personal tokens{ended}"),
+    )?;
+    warn(&removed.warnings);
+    if removed.remaining.is_empty() {
+        return Ok(());
+    }
+    Err(Error::Failed {
+        detail: format!("{person} was removed, but probably still has access"),
+        hint: Some(
+            "run the commands in the warnings. If a token belongs to someone else, record that with \
+             `holm access person link PERSON TOKEN`"
+                .into(),
+        ),
+    })
 }

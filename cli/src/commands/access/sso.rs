@@ -3,14 +3,17 @@
 use std::fs::File;
 use std::path::Path;
 
-use holm_api::sso::{SetSso, SetSsoGroup, SsoGroup, SsoStatus};
+use holm_api::sso::{
+    BeginSsoTrial, FinishSsoTrial, SetSso, SetSsoGroup, SsoAttempt, SsoGroup, SsoStatus, SsoTrial,
+};
 use holm_api::web_name::PEM_BYTES_MAX;
 use holm_api::{Deleted, List};
 use hyper::Method;
 
-use crate::args::sso::{GroupVerb, Set, SetGroup, Verb};
+use crate::args::sso::{GroupVerb, Options, Set, SetGroup, Try, Verb};
 use crate::client::path;
 use crate::commands::Context;
+use crate::commands::login::redirect::{self, Redirect};
 use crate::error::Error;
 use crate::secrets::{read_secret, refuse_private_key};
 use crate::{output, text_file};
@@ -23,6 +26,7 @@ const LOOK_AT_GROUPS: &str = "holm access group list";
 pub async fn run(cx: &Context, verb: Verb) -> Result<(), Error> {
     match verb {
         Verb::Set(typed) => set(cx, typed).await,
+        Verb::Try(typed) => try_sign_in(cx, typed).await,
         Verb::Show => {
             let status: SsoStatus = cx.client.get(PATH).await?;
             output::warn(&status.warnings);
@@ -36,18 +40,52 @@ pub async fn run(cx: &Context, verb: Verb) -> Result<(), Error> {
     }
 }
 
-async fn set(cx: &Context, typed: Set) -> Result<(), Error> {
+fn settings(issuer: String, client_id: String, typed: Options) -> Result<SetSso, Error> {
     let secret = typed.client_secret.map(|file| read_secret("--client-secret-file", &file)).transpose()?;
     let authority = typed.ca_certificate.as_deref().map(read_authority).transpose()?;
-    let body = SetSso {
-        issuer: typed.issuer,
-        client_id: typed.client_id,
+    Ok(SetSso {
+        issuer,
+        client_id,
         client_secret: secret.or(typed.no_client_secret.then(String::new)),
         ca_certificate: authority.or(typed.no_ca_certificate.then(String::new)),
         scopes: Some(typed.scopes).filter(|scopes| !scopes.is_empty()),
         groups_claim: typed.groups_claim,
-        dry_run: typed.dry_run,
+        dry_run: false,
+    })
+}
+
+async fn try_sign_in(cx: &Context, typed: Try) -> Result<(), Error> {
+    let (issuer, client_id) = match typed.issuer.zip(typed.client_id) {
+        Some(given) => given,
+        None => {
+            let saved = cx.client.get::<SsoStatus>(PATH).await?.sso.ok_or_else(|| {
+                let hint = "give the settings to try, as in `holm access sso try ISSUER --client-id ID`";
+                Error::usage("this cluster has no single sign-on yet", hint)
+            })?;
+            (saved.issuer, saved.client_id)
+        }
     };
+    let (settings, client) = (Some(settings(issuer, client_id, typed.options)?), cx.client.for_store());
+    let listener = redirect::listen().await?;
+    let begin = BeginSsoTrial { settings, loopback_port: Some(listener.local_addr()?.port()) };
+    let begun: SsoAttempt = client.send_once(Method::POST, "/v1/sso/trial", &begin).await?;
+    let redirect = Redirect::after_showing(&listener, &begun, typed.no_browser).await?;
+    let finish =
+        FinishSsoTrial { settings: begin.settings, attempt: begun.attempt, response: redirect.query.clone() };
+    let trial = client.send_once::<SsoTrial>(Method::POST, "/v1/sso/trial/result", &finish).await;
+    redirect.show("The trial has ended. Close this tab, and read the result in your terminal.").await;
+    let trial = trial?;
+    cx.output.one(&trial)?;
+    output::warn(&trial.warnings);
+    if let Some(refusal) = trial.refusal {
+        return Err(Error::failed(format!("this person would be refused: {refusal}")));
+    }
+    cx.output.tell("nothing was saved. To save new settings, give the same options to `holm access sso set`");
+    Ok(())
+}
+
+async fn set(cx: &Context, typed: Set) -> Result<(), Error> {
+    let body = SetSso { dry_run: typed.dry_run, ..settings(typed.issuer, typed.client_id, typed.options)? };
     // The node responds only after several requests to the provider.
     let status: SsoStatus = cx.client.for_store().write(Method::PUT, PATH, &body, LOOK).await?;
     output::warn(&status.warnings);
@@ -55,7 +93,7 @@ async fn set(cx: &Context, typed: Set) -> Result<(), Error> {
     let sentence = if body.dry_run {
         format!("the test found no fault, and the settings were not saved. The redirect URI is {uri}")
     } else {
-        format!("single sign-on is set up with the redirect URI {uri}. Sign in once to test it with a person")
+        format!("single sign-on is set up with the redirect URI {uri}. Test it with `holm access sso try`")
     };
     cx.output.done(&status, &sentence)
 }
@@ -73,7 +111,12 @@ fn read_authority(file: &Path) -> Result<String, Error> {
 pub async fn run_group(cx: &Context, verb: GroupVerb) -> Result<(), Error> {
     match verb {
         GroupVerb::Set(typed) => set_group(cx, typed).await,
-        GroupVerb::List => cx.output.list(&cx.client.get::<List<SsoGroup>>("/v1/sso/groups").await?.items),
+        GroupVerb::List => {
+            let groups = cx.client.get::<List<SsoGroup>>("/v1/sso/groups").await?.items;
+            cx.output.list(&groups)?;
+            groups.iter().for_each(|group| output::warn(&group.warnings));
+            Ok(())
+        }
         GroupVerb::Delete { group, missing } => {
             let target = path::of(GROUPS, &group, "")?;
             match cx.client.write::<Deleted>(Method::DELETE, &target, &(), LOOK_AT_GROUPS).await {
@@ -87,6 +130,7 @@ pub async fn run_group(cx: &Context, verb: GroupVerb) -> Result<(), Error> {
 async fn set_group(cx: &Context, SetGroup { group, role, project, cells }: SetGroup) -> Result<(), Error> {
     let (target, body) = (path::of(GROUPS, &group, "")?, SetSsoGroup { role: role.into(), project, cells });
     let set: SsoGroup = cx.client.write(Method::PUT, &target, &body, LOOK_AT_GROUPS).await?;
+    output::warn(&set.warnings);
     let project =
         set.project.as_ref().map_or_else(|| "all projects".to_owned(), |it| format!("project {it}"));
     let labels: Vec<String> = set.cells.iter().map(ToString::to_string).collect();

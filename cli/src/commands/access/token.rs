@@ -47,6 +47,7 @@ pub async fn create(cx: &Context, typed: CreateToken) -> Result<(), Error> {
         ttl_s: typed.ttl.map(|ttl| ttl.as_secs()),
         certificate: None,
         cells: typed.cells,
+        person: typed.person,
     };
     let (token, secret) = create_token(&cx.client, &body).await?;
     let created = Created { login: address.login(secret, token.project.clone()).to_text(), token };
@@ -90,6 +91,7 @@ async fn admit_holder(cx: &Context, typed: &CreateToken, file: &Path) -> Result<
         ttl_s: typed.ttl.map(|ttl| ttl.as_secs()),
         certificate: Some(certificate.to_owned()),
         cells: typed.cells.clone(),
+        person: typed.person.clone(),
     };
     let token: AccessToken = cx.client.write(Method::POST, "/v1/access-tokens", &body, LOOK).await?;
     let sentence = format!(

@@ -20,21 +20,41 @@ pub async fn run(cx: &Context, verb: Verb) -> Result<(), Error> {
         Verb::Set(typed) => set(cx, typed).await,
         Verb::Show => cx.output.one(&cx.client.get::<WebStatus>(PATH).await?),
         Verb::Remove => {
+            let proxies = cx.client.get::<WebStatus>(PATH).await?.trusted_proxies;
             let status: WebStatus = cx.client.write(Method::DELETE, PATH, &(), LOOK).await?;
-            cx.output.done(&status, "removed the web name and its certificate")
+            let untrusted: Vec<_> =
+                proxies.iter().map(|it| format!("the proxy {it} is no longer trusted")).collect();
+            cx.output.done_with_losses(&status, "removed the web name and its certificate", &untrusted)
         }
     }
 }
 
-async fn set(cx: &Context, Set { name, certificate, key, port }: Set) -> Result<(), Error> {
+async fn set(cx: &Context, typed: Set) -> Result<(), Error> {
+    let Set { name, certificate, key, port, trusted_proxies, no_trusted_proxy, no_certificate } = typed;
     let body = SetWebName {
         name,
         port,
-        certificate: read(&certificate)?,
-        key: key.as_deref().map(read).transpose()?,
+        certificate: certificate.as_deref().map(read_pem).transpose()?.or(no_certificate.then(String::new)),
+        key: key.as_deref().map(read_pem).transpose()?,
+        trusted_proxies: Some(trusted_proxies).filter(|all| no_trusted_proxy || !all.is_empty()),
     };
+    // The API takes an empty text as the request to remove the certificate.
+    if certificate.is_some() && body.trusted_proxies.is_some() && body.certificate.as_deref() == Some("") {
+        return Err(Error::usage(
+            "the file of --certificate is empty",
+            "use a PEM file, such as fullchain.pem",
+        ));
+    }
     let status: WebStatus = cx.client.write(Method::PUT, PATH, &body, LOOK).await?;
     output::warn(&status.warnings);
+    if let Some(url) = &status.proxied_url {
+        let proxies = status.trusted_proxies.join(", ");
+        let sentence = format!(
+            "the nodes accept {url} from {proxies}. The proxy must forward to their API, with X-Forwarded-For and \
+             X-Forwarded-Proto"
+        );
+        return cx.output.done(&status, &sentence);
+    }
     let web =
         status.web.as_ref().ok_or_else(|| Error::failed("another request has just removed the web name"))?;
     let nodes = |state: WebNodeState| status.nodes.iter().filter(|node| node.state == state).count();
@@ -51,7 +71,7 @@ async fn set(cx: &Context, Set { name, certificate, key, port }: Set) -> Result<
     cx.output.done(&status, &sentence)
 }
 
-fn read(path: &Path) -> Result<String, Error> {
+pub(super) fn read_pem(path: &Path) -> Result<String, Error> {
     // A hook may pass the content of a file, which the usual error would print.
     if path.to_string_lossy().contains("-----BEGIN") {
         return Err(Error::usage(

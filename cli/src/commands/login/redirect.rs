@@ -2,14 +2,21 @@
 //! the state of this sign-in counts, so an old tab cannot end it.
 
 use std::io;
+use std::net::Ipv4Addr;
+use std::time::Duration;
 
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
+use holm_api::sso::SsoAttempt;
 use nix::unistd::{getpgrp, tcgetpgrp};
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
+use tokio::time::timeout;
 
-use crate::output::note;
+use crate::client::endpoint::HTTPS;
+use crate::commands::ui::browser;
+use crate::error::Error;
+use crate::output::{note, note_verbatim};
 
 const INPUT_MAX_BYTES: u64 = 256 * 1024;
 const CONNECTIONS_MAX: usize = 64;
@@ -20,9 +27,30 @@ pub struct Redirect {
     browser: Option<TcpStream>,
 }
 
+/// Opens the port to which the browser returns.
+pub async fn listen() -> Result<TcpListener, Error> {
+    let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await;
+    listener.map_err(|error| Error::failed(format!("cannot listen on 127.0.0.1: {error}")))
+}
+
 impl Redirect {
-    /// Waits for the response to the provider's page at `url`.
-    pub async fn receive(listener: &TcpListener, url: &str) -> io::Result<Self> {
+    /// Sends the user to the provider's page, and waits for their return.
+    pub async fn after_showing(
+        listener: &TcpListener,
+        begun: &SsoAttempt,
+        no_browser: bool,
+    ) -> Result<Self, Error> {
+        show_link(&begun.url, no_browser)?;
+        timeout(Duration::from_secs(begun.ttl_s), Self::receive(listener, &begun.url))
+            .await
+            .map_err(|_| Error::Failed {
+                detail: format!("the sign-in was not finished within {} minutes", begun.ttl_s / 60),
+                hint: Some("repeat the command to get a new link".into()),
+            })?
+            .map_err(|error| Error::failed(format!("cannot accept the browser's connection: {error}")))
+    }
+
+    async fn receive(listener: &TcpListener, url: &str) -> io::Result<Self> {
         tokio::select! {
             redirect = from_browser(listener, url) => redirect,
             Some(query) = from_terminal(url) => Ok(Self { query, browser: None }),
@@ -35,6 +63,27 @@ impl Redirect {
             respond(browser, "200 OK", text).await;
         }
     }
+}
+
+fn show_link(url: &str, no_browser: bool) -> Result<(), Error> {
+    // The desktop would open other schemes with other programs.
+    if !(is_printable(url) && (url.starts_with(HTTPS) || url.starts_with("http://"))) {
+        return Err(Error::failed("the provider's sign-in page does not have a valid web address"));
+    }
+    note("To sign in, open this link in a browser:");
+    note_verbatim(&format!("\n{url}\n"));
+    note(
+        "A browser on another machine ends at an address on 127.0.0.1 that it cannot load. Paste that address here, and \
+         press Enter.",
+    );
+    if !no_browser {
+        browser::open(url);
+    }
+    Ok(())
+}
+
+pub(super) fn is_printable(text: &str) -> bool {
+    text.bytes().all(|byte| byte.is_ascii_graphic())
 }
 
 async fn from_browser(listener: &TcpListener, url: &str) -> io::Result<Redirect> {
@@ -60,7 +109,7 @@ async fn read_request(mut stream: TcpStream, url: &str) -> Option<Redirect> {
     // Closing a connection with unread headers would reset it.
     while !lines.next_line().await.ok()??.is_empty() {}
     let Some(query) = first.split(' ').nth(1).and_then(|target| response_to(url, target)) else {
-        respond(stream, "404 Not Found", "Open the latest link that `holm login` printed.").await;
+        respond(stream, "404 Not Found", "Open the latest link that `holm` printed.").await;
         return None;
     };
     Some(Redirect { query, browser: Some(stream) })

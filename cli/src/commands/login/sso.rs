@@ -1,7 +1,6 @@
 //! `holm login https://NAME`: single sign-on. It needs only the web name, and so do later commands.
 
 use std::fs::File;
-use std::net::Ipv4Addr;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,10 +9,9 @@ use futures::future::join_all;
 use holm_api::WhoAmI;
 use holm_api::sso::{BeginSso, FinishSso, SignInOptions, SsoAttempt, SsoLogin};
 use hyper::Method;
-use tokio::net::TcpListener;
 use tokio::time::timeout;
 
-use super::redirect::Redirect;
+use super::redirect::{self, Redirect, is_printable};
 use super::{client_of, context_name, store_and_report};
 use crate::args::{self, Global};
 use crate::client::credentials::Credentials;
@@ -21,11 +19,10 @@ use crate::client::endpoint::HTTPS;
 use crate::client::web_name::WebName;
 use crate::client::{Client, Endpoint, health};
 use crate::commands::destination::Settings;
-use crate::commands::ui::browser;
 use crate::contexts::{self, Contexts};
 use crate::error::Error;
 use crate::login::{Fingerprint, Login, Secret};
-use crate::output::{note, note_verbatim};
+use crate::output::note;
 use crate::{secrets, text_file};
 
 const GIVE_ADDRESS: &str =
@@ -41,18 +38,10 @@ pub async fn run(global: &Global, typed: &args::login::Login) -> Result<(), Erro
     let context = global.context.clone().or(earlier);
     let client = client_of(&[web.endpoint()], &Credentials::for_sign_in(&web))?;
     sso_origin(&client).await?;
-    let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await;
-    let listener = listener.map_err(|error| Error::failed(format!("cannot listen on 127.0.0.1: {error}")))?;
+    let listener = redirect::listen().await?;
     let begin = BeginSso { loopback_port: Some(listener.local_addr()?.port()), reauthenticate };
     let begun: SsoAttempt = client.send_once(Method::POST, "/v1/sso/begin", &begin).await?;
-    show_link(&begun.url, typed.no_browser)?;
-    let redirect = timeout(Duration::from_secs(begun.ttl_s), Redirect::receive(&listener, &begun.url))
-        .await
-        .map_err(|_| Error::Failed {
-            detail: format!("the sign-in was not finished within {} minutes", begun.ttl_s / 60),
-            hint: Some("repeat the command to get a new link".into()),
-        })?
-        .map_err(|error| Error::failed(format!("cannot accept the browser's connection: {error}")))?;
+    let redirect = Redirect::after_showing(&listener, &begun, typed.no_browser).await?;
     let request = FinishSso { attempt: begun.attempt, response: redirect.query.clone() };
     let outcome = match client.send_once(Method::POST, "/v1/sso/finish", &request).await {
         Ok(granted) => keep(global, granted, web, context).await,
@@ -132,27 +121,6 @@ async fn sso_origin(client: &Client) -> Result<String, Error> {
             "run `holm login` and paste a login, or ask an administrator to run `holm access sso set`".into(),
         ),
     })
-}
-
-fn show_link(url: &str, no_browser: bool) -> Result<(), Error> {
-    // The desktop would open other schemes with other programs.
-    if !(is_printable(url) && (url.starts_with(HTTPS) || url.starts_with("http://"))) {
-        return Err(Error::failed("the provider's sign-in page does not have a valid web address"));
-    }
-    note("To sign in, open this link in a browser:");
-    note_verbatim(&format!("\n{url}\n"));
-    note(
-        "A browser on another machine ends at an address on 127.0.0.1 that it cannot load. Paste that address here, and \
-         press Enter.",
-    );
-    if !no_browser {
-        browser::open(url);
-    }
-    Ok(())
-}
-
-fn is_printable(text: &str) -> bool {
-    text.bytes().all(|byte| byte.is_ascii_graphic())
 }
 
 async fn keep(

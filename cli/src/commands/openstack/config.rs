@@ -41,6 +41,7 @@ pub async fn run(cx: &Context, typed: Config) -> Result<(), Error> {
         ttl_s: typed.ttl.map(|ttl| ttl.as_secs()),
         certificate: None,
         cells: Vec::new(),
+        person: None,
     };
     let (token, _) =
         create_token(&cx.client, &body).await.map_err(|error| explain_taken(error, &body.name))?;

@@ -93,12 +93,10 @@ fn changes(format: Format, shown: &mut BTreeMap<String, Vm>, vms: Vec<Vm>) -> St
     }
     for (id, vm) in shown.iter().filter(|(id, _)| !now.contains_key(*id)) {
         let gone = Deleted {
-            trash_ms: None,
             id: id.clone(),
             name: Some(vm.name.clone()),
             revision: vm.revision,
-            warnings: Vec::new(),
-            kept_volumes: Vec::new(),
+            ..Deleted::default()
         };
         text += &match format {
             Format::Table => format!("{:<24}  gone\n", vm.name),

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use holm_api::{AccessMode, AccessStatus, AccessToken, AuditRecord, JoinToken, Requirement, WhoAmI};
+use holm_api::{AccessMode, AccessStatus, AccessToken, Grant, JoinToken, Requirement, WhoAmI};
 
 use super::{Record, field, optional};
 use crate::output::table::{self, Table};
@@ -55,9 +55,21 @@ pub(super) fn cell_limit(cells: &[Requirement]) -> String {
     }
 }
 
+/// Such as `operator of project shop in the cells with region=north`.
+pub fn grant_text(Grant { role, project, cells }: &Grant) -> String {
+    let project = project.as_ref().map(|it| format!(" of project {it}")).unwrap_or_default();
+    let cells =
+        if cells.is_empty() { String::new() } else { format!(" in the cells with {}", cell_limit(cells)) };
+    format!("{}{project}{cells}", role.as_str())
+}
+
+pub(super) fn grant_lines(grants: &[Grant]) -> String {
+    grants.iter().map(grant_text).collect::<Vec<_>>().join("\n")
+}
+
 impl Record for AccessToken {
     const COLUMNS: &'static [&'static str] =
-        &["NAME", "ROLE", "PROJECT", "EXPIRES", "AGE", "CELLS", "CREATOR", "LAST USE"];
+        &["NAME", "ROLE", "PROJECT", "EXPIRES", "AGE", "CELLS", "CREATOR", "LAST USE", "OWNER"];
     const SPARE: &'static [&'static str] = &["AGE"];
 
     name_from_field!();
@@ -76,11 +88,12 @@ impl Record for AccessToken {
                 Some((None, true)) => "none recorded".into(),
                 Some((None, false)) | None => "unknown".into(),
             },
+            self.person.clone().unwrap_or_default(),
         ]
     }
 
     fn detail(&self, now: Now) -> String {
-        let labels = ["Name", "Role", "Project", "Expires", "Age", "Cells", "Creator", "Last use"];
+        let labels = ["Name", "Role", "Project", "Expires", "Age", "Cells", "Creator", "Last use", "Owner"];
         let fields = labels.into_iter().zip(self.row(now)).map(|(label, value)| field(label, value));
         let gaps = optional("Missing uses", self.last_use.as_ref().map(|it| it.gaps.join(", ")));
         table::fields(&fields.chain([gaps]).collect::<Vec<_>>())
@@ -121,40 +134,6 @@ impl Record for JoinToken {
     }
 }
 
-impl Record for AuditRecord {
-    const COLUMNS: &'static [&'static str] =
-        &["AT", "NODE", "ACTOR", "FROM", "REQUEST", "PROJECT", "RESULT", "NAMES", "CELL", "ACTION"];
-    const SPARE: &'static [&'static str] = &["NAMES", "REQUEST", "NODE", "CELL", "PROJECT", "FROM"];
-
-    fn name(&self) -> String {
-        self.id.clone()
-    }
-
-    fn row(&self, _now: Now) -> Vec<String> {
-        let status = self.status.map_or_else(|| "no answer".to_owned(), |status| status.to_string());
-        let reason = self.reason.iter().map(|reason| format!(": {reason}"));
-        let left_out = Some(self.left_out).filter(|left_out| *left_out > 0);
-        let left_out = left_out.map(|left_out| format!(" (and {left_out} similar requests)"));
-        let marked = |text: &str| if self.dry_run { format!("{text} (dry run)") } else { text.to_owned() };
-        vec![
-            self.at.to_string(),
-            self.node.clone(),
-            self.actor.clone().unwrap_or_else(|| "-".into()),
-            self.from.clone(),
-            marked(&self.what),
-            self.project.clone().unwrap_or_default(),
-            [status].into_iter().chain(reason).chain(left_out).collect(),
-            self.names.join(", "),
-            self.cell.clone().unwrap_or_default(),
-            marked(self.summary.as_deref().unwrap_or(&self.what)),
-        ]
-    }
-
-    fn detail(&self, now: Now) -> String {
-        self.row(now).join("  ") + "\n"
-    }
-}
-
 impl Record for WhoAmI {
     const COLUMNS: &'static [&'static str] = &["NAME", "ROLE", "PROJECT"];
 
@@ -168,7 +147,12 @@ impl Record for WhoAmI {
     fn detail(&self, now: Now) -> String {
         let fields = ["Name", "Role", "Project"].into_iter().zip(self.row(now));
         let cells = optional("Cells", (!self.cells.is_empty()).then(|| cell_limit(&self.cells)));
-        table::fields(&fields.map(|(label, value)| field(label, value)).chain([cells]).collect::<Vec<_>>())
+        let more = [
+            cells,
+            optional("Display name", self.display_name.as_ref()),
+            field("All grants", grant_lines(&self.grants)),
+        ];
+        table::fields(&fields.map(|(label, value)| field(label, value)).chain(more).collect::<Vec<_>>())
     }
 }
 
@@ -213,6 +197,7 @@ mod tests {
             cells: Vec::new(),
             created_by: None,
             last_use: None,
+            person: None,
         };
         let tokens = [
             token("ci", AccessRole::Operator, Some("shop"), Some(at("14:30:00"))),
@@ -225,44 +210,10 @@ mod tests {
             effective_role: None,
             cells: Vec::new(),
             person: None,
+            display_name: None,
+            grants: Vec::new(),
         };
         insta::assert_snapshot!(all_formats(&tokens) + &all_formats(&[who]));
-    }
-
-    #[test]
-    fn audit_records() {
-        let write = AuditRecord {
-            id: id(7).to_string(),
-            at: at("11:55:00"),
-            node: "n1".into(),
-            actor: Some("ci".into()),
-            project: Some("shop".into()),
-            from: "192.0.2.7:4000".into(),
-            what: "POST /v1/vms".into(),
-            status: Some(202),
-            reason: None,
-            left_out: 0,
-            names: vec!["VM web".into()],
-            dry_run: false,
-            summary: Some("Create VM web@berlin".into()),
-            cell: Some("berlin".into()),
-            cell_id: Some(id(8)),
-            person: None,
-            vms: vec![id(9)],
-        };
-        let reason = Some("this cluster requires an access token".into());
-        let refused = AuditRecord {
-            actor: None,
-            project: None,
-            what: "GET /v1/vms".into(),
-            status: Some(401),
-            reason,
-            left_out: 812,
-            names: Vec::new(),
-            summary: None,
-            ..write.clone()
-        };
-        insta::assert_snapshot!(all_formats(&[write, refused]));
     }
 
     #[test]

@@ -37,6 +37,38 @@ impl Record for Event {
     }
 }
 
+/// An event in the history of one VM.
+#[derive(serde::Serialize)]
+pub struct OfVm<'a>(pub &'a Event);
+
+impl Record for OfVm<'_> {
+    const COLUMNS: &'static [&'static str] = &["AT", "BY", "EVENT"];
+
+    fn name(&self) -> String {
+        self.0.name()
+    }
+
+    fn row(&self, _now: Now) -> Vec<String> {
+        let Event { at, actor, what, summary, message, .. } = self.0;
+        let details = if message.is_empty() { String::new() } else { format!(": {message}") };
+        // No token has a slash in its name.
+        let is_holm = actor.starts_with("node/") || actor.starts_with("controller/");
+        vec![
+            to_the_second(at),
+            if is_holm { "Holm" } else { actor }.to_owned(),
+            verbatim(&format!("{}{details}", summary.as_ref().unwrap_or(what))),
+        ]
+    }
+
+    fn detail(&self, now: Now) -> String {
+        self.0.detail(now)
+    }
+}
+
+pub(super) fn to_the_second(at: &holm_api::Timestamp) -> String {
+    at.0.split_once('.').map_or_else(|| at.0.clone(), |(seconds, _)| format!("{seconds}Z"))
+}
+
 /// The kind `cluster` also stands for cells, backups and other records, so the other columns do not explain its events.
 fn message(event: &Event) -> &str {
     let needs_summary = event.kind == EventKind::Cluster && event.message.is_empty();

@@ -3,13 +3,14 @@
 use holm_api::person::{Person, Readmitted};
 
 use super::Record;
-use super::access::cell_limit;
+use super::access::{cell_limit, grant_text};
+use crate::in_cell::verbatim;
 use crate::output::text::Now;
 
 impl Record for Person {
     const COLUMNS: &'static [&'static str] =
-        &["NAME", "ROLE", "PROJECT", "CELLS", "GROUPS", "SIGNED IN", "REMOVED"];
-    const SPARE: &'static [&'static str] = &["GROUPS"];
+        &["NAME", "ROLE", "PROJECT", "CELLS", "GROUPS", "SIGNED IN", "REMOVED", "TOKENS", "DISPLAY NAME"];
+    const SPARE: &'static [&'static str] = &["GROUPS", "TOKENS", "SIGNED IN"];
 
     name_from_field!();
 
@@ -24,11 +25,19 @@ impl Record for Person {
         };
         let [signed_in, removed] = [&self.signed_in_at, &self.removed_at]
             .map(|at| at.as_ref().map(|at| format!("{} ago", now.age(at))).unwrap_or_default());
-        vec![self.name(), role, project, cells, self.groups.join(", "), signed_in, removed]
+        let (tokens, shown) =
+            (self.tokens.join(", "), verbatim(self.display_name.as_deref().unwrap_or_default()));
+        vec![self.name(), role, project, cells, self.groups.join(", "), signed_in, removed, tokens, shown]
     }
 
     fn detail(&self, now: Now) -> String {
         self.row(now).join("  ") + "\n"
+    }
+
+    fn footer(people: &[Self]) -> Vec<String> {
+        let further =
+            people.iter().flat_map(|person| person.grants.iter().skip(1).map(move |it| (person, it)));
+        further.map(|(person, grant)| format!("{} is also {}.", person.name, grant_text(grant))).collect()
     }
 }
 

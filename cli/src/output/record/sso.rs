@@ -1,9 +1,13 @@
 //! The output for single sign-on and its groups.
 
-use holm_api::sso::{SsoGroup, SsoStatus};
+use std::collections::BTreeMap;
 
-use super::access::cell_limit;
+use holm_api::sso::{SsoGroup, SsoStatus, SsoTrial};
+use serde_json::Value;
+
+use super::access::{cell_limit, grant_lines};
 use super::{Record, field};
+use crate::in_cell::verbatim;
 use crate::output::table;
 use crate::output::text::Now;
 
@@ -32,6 +36,42 @@ impl Record for SsoStatus {
             redirect,
         ])
     }
+}
+
+impl Record for SsoTrial {
+    const COLUMNS: &'static [&'static str] = &["NAME"];
+
+    name_from_field!();
+
+    fn row(&self, _: Now) -> Vec<String> {
+        vec![self.name()]
+    }
+
+    fn detail(&self, _: Now) -> String {
+        let claims = |all: &BTreeMap<String, Value>| {
+            all.iter()
+                .map(|(name, value)| printable(&format!("{name} = {value}")))
+                .collect::<Vec<_>>()
+                .join("\n")
+        };
+        let or_none = |text: String| if text.is_empty() { "none".to_owned() } else { text };
+        table::fields(&[
+            field("ID token", claims(&self.id_token)),
+            field("User info", self.user_info.as_ref().map(claims).unwrap_or_default()),
+            field("Name", &self.name),
+            field("Display name", printable(self.display_name.as_deref().unwrap_or_default())),
+            field("Groups", or_none(printable(&self.groups.join(", ")))),
+            field("Groups with rights", or_none(printable(&self.groups_with_rights.join(", ")))),
+            field("Rights", or_none(grant_lines(&self.grants))),
+        ])
+    }
+}
+
+/// The provider's text must not control the terminal.
+fn printable(text: &str) -> String {
+    let is_unsafe =
+        |c: char| c.is_control() || matches!(c, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
+    verbatim(&text.replace(is_unsafe, " "))
 }
 
 impl Record for SsoGroup {

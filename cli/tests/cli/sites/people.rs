@@ -74,7 +74,12 @@ fn advised_commands_remove_the_remaining_access() {
     );
 
     let (login, remove) = (top.good(&create), format!("access person remove {BEN}"));
-    for command in top.warnings(&remove).split('`').filter_map(|it| it.strip_prefix("holm ")) {
+    let removal = top.run(&remove);
+    assert_eq!(removal.status.code(), Some(1), "{removal:?}");
+    assert!(String::from_utf8(removal.stdout).unwrap().contains(&format!("ended: the token {BEN}")));
+    let errors = String::from_utf8(removal.stderr).unwrap();
+    for command in errors.split("error:").next().unwrap().split('`').filter_map(|it| it.strip_prefix("holm "))
+    {
         top.good(command);
     }
     assert!(!succeeds(&top, &login, "whoami"));
@@ -87,6 +92,23 @@ fn advised_commands_remove_the_remaining_access() {
     top.good(&format!("access person readmit {BEN}"));
     top.good(&create);
     top.bad("access person remove typo", &["no person `typo`"]);
+}
+
+#[test]
+fn owned_tokens_end_with_their_person_in_every_cell() {
+    let Some((top, cell)) = top_and_cell() else { return };
+    top.bad("access token create phone --role reader --owner ozlem", &["holm access person set ozlem"]);
+    top.good("access person set ozlem --display-name Özlem");
+    top.good("access token create phone --role reader --owner ozlem");
+    top.good("access token create laptop --role operator");
+    top.good("access person link ozlem laptop anna");
+    top.good("access person unlink anna");
+    until_tokens(&cell, &["anna", "laptop", "phone"]);
+    let person = &top.list("access person list")[0];
+    assert_eq!((&person["display_name"], &person["tokens"]), (&json!("Özlem"), &json!(["laptop", "phone"])));
+    let removal = top.good("access person remove ozlem");
+    assert!(removal.contains("ended: the token laptop\nended: the token phone"), "{removal}");
+    until_tokens(&cell, &["anna"]);
 }
 
 #[test]
@@ -197,7 +219,7 @@ fn rejoining_cell_deletes_only_the_copies_of_that_top() {
 #[test]
 fn person_removed_in_a_cell_gets_no_new_copy() {
     let Some((top, cell)) = top_and_cell() else { return };
-    assert!(cell.warnings("access person remove anna").contains("through the top"));
+    cell.bad("access person remove anna", &["through the top", "probably still has access"]);
     top.good("access token delete anna");
     top.good("access token create anna --role reader");
     top.good("access token create ci --role reader");
@@ -275,7 +297,7 @@ fn cell_of_0_5_gets_limited_tokens_only_after_its_upgrade() {
         top.good(&format!("access token create {token}"));
     }
     until_tokens(&cell, &["ben", "ci"]);
-    assert!(top.warnings("access person remove ben").contains("--in-cell berlin access token delete ben"));
+    top.bad("access person remove ben", &["--in-cell berlin access token delete ben"]);
     cell.good("cell leave");
     assert!(top.good("events --since 0").contains("stay valid in the former cell `berlin`"));
     join(&top, &cell);

@@ -38,6 +38,7 @@ fn access_token() -> AccessToken {
         cells: Vec::new(),
         created_by: None,
         last_use: None,
+        person: None,
     }
 }
 
@@ -55,7 +56,7 @@ fn access_tokens_and_callers() {
         },
         "join_token": join_token(),
         "access_token": access_token(),
-        "who_am_i": WhoAmI { name: "admin".to_owned(), role: AccessRole::Administrator, project: None, effective_role: None, cells: Vec::new(), person: None},
+        "who_am_i": WhoAmI { name: "admin".to_owned(), role: AccessRole::Administrator, project: None, effective_role: None, cells: Vec::new(), person: None, display_name: None, grants: Vec::new() },
     }));
 }
 

@@ -71,14 +71,8 @@ fn shapes_of_event_explanation_and_delete_are_stable() {
         warnings: Vec::new(),
         dry_run: true,
     };
-    let deleted = Deleted {
-        trash_ms: None,
-        id: id(1).to_string(),
-        name: Some("web".to_owned()),
-        revision: 12,
-        warnings: Vec::new(),
-        kept_volumes: Vec::new(),
-    };
+    let deleted =
+        Deleted { id: id(1).to_string(), name: Some("web".to_owned()), revision: 12, ..Deleted::default() };
     assert_json_snapshot!((event, explanation, deleted));
 }
 

@@ -105,13 +105,16 @@ fn of_restore(at: Timestamp) -> AuditGap {
     AuditGap { cell: None, node: None, since: None, until: Some(at), records: None, message }
 }
 
-fn of_cell(cell: &Cell, has_sent: bool) -> Option<AuditGap> {
-    let name = &cell.name;
+/// Whether a node of the cell has a release that keeps its records to itself.
+pub fn sends_no_records(cell: &Cell) -> bool {
     let mut releases =
         cell.summary.iter().flat_map(|summary| &summary.hosts).flat_map(|hosts| &hosts.releases);
-    let is_earlier =
-        releases.any(|release| EARLIER_RELEASES.iter().any(|earlier| release.starts_with(earlier)));
-    let message = if !has_sent || is_earlier {
+    releases.any(|release| EARLIER_RELEASES.iter().any(|earlier| release.starts_with(earlier)))
+}
+
+fn of_cell(cell: &Cell, has_sent: bool) -> Option<AuditGap> {
+    let name = &cell.name;
+    let message = if !has_sent || sends_no_records(cell) {
         format!(
             "audit records of cell `{name}` are missing. Nodes send them from release 0.6.0 on. To read them in the cell, \
              run `holm --in-cell {name} access audit`"

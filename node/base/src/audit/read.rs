@@ -194,7 +194,7 @@ impl Page {
 }
 
 /// A record from a cell always concerns that cell, whatever its line claims.
-fn parse(line: &str, source: &Source) -> Option<Record> {
+pub(super) fn parse(line: &str, source: &Source) -> Option<Record> {
     let mut record: Record = serde_json::from_str(line).ok()?;
     if let Some((id, name)) = &source.cell {
         (record.cell_id, record.cell) = (Some(id.0), Some(name.clone()));
@@ -202,10 +202,25 @@ fn parse(line: &str, source: &Source) -> Option<Record> {
     Some(record)
 }
 
+fn lost_node(note: &Record, source: &Source) -> Option<String> {
+    (!note.path.is_empty()).then(|| Source { name: note.path.clone(), ..source.clone() }.full_name())
+}
+
+pub(super) fn describe_loss(note: &Record, source: &Source) -> Option<String> {
+    let owner = match lost_node(note, source) {
+        Some(node) => format!("node `{node}`"),
+        None => format!("cell `{}`", note.cell.as_ref()?),
+    };
+    Some(format!(
+        "audit records of {owner} may be missing. It was removed at {}, and {}",
+        note.at,
+        note.reason.as_ref()?
+    ))
+}
+
 /// The gap that a record of the class `Losses` describes. `source` has written it.
 fn gap_of_loss(note: Record, source: &Source, selection: &Selection) -> Option<AuditGap> {
-    let node =
-        (!note.path.is_empty()).then(|| Source { name: note.path.clone(), ..source.clone() }.full_name());
+    let node = lost_node(&note, source);
     let is_wanted = match note.cell_id.zip(note.cell.as_ref()) {
         Some((id, name)) => selection.has_cell(ClusterId(id), name),
         None => selection.may_see(None),
@@ -213,14 +228,7 @@ fn gap_of_loss(note: Record, source: &Source, selection: &Selection) -> Option<A
     if !is_wanted || selection.node.as_ref().zip(node.as_ref()).is_some_and(|(wanted, node)| wanted != node) {
         return None;
     }
-    let owner = match &node {
-        Some(node) => format!("node `{node}`"),
-        None => format!("cell `{}`", note.cell.as_ref()?),
-    };
-    let message = format!(
-        "audit records of {owner} may be missing. It was removed at {}, and {}",
-        note.at, note.reason?
-    );
+    let message = describe_loss(&note, source)?;
     Some(AuditGap {
         cell: note.cell,
         node,

@@ -146,6 +146,12 @@ impl Store {
         all.filter(|(_, last)| *last != Position::default()).collect()
     }
 
+    /// A stream whose latest lines this node could not store, and the cause.
+    pub fn copy_failure(&self) -> Option<(Source, String)> {
+        let mut all = self.journals().into_iter();
+        all.find_map(|(stream, journal)| Some((stream.source, journal.progress.lock().failure.clone()?)))
+    }
+
     /// The next batch of lines for a copy that has reached `after`.
     ///
     /// # Errors

@@ -6,7 +6,9 @@ use std::time::Duration;
 const COMMAND_BYTES: usize = 512 << 10;
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(5);
 /// The journal also has the earlier boots, such as the one before a power failure.
-const JOURNALS: [(&str, &str); 2] = [("journal.log", "--unit=holm*"), ("kernel.log", "_TRANSPORT=kernel")];
+/// Exported audit records have another facility.
+const JOURNALS: [(&str, &[&str]); 2] =
+    [("journal.log", &["--unit=holm*", "--facility=daemon,user"]), ("kernel.log", &["_TRANSPORT=kernel"])];
 const HOST_FILES: [&str; 6] =
     ["/etc/os-release", "/proc/version", "/proc/uptime", "/proc/loadavg", "/proc/meminfo", "/proc/drbd"];
 
@@ -30,10 +32,11 @@ fn host_facts() -> String {
     host.collect()
 }
 
-async fn journal(filter: &str) -> String {
+async fn journal(filter: &[&str]) -> String {
     let mut command = tokio::process::Command::new("journalctl");
     command
-        .args(["--no-pager", "--output=short-iso", "--lines=4000", filter])
+        .args(["--no-pager", "--output=short-iso", "--lines=4000"])
+        .args(filter)
         .env_remove("NOTIFY_SOCKET")
         .kill_on_drop(true);
     match tokio::time::timeout(COMMAND_TIMEOUT, command.output()).await {

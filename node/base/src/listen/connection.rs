@@ -26,6 +26,7 @@ use super::held_body::HeldBody;
 use super::limits::HEAD_BYTES;
 use super::origin::Client;
 use super::plain_text;
+use super::proxy::{Forwarded, IsProxy, PROXY_HEADERS, address_text};
 use crate::audit::{Audit, Record};
 
 /// Longest wait for the end of an answer whose connection has lost its place.
@@ -42,6 +43,7 @@ pub struct Connection {
     pub http: http1::Builder,
     pub router: Router,
     pub audit: Audit,
+    pub is_proxy: IsProxy,
 }
 
 impl Connection {
@@ -76,13 +78,18 @@ impl Connection {
         let service = service_fn(|mut request: Request<Incoming>| {
             has_asked.store(true, Ordering::Relaxed);
             let kept = self.place.keep();
-            let answer = match client.origin() {
+            let forwarded = self.from.and_then(|from| Forwarded::of(request.headers(), from, &self.is_proxy));
+            let answer = match client.origin(forwarded) {
                 Some(origin) => {
                     request.extensions_mut().insert(origin);
                     Ok(router.call(request))
                 }
                 None => {
-                    Err(plain_text::redirect(&request).unwrap_or_else(|| self.refuse_plain_text(&request)))
+                    // A proxy that ends TLS would repeat the same request after a redirect.
+                    let is_direct = !PROXY_HEADERS.iter().any(|name| request.headers().contains_key(*name));
+                    let may_redirect = is_direct || forwarded.is_some_and(|it| it.is_https == Some(false));
+                    let redirect = plain_text::redirect(&request).filter(|_| may_redirect);
+                    Err(redirect.unwrap_or_else(|| self.refuse_plain_text(&request, forwarded)))
                 }
             };
             async {
@@ -127,10 +134,10 @@ impl Connection {
         }
     }
 
-    fn refuse_plain_text(&self, request: &Request<Incoming>) -> Response<Body> {
+    fn refuse_plain_text(&self, request: &Request<Incoming>, forwarded: Option<Forwarded>) -> Response<Body> {
         let refusal = plain_text::refusal();
         self.audit.write(Record {
-            from: self.from.map(|from| from.to_string()).unwrap_or_default(),
+            from: forwarded.map(|it| it.address).or(self.from).map(address_text).unwrap_or_default(),
             method: request.method().to_string(),
             path: request.uri().path().to_owned(),
             status: Some(refusal.status().as_u16()),

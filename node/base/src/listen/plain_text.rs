@@ -30,7 +30,8 @@ pub fn refusal() -> Response<Body> {
         field_error: None,
         next_actions: Vec::new(),
         hint: Some(
-            "run `holm login` with a login from `holm access token create NAME --role ROLE`. Root on a node needs no login"
+            "run `holm login` with a login from `holm access token create NAME --role ROLE`. Root on a node needs no login. \
+             A reverse proxy must be a `--trusted-proxy` of `holm access web set`, and must send `X-Forwarded-Proto: https`"
                 .to_owned(),
         ),
         quota: None,

@@ -85,7 +85,9 @@ pub fn read(certificate: &str, key: &str) -> Result<(CertifiedKey, Secret), Refu
     Ok((CertifiedKey::new([newest].into_iter().chain(issuers).collect(), key), secret))
 }
 
-fn certificates(text: &str) -> Result<Vec<CertificateDer<'static>>, Refusal> {
+/// # Errors
+/// When the text contains no certificate, or a damaged one.
+pub fn certificates(text: &str) -> Result<Vec<CertificateDer<'static>>, Refusal> {
     let mut all = Vec::new();
     for block in blocks(text, &["CERTIFICATE"]) {
         let der = CertificateDer::from(block.ok_or(Refusal::DamagedCertificate)?);

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 
 /// The most threads that wait for the provider.
@@ -11,10 +12,12 @@ const CALLS_MAX: usize = 8;
 pub struct ProviderCalls {
     pub cache: Arc<holm_oidc::Cache>,
     pub turns: Arc<Semaphore>,
+    /// The stamp of the state, and the number of sign-ins that have failed in a row under it.
+    pub failures: Arc<Mutex<(String, u32)>>,
 }
 
 impl Default for ProviderCalls {
     fn default() -> Self {
-        Self { cache: Arc::default(), turns: Arc::new(Semaphore::new(CALLS_MAX)) }
+        Self { cache: Arc::default(), failures: Arc::default(), turns: Arc::new(Semaphore::new(CALLS_MAX)) }
     }
 }

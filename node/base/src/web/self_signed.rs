@@ -94,7 +94,7 @@ impl SelfSigned {
     }
 }
 
-pub(super) fn provider() -> CryptoProvider {
+pub(crate) fn provider() -> CryptoProvider {
     // The provider with post-quantum key exchange needs a C++ toolchain for every build.
     #[allow(deprecated)]
     ring::default_provider()

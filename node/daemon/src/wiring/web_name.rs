@@ -112,7 +112,7 @@ pub fn serve(
         tasks,
         stop,
         "web",
-        listen::serve(browsers, router.clone(), limits, app.audit.clone(), stop.clone()),
+        listen::serve(browsers, router.clone(), limits, app.audit.clone(), app.is_proxy(), stop.clone()),
     );
 }
 

@@ -32,7 +32,7 @@ pub async fn find(app: &App, project: &Project, name: &str) -> Result<Option<(Mo
 }
 
 /// None if there is no VM of this name; `Some(None)` for a VM of this cluster itself.
-fn look_up(state: &Model, project: &Project, name: &str) -> Result<Option<Option<CellVm>>> {
+pub fn look_up(state: &Model, project: &Project, name: &str) -> Result<Option<Option<CellVm>>> {
     let known = project.name();
     if !project.has_cell_limit() && state.find_vm(known, name).is_some() {
         return Ok(Some(None));

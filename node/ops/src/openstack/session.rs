@@ -6,7 +6,7 @@
 
 use holm_api::Code;
 use holm_api::openstack::PROJECT_SEPARATOR;
-use holm_model::access::AccessToken;
+use holm_model::access::{AccessToken, Grant};
 use holm_model::openstack::SESSION_TTL_MS;
 use holm_model::project::{DEFAULT, Project};
 use holm_model::secret::{Digest, Secret};
@@ -148,10 +148,16 @@ fn check(state: &State, now: Timestamp, session: Session) -> Result<Login> {
     }
     let project = state.find_project(&session.project.to_string());
     let project = project.ok_or_else(|| ended("the project of the token was deleted"))?;
-    let only = token.delegation.as_ref().map(|it| &it.project).or(token.project.as_ref());
-    if only.is_some_and(|only| *only != project.name) {
+    let is_within = |only: Option<&String>| only.is_none_or(|only| *only == project.name);
+    let grants = state.access.grants_of_token(token).into_iter().filter(|it| is_within(it.project.as_ref()));
+    // This API serves no cells, so a grant without a limit to cells comes first.
+    let grant = grants.max_by_key(|it| (it.cells.is_empty(), it.role));
+    let Some(Grant { role, project: only, cells }) =
+        grant.filter(|_| is_within(token.delegation.as_ref().map(|it| &it.project)))
+    else {
         return Err(no_access(token, &project.name));
-    }
+    };
+    let token = &AccessToken { role, project: only, cells, ..token.clone() };
     let owner = token.delegation.as_ref().and_then(|it| state.access.token_of(it.owner));
     Ok(Login { user: owner.unwrap_or(token).name.clone(), token: token.clone(), project, session })
 }

@@ -8,6 +8,7 @@ use holm_model::cell::Cell;
 use holm_model::{State, limits};
 use holm_node_base::app::App;
 
+use super::likeness::Likeness;
 use crate::access_tokens::cells;
 use crate::{Caller, timestamp};
 
@@ -15,18 +16,43 @@ use crate::{Caller, timestamp};
 const CONFIRM_TIMEOUT: Duration = Duration::from_millis(1_500);
 const ACCESS_TOKENS: &str = "access";
 
-/// The warnings about `name`, within the limits of `caller`. `before` and `state` surround the change.
-pub async fn warnings(app: &App, caller: &Caller, name: &str, before: &State, state: &State) -> Vec<String> {
+/// Access that has not ended.
+pub struct Remainder {
+    pub warning: String,
+    /// Whether it probably belongs to the person, and lasts until an administrator acts.
+    pub is_theirs: bool,
+}
+
+impl Remainder {
+    fn theirs(warning: String) -> Self {
+        Self { warning, is_theirs: true }
+    }
+
+    fn possible(warning: String) -> Self {
+        Self { warning, is_theirs: false }
+    }
+}
+
+/// The access of `name`, within the limits of `caller`. `before` and `state` surround the change.
+pub async fn find(app: &App, caller: &Caller, name: &str, before: &State, state: &State) -> Vec<Remainder> {
     let deleted = before.access.access_tokens.get(name);
     if deleted.is_some_and(|it| it.delegation.is_some()) {
         return Vec::new();
     }
-    let search = Search { app, caller, state, name, deleted, person: state.access.person_named(name) };
+    let owner = before.access.person_behind(name).and_then(|it| state.access.people.get(&it.id));
+    let person = owner.or_else(|| state.access.person_named(name));
+    let owned = person.iter().flat_map(|it| before.access.tokens_of(it));
+    let mut names: Vec<&str> = owned.map(|it| it.name.as_str()).chain([name]).collect();
+    names.extend(person.iter().flat_map(|it| it.email.iter().chain([&it.name])).map(String::as_str));
+    let mut likenesses = person.map(Likeness::of_person).unwrap_or_default();
+    likenesses.push(Likeness::of(name));
+    let search = Search { app, caller, state, name, names, likenesses, deleted, person };
     let (covered, hidden): (Vec<&Cell>, Vec<&Cell>) =
         state.cells.cells.values().partition(|it| caller.covers(state, Some(it.id)));
     let in_cells = join_all(covered.iter().map(|cell| search.in_cell(cell)));
     let (in_cells, in_hidden) = tokio::join!(in_cells, search.in_hidden(&hidden, before));
-    [search.accounts(), search.here(), in_cells.concat(), Vec::from_iter(in_hidden)].concat()
+    let own = search.accounts().into_iter().chain(search.here());
+    own.chain(in_cells.into_iter().flatten()).chain(in_hidden.map(Remainder::possible)).collect()
 }
 
 struct Search<'a> {
@@ -34,6 +60,9 @@ struct Search<'a> {
     caller: &'a Caller,
     state: &'a State,
     name: &'a str,
+    /// The names of the person and of their tokens.
+    names: Vec<&'a str>,
+    likenesses: Vec<Likeness>,
     deleted: Option<&'a AccessToken>,
     person: Option<&'a Person>,
 }
@@ -44,6 +73,8 @@ struct Token {
     noun: &'static str,
     name: String,
     creator: Option<String>,
+    /// The name of the person who owns it.
+    owner: Option<String>,
 }
 
 impl Token {
@@ -53,50 +84,70 @@ impl Token {
             noun: if for_cells { "cell" } else { "node" },
             name,
             creator,
+            owner: None,
         })
     }
 }
 
 impl Search<'_> {
     fn is_theirs(&self, name: &str) -> bool {
-        is_same_name(self.name, name) || self.person.is_some_and(|it| it.is_known_as(name))
+        self.names.iter().any(|own| is_same_name(own, name))
+    }
+
+    fn resembles(&self, other: &Likeness) -> bool {
+        self.likenesses.iter().any(|it| it.resembles(other))
     }
 
     /// Accounts at the provider, and the rights that the top gives.
-    fn accounts(&self) -> Vec<String> {
+    fn accounts(&self) -> Vec<Remainder> {
         let access = &self.state.access;
         let people = access.people.values().filter(|it| {
-            let is_theirs = it.email.iter().chain([&it.name]).any(|name| self.is_theirs(name));
-            is_theirs && it.removed_at.is_none() && access.sso.is_some() && self.caller.cells.is_empty()
+            let has_account = access.sso.as_ref().is_some_and(|sso| sso.issuer == it.issuer);
+            let has_access = has_account || access.tokens_of(it).any(|token| token.person.is_some());
+            it.removed_at.is_none()
+                && self.caller.cells.is_empty()
+                && has_access
+                && Likeness::of_person(it).iter().any(|name| self.resembles(name))
         });
-        let people = people.map(|Person { name, .. }| {
+        let people = people.map(|Person { name, issuer, .. }| {
+            let access = if issuer.is_empty() {
+                "still owns tokens"
+            } else {
+                "can still sign in through the provider"
+            };
             format!(
-                "the person {name} has the same name or address, and can still sign in through the provider. \
+                "the person {name} has the same or a similar name or address, and {access}. \
                  To end that, run `holm access person remove {name}`"
             )
         });
-        let name = self.name;
-        let top =
-            self.state.top.iter().filter(|top| top.common.access_tokens.contains_key(name)).map(|top| {
+        let top = self.state.top.iter().flat_map(|top| {
+            let names = top
+                .common
+                .access_tokens
+                .keys()
+                .filter(|name| self.is_theirs(name) || self.resembles(&Likeness::of(name)));
+            names.map(|name| {
                 format!(
                     "the token {name} of the top {} still reaches this cell through the top. \
-                 To end that, delete it there too",
+                     To end that, delete it there too",
                     top.name
                 )
-            });
-        people.chain(top).collect()
+            })
+        });
+        people.chain(top).map(Remainder::theirs).collect()
     }
 
-    fn here(&self) -> Vec<String> {
+    fn here(&self) -> Vec<Remainder> {
         let (access, now, grant) = (&self.state.access, self.app.raft.now(), self.caller.grant());
         let tokens = access.access_tokens.values().filter(|it| {
             let is_own = it.delegation.is_none() && self.state.top_of(it).is_none();
-            is_own && !it.has_expired(now) && grant.includes(&it.grant())
+            is_own && !it.has_expired(now) && self.caller.includes(&it.grant())
         });
         let tokens = tokens.map(|it| Token {
             noun: ACCESS_TOKENS,
             name: it.name.clone(),
             creator: it.creator.as_ref().map(|it| it.name.clone()),
+            owner: it.person.and_then(|id| access.people.get(&id)).map(|it| it.name.clone()),
         });
         let joining = access.join_tokens.values().filter(|it| it.expires_at > now && grant.cells.is_empty());
         let joining = joining.filter_map(|it| {
@@ -106,17 +157,17 @@ impl Search<'_> {
         self.describe("this cluster", "holm", &tokens.chain(joining).collect::<Vec<_>>())
     }
 
-    async fn in_cell(&self, cell: &Cell) -> Vec<String> {
+    async fn in_cell(&self, cell: &Cell) -> Vec<Remainder> {
         let (place, holm) = (format!("cell {}", cell.name), format!("holm --in-cell {}", cell.name));
         let is_confirmed = self.confirms(cell).await;
         let tokens = self.tokens_in(cell).await;
         let mut warnings = self.describe(&place, &holm, tokens.as_deref().unwrap_or_default());
         if self.state.is_ignored_by(cell) {
-            warnings.push(format!(
+            warnings.push(Remainder::theirs(format!(
                 "{place} has seen a later recovery of this top and ignores its tokens, so {} may still have access \
                  there. Run `holm cell leave` in that cell, join it again, and check `{holm} access token list`",
                 self.name
-            ));
+            )));
             return warnings;
         }
         let why = match (cell.up, tokens.is_some(), is_confirmed) {
@@ -125,11 +176,11 @@ impl Search<'_> {
             (_, _, false) => "has not confirmed the change",
             (true, true, true) => return warnings,
         };
-        warnings.push(format!(
+        warnings.push(Remainder::possible(format!(
             "{place} {why}, so {} may still have access there. The cell deletes its copies of deleted tokens when it \
              reaches the top, but keeps its own tokens. Check them later with `{holm} access token list`",
             self.name
-        ));
+        )));
         warnings
     }
 
@@ -172,7 +223,12 @@ impl Search<'_> {
             let is_copy = original.is_some_and(|original| timestamp(original.created_at) == it.created_at);
             !is_copy && it.owner.is_none() && it.expires_at.as_ref().is_none_or(|at| *at > now)
         });
-        let tokens = tokens.map(|it| Token { noun: ACCESS_TOKENS, name: it.name, creator: it.created_by });
+        let tokens = tokens.map(|it| Token {
+            noun: ACCESS_TOKENS,
+            name: it.name,
+            creator: it.created_by,
+            owner: it.person,
+        });
         let joining = joining?.into_iter().filter(|it| it.expires_at > now).filter_map(|it| {
             Token::for_joining(it.for_cells, it.uses_left, it.id.to_string(), it.created_by)
         });
@@ -180,17 +236,20 @@ impl Search<'_> {
     }
 
     /// Creators are compared by name, because a person keeps their name when their token is replaced.
-    fn describe(&self, place: &str, holm: &str, tokens: &[Token]) -> Vec<String> {
-        let (own, others): (Vec<&Token>, Vec<&Token>) =
-            tokens.iter().partition(|it| self.is_theirs(&it.name));
+    fn describe(&self, place: &str, holm: &str, tokens: &[Token]) -> Vec<Remainder> {
+        // An explicit owner settles a similar name.
+        let (own, others): (Vec<&Token>, Vec<&Token>) = tokens.iter().partition(|it| {
+            let holder = it.owner.as_ref().unwrap_or(&it.name);
+            it.noun == ACCESS_TOKENS && (self.is_theirs(holder) || self.resembles(&Likeness::of(holder)))
+        });
         let could_create = !own.is_empty()
             || self.person.is_some_and(|it| it.signed_in_at.is_some())
             || self.deleted.is_none_or(|it| it.role == AccessRole::Administrator);
         let mut warnings = Vec::new();
         for Token { name, .. } in own {
-            warnings.push(format!(
+            warnings.push(Remainder::theirs(format!(
                 "{place} still has a valid token named {name}. To delete it, run `{holm} access token delete {name}`"
-            ));
+            )));
         }
         let name = self.name;
         for (noun, kind) in
@@ -202,17 +261,17 @@ impl Search<'_> {
             };
             let created = names(&|creator| creator.is_some_and(|it| self.is_theirs(it))).join(" ");
             if !created.is_empty() {
-                warnings.push(format!(
+                warnings.push(Remainder::possible(format!(
                     "{place} still has {kind} that were created under the name {name}. \
                      To delete them, run `{holm} {noun} token delete {created}`"
-                ));
+                )));
             }
             let unknown = names(&|creator| creator.is_none()).join(", ");
             if could_create && !unknown.is_empty() {
-                warnings.push(format!(
+                warnings.push(Remainder::possible(format!(
                     "{place} has {kind} without a recorded creator, which {name} may have created: {unknown}. \
                      Review them with `{holm} {noun} token list`"
-                ));
+                )));
             }
         }
         warnings

@@ -17,7 +17,6 @@ use serde::{Deserialize, Serialize};
 use super::pushes::select;
 use crate::backups::calendar;
 use crate::images::download::admit_transfer;
-use crate::placement::convert::requirement;
 use crate::sites::order::unpack;
 use crate::sites::{check_head, file_failure};
 use crate::{Failure, Project, Result};
@@ -87,9 +86,13 @@ impl Stored {
         if let Some(name) = names.iter().find(|name| project.find_cell(state, name).is_none()) {
             return Err(Failure::unknown_reference("cells", Kind::Cell, name));
         }
-        let mut selector = body.selector.clone();
-        selector.extend(project.cell_limit().iter().map(requirement));
-        let (cells, mut variables) = (select(state, &names, &selector)?, BTreeMap::new());
+        let (mut cells, mut variables) = (select(state, &names, &body.selector)?, BTreeMap::new());
+        cells.retain(|cell| project.covers(state, Some(*cell)));
+        if cells.is_empty() {
+            return Err(
+                Failure::invalid("selector", "matches no cell").hint("`holm cell list` shows the labels")
+            );
+        }
         if cells.len() > TARGETS_MAX {
             return Err(Failure::invalid("cells", format!("must have at most {TARGETS_MAX} cells")));
         }

@@ -8,11 +8,12 @@ use holm_model::{Reason, State, codes};
 use holm_node_base::app::App;
 
 use super::settings::require_full_administrator;
+use crate::people::grants::unmatched_limit;
 use crate::placement::convert::{requirement, to_requirement};
 use crate::{Accepted, Basis, Failure, Intent, Result, perform};
 
 pub fn list(state: &State) -> Vec<SsoGroup> {
-    state.access.groups.iter().map(|(name, grant)| shown(name, grant)).collect()
+    state.access.groups.iter().map(|(name, grant)| shown(state, name, grant)).collect()
 }
 
 pub async fn set(app: &App, intent: &Intent, name: &str, body: &SetSsoGroup) -> Result<(Accepted, SsoGroup)> {
@@ -23,7 +24,8 @@ pub async fn set(app: &App, intent: &Intent, name: &str, body: &SetSsoGroup) -> 
         Ok(PeopleChange::MapGroup { group: name.to_owned(), grant: grant.clone() }.into())
     })
     .await?;
-    Ok((accepted, shown(name, &grant)))
+    let group = shown(&accepted.published.state, name, &grant);
+    Ok((accepted, group))
 }
 
 pub async fn delete(app: &App, intent: &Intent, name: &str) -> Result<Accepted> {
@@ -38,7 +40,8 @@ pub async fn delete(app: &App, intent: &Intent, name: &str) -> Result<Accepted> 
     .await
 }
 
-fn shown(name: &str, grant: &Grant) -> SsoGroup {
+fn shown(state: &State, name: &str, grant: &Grant) -> SsoGroup {
     let cells = grant.cells.iter().map(requirement).collect();
-    SsoGroup { name: name.to_owned(), role: grant.role, project: grant.project.clone(), cells }
+    let warnings = unmatched_limit(state, &format!("group {name}"), grant).into_iter().collect();
+    SsoGroup { name: name.to_owned(), role: grant.role, project: grant.project.clone(), cells, warnings }
 }

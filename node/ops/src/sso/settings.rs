@@ -7,11 +7,14 @@ use holm_api::Code;
 use holm_api::sso::{CALLBACK_PATH, SetSso, SsoSettings, SsoStatus};
 use holm_model::State;
 use holm_model::access::{AccessMode, AccessRole, Sso};
+use holm_model::alerts::failing_sign_ins;
 use holm_model::command::PeopleChange;
 use holm_model::secret::{Digest, Secret};
+use holm_model::version::Feature;
 use holm_node_base::app::App;
 use holm_oidc::{Attempt, Error, Provider, Settings, base_url};
 use holm_trust::token::new_secret;
+use holm_wording::Worded;
 use parking_lot::Mutex;
 
 use crate::{Accepted, Basis, Failure, Intent, Result, perform, run_blocking};
@@ -27,20 +30,19 @@ pub async fn set(app: &App, intent: &Intent, body: &SetSso) -> Result<(Accepted,
     let before = &published.state;
     let wanted = merged(body, before.access.sso.as_deref());
     let settings = for_provider(before, &wanted)?;
-    // Apply validates the fields before any of them goes to the provider.
-    let rehearsal = || {
-        let mut copy = intent.clone();
-        copy.rehearsal = Some(Arc::new(Mutex::new(before.clone())));
-        copy
-    };
-    store(app, &rehearsal(), &wanted).await?;
+    rehearse(app, intent, before, &wanted).await?;
     let (sso, mut warnings) =
         run_blocking(move || tested(wanted, settings)).await?.map_err(|error| refused(&error))?;
-    let intent = if body.dry_run { rehearsal() } else { intent.clone() };
+    let intent = if body.dry_run { rehearsal(intent, before) } else { intent.clone() };
     let mut accepted = store(app, &intent, &sso).await?;
     let after = &accepted.published.state;
     if !before.access.sign_ins.is_empty() && after.access.sign_ins.is_empty() {
-        warnings.push("another issuer, client id or groups claim signs all people out".to_owned());
+        let claim = if before.supports(Feature::Identities) {
+            " or client id"
+        } else {
+            ", client id or groups claim"
+        };
+        warnings.push(format!("another issuer{claim} signs all people out"));
     }
     let mut status = status(after);
     status.warnings.append(&mut warnings);
@@ -51,12 +53,23 @@ pub async fn set(app: &App, intent: &Intent, body: &SetSso) -> Result<(Accepted,
     Ok((accepted, status))
 }
 
+/// The state with these settings. Apply validates the fields before any of them goes to the provider.
+pub(super) async fn rehearse(app: &App, intent: &Intent, state: &State, sso: &Sso) -> Result<State> {
+    Ok(store(app, &rehearsal(intent, state), sso).await?.published.state.clone())
+}
+
+fn rehearsal(intent: &Intent, state: &State) -> Intent {
+    let mut copy = intent.clone();
+    copy.rehearsal = Some(Arc::new(Mutex::new(state.clone())));
+    copy
+}
+
 async fn store(app: &App, intent: &Intent, sso: &Sso) -> Result<Accepted> {
     perform(&app.raft, intent, Basis::Local, |_| Ok(PeopleChange::SetSso(sso.clone()).into())).await
 }
 
 /// The stored secret never goes to another issuer.
-fn merged(body: &SetSso, current: Option<&Sso>) -> Sso {
+pub(super) fn merged(body: &SetSso, current: Option<&Sso>) -> Sso {
     let client_id = body.client_id.trim();
     let kept =
         current.filter(|it| base_url(&it.issuer) == base_url(&body.issuer) && it.client_id == client_id);
@@ -124,11 +137,19 @@ pub fn status(state: &State) -> SsoStatus {
         let warning = "no group has rights yet, so every sign-in is refused. Run `holm access group set GROUP --role ROLE`";
         warnings.push(warning.to_owned());
     }
+    if let Some(former) = &state.access.former_groups_claim {
+        warnings.push(format!(
+            "no sign-in has used the new groups claim yet. The first one signs out all people who have their groups from \
+             the claim {former}. Test it with `holm access sso try`"
+        ));
+    }
+    warnings.extend(failing_sign_ins(state).iter().map(Worded::worded));
+    warnings.extend(super::groups::list(state).into_iter().flat_map(|group| group.warnings));
     SsoStatus { sso, redirect_uri: redirect_uri(state), warnings, revision: state.revision.0 }
 }
 
 fn redirect_uri(state: &State) -> Option<String> {
-    state.access.web.as_ref().map(|web| format!("{}{CALLBACK_PATH}", web.origin()))
+    state.access.web_origin().map(|origin| format!("{origin}{CALLBACK_PATH}"))
 }
 
 /// Refuses a cluster that cannot use single sign-on.
@@ -145,7 +166,7 @@ pub(super) fn for_provider(state: &State, sso: &Sso) -> Result<Settings> {
             Code::WrongState,
             "single sign-on needs a web name, to which the provider returns browsers",
         )
-        .hint("run `holm access web set NAME --certificate FILE --key FILE` first")
+        .hint("run `holm access web set NAME --certificate FILE --key FILE` first. Behind a reverse proxy, use `--trusted-proxy ADDRESS` instead")
     })?;
     Ok(Settings {
         issuer: sso.issuer.clone(),

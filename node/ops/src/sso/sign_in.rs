@@ -8,16 +8,18 @@ use holm_model::access::{AccessMode, AccessToken, Identity, Sso};
 use holm_model::command::{PeopleChange, SignIn};
 use holm_model::limits::{self, KEY_BYTES_MAX};
 use holm_model::secret::Digest;
-use holm_model::web_name::WebName;
+use holm_model::web_service::{SIGN_IN_ERROR, sign_in_stamp};
 use holm_model::{Message, Reason, State, codes};
 use holm_node_base::access::access_token::TOKEN_PREFIX;
 use holm_node_base::app::App;
 use holm_node_base::web::ProviderCalls;
-use holm_oidc::{ATTEMPT_TTL, Account, Attempt, Error, Provider, Settings, quoted};
+use holm_oidc::{ATTEMPT_TTL, Account, Attempt, Error, Provider, Recipient, Settings, SignedAccount, quoted};
 use holm_trust::token::new_secret;
 use uuid::Uuid;
 
+use super::account::identity;
 use super::settings::for_provider;
+use super::trial;
 use crate::{
     Basis, Caller, Failure, Intent, Project, READ_TIMEOUT, Result, perform, run_blocking, timestamp,
 };
@@ -26,6 +28,8 @@ use crate::{
 const TURN_TIMEOUT: Duration = Duration::from_secs(5);
 /// The most nodes in a login.
 const ENDPOINTS_MAX: usize = 5;
+/// The sign-ins in a row that must fail at one node before it warns.
+const FAILURES_MAX: u32 = 3;
 
 pub struct SignedIn {
     pub token: AccessToken,
@@ -35,7 +39,7 @@ pub struct SignedIn {
 
 pub fn options(state: &State) -> SignInOptions {
     let is_on = state.access.sso.is_some() && state.access.mode == AccessMode::Closed;
-    SignInOptions { sso_origin: state.access.web.as_ref().filter(|_| is_on).map(WebName::origin) }
+    SignInOptions { sso_origin: state.access.web_origin().filter(|_| is_on) }
 }
 
 pub async fn begin(app: &App, body: BeginSso) -> Result<SsoAttempt> {
@@ -44,21 +48,25 @@ pub async fn begin(app: &App, body: BeginSso) -> Result<SsoAttempt> {
     }
     let (sso, settings) = current(app).await?;
     let attempt = Attempt::new(sso.key.reveal(), body.loopback_port, now(app));
-    call(app, settings, move |provider| {
+    let begun = call(app, settings, move |provider| {
         let url = provider.url(&attempt, &sso.scopes, body.reauthenticate);
         Ok(SsoAttempt { url, attempt: attempt.to_text(), ttl_s: ATTEMPT_TTL.as_secs() })
-    })
-    .await
+    });
+    begun.await?.map_err(|error| counted(app, &error))
 }
 
 /// The address of the client that waits for this response of the provider.
 pub async fn destination(app: &App, query: &str) -> String {
     // Without a leader, the client learns the cause in its next step.
     let published = app.raft.read(READ_TIMEOUT).await.unwrap_or_else(|_| app.raft.state());
+    let of_trial = trial::key(&published.state).and_then(|key| holm_oidc::recipient(&key.0, query));
     let sso = published.state.access.sso.as_deref();
-    match sso.and_then(|sso| holm_oidc::loopback_port(sso.key.reveal(), query)) {
-        Some(port) => format!("http://127.0.0.1:{port}/?{query}"),
-        None => format!("/ui/#sso={query}"),
+    match (of_trial, sso.and_then(|sso| holm_oidc::recipient(sso.key.reveal(), query))) {
+        (Some(Recipient::Program(port)), _) | (_, Some(Recipient::Program(port))) => {
+            format!("http://127.0.0.1:{port}/?{query}")
+        }
+        (Some(Recipient::Page), _) => format!("/ui/#sso-trial={query}"),
+        (None, _) => format!("/ui/#sso={query}"),
     }
 }
 
@@ -71,7 +79,10 @@ pub async fn finish(app: &App, body: &FinishSso) -> Result<SignedIn> {
     if app.raft.state().state.access.used_attempts.contains_key(&digest) {
         return Err(refusal(Code::Unauthenticated, codes::sign_in_repeated()));
     }
-    let account = call(app, settings, move |provider| provider.account(&attempt, &code, now)).await?;
+    let signed = call(app, settings, move |provider| provider.account(&attempt, &code, now)).await?;
+    let account = signed
+        .and_then(|it| sufficient(&app.raft.state().state, it))
+        .map_err(|error| counted(app, &error))?;
     limits::text("subject", &account.subject, KEY_BYTES_MAX)?;
 
     let (secret, new_id) = (new_secret(), Uuid::now_v7());
@@ -83,10 +94,8 @@ pub async fn finish(app: &App, body: &FinishSso) -> Result<SignedIn> {
         Ok(PeopleChange::SignIn(SignIn { identity, new_id, attempt: digest, secret: stored }).into())
     })
     .await;
-    let has_group =
-        account.groups.iter().flatten().any(|it| app.raft.state().state.access.groups.contains_key(it));
-    if !has_group && accepted.as_ref().is_err_and(|it| it.code == Code::Forbidden) {
-        end_sign_ins(app, &account).await?;
+    if accepted.as_ref().is_err_and(|it| it.code == Code::Forbidden) {
+        after_refusal(app, &account).await?;
     }
     let accepted = accepted?;
     let state = &accepted.published.state;
@@ -96,13 +105,39 @@ pub async fn finish(app: &App, body: &FinishSso) -> Result<SignedIn> {
     Ok(SignedIn { token: token.clone(), login })
 }
 
+/// The account, unless the user info has failed and this sign-in depends on it.
+fn sufficient(state: &State, signed: SignedAccount) -> std::result::Result<Account, Error> {
+    let SignedAccount { account, user_info_failure, .. } = signed;
+    // During an outage, a removed person could otherwise get a new record without their barred address.
+    let may_be_barred = || {
+        account.email.is_none()
+            && state.access.person_of(&identity(state, &account)).is_none()
+            && state.access.people.values().any(|it| it.removed_at.is_some())
+    };
+    match user_info_failure {
+        Some(error) if account.groups.is_none() => Err(error),
+        Some(error @ Error::Unreachable(_)) if may_be_barred() => Err(error),
+        _ => Ok(account),
+    }
+}
+
 /// A person who has lost their last group must not keep its rights through an earlier sign-in.
-async fn end_sign_ins(app: &App, account: &Account) -> Result<()> {
+async fn after_refusal(app: &App, account: &Account) -> Result<()> {
     let published = app.raft.state();
     let access = &published.state.access;
     let person =
         access.people.values().find(|it| it.issuer == account.issuer && it.subject == account.subject);
-    let Some(person) = person else { return Ok(()) };
+    // Some providers omit the claim for a person without groups, so a stranger's account proves nothing.
+    if account.groups.is_none()
+        && (person.is_some_and(|it| it.removed_at.is_none()) || access.people.is_empty())
+    {
+        count_failure(app, "the identity provider does not send the claim with the groups");
+    }
+    let has_group = account.groups.iter().flatten().any(|it| access.groups.contains_key(it));
+    // A new claim may be mistyped.
+    let Some(person) = person.filter(|_| !has_group && access.former_groups_claim.is_none()) else {
+        return Ok(());
+    };
     let secrets: Vec<Digest> = access.sign_ins_of(person.id).map(|it| it.secret).collect();
     for secret in secrets {
         let intent = Intent::new(Caller::anonymous(), Project::new(&Caller::anonymous(), None)?, &[]);
@@ -118,19 +153,12 @@ fn admitted(state: &State, sso: &Sso, account: &Account, attempt: Digest) -> Res
         return Err(refusal(Code::Unauthenticated, codes::sso_changed()));
     }
     let groups = || account.groups.iter().flatten();
-    let identity = Identity {
-        issuer: account.issuer.clone(),
-        subject: account.subject.clone(),
-        name: account.name.chars().take(KEY_BYTES_MAX).collect(),
-        email: account.email.clone().filter(|it| limits::is_email(it)),
-        is_email_unverified: account.is_email_unverified,
-        groups: groups().filter(|it| access.groups.contains_key(*it)).cloned().collect(),
-    };
+    let identity = identity(state, account);
     let Err(message) = access.admit(&identity, attempt) else { return Ok(identity) };
     let is_unmapped = message == codes::person_unmapped();
     let mut failure = refusal(Code::Forbidden, message);
     if is_unmapped {
-        let name = quoted(identity.email.as_ref().unwrap_or(&identity.name));
+        let name = quoted(identity.email.as_deref().unwrap_or(account.name()));
         failure.detail = format!("you are {name:?} at the provider, but {}", failure.detail);
         let sent: Vec<&str> = groups().map(String::as_str).collect();
         failure.hint = Some(if sent.is_empty() {
@@ -176,16 +204,17 @@ async fn current(app: &App) -> Result<(Sso, Settings)> {
     Ok((sso.clone(), for_provider(&published.state, sso)?))
 }
 
-fn now(app: &App) -> Duration {
+pub(super) fn now(app: &App) -> Duration {
     Duration::from_millis(app.raft.now().0)
 }
 
-async fn call<T: Send + 'static>(
+/// The inner result is that of the provider.
+pub(super) async fn call<T: Send + 'static>(
     app: &App,
     settings: Settings,
     work: impl FnOnce(&Provider) -> std::result::Result<T, Error> + Send + 'static,
-) -> Result<T> {
-    let ProviderCalls { cache, turns } = app.web.provider.clone();
+) -> Result<std::result::Result<T, Error>> {
+    let ProviderCalls { cache, turns, .. } = app.web.provider.clone();
     let Ok(Ok(turn)) = tokio::time::timeout(TURN_TIMEOUT, turns.acquire_owned()).await else {
         return Err(Failure::new(
             Code::TooManyRequests,
@@ -198,7 +227,25 @@ async fn call<T: Send + 'static>(
         let _turn = turn;
         cache.provider(settings).and_then(|provider| work(&provider))
     });
-    result.await?.map_err(|error| failure(&error))
+    result.await
+}
+
+fn counted(app: &App, error: &Error) -> Failure {
+    if error.is_of_provider() {
+        count_failure(app, &error.to_string());
+    }
+    failure(error)
+}
+
+/// Reports the cause once, because a report is an entry in the log and these requests need no credential.
+fn count_failure(app: &App, cause: &str) {
+    let Some(stamp) = sign_in_stamp(&app.raft.state().state.access) else { return };
+    let mut failures = app.web.provider.failures.lock();
+    let count = if failures.0 == stamp { failures.1.saturating_add(1) } else { 1 };
+    if count == FAILURES_MAX {
+        app.web.report(SIGN_IN_ERROR, Some(format!("{stamp} {cause}")));
+    }
+    *failures = (stamp, count);
 }
 
 fn refusal(code: Code, message: Message) -> Failure {

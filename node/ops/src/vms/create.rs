@@ -29,6 +29,17 @@ pub struct Created {
     pub warnings: Vec<String>,
 }
 
+/// The request with the caller's highest role in the cell that it names.
+fn in_named_cell(app: &App, intent: &Intent, body: &CreateVm) -> Result<Intent> {
+    let (mut intent, published) = (intent.clone(), app.raft.state());
+    let named = body.cell.as_deref().or(holm_model::names::split_cell(&body.name).1);
+    if let Some(cell) = named.and_then(|name| published.state.cells.find(name)) {
+        intent.caller = intent.caller.within(&published.state, Some(cell.id));
+        intent.project = Project::new(&intent.caller, Some(intent.project.name().to_owned()))?;
+    }
+    Ok(intent)
+}
+
 /// A validated request.
 struct Batch {
     ids: Vec<VmId>,
@@ -79,7 +90,7 @@ impl Batch {
 
 /// Creates the VMs of a request. Returns when their records are durable, and the VMs are in BUILD.
 pub async fn create(app: &Shared, intent: &Intent, body: &CreateVm) -> Result<Created> {
-    let mut body = Box::new(body.clone());
+    let (intent, mut body) = (&in_named_cell(app, intent, body)?, Box::new(body.clone()));
     let batch = Batch::of(app, intent, &mut body).await?;
     if body.iso.is_some() {
         body.image = Box::pin(images::blank::ensure(app, intent)).await?.to_string();
@@ -99,7 +110,7 @@ pub async fn create(app: &Shared, intent: &Intent, body: &CreateVm) -> Result<Cr
 
 /// Explains what [`create`] would do, without changing anything.
 pub async fn explain(app: &App, intent: &Intent, body: &CreateVm) -> Result<(Snapshot, Explanation)> {
-    let mut body = Box::new(body.clone());
+    let (intent, mut body) = (&in_named_cell(app, intent, body)?, Box::new(body.clone()));
     let batch = Batch::of(app, intent, &mut body).await?;
     let snapshot = Snapshot::of(intent.read(&app.raft).await?);
     // A dry run imports no blank disk, so the installer takes its place.

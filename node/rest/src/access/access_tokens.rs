@@ -4,7 +4,8 @@ use std::ops::RangeBounds;
 
 use axum::Json;
 use axum::extract::State;
-use holm_api::{AccessToken, CreateAccessToken, Deleted, List, ListQuery, ReadQuery};
+use axum::http::StatusCode;
+use holm_api::{AccessToken, CreateAccessToken, Deleted, List, ListQuery, PatchAccessToken, ReadQuery};
 use holm_macros::documented;
 use holm_model::reply::{Kind, Outcome};
 use holm_model::{State as Model, access};
@@ -13,7 +14,7 @@ use holm_node_base::app::token_uses::Report;
 use holm_node_ops::access_tokens::last_use;
 use holm_node_ops::people::remaining;
 use holm_node_ops::placement::convert::requirement;
-use holm_node_ops::{self as ops, Project, Result, timestamp};
+use holm_node_ops::{self as ops, Failure, Project, Result, timestamp};
 use holm_node_server::{Answer, Change, Keys, MatchHeader, Named, Route, WriteHeaders, route};
 
 use crate::record::{DeleteRequest, Items, ListRequest, Listed, Record, ShowRequest, View, created};
@@ -23,6 +24,7 @@ pub fn routes() -> Vec<Route> {
         route!(create, Administrator, Cluster, OwnCells, Relayed => "Create {access_token}", AtOnce),
         route!(list, Administrator, Cluster, OwnCells, Relayed),
         route!(show, Administrator, Cluster, OwnCells, Relayed),
+        route!(link_token, Administrator, Cluster, AllCells, Relayed => "Change the owner of {access_token=token}", AtOnce),
         route!(delete, Administrator, Cluster, OwnCells, Relayed => "Delete {access_token=token}", Recorded),
         route!(GET, "/v1/from-nodes/{node}/token-uses", own_uses, Administrator, Cluster, AllCells, Internal),
     ]
@@ -64,6 +66,25 @@ async fn show(State(app): State<Shared>, request: ShowRequest<AccessToken>) -> R
     Ok(answer)
 }
 
+/// Set or remove the person who owns an access token.
+///
+/// The token keeps its name and its rights. Removing the person deletes it.
+#[documented(patch, path = "/v1/access-tokens/{token}", tag = "access-tokens",
+    params(("token" = String, Path, description = "Name"), WriteHeaders),
+    request_body = PatchAccessToken,
+    responses((status = 200, body = AccessToken)))]
+async fn link_token(
+    State(app): State<Shared>,
+    Named(name): Named,
+    change: Change<PatchAccessToken>,
+) -> Result<Answer<AccessToken>> {
+    let accepted = ops::access_tokens::link(&app, &change.intent, &name, &change.body).await?;
+    let state = &accepted.published.state;
+    let token =
+        state.access.access_tokens.get(&name).ok_or_else(|| Failure::gone(Kind::AccessToken, &accepted))?;
+    Ok(Answer::accepted(StatusCode::OK, &accepted, shown(state, token)))
+}
+
 async fn own_uses(State(app): State<Shared>, node: Named) -> Result<Json<Report>> {
     ops::check_is_own(app.raft.node_id(), &node.0)?;
     Ok(Json(app.token_uses.report(&app.raft.state().state.access)))
@@ -80,8 +101,9 @@ async fn delete(request: DeleteRequest) -> Result<Answer<Deleted>> {
     let DeleteRequest { app, intent, name: Named(name), before, .. } = &request;
     let accepted = ops::access_tokens::delete(app, intent, name).await?;
     let mut answer = request.answer::<AccessToken>(&accepted)?;
-    answer.body.warnings =
-        remaining::warnings(app, &intent.caller, name, &before.state, &accepted.published.state).await;
+    let remaining =
+        remaining::find(app, &intent.caller, name, &before.state, &accepted.published.state).await;
+    answer.body.warnings = remaining.into_iter().map(|it| it.warning).collect();
     Ok(answer)
 }
 
@@ -101,6 +123,7 @@ fn shown(state: &Model, token: &access::AccessToken) -> AccessToken {
         expires_at: token.expires_at.map(timestamp),
         token: None,
         last_use: None,
+        person: token.person.and_then(|id| state.access.people.get(&id)).map(|it| it.name.clone()),
         owner: token
             .delegation
             .as_ref()

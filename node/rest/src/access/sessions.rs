@@ -10,7 +10,6 @@ use holm_api::Code;
 use holm_api::session::{SignInLink, WebSession, link};
 use holm_macros::documented;
 use holm_model::secret::Digest;
-use holm_model::web_name::WebName;
 use holm_node_base::app::{App, Shared};
 use holm_node_base::web::sessions::{ACTION_HEADER, Action, LINK_TTL, Verdict};
 use holm_node_ops::{self as ops, Caller, Failure, Intent, Project, Result};
@@ -82,7 +81,7 @@ async fn sign_out(
 async fn create_link(State(app): State<Shared>, Extension(session): Extension<Session>) -> Result<Response> {
     let token = token_of(&app, &session)?;
     let secret = pruned(&app).create_link(&app.raft, token);
-    let web_name = app.raft.state().state.access.web.as_ref().map(WebName::origin);
+    let web_name = app.raft.state().state.access.web_origin();
     let own = app.web.certificate.as_ref().filter(|_| web_name.is_none());
     let fingerprint = own.and_then(|it| Some(it.self_signed_fingerprint()?.to_string()));
     let url = link(&web_name.unwrap_or_else(|| app.origins.for_links(app.raft.trust().encrypts())), &secret);

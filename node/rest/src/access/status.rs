@@ -6,7 +6,7 @@ use holm_api::{AccessStatus, NodeAccess, ReadQuery, SetAccess, WhoAmI};
 use holm_macros::documented;
 use holm_model::State as Model;
 use holm_node_base::app::Shared;
-use holm_node_ops::placement::convert::requirement;
+use holm_node_ops::people::grants;
 use holm_node_ops::{self as ops, Caller, Result, Snapshot};
 use holm_node_server::{Answer, Change, GoalHeader, NoBody, Query, Route, WriteHeaders, route};
 
@@ -75,8 +75,18 @@ pub fn shown(state: &Model) -> AccessStatus {
 
 /// Show the name, role and project of the caller.
 #[documented(get, path = "/v1/whoami", tag = "access", responses((status = 200, body = WhoAmI)))]
-async fn whoami(caller: Caller) -> axum::Json<WhoAmI> {
-    let Caller { name, role, project, cells, person } = caller;
-    let cells = cells.iter().map(requirement).collect();
-    axum::Json(WhoAmI { name, role: role.released(), effective_role: Some(role), project, cells, person })
+async fn whoami(State(app): State<Shared>, caller: Caller) -> axum::Json<WhoAmI> {
+    let holm_api::Grant { role, project, cells } = grants::shown(&caller.held()[0]);
+    let published = app.raft.state();
+    let person = caller.person.and_then(|id| published.state.access.people.get(&id));
+    axum::Json(WhoAmI {
+        role: role.released(),
+        effective_role: Some(role),
+        project,
+        cells,
+        person: caller.person,
+        display_name: person.and_then(|it| it.shown_name()).map(str::to_owned),
+        grants: caller.grants.iter().map(grants::shown).collect(),
+        name: caller.name,
+    })
 }

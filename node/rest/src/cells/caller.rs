@@ -23,7 +23,8 @@ pub fn for_cell(app: &App, cell: &Cell, mut request: Request, target: &str) -> R
     if !caller.covers(&published.state, Some(cell.id)) {
         return Err(outside_limit(&caller, &cell.name));
     }
-    caller.cells.clear();
+    caller = caller.within(&published.state, Some(cell.id));
+    (caller.cells, caller.other_cells) = (Vec::new(), Vec::new());
     if !published.state.cell_knows_people(cell.id) {
         caller.person = None;
         if caller.role == AccessRole::Support {

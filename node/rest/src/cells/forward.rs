@@ -16,8 +16,9 @@ use holm_node_server::session::Session;
 use holm_node_server::{Answer, Change, NoBody};
 use percent_encoding::percent_decode_str;
 
-use super::relay::{check_link, pass_on};
+use super::relay::{check_link, edited, pass_on};
 use super::{advice, attachments, copy, metadata, operations, resize};
+use crate::cluster::events::history as vm_history;
 use crate::vms::convert;
 
 const VM: &str = "/v1/vms/{vm}";
@@ -71,6 +72,7 @@ async fn answer(app: Shared, state: &Model, vm: CellVm, rest: &str, request: Req
         // While it moves, neither cell can speak for it.
         (&Method::GET, "") if !is_known_there || leaves(&vm) => summary(&app, &vm, false),
         (&Method::GET, "/explain") if !is_known_there => explain(&app, &subject(&request)?.0, &vm),
+        (&Method::GET, "/history") => history(&app, state, &vm, request).await,
         (&Method::POST, "/start") if vm.cell.is_none() => {
             let accepted = ops::cells::vms::retry(&app, &intent(&app, request).await?, &vm).await?;
             Ok(accepted_vm(&accepted, vm.id)?.into_response())
@@ -131,6 +133,37 @@ fn summary(app: &Shared, vm: &CellVm, is_unreachable: bool) -> Result<Response> 
         (shown.cell_up, shown.node_up) = (Some(false), shown.node_up.and(Some(false)));
     }
     Ok(Answer::read(&Snapshot::of(published.clone()), shown).into_response())
+}
+
+/// The events in the VM's cell. Without them, the top's own events must do.
+async fn history(app: &Shared, state: &Model, vm: &CellVm, request: Request) -> Result<Response> {
+    let (project, _) = subject(&request)?;
+    let cell = state.cells.site_name(vm).unwrap_or_default();
+    let absence = match vm.reported.0 {
+        0 => None,
+        _ => match pass_on(app, state, vm, "/history", request).await {
+            Err(failure) if failure.code == Code::CellUnreachable => {
+                Some(format!("cell {cell} is unreachable"))
+            }
+            Err(failure) if failure.code == Code::NoSuchRoute => {
+                Some(format!("cell {cell} runs an older release"))
+            }
+            answered => {
+                let Some(gap) = vm_history::after_move(state, &project, vm) else { return answered };
+                let add = |history: &mut serde_json::Map<String, serde_json::Value>| {
+                    history
+                        .get_mut("gaps")
+                        .and_then(|it| it.as_array_mut())
+                        .into_iter()
+                        .for_each(|it| it.push(gap.clone().into()));
+                };
+                return edited(answered?, cell, add).await;
+            }
+        },
+    };
+    let snapshot = Snapshot::of(app.raft.state());
+    let history = vm_history::on_top(snapshot.state(), &project, vm, absence.as_deref());
+    Ok(Answer::read(&snapshot, history).into_response())
 }
 
 fn explain(app: &Shared, project: &Project, vm: &CellVm) -> Result<Response> {

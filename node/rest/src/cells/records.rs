@@ -95,7 +95,7 @@ fn shown(view: &View<'_>, cell: &holm_model::cell::Cell) -> Cell {
         let pending = state.cells.pending_in(Some(cell.id));
         shown.vms_coming = pending.filter(|vm| vm.project() == own && vm.reported.0 == 0).count() as u64;
         shown.sites.retain(|site| site.project == own);
-        shown.labels.retain(|key, _| project.cell_limit().iter().any(|it| it.key == *key));
+        shown.labels.retain(|key, _| project.is_limited_by(key));
         shown.zones.clear();
         (shown.problems, shown.hosts, shown.oldest_backup_at, shown.vms_without_backup) =
             (None, None, None, None);

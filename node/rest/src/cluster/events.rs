@@ -1,6 +1,7 @@
 //! `/v1/events`: events of the cluster, as a stream of server-sent events or as a list. A client that comes back with
 //! the last id it saw misses none; if that is no longer possible, it gets a refusal (410).
 
+pub mod history;
 mod visibility;
 
 use std::collections::VecDeque;

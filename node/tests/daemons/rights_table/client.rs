@@ -19,18 +19,31 @@ pub struct Client {
     secret: Option<String>,
     /// The token of the OpenStack API.
     session: Option<String>,
+    /// The value of `Holm-Project`.
+    pub project: Option<&'static str>,
     connection: Option<SendRequest<Full<Bytes>>>,
 }
 
 impl Client {
     pub fn new(address: &str, fingerprint: Digest, secret: Option<String>) -> Self {
-        Self { address: address.to_owned(), fingerprint, secret, session: None, connection: None }
+        Self {
+            address: address.to_owned(),
+            fingerprint,
+            secret,
+            session: None,
+            project: None,
+            connection: None,
+        }
     }
 
     /// Logs in to the OpenStack API with the client's token.
     pub async fn log_in(&mut self, name: &str) -> HttpResponse {
         let user = json!({"name": name, "password": self.secret});
-        self.log_in_by(&json!({"identity": {"methods": ["password"], "password": {"user": user}}})).await
+        let mut auth = json!({"identity": {"methods": ["password"], "password": {"user": user}}});
+        if let Some(project) = self.project {
+            auth["scope"] = json!({"project": {"name": project}});
+        }
+        self.log_in_by(&auth).await
     }
 
     pub async fn log_in_by(&mut self, auth: &Value) -> HttpResponse {
@@ -78,6 +91,9 @@ impl Client {
             .header("idempotency-key", key);
         if let Some(secret) = &self.secret {
             request = request.header("authorization", format!("Bearer {secret}"));
+        }
+        if let Some(project) = self.project {
+            request = request.header("holm-project", project);
         }
         if let Some(session) = &self.session {
             request = request.header("x-auth-token", session);

@@ -41,6 +41,8 @@ pub enum Verdict {
     Forbidden,
     /// The record appears not to exist.
     Hidden,
+    /// One of a person's grants is forbidden, and another does not see the record.
+    ForbiddenOrHidden,
     /// Any client error, because the route is only for daemons or the cell lacks it.
     Unusable,
 }
@@ -54,6 +56,17 @@ pub fn verdict(way: Way, release: Release, route: Route, holder: Option<Holder>)
         }
         (_, None) => Verdict::Unauthenticated,
         (_, Some(holder)) => through_top(way, release, route, holder),
+    }
+}
+
+/// A person gets the best result of any one grant. Their requests name the project of the VMs.
+pub fn verdict_of_grants(way: Way, route: Route, grants: &[Holder]) -> Verdict {
+    let usable = grants.iter().filter(|it| it.has_project());
+    let all: Vec<_> = usable.map(|it| verdict(way, Release::Current, route, Some(*it))).collect();
+    match [Verdict::Admitted, Verdict::Unusable].into_iter().find(|best| all.contains(best)) {
+        Some(best) => best,
+        None if all.iter().all(|it| *it == all[0]) => all[0],
+        None => Verdict::ForbiddenOrHidden,
     }
 }
 

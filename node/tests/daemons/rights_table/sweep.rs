@@ -11,7 +11,8 @@ use futures::future::join_all;
 use super::client::Client;
 use super::fleet::{CELL, Fleet, RELAY};
 use super::holders::{Holder, PROJECT};
-use super::oracle::{Release, Verdict, Way, verdict};
+use super::oracle::{Release, Verdict, Way, verdict, verdict_of_grants};
+use super::people::Person;
 use super::routes::{Route, SERVER};
 use super::tally::Tally;
 use crate::daemon::HttpResponse;
@@ -32,7 +33,8 @@ const HARMLESS_WRITES: [&str; 3] = ["/v1/sessions", "/v1/sign-in-links", "/v1/up
 /// One caller on one way.
 struct Column {
     way: Way,
-    holder: Option<Holder>,
+    /// Empty without a credential. Only a person has several.
+    grants: Vec<Holder>,
     name: String,
     /// The project of the caller's OpenStack session.
     project_id: String,
@@ -42,13 +44,28 @@ struct Column {
 
 impl Column {
     async fn new(fleet: &Fleet, way: Way, holder: Option<Holder>) -> Self {
-        let mut client = fleet.client(if way == Way::Cell { &fleet.cell } else { &fleet.top }, holder);
+        let client = fleet.client(if way == Way::Cell { &fleet.cell } else { &fleet.top }, holder);
         let name = holder.map_or_else(|| "anonymous".to_owned(), Holder::name);
+        Self::of(fleet, way, name, Vec::from_iter(holder), client).await
+    }
+
+    async fn of(fleet: &Fleet, way: Way, name: String, grants: Vec<Holder>, mut client: Client) -> Self {
         // The rows of the OpenStack API show whether the login was rightly accepted or refused.
         let login = client.log_in(&name).await.json;
         let project_id = login["token"]["project"]["id"].as_str().unwrap_or(ABSENT).to_owned();
         let site = if way == Way::Top { &fleet.top } else { &fleet.cell };
-        Self { way, holder, name, project_id, vm_id: site.vm_id.clone(), client }
+        Self { way, grants, name, project_id, vm_id: site.vm_id.clone(), client }
+    }
+
+    /// None for a request that this caller does not make.
+    fn expected(&self, route: Route, release: Release) -> Option<Verdict> {
+        match self.grants[..] {
+            _ if !self.way.reaches(route) => None,
+            [] | [_] => Some(verdict(self.way, release, route, self.grants.first().copied())),
+            // It would end the sign-in.
+            _ if route.path == "/v1/sessions/current" => None,
+            _ => Some(verdict_of_grants(self.way, route, &self.grants)),
+        }
     }
 
     fn path(&self, route: Route, expected: Verdict) -> String {
@@ -68,7 +85,8 @@ impl Column {
             _ => segment,
         });
         let prefix = if self.way == Way::Relay { RELAY } else { "" };
-        let is_costly = COSTLY_READS.contains(&route.path) && expected != Verdict::Hidden;
+        let is_costly = COSTLY_READS.contains(&route.path)
+            && !matches!(expected, Verdict::Hidden | Verdict::ForbiddenOrHidden);
         let query = if is_costly { "?unknown=1" } else { "" };
         format!("{prefix}{}{query}", segments.collect::<Vec<_>>().join("/"))
     }
@@ -77,7 +95,11 @@ impl Column {
     async fn attempt(&mut self, route: Route, expected: Verdict) -> (HttpResponse, bool) {
         let body = match expected {
             _ if route.is_read() => "",
-            Verdict::Unauthenticated | Verdict::Forbidden | Verdict::Hidden if route.is_about_vm() => "{}",
+            Verdict::Unauthenticated | Verdict::Forbidden | Verdict::Hidden | Verdict::ForbiddenOrHidden
+                if route.is_about_vm() =>
+            {
+                "{}"
+            }
             _ => "{",
         };
         let path = self.path(route, expected);
@@ -86,13 +108,14 @@ impl Column {
         let is_right = match expected {
             Verdict::Unauthenticated => status == 401,
             Verdict::Forbidden => status == 403,
+            Verdict::ForbiddenOrHidden if status == 403 => true,
             Verdict::Unusable => response.status.is_client_error(),
             // A handler may validate the request before it looks for the VM.
-            Verdict::Hidden if route.is_about_vm() && status != 404 => {
+            Verdict::Hidden | Verdict::ForbiddenOrHidden if route.is_about_vm() && status != 404 => {
                 let other = self.client.send(route.method, &path.replace(&self.vm_id, ABSENT), body).await;
                 response.status.is_client_error() && is_admitted(&response) && other.status == response.status
             }
-            Verdict::Hidden => status == 404 && !lacks_route(&response),
+            Verdict::Hidden | Verdict::ForbiddenOrHidden => status == 404 && !lacks_route(&response),
             Verdict::Admitted => {
                 let is_own_cell = self.way == Way::Top && route.path == "/v1/cells/{cell}";
                 let exists = (route.is_about_vm() || is_own_cell) && !path.contains(ABSENT);
@@ -135,6 +158,23 @@ pub async fn run(fleet: &Fleet, ways: &[Way]) {
             columns.push(Column::new(fleet, *way, holder).await);
         }
     }
+    sweep(fleet, columns).await;
+}
+
+/// A sign-in is valid only on the top.
+pub async fn run_for_people(fleet: &Fleet, people: &[Person]) {
+    let mut columns = Vec::new();
+    for way in [Way::Top, Way::VmRoute, Way::Relay] {
+        for person in people {
+            let mut client = person.client(fleet);
+            client.project = Some(PROJECT);
+            columns.push(Column::of(fleet, way, person.name.clone(), person.grants.to_vec(), client).await);
+        }
+    }
+    sweep(fleet, columns).await;
+}
+
+async fn sweep(fleet: &Fleet, mut columns: Vec<Column>) {
     // The logins have created the default security groups.
     let before = fleet.contents().await;
     let (rows, tally) = (&rows(fleet).await, &RefCell::new(Tally::default()));
@@ -143,8 +183,7 @@ pub async fn run(fleet: &Fleet, ways: &[Way]) {
     for batch in columns.chunks_mut(SAMPLE) {
         join_all(batch.iter_mut().enumerate().map(|(index, column)| async move {
             for &(route, release) in rows.iter().skip(index % stride).step_by(stride) {
-                if column.way.reaches(route) {
-                    let expected = verdict(column.way, release, route, column.holder);
+                if let Some(expected) = column.expected(route, release) {
                     let (mut response, mut is_right) = column.attempt(route, expected).await;
                     // A step of the host's clock ends all OpenStack sessions, and clients then log in again.
                     let site = if column.way == Way::Cell { &fleet.cell } else { &fleet.top };

@@ -15,6 +15,7 @@ use hyper::service::service_fn;
 use hyper::{Request, Response};
 use hyper_util::rt::TokioIo;
 use rcgen::{KeyPair, SigningKey};
+use ring::hmac;
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 use tokio::net::TcpListener;
@@ -33,6 +34,10 @@ pub struct Script {
     pub signing_key: Arc<KeyPair>,
     pub published_key: Arc<KeyPair>,
     pub redirect_uri: &'static str,
+    pub secret: &'static str,
+    pub hmac_key: String,
+    /// The error for a code that it has not issued.
+    pub unknown_code: &'static str,
     pub checks_secret: bool,
     pub checks_pkce: bool,
     /// A response to every request.
@@ -83,6 +88,9 @@ impl Provider {
             signing_key: key.clone(),
             published_key: key,
             redirect_uri: REDIRECT_URI,
+            secret: SECRET,
+            hmac_key: SECRET.to_owned(),
+            unknown_code: "invalid_grant",
             checks_secret: true,
             checks_pkce: true,
             fault: None,
@@ -156,27 +164,34 @@ impl Script {
             "scopes_supported": ["openid", "email", "groups", "offline_access"],
             "response_types_supported": ["code"],
             "subject_types_supported": ["public"],
-            "id_token_signing_alg_values_supported": ["EdDSA", "none"],
+            "id_token_signing_alg_values_supported": ["EdDSA", "HS512", "none"],
             // This client is allowed only the first.
             "token_endpoint_auth_methods_supported": ["client_secret_basic", "client_secret_post"],
         })
     }
 
     fn tokens(&self, authorization: &str, body: &Form) -> (u16, Value) {
-        let credentials = BASE64_STANDARD.encode(format!("holm:{SECRET}"));
+        let credentials = BASE64_STANDARD.encode(format!("holm:{}", self.secret));
         if self.checks_secret && authorization != format!("Basic {credentials}") {
             return (401, json!({"error": "invalid_client"}));
         }
         let challenge = encode(Sha256::digest(&body["code_verifier"]));
         let request =
             self.codes.get(&body["code"]).filter(|it| !self.checks_pkce || it["code_challenge"] == challenge);
-        let Some(request) = request else { return (400, json!({"error": "invalid_grant"})) };
+        let Some(request) = request else { return (400, json!({"error": self.unknown_code})) };
         let claims = json!({
             "iss": self.issuer, "aud": "holm", "sub": "1", "nonce": request["nonce"], "iat": now_s(), "exp": now_s() + 300,
         });
         let header = json!({"alg": self.algorithm, "kid": encode(self.signing_key.public_key_raw())});
         let signed = [header, with(claims, &self.claims)].map(|part| encode(part.to_string())).join(".");
-        let id_token = format!("{signed}.{}", encode(self.signing_key.sign(signed.as_bytes()).unwrap()));
+        let signature = match self.algorithm {
+            "HS512" => encode(hmac::sign(
+                &hmac::Key::new(hmac::HMAC_SHA512, self.hmac_key.as_bytes()),
+                signed.as_bytes(),
+            )),
+            _ => encode(self.signing_key.sign(signed.as_bytes()).unwrap()),
+        };
+        let id_token = format!("{signed}.{signature}");
         (200, json!({"token_type": "Bearer", "access_token": "access", "id_token": id_token}))
     }
 }

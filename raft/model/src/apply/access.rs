@@ -259,7 +259,7 @@ impl Cx<'_> {
         if c.name == ROOT {
             return Err(invalid("name", codes::token_name_reserved(&ROOT)));
         }
-        if let Some(person) = self.state.access.person_named(&c.name).filter(|it| it.removed_at.is_some()) {
+        if let Some(person) = self.state.access.person_behind(&c.name).filter(|it| it.removed_at.is_some()) {
             return Err(wrong_state(codes::person_removed(&person.name)));
         }
         self.check_grant(&Grant { role: c.role, project: c.project.clone(), cells: c.cells.clone() })?;
@@ -267,6 +267,7 @@ impl Cx<'_> {
             let most = limits::ACCESS_TOKEN_TTL_MS_MAX / 1_000;
             return Err(invalid("ttl_s", codes::access_token_ttl(&most)));
         }
+        let person = c.person.as_deref().map(|it| self.present_person(it)).transpose()?.map(|it| it.id);
         let tokens = &self.state.access.access_tokens;
         let before = tokens.get(&c.name);
         if before.is_some_and(|token| !token.has_expired(self.at)) {
@@ -295,7 +296,7 @@ impl Cx<'_> {
             delegation: None,
             cells: c.cells.clone(),
             creator: self.token_creator(),
-            person: None,
+            person,
         };
         let message = match &c.project {
             Some(project) => codes::role_in_project(&c.role.as_str(), &project),

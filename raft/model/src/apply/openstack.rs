@@ -7,6 +7,7 @@ use crate::command::{CreateCredential, RevokeSession, SetOpenStack};
 use crate::records::access::{AccessRole, AccessToken};
 use crate::records::openstack::{KEY_BYTES, OpenStack, REVOKED_MAX};
 use crate::values::reply::{Kind, Outcome, Reason};
+use crate::values::version::Feature;
 use crate::values::{codes, limits};
 
 impl Cx<'_> {
@@ -58,14 +59,19 @@ impl Cx<'_> {
         limits::text("name", &wanted.label, limits::KEY_BYTES_MAX)?;
         limits::text("description", &wanted.description, limits::KEY_BYTES_MAX)?;
         self.check_project(&wanted.project)?;
-        let covers = |owner: &&AccessToken| {
-            owner.delegation.is_none()
-                && !owner.has_expired(self.at)
-                && owner.role >= c.role
-                && owner.project.as_ref().is_none_or(|only| *only == wanted.project)
+        let exceeds = || wrong_state(codes::credential_exceeds_owner());
+        let owner = access.token_of(wanted.owner);
+        let owner =
+            owner.filter(|it| it.delegation.is_none() && !it.has_expired(self.at)).ok_or_else(exceeds)?;
+        let held = if self.supports(Feature::Identities) {
+            access.grants_of_token(owner)
+        } else {
+            vec![owner.grant()]
         };
-        let owner = access.token_of(wanted.owner).filter(covers);
-        let owner = owner.ok_or_else(|| wrong_state(codes::credential_exceeds_owner()))?;
+        let fitting = held
+            .into_iter()
+            .filter(|it| it.role >= c.role && it.project.as_ref().is_none_or(|only| *only == wanted.project));
+        let grant = fitting.min_by_key(|it| it.cells.len()).ok_or_else(exceeds)?;
         if c.expires_at.is_some_and(|at| at <= self.at) {
             return Err(invalid("expires_at", codes::time_has_passed()));
         }
@@ -92,7 +98,7 @@ impl Cx<'_> {
             expires_at: c.expires_at.into_iter().chain(owner.expires_at).min(),
             revision: self.revision,
             delegation: Some(Box::new(wanted.clone())),
-            cells: owner.cells.clone(),
+            cells: grant.cells,
             creator: self.token_creator(),
             person: owner.person,
         };

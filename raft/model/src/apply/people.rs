@@ -39,6 +39,10 @@ impl Cx<'_> {
             PeopleChange::Remove { name, new_id } => self.remove_person(name, *new_id)?,
             PeopleChange::Readmit { name } => self.readmit_person(name)?,
             PeopleChange::SetSessionLimits(wanted) => self.set_session_limits(*wanted)?,
+            PeopleChange::Describe { name, new_id, display_name } => {
+                self.describe_person(name, *new_id, display_name.as_deref())?
+            }
+            PeopleChange::Link { token, person } => self.link_token(token, person.as_deref())?,
         }
         self.delete_orphaned_credentials();
         Ok(Outcome::Nothing)
@@ -81,13 +85,22 @@ impl Cx<'_> {
         if key_bytes != Sso::KEY_BYTES {
             return Err(invalid("key", codes::out_of_range(&key_bytes, &Sso::KEY_BYTES, &Sso::KEY_BYTES)));
         }
+        let tries_claim_first = self.supports(Feature::Identities);
         let access = &mut self.state.access;
-        let keeps_sign_ins = access.sso.as_ref().is_some_and(|old| {
-            old.issuer == sso.issuer && old.client_id == sso.client_id && old.groups_claim == sso.groups_claim
-        });
+        let old =
+            access.sso.as_ref().filter(|old| old.issuer == sso.issuer && old.client_id == sso.client_id);
+        let proven_claim = old.map(|old| access.former_groups_claim.as_ref().unwrap_or(&old.groups_claim));
+        let keeps_sign_ins = proven_claim.is_some_and(|it| tries_claim_first || *it == sso.groups_claim);
+        access.former_groups_claim =
+            proven_claim.filter(|it| keeps_sign_ins && **it != sso.groups_claim).cloned();
         // The accounts of a former provider would keep the names that their owners need at the new one.
-        let kept = access.people.values().filter(|it| it.issuer == sso.issuer || it.removed_at.is_some());
-        access.people = kept.map(|it| (it.id, it.clone())).collect();
+        let kept = access.people.values().filter_map(|it| {
+            match it.issuer == sso.issuer || it.removed_at.is_some() {
+                true => Some(it.clone()),
+                false => (it.issuer.is_empty() || access.owns_tokens(it.id)).then(|| it.without_account()),
+            }
+        });
+        access.people = kept.map(|it| (it.id, it)).collect();
         access.sso = Some(Shared::new(sso.clone()));
         self.end_sign_ins(&|_| !keeps_sign_ins);
         self.cluster_event("sso-changed", "".into());
@@ -96,6 +109,7 @@ impl Cx<'_> {
 
     fn remove_sso(&mut self) {
         if self.state.access.sso.take().is_some() {
+            self.state.access.former_groups_claim = None;
             self.end_sign_ins(&|_| true);
             self.cluster_event("sso-removed", "".into());
         }
@@ -125,12 +139,16 @@ impl Cx<'_> {
 
     fn remove_person(&mut self, name: &str, new_id: Uuid) -> Result<(), Reason> {
         let access = &self.state.access;
-        let tokens: Vec<_> = access.personal_tokens(name).map(|it| it.name.clone()).collect();
-        let mut person = match access.person_named(name) {
+        let mut tokens: BTreeSet<_> = access.tokens_named(name).map(|it| it.name.clone()).collect();
+        let mut person = match access.person_behind(name) {
             Some(person) => person.clone(),
             None if tokens.is_empty() => return Err(wrong_state(codes::person_unknown(&name))),
             None => self.new_person(new_id, name.to_owned())?,
         };
+        tokens.extend(access.tokens_of(&person).map(|it| it.name.clone()));
+        let others: Vec<_> =
+            tokens.iter().filter(|it| it.contains('@') && !person.is_known_as(it)).cloned().collect();
+        person.other_addresses.extend(others);
         (person.removed_at, person.revision) = (person.removed_at.or(Some(self.at)), self.revision);
         self.end_sign_ins(&|it| it.person == Some(person.id));
         self.state.access.people.insert(person.id, person);
@@ -157,6 +175,10 @@ impl Cx<'_> {
             signed_in_at: None,
             removed_at: None,
             revision: self.revision,
+            display_name: None,
+            full_name: None,
+            user_name: None,
+            other_addresses: BTreeSet::new(),
         })
     }
 
@@ -168,7 +190,11 @@ impl Cx<'_> {
             return Ok(());
         }
         if access.sso.as_ref().is_some_and(|sso| sso.issuer == person.issuer) {
-            access.people.insert(person.id, Person { removed_at: None, revision: self.revision, ..person });
+            let other_addresses = BTreeSet::new();
+            access.people.insert(
+                person.id,
+                Person { removed_at: None, revision: self.revision, other_addresses, ..person },
+            );
         } else {
             access.people.remove(&person.id);
         }

@@ -1,4 +1,5 @@
-//! Sign-ins. Each has the rights that the groups of its person have now, and its credentials never have more.
+//! Sign-ins. Each records the main grant that the groups of its person have now, and its credentials never exceed one of their
+//! grants.
 
 use uuid::Uuid;
 
@@ -7,6 +8,7 @@ use crate::apply::people::check_required;
 use crate::command::SignIn;
 use crate::records::access::{AccessToken, Grant, Person};
 use crate::values::reply::{Kind, Reason};
+use crate::values::version::Feature;
 use crate::values::{codes, limits};
 
 /// The number of attempts that cannot be repeated. An earlier one is refused because it has expired or its code is used.
@@ -20,6 +22,9 @@ impl Cx<'_> {
         if access.token_of(c.secret).is_some() {
             return Err(invalid("id", codes::id_taken()));
         }
+        for name in identity.full_name.iter().chain(&identity.user_name) {
+            check_required("name", name, limits::KEY_BYTES_MAX)?;
+        }
         let (person, forgotten) = match access.person_of(identity) {
             Some(known) => (known.clone(), None),
             None => (self.new_person(c.new_id, access.name_for(identity))?, self.person_to_forget()?),
@@ -27,7 +32,9 @@ impl Cx<'_> {
         let own: Vec<_> = access.sign_ins_of(person.id).filter(|it| !it.has_expired(now)).collect();
         let oldest = own.iter().min_by_key(|it| it.revision).map(|it| it.secret);
         let replaced = oldest.filter(|_| own.len() >= limits::SIGN_INS_OF_PERSON_MAX);
-        let ends = |it: &AccessToken| it.has_expired(now) || Some(it.secret) == replaced;
+        // This sign-in shows that a new claim works, so groups from the former one stop counting.
+        let has_new_claim = access.former_groups_claim.is_some();
+        let ends = |it: &AccessToken| has_new_claim || it.has_expired(now) || Some(it.secret) == replaced;
         if access.sign_ins.values().filter(|it| !ends(it)).count() >= limits::SIGN_INS_MAX {
             return Err(Reason::Limit { message: codes::too_many_sign_ins(&limits::SIGN_INS_MAX) });
         }
@@ -40,6 +47,8 @@ impl Cx<'_> {
             subject: identity.subject.clone(),
             groups: identity.groups.iter().filter(|it| access.groups.contains_key(*it)).cloned().collect(),
             signed_in_at: Some(now),
+            full_name: identity.full_name.clone().or(person.full_name),
+            user_name: identity.user_name.clone().or(person.user_name),
             revision: self.revision,
             ..person
         };
@@ -58,6 +67,7 @@ impl Cx<'_> {
         };
         self.end_sign_ins(&ends);
         let access = &mut self.state.access;
+        access.former_groups_claim = None;
         if let Some(id) = forgotten {
             access.people.remove(&id);
         }
@@ -73,13 +83,15 @@ impl Cx<'_> {
         Ok(())
     }
 
-    /// In a full table, a new person replaces the one who has been absent longest. Removed people are never forgotten.
+    /// In a full table, a new person replaces the one who has been absent longest. Removed people and the owners of
+    /// tokens are never forgotten.
     fn person_to_forget(&self) -> Result<Option<Uuid>, Reason> {
         let people = &self.state.access.people;
         if people.len() < limits::PEOPLE_MAX {
             return Ok(None);
         }
-        match people.values().filter(|it| it.removed_at.is_none()).min_by_key(|it| it.revision) {
+        let may_go = |it: &&Person| it.removed_at.is_none() && !self.state.access.owns_tokens(it.id);
+        match people.values().filter(may_go).min_by_key(|it| it.revision) {
             Some(person) => Ok(Some(person.id)),
             None => Err(Reason::Limit { message: codes::too_many_people(&limits::PEOPLE_MAX) }),
         }
@@ -99,10 +111,14 @@ impl Cx<'_> {
         let grant_of = |it: &AccessToken| before.grant_of(&before.people.get(&it.person?)?.groups);
         self.end_sign_ins(&|it| grant_of(it).is_none());
         for old in before.sign_ins.values() {
-            let Some(grant) = grant_of(old).filter(|grant| *grant != old.grant()) else { continue };
-            for (credential, _) in
-                before.credentials_of(old.secret).filter(|(it, _)| !grant.includes(&it.grant()))
-            {
+            let Some(grant) = grant_of(old) else { continue };
+            let held = match self.supports(Feature::Identities) {
+                true => before.grants_of_token(old),
+                false if grant == old.grant() => continue,
+                false => vec![grant.clone()],
+            };
+            let exceeds = |token: &AccessToken| !held.iter().any(|it| it.includes(&token.grant()));
+            for (credential, _) in before.credentials_of(old.secret).filter(|(it, _)| exceeds(it)) {
                 let name = &credential.name;
                 self.state.access.access_tokens.remove(name);
                 self.event(Kind::AccessToken, name, name, "deleted", codes::owner_lost_rights());

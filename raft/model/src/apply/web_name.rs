@@ -21,9 +21,12 @@ impl Cx<'_> {
                 ));
             }
         }
-        if self.state.access.web != c.web {
-            self.state.access.web.clone_from(&c.web);
-            let what = if c.web.is_some() { "web-name-set" } else { "web-name-removed" };
+        limits::count("trusted_proxies", c.proxies.trusted.len())?;
+        limits::text("name", c.proxies.origin.as_deref().unwrap_or_default(), limits::KEY_BYTES_MAX)?;
+        let access = &mut self.state.access;
+        if access.web != c.web || access.proxies != c.proxies {
+            (access.web, access.proxies) = (c.web.clone(), c.proxies.clone());
+            let what = if access.web_origin().is_some() { "web-name-set" } else { "web-name-removed" };
             self.event(Kind::Cluster, cluster.id, &cluster.name, what, "");
         }
         Ok(Outcome::Nothing)

@@ -86,6 +86,9 @@ pub struct CreateAccessToken {
     /// The requirements for the labels of the cells that the token is limited to. Empty for no limit.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub cells: Vec<Requirement>,
+    /// The name of the person who owns the token.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub person: Option<String>,
 }
 
 /// Deletes an access token: requests with it are refused from then on.

@@ -178,6 +178,7 @@ impl Command {
             Self::ChangeTopLink(_) => "ChangeTopLink",
             Self::ChangeUpgrade(_) => "ChangeUpgrade",
             Self::ReportReadiness(_) => "ReportReadiness",
+            Self::ChangeAuditExport(_) => "ChangeAuditExport",
             Self::ChangePeople(_) => "ChangePeople",
             Self::SetCd(_) => "SetCd",
             Self::ReportScreen(_) => "ReportScreen",

@@ -9,7 +9,7 @@ use crate::values::secret::Digest;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum PeopleChange {
-    /// Another issuer, client or claim for groups ends all sign-ins.
+    /// Another issuer or client ends all sign-ins. Another claim for groups ends them when a sign-in has shown that it works.
     SetSso(Sso),
     /// Ends all sign-ins. People and groups remain.
     RemoveSso,
@@ -34,6 +34,17 @@ pub enum PeopleChange {
         name: String,
     },
     SetSessionLimits(SessionLimits),
+    /// Sets a display name. `new_id` is for a person who has no record yet.
+    Describe {
+        name: String,
+        new_id: Uuid,
+        display_name: Option<String>,
+    },
+    /// Gives an access token to the person with this name, or to none.
+    Link {
+        token: String,
+        person: Option<String>,
+    },
 }
 
 /// Records a sign-in that a node has verified with the provider.

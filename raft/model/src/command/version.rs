@@ -131,6 +131,7 @@ impl Command {
             Self::SetCd(_) | Self::ReportScreen(_) => Feature::Screen,
             Self::ReserveQuota(_) => Feature::RestoreQuota,
             Self::SetWebName(_) => Feature::WebName,
+            Self::ChangeAuditExport(_) => Feature::AuditExport,
             Self::ChangePeople(_) => Feature::People,
             Self::ReportReadiness(_) => Feature::Readiness,
             Self::ChangeAdoption(_) => Feature::Adoptions,

@@ -15,6 +15,11 @@ pub(super) fn check(state: &State) -> Result<(), String> {
             return Err(format!("the project of group {group} does not exist"));
         }
     }
+    for token in access.access_tokens.values() {
+        if token.person.is_some_and(|id| access.people.get(&id).is_none_or(|it| it.removed_at.is_some())) {
+            return Err(format!("the owner of the token {} is unknown or removed", token.name));
+        }
+    }
     for sign_in in access.sign_ins.values() {
         let person = sign_in.person.and_then(|id| access.people.get(&id)).filter(|it| {
             it.removed_at.is_none() && access.sso.as_ref().is_some_and(|sso| sso.issuer == it.issuer)
@@ -23,7 +28,11 @@ pub(super) fn check(state: &State) -> Result<(), String> {
         if person.and_then(|it| access.grant_of(&it.groups)).as_ref() != Some(&grant) {
             return Err(format!("a sign-in of {} does not have the rights of that person", sign_in.name));
         }
-        if access.credentials_of(sign_in.secret).any(|(it, _)| !grant.includes(&it.grant())) {
+        let held = access.grants_of_token(sign_in);
+        if access
+            .credentials_of(sign_in.secret)
+            .any(|(it, _)| !held.iter().any(|own| own.includes(&it.grant())))
+        {
             return Err(format!("a credential of {} exceeds the rights of that person", sign_in.name));
         }
     }

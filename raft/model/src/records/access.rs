@@ -2,6 +2,7 @@
 //! The state holds the SHA-256 of a token's secret, never the secret.
 
 mod grant;
+mod log_server;
 mod people;
 
 use std::collections::BTreeSet;
@@ -10,10 +11,11 @@ use imbl::OrdMap;
 use serde::{Deserialize, Serialize};
 
 pub use self::grant::Grant;
-pub use self::people::{Creator, Identity, Person, SessionLimits, Sso, is_same_name};
+pub use self::log_server::{AuditExport, ClientCertificate, Exported, LogServer};
+pub use self::people::{Creator, Identity, Person, SessionLimits, Sso, is_reserved_name, is_same_name};
 use crate::records::scheduling::Requirement;
 use crate::records::token_expiry::Expiry;
-use crate::records::web_name::WebName;
+use crate::records::web_name::{Proxies, WebName};
 use crate::values::defaults::is_default;
 use crate::values::id::{JoinTokenId, NodeId, Revision, Timestamp};
 use crate::values::secret::{Certificate, Digest, Secret};
@@ -56,12 +58,26 @@ pub struct Access {
     pub used_attempts: OrdMap<Digest, Revision>,
     #[serde(default, skip_serializing_if = "is_default")]
     pub session_limits: SessionLimits,
+    /// The claim from which the present sign-ins have their groups, until the first sign-in with a new claim.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub former_groups_claim: Option<String>,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub proxies: Proxies,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub audit_export: Option<Shared<AuditExport>>,
+    #[serde(default, skip_serializing_if = "OrdMap::is_empty")]
+    pub exported: Exported,
 }
 
 impl Access {
     /// Whether the cluster is open and has neither authority nor tokens.
     pub fn is_default(&self) -> bool {
         *self == Self::default()
+    }
+
+    /// The origin at which browsers open the web page, whether the nodes or a proxy serve it.
+    pub fn web_origin(&self) -> Option<String> {
+        self.web.as_ref().map(WebName::origin).or_else(|| self.proxies.origin.clone())
     }
 
     /// The access token or sign-in whose secret has this digest, expired or not.
@@ -198,7 +214,7 @@ pub struct AccessToken {
     /// None for a token from before cluster version 9.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub creator: Option<Box<Creator>>,
-    /// Set for a sign-in, and for its application credentials.
+    /// The person who has signed in, or who owns the token. An application credential has the person of its owner.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub person: Option<uuid::Uuid>,
 }
@@ -225,9 +241,10 @@ impl AccessToken {
         Grant { role: self.role, project: self.project.clone(), cells: self.cells.clone() }
     }
 
-    /// Whether a cluster before version 9 could not read the token's name or rights, or would ignore its limits.
+    /// Whether a cluster before version 9 could not read the token's name or rights, or would ignore its limits. A
+    /// cell's copy has no person.
     pub fn needs_people(&self) -> bool {
-        self.person.is_some() || needs_people(&self.name, self.role, &self.cells)
+        needs_people(&self.name, self.role, &self.cells)
     }
 
     pub fn has_expired(&self, now: Timestamp) -> bool {

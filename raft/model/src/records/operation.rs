@@ -160,7 +160,7 @@ pub enum OperationState {
 impl Operation {
     /// The id of the operation that begins on `target` at `revision`. Apply also begins operations by itself, so it cannot take
     /// the id from a proposer. A digest gives ids that a short prefix distinguishes.
-    pub(crate) fn id_for(target: Uuid, revision: Revision) -> OperationId {
+    pub fn id_for(target: Uuid, revision: Revision) -> OperationId {
         let digest = Sha256::new().chain_update(target).chain_update(revision.0.to_be_bytes()).finalize();
         let bytes = digest[..16].try_into().expect("SHA-256 has 32 bytes");
         OperationId(uuid::Builder::from_custom_bytes(bytes).into_uuid())

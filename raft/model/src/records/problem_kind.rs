@@ -113,4 +113,6 @@ kinds! {
     SecurityUpdatesDue: "security-updates-due", Warning, "updates", HostUpdates;
     UpdatesUnknown: "updates-unknown", Note, "updates", HostUpdates;
     LvmUnfiltered: "lvm-unfiltered", Warning, "setup", HostUpdates;
+    SignInsFailing: "sign-ins-failing", Warning, "web", Identities;
+    AuditExportFailing: "audit-export-failing", Warning, "audit", AuditExport;
 }

@@ -1,5 +1,8 @@
 //! The name and the certificate under which all nodes serve the web page. A top never copies them to its cells.
 
+use std::net::IpAddr;
+
+use ipnet::IpNet;
 use serde::{Deserialize, Serialize};
 
 use crate::values::id::Timestamp;
@@ -26,10 +29,25 @@ pub struct WebName {
 impl WebName {
     /// The origin as browsers write it, such as `https://holm.example.com`.
     pub fn origin(&self) -> String {
-        match self.port {
-            HTTPS_PORT => format!("https://{}", self.name),
-            port => format!("https://{}:{port}", self.name),
-        }
+        origin_of(&self.name, self.port)
+    }
+}
+
+pub fn origin_of(name: &str, port: u16) -> String {
+    if port == HTTPS_PORT { format!("https://{name}") } else { format!("https://{name}:{port}") }
+}
+
+/// The reverse proxies whose statements about their clients are believed.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Proxies {
+    pub trusted: Vec<IpNet>,
+    /// The origin of the web page, if only the proxies have its certificate.
+    pub origin: Option<String>,
+}
+
+impl Proxies {
+    pub fn trusts(&self, address: IpAddr) -> bool {
+        self.trusted.iter().any(|range| range.contains(&address.to_canonical()))
     }
 }
 

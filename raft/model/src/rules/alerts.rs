@@ -1,5 +1,6 @@
 //! The rule for each kind of problem. Alerts and the [list of problems](crate::problems) both follow these verdicts.
 
+mod access;
 mod cells;
 mod nodes;
 mod readiness;
@@ -10,6 +11,7 @@ mod verdict;
 mod vms;
 mod web;
 
+pub use self::access::{failing_export, failing_sign_ins};
 pub use self::cells::is_renewable;
 pub use self::nodes::{DISK_MARGIN_PERCENT, details};
 pub use self::recovery::recovery;
@@ -97,6 +99,8 @@ fn rules(kind: AlertKind) -> &'static [Rule] {
         Kind::SecurityUpdatesDue => &[Rule::Node(updates::due)],
         Kind::UpdatesUnknown => &[Rule::Node(updates::unknown)],
         Kind::LvmUnfiltered => &[Rule::Node(nodes::lvm_unfiltered)],
+        Kind::SignInsFailing => &[Rule::Cluster(access::failing_sign_ins)],
+        Kind::AuditExportFailing => &[Rule::Cluster(access::failing_export)],
         Kind::AlertsFailing => &[Rule::Cluster(failing_targets)],
         Kind::CertificateExpiring | Kind::CertificateExpired => {
             &[Rule::WebCertificate, Rule::Node(web::certificate_file)]

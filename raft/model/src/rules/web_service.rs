@@ -4,10 +4,12 @@ use std::net::SocketAddr;
 
 use serde::{Deserialize, Serialize};
 
+use crate::records::access::Access;
 use crate::records::node::Node;
 use crate::records::web_name::{Validity, WebName};
 use crate::state::replicated::State;
 use crate::values::id::Timestamp;
+use crate::values::secret::Digest;
 
 /// The [`stamp`] of the web name that the node has last tried to serve.
 pub const NAME: &str = "web_name";
@@ -20,6 +22,12 @@ pub const SETTINGS_ERROR: &str = "web_settings_error";
 /// The dates of the certificate in `web.certificate`.
 pub const VALID_FROM: &str = "web_valid_from_ms";
 pub const VALID_UNTIL: &str = "web_valid_until_ms";
+/// The [`sign_in_stamp`], followed by the reason why sign-ins keep failing at this node.
+pub const SIGN_IN_ERROR: &str = "sign_in_error";
+/// Why the node cannot export the audit log.
+pub const AUDIT_EXPORT_ERROR: &str = "audit_export_error";
+/// Why the node that exports lacks records of this one.
+pub const AUDIT_COPY_ERROR: &str = "audit_copy_error";
 
 /// Whether a node serves the cluster's web name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -51,6 +59,14 @@ impl WebNodeState {
 pub fn stamp(web: &WebName) -> String {
     let fingerprint = web.chain.first().map(|it| it.fingerprint().to_string()).unwrap_or_default();
     format!("{} {fingerprint:.16}", web.origin())
+}
+
+/// Changes with the provider's settings and with each sign-in at any node, so that earlier failures stop counting. None if single
+/// sign-on is off.
+pub fn sign_in_stamp(access: &Access) -> Option<String> {
+    let latest = access.used_attempts.values().max().map_or(0, |revision| revision.0);
+    let digest = Digest::of(&[access.sso.as_ref()?.key.reveal(), &latest.to_be_bytes()].concat());
+    Some(format!("{:.16}", digest.to_string()))
 }
 
 pub fn fact<'a>(node: &'a Node, name: &str) -> Option<&'a str> {

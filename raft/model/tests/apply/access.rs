@@ -79,6 +79,7 @@ pub fn access_token(name: &str) -> CreateAccessToken {
         project: None,
         ttl_ms: None,
         cells: Vec::new(),
+        person: None,
     }
 }
 

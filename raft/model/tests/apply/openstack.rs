@@ -67,6 +67,7 @@ fn credential_never_exceeds_or_outlives_its_owner() {
         project: Some("shop".into()),
         ttl_ms: Some(3_600_000),
         cells: Vec::new(),
+        person: None,
     };
     tell(&mut state, Command::CreateAccessToken(anna)).unwrap();
     tell(&mut state, credential("ci", "anna", AccessRole::Operator, "shop")).unwrap();

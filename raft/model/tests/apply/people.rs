@@ -1,5 +1,7 @@
 //! Who can sign in, under which name, and what ends a sign-in.
 
+mod identities;
+
 use holm_model::access::{AccessRole, AccessToken, Delegation, Grant, Identity, SessionLimits, Sso};
 use holm_model::command::*;
 use holm_model::scheduling::Operator::In;
@@ -44,6 +46,8 @@ fn anna() -> Identity {
         email: Some("Anna@Example.com".into()),
         is_email_unverified: false,
         groups: ["desk".to_owned(), "choir".to_owned()].into(),
+        full_name: None,
+        user_name: None,
     }
 }
 

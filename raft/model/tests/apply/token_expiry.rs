@@ -39,6 +39,7 @@ impl Cluster {
             project: None,
             ttl_ms: Some(10 * HOUR),
             cells: Vec::new(),
+            person: None,
         }));
         cluster.apply(Command::CreateJoinToken(CreateJoinToken {
             id: JoinTokenId(Uuid::from_u128(7)),

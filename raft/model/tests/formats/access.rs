@@ -41,6 +41,7 @@ pub fn commands() -> Vec<Command> {
             project: Some("shop".into()),
             ttl_ms: Some(86_400_000),
             cells: Vec::new(),
+            person: None,
         }),
         Command::DeleteAccessToken(DeleteAccessToken { name: "ci".into(), expected }),
     ]

@@ -21,6 +21,7 @@ fn snapshot_with_a_postponed_token_is_read_and_written_unchanged() {
         project: None,
         ttl_ms: Some(15_000),
         cells: Vec::new(),
+        person: None,
     };
     let set = SetClock { leadership: Revision(2), by_ms: 25_000 };
     let mut state = State::default();

@@ -16,6 +16,7 @@ mod fleet;
 mod full;
 mod history;
 mod host_updates;
+mod identities;
 mod iso;
 mod jobs;
 mod members;
@@ -206,6 +207,7 @@ fn snapshots_are_read_and_written_unchanged() {
         fleet::commands(),
         shutdown::commands(),
         people::commands(),
+        identities::commands(),
         iso::commands(),
         screens::commands(),
         downloads::commands(),

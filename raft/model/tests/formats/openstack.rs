@@ -150,6 +150,7 @@ fn snapshots_with_the_records_of_openstack_are_read_and_written_unchanged() {
         project: None,
         ttl_ms: None,
         cells: Vec::new(),
+        person: None,
     };
     let first = [Command::CreateAccessToken(owner), networks::disk_image(), vm_with_pairs()];
     let networks =

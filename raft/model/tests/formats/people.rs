@@ -13,8 +13,8 @@ use super::{cells, entry, trouble, uuid};
 const ISSUER: &str = "https://id.example.com";
 const ANNA: &str = "anna@example.com";
 
-pub fn commands() -> Vec<Command> {
-    let sso = Sso {
+pub fn sso() -> Sso {
+    Sso {
         issuer: ISSUER.into(),
         client_id: "holm".into(),
         client_secret: Some(Secret::new(b"secret".to_vec())),
@@ -22,8 +22,11 @@ pub fn commands() -> Vec<Command> {
         scopes: vec!["email".into()],
         groups_claim: "groups".into(),
         key: Secret::new(vec![1; Sso::KEY_BYTES]),
-    };
-    vec![PeopleChange::SetSso(sso).into()]
+    }
+}
+
+pub fn commands() -> Vec<Command> {
+    vec![PeopleChange::SetSso(sso()).into()]
 }
 
 fn north() -> Vec<Requirement> {
@@ -39,6 +42,7 @@ fn token(name: &str, role: AccessRole, cells: Vec<Requirement>) -> Command {
         project: None,
         ttl_ms: None,
         cells,
+        person: None,
     })
 }
 
@@ -52,6 +56,8 @@ fn history() -> Vec<(&'static str, Command)> {
         email: Some(ANNA.into()),
         is_email_unverified: false,
         groups: ["desk".to_owned()].into(),
+        full_name: None,
+        user_name: None,
     };
     let sign_in = SignIn { identity, new_id: uuid(90), attempt: Digest([2; 32]), secret: Digest([3; 32]) };
     let limits = SessionLimits { idle_ms: Some(60_000), total_ms: Some(3_600_000) };

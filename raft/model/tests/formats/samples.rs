@@ -146,6 +146,7 @@ pub fn samples() -> Vec<Command> {
     samples.extend(super::upgrade::commands());
     samples.extend(super::risks::commands());
     samples.extend(super::people::commands());
+    samples.extend(super::identities::commands());
     samples.extend(super::readiness::commands());
     samples.extend(super::screens::commands());
     samples.extend(super::workflows::commands());

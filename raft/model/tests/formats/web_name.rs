@@ -17,12 +17,15 @@ fn web() -> WebName {
 }
 
 pub fn commands() -> Vec<Command> {
-    vec![Command::SetWebName(SetWebName { web: Some(web()) })]
+    vec![Command::SetWebName(SetWebName { web: Some(web()), proxies: Default::default() })]
 }
 
 #[test]
 fn removal_and_record_are_read_and_written_unchanged() {
-    super::screens::check("remove", Command::SetWebName(SetWebName { web: None }));
+    super::screens::check(
+        "remove",
+        Command::SetWebName(SetWebName { web: None, proxies: Default::default() }),
+    );
     let mut state = State::default();
     state.access.web = Some(web());
     super::cells::check("snapshot-web-name.mp", &state);

@@ -1,6 +1,6 @@
 //! Generated commands about access. Small pools of ids make them concern the same records.
 
-use holm_model::access::{AccessMode, AccessRole, Grant, Identity, Replacement, Sso};
+use holm_model::access::{AccessMode, AccessRole, AuditExport, Grant, Identity, Replacement, Sso};
 use holm_model::command::*;
 use holm_model::secret::{Certificate, Digest, Secret};
 use holm_model::web_name::{Validity, WebName};
@@ -23,7 +23,15 @@ pub fn command() -> impl Strategy<Value = Command> {
         (node(), node())
             .prop_map(move |(n, k)| { Command::SetNodeKey(SetNodeKey { node: NodeId(n), key: key(k) }) }),
         Just(Command::RotateKeys(RotateKeys {})),
-        (0..12u8, 0..2u8, any::<u8>()).prop_map(|(kind, n, unique)| Command::from(people(kind, n, unique))),
+        (0..15u8, 0..2u8, any::<u8>()).prop_map(|(kind, n, unique)| Command::from(people(kind, n, unique))),
+        any::<bool>().prop_map(|to_journal| Command::from(AuditExportChange::Set(AuditExport {
+            to_journal,
+            server: None
+        }))),
+        (0..3u64).prop_map(|number| {
+            let streams = [("stream".to_owned(), (1, number))].into();
+            Command::from(AuditExportChange::Advance { receiver: AuditExport::JOURNAL.into(), streams })
+        }),
         proptest::option::of((0..3u16, 0..3usize)).prop_map(|web| {
             let web = web.map(|(port, certificates)| WebName {
                 name: "holm.example.com".into(),
@@ -32,7 +40,7 @@ pub fn command() -> impl Strategy<Value = Command> {
                 key: Secret::new(vec![2]),
                 validity: Validity { from: Timestamp(0), until: Timestamp(9) },
             });
-            Command::SetWebName(SetWebName { web })
+            Command::SetWebName(SetWebName { web, proxies: Default::default() })
         }),
         (1..3u8, 1..3u8).prop_map(|(former, next)| {
             let certificate = |n| Certificate::new(vec![n]);
@@ -90,6 +98,7 @@ pub fn command() -> impl Strategy<Value = Command> {
                 project: (n > 0).then(|| project(p)),
                 ttl_ms,
                 cells: Vec::new(),
+                person: None,
             })
         }),
         (0..3u8).prop_map(|n| {
@@ -119,10 +128,20 @@ fn people(kind: u8, n: u8, unique: u8) -> PeopleChange {
         5 => PeopleChange::UnmapGroup { group },
         6 => PeopleChange::Remove { name, new_id },
         7 => PeopleChange::Readmit { name },
+        8 => PeopleChange::Describe { name, new_id, display_name: None },
+        9 | 10 => PeopleChange::Link { token: format!("t{}", unique % 3), person: Some(name) },
         _ => {
             let (subject, groups) = (n.to_string(), [group].into());
-            let identity =
-                Identity { issuer, subject, name, email: None, is_email_unverified: false, groups };
+            let identity = Identity {
+                issuer,
+                subject,
+                name,
+                email: None,
+                is_email_unverified: false,
+                groups,
+                full_name: None,
+                user_name: None,
+            };
             PeopleChange::SignIn(SignIn { identity, new_id, attempt: secret, secret })
         }
     }

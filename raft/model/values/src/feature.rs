@@ -132,4 +132,7 @@ features! {
     LanChecks = 10, // Nodes report their own addresses on each LAN, which are compared with those of the VMs.
     HostUpdates = 10, // Nodes report their updates, and a rolling reboot can install them and can stop guests.
     CellAdoptions = 10, // A top adopts waiting machines, and knows the backup repository of each cell.
+    Identities = 10, // A person has a display name and owns tokens, and credentials can use each of their grants.
+    TrustedProxies = 10, // Reverse proxies supply the addresses of clients, and can end TLS for the web name.
+    AuditExport = 10, // The audit log goes to the journal and to a log server.
 }

@@ -34,14 +34,8 @@ pub async fn run(cx: &Context, name: &str) -> Result<(), Error> {
     Box::pin(cancel(cx, &vm, restore, false)).await?;
     if restore.created_vm {
         let revision = cx.client.revision().unwrap_or(vm.revision);
-        let deleted = Deleted {
-            trash_ms: None,
-            id: vm.id.to_string(),
-            name: Some(vm.name.clone()),
-            revision,
-            warnings: Vec::new(),
-            kept_volumes: Vec::new(),
-        };
+        let deleted =
+            Deleted { id: vm.id.to_string(), name: Some(vm.name.clone()), revision, ..Deleted::default() };
         return cx
             .output
             .done(&deleted, &format!("restore abandoned: VM {name} had no data yet, and was deleted"));

@@ -151,6 +151,8 @@ fn projects_are_printed_in_all_formats() {
 #[test]
 fn deletions_are_printed_in_all_formats() {
     insta::assert_snapshot!(all_formats(&[Deleted {
+        ended: Vec::new(),
+        remaining: Vec::new(),
         trash_ms: None,
         id: id(0x17).to_string(),
         name: None,

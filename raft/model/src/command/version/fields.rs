@@ -2,8 +2,8 @@
 
 use crate::command::{
     AdoptionChange, BackupChange, BackupReport, CellVmReport, Command, CreateVm, FleetChange, MoveStep,
-    NewPort, NewRepository, RebootDecision, RebootReport, RolloutChange, SiteChange, SiteReport,
-    SiteRestoreChange, TopLinkChange, TurnEnd,
+    NewPort, NewRepository, PeopleChange, RebootDecision, RebootReport, RolloutChange, SignIn, SiteChange,
+    SiteReport, SiteRestoreChange, TopLinkChange, TurnEnd,
 };
 use crate::records::access::{AccessRole, needs_people};
 use crate::records::cell_vm::MovePhase;
@@ -133,13 +133,26 @@ impl Needs {
                 self.add(Feature::Cells, c.for_cells);
             }
             Command::CreateAccessToken(c) => {
-                self.add(Feature::People, needs_people(&c.name, c.role, &c.cells))
+                self.add(Feature::People, needs_people(&c.name, c.role, &c.cells));
+                self.add(Feature::Identities, c.person.is_some());
             }
+            Command::ChangePeople(change) => self.add(
+                Feature::Identities,
+                match &**change {
+                    PeopleChange::SignIn(SignIn { identity, .. }) => {
+                        identity.full_name.is_some() || identity.user_name.is_some()
+                    }
+                    other => matches!(other, PeopleChange::Describe { .. } | PeopleChange::Link { .. }),
+                },
+            ),
+            Command::SetWebName(c) => self.add(Feature::TrustedProxies, !is_default(&c.proxies)),
             Command::CreateCredential(c) => self.add(Feature::People, c.role == AccessRole::Support),
             Command::CopyCommon(c) => {
                 self.add(
                     Feature::People,
-                    c.access_tokens.iter().any(|it| it.needs_people() || it.creator.is_some()),
+                    c.access_tokens
+                        .iter()
+                        .any(|it| it.needs_people() || it.person.is_some() || it.creator.is_some()),
                 );
             }
             Command::CreateCellVms(c) => {

@@ -1,5 +1,6 @@
 //! People, their identity provider, and the rules that admit and name them.
 
+use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
@@ -46,11 +47,11 @@ pub struct SessionLimits {
     pub total_ms: Option<u64>,
 }
 
-/// A person who has signed in through the provider, or who was removed.
+/// A person who has signed in through the provider, whom an administrator has added, or who was removed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Person {
     pub id: Uuid,
-    /// Identifies the person, with `subject`. Both are empty for a removed person who only had a token.
+    /// Identifies the person, with `subject`. Both are empty for a person without an account.
     pub issuer: String,
     pub subject: String,
     /// Unique among people. It never changes, so a new name at the provider cannot hide earlier actions.
@@ -64,12 +65,33 @@ pub struct Person {
     /// A removed person cannot sign in.
     pub removed_at: Option<Timestamp>,
     pub revision: Revision,
+    /// An administrator's choice, which takes precedence over `full_name`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub display_name: Option<String>,
+    /// These two are the latest that the provider reported. The person may have chosen them, so they never give access.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub full_name: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub user_name: Option<String>,
+    /// The addresses that were names of the tokens of a removed person. They are barred too.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub other_addresses: BTreeSet<String>,
 }
 
 impl Person {
+    /// The person after a change of the provider.
+    pub(crate) fn without_account(&self) -> Self {
+        Self { issuer: String::new(), subject: String::new(), groups: BTreeSet::new(), ..self.clone() }
+    }
+
+    /// The name for people to read, in any script.
+    pub fn shown_name(&self) -> Option<&str> {
+        self.display_name.as_ref().or(self.full_name.as_ref()).or(self.user_name.as_ref()).map(String::as_str)
+    }
+
     /// Whether `name` is the person's name or email address.
     pub fn is_known_as(&self, name: &str) -> bool {
-        self.email.iter().chain([&self.name]).any(|own| is_same_name(own, name))
+        self.email.iter().chain([&self.name]).chain(&self.other_addresses).any(|own| is_same_name(own, name))
     }
 }
 
@@ -84,6 +106,16 @@ pub struct Identity {
     /// Whether the provider reports that it has not verified `email`.
     pub is_email_unverified: bool,
     pub groups: BTreeSet<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub full_name: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub user_name: Option<String>,
+}
+
+impl Identity {
+    fn verified_email(&self) -> Option<&str> {
+        self.email.as_deref().filter(|it| !self.is_email_unverified && limits::is_email(it))
+    }
 }
 
 /// The creator of a token. `person` and `token` distinguish it from a later holder of the same name.
@@ -108,6 +140,10 @@ impl Creator {
     }
 }
 
+pub fn is_reserved_name(name: &str) -> bool {
+    RESERVED_NAMES.iter().any(|it| it.eq_ignore_ascii_case(name))
+}
+
 /// Whether two names belong to one person. The case of an email address does not matter.
 pub fn is_same_name(one: &str, other: &str) -> bool {
     one == other || (one.contains('@') && one.eq_ignore_ascii_case(other))
@@ -118,8 +154,22 @@ impl Access {
         self.people.values().find(|person| is_same_name(&person.name, name))
     }
 
+    /// The person with this name, or else the present or removed owner of the access token with this name.
+    pub fn person_behind(&self, name: &str) -> Option<&Person> {
+        let owner = || self.tokens_named(name).find_map(|it| self.people.get(&it.person?));
+        let former =
+            || self.people.values().find(|it| it.other_addresses.iter().any(|own| is_same_name(own, name)));
+        self.person_named(name).or_else(owner).or_else(former)
+    }
+
+    /// The person of an account. A new account belongs to the person without an account whose name is its verified address.
     pub fn person_of(&self, identity: &Identity) -> Option<&Person> {
-        self.people.values().find(|it| it.issuer == identity.issuer && it.subject == identity.subject)
+        let awaited = || {
+            let person = self.person_named(identity.verified_email()?);
+            person.filter(|it| it.issuer.is_empty() && it.removed_at.is_none())
+        };
+        let mut people = self.people.values();
+        people.find(|it| it.issuer == identity.issuer && it.subject == identity.subject).or_else(awaited)
     }
 
     /// The sign-ins of a person, expired or not.
@@ -127,13 +177,48 @@ impl Access {
         self.sign_ins.values().filter(move |it| it.person == Some(person))
     }
 
-    /// The offline logins of the person with this name.
-    pub fn personal_tokens(&self, name: &str) -> impl Iterator<Item = &AccessToken> {
+    /// The access tokens with this name, in any case of an email address.
+    pub fn tokens_named(&self, name: &str) -> impl Iterator<Item = &AccessToken> {
         self.access_tokens.values().filter(move |it| it.delegation.is_none() && is_same_name(&it.name, name))
     }
 
-    /// The rights of a member of `groups`. The groups with the highest role are combined as far as one grant can express them.
-    /// Otherwise the first by name applies.
+    /// The access tokens that a person owns, or that have their name and no owner.
+    pub fn tokens_of<'a>(&'a self, person: &'a Person) -> impl Iterator<Item = &'a AccessToken> {
+        self.access_tokens.values().filter(|it| {
+            let has_name = || is_same_name(&it.name, &person.name);
+            it.delegation.is_none() && it.person.map_or_else(has_name, |owner| owner == person.id)
+        })
+    }
+
+    /// Whether a token names the person as its owner, so that the record must stay.
+    pub(crate) fn owns_tokens(&self, person: Uuid) -> bool {
+        self.access_tokens.values().any(|it| it.delegation.is_none() && it.person == Some(person))
+    }
+
+    /// All rights of a member of `groups`, beginning with [`Self::grant_of`]. No grant is included in an earlier one.
+    pub fn grants_of(&self, groups: &BTreeSet<String>) -> Vec<Grant> {
+        let mut others: Vec<_> = groups.iter().filter_map(|group| self.groups.get(group)).collect();
+        others.sort_by_key(|it| (Reverse(it.role), it.project.is_some(), it.cells.len()));
+        let mut all = Vec::from_iter(self.grant_of(groups));
+        for grant in others {
+            if !all.iter().any(|known| known.includes(grant)) {
+                all.push(grant.clone());
+            }
+        }
+        all
+    }
+
+    /// All rights of the holder of `token`, beginning with its own. Only a sign-in can have several.
+    pub fn grants_of_token(&self, token: &AccessToken) -> Vec<Grant> {
+        let person = token.person.filter(|_| self.sign_ins.contains_key(&token.secret));
+        match person.and_then(|id| self.people.get(&id)) {
+            Some(person) => self.grants_of(&person.groups),
+            None => vec![token.grant()],
+        }
+    }
+
+    /// The one grant that stands for a member of `groups` where only one fits. The groups with the highest role are combined as
+    /// far as one grant can express them. Otherwise the first by name applies.
     pub fn grant_of(&self, groups: &BTreeSet<String>) -> Option<Grant> {
         let grants = || groups.iter().filter_map(|group| self.groups.get(group));
         let role = grants().map(|it| it.role).max()?;
@@ -157,9 +242,14 @@ impl Access {
             let has_address = identity.email.as_deref().is_some_and(|it| person.is_known_as(it));
             let has_name =
                 person.issuer != identity.issuer && identity.name.eq_ignore_ascii_case(&person.name);
-            person.removed_at.is_some() && (has_address || has_name)
+            // Without an address, the user name is often one.
+            let has_user_name = identity.user_name.iter().filter(|it| it.contains('@')).any(|own| {
+                person.is_known_as(own) || person.user_name.iter().any(|it| is_same_name(it, own))
+            });
+            person.removed_at.is_some() && (has_address || has_name || has_user_name)
         };
-        let person = self.person_of(identity).or_else(|| self.people.values().find(bars));
+        let known = self.person_of(identity).filter(|it| !it.issuer.is_empty());
+        let person = known.or_else(|| self.people.values().find(bars));
         if let Some(removed) = person.filter(|it| it.removed_at.is_some()) {
             return Err(codes::person_removed(&removed.name));
         }
@@ -167,7 +257,7 @@ impl Access {
     }
 
     /// The name for a new person. Only a verified email address can be the name of an existing token.
-    pub(crate) fn name_for(&self, identity: &Identity) -> String {
+    pub fn name_for(&self, identity: &Identity) -> String {
         let is_person = |name: &str| self.people.values().any(|it| it.name.eq_ignore_ascii_case(name));
         let is_free = |name: &str| {
             // The name of a deleted token is still shown as the creator of other tokens.
@@ -178,8 +268,7 @@ impl Access {
                 self.access_tokens.keys().chain(creators).map(String::as_str).chain(RESERVED_NAMES);
             !is_person(name) && !taken.any(|it| it.eq_ignore_ascii_case(name))
         };
-        let email =
-            identity.email.as_deref().filter(|it| !identity.is_email_unverified && limits::is_email(it));
+        let email = identity.verified_email();
         if let Some(email) = email.filter(|it| !is_person(it)) {
             return email.to_ascii_lowercase();
         }

@@ -15,4 +15,10 @@ codes! {
     owner_lost_rights();
     top_tokens_kept(cell);
     user_mapped_group(name);
+    person_not_added(name);
+    person_name_reserved(name);
+    credential_has_owner(name);
+    token_of_top(name, top);
+    problem_sign_ins_failing(node, cause);
+    problem_audit_export(node, cause);
 }

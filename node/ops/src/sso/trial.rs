@@ -1,0 +1,130 @@
+//! A trial sign-in. It shows the provider's claims and the resulting rights, and changes nothing. The client sends the settings
+//! with both steps, so any node can serve each.
+
+use holm_api::Code;
+use holm_api::sso::{BeginSsoTrial, FinishSsoTrial, SetSso, SsoAttempt, SsoTrial};
+use holm_model::State;
+use holm_model::access::Sso;
+use holm_model::secret::Digest;
+use holm_node_base::app::App;
+use holm_oidc::{ATTEMPT_TTL, Attempt, Error, Settings, SignedAccount, quoted};
+use holm_wording::Worded;
+
+use super::account::identity;
+use super::settings::{for_provider, merged, rehearse, require_full_administrator};
+use super::sign_in::{call, now};
+use crate::people::grants;
+use crate::{Failure, Intent, Result};
+
+/// Seals the attempts of trials, which must also work before any settings are saved. None in an open cluster.
+pub(super) fn key(state: &State) -> Option<Digest> {
+    Some(Digest::of(&[b"trial sign-in".as_slice(), state.access.authority.as_ref()?.key.reveal()].concat()))
+}
+
+struct Setup {
+    /// The state as it would be with the settings.
+    state: State,
+    sso: Sso,
+    settings: Settings,
+    key: Digest,
+}
+
+async fn setup(app: &App, intent: &Intent, wanted: Option<&SetSso>) -> Result<Setup> {
+    require_full_administrator(intent)?;
+    let published = intent.read(&app.raft).await?;
+    let saved = published.state.access.sso.as_deref();
+    let sso = wanted.map(|it| merged(it, saved)).or_else(|| saved.cloned()).ok_or_else(|| {
+        Failure::new(Code::WrongState, "this cluster has no single sign-on yet")
+            .hint("give the settings to try, as in `holm access sso try ISSUER --client-id ID`")
+    })?;
+    let settings = for_provider(&published.state, &sso)?;
+    let key =
+        key(&published.state).ok_or_else(|| Failure::new(Code::Internal, "the cluster has no authority"))?;
+    rehearse(app, intent, &published.state, &sso).await?;
+    Ok(Setup { state: published.state.clone(), sso, settings, key })
+}
+
+pub async fn begin(app: &App, intent: &Intent, body: &BeginSsoTrial) -> Result<SsoAttempt> {
+    if body.loopback_port == Some(0) {
+        return Err(Failure::invalid("loopback_port", "must be between 1 and 65535"));
+    }
+    let Setup { sso, settings, key, .. } = setup(app, intent, body.settings.as_ref()).await?;
+    let attempt = Attempt::new(&key.0, body.loopback_port, now(app));
+    let begun = call(app, settings, move |provider| {
+        // The administrator's own session at the provider would hide the account that they want to try.
+        let url = provider.url(&attempt, &provider.scopes(&sso.scopes), true);
+        Ok(SsoAttempt { url, attempt: attempt.to_text(), ttl_s: ATTEMPT_TTL.as_secs() })
+    });
+    begun.await?.map_err(|error| failed(&error))
+}
+
+pub async fn finish(app: &App, intent: &Intent, body: &FinishSsoTrial) -> Result<SsoTrial> {
+    let Setup { mut state, sso, settings, key } = setup(app, intent, body.settings.as_ref()).await?;
+    let (now, response) = (now(app), body.response.clone());
+    let attempt = Attempt::read(&key.0, &body.attempt, now).map_err(|error| failed(&error))?;
+    let signed = call(app, settings, move |provider| {
+        provider.account(&attempt, &attempt.code(&response, provider.issuer())?, now)
+    });
+    let signed = signed.await?.map_err(|error| failed(&error))?;
+    let sso = Sso { issuer: signed.account.issuer.clone(), ..sso };
+    state = rehearse(app, intent, &state, &sso).await?;
+    Ok(result(&state, &sso, signed))
+}
+
+/// The caller is authenticated, so a failure must not look like the end of their session.
+fn failed(error: &Error) -> Failure {
+    match error {
+        Error::Setting { field, problem } => Failure::invalid(field, problem),
+        _ => Failure::new(Code::WrongState, format!("the trial has failed: {error}")),
+    }
+    .hint(error.hint())
+}
+
+fn result(state: &State, sso: &Sso, signed: SignedAccount) -> SsoTrial {
+    let (access, account) = (&state.access, &signed.account);
+    let identity = identity(state, account);
+    let refusal = access.admit(&identity, Digest::of(b"")).err().map(|message| message.worded());
+    let known = access.person_of(&identity);
+    let mut warnings = Vec::new();
+    if account.groups.is_none() {
+        let others = signed.possible_groups_claims();
+        let advice = match others.as_slice() {
+            [] => "Let the provider send the groups, or request their scope with `--scope`".to_owned(),
+            _ => format!(
+                "These claims contain lists, and may suit `--groups-claim`: {}",
+                quoted(&others.join(", "))
+            ),
+        };
+        warnings.push(format!("the provider sent no claim {}. {advice}", quoted(&sso.groups_claim)));
+    }
+    warnings.extend(signed.user_info_failure.iter().map(|error| {
+        format!(
+            "only the ID token was used, because the user info is not available: {}",
+            quoted(error.cause())
+        )
+    }));
+    if identity.email.is_none() || identity.is_email_unverified {
+        let warning = "the provider sent no verified email address. Link this person's tokens with `holm access person link`";
+        warnings.push(warning.to_owned());
+    }
+    let mapped = identity.groups.iter().filter_map(|group| Some((group, access.groups.get(group)?)));
+    warnings.extend(
+        mapped.filter_map(|(group, it)| grants::unmatched_limit(state, &format!("group {group}"), it)),
+    );
+    let held = if refusal.is_none() { access.grants_of(&identity.groups) } else { Vec::new() };
+    SsoTrial {
+        name: known.map_or_else(|| access.name_for(&identity), |it| it.name.clone()),
+        display_name: known
+            .and_then(|it| it.display_name.clone())
+            .or_else(|| super::account::shown_name(account)),
+        subject: account.subject.clone(),
+        email: account.email.clone(),
+        groups: account.groups.iter().flatten().cloned().collect(),
+        groups_with_rights: identity.groups.iter().cloned().collect(),
+        grants: held.iter().map(grants::shown).collect(),
+        refusal,
+        warnings,
+        id_token: signed.id_token.into_iter().collect(),
+        user_info: signed.user_info.map(|claims| claims.into_iter().collect()),
+    }
+}

@@ -1,0 +1,65 @@
+//! The names of people, and the access that remains after their removal.
+
+use serde_json::{Value, json};
+
+use super::site::Site;
+
+async fn sign_in_as(site: &Site, subject: &str, mut info: Value) -> crate::daemon::HttpResponse {
+    (info["sub"], info["groups"]) = (json!(subject), json!(["/help desk"]));
+    site.provider.script().claims = json!({"sub": subject});
+    site.provider.script().user_info = info;
+    site.login().await.expect(200)
+}
+
+#[tokio::test]
+async fn name_in_any_script_is_shown_and_stays_recognisable() {
+    let site = Site::new().await;
+    for (subject, info, name, shown) in [
+        ("1", json!({"preferred_username": "özlem.çelik"}), "ozlem.celik", "özlem.çelik"),
+        ("2", json!({"name": "张伟"}), "Zhang-Wei", "张伟"),
+        ("3", json!({"email": "eve@example.com", "name": "Eve\u{1b}\u{202e}X"}), "eve@example.com", "Eve  X"),
+    ] {
+        let who = site.whoami(&sign_in_as(&site, subject, info).await).await.json;
+        assert_eq!((&who["name"], &who["display_name"]), (&json!(name), &json!(shown)));
+    }
+}
+
+#[tokio::test]
+async fn removal_names_the_account_that_resembles_a_token() {
+    let site = Site::new().await;
+    let node = &site.nodes[0];
+    for (subject, token, info, account) in [
+        ("1", "tom@shops.example", json!({"preferred_username": "tom@shops.example"}), "tom-shops.example"),
+        ("2", "anna", json!({"email": "anna@shops.example"}), "anna@shops.example"),
+        ("3", "ben", json!({"preferred_username": "ben"}), "ben-2"),
+    ] {
+        node.post("/v1/access-tokens", json!({"name": token, "role": "administrator"})).await.expect(201);
+        let login = sign_in_as(&site, subject, info).await;
+        let removed = node.delete(&format!("/v1/people/{token}")).await.expect(202).json;
+        assert_eq!(removed["ended"], json!([format!("the token {token}")]));
+        let advice = format!("`holm access person remove {account}`");
+        assert!(removed["remaining"].to_string().contains(&advice), "{removed}");
+
+        let removed = node.delete(&format!("/v1/people/{account}")).await.expect(202).json;
+        assert_eq!((&removed["ended"], &removed["remaining"]), (&json!(["1 sign-in"]), &Value::Null));
+        site.whoami(&login).await.expect(401);
+    }
+}
+
+#[tokio::test]
+async fn explicit_owner_settles_a_similar_name() {
+    let site = Site::new().await;
+    let node = &site.nodes[0];
+    sign_in_as(&site, "1", json!({"email": "anna@shops.example"})).await;
+    node.post("/v1/access-tokens", json!({"name": "anna", "role": "reader"})).await.expect(201);
+    let laptop = json!({"name": "laptop", "role": "reader", "person": "anna@shops.example"});
+    let laptop = node.post("/v1/access-tokens", laptop).await.expect(201);
+    assert_eq!(site.whoami(&laptop).await.json["effective_role"], "reader");
+
+    let removed = node.delete("/v1/people/anna@shops.example").await.expect(202).json;
+    assert_eq!(removed["ended"], json!(["1 sign-in", "the token laptop"]));
+    assert!(removed["remaining"].to_string().contains("`holm access token delete anna`"), "{removed}");
+    node.put("/v1/people/a.berg", json!({"display_name": "Anna Berg"})).await.expect(200);
+    node.patch("/v1/access-tokens/anna", json!({"person": "a.berg"})).await.expect(200);
+    assert_eq!(node.delete("/v1/people/anna@shops.example").await.expect(202).json["remaining"], Value::Null);
+}
