@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { eventDetails, spacedWords } from './plain-words';
+import { actionWords, eventDetails, spacedWords } from './plain-words';
 
 test('names of conditions become words', () => {
   expect(['DiskReadOnly', 'vm-failed-over'].map(spacedWords)).toEqual(['Disk read only', 'VM failed over']);
@@ -15,4 +15,14 @@ test('ids among the arguments of an event are shortened', () => {
   const id = '01936b2a-7c00-7000-8000-000000000002';
   expect(eventDetails({ message: `operation ${id}`, message_args: { id } })).toBe('operation …000002');
   expect(eventDetails({ message: id })).toBe(id);
+});
+
+test('sizes replace the names of fields', () => {
+  const args = { vcpus: 2, memory_mib: 2048, disk_gib: 20 };
+  expect(eventDetails({ message: '', message_code: 'resized_to', message_args: args })).toBe(
+    'to 2 vCPUs, 2 GiB of memory and a root disk of 20 GiB',
+  );
+  expect(actionWords({ summary: 'Change VM a_gib 1: memory_mib 1536, ttl_s 7200', what: '' })).toBe(
+    'Change VM a_gib 1: memory 1.5 GiB, valid for 2 hours',
+  );
 });

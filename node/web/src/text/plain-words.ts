@@ -1,5 +1,8 @@
 // Plain words for the API's codes and ids.
 
+import { durationInWords } from './durations';
+import { count, gibibytes, mebibytes } from './units';
+
 export function isId(text: string): boolean {
   return /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/.test(text);
 }
@@ -20,6 +23,10 @@ export function eventDetails({ message, message_code: code, message_args: args }
   if (code === 'placed') return `on ${args?.node}`;
   if (code === 'migration_reserved') return `to ${args?.node}`;
   if (code === 'handed_over') return `from ${args?.from} to ${args?.to}`;
+  if (code === 'resized_to') {
+    const [memory, disk] = [mebibytes(Number(args?.memory_mib)), gibibytes(Number(args?.disk_gib))];
+    return `to ${count(Number(args?.vcpus), 'vCPU')}, ${memory} of memory and a root disk of ${disk}`;
+  }
   return idsIn(args).reduce((text, id) => text.replaceAll(id, `…${id.slice(-6)}`), message);
 }
 
@@ -32,5 +39,21 @@ export function spacedWords(name: string): string {
 
 /** A cell of an earlier release sends no summary. */
 export function eventSummary({ summary, name, what }: { summary?: string | null; name: string; what: string }): string {
-  return summary ?? `${name}: ${what.replaceAll('-', ' ')}`;
+  const sentence = summary ?? `${name}: ${what.replaceAll('-', ' ')}`;
+  // A record without a name has its id in that place.
+  return isId(name) ? sentence.replaceAll(name, `…${name.slice(-6)}`) : sentence;
+}
+
+const UNITS: Record<string, (amount: number) => string> = { mib: mebibytes, gib: gibibytes, s: durationInWords };
+
+/** The audit log stores numbers with the names of their fields, as in `Resize VM web: memory_mib 2048`. */
+export function actionWords({ summary, what }: { summary?: string | null; what: string }): string {
+  if (!summary) return what;
+  return summary.replace(
+    /(?<=[:,] )([a-z_]+)_(mib|gib|s) (\d+)(?=,|$)/g,
+    (_, name: string, unit: string, amount: string) => {
+      const words = name === 'ttl' ? 'valid for' : name.replaceAll('_', ' ');
+      return `${words} ${UNITS[unit]?.(Number(amount))}`;
+    },
+  );
 }

@@ -1,10 +1,10 @@
 import type { VNode } from 'preact';
 import type { Vm } from '../api/types';
-import { useHistory } from '../live/history';
+import { foldEvents, useHistory } from '../live/history';
 import { actorName } from '../live/members';
 import { eventDetails, eventSummary } from '../text/plain-words';
 import { Empty, Loaded } from '../widgets/page';
-import { Prose, Time } from '../widgets/prose';
+import { Prose, Times } from '../widgets/prose';
 import { Table } from '../widgets/table';
 
 const LIMIT = 200;
@@ -24,13 +24,13 @@ export function HistoryTab({ vm }: { vm: Vm }): VNode {
           <>
             <Table
               label="History"
-              rows={events}
-              rowKey={(event) => `${event.revision}.${event.n}`}
+              rows={foldEvents(events)}
+              rowKey={({ latest: event }) => `${event.revision}.${event.n}`}
               columns={[
-                { title: 'Time', cell: (event) => <Time at={event.at} /> },
-                { title: 'Event', cell: (event) => eventSummary(event) },
-                { title: 'Details', cell: (event) => <Prose text={eventDetails(event)} /> },
-                { title: 'By', cell: (event) => <span class="muted">{actorName(event.actor)}</span> },
+                { title: 'Time', cell: (row) => <Times {...row} /> },
+                { title: 'Event', cell: ({ latest }) => eventSummary(latest) },
+                { title: 'Details', cell: ({ latest }) => <Prose text={eventDetails(latest)} /> },
+                { title: 'By', cell: ({ latest }) => <span class="muted">{actorName(latest.actor)}</span> },
               ]}
             />
             {events.length === LIMIT && (

@@ -1,5 +1,6 @@
 import type { VNode } from 'preact';
 import { advised } from '../session/advice';
+import type { Folded } from '../text/repeats';
 import { age, moment } from '../text/units';
 import { CommandText } from './command-text';
 
@@ -18,6 +19,20 @@ export function Prose({ text }: { text: string }): VNode {
 
 export function Time({ at }: { at: string }): VNode {
   return <time dateTime={at}>{moment(at)}</time>;
+}
+
+/** The time of an entry that can stand for several equal ones. */
+export function Times({ latest, earliest, times }: Folded<{ at: string }>): VNode {
+  return (
+    <>
+      <Time at={latest.at} />
+      {times > 1 && (
+        <p class="muted">
+          {times} times since <Time at={earliest.at} />
+        </p>
+      )}
+    </>
+  );
 }
 
 /** Shows how long ago something happened. */
