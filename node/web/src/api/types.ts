@@ -10,6 +10,7 @@ export type Advice = Schemas['Advice'];
 export type Alert = Schemas['Alert'];
 export type AlertPolicy = Schemas['AlertPolicy'];
 export type AlertTarget = Schemas['AlertTarget'];
+export type AuditLog = Schemas['AuditLog'];
 export type AuditRecord = Schemas['AuditRecord'];
 export type Backup = Schemas['Backup'];
 export type BackupFile = Schemas['BackupFile'];
