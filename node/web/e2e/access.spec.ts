@@ -140,7 +140,7 @@ test('a browser stays signed in through a restart of the daemon', async ({ page,
 test('an administrator follows a link, gives access and adds a node', async ({ page, newCluster }) => {
   const cluster = await closedCluster(await newCluster(1));
   await page.goto(await cluster.sh('holm ui --link'));
-  await goTo(page, 'Access');
+  await goTo(page, 'People');
   expect(page.url()).not.toContain('link=');
 
   await link(page, 'Create token').click();

@@ -1,10 +1,11 @@
+import { readFileSync } from 'node:fs';
 import { connect } from 'node:net';
-import { expectAccessible, row, signIn } from './fixtures/page';
+import { button, expectAccessible, row, signIn } from './fixtures/page';
 import { expect, test } from './fixtures/test';
 
 test.use({ ignoreHTTPSErrors: true });
 
-test('the audit log is filtered by person, VM and time @sample', async ({ page, newCluster }) => {
+test('the audit log is filtered by person, VM and time, and exported @sample', async ({ page, newCluster }) => {
   const cluster = await newCluster(1);
   await cluster.createVms({ name: 'till' });
   await cluster.sh('holm vm set till --protect');
@@ -13,12 +14,14 @@ test('the audit log is filtered by person, VM and time @sample', async ({ page, 
   // The start of a TLS record, and no more.
   const broken = connect(Number(port), hostname).end('\x16\x03\x01\x00\x01\x00').resume();
   await new Promise((resolve) => broken.on('error', resolve).on('close', resolve));
-  await page.goto(cluster.url('access'));
+  // The log was at this address in earlier releases.
+  await page.goto(cluster.url('access?since=2020-01-01T00:00'));
   await signIn(page, await cluster.sh('holm access token create anna --role administrator'));
 
-  const log = page.getByRole('region', { name: 'Audit log' });
+  const log = page.getByRole('main');
   const change = row(page, 'Change VM till: protection on');
   await expect(change).toBeVisible();
+  await expect(page).toHaveURL(/\/ui\/audit\?/);
   await expect(row(page, 'connect')).toHaveCount(0);
   await expectAccessible(page);
   await log.getByLabel('Show failed handshakes').check();
@@ -35,4 +38,14 @@ test('the audit log is filtered by person, VM and time @sample', async ({ page, 
     await log.getByLabel(label, { exact: true }).fill(matching);
     await expect(change).toBeVisible();
   }
+
+  await log.getByLabel('Period').selectOption('Last 24 hours');
+  await expect(log.getByLabel('Since')).toBeHidden();
+  await expect(change).toBeVisible();
+  const download = page.waitForEvent('download');
+  await button(page, 'Export as CSV').click();
+  const text = readFileSync(await (await download).path(), 'utf8');
+  expect(text).toMatch(/^\ufeff"Time \(UTC\)","Action".*\r\n/);
+  expect(text).toContain('"Change VM till: protection on","admin","accepted"');
+  expect(text).not.toContain('anna');
 });

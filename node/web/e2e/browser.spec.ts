@@ -10,7 +10,6 @@ import {
   link,
   notices,
   row,
-  screenshot,
   setHidden,
   submit,
 } from './fixtures/page';
@@ -57,7 +56,6 @@ test('the first view needs less than 150 KiB and no inline script @sample', asyn
       /terminal|viewer|plot|sha512|create-panel|(?<!vms|overview)-page/.test(name),
     ),
   ).toEqual([]);
-  await screenshot(page, 'overview');
 });
 
 test('the overview does not wait for its findings, and keeps them current', async ({ page, cluster }) => {
@@ -140,7 +138,10 @@ test('pages fit on a phone', async ({ page, cluster }) => {
     'Alerts',
     'Cells',
     'Projects',
+    'People',
+    'Sign-on',
     'Access',
+    'Audit log',
     'VMs',
   ]) {
     await button(page, 'Menu').click();

@@ -8,7 +8,6 @@ import {
   link,
   pageHead,
   row,
-  screenshot,
   submit,
 } from './fixtures/page';
 import { expect, test } from './fixtures/test';
@@ -90,7 +89,10 @@ test('a cell joins, gets a rollout, and shows its health, backups and revision @
   await goTo(page, 'Cells');
   await expect(row(page, 'harbour')).toContainText('shop: rollout 1');
   await expectAccessible(page);
-  await screenshot(page, 'cells');
+  await goTo(page, 'Fleet');
+  await expect(page.getByRole('navigation', { name: 'Topics' })).toContainText('1 of 1 finished');
+  await expect(page.getByRole('list', { name: 'Cells and reasons' })).toContainText(/harbour.*no backup/);
+  await goTo(page, 'Cells');
   await link(page, 'rollout 1').click();
   await link(page, 'Undo').click();
   await expect(page.getByRole('region', { name: 'Plan for harbour' })).toContainText('delete vms/cashier');

@@ -78,9 +78,11 @@ test('the help desk reboots and restores a VM in its one shop @sample', async ({
 
   await goTo(page, 'Trash');
   await top.sh('holm vm delete till@berlin');
-  await expect(page.getByRole('table', { name: 'Cells' }).getByRole('link')).toHaveCount(1);
+  await button(page, 'Choose a site').click();
+  const sites = page.getByRole('navigation', { name: 'Sites' }).getByRole('link');
+  await expect(sites).toHaveText([/top/, /berlin/]);
   await expectAccessible(page);
-  await link(page, 'Open trash of berlin').click();
+  await sites.last().click();
   await expect(row(page, 'till').getByRole('link')).toHaveText(['Restore']);
   await expect(link(page, 'Empty trash')).toHaveCount(0);
   await link(page, 'Restore till').click();
@@ -125,7 +127,7 @@ test("a shop's administrator creates VMs and tokens only for that shop", async (
   await submit(page, 'Create VM');
   await expect(pageHead(page)).toContainText('vm-1@berlin');
 
-  await goTo(page, 'Access');
+  await goTo(page, 'People');
   await link(page, 'Create token').click();
   await field(page, 'Name').fill('desk');
   await button(page, 'Create token').click();

@@ -5,12 +5,12 @@ import { expect, test } from './fixtures/test';
 
 const BEN = 'ben+shop@example.com';
 
-async function openAccess(page: Page, cluster: Cluster): Promise<void> {
+async function openPeople(page: Page, cluster: Cluster): Promise<void> {
   await page.goto(await cluster.proxy());
-  await goTo(page, 'Access');
+  await goTo(page, 'People');
 }
 
-/** Names also appear as creators and in the audit log, so this finds a row by its button. */
+/** Names also appear as creators, so this finds a row by its button. */
 function rowWith(page: Page, action: string): Locator {
   return page.getByRole('row').filter({ has: link(page, action) });
 }
@@ -18,7 +18,7 @@ function rowWith(page: Page, action: string): Locator {
 test('removing a person names the tokens that they created @sample', async ({ page, newCluster }) => {
   const cluster = await newCluster(1);
   await cluster.close();
-  await openAccess(page, cluster);
+  await openPeople(page, cluster);
   await link(page, 'Create token').click();
   await field(page, 'Name').fill(BEN);
   await field(page, 'Role').selectOption('administrator');
@@ -52,7 +52,7 @@ test('editing a group keeps its limits', async ({ page, newCluster }) => {
   const [top, cell] = [await newCluster(1), await newCluster(1)];
   await top.close();
   await cell.sh(`holm cell join ${await top.sh('holm cell token create')} --name berlin`);
-  await openAccess(page, top);
+  await openPeople(page, top);
   const [name, cells] = ['/shops/Help Desk', 'shop in (berlin,kiel), !test'];
   await link(page, 'Add group').click();
   await field(page, 'Name').fill(name);

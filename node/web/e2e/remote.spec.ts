@@ -1,4 +1,4 @@
-import { button, command, expectAccessible, field, goTo, link, row } from './fixtures/page';
+import { button, command, expectAccessible, field, goTo, link, row, switchSite } from './fixtures/page';
 import { expect, test } from './fixtures/test';
 
 test('a cell is managed from the page of its top @sample', async ({ page, newCluster }) => {
@@ -25,8 +25,15 @@ test('a cell is managed from the page of its top @sample', async ({ page, newClu
 
   await page.reload();
   await link(banner, 'Back to the top').click();
-  await expect(row(page, 'harbour')).toBeVisible();
+  await expect(page.getByRole('heading', { level: 1 })).toHaveText('Fleet');
   await expect(banner).toBeHidden();
+
+  await goTo(page, 'Backups');
+  await switchSite(page, 'harbour');
+  await expect(page).toHaveURL(/\/ui\/in\/harbour\/backups$/);
+  await goTo(page, 'Trash');
+  await switchSite(page, 'dev');
+  await expect(page.getByText('This page shows only the trash of the top')).toBeVisible();
 
   await page.goto(new URL('/ui/in/nowhere/', page.url()).href);
   await expect(page.getByRole('alert')).toContainText('has no cell nowhere');

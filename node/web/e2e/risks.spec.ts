@@ -1,4 +1,4 @@
-import { command, expectAccessible, field, link, row, submit } from './fixtures/page';
+import { command, expectAccessible, field, link, pageHead, row, submit } from './fixtures/page';
 import { expect, test } from './fixtures/test';
 
 test('an accepted risk lapses when the VM gets a volume @sample', async ({ page, cluster }) => {
@@ -7,6 +7,8 @@ test('an accepted risk lapses when the VM gets a volume @sample', async ({ page,
   const status = row(page, 'web').locator('.badge');
   await expect(row(page, 'web')).toContainText('down, loses all');
   await expect(status).toHaveText('at risk');
+  await expect(pageHead(page)).toContainText('1 VM at risk');
+  await expect(pageHead(page)).not.toContainText('no problems');
 
   await link(page, 'Review web').click();
   await expect(page.getByRole('dialog')).toContainText('the VM has no backup');

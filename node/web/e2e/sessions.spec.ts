@@ -56,7 +56,7 @@ test('an administrator signs in from a password manager, and sets the limits', a
   const login = await cluster.sh('holm access token create ada --role administrator');
   const token: string = JSON.parse(Buffer.from(login.replace('holm-login-1.', ''), 'base64url').toString()).t;
   expect(token).toMatch(/^holm_/);
-  await page.goto(cluster.url('access'));
+  await page.goto(cluster.url('sign-on'));
   await page.locator('[autocomplete=username]').fill('ada');
   // Some password managers send no event.
   await page.locator('[autocomplete=current-password]').evaluate((input: HTMLInputElement, value: string) => {

@@ -5,7 +5,7 @@ import { expect } from './fixtures/test';
 
 test('the provider is tested before it is saved, and an edit keeps its secret @sample', async ({ page, company }) => {
   await page.goto(await company.cluster.proxy());
-  await goTo(page, 'Access');
+  await goTo(page, 'Sign-on');
   const section = page.getByRole('region', { name: 'Single sign-on' });
   await link(section, 'Remove provider').click();
   await submit(page, 'Remove provider');

@@ -8,7 +8,7 @@ test('an administrator sets and deletes the web name @sample', async ({ page, ne
     'openssl req -x509 -newkey rsa:2048 -nodes -keyout - -days 5 -subj /CN=holm -addext subjectAltName=DNS:localhost',
   );
   await page.goto(cluster.url());
-  await goTo(page, 'Access');
+  await goTo(page, 'Sign-on');
   const section = page.getByRole('region', { name: 'Web name' });
   await link(section, 'Set web name').click();
   await page.getByLabel('DNS name').fill('localhost');

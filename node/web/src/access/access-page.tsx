@@ -1,12 +1,15 @@
-import type { VNode } from 'preact';
+// The pages about access, apart from the audit log.
+
+import type { ComponentChildren, VNode } from 'preact';
+import { useLayoutEffect } from 'preact/hooks';
 import { read } from '../api/client';
 import { useQuery } from '../live/query';
 import { roleOf } from '../session/rights';
-import { currentUser, may } from '../session/session';
+import { currentUser, may, mayOpen } from '../session/session';
+import { href, navigate, param } from '../shell/router';
 import { selectorText } from '../text/selectors';
 import { Callout } from '../widgets/callout';
-import { Loaded, Page } from '../widgets/page';
-import { AuditLog } from './audit-log';
+import { ButtonLink, Loaded, Page } from '../widgets/page';
 import { Keypairs } from './keypairs';
 import { OpenStack } from './openstack';
 import { People } from './people';
@@ -16,40 +19,98 @@ import { SsoGroups } from './sso-groups';
 import { Tokens } from './tokens';
 import { WebName } from './web-name';
 
-export function AccessPage(): VNode {
+interface Mode {
+  isClosed: boolean;
+  fingerprint?: string | null;
+}
+
+function WithMode({ children }: { children: (mode: Mode) => ComponentChildren }): VNode {
   const access = useQuery('access', (signal) => read('/v1/access', { signal }));
+  return (
+    <Loaded query={access}>
+      {({ mode, fingerprint }) => (
+        <>
+          {mode !== 'closed' && (
+            <Callout
+              tone="warn"
+              title="This cluster is open"
+              text="Anyone who can reach a node has full control, and connections are not encrypted. To require tokens, run `holm access close`."
+            />
+          )}
+          {children({ isClosed: mode === 'closed', fingerprint })}
+        </>
+      )}
+    </Loaded>
+  );
+}
+
+export function PeoplePage(): VNode {
+  return (
+    <Page title="People" summary="The people, groups and tokens that have access">
+      <WithMode>
+        {({ isClosed, fingerprint }) => (
+          <>
+            {isClosed && may('GET /v1/people') && <People />}
+            {isClosed && may('PUT /v1/sso') && <SsoGroups />}
+            {fingerprint && <Tokens fingerprint={fingerprint} />}
+          </>
+        )}
+      </WithMode>
+    </Page>
+  );
+}
+
+export function SignOnPage(): VNode {
+  return (
+    <Page title="Sign-on" summary="The address of this page, the identity provider and the length of sessions">
+      <WithMode>
+        {({ isClosed }) => (
+          <>
+            <WebName />
+            {isClosed && <SingleSignOn />}
+            {isClosed && <SessionLimits />}
+          </>
+        )}
+      </WithMode>
+    </Page>
+  );
+}
+
+/** Up to 0.6.0, the forms and filters of three other pages were at this address. */
+function movedSection(): string | undefined {
+  if (/token|person|group/.test(param('do'))) return 'people';
+  if (/web-name|sso|provider|session/.test(param('do'))) return 'sign-on';
+  return ['person', 'vm', 'since', 'until', 'before', 'handshakes'].some(param) ? 'audit' : undefined;
+}
+
+export function AccessPage(): VNode {
+  const moved = movedSection();
+  useLayoutEffect(() => {
+    if (moved) navigate(href([moved]) + location.search, { replace: true });
+  }, [moved]);
   const { name, project, cells } = currentUser();
   const projects = project ? `project ${project}` : 'all projects';
   const limit = cells?.length ? `, in the cells with ${selectorText(cells)}` : '';
-  const isClosed = access.data?.mode === 'closed';
   return (
-    <Page title="Access" summary={`You are ${name}, with the role ${roleOf(currentUser())} in ${projects}${limit}`}>
-      <Loaded query={access}>
-        {({ mode, fingerprint }) => (
+    <Page
+      title="Access"
+      summary={`You are ${name}, with the role ${roleOf(currentUser())} in ${projects}${limit}`}
+      actions={
+        <>
+          {mayOpen('people') && <ButtonLink href={href(['people'])} label="People and tokens" />}
+          {mayOpen('sign-on') && <ButtonLink href={href(['sign-on'])} label="Web name and sign-on" />}
+        </>
+      }
+    >
+      <WithMode>
+        {({ isClosed }) => (
           <>
-            {mode !== 'closed' && (
-              <Callout
-                tone="warn"
-                title="This cluster is open"
-                text="Anyone who can reach a node has full control, and connections are not encrypted. To require tokens, run `holm access close`."
-              />
-            )}
-            {fingerprint && may('GET /v1/access-tokens') && <Tokens fingerprint={fingerprint} />}
+            <Keypairs />
+            {isClosed && !mayOpen('sign-on') && <SessionLimits />}
+            {may('PUT /v1/openstack') && <OpenStack isClosed={isClosed} />}
           </>
         )}
-      </Loaded>
-      {isClosed && may('GET /v1/people') && <People />}
-      {may('PUT /v1/web') && <WebName />}
-      {isClosed && may('PUT /v1/sso') && (
-        <>
-          <SingleSignOn />
-          <SsoGroups />
-        </>
-      )}
-      {isClosed && <SessionLimits />}
-      <Keypairs />
-      {access.data && may('PUT /v1/openstack') && <OpenStack isClosed={isClosed} />}
-      {may('GET /v1/audit') && <AuditLog />}
+      </WithMode>
     </Page>
   );
 }

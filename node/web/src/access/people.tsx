@@ -23,7 +23,7 @@ export function People(): VNode {
   const query = useQuery('people', (signal) => list('/v1/people', { signal }), { refreshMs: () => REFRESH_MS });
   const returning = panelTarget('readmit-person', query.data);
   return (
-    <Section title="People" actions={<ButtonLink href={panelHref('remove-person')} label="Remove a person" />}>
+    <Section title="Accounts" actions={<ButtonLink href={panelHref('remove-person')} label="Remove a person" />}>
       <Loaded query={query}>
         {(people) =>
           people.length > 0 ? (

@@ -25,6 +25,8 @@ interface UntypedOptions {
   headers?: Record<string, string>;
   signal?: AbortSignal;
   limitMs?: number;
+  /** Whether the request is for the top, even if the page manages a cell. */
+  isDirect?: boolean;
 }
 
 interface Options<O> extends UntypedOptions {
@@ -63,8 +65,8 @@ function outgoing(method: Method, options: UntypedOptions): Outgoing {
   const headers = { ...options.headers };
   if (options.project) headers['Holm-Project'] = options.project;
   if (options.body !== undefined) headers['Content-Type'] = 'application/json';
-  const { signal, limitMs } = options;
-  return { method: method.toUpperCase(), headers, body: JSON.stringify(options.body), signal, limitMs };
+  const { signal, limitMs, isDirect } = options;
+  return { method: method.toUpperCase(), headers, body: JSON.stringify(options.body), signal, limitMs, isDirect };
 }
 
 function withQuery(options: UntypedOptions, more: object): UntypedOptions {

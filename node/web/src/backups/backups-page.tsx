@@ -4,6 +4,7 @@ import type { BackupRepository, BackupSchedule } from '../api/types';
 import { useQuery } from '../live/query';
 import { everyProject, may } from '../session/session';
 import { href, panelHref, param } from '../shell/router';
+import { OnlyTopHint } from '../shell/site-hints';
 import { Callout } from '../widgets/callout';
 import { ButtonLink, CreateLink, Empty, Loaded, Page } from '../widgets/page';
 import { BackUpPanel } from './backup-panels';
@@ -57,6 +58,7 @@ function AllBackups(): VNode {
         </>
       }
     >
+      <OnlyTopHint what="backups" />
       {seesCluster ? (
         <Loaded query={schedules.data ? repositories : { problem: schedules.problem }}>
           {(all) => (

@@ -1,5 +1,6 @@
 import type { VNode } from 'preact';
 import { list } from '../api/client';
+import { cellHref } from '../api/remote';
 import type { Backup, Vm } from '../api/types';
 import { useQuery } from '../live/query';
 import { currentUser, may } from '../session/session';
@@ -24,7 +25,12 @@ export function BackupsTab({ vm }: { vm: Vm }): VNode {
       <Empty
         icon="archive"
         title={`Cell ${vm.cell} makes its own backups`}
-        text="Open the web page of that cell to see them."
+        text="The top does not store them."
+        action={
+          <a class="button" href={`${cellHref(vm.cell)}vms/${vm.id}/backups`} target="_self">
+            Show them in {vm.cell}
+          </a>
+        }
       />
     );
   return (

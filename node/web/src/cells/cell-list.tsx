@@ -1,37 +1,26 @@
 import type { VNode } from 'preact';
 import { cellHref } from '../api/remote';
 import type { Cell, Rollout } from '../api/types';
+import { assess, backups } from '../fleet/assessment';
 import { hostWorkByCell, type Revision, revisionsByCell } from '../rollouts/revisions';
 import { STAGE_TONES } from '../rollouts/stages';
 import { may } from '../session/session';
 import { href, panelHref, panelTarget, param } from '../shell/router';
-import { count, mebibytes, moment, number } from '../text/units';
+import { count, mebibytes, moment } from '../text/units';
 import { Badge } from '../widgets/badge';
 import { Menu } from '../widgets/menu';
 import { Age, Prose } from '../widgets/prose';
 import { SearchedTable } from '../widgets/searched-table';
-import { Stat } from '../widgets/stat';
 import { NodeFaults, NodesPanel } from './cell-nodes';
 import { CellPanel } from './cell-panels';
 import { Hosts, Problems, Sites } from './cell-reports';
-import { cellStatus } from './cell-state';
-
-/** A daily schedule has missed a run after this time. */
-const OLD_BACKUP_MS = 36 * 3_600_000;
+import { cellStatus, labelsOf } from './cell-state';
 
 function freeCapacity(cell: Cell): string {
   if (Object.keys(cell.zones).length === 0) return 'Unknown';
   const sum = (field: 'vcpus' | 'memory_mib'): number =>
     Object.values(cell.zones).reduce((total, zone) => total + zone.free[field], 0);
   return `${count(sum('vcpus'), 'vCPU')} · ${mebibytes(sum('memory_mib'))}`;
-}
-
-function lacksBackups({ vms_without_backup, oldest_backup_at }: Cell): boolean {
-  return Boolean(vms_without_backup) || Date.now() - Date.parse(oldest_backup_at ?? '') > OLD_BACKUP_MS;
-}
-
-function labelsOf(cell: Cell): string[] {
-  return Object.entries(cell.labels ?? {}).map(([key, value]) => (value ? `${key}=${value}` : key));
 }
 
 function Health({ cell }: { cell: Cell }): VNode {
@@ -65,7 +54,7 @@ function Backups({ cell }: { cell: Cell }): VNode {
   const { oldest_backup_at: oldest, vms_without_backup: without } = cell;
   if (!oldest && !without) return <span class="muted">None reported</span>;
   return (
-    <div class={lacksBackups(cell) ? 'warn toned' : undefined}>
+    <div class={backups(cell).some(([level]) => level === 'warn') ? 'warn toned' : undefined}>
       {oldest && <Age at={oldest} />}
       {without ? <p>{count(without, 'VM has', 'VMs have')} none</p> : null}
     </div>
@@ -101,30 +90,9 @@ function Revisions({ revisions = [] }: { revisions?: Revision[] }): VNode {
 /** The cells that need attention come first. */
 export function CellList({ cells, rollouts }: { cells: Cell[]; rollouts: Rollout[] }): VNode {
   const [revisions, hostWork] = [revisionsByCell(rollouts), hostWorkByCell(rollouts)];
-  const isSick = (cell: Cell): boolean => cellStatus(cell).tone === 'bad';
-  const stages = (all: Revision[] = []): string[] => all.flatMap((one) => one.pending?.stage ?? []);
-  const unfinished = ({ name, sites }: Cell): string[] => [
-    ...(sites?.length
-      ? sites.map(({ state }) => state).filter((state) => state !== 'current')
-      : stages(revisions.get(name))),
-    ...stages(hostWork.get(name)),
-  ];
-  const isStuck = (cell: Cell): boolean => unfinished(cell).some((state) => state === 'failed' || state === 'ahead');
-  const rank = (cell: Cell): number => (isSick(cell) ? 0 : isStuck(cell) ? 1 : lacksBackups(cell) ? 2 : 3);
   const canChange = may('PATCH /v1/cells/{cell}');
   const chosen = canChange && panelTarget(param('do'), cells);
   const examined = panelTarget('machines', cells);
-  const share = (label: string, isGood: (cell: Cell) => boolean): VNode => {
-    const good = cells.filter(isGood).length;
-    return (
-      <Stat
-        label={label}
-        figure={number(good)}
-        detail={`of ${count(cells.length, 'cell')}`}
-        share={good / cells.length}
-      />
-    );
-  };
   const actions = ({ id, name, enabled, draining }: Cell): VNode => (
     <Menu
       label="Actions"
@@ -139,15 +107,9 @@ export function CellList({ cells, rollouts }: { cells: Cell[]; rollouts: Rollout
   );
   return (
     <>
-      <dl class="stats">
-        {share('Healthy', (cell) => !isSick(cell) && Boolean(cell.problems))}
-        {share('Backups in order', (cell) => !lacksBackups(cell))}
-        {share('Rollouts finished', (cell) => unfinished(cell).length === 0)}
-        <Stat label="VMs" figure={number(cells.reduce((sum, { vms }) => sum + vms, 0))} />
-      </dl>
       <SearchedTable
         label="Cells"
-        rows={cells.toSorted((a, b) => rank(a) - rank(b))}
+        rows={assess({ cells, rollouts }).map(({ cell }) => cell)}
         rowKey={({ id }) => id}
         searchText={(cell) =>
           [cell.name, cellStatus(cell).label, ...labelsOf(cell), ...(cell.hosts?.releases ?? [])].join(' ')

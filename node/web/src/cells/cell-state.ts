@@ -1,6 +1,6 @@
 import { list } from '../api/client';
 import { remoteCell } from '../api/remote';
-import type { Cell } from '../api/types';
+import type { Cell, Rollout } from '../api/types';
 import { type Query, useQuery } from '../live/query';
 import { currentUser } from '../session/session';
 import type { Status } from '../widgets/badge';
@@ -16,7 +16,19 @@ export function listsCells(): boolean {
 export function useCells(): Query<Cell[]> {
   return useQuery(listsCells() ? 'cells' : null, (signal) => list('/v1/cells', { signal }), {
     refreshMs: () => 10_000,
+    gapMs: 1000,
   });
+}
+
+export function useRollouts(): Query<Rollout[]> {
+  return useQuery('rollouts', (signal) => list('/v1/rollouts', { signal }), {
+    refreshMs: (all) => (all.some(({ state }) => state === 'running') ? 3000 : undefined),
+    gapMs: 1000,
+  });
+}
+
+export function labelsOf(cell: Cell): string[] {
+  return Object.entries(cell.labels ?? {}).map(([key, value]) => (value ? `${key}=${value}` : key));
 }
 
 export function cellStatus({ up, draining, enabled, nodes, nodes_up, problems, faulty_nodes }: Cell): Status {

@@ -8,11 +8,12 @@ import { Badge, type Status } from '../widgets/badge';
 import { Callout } from '../widgets/callout';
 import { Loaded } from '../widgets/page';
 import { Time } from '../widgets/prose';
-import { Table } from '../widgets/table';
+import { SearchedTable } from '../widgets/searched-table';
 
 /** A new report of a host causes no event. */
 const REFRESH_MS = 30_000;
 
+/** The worst comes first. */
 const STATUSES: Record<NodeUpdates['status'], Status> = {
   failed: { label: 'failed', tone: 'bad' },
   'security-updates': { label: 'security updates', tone: 'warn' },
@@ -55,9 +56,10 @@ function Hosts({ hosts }: { hosts: NodeUpdates[] }): VNode {
   const notes = notesOf(hosts);
   return (
     <>
-      <Table
+      <SearchedTable
         label="Host updates"
-        rows={hosts}
+        rows={Object.keys(STATUSES).flatMap((status) => hosts.filter((host) => host.status === status))}
+        searchText={(host) => [nameOf(host), STATUSES[host.status].label, host.host?.system].join(' ')}
         rowKey={nameOf}
         columns={[
           { title: 'Host', cell: (host) => <span class="name">{nameOf(host)}</span> },

@@ -2,12 +2,12 @@ import type { VNode } from 'preact';
 import { list } from '../api/client';
 import type { ClusterEvent, ClusterNode, Vm } from '../api/types';
 import { isRoutine } from '../live/connection';
-import { useHistory } from '../live/history';
+import { foldEvents, useHistory } from '../live/history';
 import { useQuery } from '../live/query';
 import { vmStore } from '../live/vm-store';
 import { NodeCards } from '../nodes/node-cards';
 import { RESOURCES, totalOf } from '../nodes/node-state';
-import { RiskCard } from '../risks/risk-card';
+import { RiskCard, useRisks } from '../risks/risk-card';
 import { may, mayOpen } from '../session/session';
 import { href } from '../shell/router';
 import { eventSummary } from '../text/plain-words';
@@ -24,11 +24,12 @@ export function OverviewPage(): VNode {
   });
   const seesHealth = may('GET /v1/check');
   const check = useCheck(seesHealth);
+  const risks = useRisks();
   const store = vmStore.value;
   return (
     <Page
       title="Overview"
-      badges={check.data && <Verdict report={check.data} />}
+      badges={check.data && <Verdict findings={check.data.findings} risks={risks} />}
       actions={may('POST /v1/vms') && <CreateLink href={href(['vms'], { do: 'create' })} label="Create VM" />}
     >
       <dl class="stats">
@@ -51,7 +52,7 @@ export function OverviewPage(): VNode {
         </Section>
       )}
       <Section title="What would I lose?">
-        <RiskCard />
+        <RiskCard risks={risks} />
       </Section>
     </Page>
   );
@@ -89,22 +90,25 @@ function Capacity({ nodes }: { nodes?: ClusterNode[] }): VNode {
 }
 
 function RecentEvents(): VNode {
-  const history = useHistory({ key: 'recent', matches: (event) => !isRoutine(event), limit: 5, revisions: 20 });
+  const history = useHistory({ key: 'recent', matches: (event) => !isRoutine(event), limit: 100, revisions: 50 });
   return (
     <Loaded query={history}>
       {(events) => (
         <ul class="card list">
           {events.length === 0 && <li class="muted">No recent events.</li>}
-          {events.map((event) => (
-            <li key={`${event.revision}.${event.n}`}>
-              <p class="grow">
-                <Summary event={event} />
-              </p>
-              <time class="muted" dateTime={event.at}>
-                {shortTime(new Date(event.at))}
-              </time>
-            </li>
-          ))}
+          {foldEvents(events)
+            .slice(0, 5)
+            .map(({ latest: event, times }) => (
+              <li key={`${event.revision}.${event.n}`}>
+                <p class="grow">
+                  <Summary event={event} />
+                  {times > 1 && <span class="tag">{times} times</span>}
+                </p>
+                <time class="muted" dateTime={event.at}>
+                  {shortTime(new Date(event.at))}
+                </time>
+              </li>
+            ))}
         </ul>
       )}
     </Loaded>

@@ -3,7 +3,7 @@
 import type { VNode } from 'preact';
 import { read } from '../api/client';
 import type { VmRisk } from '../api/types';
-import { useQuery } from '../live/query';
+import { type Query, useQuery } from '../live/query';
 import { everyProject } from '../session/session';
 import { useModule } from '../shell/lazy-page';
 import { here, panelHref, panelTarget, param } from '../shell/router';
@@ -18,13 +18,18 @@ import { STATUSES } from './status';
 const ASSESSED_MAX = 200;
 const FOLDED_ROWS = 5;
 
-export function RiskCard(): VNode {
+export type RiskQuery = Query<{ items: VmRisk[]; next?: string | null }>;
+
+export function useRisks(): RiskQuery {
   const { project, query } = everyProject();
-  const risks = useQuery(
+  return useQuery(
     'risks',
     (signal) => read('/v1/risks', { project, query: { ...query, limit: ASSESSED_MAX }, signal }),
     { refreshMs: () => 30_000, gapMs: 1500 },
   );
+}
+
+export function RiskCard({ risks }: { risks: RiskQuery }): VNode {
   const open = panelTarget('risk', risks.data?.items);
   return (
     <>

@@ -18,6 +18,7 @@ export const RIGHTS = {
   'GET /v1/audit': ['administrator', 'cluster', 'cells'],
   'GET /v1/backup-repositories': ['reader', 'cluster'],
   'GET /v1/backups': ['reader', 'project'],
+  'GET /v1/cell-spares': ['administrator', 'cluster'],
   'GET /v1/cells/{cell}/nodes': ['reader', 'cluster', 'cells'],
   'GET /v1/check': ['reader', 'cluster', 'cells'],
   'GET /v1/networks': ['reader', 'project'],
@@ -81,16 +82,19 @@ export const RIGHTS = {
 
 export type Guarded = keyof typeof RIGHTS;
 
-/** The most restricted route that each section always reads. Every user can open the other sections. */
+/** The most restricted route that each section always uses. Every user can open the other sections. */
 export const SECTION_RIGHTS = new Map<string, Guarded>([
   ['alerts', 'GET /v1/alert-targets'],
+  ['audit', 'GET /v1/audit'],
   ['backups', 'GET /v1/backups'],
   ['cells', 'GET /v1/rollouts'],
   ['images', 'GET /v1/queued-images'],
   ['networks', 'GET /v1/networks'],
   ['nodes', 'GET /v1/nodes'],
+  ['people', 'GET /v1/access-tokens'],
   ['projects', 'GET /v1/quotas/{project}'],
   ['security-groups', 'GET /v1/security-groups'],
+  ['sign-on', 'PUT /v1/web'],
   ['volumes', 'GET /v1/volumes'],
   ['what-if', 'GET /v1/what-if'],
 ]);

@@ -22,7 +22,7 @@ export function CellBanner({ cell }: { cell: string }): VNode {
     <section class="cell-banner" aria-label="Managed cell">
       <Callout tone="info" title={`You are managing the cell ${cell}. Every change applies there.`} text={warning}>
         <p>
-          <a class="inline" href={mayOpen('cells') ? '/ui/cells' : '/ui/vms'}>
+          <a class="inline" href={mayOpen('cells') ? '/ui/' : '/ui/vms'}>
             Back to the top
           </a>
         </p>

@@ -1,15 +1,20 @@
 import type { VNode } from 'preact';
+import { FleetView } from '../fleet/fleet-view';
 import { OverviewPage } from '../overview/overview-page';
+import { isLimitedToCells, mayOpen } from '../session/session';
 import { VmsPage } from '../vms/vms-page';
 import type { IconName } from '../widgets/icon';
+import { Loaded } from '../widgets/page';
 import { LazyPage } from './lazy-page';
+import { param } from './router';
+import { beginsWithFleet, isTop } from './site';
 
 /** An entry of the navigation, and the pages below its path. */
 export interface Section {
   path: string;
   label: string;
   icon: IconName;
-  group?: 'Resources' | 'Cluster';
+  group?: 'Resources' | 'Cluster' | 'Administration';
   page: (rest: string[]) => VNode;
 }
 
@@ -21,8 +26,29 @@ function lazy<M>(title: string, load: () => Promise<M>, render: (module: M) => V
   );
 }
 
+function Home(): VNode {
+  if (isTop.value === undefined)
+    return (
+      <div class="page">
+        <Loaded query={{}}>{() => null}</Loaded>
+      </div>
+    );
+  // Up to 0.6.0, the risks of a top's VMs were at this address.
+  const isAboutRisks = param('do') === 'risk' || param('risks');
+  return beginsWithFleet() && !isAboutRisks ? <FleetView /> : <OverviewPage />;
+}
+
+/** The entries that the user sees. Without a fleet, the overview is the first page. */
+export function navigation(): Section[] {
+  // A user who is limited to cells chooses one of them there.
+  const isOffered = (path: string): boolean => mayOpen(path) || (path === 'backups' && isLimitedToCells());
+  const offered = SECTIONS.filter(({ path }) => isOffered(path));
+  if (!beginsWithFleet()) return offered.filter(({ path }) => path !== 'overview');
+  return offered.map((section) => (section.path ? section : { ...section, label: 'Fleet', icon: 'map' }));
+}
+
 export const SECTIONS: Section[] = [
-  { path: '', label: 'Overview', icon: 'overview', page: () => <OverviewPage /> },
+  { path: '', label: 'Overview', icon: 'overview', page: () => <Home /> },
   {
     path: 'vms',
     label: 'VMs',
@@ -123,6 +149,7 @@ export const SECTIONS: Section[] = [
         ({ TrashPage }) => <TrashPage />,
       ),
   },
+  { path: 'overview', label: 'Overview', icon: 'overview', group: 'Cluster', page: () => <OverviewPage /> },
   {
     path: 'nodes',
     label: 'Nodes',
@@ -173,8 +200,8 @@ export const SECTIONS: Section[] = [
     page: (rest) =>
       lazy(
         'Cells',
-        () => import('../cells/fleet-page'),
-        ({ FleetPage }) => <FleetPage path={rest} />,
+        () => import('../cells/cells-page'),
+        ({ CellsPage }) => <CellsPage path={rest} />,
       ),
   },
   {
@@ -193,7 +220,7 @@ export const SECTIONS: Section[] = [
     path: 'projects',
     label: 'Projects',
     icon: 'folder',
-    group: 'Cluster',
+    group: 'Administration',
     page: () =>
       lazy(
         'Projects',
@@ -202,15 +229,51 @@ export const SECTIONS: Section[] = [
       ),
   },
   {
+    path: 'people',
+    label: 'People',
+    icon: 'person',
+    group: 'Administration',
+    page: () =>
+      lazy(
+        'People',
+        () => import('../access/access-page'),
+        ({ PeoplePage }) => <PeoplePage />,
+      ),
+  },
+  {
+    path: 'sign-on',
+    label: 'Sign-on',
+    icon: 'lock',
+    group: 'Administration',
+    page: () =>
+      lazy(
+        'Sign-on',
+        () => import('../access/access-page'),
+        ({ SignOnPage }) => <SignOnPage />,
+      ),
+  },
+  {
     path: 'access',
     label: 'Access',
     icon: 'key',
-    group: 'Cluster',
+    group: 'Administration',
     page: () =>
       lazy(
         'Access',
         () => import('../access/access-page'),
         ({ AccessPage }) => <AccessPage />,
+      ),
+  },
+  {
+    path: 'audit',
+    label: 'Audit log',
+    icon: 'list',
+    group: 'Administration',
+    page: () =>
+      lazy(
+        'Audit log',
+        () => import('../access/audit-page'),
+        ({ AuditPage }) => <AuditPage />,
       ),
   },
 ];

@@ -7,7 +7,7 @@ import { VmFollower } from '../live/vm-store';
 import { followWaits } from '../operations/follow';
 import { OperationsTray } from '../operations/tray';
 import { reportActivity } from '../session/activity';
-import { isLimitedToCells, mayOpen } from '../session/session';
+import { currentUser, isLimitedToCells, mayOpen } from '../session/session';
 import { ProblemCallout } from '../widgets/callout';
 import { Empty, Page } from '../widgets/page';
 import { CellBanner } from './cell-banner';
@@ -15,11 +15,15 @@ import { clearNotices, Notices } from './notices';
 import { href, segments } from './router';
 import { SECTIONS } from './sections';
 import { Sidebar } from './sidebar';
+import { useTopDetection } from './site';
+import { ChooseSite } from './site-hints';
 import { StaleBanner } from './stale-banner';
 
 export function Shell({ revision }: { revision: number }): VNode {
   const main = useRef<HTMLElement>(null);
   const record = segments().slice(0, 2).join('/');
+
+  useTopDetection();
 
   useLayoutEffect(() => {
     const followers = [new Connection(revision), new VmFollower(), followWaits(), reportActivity()];
@@ -57,7 +61,7 @@ function CurrentPage(): VNode {
   const section = SECTIONS.find((candidate) => candidate.path === path);
   const overview = (
     <a class="button" href={href([])}>
-      Go to the overview
+      Go to the first page
     </a>
   );
   if (error) {
@@ -82,12 +86,16 @@ function CurrentPage(): VNode {
   if (!mayOpen(path)) {
     return (
       <Page title={section.label}>
-        <Empty
-          icon="key"
-          title={`Your access is limited to ${isLimitedToCells() ? 'some cells' : 'one project'}`}
-          text="This page shows the whole cluster. Ask an administrator if you need it."
-          action={overview}
-        />
+        {isLimitedToCells() ? (
+          <ChooseSite />
+        ) : (
+          <Empty
+            icon="key"
+            title={currentUser().project ? 'Your access is limited to one project' : 'This page is for administrators'}
+            text="This page shows the whole cluster. Ask an administrator if you need it."
+            action={overview}
+          />
+        )}
       </Page>
     );
   }

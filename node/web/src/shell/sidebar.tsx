@@ -7,11 +7,13 @@ import { staleness } from '../live/connection';
 import { isClusterClosed, lastCluster } from '../live/members';
 import { useQuery } from '../live/query';
 import { roleOf } from '../session/rights';
-import { canSignOut, currentUser, mayOpen, signOut } from '../session/session';
+import { canSignOut, currentUser, signOut } from '../session/session';
 import { Icon, Logo } from '../widgets/icon';
 import { notifyProblem } from './notices';
 import { href, segments } from './router';
-import { SECTIONS } from './sections';
+import { navigation } from './sections';
+import { beginsWithFleet, isTop } from './site';
+import { SiteSwitcher } from './site-switcher';
 import { theme, toggleTheme } from './theme';
 
 export function Sidebar(): VNode {
@@ -29,9 +31,10 @@ export function Sidebar(): VNode {
     );
   }, []);
   const [isOpen, setOpen] = useState(false);
-  const [active = ''] = segments();
+  const [section = ''] = segments();
+  const active = section === 'overview' && !beginsWithFleet() ? '' : section;
   useEffect(() => setOpen(false), [active]);
-  const sections = SECTIONS.filter(({ path }) => mayOpen(path));
+  const sections = navigation();
 
   return (
     <header class={isOpen ? 'sidebar open' : 'sidebar'}>
@@ -39,7 +42,7 @@ export function Sidebar(): VNode {
         <Logo />
         <div class="grow">
           <strong>Holm</strong>
-          <span class="muted">{remoteCell ? `Cell ${remoteCell}` : cluster.data?.name}</span>
+          {!remoteCell && !isTop.value && <span class="muted">{cluster.data?.name}</span>}
         </div>
         <span class={staleness.value ? 'liveness warn' : 'liveness good'} role="status">
           {staleness.value ? 'Stale' : 'Live'}
@@ -54,6 +57,7 @@ export function Sidebar(): VNode {
           <Icon name={isOpen ? 'close' : 'menu'} />
         </button>
       </div>
+      <SiteSwitcher clusterName={cluster.data?.name} />
       <nav aria-label="Main">
         {sections.map(({ path, label, icon, group }, index) => [
           group !== sections[index - 1]?.group && (

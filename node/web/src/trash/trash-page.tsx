@@ -5,13 +5,13 @@ import { useQuery } from '../live/query';
 import { NodeLink } from '../nodes/node-link';
 import { everyProject, may } from '../session/session';
 import { panelHref, panelTarget, param } from '../shell/router';
+import { ChooseSite, OnlyTopHint } from '../shell/site-hints';
 import { count, gibibytes, listed } from '../text/units';
 import { Badge } from '../widgets/badge';
 import { BACKUPS, NextActions } from '../widgets/next-actions';
 import { Empty, Loaded, Page } from '../widgets/page';
 import { Time } from '../widgets/prose';
 import { RowAction, Table } from '../widgets/table';
-import { CellTrashes } from './cell-trashes';
 import { DeleteItemPanel, EmptyTrashPanel } from './delete-panels';
 import { newerItem } from './newer';
 import { TrashPolicy } from './policy';
@@ -38,7 +38,7 @@ export function TrashPage(): VNode {
   if (may('GET /v1/trash')) return <OwnTrash />;
   return (
     <Page title="Trash">
-      <CellTrashes />
+      <ChooseSite />
     </Page>
   );
 }
@@ -61,6 +61,7 @@ function OwnTrash(): VNode {
         )
       }
     >
+      <OnlyTopHint what="trash" />
       <Loaded query={query}>
         {() =>
           items.length === 0 ? (
@@ -75,7 +76,6 @@ function OwnTrash(): VNode {
           )
         }
       </Loaded>
-      <CellTrashes />
       {may('GET /v1/policy') && <TrashPolicy />}
       {restored && <RestoreItemPanel key={restored.id} item={restored} newer={newerItem(restored, items)} />}
       {doomed && <DeleteItemPanel item={doomed} />}

@@ -25,6 +25,7 @@ function isAllowed({ page: [section = ''], form }: Action): boolean {
 /** The name of a VM without its project counts only if one VM has it. */
 function pathOf({ page }: Action): string[] | undefined {
   const [section, name, ...tab] = page;
+  if (!section) return ['overview'];
   if (section !== 'vms' || !name || isId(name) || name.includes('/')) return page;
   const [vm, other] =
     (isVmListComplete.value && vmStore.peek().data?.filter((one) => [one.name, operandOf(one)].includes(name))) || [];

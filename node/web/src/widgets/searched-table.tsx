@@ -1,7 +1,8 @@
 import type { VNode } from 'preact';
-import { param, setParams } from '../shell/router';
+import { param } from '../shell/router';
+import { matching } from '../text/search';
 import { number } from '../text/units';
-import { Icon } from './icon';
+import { SearchField } from './search-field';
 import { Table, type TableProps } from './table';
 
 const SHOWN = 100;
@@ -13,22 +14,12 @@ export function SearchedTable<T>({
   rows,
   ...table
 }: TableProps<T> & { searchText: (row: T) => string }): VNode {
-  const words = param('q').toLowerCase().match(/\S+/g) ?? [];
-  const found = rows.filter((row) => words.every((word) => searchText(row).toLowerCase().includes(word)));
+  const found = matching(rows, param('q'), searchText);
   return (
     <>
-      {(rows.length >= SEARCH_FROM || words.length > 0) && (
+      {(rows.length >= SEARCH_FROM || param('q')) && (
         <div class="row">
-          <label class="search">
-            <Icon name="search" />
-            <input
-              type="search"
-              aria-label={`Search: ${table.label}`}
-              placeholder="Search"
-              value={param('q')}
-              onInput={(event) => setParams({ q: event.currentTarget.value })}
-            />
-          </label>
+          <SearchField label={`Search: ${table.label}`} />
           <span class="muted amount" role="status">
             Showing {number(Math.min(SHOWN, found.length))} of {number(rows.length)}
           </span>

@@ -1,6 +1,4 @@
 import type { VNode } from 'preact';
-import { list } from '../api/client';
-import { useQuery } from '../live/query';
 import { HostUpdates } from '../nodes/host-updates';
 import { RolloutList } from '../rollouts/rollout-list';
 import { RolloutPage } from '../rollouts/rollout-page';
@@ -11,13 +9,13 @@ import { ButtonLink, CreateLink, Empty, Loaded, Page, Tabs } from '../widgets/pa
 import { AdoptPanel } from './adopt-panel';
 import { CellList } from './cell-list';
 import { AddCellPanel } from './cell-panels';
-import { NO_MATCHING_CELL, useCells } from './cell-state';
+import { NO_MATCHING_CELL, useCells, useRollouts } from './cell-state';
 import { StandbySection } from './standby-section';
 import { TopSection } from './top-section';
 
 const SUMMARY = 'Other clusters that you manage from this one';
 
-export function FleetPage({ path: [tab, rollout] }: { path: string[] }): VNode {
+export function CellsPage({ path: [tab, rollout] }: { path: string[] }): VNode {
   if (tab === 'updates') return <FleetUpdates />;
   return tab === 'rollouts' && rollout ? (
     <RolloutPage key={rollout} id={rollout} />
@@ -56,10 +54,7 @@ function FleetUpdates(): VNode {
 
 function Fleet({ showsRollouts }: { showsRollouts: boolean }): VNode {
   const cells = useCells();
-  const rollouts = useQuery('rollouts', (signal) => list('/v1/rollouts', { signal }), {
-    refreshMs: (all) => (all.some(({ state }) => state === 'running') ? 3000 : undefined),
-    gapMs: 1000,
-  });
+  const rollouts = useRollouts();
   const canChange = may('PATCH /v1/cells/{cell}');
   const create = showsRollouts
     ? may('POST /v1/rollouts') &&
