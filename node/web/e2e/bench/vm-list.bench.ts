@@ -4,6 +4,7 @@
 import type { Browser, Page } from '@playwright/test';
 import type { Cluster } from '../fixtures/cluster';
 import { expect, test } from '../fixtures/test';
+import { markMs, waitUntilIdle } from './timing';
 
 /** A multiple of `BATCH`. */
 const VMS = Number(process.env.HOLM_BENCH_VMS ?? 10_000);
@@ -36,19 +37,6 @@ function markFrames(total: string): void {
   }).observe(document, { childList: true, characterData: true, subtree: true });
 }
 
-/** Waits for a mark, and returns its time since the start of the navigation. */
-function markMs(page: Page, name: string): Promise<number> {
-  return page.evaluate(
-    (mark) =>
-      new Promise<number>((resolve) => {
-        new PerformanceObserver((marks) => {
-          for (const entry of marks.getEntriesByName(mark)) resolve(Math.round(entry.startTime));
-        }).observe({ type: 'mark', buffered: true });
-      }),
-    name,
-  );
-}
-
 /** The time from an input event to the end of the frame that shows its result, and the number of VMs in that frame. */
 function search(page: Page, text: string): Promise<{ ms: number; amount?: string | null }> {
   return page.getByLabel('Search VMs').evaluate(async (input: HTMLInputElement, value) => {
@@ -61,21 +49,6 @@ function search(page: Page, text: string): Promise<{ ms: number; amount?: string
     await new Promise((resolve) => setTimeout(resolve));
     return { ms: Math.round(performance.now() - started), amount };
   }, text);
-}
-
-/** Chromium spends more than a second of processor time on the controls of each new window. */
-async function waitUntilIdle(browser: Browser): Promise<void> {
-  const session = await browser.newBrowserCDPSession();
-  let beforeS = Number.NEGATIVE_INFINITY;
-  const usedSinceLastS = async (): Promise<number> => {
-    const { processInfo } = await session.send('SystemInfo.getProcessInfo');
-    const totalS = processInfo.reduce((sum, { cpuTime }) => sum + cpuTime, 0);
-    const usedS = Math.abs(totalS - beforeS);
-    beforeS = totalS;
-    return usedS;
-  };
-  await expect.poll(usedSinceLastS, { intervals: [500] }).toBeLessThan(0.025);
-  await session.detach();
 }
 
 async function measureLoad(browser: Browser, cluster: Cluster, vms: number): Promise<object> {
