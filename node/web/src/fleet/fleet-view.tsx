@@ -7,7 +7,7 @@ import type { CheckReport } from '../api/types';
 import { labelsOf, NO_MATCHING_CELL, useCells, useRollouts } from '../cells/cell-state';
 import { lastCluster } from '../live/members';
 import { type Query, useQuery } from '../live/query';
-import { vmStore } from '../live/vm-store';
+import { useVmListHold, vmStore } from '../live/vm-store';
 import { useCheck, Verdict } from '../overview/health';
 import { isAboutCells } from '../overview/severity';
 import { type RiskQuery, useRisks } from '../risks/risk-card';
@@ -37,10 +37,11 @@ export function FleetView(): VNode {
     isChangedBy: ({ what }) => what.startsWith('cell '),
     gapMs: 2000,
   });
-  const check = useCheck(true);
   const releases = lastCluster.value?.hosts?.releases;
   // The rollouts and the check can be slow and rarely add a reason, so the view does not wait for them.
-  const isReady = Boolean(hosts.data || hosts.problem);
+  const isReady = Boolean((cells.data || cells.problem) && (hosts.data || hosts.problem));
+  const check = useCheck(isReady);
+  useVmListHold(!isReady);
   const fleet = useMemo(() => {
     if (!cells.data || !isReady) return undefined;
     const reports = {
@@ -163,7 +164,11 @@ function TopHealth({ check: { data: report, problem } }: { check: Query<CheckRep
       <a class="name grow" href={href(['overview'])}>
         The top itself
       </a>
-      {problem ? <Badge label="unknown" tone="neutral" /> : findings && <Verdict findings={findings} risks={risks} />}
+      {problem ? (
+        <Badge label="unknown" tone="neutral" />
+      ) : (
+        findings && <Verdict findings={findings} risks={risks} goodLabel="healthy" />
+      )}
     </p>
   );
 }

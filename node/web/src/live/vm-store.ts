@@ -1,8 +1,10 @@
 // All VMs that the user can see. The list is read once, and events then name the VMs to read again.
 
 import { computed, signal } from '@preact/signals';
+import { useLayoutEffect } from 'preact/hooks';
 import { read } from '../api/client';
 import { asProblem } from '../api/problem';
+import { pause } from '../api/transport';
 import type { ClusterEvent, Vm } from '../api/types';
 import { everyProject } from '../session/session';
 import { isRoutine, onEvents } from './connection';
@@ -15,11 +17,24 @@ const PAGE_SIZE = 1000;
 /** Some fields change without an event that this user sees, such as the state of a node for a limited token. */
 const RELIST_MS_PER_PAGE = 30_000;
 const RETRY_MS = 2000;
+const HOLD_CHECK_MS = 100;
 
 /** `isComplete` is false while the later pages of the first read are under way. */
 export const vmStore = signal<Query<Vm[]> & { isComplete: boolean }>({ isComplete: false });
 
 export const isVmListComplete = computed(() => vmStore.value.isComplete);
+
+let holds = 0;
+
+/** Delays the large pages of the list. Thousands of VMs would slow down a first view that does not show them. */
+export function useVmListHold(isHeld: boolean): void {
+  useLayoutEffect(() => {
+    holds += Number(isHeld);
+    return () => {
+      holds -= Number(isHeld);
+    };
+  }, [isHeld]);
+}
 
 function affectsManyVms(event: ClusterEvent): boolean {
   return (event.kind === 'node' && !isRoutine(event)) || event.what.startsWith('cell ');
@@ -75,6 +90,7 @@ export class VmFollower {
     const vms = new Map<string, Vm>();
     let marker: string | undefined;
     do {
+      while (marker && holds > 0 && !signal.aborted) await pause(HOLD_CHECK_MS, signal);
       const limit = marker ? PAGE_SIZE : FIRST_PAGE_SIZE;
       const page = await read('/v1/vms', { project, query: { ...query, limit, marker }, signal });
       signal.throwIfAborted();

@@ -46,11 +46,18 @@ export function useCheck(isAllowed: boolean): Query<CheckReport> {
   });
 }
 
-export function Verdict({ findings, risks }: { findings: Finding[]; risks: RiskQuery }): VNode {
+interface VerdictProps {
+  findings: Finding[];
+  risks: RiskQuery;
+  /** Replaces "no problems" on a page that also shows the problems of other sites. */
+  goodLabel?: string;
+}
+
+export function Verdict({ findings, risks, goodLabel }: VerdictProps): VNode {
   return (
     <>
       {verdicts(findings, risks).map((status) => (
-        <Badge key={status.label} {...status} />
+        <Badge key={status.label} {...status} label={(status.tone === 'good' && goodLabel) || status.label} />
       ))}
     </>
   );

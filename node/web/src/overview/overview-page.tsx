@@ -2,7 +2,7 @@ import type { VNode } from 'preact';
 import { list } from '../api/client';
 import type { ClusterEvent, ClusterNode, Vm } from '../api/types';
 import { isRoutine } from '../live/connection';
-import { foldEvents, useHistory } from '../live/history';
+import { useHistory } from '../live/history';
 import { useQuery } from '../live/query';
 import { vmStore } from '../live/vm-store';
 import { NodeCards } from '../nodes/node-cards';
@@ -11,6 +11,7 @@ import { RiskCard, useRisks } from '../risks/risk-card';
 import { may, mayOpen } from '../session/session';
 import { href } from '../shell/router';
 import { eventSummary } from '../text/plain-words';
+import { foldRepeats } from '../text/repeats';
 import { number } from '../text/units';
 import { statusOf } from '../vms/vm-state';
 import { CreateLink, Loaded, Page, Section } from '../widgets/page';
@@ -96,7 +97,7 @@ function RecentEvents(): VNode {
       {(events) => (
         <ul class="card list">
           {events.length === 0 && <li class="muted">No recent events.</li>}
-          {foldEvents(events)
+          {foldRepeats(events, (event) => event.id + eventSummary(event))
             .slice(0, 5)
             .map(({ latest: event, times }) => (
               <li key={`${event.revision}.${event.n}`}>

@@ -1,5 +1,6 @@
 import type { VNode } from 'preact';
 import { FleetView } from '../fleet/fleet-view';
+import { useVmListHold } from '../live/vm-store';
 import { OverviewPage } from '../overview/overview-page';
 import { isLimitedToCells, mayOpen } from '../session/session';
 import { VmsPage } from '../vms/vms-page';
@@ -27,6 +28,7 @@ function lazy<M>(title: string, load: () => Promise<M>, render: (module: M) => V
 }
 
 function Home(): VNode {
+  useVmListHold(isTop.value === undefined);
   if (isTop.value === undefined)
     return (
       <div class="page">
