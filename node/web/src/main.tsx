@@ -7,7 +7,6 @@ import './styles/content.css';
 import './styles/tables.css';
 import './styles/panels.css';
 import './styles/diagrams.css';
-import './styles/fleet.css';
 import { render, type VNode } from 'preact';
 import { resumeSession, session } from './session/session';
 import { SignIn, Unreachable } from './session/sign-in';

@@ -2,8 +2,8 @@
 
 import type { AuditLog, AuditRecord } from '../api/types';
 import { csv } from '../text/csv';
-import { actionWords } from '../text/plain-words';
 import { number } from '../text/units';
+import { actionWords } from './action-words';
 
 const RECORDS_MAX = 20_000;
 

@@ -10,7 +10,6 @@ import { notify, notifyProblem } from '../shell/notices';
 import { here, param, setParams } from '../shell/router';
 import { isTop } from '../shell/site';
 import { saveFile } from '../text/files';
-import { actionWords } from '../text/plain-words';
 import { foldRepeats } from '../text/repeats';
 import { count } from '../text/units';
 import { Badge } from '../widgets/badge';
@@ -18,6 +17,7 @@ import { Callout } from '../widgets/callout';
 import { Loaded, Page } from '../widgets/page';
 import { Prose, Times } from '../widgets/prose';
 import { Table } from '../widgets/table';
+import { actionWords } from './action-words';
 import { exportLog, missingParts, resultOf } from './audit-export';
 
 const EXPORT_PAGE_SIZE = 1000;

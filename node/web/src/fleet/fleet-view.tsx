@@ -23,6 +23,7 @@ import { SearchField } from '../widgets/search-field';
 import { type Assessment, assess, grouped, needsAttention, newestRelease, TOPICS, type Topic } from './assessment';
 import { AttentionList } from './attention-list';
 import { TopicTiles, WORDINGS } from './topic-tiles';
+import './fleet.css';
 
 /** Reports of hosts and calls of new machines cause no events. */
 const HOSTS_REFRESH_MS = 30_000;

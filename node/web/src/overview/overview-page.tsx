@@ -91,7 +91,7 @@ function Capacity({ nodes }: { nodes?: ClusterNode[] }): VNode {
 }
 
 function RecentEvents(): VNode {
-  const history = useHistory({ key: 'recent', matches: (event) => !isRoutine(event), limit: 100, revisions: 50 });
+  const history = useHistory({ key: 'recent', matches: (event) => !isRoutine(event), limit: 50, revisions: 20 });
   return (
     <Loaded query={history}>
       {(events) => (

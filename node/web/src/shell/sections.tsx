@@ -1,12 +1,12 @@
 import type { VNode } from 'preact';
-import { FleetView } from '../fleet/fleet-view';
+import type { Problem } from '../api/problem';
 import { useVmListHold } from '../live/vm-store';
 import { OverviewPage } from '../overview/overview-page';
 import { isLimitedToCells, mayOpen } from '../session/session';
 import { VmsPage } from '../vms/vms-page';
 import type { IconName } from '../widgets/icon';
 import { Loaded } from '../widgets/page';
-import { LazyPage } from './lazy-page';
+import { LazyPage, useModule } from './lazy-page';
 import { param } from './router';
 import { beginsWithFleet, isTop } from './site';
 
@@ -27,17 +27,25 @@ function lazy<M>(title: string, load: () => Promise<M>, render: (module: M) => V
   );
 }
 
+function Waiting({ problem }: { problem?: Problem }): VNode {
+  useVmListHold(!problem);
+  return (
+    <div class="page">
+      <Loaded query={{ problem }}>{() => null}</Loaded>
+    </div>
+  );
+}
+
+function Fleet(): VNode {
+  const { data: module, problem } = useModule(() => import('../fleet/fleet-view'));
+  return module ? <module.FleetView /> : <Waiting problem={problem} />;
+}
+
 function Home(): VNode {
-  useVmListHold(isTop.value === undefined);
-  if (isTop.value === undefined)
-    return (
-      <div class="page">
-        <Loaded query={{}}>{() => null}</Loaded>
-      </div>
-    );
+  if (isTop.value === undefined) return <Waiting />;
   // Up to 0.6.0, the risks of a top's VMs were at this address.
   const isAboutRisks = param('do') === 'risk' || param('risks');
-  return beginsWithFleet() && !isAboutRisks ? <FleetView /> : <OverviewPage />;
+  return beginsWithFleet() && !isAboutRisks ? <Fleet /> : <OverviewPage />;
 }
 
 /** The entries that the user sees. Without a fleet, the overview is the first page. */

@@ -57,7 +57,7 @@ export function Sidebar(): VNode {
           <Icon name={isOpen ? 'close' : 'menu'} />
         </button>
       </div>
-      <SiteSwitcher clusterName={cluster.data?.name} />
+      {(remoteCell || isTop.value) && <SiteSwitcher clusterName={cluster.data?.name} />}
       <nav aria-label="Main">
         {sections.map(({ path, label, icon, group }, index) => [
           group !== sections[index - 1]?.group && (

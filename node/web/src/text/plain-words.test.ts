@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { actionWords, eventDetails, spacedWords } from './plain-words';
+import { eventDetails, spacedWords } from './plain-words';
 
 test('names of conditions become words', () => {
   expect(['DiskReadOnly', 'vm-failed-over'].map(spacedWords)).toEqual(['Disk read only', 'VM failed over']);
@@ -21,8 +21,5 @@ test('sizes replace the names of fields', () => {
   const args = { vcpus: 2, memory_mib: 2048, disk_gib: 20 };
   expect(eventDetails({ message: '', message_code: 'resized_to', message_args: args })).toBe(
     'to 2 vCPUs, 2 GiB of memory and a root disk of 20 GiB',
-  );
-  expect(actionWords({ summary: 'Change VM a_gib 1: memory_mib 1536, ttl_s 7200', what: '' })).toBe(
-    'Change VM a_gib 1: memory 1.5 GiB, valid for 2 hours',
   );
 });

@@ -1,6 +1,5 @@
 // Plain words for the API's codes and ids.
 
-import { durationInWords } from './durations';
 import { count, gibibytes, mebibytes } from './units';
 
 export function isId(text: string): boolean {
@@ -42,18 +41,4 @@ export function eventSummary({ summary, name, what }: { summary?: string | null;
   const sentence = summary ?? `${name}: ${what.replaceAll('-', ' ')}`;
   // A record without a name has its id in that place.
   return isId(name) ? sentence.replaceAll(name, `…${name.slice(-6)}`) : sentence;
-}
-
-const UNITS: Record<string, (amount: number) => string> = { mib: mebibytes, gib: gibibytes, s: durationInWords };
-
-/** The audit log stores numbers with the names of their fields, as in `Resize VM web: memory_mib 2048`. */
-export function actionWords({ summary, what }: { summary?: string | null; what: string }): string {
-  if (!summary) return what;
-  return summary.replace(
-    /(?<=[:,] )([a-z_]+)_(mib|gib|s) (\d+)(?=,|$)/g,
-    (_, name: string, unit: string, amount: string) => {
-      const words = name === 'ttl' ? 'valid for' : name.replaceAll('_', ' ');
-      return `${words} ${UNITS[unit]?.(Number(amount))}`;
-    },
-  );
 }

@@ -1,4 +1,4 @@
-import type { VNode } from 'preact';
+import type { ComponentProps, VNode } from 'preact';
 import { useMemo, useState } from 'preact/hooks';
 import type { Vm } from '../api/types';
 import { vmStore } from '../live/vm-store';
@@ -12,7 +12,7 @@ import { BACKUPS, NextActions, TRASH } from '../widgets/next-actions';
 import { CreateLink, Empty, Loaded, Page } from '../widgets/page';
 import { mayDo } from './action-rights';
 import { isPowerAction, POWER_ACTIONS } from './bulk';
-import { BulkPanel } from './bulk-panel';
+import type { BulkPanel } from './bulk-panel';
 import { type Entry, entryOf, filterVms, sortEntries } from './filter';
 import { VmTable } from './vm-table';
 
@@ -94,9 +94,16 @@ export function VmsPage(): VNode {
         </section>
       )}
       {panel === 'create' && <LazyCreatePanel />}
-      {isPowerAction(panel) && <BulkPanel key={panel} action={panel} vms={selected} onDone={() => setIds(new Set())} />}
+      {isPowerAction(panel) && (
+        <LazyBulkPanel key={panel} action={panel} vms={selected} onDone={() => setIds(new Set())} />
+      )}
     </Page>
   );
+}
+
+function LazyBulkPanel(props: ComponentProps<typeof BulkPanel>): VNode | undefined {
+  const { data, problem } = useModule(() => import('./bulk-panel'));
+  return data ? <data.BulkPanel {...props} /> : problem && <ProblemCallout problem={problem} />;
 }
 
 function LazyCreatePanel(): VNode | undefined {
