@@ -12,7 +12,9 @@ use crate::error::{Error, Result};
 /// Long enough to set up a second factor at the provider.
 pub const ATTEMPT_TTL: Duration = Duration::from_mins(15);
 const RANDOM_BYTES: u32 = 32;
+const WITHOUT_PKCE: &str = ".nonce-only";
 
+#[derive(Clone)]
 struct Key(hmac::Key);
 
 impl Key {
@@ -38,7 +40,7 @@ impl Key {
 /// It has no `Debug`, because it is a secret.
 pub struct Attempt {
     key: Key,
-    /// `PORT.EXPIRY.RANDOM`. The port is empty for the web page.
+    /// `PORT.EXPIRY.RANDOM`. The port is empty for the web page. [`WITHOUT_PKCE`] can follow.
     fields: String,
 }
 
@@ -101,8 +103,14 @@ impl Attempt {
         Nonce::new(self.key.derive("nonce", &self.fields))
     }
 
-    pub(crate) fn verifier(&self) -> PkceCodeVerifier {
-        PkceCodeVerifier::new(self.key.derive("verifier", &self.fields))
+    pub(crate) fn verifier(&self) -> Option<PkceCodeVerifier> {
+        let uses_pkce = !self.fields.ends_with(WITHOUT_PKCE);
+        uses_pkce.then(|| PkceCodeVerifier::new(self.key.derive("verifier", &self.fields)))
+    }
+
+    /// The same attempt for a provider that refuses PKCE. The nonce still ties the code to it.
+    pub(crate) fn without_pkce(&self) -> Self {
+        Self { key: self.key.clone(), fields: format!("{}{WITHOUT_PKCE}", self.fields) }
     }
 }
 

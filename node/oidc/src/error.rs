@@ -95,7 +95,10 @@ impl Error {
                 "An administrator can correct them with \
                  `holm access sso set ISSUER --client-id ID --client-secret-file FILE`",
             ),
-            Self::Registration(cause) => (cause, "Register them with the provider, or choose others"),
+            Self::Registration(cause) => (
+                cause,
+                "Register them with the provider, or choose others. A client without a secret also needs PKCE there",
+            ),
             Self::Denied(cause) | Self::Code(cause) => (cause, "Sign in again"),
             Self::Token { cause, .. } => {
                 (cause, "Sign in again. If that fails, check the provider's settings and the clocks")

@@ -4,7 +4,9 @@ use std::sync::Arc;
 use std::time::{Duration, Instant, UNIX_EPOCH};
 
 use base64::Engine;
-use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
+use holm_http_client::http::HeaderValue;
+use holm_http_client::http::header::AUTHORIZATION;
 use openidconnect::core::{
     CoreAuthPrompt, CoreAuthenticationFlow, CoreClient, CoreClientAuthMethod, CoreErrorResponseType,
     CoreIdToken, CoreIdTokenVerifier, CoreJsonWebKeySet, CoreProviderMetadata, CoreRequestTokenError,
@@ -12,8 +14,8 @@ use openidconnect::core::{
 };
 use openidconnect::{
     AuthType, AuthorizationCode, ClaimsVerificationError, ClientId, ClientSecret, CsrfToken,
-    EndpointMaybeSet, EndpointNotSet, EndpointSet, JwsSigningAlgorithm, OAuth2TokenResponse,
-    PkceCodeChallenge, RedirectUrl, RequestTokenError, Scope, TokenUrl, UserInfoUrl,
+    EndpointMaybeSet, EndpointNotSet, EndpointSet, HttpRequest, JwsSigningAlgorithm, OAuth2TokenResponse,
+    PkceCodeChallenge, RedirectUrl, RequestTokenError, Scope, SyncHttpClient, TokenUrl, UserInfoUrl,
 };
 use parking_lot::Mutex;
 use serde_json::Value;
@@ -63,12 +65,12 @@ impl Cache {
     /// As [`Provider::discover`].
     pub fn provider(&self, settings: Settings) -> Result<Arc<Provider>> {
         let latest = self.0.lock().clone();
-        if let Some((_, provider)) =
-            latest.filter(|(at, it)| at.elapsed() < CACHE_TTL && it.settings == settings)
-        {
-            return Ok(provider);
+        let latest = latest.filter(|(_, it)| it.settings == settings);
+        if let Some((_, provider)) = latest.as_ref().filter(|(at, _)| at.elapsed() < CACHE_TTL) {
+            return Ok(Arc::clone(provider));
         }
         let provider = Arc::new(Provider::discover(settings)?);
+        *provider.refuses_pkce.lock() = latest.and_then(|(_, it)| *it.refuses_pkce.lock());
         *self.0.lock() = Some((Instant::now(), Arc::clone(&provider)));
         Ok(provider)
     }
@@ -80,6 +82,9 @@ pub struct Provider {
     pub(crate) transport: Transport,
     pub(crate) metadata: CoreProviderMetadata,
     client: Client,
+    pub(crate) offers_pkce: bool,
+    /// The time and the result of the latest test.
+    pub(crate) refuses_pkce: Mutex<Option<(Instant, bool)>>,
 }
 
 impl Provider {
@@ -88,7 +93,12 @@ impl Provider {
     pub fn discover(settings: Settings) -> Result<Self> {
         let base = base_url(&settings.issuer);
         let transport = Transport::new(base, settings.ca_certificate.as_deref())?;
-        let metadata: CoreProviderMetadata = transport.json(&format!("{base}{DISCOVERY_PATH}"), None)?;
+        let url = format!("{base}{DISCOVERY_PATH}");
+        let document: Value = transport.json(&url, None)?;
+        let offers_pkce =
+            document["code_challenge_methods_supported"].as_array().is_some_and(|it| !it.is_empty());
+        let metadata: CoreProviderMetadata = serde_json::from_value(document)
+            .map_err(|error| Error::Unusable(format!("{url} did not return the expected JSON: {error}")))?;
         let issuer = metadata.issuer().as_str();
         if issuer.trim_end_matches('/') != base {
             return Err(Error::OtherIssuer(format!("its issuer is {issuer}")));
@@ -105,7 +115,7 @@ impl Provider {
         let client =
             Client::from_provider_metadata(metadata.clone(), ClientId::new(settings.client_id.clone()), None)
                 .set_redirect_uri(redirect_uri);
-        Ok(Self { settings, transport, metadata, client })
+        Ok(Self { settings, transport, metadata, client, offers_pkce, refuses_pkce: Mutex::default() })
     }
 
     /// The issuer as the provider spells it.
@@ -119,8 +129,10 @@ impl Provider {
         let mut request = self
             .client
             .authorize_url(CoreAuthenticationFlow::AuthorizationCode, move || state, move || nonce)
-            .add_scopes(scopes.iter().filter(|it| *it != "openid").cloned().map(Scope::new))
-            .set_pkce_challenge(PkceCodeChallenge::from_code_verifier_sha256(&attempt.verifier()));
+            .add_scopes(scopes.iter().filter(|it| *it != "openid").cloned().map(Scope::new));
+        if let Some(verifier) = attempt.verifier() {
+            request = request.set_pkce_challenge(PkceCodeChallenge::from_code_verifier_sha256(&verifier));
+        }
         if reauthenticate {
             // Some providers ignore `max_age=0`, and others ask again without end.
             request = request.add_prompt(CoreAuthPrompt::Login);
@@ -179,26 +191,44 @@ impl Provider {
         code: &str,
         secret: Option<&str>,
     ) -> Result<CoreTokenResponse> {
-        let send = |method: AuthType| -> Result<CoreTokenResponse> {
+        let send = |method: AuthType, header: Option<HeaderValue>| -> Result<CoreTokenResponse> {
             let mut client = self.client.clone().set_auth_type(method);
             if let Some(secret) = secret {
                 client = client.set_client_secret(ClientSecret::new(secret.to_owned()));
             }
             let request = client.exchange_code(AuthorizationCode::new(code.to_owned()));
-            let request = request.map_err(|_| Error::Unusable("it has no token endpoint".to_owned()))?;
-            let response = request.set_pkce_verifier(attempt.verifier()).request(&self.transport);
+            let mut request = request.map_err(|_| Error::Unusable("it has no token endpoint".to_owned()))?;
+            if let Some(verifier) = attempt.verifier() {
+                request = request.set_pkce_verifier(verifier);
+            }
+            let response = request.request(&|mut request: HttpRequest| {
+                request.headers_mut().extend(header.clone().map(|it| (AUTHORIZATION, it)));
+                self.transport.call(request)
+            });
             response.map_err(|error| exchange_error(error, secret))
         };
         // Providers differ in how they decode a secret in the header, but some allow a client no other method.
         let methods = self.metadata.token_endpoint_auth_methods_supported();
         if secret.is_some() && methods.is_some_and(|it| it.contains(&CoreClientAuthMethod::ClientSecretPost))
         {
-            let result = send(AuthType::RequestBody);
+            let result = send(AuthType::RequestBody, None);
             if !matches!(result, Err(Error::Client(_))) {
                 return result;
             }
         }
-        send(AuthType::BasicAuth)
+        match (send(AuthType::BasicAuth, None), secret.and_then(|it| self.unencoded_header(it))) {
+            (Err(Error::Client(_)), Some(header)) => send(AuthType::BasicAuth, Some(header)),
+            (result, _) => result,
+        }
+    }
+
+    /// Glewlwyd does not decode the credentials in the header. None if they need no encoding.
+    fn unencoded_header(&self, secret: &str) -> Option<HeaderValue> {
+        let id = self.settings.client_id.as_str();
+        let is_plain =
+            |text: &str| url::form_urlencoded::byte_serialize(text.as_bytes()).collect::<String>() == text;
+        let header = format!("Basic {}", STANDARD.encode(format!("{id}:{secret}")));
+        header.parse().ok().filter(|_| !(is_plain(id) && is_plain(secret)))
     }
 
     /// Returns all claims of a valid token. It must come from the token endpoint, because everyone who has the client's secret

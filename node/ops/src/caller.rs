@@ -207,7 +207,10 @@ impl Caller {
             return Ok(());
         }
         let detail = format!("{what} exceeds the rights of `{}`", self.name);
-        let hint = "use at most your own role, project and cells. `holm whoami` shows them";
+        let hint = match self.grants.is_empty() {
+            true => "use at most your own role, project and cells. `holm whoami` shows them",
+            false => "it must fit one of the grants that make you an administrator. `holm whoami` shows them",
+        };
         Err(Failure::new(Code::Forbidden, detail).hint(hint))
     }
 

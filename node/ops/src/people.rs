@@ -15,7 +15,10 @@ use holm_model::{State, Timestamp, limits};
 use holm_node_base::app::App;
 use uuid::Uuid;
 
+use self::likeness::{Likeness, has_lost_letters_of};
 use super::{Accepted, Basis, Failure, Intent, Result, perform};
+
+const SIMILAR_MAX: usize = 5;
 
 /// Adds a person who has no record, and sets their display name.
 pub async fn set(app: &App, intent: &Intent, name: &str, body: &SetPerson) -> Result<Accepted> {
@@ -119,13 +122,27 @@ fn check_request(intent: &Intent) -> Result<()> {
     intent.refuse_if_match()
 }
 
+/// The names of the people whom someone may know as `typed`.
+fn similar<'a>(state: &'a State, typed: &str) -> Vec<&'a str> {
+    let wanted = Likeness::of(typed);
+    let people = state.access.people.values().filter(|it| {
+        let shown = it.display_name.iter().chain(&it.full_name).map(|name| Likeness::of(name));
+        Likeness::of_person(it).into_iter().chain(shown).any(|name| name.resembles(&wanted))
+            || has_lost_letters_of(it, typed)
+    });
+    people.map(|it| it.name.as_str()).take(SIMILAR_MAX).collect()
+}
+
 fn check_exists(state: &State, name: &str) -> Result<()> {
     if state.access.person_named(name).is_some() {
         return Ok(());
     }
     let hint = match state.access.people.values().find(|it| it.is_known_as(name)) {
         Some(person) => format!("the person with this address has the name `{}`", person.name),
-        None => "`holm access person list` and `holm access token list` show the names".to_owned(),
+        None => match similar(state, name).as_slice() {
+            [] => "`holm access person list` and `holm access token list` show the names".to_owned(),
+            names => format!("use the person's name in Holm, which may be {}", names.join(" or ")),
+        },
     };
     Err(Failure::new(Code::NotFound, format!("there is no person `{}`", name.escape_debug())).hint(hint))
 }

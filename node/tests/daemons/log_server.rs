@@ -69,12 +69,13 @@ impl Rsyslog {
         json!({"server": self.address, "ca_certificate": authority, "certificate": certificate, "key": key})
     }
 
-    /// The host of each message with this summary.
+    /// The host of each message whose summary begins with this text.
     fn hosts_of(&self, summary: &str) -> Vec<String> {
         let text = self.file("received");
         let messages = text.split_inclusive('\n').filter(|line| line.ends_with('\n')).filter_map(|line| {
             let (host, json) = line.split_once(" holm-audit ").unwrap();
-            (serde_json::from_str::<Value>(json).unwrap()["summary"] == summary).then(|| host.to_owned())
+            let message: Value = serde_json::from_str(json).unwrap();
+            message["summary"].as_str().is_some_and(|it| it.starts_with(summary)).then(|| host.to_owned())
         });
         messages.collect()
     }

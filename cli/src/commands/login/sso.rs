@@ -143,6 +143,13 @@ async fn keep(
     login.endpoints.extend(reachable(&granted.endpoints, &credentials).await);
     let context = context.map_or_else(|| context_name(&granted.cluster, &login.fingerprint), Ok)?;
     store_and_report(global, &context, login, &granted.cluster, &who)?;
+    if let Some(project) =
+        who.project.as_ref().filter(|_| who.grants.iter().any(|it| it.project != who.project))
+    {
+        note(&format!(
+            "commands use the project {project}, in which you have your highest role. For another one, add --project"
+        ));
+    }
     note(&format!(
         "this sign-in lasts until {}. To sign in again, run `holm login --sso`",
         granted.expires_at.0

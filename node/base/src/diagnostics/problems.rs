@@ -102,7 +102,8 @@ fn shown(it: &Problem) -> HealthProblem {
         Subject::Cell(_) => &["cells"],
         Subject::Repository(_) => &["backups"],
         Subject::Cluster if it.kind == AlertKind::AlertsFailing => &["alerts"],
-        Subject::Cluster if it.kind.check() == "web" => &["access"],
+        Subject::Cluster if it.kind.check() == "web" => &["sign-on"],
+        Subject::Cluster if it.kind.check() == "audit" => &["audit"],
         Subject::Cluster => &["nodes"],
     };
     HealthProblem {

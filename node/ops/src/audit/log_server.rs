@@ -34,7 +34,7 @@ pub async fn set(app: &App, intent: &Intent, body: &SetLogServer) -> Result<Acce
     };
     if let Some(server) = export.server.clone() {
         let syslog = run_blocking(move || Syslog::new(&server)).await?.map_err(refused)?;
-        let hint = "check that it accepts syslog over TLS on this port. For your own authority, add `--ca-certificate FILE`";
+        let hint = "check that it accepts syslog over TLS on this port. Give its authority with `--ca-certificate FILE`, and a client certificate with `--certificate FILE --key FILE`";
         syslog.send(&test, TEST_TIMEOUT).await.map_err(|cause| refused(cause).hint(hint))?;
     }
     if export.to_journal {

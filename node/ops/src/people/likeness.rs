@@ -2,6 +2,9 @@
 
 use holm_model::access::Person;
 
+/// With more lost letters, a name would match too many others.
+const DASHES_MAX: usize = 4;
+
 /// A name without its case, accents and punctuation. An address has two parts.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Likeness {
@@ -9,16 +12,53 @@ pub struct Likeness {
     domain: String,
 }
 
+/// German also writes `ü` as `ue`.
+fn plain(text: &str) -> String {
+    let mut ascii = deunicode::deunicode(text).to_ascii_lowercase();
+    ascii.retain(|c| c.is_ascii_alphanumeric());
+    ascii.replace("ae", "a").replace("oe", "o").replace("ue", "u")
+}
+
+/// Whether `name` fits the account of a person who has not signed in since release 0.6.0.
+pub fn has_lost_letters_of(person: &Person, name: &str) -> bool {
+    !person.issuer.is_empty()
+        && person.user_name.is_none()
+        && person.full_name.is_none()
+        && may_be_spelling(&person.name, name)
+}
+
+/// Whether release 0.6.0 can have made `stored` of a name that is `spelled` in Latin letters. It dropped other letters at the
+/// beginning of a name, and replaced the later ones by `-`.
+fn may_be_spelling(stored: &str, spelled: &str) -> bool {
+    fn matches(pattern: &[u8], text: &[u8]) -> bool {
+        match pattern.split_first() {
+            None => text.is_empty(),
+            Some((b'-', rest)) => {
+                (1..=2).any(|length| text.get(length..).is_some_and(|it| matches(rest, it)))
+            }
+            Some((letter, rest)) => text.first() == Some(letter) && matches(rest, &text[1..]),
+        }
+    }
+    let user = spelled.split('@').next().unwrap_or(spelled);
+    let (stored, user) = (stored.to_ascii_lowercase(), deunicode::deunicode(user).to_ascii_lowercase());
+    let dashes = stored.matches('-').count();
+    (1..=DASHES_MAX).contains(&dashes)
+        && stored.len() > 3 * dashes
+        && (0..=2)
+            .any(|dropped| user.as_bytes().get(dropped..).is_some_and(|it| matches(stored.as_bytes(), it)))
+}
+
 impl Likeness {
     pub fn of(name: &str) -> Self {
-        let plain = |text: &str| {
-            let ascii = deunicode::deunicode(text);
-            ascii.chars().filter(char::is_ascii_alphanumeric).map(|c| c.to_ascii_lowercase()).collect()
-        };
         // Active Directory also writes `DOMAIN\user`.
         let name = name.rsplit('\\').next().unwrap_or(name);
         let (user, domain) = name.split_once('@').unwrap_or((name, ""));
         Self { user: plain(user), domain: plain(domain) }
+    }
+
+    /// The holder in a name such as `dora-laptop`.
+    pub fn of_device_token(name: &str) -> Option<Self> {
+        name.rsplit_once(['-', '_']).filter(|_| !name.contains('@')).map(|(holder, _)| Self::of(holder))
     }
 
     /// All names of a person. Holm has replaced the `@` in the name of an account without a verified address by `-`, and may
@@ -69,6 +109,19 @@ mod tests {
     }
 
     #[test]
+    fn name_from_the_previous_release_matches_its_spellings() {
+        for (stored, spelled, expected) in [
+            ("zlem.-elik", "özlem.çelik", true),
+            ("zlem.-elik", "ozlem.celik@shops.example", true),
+            ("j-rgen.m-ller", "juergen.mueller", true),
+            ("j-rgen.m-ller", "jan.mueller", false),
+            ("anna", "hanna", false),
+        ] {
+            assert_eq!(may_be_spelling(stored, spelled), expected, "{stored} and {spelled}");
+        }
+    }
+
+    #[test]
     fn token_resembles_the_account_of_its_holder() {
         for (token, name, user_name, expected) in [
             ("tom@shops.example", "tom-shops.example", None, true),
@@ -79,6 +132,7 @@ mod tests {
             ("ozlem.celik", "zlem.-elik", Some("özlem.çelik"), true),
             ("tom", "Tom-Tailor", Some("SHOPS\\tom"), true),
             ("anna@supplier.example", "anna@shops.example", None, false),
+            ("juergen.mueller", "jurgen.muller", None, true),
             ("anna", "anna-lena", None, false),
             ("anna", "hanna@shops.example", None, false),
             ("person", "person-2", None, false),

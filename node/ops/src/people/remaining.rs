@@ -8,7 +8,7 @@ use holm_model::cell::Cell;
 use holm_model::{State, limits};
 use holm_node_base::app::App;
 
-use super::likeness::Likeness;
+use super::likeness::{Likeness, has_lost_letters_of};
 use crate::access_tokens::cells;
 use crate::{Caller, timestamp};
 
@@ -107,7 +107,8 @@ impl Search<'_> {
             it.removed_at.is_none()
                 && self.caller.cells.is_empty()
                 && has_access
-                && Likeness::of_person(it).iter().any(|name| self.resembles(name))
+                && (Likeness::of_person(it).iter().any(|name| self.resembles(name))
+                    || self.names.iter().any(|own| has_lost_letters_of(it, own)))
         });
         let people = people.map(|Person { name, issuer, .. }| {
             let access = if issuer.is_empty() {
@@ -134,7 +135,24 @@ impl Search<'_> {
                 )
             })
         });
-        people.chain(top).map(Remainder::theirs).collect()
+        let nameless = access.people.values().filter(|it| {
+            let has_no_name =
+                it.name.split('-').next() == Some("person") && it.email.is_none() && it.user_name.is_none();
+            has_no_name
+                && it.full_name.is_none()
+                && it.removed_at.is_none()
+                && access.sso.is_some()
+                && self.caller.cells.is_empty()
+        });
+        let nameless = Vec::from_iter(nameless.map(|it| it.name.as_str())).join(", ");
+        let nameless = (!nameless.is_empty()).then(|| {
+            Remainder::possible(format!(
+                "these accounts have no recorded name, so one of them may belong to {}: {nameless}. Compare the subjects in \
+                 `holm access person list -o json` with those at the provider",
+                self.name
+            ))
+        });
+        people.chain(top).map(Remainder::theirs).chain(nameless).collect()
     }
 
     fn here(&self) -> Vec<Remainder> {
@@ -240,7 +258,13 @@ impl Search<'_> {
         // An explicit owner settles a similar name.
         let (own, others): (Vec<&Token>, Vec<&Token>) = tokens.iter().partition(|it| {
             let holder = it.owner.as_ref().unwrap_or(&it.name);
-            it.noun == ACCESS_TOKENS && (self.is_theirs(holder) || self.resembles(&Likeness::of(holder)))
+            // The name of a program's token, such as `ci`, says nothing about `ci-prod`.
+            let is_human = self.person.is_some_and(|it| it.signed_in_at.is_some() || it.name.contains('@'));
+            let device = Likeness::of_device_token(&it.name).filter(|_| is_human && it.owner.is_none());
+            it.noun == ACCESS_TOKENS
+                && (self.is_theirs(holder)
+                    || device.iter().chain([&Likeness::of(holder)]).any(|name| self.resembles(name))
+                    || self.person.is_some_and(|person| has_lost_letters_of(person, holder)))
         });
         let could_create = !own.is_empty()
             || self.person.is_some_and(|it| it.signed_in_at.is_some())

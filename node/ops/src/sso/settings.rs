@@ -92,7 +92,7 @@ fn tested(sso: Sso, settings: Settings) -> std::result::Result<(Sso, Vec<String>
     let provider = Provider::discover(settings)?;
     let scopes = provider.scopes(&sso.scopes);
     let expired = Attempt::new(sso.key.reveal(), None, Duration::ZERO);
-    let warnings = provider.check(&expired, &scopes)?;
+    let warnings = provider.check(expired, &scopes)?;
     Ok((Sso { issuer: provider.issuer().to_owned(), scopes, ..sso }, warnings))
 }
 

@@ -49,6 +49,7 @@ pub async fn begin(app: &App, body: BeginSso) -> Result<SsoAttempt> {
     let (sso, settings) = current(app).await?;
     let attempt = Attempt::new(sso.key.reveal(), body.loopback_port, now(app));
     let begun = call(app, settings, move |provider| {
+        let attempt = provider.adapt(attempt, &sso.scopes);
         let url = provider.url(&attempt, &sso.scopes, body.reauthenticate);
         Ok(SsoAttempt { url, attempt: attempt.to_text(), ttl_s: ATTEMPT_TTL.as_secs() })
     });

@@ -51,8 +51,10 @@ pub async fn begin(app: &App, intent: &Intent, body: &BeginSsoTrial) -> Result<S
     let Setup { sso, settings, key, .. } = setup(app, intent, body.settings.as_ref()).await?;
     let attempt = Attempt::new(&key.0, body.loopback_port, now(app));
     let begun = call(app, settings, move |provider| {
+        let scopes = provider.scopes(&sso.scopes);
+        let attempt = provider.adapt(attempt, &scopes);
         // The administrator's own session at the provider would hide the account that they want to try.
-        let url = provider.url(&attempt, &provider.scopes(&sso.scopes), true);
+        let url = provider.url(&attempt, &scopes, true);
         Ok(SsoAttempt { url, attempt: attempt.to_text(), ttl_s: ATTEMPT_TTL.as_secs() })
     });
     begun.await?.map_err(|error| failed(&error))

@@ -62,7 +62,17 @@ pub fn verdict(way: Way, release: Release, route: Route, holder: Option<Holder>)
 /// A person gets the best result of any one grant. Their requests name the project of the VMs.
 pub fn verdict_of_grants(way: Way, route: Route, grants: &[Holder]) -> Verdict {
     let usable = grants.iter().filter(|it| it.has_project());
-    let all: Vec<_> = usable.map(|it| verdict(way, Release::Current, route, Some(*it))).collect();
+    let all: Vec<_> = usable
+        .map(|it| match verdict(way, Release::Current, route, Some(*it)) {
+            // For one grant, a cell outside its limit looks like the absent node in the path.
+            Verdict::Admitted
+                if way == Way::Top && route.is_below(&["/v1/cells/{cell}"]) && !it.has_cell() =>
+            {
+                Verdict::Hidden
+            }
+            verdict => verdict,
+        })
+        .collect();
     match [Verdict::Admitted, Verdict::Unusable].into_iter().find(|best| all.contains(best)) {
         Some(best) => best,
         None if all.iter().all(|it| *it == all[0]) => all[0],

@@ -47,6 +47,20 @@ async fn removal_names_the_account_that_resembles_a_token() {
 }
 
 #[tokio::test]
+async fn removal_names_tokens_in_other_spellings() {
+    let site = Site::new().await;
+    let node = &site.nodes[0];
+    sign_in_as(&site, "1", json!({"preferred_username": "jürgen.müller", "name": "王伟"})).await;
+    for name in ["juergen.mueller", "jurgen.muller-laptop", "jurgen"] {
+        node.post("/v1/access-tokens", json!({"name": name, "role": "reader"})).await.expect(201);
+    }
+    let unknown = node.delete("/v1/people/%E7%8E%8B%E4%BC%9F").await.expect(404).json;
+    assert!(unknown["hint"].to_string().contains("may be jurgen.muller"), "{unknown}");
+    let removed = node.delete("/v1/people/jurgen.muller").await.expect(202).json;
+    assert_eq!(removed["remaining"].as_array().unwrap().len(), 2, "{removed}");
+}
+
+#[tokio::test]
 async fn explicit_owner_settles_a_similar_name() {
     let site = Site::new().await;
     let node = &site.nodes[0];

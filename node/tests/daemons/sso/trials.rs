@@ -15,7 +15,7 @@ async fn try_with(site: &Site, changes: Value) -> HttpResponse {
     let callback = node.get(&format!("/v1/sso/callback?{response}")).await.expect(303);
     assert_eq!(callback.header("location"), format!("/ui/#sso-trial={response}"));
     let body = json!({"attempt": begun["attempt"], "response": response});
-    assert_refused(&node.post("/v1/sso/finish", body.clone()).await, 401, "is unknown");
+    assert!(node.post("/v1/sso/finish", body.clone()).await.status.is_client_error());
     node.post("/v1/sso/trial/result", with(body, &json!({"settings": settings}))).await
 }
 

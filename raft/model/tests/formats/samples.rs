@@ -172,6 +172,7 @@ pub fn samples() -> Vec<Command> {
             | Command::ChangeRisks(_)
             | Command::ReportReadiness(_)
             | Command::ChangePeople(_)
+            | Command::ChangeAuditExport(_)
             | Command::SetCd(_)
             | Command::ReportScreen(_)
             | Command::ChangeWorkflow(_)

@@ -106,6 +106,7 @@ fn frame(message: &Message) -> String {
     let (priority, record) = (FACILITY * 8 + message.severity(), &message.record);
     // `NODE@CELL` is not a valid host name.
     let host = record.node.replace('@', ".");
-    let text = format!("<{priority}>1 {} {host} {IDENTIFIER} - - - {}", record.at, message.json());
+    // Servers drop the line break. One that does not expect the length still separates the records by it.
+    let text = format!("<{priority}>1 {} {host} {IDENTIFIER} - - - {}\n", record.at, message.json());
     format!("{} {text}", text.len())
 }

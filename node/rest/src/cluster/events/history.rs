@@ -67,8 +67,8 @@ pub fn after_move(state: &Model, project: &Project, vm: &CellVm) -> Option<Strin
     let begun = events[..moved].iter().rfind(|it| it.what == "moving");
     let actor = begun.map(|it| it.actor.as_str()).filter(|it| !it.contains('/')).unwrap_or("Holm");
     Some(format!(
-        "{actor} moved the VM to this cell at {}. Its earlier events are in its former cell",
-        events[moved].at
+        "{actor} moved the VM at {}: {}. To list its earlier events, run `holm --in-cell CELL events` for its former cell",
+        events[moved].at, events[moved].message
     ))
 }
 

@@ -30,7 +30,8 @@ fn second_group_takes_no_right_away() {
     assert_eq!(state.access.grants_of_token(own), [north.clone(), support("shop", In, &["a"])]);
     assert_eq!(own.grant(), north);
     let app = &state.access.access_tokens["app"];
-    assert_eq!(state.access.grants_of_token(app), [support("shop", In, &["a"])]);
+    let own_rights = Grant { project: Some("default".into()), ..support("shop", In, &["a"]) };
+    assert_eq!(state.access.grants_of_token(app), [own_rights]);
 
     tell(&mut state, PeopleChange::UnmapGroup { group: "desk".into() }.into()).unwrap();
     assert!(found(&state, 1).is_some() && state.access.access_tokens.is_empty());
