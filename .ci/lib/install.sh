@@ -44,10 +44,11 @@ install_for_static_checks() {
 }
 
 install_missing_packages() {
-    local package proof missing=()
+    local package proof missing=() lists=(.ci/packages)
+    [ "${HOLM_TEST_FULL:-}" != 1 ] || lists+=(.ci/packages-full)
     while read -r package proof; do
         [[ $proof == /* && -e $proof ]] || has "$proof" || missing+=("$package")
-    done < <(grep -v '^#' .ci/packages)
+    done < <(grep -hv '^#' "${lists[@]}")
     apt_install "${missing[@]}"
 }
 
