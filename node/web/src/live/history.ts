@@ -3,8 +3,6 @@ import { read } from '../api/client';
 import { asProblem } from '../api/problem';
 import { sendForJson } from '../api/transport';
 import type { ClusterEvent } from '../api/types';
-import { eventDetails } from '../text/plain-words';
-import { type Folded, foldRepeats } from '../text/repeats';
 import { type Query, useQuery } from './query';
 
 interface Page {
@@ -46,11 +44,4 @@ export function useHistory({ key, matches, limit, revisions }: HistoryFilter): Q
       if (!page.next) return seen.events;
     }
   });
-}
-
-/** Events of different callers stay apart. */
-export function foldEvents(events: ClusterEvent[]): Folded<ClusterEvent>[] {
-  return foldRepeats(events, (event) =>
-    JSON.stringify([event.id, event.name, event.what, event.actor, eventDetails(event)]),
-  );
 }
