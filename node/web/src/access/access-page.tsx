@@ -4,10 +4,10 @@ import type { ComponentChildren, VNode } from 'preact';
 import { useLayoutEffect } from 'preact/hooks';
 import { read } from '../api/client';
 import { useQuery } from '../live/query';
-import { roleOf } from '../session/rights';
+import { grantsOf } from '../session/rights';
 import { currentUser, may, mayOpen } from '../session/session';
 import { href, navigate, param } from '../shell/router';
-import { selectorText } from '../text/selectors';
+import { grantText } from '../text/grants';
 import { Callout } from '../widgets/callout';
 import { ButtonLink, Loaded, Page } from '../widgets/page';
 import { Keypairs } from './keypairs';
@@ -88,13 +88,23 @@ export function AccessPage(): VNode {
   useLayoutEffect(() => {
     if (moved) navigate(href([moved]) + location.search, { replace: true });
   }, [moved]);
-  const { name, project, cells } = currentUser();
-  const projects = project ? `project ${project}` : 'all projects';
-  const limit = cells?.length ? `, in the cells with ${selectorText(cells)}` : '';
+  const { name, display_name } = currentUser();
+  const grants = grantsOf(currentUser()).map(grantText);
   return (
     <Page
       title="Access"
-      summary={`You are ${name}, with the role ${roleOf(currentUser())} in ${projects}${limit}`}
+      summary={
+        <>
+          You are {name}
+          {display_name && (
+            <>
+              {' '}
+              (<bdi>{display_name}</bdi>)
+            </>
+          )}
+          : {grants.join('; ')}
+        </>
+      }
       actions={
         <>
           {mayOpen('people') && <ButtonLink href={href(['people'])} label="People and tokens" />}

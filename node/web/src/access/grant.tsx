@@ -74,7 +74,7 @@ export function useGrantForm(initial: Grant = {}): GrantForm {
         <TextField
           label="Only cells with these labels"
           {...bind('cells')}
-          required={isLimitedToCells()}
+          required={isLimitedToCells('GET /v1/access-tokens')}
           help="For example, `region=north` or `shop in (berlin,kiel)`. Separate several with commas. A limit also excludes this cluster's own VMs."
         />
       )}

@@ -11,6 +11,9 @@ const RESPONSE_LIMIT_MS = 30_000;
 /** The latest refusal of the stored secret. */
 export const sessionRefusal = signal<Problem | undefined>(undefined);
 
+/** Every request has these headers, unless it sets them itself. */
+export const defaultHeaders: Record<string, string> = {};
+
 export function sessionSecret(): string | null {
   return localStorage.getItem(SECRET_KEY);
 }
@@ -34,7 +37,7 @@ export interface Outgoing {
 export async function send(url: string, outgoing: Outgoing = {}): Promise<Response> {
   const { limitMs = RESPONSE_LIMIT_MS, isDirect, ...init } = outgoing;
   const secret = sessionSecret();
-  const headers = { ...(secret ? { 'Holm-Session': secret } : {}), ...init.headers };
+  const headers = { ...defaultHeaders, ...(secret ? { 'Holm-Session': secret } : {}), ...init.headers };
   const abort = new AbortController();
   const timer = setTimeout(() => abort.abort(), limitMs);
   const signal = init.signal ? AbortSignal.any([init.signal, abort.signal]) : abort.signal;

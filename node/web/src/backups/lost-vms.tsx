@@ -22,7 +22,7 @@ export function LostDisks({ vm }: { vm: Vm }): VNode | null {
           <a href={href(['vms', vm.id, 'backups'], { q: backup.slice(0, 12) })}>Show the backup with its data</a>
         </p>
       )}
-      {may('POST /v1/vms/{vm}/accept-loss') && (
+      {may('POST /v1/vms/{vm}/accept-loss', vm) && (
         <p>
           <a href={panelHref('accept-loss')}>Give up the lost data</a>
         </p>

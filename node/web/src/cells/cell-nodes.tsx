@@ -54,7 +54,7 @@ export function NodesPanel({ cell }: { cell: Cell }): VNode {
               <Prose text={node.advice} />
             </p>
           )}
-          {node.line && may('POST /v1/cells/{cell}/nodes/{node}/restart') && (
+          {node.line && may('POST /v1/cells/{cell}/nodes/{node}/restart', { cell: cell.name }) && (
             <button type="button" class="button" onClick={() => setChosen(node)}>
               Repair {node.name}
             </button>

@@ -15,7 +15,7 @@ import { plainText } from './backlog';
 import type { ConsoleEvents } from './terminal';
 
 export function ConsoleTab({ vm }: { vm: Vm }): VNode {
-  if (!may('GET /v1/vms/{vm}/console'))
+  if (!may('GET /v1/vms/{vm}/console', vm))
     return <ConsoleLog vm={vm} reason="Your role can read the console's output, but cannot type." />;
   if (allows(vm, 'console')) return <LiveConsole vm={vm} />;
   return (

@@ -8,7 +8,7 @@ import { LanFields } from '../networks/lan-fields';
 import { PORTS_HELP, portsError } from '../networks/published-ports';
 import { SCREEN_HELP, SCREEN_LABEL } from '../screen/state';
 import { GroupFields } from '../security/group-fields';
-import { currentUser, isLimitedToCells, may } from '../session/session';
+import { isAdministrator, isLimitedToCells, may } from '../session/session';
 import { count, gibibytes, mebibytes } from '../text/units';
 import { RESTART_POLICIES } from '../vm/recovery-panel';
 import { SizeFields } from '../vms/size-fields';
@@ -68,8 +68,10 @@ function isForCell({ cell }: VmDraft, { cells }: Offers): boolean {
 
 /** There is no default, because a VM in the wrong site is easily overlooked. */
 export function SiteField({ draft: { values, edit }, offers: { cells, clusterName } }: FieldsProps): VNode {
-  const own: Choice<string>[] = isLimitedToCells() ? [] : [[clusterName, `${clusterName} (this cluster)`]];
-  const any: Choice<string>[] = isLimitedToCells() ? [] : [[ANY_CELL, 'Any cell with capacity']];
+  const isOffered = (cell?: string): boolean => may('POST /v1/vms', { project: values.project, cell });
+  const hasOwn = isOffered() && !isLimitedToCells('POST /v1/vms');
+  const own: Choice<string>[] = hasOwn ? [[clusterName, `${clusterName} (this cluster)`]] : [];
+  const any: Choice<string>[] = hasOwn ? [[ANY_CELL, 'Any cell with capacity']] : [];
   const network = values.network === NEW_LAN_NETWORK ? '' : values.network;
   const help = cells.includes(values.cell)
     ? 'A network or security group that you choose must also exist in the cell.'
@@ -80,7 +82,7 @@ export function SiteField({ draft: { values, edit }, offers: { cells, clusterNam
       required
       value={values.cell}
       onChange={(cell) => edit({ cell, network, node: '' })}
-      choices={[['', 'Choose a site'], ...own, ...choicesOf(cells), ...any]}
+      choices={[['', 'Choose a site'], ...own, ...choicesOf(cells.filter(isOffered)), ...any]}
       help={values.cell === ANY_CELL ? `A VM with an ISO or with network settings stays in ${clusterName}.` : help}
     />
   );
@@ -94,7 +96,7 @@ export function SystemFields({ draft: { values, edit, bind }, offers, resolved }
     ...offers.catalog.map((image): Choice<string> => [image.name, catalogLabel(image), 'Download']),
   ];
   if (may('POST /v1/images')) choices.push([FROM_FILE, 'Upload an image or ISO…', 'Your own']);
-  if (may('POST /v1/image-downloads') && currentUser().role === 'administrator')
+  if (may('POST /v1/image-downloads') && isAdministrator())
     choices.push([FROM_URL, 'Download from a URL…', 'Your own']);
   const flavors = offers.flavors.map(
     ({ name, vcpus, memory_mib, disk_gib }): Choice<string> => [
@@ -190,7 +192,7 @@ export function NetworkFields({ draft: { values, edit, bind }, offers, resolved 
   if (!choices.some(([value]) => value === '')) choices.unshift(['', 'The default network']);
   const { subnet, range } = offers.networks.find(({ name }) => name === (values.network || 'default')) ?? values.lan;
   const hasLan = offers.networks.some(({ kind }) => kind !== 'nat');
-  const mayConnect = may('POST /v1/networks') && currentUser().role === 'administrator' && !isForCell(values, offers);
+  const mayConnect = may('POST /v1/networks') && isAdministrator() && !isForCell(values, offers);
   const privateHelp = `Other machines reach the VM only through its published ports.${mayConnect || hasLan ? '' : ' An administrator can add a network on your LAN.'}`;
   const lanHelp = resolved.canFixAddress
     ? 'The VM is a machine on your LAN.'

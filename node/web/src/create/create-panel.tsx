@@ -7,7 +7,8 @@ import { type Transfer, TransferProgress } from '../images/transfer-progress';
 import { type Query, useQuery } from '../live/query';
 import { vmStore } from '../live/vm-store';
 import { NEW_LAN } from '../networks/lan';
-import { homeProject } from '../session/session';
+import { grantsFor } from '../session/rights';
+import { currentUser, homeProject } from '../session/session';
 import { href, navigate, param } from '../shell/router';
 import { Callout } from '../widgets/callout';
 import { useDraft } from '../widgets/draft';
@@ -57,9 +58,15 @@ function defaults(name: string, project: string, { images, catalog, keypairs }: 
   };
 }
 
+/** A person who views all projects may be an operator in only some of them. */
+function firstProject(): string {
+  const projects = grantsFor(currentUser(), 'POST /v1/vms').map(({ project }) => project);
+  return (projects.every(Boolean) && projects[0]) || homeProject();
+}
+
 export function CreateVmPanel(): VNode {
   const [suggestedName] = useState(() => freeName((vmStore.peek().data ?? []).map((vm) => vm.name)));
-  const [project, setProject] = useState(param('project') || homeProject());
+  const [project, setProject] = useState(param('project') || firstProject());
   const query = useQuery(project, (signal) => readOffers(project, signal));
   const offers = query.data ?? NO_OFFERS;
   const draft = useDraft<VmDraft>(defaults(suggestedName, project, offers), (chosen) =>
@@ -126,7 +133,7 @@ export function CreateVmPanel(): VNode {
       onSubmit={submit}
     >
       <NameField {...draft.bind('name')} />
-      <ProjectField value={project} onChange={changeProject} />
+      <ProjectField value={project} onChange={changeProject} route="POST /v1/vms" />
       <Loaded query={query}>
         {() => (
           <>

@@ -2,7 +2,7 @@ import type { VNode } from 'preact';
 import { read, write } from '../api/client';
 import type { CatalogImage, ImageDownload } from '../api/types';
 import { type Query, useQuery } from '../live/query';
-import { currentUser, everyProject, homeProject } from '../session/session';
+import { everyProject, homeProject, isAdministrator } from '../session/session';
 import { notify } from '../shell/notices';
 import { panelHref, panelTarget, param } from '../shell/router';
 import { holm } from '../text/command';
@@ -147,7 +147,7 @@ export function DownloadPanel(): VNode {
   const name = values.name ?? listed?.image_name ?? suggestedName(fileNameOf(values.address));
   const checksum = listed ? undefined : values.checksum || undefined;
   const choices: Choice<string>[] = catalog.map((one) => [one.name, catalogLabel(one)]);
-  if (currentUser().role === 'administrator') choices.push(['url', 'From a URL…']);
+  if (isAdministrator()) choices.push(['url', 'From a URL…']);
 
   async function submit(): Promise<undefined> {
     const body = { source: listed?.name ?? values.address, name, checksum };

@@ -1,6 +1,6 @@
 import type { VNode } from 'preact';
 import { write } from '../api/client';
-import { currentUser, homeProject } from '../session/session';
+import { homeProject, isAdministrator } from '../session/session';
 import { notify } from '../shell/notices';
 import { holm } from '../text/command';
 import { useDraft } from '../widgets/draft';
@@ -35,7 +35,7 @@ export function CreateNetworkPanel(): VNode {
     >
       <NameField {...bind('name')} />
       <ProjectField {...bind('project')} />
-      {currentUser().role === 'administrator' && (
+      {isAdministrator() && (
         <SelectField
           label="Kind"
           {...bind('kind')}

@@ -1,7 +1,7 @@
 import type { VNode } from 'preact';
 import { list, write } from '../api/client';
 import { useQuery } from '../live/query';
-import { currentUser, everyProject, may, ownsProject } from '../session/session';
+import { everyProject, isAdministrator, may, ownsProject } from '../session/session';
 import { panelHref, panelTarget, param } from '../shell/router';
 import { holm } from '../text/command';
 import { number } from '../text/units';
@@ -18,7 +18,7 @@ export function NetworksPage(): VNode {
   const canChange = may('POST /v1/networks');
   const doomed = canChange && panelTarget('delete', query.data);
   const edited = canChange && panelTarget('edit', query.data);
-  const canChangeLan = canChange && currentUser().role === 'administrator';
+  const canChangeLan = canChange && isAdministrator();
   const changedLan = canChangeLan && panelTarget('lan', query.data);
   return (
     <Page

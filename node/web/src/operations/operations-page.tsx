@@ -61,9 +61,12 @@ export function OperationsPage(): VNode {
                 { title: 'By', cell: (operation) => <span class="muted">{actorName(operation.actor)}</span> },
                 canCancel && {
                   title: '',
-                  cell: ({ id, state, may_cancel, description }) =>
+                  cell: ({ id, state, may_cancel, description, cell }) =>
                     state === 'running' &&
-                    may_cancel && <RowAction verb="Cancel" name={description} href={panelHref('cancel', id)} />,
+                    may_cancel &&
+                    may('POST /v1/operations/{operation}/cancel', { cell }) && (
+                      <RowAction verb="Cancel" name={description} href={panelHref('cancel', id)} />
+                    ),
                 },
               ]}
             />

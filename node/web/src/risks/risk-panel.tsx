@@ -30,7 +30,7 @@ export function RiskPanel({ vm: { id, name, project, status } }: { vm: VmRisk })
       <Loaded query={query}>{() => all.map((risk) => <Loss key={risk.loss} risk={risk} />)}</Loaded>
     </IsInCell.Provider>
   );
-  if (!may('POST /v1/vms/{vm}/risk/accept')) return <InfoPanel title={title}>{details}</InfoPanel>;
+  if (!may('POST /v1/vms/{vm}/risk/accept', { project })) return <InfoPanel title={title}>{details}</InfoPanel>;
 
   async function submit(): Promise<undefined> {
     if (isRevoking) await write('post', '/v1/vms/{vm}/risk/revoke', { ...target, body: {} });

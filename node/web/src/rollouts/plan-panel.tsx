@@ -139,7 +139,7 @@ function Fields({ values, edit, bind }: Draft<typeof EMPTY>): VNode {
       />
       <ProjectField {...bind('project')} />
       <WaveFields values={values} bind={bind}>
-        {!isLimitedToCells() && (
+        {!isLimitedToCells('POST /v1/rollouts') && (
           <CheckField
             label="Include new cells"
             {...bind('follow')}

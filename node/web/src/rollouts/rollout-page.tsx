@@ -26,7 +26,8 @@ export function RolloutPage({ id }: { id: string }): VNode {
   });
   const current = query.data;
   // A rollout that reaches beyond the user's cells has no `wait`.
-  const canChange = may('POST /v1/rollouts') && (!isLimitedToCells() || Boolean(current?.wait));
+  const isWithinLimit = Boolean(current?.wait && current.cells.every(({ cell }) => may('POST /v1/rollouts', { cell })));
+  const canChange = may('POST /v1/rollouts') && (!isLimitedToCells('POST /v1/rollouts') || isWithinLimit);
   const actions = current && canChange && (
     <>
       {current.state === 'running' && <ButtonLink href={panelHref('pause')} label="Pause" />}

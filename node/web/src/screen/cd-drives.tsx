@@ -33,7 +33,7 @@ export function CdDrives({ vm, status }: { vm: Vm; status?: ScreenStatus }): VNo
 function Drive({ vm, drive, status }: DriveProps & { status?: ScreenStatus }): VNode {
   const cd = drive === 1 ? vm.iso : vm.second_iso;
   const pending = vm.run_screen?.pending_cds.find((one) => one.drive === drive);
-  const canChange = may('PATCH /v1/vms/{vm}') && hasDrives(vm);
+  const canChange = may('PATCH /v1/vms/{vm}', vm) && hasDrives(vm);
   const panel = canChange && param('on') === String(drive) && param('do');
   const link = (name: string, verb: string): VNode => (
     <a class="button small" href={panelHref(name, String(drive))} aria-label={`${verb} CD ${drive}`}>

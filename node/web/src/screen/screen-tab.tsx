@@ -30,7 +30,7 @@ export function ScreenTab({ vm }: { vm: Vm }): VNode {
   );
   return (
     <>
-      {may('GET /v1/vms/{vm}/screen') ? (
+      {may('GET /v1/vms/{vm}/screen', vm) ? (
         <Screen key={vm.id} vm={vm} status={status} />
       ) : (
         <Callout tone="info" text="Your role cannot see screens. Ask an administrator for the support role." />

@@ -1,6 +1,8 @@
 // The rights that the page's controls require. A test compares this table with the daemon's declarations.
 
-import type { AccessRole, WhoAmI } from '../api/types';
+import { signal } from '@preact/signals';
+import { remoteCell } from '../api/remote';
+import type { AccessRole, Grant, WhoAmI } from '../api/types';
 
 /** `cluster` routes refuse users who are limited to one project. */
 type Scope = 'project' | 'named-project' | 'cluster';
@@ -74,6 +76,7 @@ export const RIGHTS = {
   'POST /v1/vms/{vm}/risk/accept': ['administrator', 'project', 'cells'],
   'POST /v1/vms/{vm}/snapshots': ['support', 'project', 'cells'],
   'POST /v1/volumes': ['operator', 'project'],
+  'PUT /v1/log-server': ['administrator', 'cluster'],
   'PUT /v1/openstack': ['administrator', 'cluster'],
   'PUT /v1/session-limits': ['administrator', 'cluster'],
   'PUT /v1/sso': ['administrator', 'cluster'],
@@ -101,17 +104,46 @@ export const SECTION_RIGHTS = new Map<string, Guarded>([
 
 const ROLES: AccessRole[] = ['reader', 'support', 'operator', 'administrator'];
 
-/** The field `role` shows support as reader, and a cell before 0.6.0 has no other field. */
-export function roleOf(user: WhoAmI): AccessRole {
-  return user.effective_role ?? user.role;
+export const ANY_SITE = '*';
+
+/** The project and the cell of a record, such as a VM. Without a cell, the record is in this cluster itself. */
+export interface Place {
+  project?: string;
+  cell?: string | null;
 }
 
-export function isAllowed(user: WhoAmI, route: Guarded): boolean {
-  const right: Right = RIGHTS[route];
-  const [role, scope, limit] = right;
-  return (
-    ROLES.indexOf(roleOf(user)) >= ROLES.indexOf(role) &&
-    (scope !== 'cluster' || !user.project) &&
-    (limit === 'cells' || !user.cells?.length)
+/** For a person with several grants, the cells of each grant that is limited to some. */
+export const cellsOfGrant = signal(new Map<Grant, Set<string>>());
+
+/** The field `role` shows support as reader, and a cell before 0.6.0 has no other field. */
+export function grantsOf({ grants, effective_role, role, project, cells = [] }: WhoAmI): Grant[] {
+  return grants ?? [{ role: effective_role ?? role, project, cells }];
+}
+
+/** The grants that cover `place` in the project of the page. A single grant covers every record that its user sees. */
+export function grantsAt(user: WhoAmI, place?: Place, isAboutVms = false): Grant[] {
+  // The node finds the project of a VM by its id, but not on the page of a cell.
+  const followsVm = isAboutVms && !remoteCell;
+  const project = (followsVm && place?.project) || user.project;
+  const cell = place ? (place.cell ?? '') : ANY_SITE;
+  return grantsOf(user).filter(
+    (grant) =>
+      (!grant.project || (project ? grant.project === project : followsVm)) &&
+      (!user.grants || grant.cells.length === 0 || cell === ANY_SITE || cellsOfGrant.value.get(grant)?.has(cell)),
   );
+}
+
+/** The grants that allow a request with their role, project and cells together. */
+export function grantsFor(user: WhoAmI, route: Guarded, place?: Place): Grant[] {
+  const [role, scope, limit]: Right = RIGHTS[route];
+  return grantsAt(user, place, route.includes(' /v1/vms')).filter(
+    (grant) =>
+      ROLES.indexOf(grant.role) >= ROLES.indexOf(role) &&
+      (scope !== 'cluster' || !grant.project) &&
+      (limit === 'cells' || grant.cells.length === 0),
+  );
+}
+
+export function isAllowed(user: WhoAmI, route: Guarded, place?: Place): boolean {
+  return grantsFor(user, route, place).length > 0;
 }

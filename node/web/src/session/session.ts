@@ -3,10 +3,11 @@
 import { signal } from '@preact/signals';
 import { read, routeUrl } from '../api/client';
 import { asProblem, type Problem } from '../api/problem';
-import { send, sendForJson, sessionRefusal, sessionSecret, storeSessionSecret } from '../api/transport';
+import { remoteCell } from '../api/remote';
+import { defaultHeaders, send, sendForJson, sessionRefusal, sessionSecret, storeSessionSecret } from '../api/transport';
 import type { WhoAmI } from '../api/types';
 import { tokenOf } from './login';
-import { type Guarded, isAllowed, SECTION_RIGHTS } from './rights';
+import { type Guarded, grantsAt, grantsFor, isAllowed, type Place, SECTION_RIGHTS } from './rights';
 
 export type Session =
   | { state: 'starting' }
@@ -34,6 +35,14 @@ async function createSession(authorization: string): Promise<void> {
   storeSessionSecret((await sendForJson<{ secret: string }>(routeUrl('post', '/v1/sessions'), request)).secret);
 }
 
+/** A cell learns only one grant of a person, so the others come from the top. */
+async function readUser(): Promise<WhoAmI> {
+  delete defaultHeaders['Holm-Project'];
+  const user = await read('/v1/whoami', { isDirect: true });
+  if (user.grants) return (await import('./several-grants')).withChosenProject(user);
+  return remoteCell ? { ...(await read('/v1/whoami')), display_name: user.display_name } : user;
+}
+
 /** Uses the link or the single sign-on in the URL, or the stored session. An open cluster needs neither. */
 export async function resumeSession(): Promise<void> {
   const [, kind, link] = /^#(link|sso)=(.+)$/.exec(location.hash) ?? [];
@@ -46,8 +55,11 @@ export async function resumeSession(): Promise<void> {
     linkProblem = await signingIn.then(() => undefined, asProblem);
   }
   try {
+    const reading = readUser();
+    // The user's project decides whether a cell can be reached.
+    if (remoteCell) await reading;
     const [user, cluster] = await Promise.all([
-      read('/v1/whoami'),
+      reading,
       // This must work without a leader, because consoles matter most then.
       read('/v1/cluster', { query: { consistency: 'stale' } }),
     ]);
@@ -75,13 +87,20 @@ export async function signOut(): Promise<void> {
   await resumeSession();
 }
 
+/** For a person with several grants, `project` is the one that they have chosen for the page. */
 export function currentUser(): WhoAmI {
   const current = session.value;
   return current.state === 'signed-in' ? current.user : { name: '', role: 'reader' };
 }
 
-export function may(route: Guarded): boolean {
-  return isAllowed(currentUser(), route);
+/** Without `place`, this is whether the user may do it anywhere. */
+export function may(route: Guarded, place?: Place): boolean {
+  return isAllowed(currentUser(), route, place);
+}
+
+/** For the fields that only an administrator can set. The default place is this cluster itself. */
+export function isAdministrator(place: Place = {}): boolean {
+  return grantsAt(currentUser(), place).some(({ role }) => role === 'administrator');
 }
 
 export function mayOpen(section = ''): boolean {
@@ -89,9 +108,10 @@ export function mayOpen(section = ''): boolean {
   return !route || may(route);
 }
 
-/** This is false on the page of a cell, because the top has already applied the limit. */
-export function isLimitedToCells(): boolean {
-  return Boolean(currentUser().cells?.length);
+/** With `route`, only the grants that allow it count. On the page of a cell, the top has already applied the limit. */
+export function isLimitedToCells(route?: Guarded): boolean {
+  const grants = route ? grantsFor(currentUser(), route) : grantsAt(currentUser());
+  return grants.every(({ cells }) => cells.length > 0);
 }
 
 /** The project in which forms create records, unless the user chooses another. */

@@ -6,9 +6,10 @@ import { remoteCell } from '../api/remote';
 import { staleness } from '../live/connection';
 import { isClusterClosed, lastCluster } from '../live/members';
 import { useQuery } from '../live/query';
-import { roleOf } from '../session/rights';
+import { grantsOf } from '../session/rights';
 import { canSignOut, currentUser, signOut } from '../session/session';
 import { Icon, Logo } from '../widgets/icon';
+import { useModule } from './lazy-page';
 import { notifyProblem } from './notices';
 import { href, segments } from './router';
 import { navigation } from './sections';
@@ -72,21 +73,30 @@ export function Sidebar(): VNode {
         ])}
       </nav>
       <Account />
+      {currentUser().grants && <Grants />}
     </header>
   );
 }
 
+function Grants(): VNode | undefined {
+  const { data: module } = useModule(() => import('../session/several-grants'));
+  return module && <module.SeveralGrants />;
+}
+
 function Account(): VNode {
-  const { name, project } = currentUser();
-  const role = roleOf(currentUser());
+  const { name, display_name, project, grants } = currentUser();
+  const role = grantsOf(currentUser())[0]?.role;
   const themeLabel = `Switch to the ${theme.value === 'dark' ? 'light' : 'dark'} theme`;
   const leave = (): Promise<void> =>
     signOut().catch((error) => notifyProblem('You are still signed in.', asProblem(error)));
   return (
     <div class="account">
       <div class="grow">
-        <strong>{name}</strong>
-        <span class="muted">{project ? `${role} of ${project}` : role}</span>
+        <strong>
+          <bdi>{display_name ?? name}</bdi>
+        </strong>
+        {display_name && <span class="muted">{name}</span>}
+        {!grants && <span class="muted">{project ? `${role} of ${project}` : role}</span>}
       </div>
       <button type="button" class="icon-button" aria-label={themeLabel} title={themeLabel} onClick={toggleTheme}>
         <Icon name="theme" />

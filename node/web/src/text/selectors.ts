@@ -22,3 +22,22 @@ export function selectorText(requirements: Requirement[] = []): string {
 export function selectorTerms(text: string): string[] {
   return text.trim() ? text.split(/,(?![^(]*\))/).map((term) => term.trim()) : [];
 }
+
+function meets({ key, operator, values = [] }: Requirement, labels: Record<string, string>): boolean {
+  const label = Object.hasOwn(labels, key) ? labels[key] : undefined;
+  const isListed = label !== undefined && values.includes(label);
+  const difference = /^[+-]?\d+$/.test(label ?? '') ? Number(label) - Number(values[0]) : Number.NaN;
+  return {
+    In: isListed,
+    NotIn: !isListed,
+    Exists: label !== undefined,
+    DoesNotExist: label === undefined,
+    Gt: difference > 0,
+    Lt: difference < 0,
+  }[operator];
+}
+
+/** As in the daemon, `NotIn` holds for a missing label, and comparisons hold only for integers. */
+export function meetsAll(requirements: Requirement[], labels: Record<string, string> = {}): boolean {
+  return requirements.every((requirement) => meets(requirement, labels));
+}

@@ -17,7 +17,7 @@ export function Attention({ vm }: { vm: Vm }): VNode {
     </p>
   );
   const action = (name: string, label: string): VNode | false =>
-    mayDo(name) && (
+    mayDo(name, vm) && (
       <p>
         <a href={panelHref(name)}>{label}</a>
       </p>

@@ -26,7 +26,7 @@ import {
 type Replication = NonNullable<Vm['replication']>;
 
 export function CopiesSection({ vm }: { vm: Vm }): VNode {
-  const canChange = may('PATCH /v1/vms/{vm}');
+  const canChange = may('PATCH /v1/vms/{vm}', vm);
   const actions = canChange ? copyActionsOf(vm) : [];
   // An open form stays open when the state changes. The daemon then explains why it refuses the request.
   const open = (Object.keys(COPY_ACTIONS) as CopyAction[]).find((action) => action === param('do'));

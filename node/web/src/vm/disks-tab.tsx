@@ -36,7 +36,7 @@ function rowsOf(vm: Vm): DiskRow[] {
 }
 
 export function DisksTab({ vm }: { vm: Vm }): VNode {
-  const canChange = may('PATCH /v1/vms/{vm}');
+  const canChange = may('PATCH /v1/vms/{vm}', vm);
   const rows = rowsOf(vm);
   return (
     <>

@@ -4,7 +4,7 @@ import { list, write } from '../api/client';
 import type { Port, Vm } from '../api/types';
 import { useQuery } from '../live/query';
 import { GroupFields } from '../security/group-fields';
-import { currentUser } from '../session/session';
+import { isAdministrator } from '../session/session';
 import { notify } from '../shell/notices';
 import { words } from '../text/words';
 import { fullName, vmCommand } from '../vms/vm-state';
@@ -141,7 +141,7 @@ export function EditInterfacePanel({ vm, port }: { vm: Vm; port: Port }): VNode 
         error={limitError(edits.egress)}
         placeholder="No limit"
       />
-      {currentUser().role === 'administrator' && (
+      {isAdministrator(vm) && (
         <TextField
           label="Extra addresses"
           value={edits.extra ?? (port.extra_addresses ?? []).join(', ')}

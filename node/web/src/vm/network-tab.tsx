@@ -29,9 +29,9 @@ function addresses(port: Port, reported: string[] = []): VNode[] | string {
 }
 
 export function NetworkTab({ vm }: { vm: Vm }): VNode {
-  const canChange = may('PATCH /v1/vms/{vm}');
+  const canChange = may('PATCH /v1/vms/{vm}', vm);
   const ports = vm.ports ?? [];
-  const asksGuest = may('GET /v1/vms/{vm}/guest') && vm.status === 'ACTIVE' && ports.some(({ ip }) => !ip);
+  const asksGuest = may('GET /v1/vms/{vm}/guest', vm) && vm.status === 'ACTIVE' && ports.some(({ ip }) => !ip);
   // Most guests have no agent, so a failure is not shown.
   const guest = useQuery(
     asksGuest ? vm.id : null,

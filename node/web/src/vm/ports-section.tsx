@@ -15,7 +15,7 @@ import { FormPanel } from '../widgets/panel';
 import { RowAction, Table } from '../widgets/table';
 
 export function PortsSection({ vm }: { vm: Vm }): VNode {
-  const canChange = may('PATCH /v1/vms/{vm}');
+  const canChange = may('PATCH /v1/vms/{vm}', vm);
   const ports = (vm.ports ?? []).flatMap((port) => port.publish ?? []);
   const host =
     !vm.cell && lastCluster.value?.members.find(({ name }) => name === vm.node)?.api_addr.replace(/:\d+$/, '');

@@ -22,7 +22,7 @@ export function SnapshotsTab({ vm }: { vm: Vm }): VNode {
     // The end of a deletion has no event.
     refreshMs: (snapshots) => (snapshots.some((snapshot) => snapshot.state === 'deleting') ? 1000 : undefined),
   });
-  const canChange = may('PATCH /v1/vms/{vm}');
+  const canChange = may('PATCH /v1/vms/{vm}', vm);
   const target = canChange ? query.data?.find((snapshot) => snapshot.id === param('on')) : undefined;
   const schedule = vm.snapshot_schedule;
   const actions = ({ id, name, state }: Snapshot): VNode | null =>
@@ -39,7 +39,7 @@ export function SnapshotsTab({ vm }: { vm: Vm }): VNode {
     <Section
       title="Snapshots"
       actions={
-        mayDo('snapshot') && (
+        mayDo('snapshot', vm) && (
           <>
             {canChange && (
               <ButtonLink href={panelHref('schedule')} label={schedule ? 'Edit schedule' : 'Schedule snapshots'} />

@@ -86,8 +86,8 @@ export function VmActions({ vm }: { vm: Vm }): VNode {
       (error) => notifyProblem(`Cannot ${verb} ${fullName(vm)}.`, asProblem(error)),
     );
   const resume = (): Promise<Vm> => write('post', '/v1/vms/{vm}/resume', { path: { vm: vm.id } });
-  const offers = (name: string): boolean => mayDo(name) && allows(vm, name);
-  const offered = MORE.filter(({ name, isOffered }) => mayDo(name) && (isOffered?.(vm) ?? allows(vm, name)));
+  const offers = (name: string): boolean => mayDo(name, vm) && allows(vm, name);
+  const offered = MORE.filter(({ name, isOffered }) => mayDo(name, vm) && (isOffered?.(vm) ?? allows(vm, name)));
   const items = offered.map(({ name, label, isDestructive }) => ({ label, href: panelHref(name), isDestructive }));
   return (
     <>
@@ -113,7 +113,7 @@ export function VmActions({ vm }: { vm: Vm }): VNode {
 
 export function VmPanel({ vm }: { vm: Vm }): VNode | undefined {
   const panel = param('do');
-  if (!mayDo(panel)) return undefined;
+  if (!mayDo(panel, vm)) return undefined;
   if (isPowerAction(panel)) {
     const onDone = panel === 'delete' ? (): void => navigate(href(['vms']), { replace: true }) : undefined;
     return <BulkPanel key={panel} action={panel} vms={[vm]} onDone={onDone} />;

@@ -1,9 +1,10 @@
+import type { Place } from '../session/rights';
 import { may } from '../session/session';
 
 const POWER = ['start', 'stop', 'reboot', 'pause', 'resume'];
 
-/** Whether the user's role includes an action on VMs. `action` is the name of its form. */
-export function mayDo(action: string): boolean {
-  if (action === 'snapshot') return may('POST /v1/vms/{vm}/snapshots');
-  return may(POWER.includes(action) ? 'POST /v1/vms/{vm}/reboot' : 'PATCH /v1/vms/{vm}');
+/** Whether the user may act on `vm`, or else on some VM. `action` is the name of its form. */
+export function mayDo(action: string, vm?: Place): boolean {
+  if (action === 'snapshot') return may('POST /v1/vms/{vm}/snapshots', vm);
+  return may(POWER.includes(action) ? 'POST /v1/vms/{vm}/reboot' : 'PATCH /v1/vms/{vm}', vm);
 }

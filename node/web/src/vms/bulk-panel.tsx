@@ -9,6 +9,7 @@ import { deletionNotice, useTrashMs } from '../trash/retention';
 import { Callout } from '../widgets/callout';
 import { CheckField } from '../widgets/fields';
 import { FormPanel } from '../widgets/panel';
+import { mayDo } from './action-rights';
 import {
   bulkCommand,
   deletionCost,
@@ -27,8 +28,12 @@ interface BulkPanelProps {
   onDone?: () => void;
 }
 
+function obstacle(action: PowerAction, vm: Vm): string | undefined {
+  return mayDo(action, vm) ? skipReason(action, vm) : 'your rights do not include this action there';
+}
+
 function skippedLines(action: PowerAction, vms: Vm[]): string[] {
-  const byReason = Map.groupBy(vms, (vm) => skipReason(action, vm));
+  const byReason = Map.groupBy(vms, (vm) => obstacle(action, vm));
   return [...byReason].flatMap(([reason, some]) => (reason ? `${listed(some.map(fullName))}: ${reason}.` : []));
 }
 
@@ -42,7 +47,7 @@ export function BulkPanel({ action, vms: selected, onDone }: BulkPanelProps): VN
   if (vms.length === 0) return null;
 
   const { label, progressive } = POWER_ACTIONS[action];
-  const targets = vms.filter((vm) => !skipReason(action, vm));
+  const targets = vms.filter((vm) => !obstacle(action, vm));
   const skipped = skippedLines(action, vms);
   const restarting = targets.filter((vm) => vm.starts_again).map(fullName);
   const subject = vms.length === 1 ? vms[0] && fullName(vms[0]) : count(targets.length, 'VM');

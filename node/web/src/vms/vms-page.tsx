@@ -83,11 +83,13 @@ export function VmsPage(): VNode {
       {selected.length > 0 && (
         <section class="card bulk-bar row" aria-label="Selected VMs">
           <span class="strong">{number(selected.length)} selected</span>
-          {actions.map(([action, { label }]) => (
-            <a key={action} class="button small" href={panelHref(action)}>
-              {label}
-            </a>
-          ))}
+          {actions
+            .filter(([action]) => selected.some((vm) => mayDo(action, vm)))
+            .map(([action, { label }]) => (
+              <a key={action} class="button small" href={panelHref(action)}>
+                {label}
+              </a>
+            ))}
           <button type="button" class="icon-button" aria-label="Clear the selection" onClick={() => setIds(new Set())}>
             <Icon name="close" />
           </button>
