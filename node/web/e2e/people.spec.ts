@@ -48,6 +48,43 @@ test('removing a person names the tokens that they created @sample', async ({ pa
   await expect(link(page, `Readmit ${BEN}`)).toHaveCount(0);
 });
 
+test('a removal ends the tokens of their owner, and names the access that remains', async ({ page, newCluster }) => {
+  const cluster = await newCluster(1);
+  await cluster.close();
+  await cluster.sh('for name in robot tom; do holm access token create $name --role reader; done');
+  await openPeople(page, cluster);
+  const tom = 'tom@shops.example';
+  await link(page, 'Add a person').click();
+  await field(page, 'Name').fill(tom);
+  await field(page, 'Display name').fill('توم حداد');
+  await submit(page, 'Save');
+  const person = rowWith(page, `Edit ${tom}`);
+  await expect(person.locator('bdi')).toHaveText('توم حداد');
+
+  await link(page, 'Create token').click();
+  await field(page, 'Name').fill('laptop');
+  await field(page, 'Owner').selectOption(tom);
+  await button(page, 'Create token').click();
+  await submit(page, 'Done');
+  for (const [owner, owned] of [
+    [tom, 'laptop, robot'],
+    ['', 'laptop'],
+  ] as const) {
+    await link(page, 'Owner of robot').click();
+    await field(page, 'Owner').selectOption(owner);
+    await submit(page, 'Save');
+    await expect(person.getByRole('cell').nth(3)).toHaveText(owned);
+  }
+  await expect(rowWith(page, 'Delete laptop')).toContainText(tom);
+  await expect(rowWith(page, 'Delete robot')).not.toContainText(tom);
+
+  await link(page, `Remove ${tom}`).click();
+  await submit(page, `Remove ${tom}`);
+  const notice = notices(page).locator('.bad', { hasText: `${tom} probably still has access` });
+  await expect(notice).toContainText(/holm access token delete tom.*ended the token laptop/);
+  await expect(notices(page)).not.toContainText('Removed');
+});
+
 test('editing a group keeps its limits', async ({ page, newCluster }) => {
   const [top, cell] = [await newCluster(1), await newCluster(1)];
   await top.close();
@@ -71,6 +108,8 @@ test('editing a group keeps its limits', async ({ page, newCluster }) => {
   await submit(page, 'Save');
   const shown = rowWith(page, `Edit group ${name}`).getByRole('cell');
   await expect(shown).toContainText(['support', 'default', cells]);
+
+  await expect(shown.first()).toContainText('no cell');
 
   await link(page, `Delete group ${name}`).click();
   await submit(page, 'Delete group');

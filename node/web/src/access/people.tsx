@@ -4,36 +4,50 @@ import { list, write } from '../api/client';
 import type { Person } from '../api/types';
 import { useQuery } from '../live/query';
 import { currentUser } from '../session/session';
+import { notify, notifyFailure } from '../shell/notices';
 import { panelHref, panelTarget, param } from '../shell/router';
 import { holm } from '../text/command';
+import { grantText } from '../text/grants';
 import { Badge } from '../widgets/badge';
 import { Callout } from '../widgets/callout';
 import { ConfirmPanel } from '../widgets/confirm-panel';
 import { TextField } from '../widgets/fields';
 import { ButtonLink, Loaded, Section } from '../widgets/page';
+import { FormPanel } from '../widgets/panel';
 import { Time } from '../widgets/prose';
 import { SearchedTable } from '../widgets/searched-table';
 import { RowAction } from '../widgets/table';
-import { grantColumns } from './grant';
+import { PersonName } from './person-name';
 
 /** A sign-in causes no event. */
 const REFRESH_MS = 30_000;
 
 export function People(): VNode {
   const query = useQuery('people', (signal) => list('/v1/people', { signal }), { refreshMs: () => REFRESH_MS });
+  const edited = panelTarget('edit-person', query.data);
   const returning = panelTarget('readmit-person', query.data);
   return (
-    <Section title="Accounts" actions={<ButtonLink href={panelHref('remove-person')} label="Remove a person" />}>
+    <Section
+      title="Accounts"
+      actions={
+        <>
+          <ButtonLink href={panelHref('add-person')} label="Add a person" />
+          <ButtonLink href={panelHref('remove-person')} label="Remove a person" />
+        </>
+      }
+    >
       <Loaded query={query}>
         {(people) =>
           people.length > 0 ? (
             <PeopleTable people={people} />
           ) : (
-            <p class="muted">People appear here after their first single sign-on.</p>
+            <p class="muted">People appear here after their first single sign-on, or when you add them.</p>
           )
         }
       </Loaded>
-      {param('do') === 'remove-person' && <RemovePanel chosen={param('on')} />}
+      {param('do') === 'add-person' && <PersonPanel />}
+      {edited && <PersonPanel person={edited} />}
+      {param('do') === 'remove-person' && <RemovePanel chosen={param('on')} people={query.data} />}
       {returning && (
         <ConfirmPanel
           action={`Readmit ${returning.name}`}
@@ -54,19 +68,23 @@ function PeopleTable({ people }: { people: Person[] }): VNode {
       label="People"
       rows={people}
       rowKey={({ id }) => id}
-      searchText={({ name, email, groups }) => [name, email, ...groups].join(' ')}
+      searchText={({ name, display_name, email, groups, tokens = [] }) =>
+        [name, display_name, email, ...groups, ...tokens].join(' ')
+      }
       columns={[
         {
           title: 'Name',
-          cell: ({ name, email, removed_at }) => (
+          cell: ({ name, display_name, email, removed_at }) => (
             <>
-              <span class="name">{name}</span> {removed_at && <Badge label="removed" tone="warn" />}
+              <PersonName name={name} display_name={display_name} />{' '}
+              {removed_at && <Badge label="removed" tone="warn" />}
               {email && email !== name && <p class="muted">{email}</p>}
             </>
           ),
         },
         { title: 'Groups', cell: ({ groups }) => groups.join(', ') },
-        ...grantColumns(people),
+        { title: 'Rights', cell: (person) => <Rights person={person} /> },
+        { title: 'Tokens', cell: ({ tokens }) => tokens?.join(', ') },
         { title: 'Last sign-in', cell: ({ signed_in_at }) => signed_in_at && <Time at={signed_in_at} /> },
         {
           title: '',
@@ -74,7 +92,10 @@ function PeopleTable({ people }: { people: Person[] }): VNode {
             removed_at ? (
               <RowAction verb="Readmit" name={name} href={panelHref('readmit-person', id)} />
             ) : (
-              <RowAction verb="Remove" name={name} href={panelHref('remove-person', name)} />
+              <>
+                <RowAction verb="Edit" name={name} href={panelHref('edit-person', id)} />
+                <RowAction verb="Remove" name={name} href={panelHref('remove-person', name)} />
+              </>
             ),
         },
       ]}
@@ -82,18 +103,77 @@ function PeopleTable({ people }: { people: Person[] }): VNode {
   );
 }
 
+/** An older cell reports only one grant. */
+function Rights({ person: { grants, role, project, cells } }: { person: Person }): VNode {
+  const texts = (grants ?? (role ? [{ role, project, cells }] : [])).map(grantText);
+  return <>{texts.length > 0 ? texts.map((text) => <p key={text}>{text}</p>) : 'None'}</>;
+}
+
+function PersonPanel({ person }: { person?: Person }): VNode {
+  const [typed, setTyped] = useState('');
+  const present = person?.display_name ?? '';
+  const [shown, setShown] = useState(present);
+  const name = person?.name ?? typed.trim();
+  // An unchanged name may be the provider's, which must continue to follow the provider.
+  const display_name = shown.trim() === present ? undefined : shown.trim();
+
+  async function submit(): Promise<undefined> {
+    await write('put', '/v1/people/{person}', { path: { person: name }, body: { display_name } });
+    notify(`Saved ${name}.`);
+  }
+
+  const command = holm('access person set', [name || 'NAME'], {
+    'display-name': display_name === undefined ? undefined : [display_name],
+  });
+  return (
+    <FormPanel title={person ? `Edit ${name}` : 'Add a person'} command={command} submitLabel="Save" onSubmit={submit}>
+      {!person && (
+        <TextField
+          label="Name"
+          value={typed}
+          onChange={setTyped}
+          required
+          isFirst
+          help="If this is an email address, the first single sign-on with that verified address is this person."
+        />
+      )}
+      <TextField
+        label="Display name"
+        value={shown}
+        onChange={setShown}
+        isFirst={Boolean(person)}
+        help="In any script. Leave this empty to use the name from the provider."
+      />
+      {!person && <p>A person can own tokens. Adding one gives no rights.</p>}
+    </FormPanel>
+  );
+}
+
+async function remove(name: string): Promise<undefined> {
+  const reply = await write('delete', '/v1/people/{person}', { path: { person: name }, skipsWait: true });
+  const { ended = [], remaining = [], warnings = [] } = reply;
+  const person = reply.name ?? name;
+  const summary = ended.length > 0 ? `This has ended ${new Intl.ListFormat('en-GB').format(ended)}.` : '';
+  if (remaining.length === 0) notify(`Removed ${person}. ${summary}`, warnings);
+  else {
+    const others = warnings.filter((warning) => !remaining.includes(warning));
+    notifyFailure(`${person} probably still has access.`, ...remaining, ...others, summary);
+  }
+}
+
 /** A person who only has a token is not in the list, so the user can type a name. */
-function RemovePanel({ chosen }: { chosen: string }): VNode {
+function RemovePanel({ chosen, people }: { chosen: string; people?: Person[] }): VNode {
   const [typed, setTyped] = useState('');
   const name = chosen || typed.trim();
+  const self = people?.find(({ id }) => id === currentUser().person);
+  const isSelf = [currentUser().name, self?.name, ...(self?.tokens ?? [])].includes(name);
   return (
     <ConfirmPanel
       action={`Remove ${name || 'a person'}`}
       isDestructive
       isBlocked={!name}
       command={holm('access person remove', [name || 'NAME'])}
-      notice={`Removed ${name}.`}
-      request={() => write('delete', '/v1/people/{person}', { path: { person: name } })}
+      request={() => remove(name)}
     >
       {!chosen && (
         <TextField
@@ -107,8 +187,8 @@ function RemovePanel({ chosen }: { chosen: string }): VNode {
       <Callout
         tone="bad"
         text={[
-          "This ends the person's sessions and consoles, and deletes the token with their name. They cannot sign in until you readmit them. Holm then lists any access that remains.",
-          name === currentUser().name && 'You are removing yourself, so you will be signed out.',
+          "This ends the person's sessions and consoles, and deletes their tokens and the token with their name. They cannot sign in until you readmit them. Holm then lists any access that remains.",
+          isSelf && 'You are removing yourself, so you will be signed out.',
         ]}
       />
     </ConfirmPanel>

@@ -11,6 +11,7 @@ import { DeletePanel } from '../widgets/delete-panel';
 import { TextField } from '../widgets/fields';
 import { ButtonLink, Loaded, Section } from '../widgets/page';
 import { FormPanel } from '../widgets/panel';
+import { Prose } from '../widgets/prose';
 import { RowAction, Table } from '../widgets/table';
 import { grantColumns, useGrantForm } from './grant';
 
@@ -29,7 +30,19 @@ export function SsoGroups(): VNode {
               rows={groups}
               rowKey={({ name }) => name}
               columns={[
-                { title: 'Name', cell: ({ name }) => <span class="name">{name}</span> },
+                {
+                  title: 'Name',
+                  cell: ({ name, warnings }) => (
+                    <>
+                      <span class="name">{name}</span>
+                      {warnings?.map((warning) => (
+                        <p key={warning} class="warn toned">
+                          <Prose text={warning} />
+                        </p>
+                      ))}
+                    </>
+                  ),
+                },
                 ...grantColumns(groups),
                 {
                   title: '',
@@ -65,8 +78,8 @@ function GroupPanel({ group, all }: { group?: SsoGroup; all: SsoGroup[] }): VNod
   const grant = useGrantForm(group);
 
   async function submit(): Promise<undefined> {
-    await write('put', '/v1/sso/groups/{group}', { path: { group: name }, body: grant.body });
-    notify(`Saved the rights of ${name}.`);
+    const { warnings } = await write('put', '/v1/sso/groups/{group}', { path: { group: name }, body: grant.body });
+    notify(`Saved the rights of ${name}.`, warnings);
   }
 
   return (

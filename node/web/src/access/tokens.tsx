@@ -5,14 +5,16 @@ import { Problem } from '../api/problem';
 import type { AccessToken } from '../api/types';
 import { useQuery } from '../live/query';
 import { encodeLogin } from '../session/login';
-import { currentUser, isLimitedToCells } from '../session/session';
+import { grantsFor } from '../session/rights';
+import { currentUser, isLimitedToCells, may } from '../session/session';
+import { notify } from '../shell/notices';
 import { panelHref, panelTarget, param } from '../shell/router';
 import { holm } from '../text/command';
 import { listed } from '../text/units';
 import { Callout } from '../widgets/callout';
 import { Copyable } from '../widgets/copyable';
 import { DeletePanel } from '../widgets/delete-panel';
-import { nameError, SelectField, TextField } from '../widgets/fields';
+import { type Choice, nameError, SelectField, TextField } from '../widgets/fields';
 import { Loaded, Section } from '../widgets/page';
 import { FormPanel, InfoPanel } from '../widgets/panel';
 import { Age, Time } from '../widgets/prose';
@@ -43,9 +45,11 @@ export function Tokens({ fingerprint }: { fingerprint: string }): VNode {
   });
   // A user who is limited to cells gets no events about tokens.
   const noteChange = (): void => {
-    if (isLimitedToCells()) setChanges(changes + 1);
+    if (isLimitedToCells('GET /v1/access-tokens')) setChanges(changes + 1);
   };
   const doomed = panelTarget('delete-token', query.data);
+  const canLink = may('GET /v1/people');
+  const linked = canLink && panelTarget('token-owner', query.data);
   const hasCredentials = doomed && query.data?.some((token) => token.owner === doomed.name);
   return (
     <Section
@@ -72,24 +76,33 @@ export function Tokens({ fingerprint }: { fingerprint: string }): VNode {
                   </>
                 ),
               },
+              tokens.some(({ person }) => person) && { title: 'Owner', cell: ({ person }) => person },
               ...grantColumns(tokens),
               { title: 'Created by', cell: (token) => token.created_by ?? 'Unknown' },
               { title: 'Last use', cell: (token) => <LastUse token={token} /> },
               { title: 'Expires', cell: (token) => (token.expires_at ? <Time at={token.expires_at} /> : 'Never') },
               {
                 title: '',
-                cell: ({ id, name }) => <RowAction verb="Delete" name={name} href={panelHref('delete-token', id)} />,
+                cell: ({ id, name, owner }) => (
+                  <>
+                    {canLink && !owner && (
+                      <RowAction verb="Owner" name={`of ${name}`} href={panelHref('token-owner', id)} />
+                    )}
+                    <RowAction verb="Delete" name={name} href={panelHref('delete-token', id)} />
+                  </>
+                ),
               },
             ]}
           />
         )}
       </Loaded>
       {param('do') === 'create-token' && <CreateTokenPanel fingerprint={fingerprint} onCreated={noteChange} />}
+      {linked && <OwnerPanel token={linked} />}
       {doomed && (
         <DeletePanel
           noun="token"
           name={doomed.name}
-          cost={`Every session, console and program that uses this token loses access within seconds. Holm then lists any access that remains.${hasCredentials ? ' Its application credentials are deleted too.' : ''}${doomed.name === currentUser().name && !currentUser().person ? ' This is your own token, so you will be signed out.' : ''}`}
+          cost={`Every session, console and program that uses this token loses access within seconds. Holm then lists any access that remains.${hasCredentials ? ' Its application credentials are deleted too.' : ''}${ownTokenWarning(doomed)}`}
           command={holm('access token delete', [doomed.name])}
           request={async () => {
             const deleted = await write('delete', '/v1/access-tokens/{token}', { path: { token: doomed.id } });
@@ -102,16 +115,65 @@ export function Tokens({ fingerprint }: { fingerprint: string }): VNode {
   );
 }
 
+/** After single sign-on, the user has the name of their person, which one of their tokens can have too. */
+function ownTokenWarning({ name, person }: AccessToken): string {
+  if (name !== currentUser().name) return '';
+  return currentUser().person && (person ?? name) === name
+    ? ' If you signed in with this token, you will be signed out.'
+    : ' This is your own token, so you will be signed out.';
+}
+
+function OwnerField({ value, onChange }: { value: string; onChange: (person: string) => void }): VNode {
+  const people = useQuery('people', (signal) => list('/v1/people', { signal })).data ?? [];
+  const choices = people
+    .filter(({ removed_at }) => !removed_at)
+    // An option cannot contain `bdi`, so these characters isolate the direction.
+    .map(
+      ({ name, display_name }): Choice<string> => [name, display_name ? `${name} (\u2068${display_name}\u2069)` : name],
+    );
+  return (
+    <SelectField
+      label="Owner"
+      value={value}
+      onChange={onChange}
+      choices={[['', 'No owner'], ...choices]}
+      help="Removing the owner deletes the token. The token gets none of the owner's rights."
+    />
+  );
+}
+
+function OwnerPanel({ token: { id, name, person: present } }: { token: AccessToken }): VNode {
+  const [person, setPerson] = useState(present ?? '');
+
+  async function submit(): Promise<undefined> {
+    const saved = await write('patch', '/v1/access-tokens/{token}', { path: { token: id }, body: { person } });
+    notify(saved.person ? `The token ${name} belongs to ${saved.person}.` : `The token ${name} has no owner.`);
+  }
+
+  return (
+    <FormPanel
+      title={`Owner of the token ${name}`}
+      command={person ? holm('access person link', [person, name]) : holm('access person unlink', [name])}
+      submitLabel="Save"
+      isBlocked={person === (present ?? '')}
+      onSubmit={submit}
+    >
+      <OwnerField value={person} onChange={setPerson} />
+    </FormPanel>
+  );
+}
+
 function CreateTokenPanel({ fingerprint, onCreated }: { fingerprint: string; onCreated: () => void }): VNode {
   const [name, setName] = useState('');
-  const grant = useGrantForm({ cells: currentUser().cells });
+  const grant = useGrantForm({ cells: grantsFor(currentUser(), 'GET /v1/access-tokens')[0]?.cells });
+  const [owner, setOwner] = useState('');
   const [days, setDays] = useState('');
   const [created, setCreated] = useState<{ login: string; token: string }>();
 
   async function submit(): Promise<'stay'> {
     const { members } = await read('/v1/cluster');
     const { id, token } = await write('post', '/v1/access-tokens', {
-      body: { name, ...grant.body, ttl_s: days ? Number(days) * 86_400 : undefined },
+      body: { name, ...grant.body, person: owner || undefined, ttl_s: days ? Number(days) * 86_400 : undefined },
     });
     if (!token) {
       // Only the first response has the secret, and this was a repeated one.
@@ -145,7 +207,7 @@ function CreateTokenPanel({ fingerprint, onCreated }: { fingerprint: string; onC
   return (
     <FormPanel
       title="Create access token"
-      command={holm('access token create', [name || 'NAME'], { ...grant.options, ttl: days && `${days}d` })}
+      command={holm('access token create', [name || 'NAME'], { ...grant.options, owner, ttl: days && `${days}d` })}
       submitLabel="Create token"
       onSubmit={submit}
     >
@@ -154,10 +216,11 @@ function CreateTokenPanel({ fingerprint, onCreated }: { fingerprint: string; onC
         value={name}
         onChange={setName}
         error={name.includes('@') ? undefined : nameError(name)}
-        help="For a person, use their email address. Removing the person then also deletes this token."
+        help="Removing a person also deletes the token that has their name."
         required
         isFirst
       />
+      {may('GET /v1/people') && <OwnerField value={owner} onChange={setOwner} />}
       {grant.fields}
       <SelectField
         label="Expires"

@@ -24,6 +24,8 @@ export interface WaitOptions {
   onProgress?: (status: Status) => void;
   /** The caller shows the warnings of the first response, so the result omits them. */
   showsWarnings?: boolean;
+  /** The first response is the result, and a later notice of success could contradict it. */
+  skipsWait?: boolean;
 }
 
 export const waits = signal<Wait[]>([]);
@@ -32,12 +34,12 @@ export const waits = signal<Wait[]>([]);
 export async function addWait(
   { headers }: Response,
   reply: unknown,
-  { project, onProgress, showsWarnings }: WaitOptions & { project?: string },
+  { project, onProgress, showsWarnings, skipsWait }: WaitOptions & { project?: string },
 ): Promise<void> {
   // A daemon before 0.5.0 names only its operations.
   const path = headers.get('Holm-Wait') ?? headers.get('Location')?.match(/^.*\/v1\/operations\/.+/)?.[0];
   // The request carries the session's secret, so it must stay on this node.
-  if (!path?.startsWith('/v1/')) return;
+  if (skipsWait || !path?.startsWith('/v1/')) return;
   const first = (reply ?? {}) as Partial<Status> & { name?: string };
   const subject = first.name ?? first.description ?? 'Your request';
   const warnings = ('progress' in first && first.warnings) || [];
