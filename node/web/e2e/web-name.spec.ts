@@ -1,4 +1,4 @@
-import { expectAccessible, goTo, link, submit } from './fixtures/page';
+import { command, expectAccessible, field, goTo, link, submit } from './fixtures/page';
 import { freePort } from './fixtures/port';
 import { expect, test } from './fixtures/test';
 
@@ -22,6 +22,17 @@ test('an administrator sets and deletes the web name @sample', async ({ page, ne
   await submit(page, 'Save');
   await expect(section.getByText('valid', { exact: true })).toBeVisible();
   await expect(section).toContainText('serving');
+
+  await link(section, 'Edit web name').click();
+  await field(page, 'Trusted proxies').fill('127.0.0.1');
+  await submit(page, 'Save');
+  await expect(section).toContainText(/valid.*Trusted proxies127\.0\.0\.1/);
+
+  await link(section, 'Edit web name').click();
+  await field(page, 'Remove the stored certificate').check();
+  await expect(command(page)).toContainText('--trusted-proxy 127.0.0.1 --no-certificate');
+  await submit(page, 'Save');
+  await expect(section).toContainText('The proxy ends TLS');
 
   await link(section, 'Delete web name').click();
   await submit(page, 'Delete web name');

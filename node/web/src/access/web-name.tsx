@@ -1,21 +1,22 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import { read, write } from '../api/client';
+import type { WebStatus } from '../api/types';
 import { useQuery } from '../live/query';
 import { notify } from '../shell/notices';
 import { panelHref, param } from '../shell/router';
 import { holm } from '../text/command';
-import { readText } from '../text/files';
+import { readPem } from '../text/files';
+import { words } from '../text/words';
 import { Badge } from '../widgets/badge';
 import { Callout } from '../widgets/callout';
 import { DeletePanel } from '../widgets/delete-panel';
-import { TextField } from '../widgets/fields';
+import { CheckField, TextField } from '../widgets/fields';
 import { FileField } from '../widgets/file-fields';
 import { Facts, Loaded, Section } from '../widgets/page';
 import { FormPanel } from '../widgets/panel';
 import { Time } from '../widgets/prose';
 
-const PEM_BYTES_MAX = 64 * 1024;
 const HTTPS_PORT = 443;
 const PORT_MAX = 65_535;
 const TONES = { valid: 'good', expiring: 'warn', expired: 'bad' } as const;
@@ -23,6 +24,7 @@ const TONES = { valid: 'good', expiring: 'warn', expired: 'bad' } as const;
 export function WebName(): VNode {
   const query = useQuery('web-name', (signal) => read('/v1/web', { signal }));
   const web = query.data?.web;
+  const url = web?.url ?? query.data?.proxied_url;
   const panel = param('do');
   return (
     <Section
@@ -30,9 +32,9 @@ export function WebName(): VNode {
       actions={
         <>
           <a class="button" href={panelHref('set-web-name')}>
-            {web ? 'Replace certificate' : 'Set web name'}
+            {url ? 'Edit web name' : 'Set web name'}
           </a>
-          {web && (
+          {url && (
             <a class="button" href={panelHref('delete-web-name')}>
               Delete web name
             </a>
@@ -41,16 +43,17 @@ export function WebName(): VNode {
       }
     >
       <Loaded query={query}>
-        {({ nodes, warnings }) =>
-          web ? (
+        {({ nodes, warnings, trusted_proxies }) =>
+          url ? (
             <>
               {warnings.length > 0 && <Callout tone="warn" text={warnings} />}
               <Facts
                 facts={{
-                  Address: <a href={web.url}>{web.url}</a>,
-                  Certificate: <Badge label={web.state} tone={TONES[web.state]} />,
-                  Expires: <Time at={web.expires_at} />,
-                  Nodes: nodes.map(({ name, state }) => `${name}: ${state}`).join(', '),
+                  Address: <a href={url}>{url}</a>,
+                  Certificate: web ? <Badge label={web.state} tone={TONES[web.state]} /> : 'None. The proxy ends TLS.',
+                  Expires: web && <Time at={web.expires_at} />,
+                  Nodes: web && nodes.map(({ name, state }) => `${name}: ${state}`).join(', '),
+                  'Trusted proxies': trusted_proxies?.join(', '),
                 }}
               />
             </>
@@ -62,12 +65,12 @@ export function WebName(): VNode {
           )
         }
       </Loaded>
-      {query.data && panel === 'set-web-name' && <SetPanel current={web ?? { name: '', port: HTTPS_PORT }} />}
-      {web && panel === 'delete-web-name' && (
+      {query.data && panel === 'set-web-name' && <SetPanel status={query.data} />}
+      {url && panel === 'delete-web-name' && (
         <DeletePanel
           noun="web name"
-          name={web.name}
-          cost={`The page will no longer open at ${web.url}. You can still open it with \`holm ui\`.`}
+          name={new URL(url).hostname}
+          cost={`The page will no longer open at ${url}. You can still open it with \`holm ui\`.`}
           command={holm('access web remove')}
           request={() => write('delete', '/v1/web', {})}
         />
@@ -76,31 +79,42 @@ export function WebName(): VNode {
   );
 }
 
-function SetPanel({ current }: { current: { name: string; port: number } }): VNode {
-  const [name, setName] = useState(current.name);
-  const [port, setPort] = useState(String(current.port));
+function SetPanel({ status: { web, proxied_url, trusted_proxies: present } }: { status: WebStatus }): VNode {
+  const proxied = proxied_url ? new URL(proxied_url) : undefined;
+  const [name, setName] = useState(web?.name ?? proxied?.hostname ?? '');
+  const [port, setPort] = useState(String(web?.port ?? (proxied?.port || HTTPS_PORT)));
+  const [proxyText, setProxyText] = useState(present?.join(' ') ?? '');
+  const [wantsRemoval, setWantsRemoval] = useState(false);
   const [[certificate], setCertificate] = useState<File[]>([]);
   const [[key], setKey] = useState<File[]>([]);
   const isPort = /^[1-9]\d*$/.test(port) && Number(port) <= PORT_MAX;
+  const proxies = words(proxyText);
+  const canRemove = Boolean(web) && proxies.length > 0 && !certificate;
+  const removes = canRemove && wantsRemoval;
+  // A cell before 0.7.0 refuses the field, and only a request with it can omit the certificate.
+  const namesProxies = proxies.length > 0 || Boolean(present?.length) || !certificate;
 
   async function submit(): Promise<undefined> {
     const body = {
       name,
       port: Number(port),
-      certificate: certificate ? await readText(certificate, PEM_BYTES_MAX) : '',
-      key: key ? await readText(key, PEM_BYTES_MAX) : null,
+      certificate: removes ? '' : await readPem(certificate),
+      key: await readPem(key),
+      trusted_proxies: namesProxies ? proxies : undefined,
     };
-    const { warnings } = await write('put', '/v1/web', { body });
-    notify(`Saved the certificate for ${name}.`, warnings);
+    notify(`Saved the web name ${name}.`, (await write('put', '/v1/web', { body })).warnings);
   }
 
   return (
     <FormPanel
       title="Set web name"
       command={holm('access web set', [name || 'NAME'], {
-        certificate: certificate?.name ?? 'FILE',
+        certificate: certificate?.name ?? (!web && proxies.length === 0 && 'FILE'),
         key: key?.name,
         port,
+        'trusted-proxy': proxies,
+        'no-trusted-proxy': namesProxies && proxies.length === 0 && Boolean(web || present),
+        'no-certificate': removes,
       })}
       submitLabel="Save"
       onSubmit={submit}
@@ -113,8 +127,28 @@ function SetPanel({ current }: { current: { name: string; port: number } }): VNo
         required
         error={isPort ? undefined : `Enter a number from 1 to ${PORT_MAX}.`}
       />
-      <FileField label="Certificate" onChange={setCertificate} required help="A PEM file such as `fullchain.pem`." />
+      <FileField
+        label="Certificate"
+        onChange={setCertificate}
+        required={Boolean(key) || (!web && proxies.length === 0)}
+        help={`A PEM file such as \`fullchain.pem\`. Omit it ${web ? 'to keep the stored one' : 'if a trusted proxy ends TLS'}.`}
+      />
       <FileField label="Private key" onChange={setKey} help="You can omit it if the first file contains the key." />
+      <TextField
+        label="Trusted proxies"
+        value={proxyText}
+        onChange={setProxyText}
+        placeholder="10.0.0.5 10.0.1.0/24"
+        help="The IP addresses or ranges of your reverse proxies. The audit log then shows their clients. Every program at these addresses can claim any client."
+      />
+      {canRemove && (
+        <CheckField
+          label="Remove the stored certificate"
+          value={wantsRemoval}
+          onChange={setWantsRemoval}
+          help="The proxy must then end TLS. The nodes close this port."
+        />
+      )}
     </FormPanel>
   );
 }

@@ -27,3 +27,12 @@ export function saveFile(name: string, content: Blob): void {
   // The browser reads the content after the click has returned.
   setTimeout(() => URL.revokeObjectURL(href), 60_000);
 }
+
+export const PEM_BYTES_MAX = 64 * 1024;
+
+/** The API takes an empty certificate as the wish to remove the stored one, so an empty file is refused. */
+export async function readPem(file: File | undefined): Promise<string | undefined> {
+  const text = file && (await readText(file, PEM_BYTES_MAX));
+  if (text?.trim() === '') throw new Problem('in_page', `The file ${file?.name} is empty.`, 'Choose a PEM file.');
+  return text;
+}
