@@ -10,6 +10,7 @@ import './styles/diagrams.css';
 import { render, type VNode } from 'preact';
 import { resumeSession, session } from './session/session';
 import { SignIn, Unreachable } from './session/sign-in';
+import { useModule } from './shell/lazy-page';
 import { Shell } from './shell/shell';
 
 function App(): VNode | null {
@@ -26,8 +27,14 @@ function App(): VNode | null {
   }
 }
 
+function TrialReturn(): VNode | undefined {
+  const { data: module } = useModule(() => import('./access/sso-trial-return'));
+  return module && <module.TrialReturn />;
+}
+
+const isTrialReturn = location.hash.startsWith('#sso-trial=');
 addEventListener('hashchange', () => {
   if (/^#(link|sso)=/.test(location.hash)) void resumeSession();
 });
-void resumeSession();
-render(<App />, document.getElementById('app') ?? document.body);
+if (!isTrialReturn) void resumeSession();
+render(isTrialReturn ? <TrialReturn /> : <App />, document.getElementById('app') ?? document.body);

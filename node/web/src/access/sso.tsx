@@ -5,6 +5,7 @@ import { useQuery } from '../live/query';
 import { notify } from '../shell/notices';
 import { panelHref, param } from '../shell/router';
 import { holm } from '../text/command';
+import { PEM_BYTES_MAX } from '../text/files';
 import { words } from '../text/words';
 import { Callout } from '../widgets/callout';
 import { ConfirmPanel } from '../widgets/confirm-panel';
@@ -13,12 +14,11 @@ import { useDraft } from '../widgets/draft';
 import { CheckField, TextField } from '../widgets/fields';
 import { TextFileField } from '../widgets/file-fields';
 import { ButtonLink, Facts, Loaded, Section } from '../widgets/page';
-import { FormPanel } from '../widgets/panel';
+import { FormPanel, InfoPanel } from '../widgets/panel';
+import { PROVIDER_LIMIT_MS, Trial } from './sso-trial';
 
-const PEM_BYTES_MAX = 64 * 1024;
-/** The node waits up to half of this time for the provider. */
-const TEST_LIMIT_MS = 60_000;
 const SIGNS_OUT = 'This signs out everyone who used the present provider. Access tokens keep working.';
+const NEW_CLAIM = 'People stay signed in until a sign-in succeeds with the new claim. They must then sign in again.';
 
 export function SingleSignOn(): VNode {
   const query = useQuery('sso', (signal) => read('/v1/sso', { signal }));
@@ -29,6 +29,7 @@ export function SingleSignOn(): VNode {
       actions={
         <>
           {redirectUri && <ButtonLink href={panelHref('set-sso')} label={sso ? 'Edit provider' : 'Set provider'} />}
+          {sso && <ButtonLink href={panelHref('try-sso')} label="Try provider" />}
           {sso && <ButtonLink href={panelHref('remove-sso')} label="Remove provider" />}
         </>
       }
@@ -51,6 +52,13 @@ export function SingleSignOn(): VNode {
         )}
       </Loaded>
       {redirectUri && param('do') === 'set-sso' && <ProviderPanel present={sso} redirectUri={redirectUri} />}
+      {sso && param('do') === 'try-sso' && (
+        <InfoPanel title="Try provider">
+          <p>A trial sign-in shows the provider's claims about an account, and the rights that they would give.</p>
+          <Trial />
+          <Copyable label="Equivalent command" text={holm('access sso try')} />
+        </InfoPanel>
+      )}
       {sso && param('do') === 'remove-sso' && (
         <ConfirmPanel
           action="Remove provider"
@@ -89,8 +97,8 @@ function ProviderPanel({ present, redirectUri }: { present?: SsoSettings | null;
   };
 
   async function submit(): Promise<undefined> {
-    const { warnings } = await write('put', '/v1/sso', { body, limitMs: TEST_LIMIT_MS });
-    notify('Tested and saved the provider.', warnings);
+    const { warnings } = await write('put', '/v1/sso', { body, limitMs: PROVIDER_LIMIT_MS });
+    notify('Saved the provider.', warnings);
   }
 
   return (
@@ -145,9 +153,9 @@ function ProviderPanel({ present, redirectUri }: { present?: SsoSettings | null;
           />
         </div>
       </details>
-      {present && !(isSameClient && body.groups_claim === present.groups_claim) && (
-        <Callout tone="warn" text={SIGNS_OUT} />
-      )}
+      {present && !isSameClient && <Callout tone="warn" text={SIGNS_OUT} />}
+      {isSameClient && body.groups_claim !== present?.groups_claim && <Callout tone="info" text={NEW_CLAIM} />}
+      <Trial key={JSON.stringify(body)} settings={body} isBlocked={!body.issuer || !body.client_id} />
     </FormPanel>
   );
 }

@@ -8,7 +8,7 @@ import { Field } from '../widgets/fields';
 import { Logo } from '../widgets/icon';
 import { resumeSession, signIn } from './session';
 
-function Entrance({ title, children }: { title: string; children: ComponentChildren }): VNode {
+export function Entrance({ title, children }: { title: string; children: ComponentChildren }): VNode {
   useEffect(() => {
     document.title = title;
   }, [title]);
