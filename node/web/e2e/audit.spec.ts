@@ -1,6 +1,8 @@
+import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
-import { connect } from 'node:net';
-import { button, expectAccessible, row, signIn } from './fixtures/page';
+import { type AddressInfo, connect } from 'node:net';
+import { createServer } from 'node:tls';
+import { button, expectAccessible, field, goTo, link, row, signIn, submit } from './fixtures/page';
 import { expect, test } from './fixtures/test';
 
 test.use({ ignoreHTTPSErrors: true });
@@ -48,4 +50,43 @@ test('the audit log is filtered by person, VM and time, and exported @sample', a
   expect(text).toMatch(/^\ufeff"Time \(UTC\)","Action".*\r\n/);
   expect(text).toContain('"Change VM till: protection on","admin","accepted"');
   expect(text).not.toContain('anna');
+});
+
+test('the audit log goes to a log server until an administrator stops it', async ({ page, newCluster }) => {
+  const cluster = await newCluster(1);
+  await cluster.close();
+  const key = await cluster.sh(`openssl req -x509 -newkey rsa:2048 -nodes -keyout - -out logs.pem -subj /CN=logs \
+    -addext subjectAltName=IP:127.0.0.1 -addext basicConstraints=CA:FALSE`);
+  const cert = await cluster.sh('cat logs.pem');
+  let received = '';
+  const server = createServer({ key, cert }, (socket) => {
+    socket.on('error', () => {}).unref();
+    socket.on('data', (chunk) => {
+      received += chunk;
+    });
+  }).unref();
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  const address = `127.0.0.1:${(server.address() as AddressInfo).port}`;
+
+  await page.goto(await cluster.proxy());
+  await goTo(page, 'Audit log');
+  const section = page.getByRole('region', { name: 'Log server' });
+  await link(section, 'Set log server').click();
+  await field(page, 'Server').fill(address);
+  await button(page, 'Test and save').click();
+  await expect(page.getByRole('dialog').getByRole('alert')).toContainText('not saved');
+  await expectAccessible(page);
+  await field(page, 'Certificate authority').setInputFiles({
+    name: 'ca.pem',
+    mimeType: 'text/plain',
+    buffer: Buffer.from(cert),
+  });
+  await submit(page, 'Test and save');
+  await expect(section).toContainText(address);
+  await expect.poll(() => received).toContain('Set the log server');
+
+  await link(section, 'Stop sending').click();
+  await submit(page, 'Stop sending');
+  await expect(section).toContainText('This is off');
+  server.close();
 });

@@ -6,6 +6,7 @@ import { remoteCell } from '../api/remote';
 import type { AuditLog, AuditRecord } from '../api/types';
 import { useCells } from '../cells/cell-state';
 import { useQuery } from '../live/query';
+import { may } from '../session/session';
 import { notify, notifyProblem } from '../shell/notices';
 import { here, param, setParams } from '../shell/router';
 import { isTop } from '../shell/site';
@@ -19,6 +20,7 @@ import { Prose, Times } from '../widgets/prose';
 import { Table } from '../widgets/table';
 import { actionWords } from './action-words';
 import { exportLog, missingParts, resultOf } from './audit-export';
+import { LogServer } from './log-server';
 
 const EXPORT_PAGE_SIZE = 1000;
 const GAPS_SHOWN = 1;
@@ -69,10 +71,14 @@ function readLog(
 
 export function AuditPage(): VNode {
   const marker = param('before') || undefined;
-  const log = useQuery(`audit ${here({})}`, (signal) => readLog({ ...filters(), limit: PAGE_SIZE, marker }, signal), {
-    gapMs: GAP_MS,
-    isTyped: true,
-  });
+  const log = useQuery(
+    `audit ${here({ do: undefined })}`,
+    (signal) => readLog({ ...filters(), limit: PAGE_SIZE, marker }, signal),
+    {
+      gapMs: GAP_MS,
+      isTyped: true,
+    },
+  );
   return (
     <Page
       title="Audit log"
@@ -127,6 +133,7 @@ export function AuditPage(): VNode {
           </>
         )}
       </Loaded>
+      {may('PUT /v1/log-server') && <LogServer />}
     </Page>
   );
 }
