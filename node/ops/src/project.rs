@@ -2,6 +2,8 @@
 //! records. An id can name a record of any project, unless the caller is limited to one project. It also carries the
 //! caller's limit to cells, so that lookups treat everything outside that limit as missing.
 
+use std::sync::Arc;
+
 use holm_api::Code;
 use holm_model::access::{AccessRole, AccessToken, Grant};
 use holm_model::cell::Cell;
@@ -24,11 +26,13 @@ pub struct Project {
     is_only: bool,
     /// [`Caller::cells`] and [`Caller::other_cells`]. Empty for no limit.
     cells: Vec<Vec<Requirement>>,
+    /// As [`Caller::grants`].
+    grants: Arc<[Grant]>,
 }
 
 impl Default for Project {
     fn default() -> Self {
-        Self { name: DEFAULT.to_owned(), is_only: false, cells: Vec::new() }
+        Self { name: DEFAULT.to_owned(), is_only: false, cells: Vec::new(), grants: Arc::default() }
     }
 }
 
@@ -47,8 +51,14 @@ impl Project {
             .filter(|it| !it.is_empty())
             .cloned()
             .collect();
+        let grants = Arc::clone(&caller.grants);
         let Some(only) = &caller.project else {
-            return Ok(Self { name: named.unwrap_or_else(|| DEFAULT.to_owned()), is_only: false, cells });
+            return Ok(Self {
+                name: named.unwrap_or_else(|| DEFAULT.to_owned()),
+                is_only: false,
+                cells,
+                grants,
+            });
         };
         match named {
             Some(name) if name != *only => {
@@ -61,13 +71,13 @@ impl Project {
                      --role ROLE --project {name}`"
                 )))
             }
-            _ => Ok(Self { name: only.clone(), is_only: true, cells }),
+            _ => Ok(Self { name: only.clone(), is_only: true, cells, grants }),
         }
     }
 
     /// The same caller in the project of a record that it has access to.
     pub fn of_record(&self, owner: &str) -> Self {
-        Self { name: owner.to_owned(), is_only: self.is_only, cells: self.cells.clone() }
+        Self { name: owner.to_owned(), ..self.clone() }
     }
 
     pub fn name(&self) -> &str {
@@ -89,9 +99,9 @@ impl Project {
         !self.cells.is_empty()
     }
 
-    /// Whether the caller's limit to cells mentions this label.
+    /// Whether one of the caller's limits to cells mentions this label.
     pub fn is_limited_by(&self, label: &str) -> bool {
-        self.cells.iter().flatten().any(|it| it.key == label)
+        self.cells.iter().chain(self.grants.iter().map(|it| &it.cells)).flatten().any(|it| it.key == label)
     }
 
     /// As [`Caller::covers`].

@@ -44,14 +44,6 @@ impl Target {
             Self::Any => true,
         }
     }
-
-    /// The project of the VM, if the path has its id.
-    fn project(&self, state: &State) -> Option<String> {
-        let (Self::Vm(name) | Self::MovingVm(name)) = self else { return None };
-        let id = name.parse().ok()?;
-        let in_cell = || state.cells.vms().get(&id).map(|vm| vm.project().to_owned());
-        state.vms.get(&id).map(|vm| vm.project.clone()).or_else(in_cell)
-    }
 }
 
 /// The caller for `request`. `may` checks a choice against the route. If none fits, the result is the one with the most useful
@@ -66,13 +58,13 @@ pub async fn choose(
 ) -> Caller {
     let target = Target::of(request.uri());
     let named = request.headers().get(holm::PROJECT).and_then(|it| it.to_str().ok()).map(str::to_owned);
-    let in_path = project_in_path(request.uri());
+    let uri = request.uri().clone();
     let own = named.or_else(|| caller.project.clone()).unwrap_or_else(|| DEFAULT.to_owned());
     let is_read = request.method().is_safe();
     // A reader can download only public images.
     let depends_on_role = matches!(target, Target::Vm(_)) || request.uri().path().ends_with("/data");
     let best = |state: &State| {
-        let implied = target.project(state).or_else(|| in_path.clone());
+        let implied = project_in_path(state, &uri);
         let project = implied.filter(|it| !caller.choices(it).is_empty()).unwrap_or_else(|| own.clone());
         let ranked = caller.choices(&project).into_iter().map(|choice| {
             let reach = || {
@@ -106,14 +98,15 @@ pub async fn choose(
     chosen
 }
 
-/// The project in a path of this cluster or of a cell.
-fn project_in_path(uri: &Uri) -> Option<String> {
+/// The project that a path of this cluster or of a cell implies.
+fn project_in_path(state: &State, uri: &Uri) -> Option<String> {
     let path = holm_api::remote::split(uri.path()).map_or(uri.path(), |(_, path)| path);
-    match path.split('/').collect::<Vec<_>>()[..] {
-        ["", "v1", "projects" | "quotas", project, ..] => Some(project.to_owned()),
-        ["", "v1", "vms", vm, ..] => {
-            Some(percent_decode_str(vm).decode_utf8_lossy().split_once('/')?.0.to_owned())
-        }
-        _ => None,
-    }
+    let vm = match path.split('/').collect::<Vec<_>>()[..] {
+        ["", "v1", "projects" | "quotas", project, ..] => return Some(project.to_owned()),
+        ["", "v1", "vms", vm, ..] => percent_decode_str(vm).decode_utf8_lossy(),
+        _ => return None,
+    };
+    let Ok(id) = vm.parse() else { return Some(vm.split_once('/')?.0.to_owned()) };
+    let in_cell = || state.cells.vms().get(&id).map(|vm| vm.project().to_owned());
+    state.vms.get(&id).map(|vm| vm.project.clone()).or_else(in_cell)
 }

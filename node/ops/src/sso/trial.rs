@@ -3,9 +3,9 @@
 
 use holm_api::Code;
 use holm_api::sso::{BeginSsoTrial, FinishSsoTrial, SetSso, SsoAttempt, SsoTrial};
-use holm_model::State;
 use holm_model::access::Sso;
 use holm_model::secret::Digest;
+use holm_model::{State, codes};
 use holm_node_base::app::App;
 use holm_oidc::{ATTEMPT_TTL, Attempt, Error, Settings, SignedAccount, quoted};
 use holm_wording::Worded;
@@ -85,7 +85,10 @@ fn failed(error: &Error) -> Failure {
 fn result(state: &State, sso: &Sso, signed: SignedAccount) -> SsoTrial {
     let (access, account) = (&state.access, &signed.account);
     let identity = identity(state, account);
-    let refusal = access.admit(&identity, Digest::of(b"")).err().map(|message| message.worded());
+    let refusal = access.admit(&identity, Digest::of(b"")).err().map(|message| match message == codes::person_unmapped() {
+        true => "none of their groups has rights. To give a group rights, run `holm access group set GROUP --role ROLE`".to_owned(),
+        false => message.worded(),
+    });
     let known = access.person_of(&identity);
     let mut warnings = Vec::new();
     if account.groups.is_none() {

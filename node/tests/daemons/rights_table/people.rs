@@ -12,7 +12,7 @@ const fn grant(role: &'static str, project: Option<&'static str>, region: Option
 }
 
 /// In most of them, a mixture of two grants would allow more than both together.
-const GRANTS: [&[Holder]; 8] = [
+const GRANTS: [&[Holder]; 9] = [
     &[grant("reader", None, None), grant("operator", None, Some(REGION))],
     &[grant("reader", None, None), grant("administrator", None, Some(OTHER_REGION))],
     &[grant("support", None, Some(REGION)), grant("administrator", None, Some(OTHER_REGION))],
@@ -29,6 +29,7 @@ const GRANTS: [&[Holder]; 8] = [
         grant("operator", None, Some(OTHER_REGION)),
     ],
     &[grant("reader", None, None), grant("operator", Some(OTHER_PROJECT), None)],
+    &[grant("reader", Some(PROJECT), None), grant("operator", Some(PROJECT), Some(REGION))],
 ];
 
 pub struct Person {
@@ -90,6 +91,10 @@ pub async fn check_lists_and_tokens(fleet: &Fleet, people: &[Person]) {
     for path in ["/v1/vms/default%2Ftill", "/v1/cells/berlin/api/v1/vms/default%2Ftill"] {
         client.send("GET", path, "").await.expect(200);
     }
+    let by_id = format!("/v1/cells/berlin/api/v1/vms/{}", fleet.cell.vm_id);
+    people[3].client(fleet).send("GET", &by_id, "").await.expect(200);
+    let cells = people[8].client(fleet).send("GET", "/v1/cells", "").await.json;
+    assert_eq!(cells["items"][0]["labels"], json!({"region": REGION}));
     for person in people {
         let mut client = person.client(fleet);
         let who = client.send("GET", "/v1/whoami", "").await.expect(200).json;

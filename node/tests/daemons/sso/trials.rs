@@ -45,7 +45,7 @@ async fn trial_shows_claims_and_rights_and_saves_nothing() {
     let trial =
         try_with(&site, json!({"client_secret": SECRET, "groups_claim": "grups"})).await.expect(200).json;
     assert!(trial["warnings"].to_string().contains("`--groups-claim`: groups"), "{trial}");
-    assert!(trial["refusal"].to_string().contains("none of your groups"), "{trial}");
+    assert!(trial["refusal"].to_string().contains("none of their groups"), "{trial}");
     assert_refused(&try_with(&site, json!({"client_secret": "wrong"})).await, 409, "invalid_client");
     assert_eq!(node.get("/v1/sso").await.json["sso"], Value::Null);
     assert_eq!(node.get("/v1/people").await.json["items"], json!([]));

@@ -14,10 +14,14 @@ use holm_node_base::app::Shared;
 use holm_node_ops::{Project, Result, Snapshot, timestamp};
 use holm_node_server::{Answer, Named, ProjectHeader, Query, Route, route};
 
+use holm_wording::Worded;
+
 use super::{sees, shown};
 
 /// A top records the reports of its cells under this name, whoever has caused the change.
 const REPORTER: &str = "controller/cells";
+/// The events under that name that are the top's own work.
+const DECISIONS: [&str; 5] = ["cell-chosen", "cell-refused", "moving", "moved", "not-moved"];
 /// The response has to cross a slow link.
 const EVENTS_MAX: usize = 500;
 
@@ -48,7 +52,9 @@ async fn vm_history(
 pub fn on_top(state: &Model, project: &Project, vm: &CellVm, absence: Option<&str>) -> VmHistory {
     let mut history = of(state, project, vm.id, vm.created_at);
     if let Some(absence) = absence {
-        for event in history.items.iter_mut().filter(|it| it.actor == REPORTER) {
+        for event in
+            history.items.iter_mut().filter(|it| it.actor == REPORTER && !DECISIONS.contains(&&*it.what))
+        {
             VmHistory::UNKNOWN_ACTOR.clone_into(&mut event.actor);
         }
         let gap = format!(
@@ -90,6 +96,9 @@ fn of(state: &Model, project: &Project, vm: VmId, created_at: Timestamp) -> VmHi
         Some(oldest) => Some(format!("events before {} are no longer stored", timestamp(oldest.at))),
         None => None,
     };
-    let items: Vec<Event> = latest.iter().map(|event| shown(state, project, event)).collect();
+    let items: Vec<Event> = latest
+        .iter()
+        .map(|event| Event { message: event.message.worded(), ..shown(state, project, event) })
+        .collect();
     VmHistory { items, gaps: gap.into_iter().collect() }
 }
