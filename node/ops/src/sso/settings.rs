@@ -17,6 +17,7 @@ use holm_trust::token::new_secret;
 use holm_wording::Worded;
 use parking_lot::Mutex;
 
+use crate::people::grants::unmatched_limit;
 use crate::{Accepted, Basis, Failure, Intent, Result, perform, run_blocking};
 
 const DEFAULT_GROUPS_CLAIM: &str = "groups";
@@ -144,8 +145,15 @@ pub fn status(state: &State) -> SsoStatus {
         ));
     }
     warnings.extend(failing_sign_ins(state).iter().map(Worded::worded));
-    warnings.extend(super::groups::list(state).into_iter().flat_map(|group| group.warnings));
+    let groups = state.access.groups.iter();
+    warnings
+        .extend(groups.filter_map(|(name, grant)| unmatched_limit(state, &format!("group {name}"), grant)));
     SsoStatus { sso, redirect_uri: redirect_uri(state), warnings, revision: state.revision.0 }
+}
+
+/// Seals the attempts of trials, which must also work before any settings are saved. None in an open cluster.
+pub(super) fn trial_key(state: &State) -> Option<Digest> {
+    Some(Digest::of(&[b"trial sign-in".as_slice(), state.access.authority.as_ref()?.key.reveal()].concat()))
 }
 
 fn redirect_uri(state: &State) -> Option<String> {

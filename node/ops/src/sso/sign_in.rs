@@ -18,8 +18,7 @@ use holm_trust::token::new_secret;
 use uuid::Uuid;
 
 use super::account::identity;
-use super::settings::for_provider;
-use super::trial;
+use super::settings::{for_provider, trial_key};
 use crate::{
     Basis, Caller, Failure, Intent, Project, READ_TIMEOUT, Result, perform, run_blocking, timestamp,
 };
@@ -60,7 +59,7 @@ pub async fn begin(app: &App, body: BeginSso) -> Result<SsoAttempt> {
 pub async fn destination(app: &App, query: &str) -> String {
     // Without a leader, the client learns the cause in its next step.
     let published = app.raft.read(READ_TIMEOUT).await.unwrap_or_else(|_| app.raft.state());
-    let of_trial = trial::key(&published.state).and_then(|key| holm_oidc::recipient(&key.0, query));
+    let of_trial = trial_key(&published.state).and_then(|key| holm_oidc::recipient(&key.0, query));
     let sso = published.state.access.sso.as_deref();
     match (of_trial, sso.and_then(|sso| holm_oidc::recipient(sso.key.reveal(), query))) {
         (Some(Recipient::Program(port)), _) | (_, Some(Recipient::Program(port))) => {

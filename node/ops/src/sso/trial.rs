@@ -11,15 +11,10 @@ use holm_oidc::{ATTEMPT_TTL, Attempt, Error, Settings, SignedAccount, quoted};
 use holm_wording::Worded;
 
 use super::account::identity;
-use super::settings::{for_provider, merged, rehearse, require_full_administrator};
+use super::settings::{for_provider, merged, rehearse, require_full_administrator, trial_key};
 use super::sign_in::{call, now};
 use crate::people::grants;
 use crate::{Failure, Intent, Result};
-
-/// Seals the attempts of trials, which must also work before any settings are saved. None in an open cluster.
-pub(super) fn key(state: &State) -> Option<Digest> {
-    Some(Digest::of(&[b"trial sign-in".as_slice(), state.access.authority.as_ref()?.key.reveal()].concat()))
-}
 
 struct Setup {
     /// The state as it would be with the settings.
@@ -38,8 +33,8 @@ async fn setup(app: &App, intent: &Intent, wanted: Option<&SetSso>) -> Result<Se
             .hint("give the settings to try, as in `holm access sso try ISSUER --client-id ID`")
     })?;
     let settings = for_provider(&published.state, &sso)?;
-    let key =
-        key(&published.state).ok_or_else(|| Failure::new(Code::Internal, "the cluster has no authority"))?;
+    let key = trial_key(&published.state)
+        .ok_or_else(|| Failure::new(Code::Internal, "the cluster has no authority"))?;
     rehearse(app, intent, &published.state, &sso).await?;
     Ok(Setup { state: published.state.clone(), sso, settings, key })
 }
