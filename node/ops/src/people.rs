@@ -65,7 +65,15 @@ pub fn ended(name: &str, before: &State, after: &State, now: Timestamp) -> Vec<S
     let owners = sign_ins.iter().chain(tokens.values());
     let credentials = owners.flat_map(|it| before.access.credentials_of(it.secret)).map(|(it, _)| it);
     let mut ended = Vec::from_iter((!sign_ins.is_empty()).then(|| count(sign_ins.len(), "sign-in")));
-    ended.extend(tokens.values().copied().filter(is_gone).map(|it| format!("the token {}", it.name)));
+    ended.extend(tokens.values().copied().filter(is_gone).map(|it| {
+        let other = it.person.filter(|id| person.is_none_or(|it| it.id != *id));
+        match other.and_then(|id| before.access.people.get(&id)) {
+            Some(owner) => {
+                format!("the token {}, which had this name but belonged to {}", it.name, owner.name)
+            }
+            None => format!("the token {}", it.name),
+        }
+    }));
     ended.extend(credentials.filter(is_gone).map(|it| format!("the application credential {}", it.name)));
     ended
 }
@@ -126,8 +134,7 @@ fn check_request(intent: &Intent) -> Result<()> {
 fn similar<'a>(state: &'a State, typed: &str) -> Vec<&'a str> {
     let wanted = Likeness::of(typed);
     let people = state.access.people.values().filter(|it| {
-        let shown = it.display_name.iter().chain(&it.full_name).map(|name| Likeness::of(name));
-        Likeness::of_person(it).into_iter().chain(shown).any(|name| name.resembles(&wanted))
+        Likeness::of_person(it).into_iter().chain(Likeness::of_shown(it)).any(|name| name.resembles(&wanted))
             || has_lost_letters_of(it, typed)
     });
     people.map(|it| it.name.as_str()).take(SIMILAR_MAX).collect()

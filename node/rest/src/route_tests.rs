@@ -45,7 +45,8 @@ fn every_write_takes_an_idempotency_key_and_every_operation_can_fail() {
             let is_local = operation["tags"][0] == "sessions" || path == "/v1/image-downloads/{download}";
             // A test changes nothing in the cluster.
             let is_test = ["/v1/alert-targets/{target}/test", "/v1/backup-repositories/{repository}/test"]
-                .contains(&path.as_str());
+                .contains(&path.as_str())
+                || path.starts_with("/v1/sso/trial");
             let is_write = method != "get" && !is_upload && !is_local && !is_test;
             assert_eq!(names.contains(&"Idempotency-Key"), is_write, "{method} {path}: {names:?}");
             assert!(ids.insert(operation["operationId"].to_string()), "{method} {path}: its id is taken");

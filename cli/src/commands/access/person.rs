@@ -57,6 +57,7 @@ pub async fn run(cx: &Context, verb: PersonVerb) -> Result<(), Error> {
 /// An empty `person` removes the owner.
 async fn link(cx: &Context, person: String, tokens: &[String]) -> Result<(), Error> {
     let (body, mut changed) = (PatchAccessToken { person }, Vec::new());
+    let people: Vec<Person> = cx.client.list("/v1/people", &ListQuery::default()).await.unwrap_or_default();
     for name in tokens {
         let target = path::of("access-tokens", name, "")?;
         let before: AccessToken = cx.client.get(&target).await?;
@@ -64,6 +65,12 @@ async fn link(cx: &Context, person: String, tokens: &[String]) -> Result<(), Err
             cx.client.write(Method::PATCH, &target, &body, "holm access token list").await?;
         if let Some(former) = before.person.filter(|it| token.person.as_ref() != Some(it)) {
             warn(&[format!("the token {name} belonged to {former}")]);
+        }
+        if people.iter().any(|it| it.name == *name && it.name != body.person && it.removed_at.is_none()) {
+            warn(&[format!(
+                "removing the person {name} still deletes the token with their name. To keep its rights, replace it \
+                 by a token with another name"
+            )]);
         }
         if cx.output.format == Format::Table {
             let owner = token
@@ -92,7 +99,7 @@ async fn remove(cx: &Context, name: &str) -> Result<(), Error> {
     Err(Error::Failed {
         detail: format!("{person} was removed, but probably still has access"),
         hint: Some(
-            "run the commands in the warnings. If a token belongs to someone else, record that with \
+            "run the commands in the warnings, except for a namesake. If a token belongs to someone else, record that with \
              `holm access person link PERSON TOKEN`"
                 .into(),
         ),

@@ -56,9 +56,23 @@ impl Likeness {
         Self { user: plain(user), domain: plain(domain) }
     }
 
-    /// The holder in a name such as `dora-laptop`.
-    pub fn of_device_token(name: &str) -> Option<Self> {
-        name.rsplit_once(['-', '_']).filter(|_| !name.contains('@')).map(|(holder, _)| Self::of(holder))
+    /// The possible holders in a name such as `dora-laptop`, `laptop-dora` or `dora2`.
+    pub fn of_device_token(name: &str) -> Vec<Self> {
+        let holders = [
+            name.rsplit_once(['-', '_']).map(|(holder, _)| holder),
+            name.split_once(['-', '_']).map(|(_, holder)| holder),
+            Some(name.trim_end_matches(|c: char| c.is_ascii_digit())),
+        ];
+        holders.into_iter().flatten().filter(|_| !name.contains('@')).map(Self::of).collect()
+    }
+
+    /// The names that people see, with the family name first and last.
+    pub fn of_shown(person: &Person) -> Vec<Self> {
+        let names = person.display_name.iter().chain(&person.full_name).flat_map(|name| {
+            let latin = deunicode::deunicode(name);
+            [Self::of(&latin), Self::of(&latin.split_whitespace().rev().collect::<String>())]
+        });
+        names.collect()
     }
 
     /// All names of a person. Holm has replaced the `@` in the name of an account without a verified address by `-`, and may

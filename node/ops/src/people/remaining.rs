@@ -89,6 +89,11 @@ impl Token {
     }
 }
 
+/// Shown names are not compared with each other, because many people share one.
+fn is_shown_as(person: &Person, name: &str) -> bool {
+    Likeness::of_shown(person).iter().any(|it| it.resembles(&Likeness::of(name)))
+}
+
 impl Search<'_> {
     fn is_theirs(&self, name: &str) -> bool {
         self.names.iter().any(|own| is_same_name(own, name))
@@ -108,7 +113,7 @@ impl Search<'_> {
                 && self.caller.cells.is_empty()
                 && has_access
                 && (Likeness::of_person(it).iter().any(|name| self.resembles(name))
-                    || self.names.iter().any(|own| has_lost_letters_of(it, own)))
+                    || self.names.iter().any(|own| has_lost_letters_of(it, own) || is_shown_as(it, own)))
         });
         let people = people.map(|Person { name, issuer, .. }| {
             let access = if issuer.is_empty() {
@@ -140,6 +145,7 @@ impl Search<'_> {
                 it.name.split('-').next() == Some("person") && it.email.is_none() && it.user_name.is_none();
             has_no_name
                 && it.full_name.is_none()
+                && it.display_name.is_none()
                 && it.removed_at.is_none()
                 && access.sso.is_some()
                 && self.caller.cells.is_empty()
@@ -148,7 +154,7 @@ impl Search<'_> {
         let nameless = (!nameless.is_empty()).then(|| {
             Remainder::possible(format!(
                 "these accounts have no recorded name, so one of them may belong to {}: {nameless}. Compare the subjects in \
-                 `holm access person list -o json` with those at the provider",
+                 `holm access person list -o json` with those at the provider, and name them with `holm access person set`",
                 self.name
             ))
         });
@@ -260,11 +266,14 @@ impl Search<'_> {
             let holder = it.owner.as_ref().unwrap_or(&it.name);
             // The name of a program's token, such as `ci`, says nothing about `ci-prod`.
             let is_human = self.person.is_some_and(|it| it.signed_in_at.is_some() || it.name.contains('@'));
-            let device = Likeness::of_device_token(&it.name).filter(|_| is_human && it.owner.is_none());
+            let device =
+                if is_human && it.owner.is_none() { Likeness::of_device_token(&it.name) } else { Vec::new() };
             it.noun == ACCESS_TOKENS
                 && (self.is_theirs(holder)
                     || device.iter().chain([&Likeness::of(holder)]).any(|name| self.resembles(name))
-                    || self.person.is_some_and(|person| has_lost_letters_of(person, holder)))
+                    || self
+                        .person
+                        .is_some_and(|it| has_lost_letters_of(it, holder) || is_shown_as(it, holder)))
         });
         let could_create = !own.is_empty()
             || self.person.is_some_and(|it| it.signed_in_at.is_some())

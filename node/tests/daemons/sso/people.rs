@@ -77,3 +77,32 @@ async fn explicit_owner_settles_a_similar_name() {
     node.patch("/v1/access-tokens/anna", json!({"person": "a.berg"})).await.expect(200);
     assert_eq!(node.delete("/v1/people/anna@shops.example").await.expect(202).json["remaining"], Value::Null);
 }
+
+#[tokio::test]
+async fn removal_compares_the_names_that_people_see() {
+    let site = Site::new().await;
+    let node = &site.nodes[0];
+    sign_in_as(&site, "1", json!({"email": "u1@shops.example", "name": "Mia Roth"})).await;
+    sign_in_as(&site, "2", json!({"email": "jd@shops.example", "name": "John Doe"})).await;
+    for name in ["mia.roth", "doe.john", "laptop-jd", "jd2"] {
+        node.post("/v1/access-tokens", json!({"name": name, "role": "reader"})).await.expect(201);
+    }
+    let removed = node.delete("/v1/people/mia.roth").await.expect(202).json;
+    assert!(removed["remaining"].to_string().contains("person remove u1@shops.example"), "{removed}");
+    let removed = node.delete("/v1/people/jd@shops.example").await.expect(202).json;
+    assert_eq!(removed["remaining"].as_array().unwrap().len(), 3, "{removed}");
+}
+
+#[tokio::test]
+async fn removal_names_the_other_owner_of_the_token_with_that_name() {
+    let site = Site::new().await;
+    let node = &site.nodes[0];
+    for name in ["sam", "sue"] {
+        node.put(&format!("/v1/people/{name}"), json!({})).await.expect(200);
+    }
+    node.post("/v1/access-tokens", json!({"name": "sam", "role": "reader", "person": "sue"}))
+        .await
+        .expect(201);
+    let removed = node.delete("/v1/people/sam").await.expect(202).json;
+    assert_eq!(removed["ended"], json!(["the token sam, which had this name but belonged to sue"]));
+}

@@ -156,7 +156,8 @@ fn note(before: &State, after: &State, command: &Command, reached: &mut BTreeSet
 fn fixed_histories_reach_every_condition_and_lose_no_data() {
     let (mut runner, mut errors) = (TestRunner::deterministic(), String::new());
     let mut missing: Vec<&str> = REQUIRED.split(' ').collect();
-    for _ in 0..100 {
+    // Each new kind of command changes the histories, so the limit is far above the usual need.
+    for _ in 0..1_000 {
         let mut reached = BTreeSet::new();
         errors.extend(run(&history(&mut runner), &mut reached).err());
         missing.retain(|fact| !reached.contains(*fact));
