@@ -112,6 +112,8 @@ pub async fn check_lists_and_tokens(fleet: &Fleet, people: &[Person]) {
             client.send("POST", "/v1/access-tokens", &token).await.expect(if may { 201 } else { 403 });
         }
     }
+    let pushed = fleet.top.daemon.post("/v1/images/office/pushes", json!({"cells": [CELL]})).await;
+    assert!(pushed.status.is_success(), "{}", pushed.json);
     // Only an administrator can use reserved ports, and this one only in the north.
     let mut client = people[4].client(fleet);
     for (name, is_allowed) in [("new", false), ("new@berlin", true)] {
