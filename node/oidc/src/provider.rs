@@ -202,7 +202,9 @@ impl Provider {
                 request = request.set_pkce_verifier(verifier);
             }
             let response = request.request(&|mut request: HttpRequest| {
-                request.headers_mut().extend(header.clone().map(|it| (AUTHORIZATION, it)));
+                if let Some(header) = &header {
+                    request.headers_mut().insert(AUTHORIZATION, header.clone());
+                }
                 self.transport.call(request)
             });
             response.map_err(|error| exchange_error(error, secret))
