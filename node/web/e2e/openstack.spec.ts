@@ -19,6 +19,7 @@ test('an administrator turns the OpenStack API on and off @sample', async ({ pag
   const authUrl = await shown('Auth URL');
   expect(authUrl).toBe(cluster.url().replace('/ui/', '/identity/v3'));
   expect(await cluster.sh(await shown('clouds.yaml'))).toContain(authUrl);
+  await goTo(page, 'People');
   await expect(row(page, 'openstack')).toContainText('operator');
 
   const auth = (identity: object): object => ({ data: { auth: { identity } } });
@@ -37,6 +38,7 @@ test('an administrator turns the OpenStack API on and off @sample', async ({ pag
   await expect(page.getByText('application credential of deploy')).toBeVisible();
   await expectAccessible(page);
 
+  await goTo(page, 'Access');
   await link(section, 'Turn off').click();
   await submit(page, 'Turn off');
   await expect(section).toContainText('cannot use this cluster');
