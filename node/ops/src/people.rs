@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use holm_api::Code;
 use holm_api::person::SetPerson;
 use holm_api::text::count;
-use holm_model::access::{AccessRole, AccessToken};
+use holm_model::access::{AccessRole, AccessToken, Person};
 use holm_model::command::PeopleChange;
 use holm_model::{State, Timestamp, limits};
 use holm_node_base::app::App;
@@ -86,6 +86,7 @@ pub async fn remove(app: &App, intent: &Intent, name: &str) -> Result<Accepted> 
         if state.access.tokens_named(name).next().is_none() && state.access.person_behind(name).is_none() {
             check_exists(state, name)?;
         }
+        check_owner_is_meant(state, name)?;
         Ok(PeopleChange::Remove { name: name.to_owned(), new_id }.into())
     })
     .await;
@@ -95,6 +96,31 @@ pub async fn remove(app: &App, intent: &Intent, name: &str) -> Result<Accepted> 
         }
         removed => removed,
     }
+}
+
+/// The name of a token stands for its owner only if it resembles theirs. A leaver's token may have been given to a colleague.
+fn check_owner_is_meant(state: &State, name: &str) -> Result<()> {
+    let access = &state.access;
+    let is_token = access.person_named(name).is_none() && access.tokens_named(name).next().is_some();
+    match access.person_behind(name).filter(|it| is_token && !may_be_known_as(it, name)) {
+        Some(Person { name: owner, .. }) => {
+            let hint = format!(
+                "run `holm access person remove {owner}` to remove the owner, or `holm access token delete {name}` to \
+                 delete only the token"
+            );
+            Err(Failure::invalid("name", format!("is that of a token of {owner}")).hint(hint))
+        }
+        None => Ok(()),
+    }
+}
+
+fn may_be_known_as(person: &Person, typed: &str) -> bool {
+    let wanted = Likeness::of(typed);
+    Likeness::of_person(person)
+        .into_iter()
+        .chain(Likeness::of_shown(person))
+        .any(|name| name.resembles(&wanted))
+        || has_lost_letters_of(person, typed)
 }
 
 /// An unknown name is an error, because it can be a typo. Its holder may have access nevertheless.
@@ -132,11 +158,7 @@ fn check_request(intent: &Intent) -> Result<()> {
 
 /// The names of the people whom someone may know as `typed`.
 fn similar<'a>(state: &'a State, typed: &str) -> Vec<&'a str> {
-    let wanted = Likeness::of(typed);
-    let people = state.access.people.values().filter(|it| {
-        Likeness::of_person(it).into_iter().chain(Likeness::of_shown(it)).any(|name| name.resembles(&wanted))
-            || has_lost_letters_of(it, typed)
-    });
+    let people = state.access.people.values().filter(|it| may_be_known_as(it, typed));
     people.map(|it| it.name.as_str()).take(SIMILAR_MAX).collect()
 }
 

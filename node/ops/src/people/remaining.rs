@@ -89,7 +89,6 @@ impl Token {
     }
 }
 
-/// Shown names are not compared with each other, because many people share one.
 fn is_shown_as(person: &Person, name: &str) -> bool {
     Likeness::of_shown(person).iter().any(|it| it.resembles(&Likeness::of(name)))
 }
@@ -106,16 +105,26 @@ impl Search<'_> {
     /// Accounts at the provider, and the rights that the top gives.
     fn accounts(&self) -> Vec<Remainder> {
         let access = &self.state.access;
-        let people = access.people.values().filter(|it| {
+        let others = access.people.values().filter(|it| {
             let has_account = access.sso.as_ref().is_some_and(|sso| sso.issuer == it.issuer);
             let has_access = has_account || access.tokens_of(it).any(|token| token.person.is_some());
-            it.removed_at.is_none()
-                && self.caller.cells.is_empty()
-                && has_access
-                && (Likeness::of_person(it).iter().any(|name| self.resembles(name))
-                    || self.names.iter().any(|own| has_lost_letters_of(it, own) || is_shown_as(it, own)))
+            it.removed_at.is_none() && self.caller.cells.is_empty() && has_access
         });
-        let people = people.map(|Person { name, issuer, .. }| {
+        let shown = self.person.map(Likeness::of_shown).unwrap_or_default();
+        let is_shown = |name: &Likeness| shown.iter().any(|own| own.resembles(name));
+        let (people, others): (Vec<&Person>, Vec<&Person>) = others.partition(|it| {
+            Likeness::of_person(it).iter().any(|name| self.resembles(name) || is_shown(name))
+                || self.names.iter().any(|own| has_lost_letters_of(it, own) || is_shown_as(it, own))
+        });
+        // Many people share a display name, so that alone is only a warning.
+        let namesakes = others.into_iter().filter(|it| Likeness::of_shown(it).iter().any(is_shown));
+        let namesakes = namesakes.map(|Person { name, .. }| {
+            Remainder::possible(format!(
+                "the person {name} has the same display name, and still has access. If they are not someone else, run \
+                 `holm access person remove {name}`"
+            ))
+        });
+        let people = people.into_iter().map(|Person { name, issuer, .. }| {
             let access = if issuer.is_empty() {
                 "still owns tokens"
             } else {
@@ -158,7 +167,7 @@ impl Search<'_> {
                 self.name
             ))
         });
-        people.chain(top).map(Remainder::theirs).chain(nameless).collect()
+        people.chain(top).map(Remainder::theirs).chain(namesakes).chain(nameless).collect()
     }
 
     fn here(&self) -> Vec<Remainder> {

@@ -106,3 +106,31 @@ async fn removal_names_the_other_owner_of_the_token_with_that_name() {
     let removed = node.delete("/v1/people/sam").await.expect(202).json;
     assert_eq!(removed["ended"], json!(["the token sam, which had this name but belonged to sue"]));
 }
+
+#[tokio::test]
+async fn removal_names_the_accounts_that_match_a_display_name() {
+    let site = Site::new().await;
+    sign_in_as(&site, "1", json!({"email": "e5@shops.example", "name": "Karl Otto"})).await;
+    sign_in_as(&site, "2", json!({"email": "karl.otto@plant.example"})).await;
+    sign_in_as(&site, "3", json!({"preferred_username": "u5", "name": "Otto, Karl"})).await;
+    let removed = site.nodes[0].delete("/v1/people/e5@shops.example").await.expect(202).json;
+    assert_eq!(removed["remaining"].as_array().unwrap().len(), 1, "{removed}");
+    assert!(removed["remaining"].to_string().contains("person remove karl.otto@plant.example"), "{removed}");
+    assert!(removed["warnings"].to_string().contains("u5 has the same display name"), "{removed}");
+}
+
+#[tokio::test]
+async fn name_of_a_token_removes_only_an_owner_whom_it_resembles() {
+    let site = Site::new().await;
+    let node = &site.nodes[0];
+    let login = sign_in_as(&site, "1", json!({"email": "carl@shops.example"})).await;
+    for name in ["tim", "carl"] {
+        let token = json!({"name": name, "role": "reader", "person": "carl@shops.example"});
+        node.post("/v1/access-tokens", token).await.expect(201);
+    }
+    let refused = node.delete("/v1/people/tim").await;
+    assert!(refused.json["hint"].to_string().contains("`holm access token delete tim`"), "{}", refused.json);
+    site.whoami(&login).await.expect(200);
+    node.delete("/v1/people/carl").await.expect(202);
+    site.whoami(&login).await.expect(401);
+}
