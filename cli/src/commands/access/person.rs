@@ -57,7 +57,7 @@ pub async fn run(cx: &Context, verb: PersonVerb) -> Result<(), Error> {
 /// An empty `person` removes the owner.
 async fn link(cx: &Context, person: String, tokens: &[String]) -> Result<(), Error> {
     let (body, mut changed) = (PatchAccessToken { person }, Vec::new());
-    let people: Vec<Person> = cx.client.list("/v1/people", &ListQuery::default()).await.unwrap_or_default();
+    let people: Vec<Person> = cx.client.list("/v1/people", &ListQuery::default()).await?;
     for name in tokens {
         let target = path::of("access-tokens", name, "")?;
         let before: AccessToken = cx.client.get(&target).await?;
