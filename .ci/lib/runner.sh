@@ -96,6 +96,12 @@ join_lane() {
     unset "lane_pids[$1]"
 }
 
+# Usage: wait_for_output STEP PATTERN. Also returns if the step has ended or is not selected.
+wait_for_output() {
+    is_selected "$1" || return 0
+    until grep -qa "$2" "$logs/$1.log" || [[ -s $logs/$1.result && $(result_of "$1") != interrupted ]]; do sleep 0.2; done
+}
+
 run_steps() {
     local name
     for name; do

@@ -11,7 +11,7 @@ step_install() { install_for_tests; }
 step_format() { cargo fmt --all --check; }
 step_ci_tests() { .ci/tests/run; }
 step_web() { .ci/web; }
-step_clippy() { nice -n 19 cargo clippy --workspace --all-targets -- -D warnings; }
+step_clippy() { chrt --idle 0 cargo clippy --workspace --all-targets -- -D warnings; }
 
 step_shell() {
     require 'shell lints' shellcheck
