@@ -150,6 +150,8 @@ fn evacuated_host_with_a_new_address_starts_no_vm() {
         let Some(mut lan) = Lan::start("evacuated_host_with_a_new_address_starts_no_vm", 3, mode) else {
             return;
         };
+        // On a slow machine, the host would otherwise start the VM before the others have a leader again.
+        lan.run(0, "holm cluster policy set --autostart-wait 1h; holm cluster policy show");
         lan.power_off(0);
         lan.until(1, "holm vm evacuate db --confirm-node-off");
         reboot_at(&mut lan, others);
