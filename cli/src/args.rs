@@ -48,12 +48,14 @@ pub mod trash;
 pub mod ui;
 pub mod upgrade;
 pub mod usage;
+pub mod usb;
 pub mod value;
 pub mod vm;
 pub mod vm_backup;
 pub mod vm_copies;
 pub mod vm_copy;
 pub mod vm_create;
+pub mod vm_hardware;
 pub mod vm_interface;
 pub mod vm_metadata;
 pub mod vm_migrate;
@@ -224,6 +226,9 @@ pub enum Noun {
     /// Manage the public SSH keys for logging in to VMs.
     #[command(subcommand)]
     Keypair(keypair::Verb),
+    /// Name the USB devices of the nodes, so that VMs can use them.
+    #[command(subcommand)]
+    Usb(usb::Verb),
     /// Manage volumes, which are additional disks on a node or on shared storage.
     #[command(subcommand)]
     Volume(volume::Verb),
@@ -379,6 +384,7 @@ impl Noun {
             }
             Self::Keypair(verb) => matches!(verb, keypair::Verb::List(_) | keypair::Verb::Show(_)),
             Self::Volume(verb) => matches!(verb, volume::Verb::List(_) | volume::Verb::Show(_)),
+            Self::Usb(verb) => matches!(verb, usb::Verb::List | usb::Verb::Show(_)),
             Self::Disk(_) => true,
             Self::Backup(verb) => verb.may_be_stale(),
             Self::Site(verb) => matches!(verb, site::Verb::List | site::Verb::Show(_)),

@@ -42,6 +42,7 @@ mod support;
 mod trash;
 mod ui;
 mod usage;
+mod usb;
 mod vm;
 mod volume;
 mod wait;
@@ -199,6 +200,7 @@ async fn run_with_cluster(cx: &Context, noun: Noun) -> Result<(), Error> {
         Noun::Trash(verb) => trash::run(cx, verb).boxed_local().await,
         Noun::Orphan(verb) => orphan::run(cx, verb).boxed_local().await,
         Noun::Keypair(verb) => keypair::run(cx, verb).boxed_local().await,
+        Noun::Usb(verb) => usb::run(cx, verb).boxed_local().await,
         Noun::Volume(verb) => volume::run(cx, verb).boxed_local().await,
         Noun::Disk(verb) => disk::run(cx, verb).boxed_local().await,
         Noun::Snapshot(verb) => snapshot::run(cx, verb).boxed_local().await,

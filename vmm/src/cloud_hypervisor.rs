@@ -15,6 +15,7 @@ mod hotplug;
 mod interfaces;
 mod kill;
 pub mod landlock;
+mod moving_screen;
 mod observe;
 mod pause;
 mod pause_limit;
@@ -59,6 +60,7 @@ use crate::link::Link;
 use crate::seal;
 use crate::shim::{CONSOLE_SOCKET, cgroup};
 use crate::storage::Storage;
+use crate::usb::{UsbStatus, WantedDevice};
 use crate::vm_dir::VmDir;
 use crate::vm_files;
 pub use crate::vmm_process::program::{
@@ -410,6 +412,14 @@ impl Hypervisor for CloudHypervisor {
 
     fn screen_status(&self, vm: VmId) -> BoxFuture<'_, Result<Option<ScreenStatus>, Error>> {
         Box::pin(self.status_of_screen(vm))
+    }
+
+    fn usb_status(&self, vm: VmId) -> BoxFuture<'_, Result<Option<UsbStatus>, Error>> {
+        Box::pin(self.status_of_usb(vm))
+    }
+
+    fn set_usb(&self, vm: VmId, devices: Vec<WantedDevice>) -> BoxFuture<'_, Result<(), Error>> {
+        Box::pin(self.change_usb(vm, devices))
     }
 
     fn set_cd(&self, vm: VmId, drive: usize, iso: Option<PathBuf>) -> BoxFuture<'_, Result<(), Error>> {

@@ -11,6 +11,7 @@ use std::time::Duration;
 use futures::future::BoxFuture;
 use holm_model::node::HypervisorFacts;
 use holm_model::port::Mac;
+use holm_model::smbios::Smbios;
 use holm_model::vm::{DEFAULT_STOP_TIMEOUT_S, GuestProfile, Hardware, StopMode, WINDOWS_STOP_TIMEOUT_S};
 use holm_model::{BootId, ClusterId, Disposal, Epoch, VmId};
 use nix::errno::Errno;
@@ -29,6 +30,7 @@ pub use crate::nic::{Nic, StaticAddress};
 pub use crate::pci::PciAddress;
 pub use crate::screen_status::{CD_DRIVES, Cd, ScreenStatus};
 pub use crate::seed::Seed;
+use crate::usb::{UsbStatus, WantedDevice};
 pub use crate::vm_state::ExitCause;
 pub use crate::volume::SharedVolume;
 
@@ -212,6 +214,14 @@ pub trait Hypervisor: Send + Sync + 'static {
     /// sees a new medium even if the file is the same. Refused like [`screen`](Self::screen).
     fn set_cd(&self, vm: VmId, drive: usize, iso: Option<PathBuf>) -> BoxFuture<'_, Result<(), Error>>;
 
+    /// `None` if the VM does not run, or its run has no USB controller that takes devices of the host. The simulated driver
+    /// looks for no device, so they all stay pending.
+    fn usb_status(&self, vm: VmId) -> BoxFuture<'_, Result<Option<UsbStatus>, Error>>;
+
+    /// Replaces the USB devices of the present run. The driver then attaches each one whenever it is plugged in, also without
+    /// this process.
+    fn set_usb(&self, vm: VmId, devices: Vec<WantedDevice>) -> BoxFuture<'_, Result<(), Error>>;
+
     /// The end of the console log, at most `max_bytes` of it; empty when nothing was printed.
     fn log(&self, vm: VmId, max_bytes: u64) -> BoxFuture<'_, Result<Vec<u8>, Error>>;
 
@@ -330,6 +340,11 @@ pub struct Extras {
     pub needs_boot_helper: bool,
     /// Whether the guest gets a vsock device for its [agent](crate::guest_agent).
     pub has_guest_agent: bool,
+    /// The USB devices at the start. With any, the guest gets a controller even without a screen.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub usb: Vec<WantedDevice>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub smbios: Option<Box<Smbios>>,
 }
 
 impl Extras {

@@ -42,6 +42,7 @@ pub mod task;
 pub mod test_guest;
 pub mod transfer;
 pub mod usage;
+pub mod usb;
 mod vm_dir;
 mod vm_files;
 mod vm_group;

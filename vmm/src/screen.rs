@@ -10,6 +10,7 @@ use std::os::unix::net::UnixListener;
 use std::path::Path;
 use std::time::Duration;
 
+use holm_model::usb::{Attachment, Controller};
 use holm_screen::process::{DISPLAY_SOCKET, SCREENSHOT_SOCKET, USB_SOCKET, VIEWER_SOCKET};
 use tokio::io::AsyncReadExt;
 use tokio::net::UnixStream;
@@ -19,8 +20,11 @@ pub use self::entry::{MODE, main};
 use crate::confinement::sockets::Pinned;
 use crate::disposal::remove_scratch;
 use crate::hypervisor::{CD_DRIVES, Error, ScreenStatus};
+use crate::migration::channel::{OfferedController, failure};
+use crate::usb::UsbStatus;
 
-pub(crate) const NO_LIVE_MIGRATION: &str = "the guest has a screen. Use --cold";
+pub(crate) const CONTROLLER_HELD: &str =
+    "the guest does not release its USB controller, for example because it is in its firmware";
 /// Long enough for a hung process to be replaced.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(10);
 /// Twice the pixels. The guest may have taken over the process that sends them.
@@ -61,6 +65,25 @@ pub(crate) fn require(status: Option<&ScreenStatus>) -> Result<(), Error> {
         ))),
         None => Ok(()),
     }
+}
+
+/// Checks that the guest's controller can be unplugged for a live migration, and describes it to the destination.
+pub fn offer(
+    screen: Option<&ScreenStatus>,
+    usb: Option<&UsbStatus>,
+) -> Result<Option<OfferedController>, Error> {
+    let is_attached = |(_, it): &(_, Attachment)| matches!(it, Attachment::Attached { .. });
+    let obstacle = match (screen, usb.filter(|usb| usb.controller != Controller::Unknown)) {
+        (None, None) => return Ok(None),
+        (Some(screen), _) if screen.missing.is_some() => "the guest runs without its screen",
+        (Some(_), None) => "the guest's screen was started by an earlier release",
+        (Some(screen), _) if screen.has_lost_display => "the guest has lost its display until it reboots",
+        (Some(screen), _) if screen.cds.iter().any(Option::is_some) => "the guest has a CD",
+        (_, Some(usb)) if usb.devices.iter().any(is_attached) => "the guest has a USB device of its host",
+        (_, Some(usb)) if usb.controller == Controller::Held => CONTROLLER_HELD,
+        (_, Some(usb)) => return Ok(Some(OfferedController { rom_bytes: usb.rom_bytes })),
+    };
+    Err(failure(format!("{obstacle}. Use --cold")))
 }
 
 pub(crate) fn check_drive(drive: usize) -> Result<(), Error> {

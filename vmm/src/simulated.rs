@@ -9,6 +9,7 @@ mod hardware;
 mod leases;
 mod migration;
 mod screen;
+mod usb;
 
 use std::collections::{HashMap, HashSet};
 use std::path::{Path, PathBuf};
@@ -32,6 +33,7 @@ use crate::hypervisor::{
 };
 use crate::link::Link;
 use crate::storage::Storage;
+use crate::usb::{UsbStatus, WantedDevice};
 use crate::vm_dir::{SimulatedMigration, SimulatedRecord, VmDir};
 use crate::vm_files::{self, io_error};
 use crate::vmm_process::validate::validate;
@@ -195,7 +197,9 @@ impl Simulated {
         }
         self.print(spec.vm, format!("Holm simulated guest {}\r\n", spec.name).as_bytes());
         let cds = spec.extras.has_screen.then(|| spec.extras.isos().map(|iso| iso.map(Cd::inserted)));
-        self.record_start(spec.vm, &SimulatedRecord { cds, ..self.new_run(spec) })?;
+        let usb =
+            Some(spec.extras.usb.clone()).filter(|devices| spec.extras.has_screen || !devices.is_empty());
+        self.record_start(spec.vm, &SimulatedRecord { cds, usb, ..self.new_run(spec) })?;
         if spec.extras.has_screen {
             // The VM runs in any case. Each use of the screen tries again, and reports the error.
             let _ = self.update_screen(spec.vm, None);
@@ -244,6 +248,7 @@ impl Simulated {
             is_replicated: spec.is_replicated,
             has_disks: true,
             cds: None,
+            usb: None,
         }
     }
 
@@ -483,6 +488,14 @@ impl Hypervisor for Simulated {
 
     fn screen_status(&self, vm: VmId) -> BoxFuture<'_, Result<Option<ScreenStatus>, Error>> {
         Box::pin(async move { self.update_screen(vm, None) })
+    }
+
+    fn usb_status(&self, vm: VmId) -> BoxFuture<'_, Result<Option<UsbStatus>, Error>> {
+        Box::pin(async move { Ok(self.running(vm)?.as_ref().and_then(usb::status)) })
+    }
+
+    fn set_usb(&self, vm: VmId, devices: Vec<WantedDevice>) -> BoxFuture<'_, Result<(), Error>> {
+        Box::pin(async move { self.change_usb(vm, devices) })
     }
 
     fn set_cd(&self, vm: VmId, drive: usize, iso: Option<PathBuf>) -> BoxFuture<'_, Result<(), Error>> {

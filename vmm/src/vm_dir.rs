@@ -27,6 +27,7 @@
 //!   console.log   what the guest printed (+ console.log.1)
 //!   vmm.log       stderr of the VMM;   shim.log  of the shim
 //!   failed-devices.json  the devices whose workers have ended, and their repair   written by the daemon
+//!   usb.json      the USB devices of the latest run, if they have changed since its start   written by the daemon
 //!   simulated.json  the latest run of the simulated driver
 //!   *.sock        the screen of a simulated run
 //!
@@ -51,6 +52,7 @@ use crate::hardware::Headroom;
 use crate::host::ProcessId;
 use crate::lease::Lease;
 use crate::screen_status::{CD_DRIVES, Cd};
+use crate::usb::WantedDevice;
 use crate::vm_state::ExitCause;
 
 /// Room for the record of an exit and its directory entry.
@@ -145,6 +147,9 @@ pub struct SimulatedRecord {
     /// The CD drives of a run with a screen.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cds: Option<[Option<Cd>; CD_DRIVES]>,
+    /// The devices of a run with a USB controller.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub usb: Option<Vec<WantedDevice>>,
 }
 
 /// Why a migration keeps a simulated guest from running.
@@ -392,9 +397,18 @@ impl VmDir {
         let _ = remove_scratch(&self.file("reserve"));
     }
 
-    /// Removes the record of how an earlier run ended.
-    pub fn clear_exit(&self) -> io::Result<()> {
-        remove_scratch(&self.file("exit.json")).map(drop)
+    /// Removes the records of how an earlier run ended, and of its USB devices.
+    pub fn clear_earlier_run(&self) -> io::Result<()> {
+        ["exit.json", "usb.json"].into_iter().try_for_each(|name| remove_scratch(&self.file(name)).map(drop))
+    }
+
+    /// The USB devices of the latest run, if they have changed since its start.
+    pub fn changed_usb(&self) -> io::Result<Option<Vec<WantedDevice>>> {
+        durable::read_json(&self.file("usb.json"))
+    }
+
+    pub fn set_changed_usb(&self, devices: &[WantedDevice]) -> io::Result<()> {
+        durable::write_json(&self.file("usb.json"), &devices, Sync::Yes)
     }
 
     /// The latest simulated run.

@@ -271,7 +271,7 @@ fn any_disposal() -> holm_model::Disposal {
 }
 
 #[tokio::test]
-async fn screen_keeps_its_cds_across_a_restart_and_prevents_live_migration() {
+async fn screen_keeps_its_cds_across_a_restart_and_they_prevent_live_migration() {
     let (dir, mut spec) = (tempfile::tempdir().unwrap(), spec(1));
     let (vm, iso, first) = (spec.vm, dir.path().join("a.iso"), driver(&dir));
     std::fs::write(&iso, [7; 8192]).unwrap();
@@ -287,7 +287,7 @@ async fn screen_keeps_its_cds_across_a_restart_and_prevents_live_migration() {
     assert_eq!(driver.screenshot(vm).await.unwrap(), picture);
     let (link, _far) = tokio::io::duplex(4096);
     let sent = driver.send(vm, SendOptions { downtime_ms: 300 }, Box::new(link)).await;
-    assert!(sent.err().unwrap().to_string().contains("has a screen"));
+    assert!(sent.err().unwrap().to_string().contains("CD"));
 
     let mut viewer = driver.screen(vm).await.unwrap();
     viewer.read_exact(&mut [0; 12]).await.unwrap();

@@ -7,7 +7,7 @@ type Topics = &'static [(&'static str, &'static [&'static str])];
 const TOPICS: Topics = &[
     (
         "Virtual machines",
-        &["vm", "image", "flavor", "keypair", "volume", "disk", "network", "security-group"],
+        &["vm", "image", "flavor", "keypair", "volume", "disk", "network", "security-group", "usb"],
     ),
     ("Backup and recovery", &["backup", "snapshot", "trash", "orphan", "risk"]),
     (

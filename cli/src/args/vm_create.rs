@@ -36,12 +36,14 @@ pub struct Create {
     /// The VM needs --disk, and gets 2 GiB of memory by default. A graphical installer needs --screen.
     #[arg(long, conflicts_with_all = ["image", "kernel", "initramfs", "cmdline"])]
     pub iso: Option<String>,
-    /// Give the VM a screen, a keyboard, a mouse and two CD drives. Such a VM cannot migrate live.
+    /// Give the VM a screen, a keyboard, a mouse and two CD drives.
     #[arg(long)]
     pub screen: bool,
     /// Put this ISO into the second CD drive, for example with drivers. Give a file, a URL or an imported image.
     #[arg(long, value_name = "ISO", requires = "screen")]
     pub second_iso: Option<String>,
+    #[command(flatten)]
+    pub hardware: super::vm_hardware::Hardware,
     #[command(flatten)]
     pub mirror: super::image::Mirror,
     /// Place the VM only on this node, given by name or id.

@@ -71,7 +71,8 @@ pub struct Recovery {
 
 #[derive(Debug, Args)]
 #[command(group(clap::ArgGroup::new("change").required(true).multiple(true)
-    .args(["availability", "copies", "disk_loss", "restart_policy", "start_order", "start_delay", "readiness", "screen", "any_node", "names", "no_network", "ip", "mac", "publish", "publish_add", "unpublish",
+    .args(["availability", "copies", "disk_loss", "restart_policy", "start_order", "start_delay", "readiness", "screen", "usb", "remove_usb", "smbios",
+        "any_node", "names", "no_network", "ip", "mac", "publish", "publish_add", "unpublish",
         "security_groups", "no_security_groups", "tags", "untag", "pairs", "description", "protected", "unprotect"])))]
 pub struct Set {
     /// The name or id of the VM.
@@ -79,10 +80,15 @@ pub struct Set {
     /// Allow a VM that was created with --node to run on any node.
     #[arg(long)]
     pub any_node: bool,
-    /// Turn the screen and the CD drives on or off, from the VM's next start. A VM with a screen cannot migrate live.
+    /// Turn the screen and the CD drives on or off, from the VM's next start.
     #[arg(long, value_name = "true|false", num_args = 0..=1, default_missing_value = "true")]
     #[arg(value_parser = clap::builder::BoolishValueParser::new(), hide_possible_values = true)]
     pub screen: Option<bool>,
+    #[command(flatten)]
+    pub hardware: super::vm_hardware::Hardware,
+    /// Take a USB device from the VM at once, as if it were unplugged. Can be repeated.
+    #[arg(long, value_name = "DEVICE", value_delimiter = ',')]
+    pub remove_usb: Vec<String>,
     #[command(flatten)]
     pub networks: Networks,
     /// Publish another port, and keep the existing ones. Can be repeated.

@@ -40,6 +40,7 @@ pub fn of(collection: &str, name: &str, rest: &str) -> Result<String, Error> {
             "networks" => "a network",
             "security-groups" => "a security group",
             "keypairs" => "a key pair",
+            "usb-devices" => "a USB device",
             "cells" => "a cell",
             "people" => "a person",
             _ => "a node",

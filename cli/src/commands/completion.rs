@@ -68,6 +68,7 @@ fn collection(argument: &str, noun: &str) -> Option<&'static str> {
         ("cell" | "in_cell", _) => "cells",
         ("operation", _) => "operations",
         ("token", _) | ("names", "access") => "access-tokens",
+        ("usb" | "remove_usb", _) | ("names" | "device", "usb") => "usb-devices",
         ("keypair" | "keypairs", _) | ("names", "keypair") => "keypairs",
         _ => return None,
     })

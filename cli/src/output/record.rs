@@ -59,6 +59,7 @@ mod sso;
 pub mod trash;
 mod updates;
 pub mod usage;
+pub mod usb;
 pub mod vm;
 pub mod vm_backup;
 mod volume;

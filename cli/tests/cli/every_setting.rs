@@ -10,12 +10,12 @@ use crate::cluster::Cluster;
 use crate::lost_disks::until;
 
 /// Add the option of a new setting here, with a value that is not its default.
-const OPTIONS: &str = "--flavor custom --image disk --kernel linux --initramfs initrd --cmdline quiet --screen \
+const OPTIONS: &str = "--flavor custom --image disk --kernel linux --initramfs initrd --cmdline quiet --screen --smbios serial=A1 \
     --ssh-key @/key.pub --password-file @/password --publish 8080:80 --on-no-host fail --disk-loss recreate --restart always \
     --start-order 3 --start-delay 2s --readiness port=80,path=/up,timeout=1h,permanent,fail-after=2m,max-reboots=3 \
     --selector rack!=b --toleration gpu --priority 5 --preemptible --description till --tag shop --metadata owner=anna --protect";
 /// These refer to the nodes or the other VMs of one cell, or need DRBD. They have their own tests.
-const LEFT_OUT: &[Setting] = &[Node, Zone, Group, SameHost, DifferentHost, Near, Copies];
+const LEFT_OUT: &[Setting] = &[Node, Zone, Group, SameHost, DifferentHost, Near, Copies, Usb];
 
 /// Backs the VM up, because only a backup shows all its settings. Returns them and the backup's folder.
 fn backed_up(site: &Cluster, vm: &str) -> (Settings, String) {
@@ -149,8 +149,18 @@ fn take_every_way(cells: &str, options: &str, unset: &[Setting]) -> Option<([Clu
     let changed = |vm: &str| changed(&site, &original, vm);
 
     site.good("vm clone web copy");
-    let own =
-        [Name, Mac, Address, ExtraAddress, PublishedPort, Volume, UserData, Protection, SnapshotSchedule];
+    let own = [
+        Name,
+        Smbios,
+        Mac,
+        Address,
+        ExtraAddress,
+        PublishedPort,
+        Volume,
+        UserData,
+        Protection,
+        SnapshotSchedule,
+    ];
     assert_eq!(changed("copy"), if_set(&own), "clone");
 
     delete(&site, "web", "");

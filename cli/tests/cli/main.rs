@@ -61,6 +61,7 @@ mod trash;
 mod ui;
 mod unreadable_disk;
 mod usage;
+mod usb;
 mod vm_actions;
 mod vm_backup;
 mod vm_backup_volumes;

@@ -255,6 +255,8 @@ fn every_kind_has_a_case() {
         // These need a provider or a log server, which the tests of the daemon have.
         "sign-ins-failing",
         "audit-export-failing",
+        // `usb` has its case.
+        "vm-usb-unavailable",
     ];
     assert_eq!(Vec::from_iter(all.filter(|kind| !covered.contains(kind))), elsewhere);
 }

@@ -41,7 +41,7 @@ async fn screen_is_suggested_and_then_serves_screenshots_and_several_viewers() {
         site.bad(line, &["holm vm set till --screen true"]);
     }
     assert!(!site.path("till.png").exists());
-    assert!(site.warnings("vm set till --screen true").contains("cannot migrate live"));
+    assert!(site.warnings("vm set till --screen true").contains("holm vm reboot till"));
     site.good("vm reboot till");
     assert!(site.good("vm show till").contains("no USB driver"));
 

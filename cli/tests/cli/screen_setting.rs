@@ -45,7 +45,8 @@ fn setting_applies_from_the_next_start() {
     assert!(exported.contains("screen: true"), "{exported}");
     site.good("vm set till --screen false");
     assert!(site.good("vm show till").contains("keeps its screen"));
-    site.bad("vm migrate till", &["screen", "--cold"]);
+    site.good("vm migrate till");
+    until("the screen has travelled", || run_screen(&site)["present"] == true);
     site.good("vm migrate till --cold");
     until("the screen is gone", || run_screen(&site).is_null());
 }

@@ -53,6 +53,7 @@ mod test_vm;
 pub mod trash;
 mod unplugged_guests;
 pub mod usage;
+pub mod usb;
 mod vm_directory;
 pub mod vms;
 pub mod volumes;

@@ -17,6 +17,7 @@ use holm_model::node::{HypervisorFacts, NodeReport};
 use holm_model::node_profile::NodeProfile;
 use holm_model::reply::Done;
 use holm_model::resources::PCPU;
+use holm_model::usb::UsbReport;
 use holm_model::version::Feature;
 use holm_model::{
     BootId, Inventory, Outcome, Reason, Reply, ResourceClass, Revision, VmId, rolling_reboot, screen,
@@ -78,6 +79,8 @@ pub struct NodeSettings {
     pub guest_failure: tokio::sync::watch::Receiver<Option<String>>,
     /// None until the host has been examined.
     pub software: tokio::sync::watch::Receiver<Option<HostSoftware>>,
+    /// Likewise.
+    pub usb: tokio::sync::watch::Receiver<Option<UsbReport>>,
     /// Whether `hypervisor.kind` is `auto`.
     pub is_auto: bool,
     pub cpu: Cpu,
@@ -105,6 +108,7 @@ pub async fn run(app: Shared, here: NodeSettings, drbd: Drbd, found: Arc<Orphans
     let mut address = app.address_conditions.subscribe();
     let mut guest_failure = here.guest_failure.clone();
     let mut software = here.software.clone();
+    let mut usb = here.usb.clone();
     let mut tasks = app.tasks.watch();
     let mut web = app.web.facts.subscribe();
     let mut inputs = app.raft.watch_part(|before, now| {
@@ -188,6 +192,7 @@ pub async fn run(app: Shared, here: NodeSettings, drbd: Drbd, found: Arc<Orphans
             Ok(()) = address.changed() => {}
             Ok(()) = guest_failure.changed() => {}
             Ok(()) = software.changed() => {}
+            Ok(()) = usb.changed() => {}
             Ok(()) = tasks.changed() => {}
             Ok(()) = web.changed() => {}
         }
@@ -310,6 +315,7 @@ async fn next_report(
     let powers_off = here.power_off.capability().filter(|_| here.power_off.enabled);
     capabilities.extend(powers_off.map(|value| (holm_model::shutdown::CAPABILITY.into(), value.into())));
     let software = here.software.borrow().clone().map(Box::new).or_else(|| last?.software.clone());
+    let usb = here.usb.borrow().clone().map(Box::new).or_else(|| last?.usb.clone());
     let load = || load::thousandths(topology.cpus().unwrap_or(1));
     let reported_load = last.map_or(0, |last| last.load_thousandths);
     let mut report = NodeReport {
@@ -329,6 +335,7 @@ async fn next_report(
         migration: None,
         replication: None,
         software: software.filter(|_| known.state.supports(Feature::HostUpdates)),
+        usb: usb.filter(|it| **it != UsbReport::default() && known.state.supports(Feature::Usb)),
         lans: lan_facts::facts(app).await,
         profile: here
             .profile

@@ -11,7 +11,7 @@ use holm_vmm::hypervisor::{Boot, DiskFormat, Error, Extras, Nic, Seed, StartSpec
 use holm_vmm::lease::Lease;
 use holm_vmm::pci::PciAddress;
 
-use super::{guest_hardware, host_parts};
+use super::{guest_hardware, host_parts, usb};
 
 /// The VM's own image, and the one that a rescue boots in its place.
 pub struct Boots {
@@ -70,6 +70,8 @@ pub fn build(
             has_no_seed: record.spec.has_no_seed,
             needs_boot_helper: guests::needs_boot_helper(state, record) && !installs_without_grub,
             has_guest_agent: guests::has_guest_agent(state, record),
+            usb: usb::wanted(state, record, app.raft.node_id()),
+            smbios: record.spec.smbios.clone(),
         },
     })
 }

@@ -15,7 +15,7 @@ use crate::image::ImageKind;
 use crate::restore::Predecessor;
 use crate::snapshot::SetSnapshotSchedule;
 use crate::time::Timestamp;
-use crate::vm::{CreateVm, Readiness};
+use crate::vm::{CreateVm, Readiness, Smbios};
 
 /// The format of a [`VmBackup`] without local volumes, which all releases read.
 pub const FORMAT: u32 = 1;
@@ -28,7 +28,9 @@ pub const FORMAT_WITH_INTERFACE_OPTIONS: u32 = 3;
 pub const FORMAT_WITH_BOOT_OPTIONS: u32 = 4;
 /// A client that requests this format stores [`VmBackup::screen`]. No backup is marked with it.
 pub const FORMAT_WITH_SCREEN: u32 = 5;
-pub const LATEST_FORMAT: u32 = FORMAT_WITH_SCREEN;
+/// Likewise for [`VmBackup::usb`] and [`VmBackup::smbios`].
+pub const FORMAT_WITH_USB: u32 = 6;
+pub const LATEST_FORMAT: u32 = FORMAT_WITH_USB;
 /// A longer part is damage.
 const PART_MAX: usize = 16 << 20;
 
@@ -101,6 +103,10 @@ pub struct VmBackup {
     /// It does not raise `format`, so that earlier releases can still restore the VM, without its screen.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub screen: bool,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub usb: Vec<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub smbios: Option<Smbios>,
     /// The extra specs that the VM took from its flavor. Earlier releases did not record them.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub extra_specs: BTreeMap<String, String>,

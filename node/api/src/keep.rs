@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 pub use holm_model::readiness::{Readiness, ReadinessState};
+pub use holm_model::smbios::Smbios;
 pub use holm_model::vm::{Availability, DiskLoss, RestartPolicy};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -33,9 +34,18 @@ pub struct PatchVm {
     /// Replaces the readiness check. An empty object removes it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub readiness: Option<Readiness>,
-    /// Turns the screen on or off from the next start. A VM with a screen cannot migrate live.
+    /// Turns the screen on or off from the next start.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub screen: Option<bool>,
+    /// Assigns these named USB devices, and keeps the others. A VM without a screen gets its first one at its next start.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub add_usb: Vec<String>,
+    /// Takes these USB devices from the VM at once.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub remove_usb: Vec<String>,
+    /// Replaces the SMBIOS identity from the next start. An empty object removes it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub smbios: Option<Smbios>,
     /// Allows a VM that was created for one specific node to run on any node.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub any_node: bool,

@@ -79,6 +79,7 @@ pub mod time;
 pub mod trash;
 pub mod updates;
 pub mod usage;
+pub mod usb;
 pub mod user_data;
 pub mod vm;
 pub mod volume;
@@ -168,6 +169,7 @@ pub use trash::{
     TrashCause, TrashEmptied, TrashItem, TrashRestore, TrashStatus,
 };
 pub use usage::{NodeUsage, Usage, UsageHistory, UsageHistoryQuery, UsageState, VmUsage};
+pub use usb::{CreateUsbDevice, UsbDevice, UsbEntry, UsbState, VmUsbDevice};
 pub use vm::{CreateVm, CreatedVms, RebootVm, RefusedVm, StopVm, Vm, VmStatus};
 pub use volume::{
     CreateVolume, DeleteVolumeQuery, ResizeVolume, Volume, VolumeAttachment, VolumeKind, VolumeLock,

@@ -45,6 +45,8 @@ impl VmBackup {
             copies: self.copies,
             readiness: self.readiness.clone(),
             screen: self.screen,
+            usb: self.usb.clone(),
+            smbios: self.smbios.clone(),
             ..self.vm.clone()
         }
     }
@@ -68,6 +70,8 @@ impl Settings {
             copies: _,
             readiness: _,
             screen: _,
+            usb: _,
+            smbios: _,
             // These describe the backup and its disks.
             format: _,
             id: _,
@@ -106,6 +110,8 @@ impl Settings {
             iso: _,
             second_iso: _,
             screen,
+            usb,
+            smbios,
             kernel,
             initramfs,
             no_seed,
@@ -161,6 +167,8 @@ impl Settings {
             .with(Setting::Initramfs, initramfs)
             .with(Setting::NoSeed, flag(*no_seed))
             .with(Setting::Screen, flag(*screen))
+            .with(Setting::Usb, usb)
+            .with(Setting::Smbios, smbios)
             .with(Setting::Cmdline, cmdline)
             .with(Setting::Node, node)
             .with(Setting::OnNoHost, [format!("{on_no_host:?}").to_lowercase()])

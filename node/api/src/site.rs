@@ -245,6 +245,7 @@ pub struct LinkInterval {
 pub fn noun(section: &str) -> String {
     match section {
         "vms" => "VM".to_owned(),
+        "usb_devices" => "USB device".to_owned(),
         "backup_repositories" => "backup repository".to_owned(),
         _ => section.trim_end_matches('s').replace('_', " "),
     }

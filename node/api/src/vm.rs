@@ -17,7 +17,7 @@ use crate::cell::CellMove;
 use crate::explain::{Advice, Decision};
 pub use crate::keep::{
     Availability, DiskLoss, EvacuateVm, PatchVm, PendingMove, Readiness, ReadinessStatus, Recovery,
-    RestartPolicy,
+    RestartPolicy, Smbios,
 };
 use crate::network::Port;
 use crate::node::Hypervisor;
@@ -144,6 +144,11 @@ pub struct Vm {
     /// Omitted if the VM is off, or if it neither has nor should have a screen.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub run_screen: Option<RunScreen>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub usb: Vec<crate::usb::VmUsbDevice>,
+    /// The identity that was set explicitly. It applies from the VM's next start.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub smbios: Option<Smbios>,
     pub cmdline: Option<String>,
     /// Names of the VM's local and shared volumes, in the order in which they were attached.
     #[serde(default)]

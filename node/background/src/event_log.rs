@@ -51,6 +51,7 @@ fn log(event: &Event) {
         | Kind::Volume
         | Kind::Network
         | Kind::Keypair
+        | Kind::UsbDevice
         | Kind::JoinToken
         | Kind::AccessToken
         | Kind::Operation

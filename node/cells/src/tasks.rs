@@ -69,7 +69,9 @@ impl CellClient {
         let screen = body.screen.then_some(("a screen", Feature::Screen.version()));
         let readiness =
             body.readiness.is_some().then_some(("a readiness check", Feature::Readiness.version()));
-        if let Some((setting, needed)) = screen.or(readiness)
+        let usb = (!body.usb.is_empty()).then_some(("a USB device", Feature::Usb.version()));
+        let smbios = body.smbios.is_some().then_some(("an SMBIOS identity", Feature::Smbios.version()));
+        if let Some((setting, needed)) = usb.or(smbios).or(screen).or(readiness)
             && self.find::<holm_api::Cluster>("/v1/cluster").await?.is_none_or(|it| it.version < needed)
         {
             return Ok(TaskOutcome::Refused(format!(

@@ -131,6 +131,7 @@ fn list_hint(kind: Kind) -> &'static str {
         Kind::Volume => "`holm volume list` lists the volumes",
         Kind::Network => "`holm network list` lists the networks",
         Kind::Keypair => "`holm keypair list` lists the key pairs",
+        Kind::UsbDevice => "`holm usb list` lists the USB devices. A VM can have only those of its project",
         Kind::JoinToken => "`holm node token list` lists the join tokens",
         Kind::AccessToken => "`holm access token list` lists the access tokens",
         Kind::Cell => "`holm cell list` lists the cells",

@@ -57,6 +57,7 @@ mod test_vm;
 pub mod trash;
 pub mod upgrade;
 pub mod usage;
+pub mod usb;
 mod versions;
 pub mod vms;
 pub mod volumes;

@@ -8,6 +8,7 @@ use holm_model::node_files::{Orphan, OrphanKind};
 use holm_model::reply::Kind;
 use holm_model::version::Feature;
 use holm_model::{Command, NodeId, State, VmId, command};
+use holm_model::{smbios, usb};
 use holm_node_base::app::{App, Shared};
 
 use super::admission::{Admitted, perform_admitted};
@@ -58,7 +59,26 @@ pub async fn adopt(app: &Shared, intent: &Intent, name: &str, body: &AdoptOrphan
             vm,
         }))
     };
-    perform_admitted(app, intent, Basis::Fresh, &build).await
+    let before = app.raft.state();
+    let mut admitted = perform_admitted(app, intent, Basis::Fresh, &build).await?;
+    if let Ok((_, orphan)) = find(&before.state, name, body.node.as_deref()) {
+        admitted.warnings.extend(lost_hardware(&admitted.accepted.published.state, orphan));
+    }
+    Ok(admitted)
+}
+
+/// Names the USB devices and the SMBIOS identity of the latest run that the adopted VM did not get.
+fn lost_hardware(state: &State, orphan: &Orphan) -> Vec<String> {
+    let (OrphanKind::Vm(found), Some(vm)) = (&orphan.kind, state.vms.get(&VmId(orphan.id))) else {
+        return Vec::new();
+    };
+    let Some(boot) = &found.boot else { return Vec::new() };
+    let devices =
+        boot.usb.iter().filter(|name| !vm.spec.usb.contains(*name)).map(|name| format!("USB device {name}"));
+    let identity = (boot.smbios != vm.spec.smbios).then(|| "SMBIOS identity".to_owned());
+    let warning =
+        |lost| format!("VM {} does not get its {lost}, which is not available in its project", vm.name);
+    devices.chain(identity).map(warning).collect()
 }
 
 /// The record for an orphaned VM that has none, with the size that its files show and the default network.
@@ -93,6 +113,15 @@ fn new_vm(
         initramfs: file("initramfs", boot.has_initramfs, &boot.initramfs_sha256, &body.initramfs)?,
         cmdline: boot.cmdline,
         screen: boot.has_screen,
+        usb: boot
+            .usb
+            .into_iter()
+            .filter(|it| usb::check_available(state, project.name(), id, it).is_ok())
+            .collect(),
+        smbios: boot
+            .smbios
+            .map(|it| *it)
+            .filter(|it| smbios::available(state, project.name(), id, it).is_ok()),
         name: name.clone(),
         image: body.image.clone().ok_or_else(|| required("image"))?,
         vcpus: found.size.map(|(vcpus, _)| vcpus),

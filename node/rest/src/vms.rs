@@ -25,6 +25,7 @@ mod screen;
 mod snapshot_schedules;
 mod snapshots;
 pub mod tunnel;
+mod usb;
 mod viewer;
 
 use holm_node_server::Route;
@@ -55,6 +56,7 @@ pub fn routes() -> Vec<Route> {
         snapshot_schedules::routes(),
         flavors::routes(),
         keypairs::routes(),
+        usb::routes(),
     ]
     .concat()
 }

@@ -162,8 +162,10 @@ pub fn values_of(record: &Record, kind: ApprovalKind) -> BTreeMap<String, u64> {
         ApprovalKind::Rebuild => name == "image",
         ApprovalKind::Replace => *role == Role::Fixed || name == "disk",
         ApprovalKind::Restart => {
-            matches!(name.as_str(), "vcpus" | "memory" | "disk" | "copies" | "volumes" | "networks")
-                || name.starts_with("networks.") && (name.ends_with(".ip") || name.ends_with(".mac"))
+            matches!(
+                name.as_str(),
+                "vcpus" | "memory" | "disk" | "copies" | "volumes" | "networks" | "screen" | "usb"
+            ) || name.starts_with("networks.") && (name.ends_with(".ip") || name.ends_with(".mac"))
         }
     });
     texts.into_iter().map(|(name, (_, text))| (name, digest(&text))).collect()

@@ -1,4 +1,4 @@
-//! Flavors, server groups, policies, alert targets and backup repositories.
+//! Flavors, server groups, USB devices, policies, alert targets and backup repositories.
 //!
 //! They hold no data of guests and never need a restart, so the planner treats all of them as plain sets of values.
 
@@ -20,6 +20,7 @@ pub enum ConfigKind {
     AlertPolicy,
     AlertTarget,
     Repository,
+    UsbDevice,
 }
 
 /// `Debug` hides the values, because they include secrets.
@@ -49,7 +50,7 @@ pub enum Removal {
 }
 
 impl ConfigKind {
-    const ALL: [Self; 7] = [
+    const ALL: [Self; 8] = [
         Self::Flavor,
         Self::ServerGroup,
         Self::Policy,
@@ -57,6 +58,7 @@ impl ConfigKind {
         Self::AlertPolicy,
         Self::AlertTarget,
         Self::Repository,
+        Self::UsbDevice,
     ];
 
     pub fn section(self) -> &'static str {
@@ -68,6 +70,7 @@ impl ConfigKind {
             Self::AlertPolicy => "alert_policy",
             Self::AlertTarget => "alert_targets",
             Self::Repository => "backup_repositories",
+            Self::UsbDevice => "usb_devices",
         }
     }
 
@@ -158,9 +161,13 @@ impl Config {
             Removal::Stays(format!("{record} is no longer in the file, and stays {why}"))
         };
         let is_user = |record: &Record| matches!(record, Record::Vm(vm) if vm.request.flavor == self.name());
+        let is_assigned_to = |record: &Record| matches!(record, Record::Vm(vm) if vm.request.usb.iter().any(|it| it == self.name()));
         match self.kind {
             ConfigKind::Repository => stays("with its backups. A site file never deletes a repository"),
             ConfigKind::Flavor if file.records.iter().any(|it| is_user(&it.record)) => {
+                stays("because a VM of the file names it")
+            }
+            ConfigKind::UsbDevice if file.records.iter().any(|it| is_assigned_to(&it.record)) => {
                 stays("because a VM of the file names it")
             }
             kind if kind.is_policy() && self.values.keys().all(|api| kind.is_open(api)) => Removal::Unneeded,

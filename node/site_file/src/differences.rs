@@ -198,6 +198,9 @@ pub fn classify(setting: &str, role: Role, wanted: &Record, live: &Live) -> (Act
                 (Action::Replace, Effect::DestroysData, None)
             }
             "image" => (Action::Rebuild, Effect::DestroysData, None),
+            "smbios" if live.is_on => {
+                (Action::Update, Effect::Live, Some("it applies from the VM's next start".to_owned()))
+            }
             _ if live.is_on && needs_restart(setting, new, old) => (Action::Update, Effect::Restart, None),
             _ => (Action::Update, Effect::Live, None),
         },
@@ -234,6 +237,7 @@ fn needs_restart(setting: &str, new: &SiteVm, old: &SiteVm) -> bool {
         }),
         "copies" => new.copies > old.copies,
         "screen" => true,
+        "usb" => old.usb.is_empty() && !old.screen && !new.usb.is_empty(),
         _ => old.networks.iter().flatten().any(|port| steps::is_address_of(setting, &port.network)),
     }
 }

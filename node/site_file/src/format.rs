@@ -221,6 +221,7 @@ pub const SECTIONS: &[Section] = &[
     Section { key: "alert_targets", is_list: true, fields: config::ALERT_TARGET },
     Section { key: "flavors", is_list: true, fields: config::FLAVOR },
     Section { key: "server_groups", is_list: true, fields: config::SERVER_GROUP },
+    Section { key: "usb_devices", is_list: true, fields: config::USB_DEVICE },
     Section { key: "networks", is_list: true, fields: NETWORK },
     Section { key: "security_groups", is_list: true, fields: SECURITY_GROUP },
     Section { key: "volumes", is_list: true, fields: VOLUME },

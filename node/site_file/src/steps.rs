@@ -87,6 +87,7 @@ impl Step {
             Work::Vm(
                 VmStep::Delete | VmStep::Unpublish(_) | VmStep::DetachVolume(_) | VmStep::DetachInterface(_),
             ) => 3,
+            Work::Vm(VmStep::Patch(patch)) if !patch.remove_usb.is_empty() => 3,
             Work::Vm(VmStep::Create(_)) => 5,
             Work::Vm(VmStep::SetSnapshotSchedule(_)) | Work::PutSchedule(_) => 6,
             Work::Vm(VmStep::UpdateImage(_)) => 7,
@@ -216,6 +217,8 @@ fn update_vm(wanted: &SiteVm, old: &CreateVm, changed: &BTreeSet<String>, restar
         start_order: has("start_order").then_some(new.start_order),
         start_delay_s: has("start_delay").then_some(new.start_delay_s),
         screen: has("screen").then_some(new.screen),
+        add_usb: if has("usb") { without(&new.usb, &old.usb) } else { Vec::new() },
+        smbios: has("smbios").then(|| new.smbios.clone().unwrap_or_default()),
         description: has("description").then(|| new.description.clone()),
         tags: has("tags").then(|| new.tags.clone()),
         metadata: under(changed, "metadata.")
@@ -224,6 +227,10 @@ fn update_vm(wanted: &SiteVm, old: &CreateVm, changed: &BTreeSet<String>, restar
         ..PatchVm::default()
     };
     steps.extend((patch != PatchVm::default()).then(|| VmStep::Patch(Box::new(patch))));
+    let remove_usb = without(&old.usb, &new.usb);
+    if has("usb") && !remove_usb.is_empty() {
+        steps.push(VmStep::Patch(Box::new(PatchVm { remove_usb, ..PatchVm::default() })));
+    }
     if has("volumes") {
         steps.extend(without(&old.volumes, &new.volumes).into_iter().map(VmStep::DetachVolume));
         steps.extend(without(&new.volumes, &old.volumes).into_iter().map(VmStep::AttachVolume));

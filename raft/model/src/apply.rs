@@ -90,6 +90,7 @@ mod trash;
 mod trash_intake;
 mod trash_restore;
 mod upgrade;
+mod usb;
 mod vm;
 mod vm_actions;
 mod vm_image;
@@ -367,6 +368,8 @@ impl Cx<'_> {
             Command::ChangeTopLink(c) => self.change_top_link(c),
             Command::ChangeUpgrade(c) => self.change_upgrade(c),
             Command::ReportReadiness(c) => self.report_readiness(c),
+            Command::CreateUsbDevice(c) => self.create_usb_device(c),
+            Command::DeleteUsbDevice(c) => self.delete_usb_device(c),
             Command::ChangePeople(c) => self.change_people(c),
             Command::SetCd(c) => self.set_cd(c),
             Command::ReportScreen(c) => self.report_screen(c),

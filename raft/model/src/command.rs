@@ -38,6 +38,7 @@ mod site;
 mod top_link;
 mod trash;
 mod upgrade;
+mod usb;
 mod version;
 mod vm;
 mod vm_actions;
@@ -112,6 +113,7 @@ pub use self::trash::{
     RestoreTrash, TrashContent,
 };
 pub use self::upgrade::{ChangeUpgrade, UpgradeDecision, UpgradeReport, UpgradeStep};
+pub use self::usb::{CreateUsbDevice, DeleteUsbDevice};
 pub use self::vm::{
     BatchFit, Choice, CreateVm, CreateVms, DeleteVm, EjectIso, EvacuateVm, MoveVms, NoHost, PlaceVms,
     Placement, PreemptVms, ReleaseCause, Released, Relocation, ReportVms, ResetVmState, RestartVm,
@@ -378,6 +380,8 @@ pub enum Command {
     SetWebName(SetWebName),
     ReserveQuota(ReserveQuota),
     ChangeAuditExport(Box<AuditExportChange>),
+    CreateUsbDevice(CreateUsbDevice),
+    DeleteUsbDevice(DeleteUsbDevice),
 }
 
 /// Names the cluster and its first node. Refused when the cluster already has a name.

@@ -10,6 +10,7 @@ mod operations;
 mod people;
 mod rolling_reboot;
 mod snapshots;
+mod usb;
 mod volumes;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -28,6 +29,7 @@ use crate::values::resources::Resources;
 /// # Errors
 /// The first invariant that does not hold, in words.
 pub fn check(state: &State) -> Result<(), String> {
+    usb::check(state)?;
     let mut claimed: BTreeMap<NodeId, Resources> = BTreeMap::new();
     let mut on_node: BTreeMap<NodeId, BTreeSet<VmId>> = BTreeMap::new();
     for vm in state.vms.values() {

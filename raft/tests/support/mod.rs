@@ -318,6 +318,7 @@ pub fn report(node: &Handle, addr: SocketAddr) -> Proposal {
         profile: None,
         lans: Default::default(),
         software: None,
+        usb: Default::default(),
     };
     let command = Command::ReportNode(ReportNode {
         node: node.node_id(),

@@ -45,6 +45,7 @@ mod tests;
 mod transfers;
 mod trash;
 mod upgrade;
+mod usb;
 mod vms;
 mod volumes;
 
@@ -95,6 +96,7 @@ const TEMPLATES: Templates = Templates {
         transfers::TEXTS,
         trash::TEXTS,
         upgrade::TEXTS,
+        usb::TEXTS,
         vms::TEXTS,
         volumes::TEXTS,
     ],

@@ -26,6 +26,9 @@ fn describe(kind: AlertKind) -> (&'static str, &'static str, Action) {
         AlertKind::VmLanMismatch => {
             ("may be cut off from its LAN", "may have been cut off from its LAN", Run("check"))
         }
+        AlertKind::VmUsbUnavailable => {
+            ("has a problem with a USB device", "had a problem with a USB device", Run("usb list"))
+        }
         AlertKind::LvmUnfiltered => ("needs an LVM filter", "needed an LVM filter", Run("check")),
         AlertKind::SignInsFailing => {
             ("cannot sign people in", "could not sign people in", Run("access sso show"))

@@ -34,12 +34,12 @@ pub const TEXTS: &[(&str, &str)] = &[
     ("screen_unavailable_on", "the VM gets no screen on node {node}: {reason}"),
     (
         "live_migration_with_screen",
-        "VM `{vm}` cannot migrate while it runs, because it was started with the screen turned on. Run \
-         `holm vm migrate {vm} --cold`",
+        "VM `{vm}` cannot migrate while it runs, because its screen is not ready, or was started before the upgrade to \
+         Holm 0.7.0. Run `holm vm migrate {vm} --cold`",
     ),
     (
         "obstacle_screen",
-        "the guest was started with the screen turned on, which allows only a cold migration",
+        "the guest's screen is not ready, or was started before the upgrade to Holm 0.7.0, which allows only a cold migration",
     ),
     (
         "move_target_without_screens",

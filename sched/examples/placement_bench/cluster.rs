@@ -296,6 +296,7 @@ fn report() -> NodeReport {
         profile: None,
         lans: Default::default(),
         software: None,
+        usb: Default::default(),
     }
 }
 

@@ -70,7 +70,7 @@ pub fn outlook(state: &State, vm: &Vm, request: &MigrationRequest) -> Outlook {
     let mut outlook = choose(state, vm, request, is_live(vm, request.cold), &BTreeSet::new());
     let refusal = |cold| source_refusal(state, vm, cold).or_else(|| fixed_node(state, vm, request));
     // A device or a screen is listed among the obstacles, and is not named twice.
-    outlook.source_refusal = refusal(request.cold || obstacles::of_vm(vm).is_some());
+    outlook.source_refusal = refusal(request.cold || obstacles::of_vm(state, vm).is_some());
     outlook.destination = outlook.destination.filter(|_| outlook.source_refusal.is_none());
     outlook.cold_destination = outlook.cold_destination.filter(|_| refusal(true).is_none());
     outlook
@@ -111,7 +111,7 @@ pub(crate) fn choose(
     let batch = queue::run(state, &policy, &BTreeSet::new()).batch.for_migrations();
     let mut filtered = batch.refusals(&unbound).into_iter().peekable();
     let (mut fitting, mut hindered, mut offline) = (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
-    let of_vm = obstacles::of_vm(vm).filter(|_| is_live);
+    let of_vm = obstacles::of_vm(state, vm).filter(|_| is_live);
     outlook.obstacles.extend(of_vm.clone());
     for node in state.nodes.values() {
         let filtered = filtered.next_if(|refusal| refusal.node == node.id);

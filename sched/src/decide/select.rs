@@ -85,7 +85,7 @@ impl<'a> Batch<'a> {
             self.offered.iter().copied().filter(|at| is_offered(self.hosts[*at].id())).collect();
         let mut shape = Shape::new(self.policy, &self.columns, self.request(vm));
         shape.ask_all(&self.columns, &self.hosts, &offered);
-        shape.best(&self.columns, &self.hosts, vm).map(|(_, chosen)| chosen.node)
+        shape.best(self.state, &self.columns, &self.hosts, vm).map(|(_, chosen)| chosen.node)
     }
 
     /// Whether `vm` fits on a withheld host.
@@ -108,7 +108,7 @@ impl<'a> Batch<'a> {
     /// The best host for `vm`, whose shape is the first. A VM that really waits takes a node without its networks as its last
     /// choice. One that is displaced only in a forecast does not.
     fn best(&mut self, vm: &'a Vm) -> Option<(usize, ChosenHost)> {
-        self.shapes[0].best(&self.columns, &self.hosts, vm).or_else(|| {
+        self.shapes[0].best(self.state, &self.columns, &self.hosts, vm).or_else(|| {
             let request = &self.shapes[0].request;
             let fits = |at: &usize| self.policy.passes(request, &self.hosts[*at]);
             if request.networks.is_empty()
@@ -119,7 +119,7 @@ impl<'a> Batch<'a> {
             }
             let mut shape = Shape::new(self.policy, &self.columns, request.disconnected());
             shape.ask_all(&self.columns, &self.hosts, &self.offered);
-            shape.best(&self.columns, &self.hosts, vm)
+            shape.best(self.state, &self.columns, &self.hosts, vm)
         })
     }
 

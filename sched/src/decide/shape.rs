@@ -1,7 +1,9 @@
 //! The verdicts of filters and weighers on every host for VMs of one shape, and the choice that follows.
 
+use std::cmp::Reverse;
+
 use holm_model::vm::{RUNNERS_UP_MAX, Score, Vm};
-use holm_model::{NodeId, VmId, screen};
+use holm_model::{NodeId, State, VmId, screen, usb};
 
 use crate::decide::weight_columns::{Column, Weights};
 use crate::rules::filter::Filter;
@@ -39,9 +41,10 @@ pub(crate) struct Shape<'a> {
     scores: Vec<i64>,
 }
 
-/// A host that passed: whether the VM was moved there and whether it has all its devices there, its score, its draw, its
-/// index. The greatest is best.
-type Candidate = ((bool, bool), i64, u64, usize);
+/// Whether the VM was moved to a host, the USB devices that it would lack there, and whether it would have its screen.
+type Preference = (bool, Reverse<(usize, usize)>, bool);
+/// A host that passed: its preference, its score, its draw and its index. The greatest is best.
+type Candidate = (Preference, i64, u64, usize);
 
 impl<'a> Shape<'a> {
     pub fn new(policy: &'a Policy, columns: &[Column<'_>], request: Request<'a>) -> Self {
@@ -92,16 +95,18 @@ impl<'a> Shape<'a> {
     }
 
     /// The host with the greatest score; among equals, the one the VM's id draws. A host that the VM was moved to goes
-    /// before all, and one that cannot provide its screen comes last.
+    /// before all. Otherwise, those with its USB devices come first, and then those that can provide its screen.
     pub fn best(
         &mut self,
+        state: &State,
         columns: &[Column<'_>],
         hosts: &[Host<'_>],
         vm: &Vm,
     ) -> Option<(usize, ChosenHost)> {
         self.score(columns);
         let move_to = vm.recovery.move_to;
-        let is_by_score = move_to.is_none() && !vm.spec.has_screen;
+        let devices = Vec::from_iter(usb::devices_of(state, vm));
+        let is_by_score = move_to.is_none() && !vm.spec.has_screen && devices.is_empty();
         let mut best: Vec<Candidate> = Vec::with_capacity(RUNNERS_UP_MAX + 2);
         for (at, score) in self.passing.iter().zip(&self.scores) {
             let full = best.len() > RUNNERS_UP_MAX;
@@ -110,7 +115,8 @@ impl<'a> Shape<'a> {
             }
             let node = hosts[*at].id();
             let lacks_screen = vm.spec.has_screen && screen::node_fault(hosts[*at].node).is_some();
-            let candidate = ((move_to == Some(node), !lacks_screen), *score, draw(vm.id, node), *at);
+            let lack = Reverse(usb::lack(&devices, hosts[*at].node));
+            let candidate = ((move_to == Some(node), lack, !lacks_screen), *score, draw(vm.id, node), *at);
             let place = best.partition_point(|better| *better > candidate);
             best.insert(place, candidate);
             best.truncate(RUNNERS_UP_MAX + 1);

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 
 use holm_model::feasible::Refusal;
 use holm_model::vm::Vm;
-use holm_model::{NodeId, State, VmId, screen};
+use holm_model::{NodeId, State, VmId, screen, usb};
 use serde::{Deserialize, Serialize};
 
 use crate::decide::hypothetical_state::place;
@@ -124,6 +124,7 @@ pub fn explain(state: &State, policy: &Policy, vm: &Vm) -> Explanation {
         .zip(verdicts)
         .map(|(host, verdict)| HostVerdict { node: host.id(), name: host.node.name.clone(), verdict })
         .collect();
+    pass_over_lack_of_usb(state, vm, &mut hosts);
     pass_over_screenless(state, vm, &mut hosts);
     let best = best(&hosts, vm);
     let seeks = vm.claim.is_none() && best.is_none();
@@ -145,6 +146,21 @@ pub fn at_its_turn(state: &State, vm: VmId) -> State {
         place(&mut at_turn, placement.vm, placement.node);
     }
     at_turn
+}
+
+/// Shows the hosts that lack more of the VM's USB devices than another fitting host as refused.
+fn pass_over_lack_of_usb(state: &State, vm: &Vm, hosts: &mut [HostVerdict]) {
+    let devices = Vec::from_iter(usb::devices_of(state, vm));
+    let fitting = |host: &HostVerdict| {
+        state.nodes.get(&host.node).filter(|_| matches!(host.verdict, Verdict::Fits { .. }))
+    };
+    let least = hosts.iter().filter_map(fitting).map(|node| usb::lack(&devices, node)).min();
+    for host in hosts.iter_mut().filter(|host| vm.recovery.move_to != Some(host.node)) {
+        if let Some(node) = fitting(host).filter(|node| Some(usb::lack(&devices, node)) > least) {
+            let message = usb::describe_lack(&devices, node);
+            host.verdict = Verdict::Refused { by: "Usb".to_owned(), message, also: Vec::new() };
+        }
+    }
 }
 
 /// Shows the hosts that cannot provide the VM's screen as refused, if another host fits.

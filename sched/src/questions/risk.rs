@@ -77,6 +77,15 @@ impl<'a> Assessor<'a> {
                 "the VM would start with a new root disk from its image. Only a restore brings its data back",
             );
         }
+        if matches!(prospect.returns, Return::ByItself | Return::WithNewDisk) {
+            for (device, node) in self.failovers.lost_usb_devices(vm) {
+                let reason = format!(
+                    "the VM would fail over to node `{node}` without its USB device `{device}`. Plug an equal device into \
+                     that node, and check with `holm usb list` that it matches"
+                );
+                prospect.weaken(Weakness::MissingUsbDevice, reason);
+            }
+        }
         prospect
     }
 }

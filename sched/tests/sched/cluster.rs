@@ -373,5 +373,6 @@ fn report(size: HostSize) -> NodeReport {
         profile: None,
         lans: Default::default(),
         software: None,
+        usb: Default::default(),
     }
 }

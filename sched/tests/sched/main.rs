@@ -48,6 +48,7 @@ mod screens;
 mod shutdown;
 mod steps;
 mod upgrade;
+mod usb;
 mod volumes;
 mod weighers;
 mod what_if;

@@ -1,4 +1,4 @@
-//! A guest's display, keyboard, tablet and CD drives. See README.md.
+//! A guest's display, keyboard, tablet and CD drives, and its USB devices from the host. See README.md.
 
 pub mod cd;
 pub mod display;

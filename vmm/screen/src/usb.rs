@@ -1,4 +1,4 @@
-//! The USB 2.0 devices behind the controller: a boot keyboard, an absolute tablet and the CD drives.
+//! The devices behind the controller: a boot keyboard, an absolute tablet, the CD drives, and those of the host.
 //!
 //! No device offers remote wake-up. Guests therefore never suspend one that is in use, and the controller needs no
 //! wake signal, which vfio-user could not deliver.
@@ -7,6 +7,7 @@ mod control;
 mod descriptors;
 mod device;
 mod hid;
+pub mod passed;
 
 pub(crate) use device::{Device, Reply};
 pub(crate) use hid::Pipe;

@@ -7,8 +7,10 @@
 mod commands;
 mod context;
 mod controller;
+mod forwarding;
 mod interrupter;
 mod memory;
+mod passed_ports;
 mod port;
 mod registers;
 mod slots;
@@ -24,11 +26,14 @@ pub const MSIX_TABLE_OFFSET: u32 = 0x3000;
 pub const MSIX_PBA_OFFSET: u32 = 0x3800;
 pub const MSIX_VECTORS: u16 = 1;
 pub const DRIVES: usize = 2;
+/// The sockets for devices of the host. Each has one port for USB 2, and one for USB 3.
+pub const SOCKETS: usize = 8;
 
-/// Each of the first ports has a device. The others are empty USB 3 ports, because drivers expect both kinds.
-const USB2_PORTS: usize = 2 + DRIVES;
-const PORTS: usize = 2 * USB2_PORTS;
-const SLOTS: u8 = 8;
+/// The first ports belong to the keyboard, the tablet and the drives.
+const EMULATED_PORTS: usize = 2 + DRIVES;
+const USB2_PORTS: usize = EMULATED_PORTS + SOCKETS;
+const PORTS: usize = USB2_PORTS + SOCKETS;
+const SLOTS: u8 = 16;
 
 /// An error that halts the controller.
 #[derive(Debug, Clone, Copy)]

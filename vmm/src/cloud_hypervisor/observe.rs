@@ -181,6 +181,7 @@ mod tests {
                 migration: Default::default(),
                 reply: None,
                 error: None,
+                usb: Default::default(),
             })
         };
         let reason = "Cloud Hypervisor has not responded to vm.info. It may be busy".to_owned();

@@ -8,11 +8,12 @@ use std::io;
 use std::os::unix::fs::PermissionsExt;
 use std::time::Duration;
 
+use holm_model::usb::Controller;
 use holm_model::vm::StopMode;
 use holm_model::{Epoch, VmId};
 
 use super::relay_socket::RelaySocket;
-use super::{CloudHypervisor, boot_files, reconfigure};
+use super::{CloudHypervisor, boot_files, moving_screen, reconfigure};
 use crate::confinement::{self, shared_devices};
 use crate::hypervisor::{Error, StartSpec};
 use crate::link::Link;
@@ -75,9 +76,18 @@ impl CloudHypervisor {
                 connection = socket.connect(status.vmm_pid) => connection?,
                 () = hold.gone() => return Err(io::ErrorKind::UnexpectedEof.into()),
             };
-            Ok((Stream::new(connection), hold))
+            Ok((Stream::new(connection), hold, status))
         };
-        let (stream, hold) = within(STEP_PATIENCE, connected).await.map_err(|error| lost(&dir, &error))?;
+        let (stream, hold, status) =
+            within(STEP_PATIENCE, connected).await.map_err(|error| lost(&dir, &error))?;
+        if let Some(why) = status.screen.and_then(|screen| screen.missing) {
+            return Err(failure(format!("the guest would have no screen: {why}")));
+        }
+        if run.needs_usb_controller() && status.usb.is_none_or(|usb| usb.controller == Controller::Unknown) {
+            return Err(failure(
+                "the guest would have no USB controller. See shim.log in the VM's directory",
+            ));
+        }
         self.watches.go_on(run.start.vm, &record.control_socket);
         Ok(Receiver { dir, run, record, stream, _hold: hold })
     }
@@ -99,7 +109,13 @@ impl CloudHypervisor {
                     receiver.call(Request { options, ..Request::new(Command::Start, 0) }, &[]).await?;
                 }
                 Message::Config => {
-                    files = relocate(&payload, &receiver.run, &receiver.dir).map_err(failure)?;
+                    files = relocate(
+                        &payload,
+                        &receiver.run,
+                        &receiver.dir,
+                        &self.run_dir(receiver.run.start.vm),
+                    )
+                    .map_err(failure)?;
                     receiver.call(Request::new(Command::Config, files.config.len()), &files.config).await?;
                 }
                 Message::Memory { ranges: 0 } | Message::Wait | Message::Paused => {}
@@ -112,6 +128,9 @@ impl CloudHypervisor {
                     self.provide_files(&receiver.dir, &receiver.run, &files)?;
                     self.provide_shared_volumes(&receiver.run).await?;
                     receiver.call(Request::new(Command::State, payload.len()), &payload).await?;
+                }
+                Message::Display => {
+                    moving_screen::load_display(&receiver.record.control_socket, payload).await?
                 }
                 Message::Complete { paused_for_us } => {
                     receiver.complete(paused_for_us).await?;

@@ -13,6 +13,7 @@ use crate::screen;
 use crate::shim::CONTROL_SOCKET;
 use crate::shim::client::Connection;
 use crate::shim::protocol::{Iso, Op, Reply, Status};
+use crate::usb::{UsbStatus, WantedDevice};
 use crate::vm_files::io_error;
 use crate::vm_state::Phase;
 
@@ -23,6 +24,30 @@ impl CloudHypervisor {
         }
         // The first line of a watch wakes neither the VMM nor the screen's process.
         Ok(self.call_if_running(vm, Op::Watch, None).await?.and_then(|status| status.screen))
+    }
+
+    pub(super) async fn status_of_usb(&self, vm: VmId) -> Result<Option<UsbStatus>, Error> {
+        if present_run(&self.dir(vm))?
+            .is_none_or(|run| !run.start.extras.has_screen && !run.needs_usb_controller())
+        {
+            return Ok(None);
+        }
+        Ok(self.call_if_running(vm, Op::Watch, None).await?.and_then(|status| status.usb))
+    }
+
+    pub(super) async fn change_usb(&self, vm: VmId, devices: Vec<WantedDevice>) -> Result<(), Error> {
+        let (dir, op) = (self.dir(vm), Op::SetUsb { devices: devices.clone() });
+        match self.call_if_running(vm, op, None).await?.and_then(|status| status.reply) {
+            Some(Reply::Done(_)) => {
+                let record =
+                    move || dir.set_changed_usb(&devices).map_err(io_error("cannot write to", dir.path()));
+                crate::task::spawn_blocking(record)
+                    .await
+                    .map_err(|error| Error::Unknown(error.to_string()))?
+            }
+            Some(Reply::Refused(why)) => Err(Error::Refused(why)),
+            _ => Err(Error::Unknown("the VM's shim did not confirm its USB devices".to_owned())),
+        }
     }
 
     /// The directory with the sockets of a screen.
@@ -74,7 +99,7 @@ impl CloudHypervisor {
             Ok(None) => Err(Error::Unknown("the VM's shim closed the connection. Try again".to_owned())),
             Err(error) if matches!(error.kind(), NotFound | ConnectionRefused) => Ok(None),
             Err(error) => Err(Error::Unknown(format!(
-                "the VM's screen is not responding: {error}. See shim.log in the VM's directory"
+                "the VM's devices are not responding: {error}. See shim.log in the VM's directory"
             ))),
         }
     }

@@ -14,12 +14,12 @@ use holm_model::VmId;
 
 use super::departure::Sending;
 use super::relay_socket::{RelaySocket, check_peer};
-use super::{CloudHypervisor, pause_limit, reconfigure};
+use super::{CloudHypervisor, moving_screen, pause_limit, reconfigure};
 use crate::hypervisor::{Error, ExitCause, InstanceState, Observation, Outgoing, SendOptions};
 use crate::link::Link;
 use crate::migration::channel::{Message, Offer, STEP_PATIENCE, ToDestination, failure, within};
 use crate::migration::memory::{self, Chunk, PAUSE_MARGIN, Passes};
-use crate::shim::client::{self, TIMEOUT};
+use crate::shim::client::{self, Connection, TIMEOUT};
 use crate::shim::protocol::{Op, Status};
 use crate::shim::vmm_log::VmmLog;
 use crate::storage::Progress;
@@ -31,7 +31,7 @@ use crate::vmm_process::client::{CallError, call_directly};
 use crate::vmm_process::config::RunSpec;
 use crate::vmm_process::handle::Handle;
 use crate::vmm_process::migration_stream::{Command, Request, Stream, send_call};
-use crate::{host, seal};
+use crate::{host, screen, seal};
 
 /// The memory in one message. A slow link must carry it well within the deadline of a step.
 const CHUNK_BYTES: usize = 256 << 10;
@@ -54,6 +54,9 @@ struct Sender {
     destination: ToDestination,
     /// Empty while a call uses the socket, so that an error or a dropped call closes it.
     stage: Option<(Stream, Stage)>,
+    has_screen: bool,
+    /// Keeps the USB controller unplugged.
+    _release: Option<Connection>,
     _sending: Sending,
 }
 
@@ -97,13 +100,24 @@ impl CloudHypervisor {
         let record = dir.shim().map_err(unreadable())?.ok_or_else(not_running)?;
         let vmm = self.vmm_of(&record).map_err(unreadable())?.ok_or_else(not_running)?;
         let status = client::call(&record.control_socket, Op::Watch, TIMEOUT).await;
-        check_sendable(&run, &status.map_err(|e| failure(format!("the VM's shim is not responding: {e}")))?)?;
+        let status = status.map_err(|e| failure(format!("the VM's shim is not responding: {e}")))?;
+        let controller = screen::offer(status.screen.as_ref(), status.usb.as_ref())?;
+        check_sendable(&run, &status, controller.is_some())?;
         self.refuse_failed_device(vm).await?;
         let (hardware, profile) = (Some((run.hardware(), run.headroom())), run.start.profile);
-        let offer = Offer { vm, run: record.run, is_simulated: false, hardware, profile };
+        let offer = Offer { vm, run: record.run, is_simulated: false, hardware, profile, controller };
         let cached = run.start.volumes.iter().filter(|volume| !volume.read_only && !volume.is_direct());
+        let has_screen = offer.has_screen();
+        // The guest keeps its keyboard if the destination refuses it.
+        let destination = ToDestination::open(link, offer).await?;
+        let release = match controller {
+            Some(_) => Some(moving_screen::release_controller(&record.control_socket).await?),
+            None => None,
+        };
         let mut sender = Sender {
-            destination: ToDestination::open(link, offer).await?,
+            destination,
+            has_screen,
+            _release: release,
             driver: self.clone(),
             vm,
             record,
@@ -120,17 +134,21 @@ impl CloudHypervisor {
     }
 }
 
-fn check_sendable(run: &RunSpec, status: &Status) -> Result<(), Error> {
+fn check_sendable(run: &RunSpec, status: &Status, has_controller: bool) -> Result<(), Error> {
     let obstacle = match status.phase {
         _ if !run.start.pci_devices.is_empty() => "the guest has a passed-through device. Use --cold",
         _ if run.start.rescue.is_some() => "the VM runs a rescue system. End the rescue first",
-        _ if status.screen.is_some() => crate::screen::NO_LIVE_MIGRATION,
-        _ if run.start.extras.isos().iter().any(Option::is_some) => "the guest has an ISO. Eject it first",
+        _ if status.screen.is_none() && run.start.extras.isos().iter().any(Option::is_some) => {
+            "the guest has an ISO. Eject it first"
+        }
         _ if status.awaits_thaw => {
             "the guest's file systems are frozen for a backup or snapshot. Try again later"
         }
         _ if status.pause_failure.is_some() => "the guest is frozen by a failed pause. Check its storage",
         Phase::Running => return Ok(()),
+        Phase::Paused if status.paused_by_user && has_controller => {
+            "a paused guest cannot release its USB controller. Resume it, or use --cold"
+        }
         Phase::Paused if status.paused_by_user => return Ok(()),
         Phase::Paused => "the guest is paused for a backup or snapshot. Try again later",
         _ => "the guest is starting or stopping",
@@ -263,7 +281,15 @@ impl Sender {
             let synced = async { tokio::fs::File::open(path).await?.sync_data().await };
             within(STEP_PATIENCE, synced).await.map_err(io_error("cannot flush the volume", path))?;
         }
-        self.destination.call(&Message::State, state).await?;
+        self.destination.post(&Message::State, state).await?;
+        // The destination restores the devices meanwhile.
+        match self.has_screen {
+            true => {
+                let display = moving_screen::save_display(&self.record.control_socket).await?;
+                self.destination.call(&Message::Display, &display).await?
+            }
+            false => self.destination.await_answers(0).await?,
+        }
         stream.confirm().await?;
         expect(stream.request().await?, &[Command::Complete, Command::CompletePaused])?;
         self.driver.stop_source(self.vm, &self.record, &self.vmm, stream).await?;

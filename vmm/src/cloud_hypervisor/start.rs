@@ -75,8 +75,8 @@ impl CloudHypervisor {
         mut spec: StartSpec,
         offer: Offer,
     ) -> Result<(RunSpec, RelaySocket), Error> {
-        // A screen that was turned on during the run is for the next start.
-        spec.extras.has_screen = false;
+        // The setting is for the next start.
+        spec.extras.has_screen = offer.has_screen();
         let (vm, dir) = (spec.vm, self.dir(spec.vm));
         let (hardware, headroom) = offer.hardware.ok_or_else(|| failure("the source sent no hardware"))?;
         if self.refuse_or_join(&dir, &spec)? {
@@ -97,7 +97,7 @@ impl CloudHypervisor {
         socket.let_vmm_listen()?;
         let mut run = RunSpec {
             changed: Some(hardware),
-            incoming: Some(Incoming { socket: socket.path(), headroom }),
+            incoming: Some(Incoming { socket: socket.path(), headroom, controller: offer.controller }),
             ..self.run_spec(&dir, StartSpec { profile: offer.profile, ..spec }, &payload, host, user)
         };
         // The guest keeps the devices that it was booted with, whatever its record says now.

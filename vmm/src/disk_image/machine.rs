@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use holm_model::limits::{VM_PORTS_MAX, VM_VOLUMES_MAX};
 use holm_model::port::Mac;
+use holm_model::smbios::Smbios;
 
 /// The most names in one warning. The rest is counted.
 const NAMES_MAX: usize = 250;
@@ -19,6 +20,8 @@ pub struct Machine {
     /// Under Glance's name, such as `aarch64`.
     pub architecture: Option<String>,
     pub start_order: Option<i32>,
+    /// Its texts are safe between single quotes.
+    pub identity: Smbios,
     /// Whether this is a template that cloud-init must still configure.
     pub expects_seed: bool,
     /// None if the source does not describe the hardware.
@@ -101,7 +104,7 @@ impl Omission {
             Self::Disconnected => "these network interfaces were disconnected, so the VM does not get them",
             Self::SurplusInterface => "a VM has at most 8 network interfaces, so it does not get these",
             Self::Identity => {
-                "the guest gets a new SMBIOS identity, which can invalidate a licence. Not imported"
+                "Holm cannot offer these parts of the SMBIOS identity, so check the licences that depend on them"
             }
             Self::CloudInit => {
                 "these cloud-init settings are not imported. With --no-seed, the guest keeps those that it has applied"
@@ -149,6 +152,17 @@ impl Machine {
             (true, true) => interfaces.push(interface),
             (true, false) => self.omit(Omission::SurplusInterface, name),
             (false, _) => self.omit(Omission::Disconnected, name),
+        }
+    }
+
+    /// Sets one key of the identity. `source` names it in a warning if the value cannot be used.
+    pub(super) fn set_identity(&mut self, key: &str, value: Option<String>, source: &str) {
+        let mut identity = self.identity.clone();
+        let value = value.filter(|text| !text.contains(['\'', '`']));
+        let is_set = identity.value_mut(key).zip(value).map(|(place, value)| *place = Some(value)).is_some();
+        match identity.checked() {
+            Ok(checked) if is_set => self.identity = checked.unwrap_or_default(),
+            _ => self.omit(Omission::Identity, source),
         }
     }
 

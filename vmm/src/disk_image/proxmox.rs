@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use base64::prelude::{BASE64_STANDARD, Engine};
 use holm_model::limits;
 
 use super::machine::{Drive, Interface, Machine, Omission, Role};
@@ -29,6 +30,7 @@ pub(super) fn parse(text: &str) -> Machine {
             ("boot" | "bootdisk", None) => {}
             (_, Some(_)) if DISK_BUSES.contains(&stem) => read_drive(key, value, &mut machine),
             ("net", Some(_)) => read_interface(key, value, &mut machine),
+            ("smbios", Some(1)) => read_identity(value, &mut machine),
             (_, None) if read_setting(key, value, &mut machine).is_some() => {}
             _ => omit(stem, key, value, &mut machine),
         }
@@ -102,6 +104,17 @@ fn omit(stem: &str, key: &str, value: &str, machine: &mut Machine) {
         _ if stem == "ipconfig" || CLOUD_INIT.contains(&stem) => machine.omit(Omission::CloudInit, key),
         _ if DEVICES.contains(&stem) => machine.omit(Omission::Device, key),
         _ => machine.omit(Omission::Setting, key),
+    }
+}
+
+fn read_identity(list: &str, machine: &mut Machine) {
+    let is_encoded = option(list, "base64") == Some("1");
+    for (name, value) in options(list).filter(|(name, _)| *name != "base64") {
+        let text = match is_encoded && name != "uuid" {
+            true => BASE64_STANDARD.decode(value).ok().and_then(|bytes| String::from_utf8(bytes).ok()),
+            false => Some(value.to_owned()),
+        };
+        machine.set_identity(name, text, &format!("{name} of smbios1"));
     }
 }
 

@@ -46,6 +46,8 @@ pub enum Message {
     /// The memory is complete, and the source now completes the disks.
     Paused,
     State,
+    /// Carries the state of the display, packed with zstd.
+    Display,
     /// The source VMM is stopped.
     Complete {
         paused_for_us: Option<u64>,
@@ -61,9 +63,22 @@ pub struct Offer {
     /// `None` for a simulated guest of an earlier release.
     pub hardware: Option<(Hardware, Headroom)>,
     pub profile: GuestProfile,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub controller: Option<OfferedController>,
+}
+
+/// The USB controller that the source has unplugged, and that the destination plugs in again.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OfferedController {
+    /// The size of the display's ROM, if the guest has a screen.
+    pub rom_bytes: Option<u64>,
 }
 
 impl Offer {
+    pub fn has_screen(&self) -> bool {
+        self.controller.is_some_and(|controller| controller.rom_bytes.is_some())
+    }
+
     /// Checks that this is the guest that the destination expects.
     pub fn check(&self, spec: &StartSpec, is_simulated: bool) -> Result<(), Error> {
         if self.is_simulated != is_simulated {
@@ -136,7 +151,8 @@ impl ToDestination {
         self.await_answers(WINDOW).await
     }
 
-    async fn await_answers(&mut self, allowed: usize) -> Result<(), Error> {
+    /// Waits until at most `allowed` messages have no answer.
+    pub async fn await_answers(&mut self, allowed: usize) -> Result<(), Error> {
         while self.unanswered > allowed {
             match read_frame(&mut self.link, STEP_PATIENCE).await.map_err(broken("destination"))? {
                 (Answer::Done, _) => self.unanswered -= 1,

@@ -73,7 +73,7 @@ impl Run {
         }
         dir.reserve_exit();
         // A run that was lost with its host may begin again under the same number.
-        dir.clear_exit().map_err(|e| format!("cannot remove exit.json: {e}"))?;
+        dir.clear_earlier_run().map_err(|e| format!("cannot remove the records of the earlier run: {e}"))?;
         if gate.is_none() {
             record_run(&dir, &record)?;
         }
@@ -210,6 +210,7 @@ fn launch(
         stderr,
         jail,
         cpus: &spec.vmm_cpus,
+        has_shared_memory: !spec.vm_config.screen_sockets().is_empty(),
     })
     .map_err(|error| failed(error) + &vmm_log.last_output())?;
     // The copies of `api` and `events_writer` end here; with them open, a dead VMM would look alive.

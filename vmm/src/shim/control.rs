@@ -9,16 +9,16 @@ use std::time::{Duration, Instant};
 use nix::sys::socket::{ControlMessageOwned, MsgFlags, recvmsg};
 
 use super::agent::AgentRequest;
-use super::migration;
 use super::poll::{PollSet, Token};
-use super::protocol::{Endpoint, Iso, Op, Request, Status, TAG_NOT_UNDERSTOOD, VERSION};
+use super::protocol::{Endpoint, Op, Request, Status, TAG_NOT_UNDERSTOOD, VERSION};
+use super::{migration, screen};
 use crate::lease::Lease;
 use crate::vm_state::Phase;
 
 /// Clients at once. The daemon has two or three.
 const MAX_CLIENTS: usize = 32;
-/// Longest request; the largest real one contains the path of a volume.
-const LINE_LIMIT: usize = 4096;
+/// Longest request. The largest real one lists the USB devices.
+const LINE_LIMIT: usize = 16 << 10;
 /// How long a status request waits for the VMM's answer before the status says that it is missing.
 pub const PROBE_PATIENCE: Duration = Duration::from_secs(2);
 
@@ -88,12 +88,9 @@ pub enum ShimRequest {
         client: u64,
         request: migration::Request,
     },
-    PingScreen,
-    SetCd {
+    Screen {
         client: u64,
-        drive: usize,
-        iso: Option<Iso>,
-        file: Option<OwnedFd>,
+        request: screen::Request,
     },
 }
 
@@ -200,6 +197,10 @@ impl Control {
 impl Client {
     fn take(&mut self, op: Op, status: &Status, now: Instant, demands: &mut Vec<ShimRequest>) -> bool {
         let client = self.id;
+        let for_screen = |demands: &mut Vec<_>, request| {
+            demands.push(ShimRequest::Screen { client, request });
+            true
+        };
         let mut migrate = |request| {
             demands.push(ShimRequest::Migration { client, request });
             true
@@ -252,13 +253,15 @@ impl Client {
                 demands.push(ShimRequest::Agent { client, request });
                 true
             }
-            Op::PingScreen => {
-                demands.push(ShimRequest::PingScreen);
-                self.send(status)
-            }
+            Op::PingScreen => for_screen(demands, screen::Request::Ping) && self.send(status),
             Op::SetCd { drive, iso } => {
-                demands.push(ShimRequest::SetCd { client, drive, iso, file: self.descriptor.take() });
-                true
+                for_screen(demands, screen::Request::SetCd { drive, iso, file: self.descriptor.take() })
+            }
+            Op::SetUsb { devices } => for_screen(demands, screen::Request::SetUsb { devices }),
+            Op::ReleaseUsb => for_screen(demands, screen::Request::ReleaseUsb),
+            Op::SaveDisplay | Op::LoadDisplay => {
+                let (is_load, file) = (op == Op::LoadDisplay, self.descriptor.take());
+                for_screen(demands, screen::Request::CopyDisplay { is_load, file })
             }
             Op::GuestInterfaces => {
                 demands.push(ShimRequest::Agent { client, request: AgentRequest::Interfaces });

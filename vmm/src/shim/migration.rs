@@ -44,6 +44,11 @@ impl Migration {
         self.source_socket.is_some()
     }
 
+    /// Whether the VMM is sending its guest, or is stopped after that.
+    pub fn is_leaving(&self) -> bool {
+        self.is_sending || self.holds_source()
+    }
+
     /// Ends the measurement of the pause, if the guest runs here for the first time.
     pub fn guest_runs(&mut self) {
         if let Some(at_ns) = self.arrival_paused_at_ns.take() {

@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::hypervisor::ScreenStatus;
 use crate::lease::LeaseId;
+use crate::usb::{UsbStatus, WantedDevice};
 use crate::vm_state::Phase;
 pub use crate::vmm_process::client::Endpoint;
 
@@ -74,6 +75,14 @@ pub enum Op {
     PingScreen,
     /// Changes a CD, and comes with the open file. Responds with [`Status::reply`] when the screen's process has confirmed it.
     SetCd { drive: usize, iso: Option<Iso> },
+    /// Replaces the list of the guest's USB devices. Responds at once with [`Status::reply`].
+    SetUsb { devices: Vec<WantedDevice> },
+    /// Unplugs the USB controller until this connection is closed. Responds with [`Status::reply`] when the guest has released it.
+    ReleaseUsb,
+    /// Comes with an empty file in memory, which gets the state of the display. Responds with [`Status::reply`].
+    SaveDisplay,
+    /// The counterpart of [`Op::SaveDisplay`].
+    LoadDisplay,
 }
 
 /// The file of a CD. The shim must not ask a disk for its size.
@@ -114,6 +123,9 @@ pub struct Status {
     pub migration: MigrationTimes,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub screen: Option<ScreenStatus>,
+    /// Absent if the run has no USB controller, and from the shims of earlier releases.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub usb: Option<UsbStatus>,
     /// The outcome of [`Op::Forward`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reply: Option<Reply>,
@@ -210,6 +222,10 @@ mod tests {
             (r#"{"v":1,"op":"hold-source"}"#, Op::HoldSource),
             (r#"{"v":1,"op":"release-source"}"#, Op::ReleaseSource),
             (r#"{"v":1,"op":"ping-screen"}"#, Op::PingScreen),
+            (r#"{"v":1,"op":"set-usb","devices":[]}"#, Op::SetUsb { devices: Vec::new() }),
+            (r#"{"v":1,"op":"release-usb"}"#, Op::ReleaseUsb),
+            (r#"{"v":1,"op":"save-display"}"#, Op::SaveDisplay),
+            (r#"{"v":1,"op":"load-display"}"#, Op::LoadDisplay),
             (
                 r#"{"v":1,"op":"set-cd","drive":1,"iso":{"path":"/a","size_bytes":2048}}"#,
                 Op::SetCd { drive: 1, iso: Some(Iso { path: "/a".into(), size_bytes: 2048 }) },

@@ -272,8 +272,7 @@ impl Run {
         for demand in self.control.serve_client(id, &status, now) {
             match demand {
                 ShimRequest::Probe => self.probe(now),
-                ShimRequest::PingScreen => self.screen.ping(now),
-                ShimRequest::SetCd { client, drive, iso, file } => self.set_cd(client, drive, iso, file, now),
+                ShimRequest::Screen { client, request } => self.serve_screen(client, request, now),
                 ShimRequest::Kill => self.step(Input::Kill),
                 ShimRequest::Stop { timeout } => self.stop(timeout, now),
                 ShimRequest::Arm { client, lease } => {
@@ -469,6 +468,7 @@ impl Run {
             awaits_thaw: self.agent.awaits_thaw(now),
             migration: self.migration.times,
             screen: self.screen.status(),
+            usb: self.screen.usb_status(),
             reply: None,
             error: None,
         }
@@ -476,11 +476,12 @@ impl Run {
 
     /// Has the log writer record the exit, and answers clients meanwhile: the disk may hang.
     fn finish(&mut self) {
-        self.screen.end();
+        let keepers = self.screen.end();
         self.console.drain(&mut self.log_writer);
         self.lease.disarm();
         // An earlier attempt may have failed because the VMM still had the devices open.
         self.step_down();
+        keepers.into_iter().for_each(|mut it| it.await_keepers());
         if let Phase::Ended(cause) = &self.phase {
             let exit = exit_of(&self.record, cause.clone());
             self.log_writer.end(exit.clone());

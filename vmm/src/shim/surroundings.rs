@@ -34,7 +34,7 @@ pub fn prepare(dir: &VmDir, spec: &RunSpec, run_dir: &Path) -> Result<Option<Jai
     // The sockets of viewers are in the same directory, so these are mounted one by one.
     let screen_sockets = spec.vm_config.screen_sockets();
     let files =
-        spec.start.extras.isos().into_iter().flatten().filter(|_| screen_sockets.is_empty()).collect();
+        spec.start.extras.isos().into_iter().flatten().filter(|_| !spec.vm_config.has_display()).collect();
     dirs.extend(screen_sockets);
     Ok(Some(Jail {
         user,

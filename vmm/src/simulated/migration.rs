@@ -8,7 +8,7 @@ use holm_model::vm::GuestProfile;
 use holm_model::{Epoch, VmId};
 
 use super::Simulated;
-use crate::hypervisor::{Error, ExitCause, Outgoing, StartSpec};
+use crate::hypervisor::{Error, ExitCause, Outgoing, ScreenStatus, StartSpec};
 use crate::link::Link;
 use crate::migration::channel::{
     DISK_PATIENCE, FromSource, Message, Offer, ToDestination, failure, unexpected,
@@ -21,11 +21,10 @@ impl Simulated {
     pub(super) async fn send_guest(&self, vm: VmId, link: Link) -> Result<Box<dyn Outgoing>, Error> {
         let run = self.running(vm)?.filter(|run| run.migration.is_none());
         let run = run.ok_or_else(|| Error::Refused("the VM is not running".to_owned()))?;
-        if run.cds.is_some() {
-            return Err(failure(crate::screen::NO_LIVE_MIGRATION));
-        }
+        let screen = run.cds.clone().map(|cds| ScreenStatus { cds, ..ScreenStatus::default() });
+        let controller = crate::screen::offer(screen.as_ref(), super::usb::status(&run).as_ref())?;
         let (hardware, profile) = (run.hardware, GuestProfile::default());
-        let offer = Offer { vm, run: run.run, is_simulated: true, hardware, profile };
+        let offer = Offer { vm, run: run.run, is_simulated: true, hardware, profile, controller };
         let destination = ToDestination::open(link, offer).await?;
         Ok(Box::new(Sender { driver: self.clone(), vm, epoch: run.epoch, run: run.run, destination }))
     }
@@ -55,9 +54,11 @@ impl Simulated {
         self.prepare_epoch(spec)?;
         let _receiving = Receiving::begin(self, spec.vm, spec.epoch);
         let migration = Some(SimulatedMigration::Receiving);
+        let (cds, usb) =
+            (offer.has_screen().then(Default::default), offer.controller.map(|_| spec.extras.usb.clone()));
         self.record_start(
             spec.vm,
-            &SimulatedRecord { hardware: offer.hardware, migration, ..self.new_run(spec) },
+            &SimulatedRecord { hardware: offer.hardware, migration, cds, usb, ..self.new_run(spec) },
         )?;
         loop {
             source.confirm().await?;

@@ -71,6 +71,7 @@ impl Storage {
         // The image store names its files by their digests.
         let digest =
             |file: &PathBuf| Some(file.file_name()?.to_str().filter(|name| name.len() == 64)?.to_owned());
+        let usb = dir.changed_usb().ok().flatten();
         let boot = run.as_ref().map(|run| OrphanBoot {
             has_kernel: matches!(run.start.boot, Boot::Disk { kernel: Some(_), .. }),
             has_initramfs: run.start.extras.initramfs.is_some(),
@@ -82,6 +83,13 @@ impl Storage {
             cmdline: run.start.cmdline.clone(),
             has_no_seed: run.start.extras.has_no_seed,
             has_screen: run.start.extras.has_screen,
+            usb: usb
+                .as_ref()
+                .unwrap_or(&run.start.extras.usb)
+                .iter()
+                .map(|device| device.name.clone())
+                .collect(),
+            smbios: run.start.extras.smbios.clone(),
         });
         Ok(FoundVm {
             boot: boot.filter(|boot| *boot != OrphanBoot::default()),

@@ -1,5 +1,6 @@
 //! Makes from a [`StartSpec`] the JSON of `vm.create`, and the other data that the shim needs.
 
+mod platform;
 pub mod screen;
 
 use std::path::{Path, PathBuf};
@@ -8,6 +9,7 @@ use holm_model::VolumeId;
 use holm_model::vm::{GuestProfile, Hardware};
 use serde::{Deserialize, Serialize};
 
+use self::platform::Platform;
 use super::disks::{self, Disk};
 use crate::confinement::shared_devices;
 use crate::device_nodes::device_dir;
@@ -16,6 +18,7 @@ use crate::guest_agent;
 use crate::hardware::Headroom;
 use crate::host::VmmUser;
 use crate::hypervisor::{Nic, PciAddress, StartSpec, VcpuAffinity};
+use crate::migration::channel::OfferedController;
 use crate::vm_dir::VmDir;
 
 /// `spec.json`: everything the shim needs for one run, so that it drives the start alone.
@@ -53,6 +56,9 @@ pub struct Incoming {
     pub socket: PathBuf,
     /// The headroom with which the guest was booted.
     pub headroom: Headroom,
+    /// Present if the guest gets a USB controller after its arrival.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub controller: Option<OfferedController>,
 }
 
 impl RunSpec {
@@ -75,6 +81,13 @@ impl RunSpec {
             incoming: None,
             screen_rom: None,
         }
+    }
+
+    /// Whether the guest gets the controller even without a screen.
+    pub fn needs_usb_controller(&self) -> bool {
+        self.incoming
+            .as_ref()
+            .map_or(!self.start.extras.usb.is_empty(), |incoming| incoming.controller.is_some())
     }
 
     /// How far the guest can grow.
@@ -156,11 +169,6 @@ struct Balloon {
 struct Vsock {
     cid: u32,
     socket: PathBuf,
-}
-
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-struct Platform {
-    system_uuid: String,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -304,7 +312,7 @@ pub fn vm_config(
         // A passed-through device keeps using the host pages that it was given, so they must never be discarded.
         balloon: (is_current && spec.pci_devices.is_empty())
             .then_some(Balloon { size: 0, free_page_reporting: true }),
-        platform: is_current.then(|| Platform { system_uuid: spec.vm.to_string() }),
+        platform: Platform::of(spec),
         vsock: None,
         serial: Console { mode: "Tty".to_owned() },
         console: Console { mode: "Off".to_owned() },

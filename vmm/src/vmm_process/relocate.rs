@@ -1,20 +1,21 @@
 //! Rewrites the configuration of an arriving guest for this host. The guest keeps its devices, and everything that
 //! refers to the host comes from this node's own specification. No path of the source is ever opened.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use holm_model::VolumeId;
 use serde_json::{Value, json};
 
 use super::address_width;
 use super::config::RunSpec;
+use super::config::screen::UserDevice;
 use super::disks::{self, Disk};
 use crate::host;
 use crate::hypervisor::StartSpec;
 use crate::vm_dir::VmDir;
 
 /// The parts of a configuration that Holm uses. Any other part could name a file of the host, so it must be unset.
-const PARTS: [&str; 13] = [
+const PARTS: [&str; 14] = [
     "balloon",
     "console",
     "cpus",
@@ -27,6 +28,7 @@ const PARTS: [&str; 13] = [
     "platform",
     "rng",
     "serial",
+    "user_devices",
     "vsock",
 ];
 const PAYLOAD_PARTS: [&str; 4] = ["cmdline", "firmware", "initramfs", "kernel"];
@@ -41,7 +43,7 @@ pub struct Relocated {
 }
 
 /// Rewrites the payload of a `Config` request. The error is for the operator.
-pub fn relocate(payload: &[u8], run: &RunSpec, dir: &VmDir) -> Result<Relocated, String> {
+pub fn relocate(payload: &[u8], run: &RunSpec, dir: &VmDir, run_dir: &Path) -> Result<Relocated, String> {
     let malformed = |error: serde_json::Error| format!("the guest's configuration is malformed: {error}");
     let mut whole: Value = serde_json::from_slice(payload).map_err(malformed)?;
     address_width::admit(&mut whole, host::guest_address_bits())?;
@@ -61,6 +63,13 @@ pub fn relocate(payload: &[u8], run: &RunSpec, dir: &VmDir) -> Result<Relocated,
     config["rng"]["src"] = local["rng"]["src"].clone();
     if config["vsock"].is_object() {
         config["vsock"]["socket"] = local["vsock"]["socket"].clone();
+    }
+    let display = json!(UserDevice::display(run_dir));
+    for device in devices(config, "user_devices") {
+        if !run.start.extras.has_screen || device["id"] != display["id"] {
+            return Err("the guest uses a device or file of its host (`user_devices`). Use --cold".into());
+        }
+        device["socket"] = display["socket"].clone();
     }
     // A reboot loads these files again.
     for file in ["kernel", "firmware", "initramfs"] {
@@ -245,7 +254,12 @@ mod tests {
         let dir = VmDir::at("/new".into());
         let config_here = vm_config(&start, dir.path(), None, Some("/fw".as_ref()), true);
         let run = RunSpec::new(start, config_here, "/vmm".into(), None);
-        relocate(json!({"vm_config": config, "common_cpuid": [7]}).to_string().as_bytes(), &run, &dir)
+        relocate(
+            json!({"vm_config": config, "common_cpuid": [7]}).to_string().as_bytes(),
+            &run,
+            &dir,
+            Path::new("/run/here"),
+        )
     }
 
     #[test]

@@ -87,6 +87,15 @@ fn single_disk_keeps_its_iso_addresses_and_windows_type() {
 }
 
 #[test]
+fn uuid_of_vmware_is_offered_as_its_guest_has_seen_it() {
+    let setting = r#"<vmw:Config vmw:key="uuid" vmw:value="42010203-0405-0607-0809-0a0b0c0d0e0f"/>"#;
+    assert_eq!(
+        open(one_disk("", &[setting.into()]), &["a.img"]).unwrap().machine.identity.to_string(),
+        "uuid=03020142-0504-0706-0809-0a0b0c0d0e0f, serial=VMware-42 01 02 03 04 05 06 07-08 09 0a 0b 0c 0d 0e 0f"
+    );
+}
+
+#[test]
 fn darwin_is_not_windows() {
     let system = r#"<OperatingSystemSection ovf:id="2" vmw:osType="darwin64Guest"/>"#;
     assert!(!open(one_disk(system, &[]), &["a.img"]).unwrap().machine.is_windows);

@@ -122,7 +122,7 @@ scsi0: local:disk,ro=1,size=1M\nsmbios1: uuid=6e51303b\nsshkeys: ssh-rsa%20secre
             "tpmstate0",
             "ipconfig0 (ip=192.0.2.5/24,gw=192.0.2.1)",
             "net0 (link_down) on vmbr0 with the MAC address bc:24:11:00:00:01",
-            "smbios1",
+            "uuid of smbios1",
             "cipassword, ipconfig1, sshkeys",
             "future7, memory, rate of net1, ro of scsi0, up of startup",
         ]
@@ -180,4 +180,15 @@ fn mutated_archives_never_panic_and_accepted_ones_can_be_read() {
         }
     }
     assert!((rounds / 20..rounds * 19 / 20).contains(&accepted), "{accepted} of {rounds} were accepted");
+}
+
+#[test]
+fn identity_is_decoded_unless_a_shell_would_run_it() {
+    let uuid = "6E51303B-7A0C-4F5E-9D2A-0B1C2D3E4F50";
+    let config = format!("scsi0: local:disk\nsmbios1: uuid={uuid},serial=QSAxLGI=,sku=J2lkJw==,base64=1\n");
+    let dir = tempfile::tempdir().unwrap();
+    fs::write(dir.path().join("a.vma"), archive(&config, &[("drive-scsi0", &[1; 512])])).unwrap();
+    let machine = open(dir.path(), "a.vma").unwrap().machine;
+    assert_eq!(machine.identity.to_string(), format!("uuid={}, serial=A 1,b", uuid.to_lowercase()));
+    assert!(machine.warnings().concat().contains("sku of smbios1"));
 }

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use holm_api::vm::{OnNoHost, Readiness};
+use holm_api::vm::{OnNoHost, Readiness, Smbios};
 use holm_api::{Code, CreateVm, CreateVmQuery, CreatedVms, Explanation, Vm};
 use hyper::Method;
 use serde::de::DeserializeOwned;
@@ -160,6 +160,8 @@ fn request(typed: Create) -> Result<CreateVm, Error> {
         iso: typed.iso,
         second_iso: typed.second_iso,
         screen: typed.screen,
+        smbios: Some(typed.hardware.changed(Smbios::default())).filter(|it| *it != Smbios::default()),
+        usb: typed.hardware.usb,
         kernel: typed.kernel,
         initramfs: typed.initramfs,
         no_seed: guest.no_seed,

@@ -87,7 +87,7 @@ impl Action {
             Some(sentence) => return cx.output.done(&vm, &sentence),
             None => (self.limit.unwrap_or_default(), vm.full_name()),
         };
-        let vm = wait::follow(cx, (vm, ticket.unwrap_or_default()), self.goal, limit).await?;
+        let vm = Box::pin(wait::follow(cx, (vm, ticket.unwrap_or_default()), self.goal, limit)).await?;
         self.note_power_off(cx, &name, accepted.map(|accepted| accepted.elapsed()));
         let took = text::short(start.elapsed());
         cx.output.done(&vm, &format!("VM {name} is {} on {} after {took}", vm.status, place(&vm)))

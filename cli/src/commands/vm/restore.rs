@@ -107,6 +107,15 @@ async fn from_files(
              `holm vm set {name} --screen true`"
         )]);
     }
+    if (record.smbios.is_some() || !record.usb.is_empty()) && !typed.replace_disk {
+        let vm = follow::vm_of(cx, &operation).await?;
+        let version = cx.client.get::<holm_api::Cluster>("/v1/cluster").await?.version;
+        if version < holm_api::Feature::Usb.version() && vm.smbios.is_none() && vm.usb.is_empty() {
+            output::warn(&[format!(
+                "VM {name} is restored without its USB devices and its SMBIOS identity. Set them again after `holm cluster upgrade`"
+            )]);
+        }
+    }
     let operation = Box::pin(disk::send_awaited(cx, source, entry, operation)).await?;
     if plan.needs_client {
         Box::pin(old_cluster::complete(cx, typed, record, follow::vm_of(cx, &operation).await?)).await?;

@@ -11,15 +11,13 @@ use crate::error::Error;
 use crate::output::record::name_among_all;
 use crate::output::{note, warn};
 
-pub const NO_LIVE_MIGRATION: &str =
-    "note: a VM with a screen cannot migrate live. A cold migration, also in a drain, restarts its guest";
 /// Longest time by which a suggestion delays a command.
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Names the cost of a screen, or suggests one to a guest that usually needs it.
+/// Suggests a screen to a guest that usually needs it.
 pub async fn after_creation(cx: &Context, request: &CreateVm, vm: &Vm) {
     let (guest, option) = if request.screen {
-        return note(NO_LIVE_MIGRATION);
+        return;
     } else if request.iso.is_some() {
         ("a graphical installer", " --hard")
     } else if vm.flavor.disk_gib > 0 && is_windows(cx, &request.image).await {
@@ -30,7 +28,7 @@ pub async fn after_creation(cx: &Context, request: &CreateVm, vm: &Vm) {
     let name = name_among_all(&vm.project, &vm.full_name());
     let reboot = if request.off { String::new() } else { format!(" and `holm vm reboot {name}{option}`") };
     note(&format!(
-        "note: to see {guest}, the VM needs --screen, which rules out live migration. To add it, run \
+        "note: to see {guest}, the VM needs --screen. To add it, run \
          `holm vm set {name} --screen true`{reboot}"
     ));
 }

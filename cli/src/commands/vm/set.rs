@@ -6,7 +6,6 @@ use hyper::Method;
 
 use super::networks;
 use super::power::seconds;
-use super::screen_advice::NO_LIVE_MIGRATION;
 use crate::args::value::once;
 use crate::args::vm_settings::{self as typed, Recovery, Set};
 use crate::client::path;
@@ -17,7 +16,15 @@ use crate::output::record::replication::{deleted_copies, with_one_copy, with_two
 use crate::output::record::vm::start_order;
 
 pub async fn run(cx: &Context, typed: &Set) -> Result<(), Error> {
+    let target = path::of("vms", &typed.vm, "")?;
+    let smbios = match typed.hardware.smbios.is_empty() {
+        true => None,
+        false => Some(typed.hardware.changed(cx.client.get::<Vm>(&target).await?.smbios.unwrap_or_default())),
+    };
     let body = PatchVm {
+        add_usb: typed.hardware.usb.clone(),
+        remove_usb: typed.remove_usb.clone(),
+        smbios,
         any_node: typed.any_node,
         screen: typed.screen,
         description: typed.metadata.description.clone(),
@@ -42,7 +49,6 @@ pub async fn run(cx: &Context, typed: &Set) -> Result<(), Error> {
         closed_ports = changed.vm.closed_ports;
     }
     let look = format!("holm vm show {}", typed.vm);
-    let target = path::of("vms", &typed.vm, "")?;
     // The response no longer shows the copy that the request deletes.
     let before: Option<Vm> = match body.copies {
         Some(1) => Some(cx.client.get(&target).await?),
@@ -52,9 +58,6 @@ pub async fn run(cx: &Context, typed: &Set) -> Result<(), Error> {
     let vm = Vm { closed_ports, ..vm };
     output::warn(&vm.warnings);
     advise_restart(&typed.keep, &vm);
-    if typed.screen == Some(true) {
-        output::note(NO_LIVE_MIGRATION);
-    }
     match (before.filter(|before| before.copies > Some(1)), body.copies) {
         (Some(before), _) => {
             cx.output.done_with_losses(&vm, &with_one_copy(&vm), &deleted_copies(&before, &vm))

@@ -84,6 +84,8 @@ impl Record for Vm {
             optional("Screen", screen::summary(self)),
             optional("ISO", screen::drive(self, 1)),
             optional("Second ISO", screen::drive(self, 2)),
+            field("USB", super::usb::of_vm(&self.usb)),
+            optional("SMBIOS", self.smbios.as_ref().map(|identity| verbatim(&identity.to_string()))),
             optional("Lost disks", self.lost_disks.as_ref().map(|lost| lost.message.clone())),
             optional("Restore", restore(self)),
             optional("In this step", in_step(self, now)),

@@ -76,6 +76,7 @@ pub const PLANS: &[Plan] = &[
                 "screen_status",
                 "task",
                 "test_guest",
+                "usb",
                 "vm_group",
                 "vm_state",
             ],

@@ -46,6 +46,8 @@ pub fn find(app: &App, state: &State) -> Result<Vec<Orphan>, Error> {
                 .filter(|_| state.supports(Feature::BootOptions) && !state.vms.contains_key(&vm))
                 .map(|boot| OrphanBoot {
                     has_screen: boot.has_screen && state.supports(Feature::Screen),
+                    usb: if state.supports(Feature::Usb) { boot.usb } else { Vec::new() },
+                    smbios: boot.smbios.filter(|_| state.supports(Feature::Smbios)),
                     ..boot
                 }),
         });

@@ -138,9 +138,7 @@ async fn receiver(app: &App, vm: VmId, epoch: Epoch, request: Request) -> Result
     let published = app.raft.state();
     let state = &published.state;
     let (record, reserved) = reservation::find(state, vm, epoch).ok_or("the reservation has ended")?;
-    let mut record = Vm { claim: Some(reserved.clone()), ..record.clone() };
-    // Only a run without a screen migrates live, whatever the setting for the next one is.
-    record.spec.has_screen = false;
+    let record = Vm { claim: Some(reserved.clone()), ..record.clone() };
     let Interfaces { nics, .. } =
         app.networks.ensure(state.ports_of(vm), vm, request.has_multi_queue_nics).await?;
     let lease = match needs_lease(&record) {

@@ -61,11 +61,7 @@ pub async fn has_guest_reset(source: &Source) -> bool {
 
 async fn attempt(source: &Source) -> Result<Sender, Message> {
     source.until_unsealed().await?;
-    // The record can be outdated, for example in a recovered cluster.
-    let screen = source.app.hypervisor.screen_status(source.vm.id).await;
-    if screen.map_err(|error| Message::from(chain(&error)))?.is_some() {
-        return Err(codes::live_migration_with_screen(&source.names.vm));
-    }
+    check_devices(source).await.map_err(|error| guest_error(source, &error))?;
     check_expected_pause(source).await?;
     let (progress, pacer) = (Arc::<Progress>::default(), source.pacer());
     let disks = source.open_disks(connect(source, &pacer).await?, &progress).await?;
@@ -105,6 +101,12 @@ async fn attempt(source: &Source) -> Result<Sender, Message> {
         reason = overrun => return Err(reason),
     }
     Ok(attempt.disks)
+}
+
+/// Refuses a guest before its disks are sent. The record can be outdated, for example in a recovered cluster.
+async fn check_devices(Source { app, vm, .. }: &Source) -> Result<(), hypervisor::Error> {
+    let (screen, usb) = (app.hypervisor.screen_status(vm.id).await?, app.hypervisor.usb_status(vm.id).await?);
+    holm_vmm::screen::offer(screen.as_ref(), usb.as_ref()).map(drop)
 }
 
 /// Refuses a pause that would be too long, before any data is sent. The copy reports a disk that cannot be read.

@@ -1,6 +1,7 @@
 //! The properties in which the first image of an OVA or a backup from Proxmox describes its VM, and the commands that create it.
 
 use holm_model::limits::{self, LIST_PROPERTIES};
+use holm_model::smbios::Smbios;
 
 use super::{Image, NextStep};
 
@@ -20,6 +21,8 @@ pub const OVA_DISK_GIB: &str = "ova_disk_gib";
 pub const OVA_START_ORDER: &str = "ova_start_order";
 /// `true` for an existing system, and `false` for a template that cloud-init must still configure.
 pub const OVA_NO_SEED: &str = "ova_no_seed";
+/// Followed by a key of the SMBIOS identity, such as `uuid`.
+pub const OVA_SMBIOS: &str = "ova_smbios_";
 
 /// The memory of a VM whose archive does not state any.
 const DEFAULT_MEMORY_MIB: u64 = 1024;
@@ -82,8 +85,17 @@ pub fn next_steps(image: &Image) -> Vec<NextStep> {
         let text = "It looks like a template, so cloud-init will configure it. If it has already been in use, add --no-seed.";
         steps.push(step(text.to_owned(), None));
     }
+    let identity = String::from_iter(Smbios::KEYS.into_iter().filter_map(|key| {
+        let is_quotable = |value: &&str| !value.contains(|c: char| c == '\'' || c == '`' || c.is_control());
+        Some(format!(" --smbios '{key}={}'", property(&format!("{OVA_SMBIOS}{key}")).filter(is_quotable)?))
+    }));
+    if !identity.is_empty() {
+        let text =
+            format!("Licences can depend on its SMBIOS identity. To keep that, add these options:{identity}");
+        steps.push(step(text, None));
+    }
     if image.is_windows() {
-        let text = "To see the desktop of Windows, add --screen. The VM then cannot migrate live.";
+        let text = "To see the desktop of Windows, add --screen.";
         steps.push(step(text.to_owned(), None));
     }
     let mut networks = std::collections::BTreeSet::new();

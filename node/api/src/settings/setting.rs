@@ -11,6 +11,8 @@ pub enum Setting {
     Disk,
     Profile,
     Screen,
+    Usb,
+    Smbios,
     /// The name of the image.
     Image,
     Kernel,
@@ -67,6 +69,8 @@ impl Setting {
             Self::Disk => "disk size",
             Self::Profile => "virtual hardware",
             Self::Screen => "screen",
+            Self::Usb => "USB device",
+            Self::Smbios => "SMBIOS identity",
             Self::Image | Self::ImageDigest => "image",
             Self::Kernel => "kernel",
             Self::Initramfs => "initramfs",
@@ -116,6 +120,7 @@ impl Setting {
             Self::Preemptible
             | Self::NoSeed
             | Self::Screen
+            | Self::Smbios
             | Self::Failover
             | Self::Copies
             | Self::Protection

@@ -30,6 +30,8 @@ impl Settings {
             iso: None,
             second_iso: None,
             screen: vm.screen,
+            usb: vm.usb.iter().map(|device| device.name.clone()).collect(),
+            smbios: vm.smbios.clone(),
             kernel: vm.kernel.as_ref().map(|kernel| kernel.name.clone()),
             initramfs: vm.initramfs.as_ref().map(|initramfs| initramfs.name.clone()),
             no_seed: vm.no_seed,

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::{Availability, DiskLoss, OnNoHost, Readiness, RestartPolicy, Vm, split_cell};
+use super::{Availability, DiskLoss, OnNoHost, Readiness, RestartPolicy, Smbios, Vm, split_cell};
 use crate::network::PortRequest;
 use crate::restore::BeginRestore;
 use crate::scheduling::{Requirement, Term, Toleration};
@@ -40,9 +40,14 @@ pub struct CreateVm {
     /// Name or id of an ISO for the second CD drive, for example with drivers. It needs `screen`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub second_iso: Option<String>,
-    /// Gives the VM a screen, a keyboard, a mouse and two CD drives. Such a VM cannot migrate live.
+    /// Gives the VM a screen, a keyboard, a mouse and two CD drives.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub screen: bool,
+    /// Names of up to 8 USB devices.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub usb: Vec<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub smbios: Option<Smbios>,
     /// Name or id of a kernel image that boots the disk instead of the node's firmware.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub kernel: Option<String>,

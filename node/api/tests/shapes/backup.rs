@@ -50,6 +50,8 @@ pub fn record() -> VmBackup {
         metadata: Default::default(),
         snapshot_schedule: None,
         extra_specs: Default::default(),
+        usb: Vec::new(),
+        smbios: None,
     }
 }
 

@@ -164,6 +164,8 @@ pub fn building() -> Vm {
         revision: 40,
         closed_ports: vec![],
         warnings: vec![],
+        usb: Vec::new(),
+        smbios: None,
     }
 }
 

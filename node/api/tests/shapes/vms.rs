@@ -125,6 +125,8 @@ fn vm() -> Vm {
         closed_ports: vec![],
         warnings: vec![],
         metadata: Default::default(),
+        usb: Vec::new(),
+        smbios: None,
     }
 }
 

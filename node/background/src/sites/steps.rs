@@ -72,7 +72,11 @@ impl Application<'_> {
                     // The verification makes this restart, or reports that it is missing.
                     let name = qualified_name(project.name(), step.name());
                     let restart = [codes::screen_at_next_start(&name), codes::screen_until_next_start(&name)]
-                        .map(|it| it.worded());
+                        .into_iter()
+                        .chain(
+                            published.state.usb_devices.keys().map(|it| codes::usb_at_next_start(it, &name)),
+                        );
+                    let restart = Vec::from_iter(restart.map(|it| it.worded()));
                     warnings
                         .into_iter()
                         .filter(|warning| !restart.contains(warning))

@@ -9,6 +9,7 @@ use holm_model::command::SiteReport;
 use holm_model::replication::{ProtectionState, protection};
 use holm_model::screen::{self, ScreenDevices};
 use holm_model::site::Stage;
+use holm_model::usb::{self, Attachment};
 use holm_model::vm::{Vm, VmStatus, WantPower};
 use holm_node_ops::proof::{held_off_by, is_meant_to_run};
 use holm_node_ops::sites::evidence::has_run;
@@ -141,8 +142,19 @@ fn verdict(state: &State, vm: &Vm) -> Verdict {
                 Verdict::Unprotected(why)
             }
         }
-        (None, _) => screen_verdict(vm),
+        (None, _) => usb_verdict(state, vm).unwrap_or_else(|| screen_verdict(vm)),
     }
+}
+
+/// A device that is missing is a problem of its own, and fails no step.
+fn usb_verdict(state: &State, vm: &Vm) -> Option<Verdict> {
+    usb::devices_of(state, vm).find_map(|device| match usb::attachment(state, vm, device)? {
+        Attachment::Pending => Some(Verdict::Busy),
+        Attachment::NeedsRestart => {
+            Some(Verdict::NeedsRestart("a running guest cannot gain a USB controller".to_owned()))
+        }
+        _ => None,
+    })
 }
 
 /// Compares the setting with that of the present run. A restart would not help on a node without screens.

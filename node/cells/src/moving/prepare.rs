@@ -45,6 +45,9 @@ impl CellClient {
         if recipe.screen && version < Feature::Screen.version() {
             return Err(MoveError::abandon(codes::move_target_without_screens()));
         }
+        if recipe.smbios.is_some() && version < Feature::Smbios.version() {
+            return Err(MoveError::abandon(codes::move_target_without_smbios()));
+        }
         match there.find::<Vm>(&path).await? {
             // The VM has left that cell a moment ago.
             Some(former) if former.status == VmStatus::Deleting && former.node_up != Some(false) => {

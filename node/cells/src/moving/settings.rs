@@ -44,6 +44,9 @@ fn handling(Difference { setting, before, after }: &Difference) -> Handling {
         Setting::Readiness if after.is_empty() => Handling::Reported(format!(
             "the readiness check was removed. Set it again with `--readiness {was}` once the new cell is upgraded"
         )),
+        Setting::Usb if after.iter().all(|name| before.contains(name)) => Handling::Reported(format!(
+            "the VM had the USB devices {was}, and does not get all of them in the new cell. Name them there with `holm usb create`"
+        )),
         Setting::Node => Handling::Reported(format!(
             "the VM is no longer limited to node {was}, which belongs to its former cell"
         )),
@@ -56,6 +59,8 @@ fn handling(Difference { setting, before, after }: &Difference) -> Handling {
         | Setting::Disk
         | Setting::Profile
         | Setting::Screen
+        | Setting::Usb
+        | Setting::Smbios
         | Setting::ImageDigest
         | Setting::Cmdline
         | Setting::Network

@@ -71,7 +71,9 @@ pub fn start(
     let boot_id = holm_vmm::host::boot_id().context("cannot read the host's boot id")?;
     let guest_test = GuestTest::new(app.clone(), &config.hypervisor, data_dir)?;
     let updates = host_updates::Context::new(app.clone(), config, data_dir, boot_id, shares_host(config));
+    let (usb_report, usb) = tokio::sync::watch::channel(None);
     let here = NodeSettings {
+        usb,
         software: updates.software.subscribe(),
         boot_id,
         peer_addr: config.peer.advertised(),
@@ -100,6 +102,14 @@ pub fn start(
     let report = node_report::run(app.clone(), here, drbd, orphans.clone(), stop.clone());
     essential(tasks, stop, "node report", report);
     essential(tasks, stop, "load", load::run(app.clone(), stop.clone()));
+    // Tests describe the devices of a simulated host in a directory of their own.
+    let sysfs = std::env::var_os("HOLMD_USB_SYSFS").unwrap_or_else(|| holm_vmm::usb::SYSFS.into()).into();
+    essential(
+        tasks,
+        stop,
+        "USB devices",
+        holm_node_agent::usb::run(app.clone(), sysfs, usb_report, stop.clone()),
+    );
     essential(
         tasks,
         stop,

@@ -18,10 +18,14 @@ impl Conflict {
             Setting::Node => ". The VM may run on any node",
             Setting::Failover => ". The VM is pinned",
             Setting::Copies => ". The VM is pinned, and has one copy",
-            Setting::Mac | Setting::Address => ". The VM gets a new one",
+            Setting::Mac | Setting::Address | Setting::Smbios => ". The VM gets a new one",
             _ => "",
         };
-        let its = if matches!(self.setting, Setting::Node | Setting::Copies) { "its " } else { "" };
+        let its = if matches!(self.setting, Setting::Node | Setting::Copies | Setting::Smbios) {
+            "its "
+        } else {
+            ""
+        };
         format!(
             "VM {vm} is restored without {its}{} ({}){instead}",
             self.setting.describe(&self.value),
@@ -40,8 +44,8 @@ pub struct Conflicts {
 impl Conflicts {
     /// Records that the VM does not get `value`. Returns `cause` if the VM must have it.
     pub fn add(&mut self, setting: Setting, value: &str, cause: Failure) -> Result<()> {
-        use Setting::{Address, ExtraAddress, Flavor, Mac, PublishedPort};
-        if self.is_strict && !matches!(setting, Address | ExtraAddress | Flavor | Mac | PublishedPort) {
+        use Setting::{Address, ExtraAddress, Flavor, Mac, PublishedPort, Usb};
+        if self.is_strict && !matches!(setting, Address | ExtraAddress | Flavor | Mac | PublishedPort | Usb) {
             return Err(cause);
         }
         // The user did not type the field.

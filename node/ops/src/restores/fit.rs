@@ -11,7 +11,7 @@ use holm_model::apply::{Available, PortSetting};
 use holm_model::network::DEFAULT_NETWORK;
 use holm_model::reply::{Kind, Outcome};
 use holm_model::scheduling::Scheduling;
-use holm_model::{Command, State, VmId};
+use holm_model::{Command, State, VmId, smbios, usb};
 
 use super::conflict::{Conflict, Conflicts};
 use super::request::Request;
@@ -51,6 +51,7 @@ pub fn settings(
         // Extra addresses can be shared, so the cluster would let a copy take over the address of its original.
         fit.extra_addresses(&mut body, &Err(Failure::new(Code::InUse, "the original VM may still use it")))?;
     }
+    fit.unique_hardware(&mut body, is_copy)?;
     fit.failover(&mut body)?;
     Ok(Fitted { body, conflicts: fit.conflicts.found, is_copy })
 }
@@ -147,6 +148,26 @@ impl Fit<'_> {
         })?;
         body.ssh_keys =
             conflicts.keep(Setting::SshKey, &body.ssh_keys, |key| read_ssh_key("ssh_keys", key).map(drop))?;
+        Ok(())
+    }
+
+    /// A copy gets neither the USB devices nor the SMBIOS identity of its original.
+    fn unique_hardware(&mut self, body: &mut CreateVm, is_copy: bool) -> Result<()> {
+        let (state, project, id) = (self.state, self.intent.project.name(), self.id);
+        let unless_copy = || match is_copy {
+            true => Err(Failure::new(Code::InUse, "it belongs to the original VM")),
+            false => Ok(()),
+        };
+        body.usb = self.conflicts.keep(Setting::Usb, &body.usb, |name| {
+            unless_copy().and_then(|()| Ok(usb::check_available(state, project, id, name)?))
+        })?;
+        if let Some(identity) = &body.smbios
+            && let Err(cause) =
+                unless_copy().and_then(|()| Ok(smbios::available(state, project, id, identity)?))
+        {
+            self.conflicts.add(Setting::Smbios, "", cause)?;
+            body.smbios = None;
+        }
         Ok(())
     }
 

@@ -118,6 +118,7 @@ impl Request {
         record.metadata.clear();
         // Either would let a scheduled drill raise the cluster's version.
         (record.readiness, record.screen) = (None, false);
+        (record.usb, record.smbios) = (Vec::new(), None);
         (record.was_on, record.protected, record.copies, record.snapshot_schedule) =
             (true, false, None, None);
         record.vm = CreateVm {

@@ -11,6 +11,7 @@ use holm_model::network::{DEFAULT_NETWORK, Network, NetworkKind};
 use holm_model::port::Mac;
 use holm_model::reply::Kind;
 use holm_model::security_group::Direction;
+use holm_model::smbios::Smbios;
 use holm_model::version::Feature;
 use holm_model::{SecurityGroupId, State};
 use holm_node_cells::exchange::WantedImage;
@@ -20,7 +21,7 @@ use super::{config, link, live};
 use crate::backups::{CHECK_BYTES, calendar, schedules};
 use crate::networks::{request, settings};
 use crate::vms::{guest, port_options, publish};
-use crate::{Failure, Result, checked_name, replication, security_groups};
+use crate::{Failure, Result, checked_name, replication, require_feature, security_groups};
 
 /// `provided` are the images of the top, whose digests count where the file gives none.
 pub fn canonical(state: &State, project: &str, site: &mut Site, provided: &[WantedImage]) -> Result<()> {
@@ -67,6 +68,7 @@ pub fn canonical(state: &State, project: &str, site: &mut Site, provided: &[Want
 pub fn in_file_terms(failure: &Failure) -> String {
     let field = failure.field.as_deref().unwrap_or_default();
     let key = ["_bytes_per_s", "_mib", "_gib", "_ms", "_s"].iter().find_map(|unit| field.strip_suffix(unit));
+    let key = key.or(field.strip_prefix("usb_"));
     match key.zip(failure.detail.strip_prefix(field)) {
         Some((key, rest)) => format!("{key}{rest}"),
         None => failure.detail.clone(),
@@ -124,6 +126,14 @@ fn vm(
     if request.screen && !state.supports(Feature::Screen) {
         return Err(Failure::invalid("screen", "is not available until the cluster is upgraded")
             .hint("run `holm cluster upgrade`"));
+    }
+    request.usb.retain(|name| !name.is_empty());
+    request.smbios = request.smbios.as_ref().map(Smbios::checked).transpose()?.flatten();
+    if !request.usb.is_empty() {
+        require_feature(state, Feature::Usb, "the key `usb`")?;
+    }
+    if request.smbios.is_some() {
+        require_feature(state, Feature::Smbios, "the key `smbios`")?;
     }
     if !request.flavor.is_empty() {
         let present = state.find_flavor(&request.flavor).map(|it| (&it.name, &it.size));

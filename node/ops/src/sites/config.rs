@@ -1,10 +1,11 @@
-//! Flavors, server groups, policies, alert targets and backup repositories in site files.
+//! Flavors, server groups, USB devices, policies, alert targets and backup repositories in site files.
 
 mod access;
 mod policies;
 mod repositories;
 mod spelling;
 mod targets;
+mod usb_devices;
 mod values;
 
 use std::collections::BTreeMap;
@@ -21,7 +22,7 @@ pub use self::policies::drop_defaults;
 pub use self::repositories::passphrase_warnings;
 pub use self::spelling::canonical;
 use self::values::typed;
-use crate::{Failure, Intent, Project, Result, alerts, flavors, groups};
+use crate::{Failure, Intent, Project, Result, alerts, flavors, groups, usb};
 
 /// The records of the cluster, with their secrets.
 pub fn records(state: &State, project: &Project) -> Vec<Live> {
@@ -45,6 +46,7 @@ pub fn records(state: &State, project: &Project) -> Vec<Live> {
         let foreign = is_copy.then(|| "the top copies it to its cells. Change it there".to_owned());
         records.push(Live { foreign, ..live(it.id.to_string(), Config::new(ConfigKind::Flavor, values)) });
     }
+    records.extend(usb_devices::records(state, project));
     if project.is_only() {
         return records;
     }
@@ -85,6 +87,7 @@ async fn put(app: &App, intent: &Intent, state: &State, it: &Config) -> Result<V
         ConfigKind::Flavor => return put_flavor(app, intent, state, it).await,
         ConfigKind::Repository => return Box::pin(repositories::put(app, intent, state, it)).await,
         ConfigKind::ServerGroup => put_group(app, intent, state, it).await?,
+        ConfigKind::UsbDevice => return usb_devices::put(app, intent, it).await,
         ConfigKind::Policy | ConfigKind::Scheduler | ConfigKind::AlertPolicy => {
             policies::put(app, intent, it).await?
         }
@@ -100,6 +103,7 @@ async fn remove(app: &App, intent: &Intent, it: &Config) -> Result<()> {
     match it.kind {
         ConfigKind::Flavor => flavors::delete(app, intent, it.name()).await.map(drop),
         ConfigKind::ServerGroup => groups::delete(app, intent, it.name()).await.map(drop),
+        ConfigKind::UsbDevice => usb::delete(app, intent, it.name()).await.map(drop),
         ConfigKind::AlertTarget => alerts::delete_target(app, intent, it.name()).await.map(drop),
         ConfigKind::Policy | ConfigKind::Scheduler | ConfigKind::AlertPolicy => {
             policies::put(app, intent, &Config::new(it.kind, json!({}))).await

@@ -22,6 +22,7 @@ pub fn affects_guest(step: &Step) -> bool {
         Work::Vm(VmStep::Patch(patch)) => {
             patch.copies.is_some()
                 || patch.screen.is_some()
+                || !patch.add_usb.is_empty()
                 || patch.readiness.as_ref().is_some_and(|it| *it != Readiness::default())
         }
         work => matches!(work, Work::Vm(_)),

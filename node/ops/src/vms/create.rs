@@ -241,6 +241,17 @@ pub fn check(body: &CreateVm) -> Result<()> {
     if body.restore.is_some() && body.count.is_some() {
         return Err(Failure::invalid("restore", "cannot be used when you create several VMs"));
     }
+    let identity = body.smbios.as_ref().map(holm_api::vm::Smbios::checked).transpose()?.flatten();
+    let unique = [
+        ("usb", !body.usb.is_empty()),
+        ("smbios", identity.is_some_and(|it| it.uuid.or(it.serial).is_some())),
+    ];
+    if let Some((field, _)) = unique.into_iter().find(|(_, is_set)| *is_set && body.count > Some(1)) {
+        return Err(Failure::invalid(
+            field,
+            "can belong to only one VM, so it cannot be used when you create several",
+        ));
+    }
     if let Some(cmdline) = &body.cmdline {
         limits::cmdline("cmdline", cmdline)?;
     }
@@ -250,6 +261,7 @@ pub fn check(body: &CreateVm) -> Result<()> {
         ("different_host", body.different_host.len()),
         ("same_host", body.same_host.len()),
         ("volumes", body.volumes.len()),
+        ("usb", body.usb.len()),
         ("networks", body.networks.as_ref().map_or(0, Vec::len)),
         ("publish", body.publish.len()),
         ("ssh_keys", body.ssh_keys.len()),

@@ -4,12 +4,13 @@ use holm_api::CreateVm;
 use holm_model::command::{self, NewGuest};
 use holm_model::reply::Kind;
 use holm_model::scheduling::Scheduling;
+use holm_model::smbios::Smbios;
 use holm_model::vm::VmPolicies;
 use holm_model::{Command, State as Model, VmId};
 
 use super::{guest, iso};
 use crate::placement::convert::{to_requirement, to_toleration};
-use crate::{Basis, Failure, Project, Result, images, replication};
+use crate::{Basis, Failure, Project, Result, images, replication, usb};
 
 pub fn to_command(
     state: &Model,
@@ -72,6 +73,7 @@ pub fn template(
             .map(|volume| volume.id)
             .ok_or_else(|| Failure::unknown_reference("volumes", Kind::Volume, name))
     };
+    usb::check_names(state, project, "usb", &body.usb)?;
     let boots = image("image", &body.image)?;
     let iso =
         body.iso.as_deref().map(|name| iso::find(state, known, name).map(|image| image.id)).transpose()?;
@@ -92,6 +94,8 @@ pub fn template(
             .transpose()?,
         has_no_seed: body.no_seed,
         has_screen: body.screen,
+        usb: body.usb.iter().cloned().collect(),
+        smbios: body.smbios.as_ref().map(Smbios::checked).transpose()?.flatten().map(Box::new),
         cmdline: body.cmdline.clone(),
         node: body.node.as_ref().map(node).transpose()?,
         availability: replication::availability_of(body),
@@ -188,6 +192,7 @@ fn named(body: &CreateVm) -> impl Iterator<Item = (Kind, &str)> {
     let security = body.networks.iter().flatten().flat_map(|port| port.security_groups.iter().flatten());
     one.chain(many)
         .chain(keys)
+        .chain(body.usb.iter().map(of(Kind::UsbDevice)))
         .chain(security.map(of(Kind::SecurityGroup)))
         .map(|(kind, name): (Kind, &String)| (kind, name.as_str()))
 }

@@ -35,6 +35,7 @@ pub fn destination(state: &State, body: &CreateVm) -> Result<Destination> {
             || !body.different_host.is_empty()
             || !body.same_host.is_empty()
             || !body.volumes.is_empty()
+            || !body.usb.is_empty()
             || body.networks.as_ref().is_some_and(|networks| !networks.is_empty());
         let is_here = state.cells.cells.is_empty() || names_records_of_here;
         return Ok(if is_here { Destination::Here } else { Destination::AnyCell });

@@ -90,6 +90,8 @@ pub fn recipe(state: &State, project: &Project, vm: &Vm, now: holm_model::Timest
         extra_specs: spec.extra_specs,
         readiness: spec.readiness.map(|check| *check),
         screen: spec.has_screen,
+        usb: spec.usb.into_iter().collect(),
+        smbios: spec.smbios.map(|identity| *identity),
     }
 }
 
@@ -134,11 +136,13 @@ fn request(
         on_no_host,
         scheduling: demands,
         volumes,
-        // `is_replicated` and the next four fields are at the top level of the backup.
+        // `is_replicated` and the next six fields are at the top level of the backup.
         policies: VmPolicies { disk_loss, restart_policy, start_order, start_delay_s, is_replicated: _ },
         profile: _,
         readiness: _,
         has_screen: _,
+        usb: _,
+        smbios: _,
         extra_specs: _,
         // A new VM takes these from its flavor and its image.
         flavor: _,
@@ -207,6 +211,8 @@ fn request(
         copies: None,
         readiness: None,
         screen: false,
+        usb: Vec::new(),
+        smbios: None,
         off: false,
         restore: None,
         count: None,

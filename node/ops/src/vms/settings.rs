@@ -3,13 +3,14 @@
 use holm_api::replication::COPIES;
 use holm_api::vm::Readiness;
 use holm_api::{Code, EvacuateVm, PatchVm};
+use holm_model::names::qualified_name;
 use holm_model::version::Feature;
 use holm_model::{Command, command};
 use holm_node_base::app::Shared;
 
 use super::{change, metadata, readiness, screen_setting};
 use crate::admission::Admitted;
-use crate::{Failure, Intent, Result, replication};
+use crate::{Failure, Intent, Result, replication, usb};
 
 /// Changes the settings of a VM.
 pub async fn update(app: &Shared, intent: &Intent, name: &str, body: &PatchVm) -> Result<Admitted> {
@@ -18,7 +19,8 @@ pub async fn update(app: &Shared, intent: &Intent, name: &str, body: &PatchVm) -
             .field("availability")
             .hint(
                 "specify `availability`, `copies`, `disk_loss`, `restart_policy`, `start_order`, `start_delay_s`, \
-                 `readiness`, `screen`, `any_node`, `description`, `tags`, `add_tags`, `remove_tags`, `metadata` or `protected`",
+                 `readiness`, `screen`, `add_usb`, `remove_usb`, `smbios`, `any_node`, \
+                 `description`, `tags`, `add_tags`, `remove_tags`, `metadata` or `protected`",
             ));
     }
     replication::check_copies(body.copies, body.availability)?;
@@ -28,6 +30,13 @@ pub async fn update(app: &Shared, intent: &Intent, name: &str, body: &PatchVm) -
     let is_supported =
         body.screen == Some(false) && intent.read(&app.raft).await?.state.supports(Feature::Screen);
     let has_screen = body.screen.filter(|is_on| *is_on || is_supported);
+    body.smbios.iter().try_for_each(|identity| identity.checked().map(drop))?;
+    if !body.add_usb.is_empty() || !body.remove_usb.is_empty() {
+        let current = intent.read(&app.raft).await?;
+        for (field, names) in [("add_usb", &body.add_usb), ("remove_usb", &body.remove_usb)] {
+            usb::check_names(&current.state, &intent.project, field, names)?;
+        }
+    }
     let expected = intent.expected;
     let mut admitted = change(app, intent, name, &|vm| {
         Command::SetVmPolicies(command::SetVmPolicies {
@@ -39,6 +48,9 @@ pub async fn update(app: &Shared, intent: &Intent, name: &str, body: &PatchVm) -
             start_delay_s: body.start_delay_s,
             readiness: body.readiness.clone().map(Box::new),
             has_screen,
+            add_usb: body.add_usb.iter().cloned().collect(),
+            remove_usb: body.remove_usb.iter().cloned().collect(),
+            smbios: body.smbios.clone().map(Box::new),
             is_replicated: body.copies.map(|copies| copies == COPIES),
             admitted: None,
             any_node: body.any_node,
@@ -65,6 +77,16 @@ pub async fn update(app: &Shared, intent: &Intent, name: &str, body: &PatchVm) -
         let warnings = metadata::changed_vm(&admitted).map(|vm| screen_setting::warnings(state, vm));
         admitted.warnings.extend(warnings.into_iter().flatten());
     }
+    let state = &admitted.accepted.published.state;
+    let warnings = metadata::changed_vm(&admitted).map(|vm| {
+        let name = qualified_name(&vm.project, &vm.name);
+        let is_later = body.smbios.is_some() && vm.is_on();
+        let identity = is_later.then(|| {
+            format!("VM `{name}` gets this SMBIOS identity at its next start. Run `holm vm reboot {name}`")
+        });
+        usb::assignment_warnings(state, vm, &body.add_usb).into_iter().chain(identity).collect::<Vec<_>>()
+    });
+    admitted.warnings.extend(warnings.into_iter().flatten());
     if body.copies.is_some() {
         let state = &admitted.accepted.published.state;
         let warning =

@@ -189,6 +189,7 @@ fn shown(state: &Model, project: &Project, event: &holm_model::Event) -> Event {
             Kind::Cluster
             | Kind::Network
             | Kind::Keypair
+            | Kind::UsbDevice
             | Kind::JoinToken
             | Kind::AccessToken
             | Kind::Operation
@@ -221,6 +222,7 @@ fn shown(state: &Model, project: &Project, event: &holm_model::Event) -> Event {
             Kind::Trash => format!("trash-{}", event.what),
             Kind::Network
             | Kind::Keypair
+            | Kind::UsbDevice
             | Kind::JoinToken
             | Kind::AccessToken
             | Kind::Cell

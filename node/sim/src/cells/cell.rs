@@ -36,6 +36,7 @@ pub fn report(inventory: BTreeMap<ResourceClass, Inventory>) -> NodeReport {
         capabilities: BTreeMap::new(),
         traits: BTreeSet::new(),
         load_thousandths: 0,
+        usb: Default::default(),
         orphans: Default::default(),
         migration: None,
         offer: Default::default(),

@@ -108,6 +108,7 @@ pub fn report(boot_id: BootId) -> NodeReport {
         capabilities: BTreeMap::new(),
         traits: Default::default(),
         load_thousandths: 0,
+        usb: Default::default(),
         orphans: BTreeMap::new(),
         migration: None,
         offer: Default::default(),

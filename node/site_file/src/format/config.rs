@@ -1,4 +1,4 @@
-//! The keys of flavors, server groups, policies, alert targets and backup repositories.
+//! The keys of flavors, server groups, USB devices, policies, alert targets and backup repositories.
 
 use holm_api::quantity::{GIB, MIB};
 
@@ -38,6 +38,14 @@ pub const SERVER_GROUP: &[Field] = &[
     field("max_server_per_host", Whole, "The most members per node, with anti-affinity.")
         .even_empty()
         .or("1"),
+];
+
+pub const USB_DEVICE: &[Field] = &[
+    NAME,
+    field("id", Text, "The ids of the vendor and the product, such as 04b8:0e15.").api("usb_id"),
+    field("serial", Text, "Its serial number."),
+    field("ports", TEXTS, "Its port on all nodes, such as 0000:00:14.0/3, or NODE=PORT for each node."),
+    field("optional", Flag, "Whether its absence is no problem."),
 ];
 
 /// The open keys protect data or depend on the hardware, so a file must not reset them by omission.

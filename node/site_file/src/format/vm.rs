@@ -39,6 +39,16 @@ const READINESS: &[Field] = &[
     field("max_reboots", Whole, "How often within 24 hours a failure may reboot the guest."),
 ];
 
+const SMBIOS: &[Field] = &[
+    field("uuid", Text, "The default is the VM's id."),
+    field("serial", Text, "The serial number of the system."),
+    field("manufacturer", Text, "Its manufacturer."),
+    field("product", Text, "Its product name."),
+    field("version", Text, "Its version."),
+    field("family", Text, "Its family."),
+    field("sku", Text, "Its SKU number."),
+];
+
 pub const VM: &[Field] = &[
     NAME,
     field("description", Text, "One line of text."),
@@ -88,7 +98,9 @@ pub const VM: &[Field] = &[
     field("password_hash", Text, "The hash of its console password.").secret().fixed().open(),
     field("no_seed", Flag, "Gives cloud-init no data, so that an existing system keeps its identity.")
         .fixed(),
-    field("screen", Flag, "Gives it a screen from its next start. It then cannot migrate live."),
+    field("screen", Flag, "Gives it a screen from its next start."),
+    field("usb", TEXTS, "Its named USB devices."),
+    field("smbios", Map(SMBIOS), "Its SMBIOS identity from its next start."),
     field("tags", TEXTS, "Its tags."),
     field("metadata", Pairs, "Pairs for your own use."),
     field("protected", Flag, "Refuses its deletion and its rebuild."),

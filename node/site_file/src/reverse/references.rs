@@ -4,7 +4,7 @@ use holm_model::site_journal::Journal;
 
 use crate::Record;
 
-/// The keys of the networks, groups and flavors that `record` needs.
+/// The keys of the networks, groups, flavors and USB devices that `record` needs.
 pub fn references(record: &Record) -> Vec<String> {
     let group = |name: &String| format!("security_groups/{name}");
     match record {
@@ -14,6 +14,7 @@ pub fn references(record: &Record) -> Vec<String> {
         Record::Vm(vm) => {
             let mut keys = vec![format!("flavors/{}", vm.request.flavor)];
             keys.extend(vm.request.group.iter().map(|name| format!("server_groups/{name}")));
+            keys.extend(vm.request.usb.iter().map(|name| format!("usb_devices/{name}")));
             for port in vm.request.networks.iter().flatten() {
                 keys.push(format!("networks/{}", port.network));
                 keys.extend(port.security_groups.iter().flatten().map(group));

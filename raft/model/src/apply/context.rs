@@ -78,6 +78,7 @@ impl Cx<'_> {
                 | Kind::Network
                 | Kind::Group
                 | Kind::Keypair
+                | Kind::UsbDevice
                 | Kind::Operation
                 | Kind::Snapshot
                 | Kind::SecurityGroup

@@ -51,6 +51,7 @@ impl Cx<'_> {
             false => identity::copy_of(described, &mut changes),
         };
         self.keep_available(&mut wanted, &mut changes);
+        self.keep_available_hardware(&mut wanted.spec, new.id, &mut changes);
         let ports = self.available_ports(&wanted.ports, new, &mut changes);
         let refusal = match self.create_exactly(&wanted, ports.clone(), new) {
             Ok(()) => return Ok(changes),
@@ -101,6 +102,8 @@ impl Cx<'_> {
             initramfs,
             has_no_seed,
             has_screen,
+            usb,
+            smbios,
             cmdline,
             node,
             availability,
@@ -131,6 +134,8 @@ impl Cx<'_> {
             initramfs: *initramfs,
             has_no_seed: *has_no_seed,
             has_screen: *has_screen,
+            usb: usb.clone(),
+            smbios: smbios.clone(),
             cmdline: cmdline.clone(),
             node: *node,
             availability: *availability,

@@ -108,6 +108,8 @@ impl Cx<'_> {
         let security =
             self.state.security_groups_of(name).map(|group| codes::user_security_group(&group.name));
         let keypairs = self.state.keypairs_of(name).map(|keypair| codes::user_keypair(&keypair.name));
+        let usb = self.state.usb_devices.values().filter(|device| device.project == name);
+        let usb = usb.map(|device| codes::user_usb_device(&device.name));
         let tokens = self.state.access.access_tokens.values();
         let tokens = tokens.filter(|token| {
             token.project.as_deref() == Some(name)
@@ -119,6 +121,6 @@ impl Cx<'_> {
         let quota = self.state.quotas.contains_key(name).then(codes::user_quota);
         let records =
             vms.chain(groups).chain(images).chain(volumes).chain(networks).chain(keypairs).chain(tokens);
-        first_ten(&mut records.chain(mapped).chain(security).chain(quota))
+        first_ten(&mut records.chain(mapped).chain(security).chain(usb).chain(quota))
     }
 }

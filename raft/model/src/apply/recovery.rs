@@ -11,7 +11,7 @@ use crate::records::vm::{
 };
 use crate::rules::actions::VmAction;
 use crate::rules::hypervisors::stranded;
-use crate::rules::retries;
+use crate::rules::{retries, smbios};
 use crate::values::message::Message;
 use crate::values::reply::{Kind, Outcome, Reason};
 use crate::values::version::Feature;
@@ -68,6 +68,12 @@ impl Cx<'_> {
         let metadata = change.map(|change| changed_metadata(&vm.metadata, change)).transpose()?;
         if let Some(check) = &c.readiness {
             self.set_readiness(&mut vm, check)?;
+        }
+        if self.supports(Feature::Usb) {
+            self.change_usb(&mut vm, &c.add_usb, &c.remove_usb)?;
+        }
+        if let Some(identity) = c.smbios.as_deref().filter(|_| self.supports(Feature::Smbios)) {
+            vm.spec.smbios = smbios::available(self.state, &vm.project, vm.id, identity)?.map(Box::new);
         }
         let screen =
             c.has_screen.filter(|wanted| *wanted != vm.spec.has_screen && self.supports(Feature::Screen));

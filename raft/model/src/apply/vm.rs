@@ -1,5 +1,7 @@
 //! Requests of users about VMs: create, power, delete.
 
+use std::collections::BTreeSet;
+
 use crate::apply::context::{Cx, check_expected, invalid, not_found, wrong_state};
 use crate::apply::guest::check_seed;
 use crate::apply::policy::add;
@@ -15,6 +17,7 @@ use crate::records::vm::{
 use crate::rules::actions::VmAction;
 use crate::rules::quota::usage_of;
 use crate::rules::required_node::{RequiredNode, required_node};
+use crate::rules::smbios;
 use crate::state::host_names;
 use crate::values::id::{FlavorId, Revision};
 use crate::values::reply::{Kind, Outcome, Reason};
@@ -173,6 +176,11 @@ impl Cx<'_> {
         }
         self.check_scheduling(&c.scheduling)?;
         self.check_volumes(&c.volumes, c.node)?;
+        let usb = if self.supports(Feature::Usb) { c.usb.clone() } else { BTreeSet::new() };
+        self.check_usb(&self.actor.project, c.id, &usb)?;
+        let identity = c.smbios.as_deref().filter(|_| self.supports(Feature::Smbios));
+        let smbios =
+            identity.map(|it| smbios::available(self.state, &self.actor.project, c.id, it)).transpose()?;
         let spec = VmSpec {
             flavor: flavor.map(|flavor| flavor.id).unwrap_or_default(),
             flavor_name: flavor.map(|flavor| flavor.name.clone()).unwrap_or_default(),
@@ -182,6 +190,8 @@ impl Cx<'_> {
             initramfs,
             has_no_seed: c.has_no_seed && self.supports(Feature::BootOptions),
             has_screen: c.has_screen && self.supports(Feature::Screen),
+            usb,
+            smbios: smbios.flatten().map(Box::new),
             cmdline: c.cmdline.clone(),
             node: c.node,
             availability: c.availability,

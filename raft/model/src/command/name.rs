@@ -185,6 +185,8 @@ impl Command {
             Self::ChangeRisks(_) => "ChangeRisks",
             Self::ChangeAdoption(_) => "ChangeAdoption",
             Self::ChangeWorkflow(_) => "ChangeWorkflow",
+            Self::CreateUsbDevice(_) => "CreateUsbDevice",
+            Self::DeleteUsbDevice(_) => "DeleteUsbDevice",
         }
     }
 }

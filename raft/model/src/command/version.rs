@@ -135,6 +135,7 @@ impl Command {
             Self::ChangePeople(_) => Feature::People,
             Self::ReportReadiness(_) => Feature::Readiness,
             Self::ChangeAdoption(_) => Feature::Adoptions,
+            Self::CreateUsbDevice(_) | Self::DeleteUsbDevice(_) => Feature::Usb,
             Self::InitCluster(_)
             | Self::BeginLeadership(_)
             | Self::AddNode(_)

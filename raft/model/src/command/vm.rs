@@ -10,6 +10,7 @@ use crate::records::flavor::Size;
 use crate::records::operation::MigrationRequest;
 use crate::records::readiness::Readiness;
 use crate::records::scheduling::Scheduling;
+use crate::records::smbios::Smbios;
 use crate::records::vm::{
     Availability, DiskLoss, HostReason, ObservedState, OnNoHost, RestartPolicy, Score, StopMode, TaskState,
     VmPolicies, WantPower,
@@ -34,6 +35,10 @@ pub struct CreateVm {
     pub has_no_seed: bool,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_screen: bool,
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub usb: BTreeSet<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub smbios: Option<Box<Smbios>>,
     #[serde(default)]
     pub cmdline: Option<String>,
     #[serde(default)]
@@ -242,6 +247,13 @@ pub struct SetVmPolicies {
     /// Applies from the next start.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub has_screen: Option<bool>,
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub add_usb: BTreeSet<String>,
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub remove_usb: BTreeSet<String>,
+    /// Replaces the identity from the next start. An empty one removes it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub smbios: Option<Box<Smbios>>,
     /// Replaces the readiness check. An empty one removes it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub readiness: Option<Box<Readiness>>,

@@ -60,6 +60,8 @@ pub enum Weakness {
     UnverifiedStore,
     FailedDrill,
     MissingImage,
+    /// A failover VM would return without a USB device that it needs.
+    MissingUsbDevice,
 }
 
 /// The size of one risk, in a form that can be compared.

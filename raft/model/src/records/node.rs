@@ -13,6 +13,7 @@ use crate::records::mirror::ReplicationFacts;
 use crate::records::network::HostLan;
 use crate::records::node_profile::NodeProfile;
 use crate::records::scheduling::Taint;
+use crate::records::usb::UsbReport;
 use crate::values::id::{BootId, Epoch, NetworkId, NodeId, Revision, Timestamp, VmId};
 use crate::values::legacy;
 use crate::values::limits;
@@ -218,6 +219,9 @@ pub struct NodeReport {
     /// None before cluster version 10.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub software: Option<Box<HostSoftware>>,
+    /// None before cluster version 10, and while it would be empty.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub usb: Option<Box<UsbReport>>,
 }
 
 fn is_first(revision: &Revision) -> bool {

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
+use crate::records::smbios::Smbios;
 use crate::values::id::{DiskId, Epoch, Revision, SnapshotId, VmId, VolumeId};
 
 /// Most entries in each list of [`NodeFiles`]. The others are reported when these are resolved.
@@ -82,6 +83,12 @@ pub struct OrphanBoot {
     /// It needs `Feature::Screen`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_screen: bool,
+    /// It needs `Feature::Usb`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub usb: Vec<String>,
+    /// It needs `Feature::Smbios`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub smbios: Option<Box<Smbios>>,
 }
 
 /// A disk file.

@@ -115,4 +115,5 @@ kinds! {
     LvmUnfiltered: "lvm-unfiltered", Warning, "setup", HostUpdates;
     SignInsFailing: "sign-ins-failing", Warning, "web", Identities;
     AuditExportFailing: "audit-export-failing", Warning, "audit", AuditExport;
+    VmUsbUnavailable: "vm-usb-unavailable", Critical, "vms", Usb;
 }

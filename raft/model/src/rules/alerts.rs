@@ -7,6 +7,7 @@ mod readiness;
 mod recovery;
 mod rollouts;
 mod updates;
+mod usb;
 mod verdict;
 mod vms;
 mod web;
@@ -70,6 +71,7 @@ fn rules(kind: AlertKind) -> &'static [Rule] {
         Kind::VmFailedOver => &[Rule::Vm(vms::failing_over)],
         Kind::VmImpaired => &[Rule::Vm(vms::impaired)],
         Kind::VmLanMismatch => &[Rule::Vm(vms::lan_mismatch)],
+        Kind::VmUsbUnavailable => &[Rule::Vm(usb::unavailable)],
         Kind::VmStuck => &[Rule::Vm(vms::stuck), Rule::Listed(cells::waiting_vms)],
         Kind::VmUnprotected => &[Rule::Vm(vms::unprotected)],
         Kind::FailoverImpaired => &[Rule::Vm(vms::cannot_fail_over)],

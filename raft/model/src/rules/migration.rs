@@ -11,6 +11,7 @@ use crate::rules::firewall;
 use crate::rules::names::qualified_name;
 use crate::rules::replication::check_migration;
 use crate::rules::screen::prevents_live_migration;
+use crate::rules::usb;
 use crate::state::replicated::State;
 use crate::values::codes;
 use crate::values::message::Message;
@@ -47,8 +48,11 @@ pub fn check_source(state: &State, vm: &Vm, cold: bool) -> Result<(), Message> {
     if !claim.parts.devices.is_empty() {
         return Err(codes::live_migration_with_device(&name));
     }
-    if prevents_live_migration(vm) {
+    if prevents_live_migration(state, vm) {
         return Err(codes::live_migration_with_screen(&name));
+    }
+    if let Some(obstacle) = usb::live_obstacle(state, vm) {
+        return Err(codes::live_migration_obstacle(&name, &obstacle));
     }
     if vm.pending.is_some() || claim.availability != vm.spec.availability {
         return Err(codes::live_migration_with_pending_change(&name));

@@ -13,7 +13,9 @@ pub fn acceptance<'a>(state: &'a State, vm: &Vm, loss: LossKind) -> Option<&'a A
 pub fn has_lapsed(accepted: &AcceptedRisk, vm: &Vm, present: &Exposure) -> bool {
     let known = &accepted.exposure;
     // A weak backup is not worse than no backup.
-    let counts = |weakness: &Weakness| known.data != DataAtRisk::All || *weakness == Weakness::NoFailover;
+    let counts = |weakness: &Weakness| {
+        known.data != DataAtRisk::All || matches!(weakness, Weakness::NoFailover | Weakness::MissingUsbDevice)
+    };
     present.data > known.data
         || present.weaknesses.difference(&known.weaknesses).any(counts)
         || has_new_volume(accepted, vm)

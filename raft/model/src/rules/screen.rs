@@ -6,6 +6,8 @@ pub use crate::records::vm::screen::{
     AVAILABLE, CAPABILITY, CdResult, Drive, SCREEN_OVERHEAD_MIB, ScreenDevices, ScreenRecord, ScreenRun,
 };
 use crate::rules::names::qualified_name;
+use crate::rules::usb;
+use crate::state::replicated::State;
 use crate::values::codes;
 use crate::values::message::Message;
 
@@ -32,9 +34,16 @@ pub fn devices(vm: &Vm) -> Option<&ScreenDevices> {
     record.reported.as_ref().filter(|it| (it.epoch, it.run) == (epoch, vm.power.run)).map(|it| &it.devices)
 }
 
-/// Whether the present run began with the setting on, or may have.
-pub fn prevents_live_migration(vm: &Vm) -> bool {
-    vm.is_on() && devices(vm) != Some(&ScreenDevices::Off)
+/// Whether the present run may have a screen that cannot be carried to another node. [`usb::live_obstacle`] decides for the others.
+pub fn prevents_live_migration(state: &State, vm: &Vm) -> bool {
+    match devices(vm) {
+        _ if !vm.is_on() => false,
+        Some(ScreenDevices::Off) => false,
+        Some(ScreenDevices::Present { .. }) => {
+            usb::run_of(state, vm).is_none_or(|run| run.controller == usb::Controller::Unknown)
+        }
+        Some(ScreenDevices::Missing { .. }) | None => true,
+    }
 }
 
 /// Whether the VM has an installer that is not meant for a CD drive, in this run or in the next one.

@@ -152,6 +152,7 @@ impl State {
                 let queued = || self.queued_images.get(&id).map(|image| &image.project);
                 self.images.get(&id).map(|image| &image.project).or_else(queued)
             }
+            Kind::UsbDevice => self.usb_devices.get(id).map(|device| &device.project),
             Kind::Volume => self.volumes.get(&id.parse::<VolumeId>().ok()?).map(|volume| &volume.project),
             Kind::Network => {
                 let id = id.parse::<NetworkId>().ok()?;

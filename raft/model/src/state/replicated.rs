@@ -32,6 +32,7 @@ use crate::records::shutdown::Shutdown;
 use crate::records::top_link::TopLink;
 use crate::records::trash::TrashItem;
 use crate::records::upgrade::Upgrade;
+use crate::records::usb::UsbDevice;
 use crate::records::vm::Vm;
 use crate::records::volume::Volume;
 use crate::state::alerts::Alerts;
@@ -139,6 +140,9 @@ pub struct State {
     /// Key pairs by (project, name).
     #[serde(default, skip_serializing_if = "Table::is_empty")]
     pub keypairs: Table<(String, String), Keypair>,
+    /// By their names.
+    #[serde(default, skip_serializing_if = "OrdMap::is_empty")]
+    pub usb_devices: OrdMap<String, UsbDevice>,
     /// Running operations, and the latest finished ones.
     #[serde(default, skip_serializing_if = "Table::is_empty")]
     pub operations: Table<OperationId, Operation>,

@@ -22,5 +22,6 @@ pub fn empty(boot_id: BootId) -> NodeReport {
         profile: None,
         lans: Default::default(),
         software: None,
+        usb: Default::default(),
     }
 }

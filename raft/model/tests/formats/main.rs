@@ -44,6 +44,7 @@ mod top_link;
 mod trash;
 mod trouble;
 mod upgrade;
+mod usb;
 mod version;
 mod vm_actions;
 mod volumes;
@@ -111,6 +112,7 @@ fn report() -> NodeReport {
         profile: None,
         lans: Default::default(),
         software: None,
+        usb: Default::default(),
     }
 }
 
@@ -214,6 +216,7 @@ fn snapshots_are_read_and_written_unchanged() {
         risks::commands(),
         top_link::commands(),
         upgrade::commands(),
+        usb::commands(),
         web_name::commands(),
         workflows::commands(),
     ]

@@ -150,6 +150,7 @@ pub fn samples() -> Vec<Command> {
     samples.extend(super::readiness::commands());
     samples.extend(super::screens::commands());
     samples.extend(super::workflows::commands());
+    samples.extend(super::usb::commands());
     samples.extend(super::web_name::commands());
     samples.extend(copies::commands());
     samples.extend(super::migrations::commands());
@@ -177,6 +178,8 @@ pub fn samples() -> Vec<Command> {
             | Command::ReportScreen(_)
             | Command::ChangeWorkflow(_)
             | Command::ChangeAdoption(_)
+            | Command::CreateUsbDevice(_)
+            | Command::DeleteUsbDevice(_)
             | Command::SetWebName(_)
             | Command::ReserveQuota(_)
             | Command::PurgeVm(_)

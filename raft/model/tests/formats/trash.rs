@@ -257,6 +257,8 @@ fn boot_options_of_an_orphan_need_version_8_and_are_written_unchanged() {
         cmdline,
         has_no_seed: true,
         has_screen: false,
+        usb: Default::default(),
+        smbios: None,
     });
     let (boot_id, seen) = (BootId(uuid(9)), Revision(3));
     let report = ReportFiles { node: NODE, boot_id, seen, present: Vec::new(), missing: Vec::new(), files };

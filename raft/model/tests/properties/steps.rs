@@ -147,6 +147,7 @@ pub fn report(boot_id: BootId, vcpus: u64, memory: u64) -> NodeReport {
         profile: None,
         lans: Default::default(),
         software: None,
+        usb: Default::default(),
     }
 }
 

@@ -1,4 +1,4 @@
-//! Pauses, renames, screens and protection in generated histories, and the table of actions compared with the released rules.
+//! Pauses, renames, screens, USB devices and protection in generated histories, and the table of actions compared with the released rules.
 
 use holm_model::actions::{self, VmAction};
 use holm_model::command::*;
@@ -11,7 +11,7 @@ use crate::steps::{actor_of, image_id, step, vm_id};
 use crate::{begin, entry};
 
 pub fn command() -> impl Strategy<Value = Command> {
-    (0..8u8, 0..15u8, any::<bool>()).prop_map(|(vm, kind, flag)| {
+    (0..8u8, 0..22u8, any::<bool>()).prop_map(|(vm, kind, flag)| {
         let (vm, expected) = (vm_id(vm), None);
         let name = format!("{}{kind}", if flag { "vm" } else { "Vm_" });
         match kind {
@@ -26,6 +26,26 @@ pub fn command() -> impl Strategy<Value = Command> {
             13..15 => {
                 let drive = screen::Drive::ALL[usize::from(kind % 2)];
                 Command::SetCd(SetCd { vm, drive, image: flag.then(|| image_id(0)), expected })
+            }
+            15..17 => {
+                let selector = usb::Selector { id: Some("04b8:0e15".into()), ..usb::Selector::default() };
+                let create =
+                    CreateUsbDevice { name: "printer".into(), selector, is_optional: flag, replaces: flag };
+                Command::CreateUsbDevice(create)
+            }
+            17 => Command::DeleteUsbDevice(DeleteUsbDevice { name: "printer".into(), expected }),
+            18..21 => {
+                let (device, none) = (["printer".to_owned()].into(), Default::default());
+                let (add_usb, remove_usb) = if kind < 20 { (device, none) } else { (none, device) };
+                Command::SetVmPolicies(SetVmPolicies { vm, add_usb, remove_usb, ..SetVmPolicies::default() })
+            }
+            21 => {
+                let identity = smbios::Smbios { serial: flag.then(|| "A1".into()), ..Default::default() };
+                Command::SetVmPolicies(SetVmPolicies {
+                    vm,
+                    smbios: Some(identity.into()),
+                    ..Default::default()
+                })
             }
             _ => Command::SetVmPolicies(SetVmPolicies {
                 vm,

@@ -39,6 +39,7 @@ mod switch_off;
 mod transfers;
 mod trash;
 mod upgrade;
+mod usb;
 mod volumes;
 
 pub use self::actions::*;
@@ -67,6 +68,7 @@ pub use self::switch_off::*;
 pub use self::transfers::*;
 pub use self::trash::*;
 pub use self::upgrade::*;
+pub use self::usb::*;
 pub use self::volumes::*;
 
 /// Every code, with the names of its arguments.
@@ -78,6 +80,7 @@ pub fn all() -> Vec<(&'static str, &'static [&'static str])> {
     all.extend(fleet::TABLE);
     all.extend(people::TABLE);
     all.extend(screens::TABLE);
+    all.extend(usb::TABLE);
     all.extend(shutdown::TABLE);
     all.extend(copies::TABLE);
     all.extend(descriptions::TABLE);

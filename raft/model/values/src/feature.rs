@@ -135,4 +135,6 @@ features! {
     Identities = 10, // A person has a display name and owns tokens, and credentials can use each of their grants.
     TrustedProxies = 10, // Reverse proxies supply the addresses of clients, and can end TLS for the web name.
     AuditExport = 10, // The audit log goes to the journal and to a log server.
+    Usb = 10, // VMs get USB devices of their hosts, and a VM with a screen migrates live.
+    Smbios = 10, // A VM can have its own SMBIOS identity.
 }

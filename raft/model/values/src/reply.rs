@@ -78,6 +78,8 @@ pub enum Outcome {
     /// By its name.
     Site(String),
     Rollout(u32),
+    /// By its name.
+    UsbDevice(String),
 }
 
 /// A move that was begun.
@@ -126,6 +128,7 @@ pub enum Kind {
     Backup,
     Site,
     Rollout,
+    UsbDevice,
 }
 
 impl std::fmt::Display for Kind {
@@ -161,6 +164,7 @@ impl std::fmt::Display for Kind {
             Self::Backup => "backup",
             Self::Site => "site file",
             Self::Rollout => "rollout",
+            Self::UsbDevice => "USB device",
         })
     }
 }

@@ -5,7 +5,7 @@ use holm_model::fitness::lost_network;
 use holm_model::migration_facts::missing_cpu_features;
 use holm_model::node::{HypervisorKind, Node, version_number};
 use holm_model::vm::Vm;
-use holm_model::{Message, NodeId, State, codes, screen};
+use holm_model::{Message, NodeId, State, codes, screen, usb};
 
 /// Cloud Hypervisor accepts a guest from its own release and from this many earlier ones.
 const RELEASES_AHEAD_MAX: i64 = 2;
@@ -30,6 +30,7 @@ pub enum ObstacleKind {
     Hypervisor,
     Network,
     Screen,
+    Usb,
 }
 
 impl ObstacleKind {
@@ -42,14 +43,18 @@ impl ObstacleKind {
             Self::Hypervisor => "Hypervisor",
             Self::Network => "Network",
             Self::Screen => "Screen",
+            Self::Usb => "Usb",
         }
     }
 }
 
 /// The obstacle that `vm` has with every destination.
-pub fn of_vm(vm: &Vm) -> Option<Obstacle> {
-    if screen::prevents_live_migration(vm) {
+pub fn of_vm(state: &State, vm: &Vm) -> Option<Obstacle> {
+    if screen::prevents_live_migration(state, vm) {
         return Some(Obstacle { node: None, kind: ObstacleKind::Screen, message: codes::obstacle_screen() });
+    }
+    if let Some(message) = usb::live_obstacle(state, vm) {
+        return Some(Obstacle { node: None, kind: ObstacleKind::Usb, message });
     }
     let devices: Vec<&String> = vm.claim.as_ref()?.parts.devices.iter().collect();
     let message = (!devices.is_empty()).then(|| codes::obstacle_device(&devices))?;
@@ -82,7 +87,10 @@ pub fn between(state: &State, vm: &Vm, from: &Node, to: &Node) -> Vec<Obstacle> 
     let kvm = from
         .lacks_nested_state()
         .then(|| (ObstacleKind::Hypervisor, codes::obstacle_nested_state(&from.name)));
-    let all = [kvm, cpu, vmm, networks].into_iter().flatten();
+    let screen = screen::node_fault(to)
+        .filter(|_| matches!(screen::devices(vm), Some(screen::ScreenDevices::Present { .. })))
+        .map(|reason| (ObstacleKind::Screen, codes::node_without_screens(&reason)));
+    let all = [kvm, cpu, vmm, networks, screen].into_iter().flatten();
     all.map(|(kind, message)| Obstacle { node: Some(to.id), kind, message }).collect()
 }
 

@@ -3,6 +3,7 @@
 use holm_model::migration::{is_live, reservation_of};
 use holm_model::node::Node;
 use holm_model::screen::lack_on;
+use holm_model::usb;
 use holm_model::vm::{Claim, Vm};
 use holm_model::{Message, NodeId, ResourceClass, Resources, State, codes, feasible};
 
@@ -191,10 +192,15 @@ impl<'a> LoadModel<'a> {
         if self.method == Method::Migrate { reservation_of(self.state, vm) } else { claim.resources.clone() }
     }
 
-    /// A better balance is worth neither a stopped guest nor a lost network or screen.
+    /// A better balance is worth neither a stopped guest nor a lost network, screen or USB device.
     fn obstacle(&self, vm: &Vm, from: &Node, to: &Node) -> Option<Obstacle> {
         if let Some(message) = lack_on(vm, to).filter(|_| lack_on(vm, from).is_none()) {
             return Some(Obstacle { node: Some(to.id), kind: ObstacleKind::Screen, message });
+        }
+        let devices = Vec::from_iter(usb::devices_of(self.state, vm).filter(|it| usb::is_on(it, from)));
+        if usb::lack(&devices, to) != (0, 0) {
+            let message = usb::describe_lack(&devices, to);
+            return Some(Obstacle { node: Some(to.id), kind: ObstacleKind::Usb, message });
         }
         if self.method != Method::Migrate {
             return None;

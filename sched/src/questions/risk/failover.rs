@@ -1,12 +1,12 @@
 //! Finds the obstacle that would keep a failover VM from starting on another node.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use holm_model::feasible::may_be_fenced;
 use holm_model::image::{Image, ImageKind};
 use holm_model::names::qualified_name;
 use holm_model::vm::{Vm, VmStatus};
-use holm_model::{NodeId, State, VmId};
+use holm_model::{NodeId, State, VmId, usb};
 use holm_wording::Worded;
 
 use crate::questions::what_if::{Voters, what_if};
@@ -20,7 +20,8 @@ pub struct Failovers<'a> {
 struct NodeLoss {
     /// Whether the quorum or the fence is lacking.
     is_hindered: bool,
-    moved: BTreeSet<VmId>,
+    /// The next node of each VM that fails over.
+    moved: BTreeMap<VmId, NodeId>,
 }
 
 impl<'a> Failovers<'a> {
@@ -51,7 +52,7 @@ impl<'a> Failovers<'a> {
                 "the cluster would have no quorum without node `{host}`. Start the nodes that are down, or add a witness"
             ));
         }
-        if !loss.moved.contains(&vm.id) {
+        if !loss.moved.contains_key(&vm.id) {
             return Some(format!(
                 "no other node could run the VM. To see why, run `holm cluster what-if --lose {host}`"
             ));
@@ -60,11 +61,20 @@ impl<'a> Failovers<'a> {
         Some(format!("no other node that is up has the image `{image}`. Wait until Holm has copied it"))
     }
 
+    /// The required USB devices of `vm` that the node lacks to which it would fail over, each with the name of that node.
+    pub fn lost_usb_devices(&mut self, vm: &Vm) -> Vec<(String, &'a str)> {
+        let state = self.state;
+        let next = vm.claim.as_ref().and_then(|claim| self.simulate(claim.node).moved.get(&vm.id));
+        let Some(next) = next.and_then(|node| state.nodes.get(node)) else { return Vec::new() };
+        let lost = usb::devices_of(state, vm).filter(|it| !it.is_optional && !usb::is_on(it, next));
+        lost.map(|device| (device.name.clone(), next.name.as_str())).collect()
+    }
+
     fn simulate(&mut self, node: NodeId) -> &NodeLoss {
         let (state, voters) = (self.state, self.voters);
         self.simulated.entry(node).or_insert_with(|| {
             let forecast = what_if(state, &[node], &[], voters);
-            let moved = forecast.moves.iter().filter(|it| it.by_itself).map(|it| it.vm).collect();
+            let moved = forecast.moves.iter().filter(|it| it.by_itself).map(|it| (it.vm, it.to)).collect();
             NodeLoss { is_hindered: !forecast.hindrances.is_empty(), moved }
         })
     }

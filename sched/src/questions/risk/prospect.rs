@@ -48,7 +48,7 @@ impl Prospect {
 
     pub(super) fn weaken(&mut self, weakness: Weakness, reason: impl Into<String>) {
         self.loses(match weakness {
-            Weakness::NoFailover => DataAtRisk::Nothing,
+            Weakness::NoFailover | Weakness::MissingUsbDevice => DataAtRisk::Nothing,
             Weakness::OldBackup => DataAtRisk::SinceBackup,
             Weakness::UnknownPlace
             | Weakness::Downloaded

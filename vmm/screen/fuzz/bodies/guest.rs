@@ -7,68 +7,34 @@ use std::time::Duration;
 use holm_screen::display::{self, Mode};
 use holm_screen::pci::ConfigSpace;
 use holm_screen::usb::Input;
+use holm_screen::usb::passed::{Outcome, Speed};
 
+use super::choices::Choices;
 use super::driver::*;
-use super::machine::{BASE, IMAGE_BYTES, Machine, RAM_BYTES, image};
+use super::machine::{BASE, IMAGE_BYTES, Machine, image};
+use super::wire::Wire;
 
 const MAX_ACTIONS: usize = 256;
 const MAX_ACCESSED_BYTES: usize = 8 << 20;
-const MAX_JSON_BYTES: usize = 3 << 20;
+const MAX_JSON_BYTES: usize = 16 << 20;
 
 const REGISTERS: [u64; 10] = [USBCMD, USBSTS, CRCR, DCBAAP, MFINDEX, IMAN, ERSTSZ, ERSTBA, ERDP, DOORBELLS];
 const OPCODES: &[u8] =
     b"\x00\x03\x12\x1a\x1b\x1e\x23\x25\x28\x2b\x42\x43\x46\x4a\x51\x52\x55\x5a\xa8\xac\xad\xbd\xbe";
-
-struct Choices<'a>(&'a [u8]);
-
-impl Choices<'_> {
-    fn byte(&mut self) -> u8 {
-        self.0.split_off_first().copied().unwrap_or(0)
-    }
-
-    fn number(&mut self, bytes: usize) -> u64 {
-        (0..bytes).fold(0, |number, _| number << 8 | u64::from(self.byte()))
-    }
-
-    fn pick<T: Copy>(&mut self, options: &[T]) -> T {
-        options[usize::from(self.byte()) % options.len()]
-    }
-
-    /// One of the usual values, and sometimes any number of that many bytes.
-    fn mostly(&mut self, usual: &[u64], bytes: usize) -> u64 {
-        match self.byte() {
-            240.. => self.number(bytes),
-            choice => usual[usize::from(choice) % usual.len()],
-        }
-    }
-
-    fn address(&mut self, usual: u64) -> u64 {
-        match self.byte() {
-            255 => self.number(8),
-            254 => u64::MAX - self.number(1),
-            253 => BASE + RAM_BYTES as u64 - self.number(1),
-            240.. => BASE + self.number(2),
-            _ => usual,
-        }
-    }
-
-    fn transfer(&mut self, kind: u32, usual_address: u64) -> Trb {
-        let length = self.mostly(&[8, 0, 1, 13, 31, 512, 2048, 0x1_0000], 4) as u32;
-        let flags = self.mostly(&[IOC, CHAIN, CHAIN | ISP, IOC | BEI, IOC | IDT, 0].map(u64::from), 4) as u32;
-        trb(kind, self.address(usual_address), length, flags)
-    }
-}
 
 pub fn run(data: &[u8]) {
     configure_pci(&mut Choices(data));
     program_display(&mut Choices(data));
     let mut choices = Choices(data);
     let mut driver = Machine::start();
+    let mut wires =
+        [Wire::plug(&mut driver.bus, 0, Speed::Full), Wire::plug(&mut driver.bus, 7, Speed::Super)];
     match choices.byte() {
         255 => driver.bus.controller.reset(),
         240.. => {}
         _ => {
             assert_eq!([KEYBOARD, TABLET, CD_1].map(|port| driver.enumerate(port)), [1, 2, 3]);
+            assert_eq!(wires.each_ref().map(|wire| wire.enumerate(&mut driver)), [4, 5]);
             driver.poll(1);
             driver.poll(2);
         }
@@ -78,7 +44,7 @@ pub fn run(data: &[u8]) {
             break;
         }
         driver.bus.ram.accessed_bytes = 0;
-        act(&mut driver, &mut choices);
+        act(&mut driver, &mut wires, &mut choices);
         assert!(driver.bus.ram.accessed_bytes < MAX_ACCESSED_BYTES);
         assert!(
             driver.bus.controller.next_run().is_none_or(|at| at > driver.bus.now),
@@ -89,6 +55,7 @@ pub fn run(data: &[u8]) {
     driver.bus.controller.drive(0).insert(IMAGE_BYTES);
     let slot = driver.enumerate(CD_1);
     assert_eq!(driver.read_blocks(slot, 1, 1), image(2048, 2048));
+    wires[0].check_recovery(&mut driver);
 }
 
 /// No mode exceeds the display's memory. The viewer's target also reads the pixels.
@@ -120,10 +87,10 @@ fn configure_pci(choices: &mut Choices) {
     }
 }
 
-fn act(driver: &mut Driver<Machine>, choices: &mut Choices) {
-    let slot = choices.mostly(&[3, 3, 1, 2], 1) as u8 % 9;
+fn act(driver: &mut Driver<Machine>, wires: &mut [Wire; 2], choices: &mut Choices) {
+    let slot = choices.mostly(&[3, 3, 1, 2, 4, 4, 4, 5], 1) as u8 % 9;
     let endpoint = choices.mostly(&[IN, OUT, CONTROL].map(u64::from), 1) as u8 % 8;
-    match choices.byte() % 16 {
+    match choices.byte() % 20 {
         0 => access_register(&mut driver.bus, choices),
         1 => {
             let offset = choices.mostly(&[INPUT_CONTEXT, EVENT_TABLE, BUFFER, 0], 2) + choices.number(1);
@@ -149,13 +116,35 @@ fn act(driver: &mut Driver<Machine>, choices: &mut Choices) {
             }
             driver.acknowledge();
         }
-        _ => act_as_host(&mut driver.bus, choices),
+        14 | 15 => act_as_host(&mut driver.bus, choices),
+        _ => act_as_device(&mut driver.bus, &mut wires[choices.pick(&[0, 0, 0, 1])], choices),
+    }
+}
+
+/// This device keeps to the rules. The device's target breaks them.
+fn act_as_device(machine: &mut Machine, wire: &mut Wire, choices: &mut Choices) {
+    if choices.byte() >= 250 {
+        *wire = Wire::plug(machine, wire.socket, choices.pick(&[Speed::Low, Speed::High, Speed::Super]));
+    }
+    wire.take_orders(machine);
+    for endpoint in Vec::from_iter(wire.requests.keys().copied()) {
+        let outcomes = [Outcome::Done, Outcome::Done, Outcome::Done, Outcome::Stall, Outcome::Failed];
+        let outcome =
+            if wire.cancelled.contains(&endpoint) { Outcome::Cancelled } else { choices.pick(&outcomes) };
+        if choices.byte() < 192 {
+            wire.complete(
+                machine,
+                endpoint,
+                choices.mostly(&[u32::MAX.into(), 0, 13, 512], 3) as usize,
+                outcome,
+            );
+        }
     }
 }
 
 fn access_register(machine: &mut Machine, choices: &mut Choices) {
     let (offset, value) = match choices.byte() {
-        port @ 0..128 => (portsc(1 + port % 8), choices.mostly(&[0x10, 2, 0x1_0060, 0x1_01e0, 0x1_0000], 8)),
+        port @ 0..128 => (portsc(1 + port % 24), choices.mostly(&[0x10, 2, 0x1_0060, 0x1_01e0, 0x1_0000], 8)),
         255 => (choices.address(0), choices.number(8)),
         _ => (
             choices.mostly(&REGISTERS, 2),
@@ -171,7 +160,11 @@ fn access_register(machine: &mut Machine, choices: &mut Choices) {
 fn command(driver: &mut Driver<Machine>, choices: &mut Choices, slot: u8, endpoint: u8) {
     let kind = ENABLE_SLOT + u32::from(choices.byte() % 16);
     let parameter = match (kind, choices.byte()) {
-        (ADDRESS_DEVICE, port @ 0..192) => driver.address_command(slot, port % 6).parameter,
+        (ADDRESS_DEVICE, port @ 0..192) => {
+            driver
+                .address_command(slot, [0, 1, 2, 3, 4, 5, 5, 6, 13, 20, 21][usize::from(port % 11)])
+                .parameter
+        }
         (CONFIGURE, kind @ 0..192) => driver.input_context(slot, slot, &[(endpoint, kind % 8, 512)]),
         (SET_DEQUEUE, _) => driver.enqueue_pointer(slot, endpoint),
         _ => BASE + INPUT_CONTEXT,

@@ -10,6 +10,8 @@ use seccompiler::{
     SeccompRule,
 };
 
+use super::usbfs;
+
 /// The limit of the heap and the stacks. The pixels and the guest's memory do not count.
 pub const MEMORY_LIMIT_BYTES: u64 = 32 << 20;
 const PANIC_EXIT_CODE: i32 = 101;
@@ -100,6 +102,11 @@ fn filters() -> Result<[BpfProgram; 2], BackendError> {
         let condition = SeccompCondition::new(index, SeccompCmpArgLen::Dword, comparison, value as u64)?;
         known.insert(call, vec![SeccompRule::new(vec![condition])?]);
     }
+    let is_request = |number| {
+        SeccompCondition::new(1, SeccompCmpArgLen::Dword, SeccompCmpOp::Eq, u64::from(number as u32))
+    };
+    let requests = usbfs::REQUESTS.into_iter().map(|number| SeccompRule::new(vec![is_request(number)?]));
+    known.insert(libc::SYS_ioctl, requests.collect::<Result<_, _>>()?);
     let compile = |calls, listed, others| {
         BpfProgram::try_from(SeccompFilter::new(calls, others, listed, std::env::consts::ARCH.try_into()?)?)
     };
@@ -129,6 +136,8 @@ mod tests {
             "memory" => std::hint::black_box(&mut Vec::<u8>::new()).try_reserve(128 << 20).is_err(),
             "socket" => std::os::unix::net::UnixDatagram::unbound().is_err(),
             "signal" => kill(getpid(), None).is_err(),
+            // SAFETY: the request has no argument.
+            "ioctl" => (unsafe { libc::ioctl(0, libc::FIOCLEX) }) < 0,
             "thread" => std::thread::Builder::new().spawn(|| ()).is_err(),
             _ => std::panic::catch_unwind(|| panic!("planted")).is_err(),
         };
@@ -146,8 +155,8 @@ mod tests {
         };
         assert_eq!(["file", "memory", "panic"].map(|name| outcome(name).code()), [7, 7, 101].map(Some));
         assert_eq!(
-            ["socket", "signal", "thread"].map(|name| outcome(name).signal()),
-            [Some(libc::SIGSYS); 3]
+            ["socket", "signal", "thread", "ioctl"].map(|name| outcome(name).signal()),
+            [Some(libc::SIGSYS); 4]
         );
     }
 }

@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 use nix::sys::socket::MsgFlags;
 use serde::{Deserialize, Serialize};
 
+use super::cable::Cable;
 use super::{descriptors, wait};
 use crate::xhci::DRIVES;
 
@@ -24,6 +25,10 @@ pub(super) enum Request {
     Eject {
         drive: usize,
     },
+    /// Carries the cable.
+    Connect {
+        socket: usize,
+    },
     Ping,
 }
 
@@ -36,6 +41,8 @@ pub struct Status {
     pub has_driver: bool,
     /// Whether a VMM uses the USB controller of this process.
     pub is_usb_connected: bool,
+    /// Whether the guest's firmware drives that controller.
+    pub is_in_firmware: bool,
     pub has_cd: [bool; DRIVES],
 }
 
@@ -58,6 +65,11 @@ impl Control {
 
     pub fn eject(&mut self, drive: usize) -> io::Result<u64> {
         self.send(&Request::Eject { drive: existing(drive)? }, &[])
+    }
+
+    /// Replaces the cable of a socket, which must be below [`SOCKETS`](crate::xhci::SOCKETS).
+    pub fn connect(&mut self, socket: usize, cable: &Cable) -> io::Result<u64> {
+        self.send(&Request::Connect { socket }, &[cable.as_fd()])
     }
 
     /// The response shows that the process can take the lock of its devices.

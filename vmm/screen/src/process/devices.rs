@@ -1,4 +1,4 @@
-//! The USB devices behind their lock. A vCPU can wait for this lock, so its holder never waits for a disk or a viewer.
+//! The USB devices behind their lock. A vCPU can wait for this lock, so its holder never waits for a disk, a viewer or a device of the host.
 
 use std::collections::VecDeque;
 use std::fs::File;
@@ -9,13 +9,14 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 
 use super::boot_prompt::BootPrompt;
+use super::cable::Cable;
 use super::control::Status;
 use super::guest_memory::GuestMemory;
 use super::hang_timer::HangTimer;
 use super::wait::Waker;
 use crate::pci::ConfigSpace;
 use crate::usb::Input;
-use crate::xhci::{Controller, DRIVES};
+use crate::xhci::{Controller, DRIVES, SOCKETS};
 
 pub struct State {
     pub controller: Controller,
@@ -27,6 +28,8 @@ pub struct State {
     pub is_connected: bool,
     pub images: [Option<Arc<File>>; DRIVES],
     pub boot_prompt: BootPrompt,
+    /// The new cables that the threads of the sockets have not taken yet.
+    pub cables: [Option<Cable>; SOCKETS],
 }
 
 impl State {
@@ -54,6 +57,7 @@ impl State {
             handled,
             has_driver: self.controller.has_driver(),
             is_usb_connected: self.is_connected,
+            is_in_firmware: self.controller.is_in_firmware(),
             has_cd: std::array::from_fn(|drive| self.controller.drive(drive).has_medium()),
         }
     }
@@ -68,12 +72,13 @@ pub struct Devices {
     pub main_loop: Waker,
     pub viewers: Waker,
     pub readers: [Waker; DRIVES],
+    pub sockets: Vec<Waker>,
 }
 
 impl Devices {
-    pub fn new(timer: HangTimer) -> io::Result<Self> {
+    pub fn new(timer: HangTimer, has_screen: bool) -> io::Result<Self> {
         let state = State {
-            controller: Controller::new(),
+            controller: Controller::with_screen(has_screen),
             config: ConfigSpace::usb(),
             memory: GuestMemory::default(),
             interrupt: None,
@@ -81,6 +86,7 @@ impl Devices {
             is_connected: false,
             images: Default::default(),
             boot_prompt: BootPrompt::default(),
+            cables: Default::default(),
         };
         Ok(Self {
             state: Mutex::new(state),
@@ -90,6 +96,7 @@ impl Devices {
             main_loop: Waker::new()?,
             viewers: Waker::new()?,
             readers: [Waker::new()?, Waker::new()?],
+            sockets: (0..SOCKETS).map(|_| Waker::new()).collect::<Result<_, _>>()?,
         })
     }
 
@@ -121,6 +128,11 @@ impl Devices {
                     reader.wake();
                 }
             }
+            for (socket, thread) in self.sockets.iter().enumerate() {
+                if state.controller.passed_device(socket).is_some_and(|device| device.has_order()) {
+                    thread.wake();
+                }
+            }
             result
         })
     }
@@ -140,7 +152,11 @@ impl Devices {
     /// Makes [`Self::check_running`] fail in all threads.
     pub fn stop(&self, reason: String) {
         self.end.lock().get_or_insert(reason);
-        self.readers.iter().chain([&self.main_loop, &self.viewers]).for_each(Waker::wake);
+        self.readers
+            .iter()
+            .chain(&self.sockets)
+            .chain([&self.main_loop, &self.viewers])
+            .for_each(Waker::wake);
     }
 
     pub fn check_running(&self) -> io::Result<()> {

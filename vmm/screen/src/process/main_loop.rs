@@ -63,6 +63,11 @@ fn handle(request: &Request, file: Option<OwnedFd>, devices: &Devices) -> io::Re
             media::change(devices, drive, Some((file.into(), size_bytes)));
         }
         Request::Eject { drive } => media::change(devices, drive, None),
+        Request::Connect { socket } => {
+            let cable = file.ok_or_else(|| io::Error::other("the descriptor of the cable is missing"))?;
+            devices.with(|state, _| state.cables[socket].replace(cable.into()));
+            devices.sockets[socket].wake();
+        }
         Request::Ping => {}
     }
     Ok(())

@@ -25,6 +25,8 @@ pub const VIEWER_SOCKET: &str = "screen.sock";
 /// Sends one PNG to each client.
 pub const SCREENSHOT_SOCKET: &str = "screenshot.sock";
 
+/// Daemons of different releases exchange this state, so its layout must not change.
+pub const DISPLAY_STATE_BYTES: usize = PIXELS_BYTES + REGISTERS_BYTES + CONFIG_BYTES;
 pub(super) const PAGE_BYTES: usize = 4096;
 
 /// The supervisor keeps these for as long as the VM runs.
@@ -39,6 +41,7 @@ pub struct Resources {
     /// The ROM twice. The VMM can only map writable memory, so each boot restores the first half from the second.
     pub(super) rom: File,
     pub(super) rom_bytes: u64,
+    pub(super) has_screen: bool,
     /// The writes to the display's configuration space.
     pub(super) config: File,
     /// The last reply on the display's connection.
@@ -63,12 +66,24 @@ impl Resources {
             registers: sealed_memory("screen-registers", REGISTERS_BYTES)?,
             rom: sealed_memory("screen-rom", 2 * rom_bytes)?,
             rom_bytes: rom_bytes as u64,
+            has_screen: true,
             config: sealed_memory("screen-config", CONFIG_BYTES)?,
             receipt: sealed_memory("screen-receipt", PAGE_BYTES)?,
             keeper: descriptors::pair()?,
         };
         resources.rom.write_all_at(rom, resources.rom_bytes)?;
         Ok(resources)
+    }
+
+    /// Makes the processes serve only the USB controller, for the devices of the host.
+    #[must_use]
+    pub fn without_screen(self) -> Self {
+        Self { has_screen: false, ..self }
+    }
+
+    /// The size of the display's ROM, as the guest sees it. None without a screen.
+    pub fn rom_bytes(&self) -> Option<u64> {
+        self.has_screen.then_some(self.rom_bytes)
     }
 
     /// Returns the connection to a new process, and the standard input for its [`main`](super::main). It never blocks.
@@ -80,7 +95,7 @@ impl Resources {
             &[&self.pixels, &self.registers, &self.rom, &self.config, &self.receipt].map(AsFd::as_fd),
             &[self.keeper.0.as_fd(), self.keeper.1.as_fd()],
         ];
-        descriptors::send(&ours, &self.rom_bytes.to_ne_bytes(), &all.concat())?;
+        descriptors::send(&ours, &self.rom_bytes().unwrap_or(0).to_ne_bytes(), &all.concat())?;
         Ok((Control::new(ours), theirs))
     }
 
@@ -98,6 +113,7 @@ impl Resources {
             registers: next()?.into(),
             rom: next()?.into(),
             rom_bytes: u64::from_ne_bytes(rom_bytes),
+            has_screen: rom_bytes != [0; 8],
             config: next()?.into(),
             receipt: next()?.into(),
             keeper: (next()?, next()?),
@@ -112,6 +128,28 @@ impl Resources {
     pub fn show(&self, width: u16, height: u16, bgrx: &[u8]) -> io::Result<()> {
         self.pixels.write_all_at(bgrx, 0)?;
         self.registers.write_all_at(&display::registers_for(width, height), 0)
+    }
+
+    /// Writes the display's state to an empty file in memory, which gets [`DISPLAY_STATE_BYTES`].
+    pub fn save_display(&self, to: &File) -> io::Result<()> {
+        to.set_len(DISPLAY_STATE_BYTES as u64)?;
+        self.display_parts().try_for_each(|(part, at, size)| copy_data((part, 0), (to, at), size))
+    }
+
+    /// The counterpart of [`Self::save_display`]. Call it after the VMM has connected, which resets the display.
+    pub fn load_display(&self, from: &File) -> io::Result<()> {
+        self.registers.write_all_at(&[0; REGISTERS_BYTES], 0)?;
+        self.display_parts().try_for_each(|(part, at, size)| copy_data((from, at), (part, 0), size))
+    }
+
+    /// Each file with its offset and its size in the saved state.
+    fn display_parts(&self) -> impl Iterator<Item = (&File, usize, usize)> {
+        [
+            (&self.pixels, 0, PIXELS_BYTES),
+            (&self.registers, PIXELS_BYTES, REGISTERS_BYTES),
+            (&self.config, PIXELS_BYTES + REGISTERS_BYTES, CONFIG_BYTES),
+        ]
+        .into_iter()
     }
 
     pub(super) fn reset_display(&self) -> io::Result<()> {
@@ -149,6 +187,17 @@ impl Resources {
         let received = descriptors::receive(&self.keeper.1, &mut [0], flags | MsgFlags::MSG_DONTWAIT);
         Ok(descriptors::if_ready(received)?.and_then(|(_, mut kept)| kept.pop()))
     }
+}
+
+/// Skips zeros, so that unused pixels take no memory.
+fn copy_data((from, from_at): (&File, usize), (to, to_at): (&File, usize), size: usize) -> io::Result<()> {
+    const ZEROS: &[u8] = &[0; 4 * PAGE_BYTES];
+    let mut buffer = [0; ZEROS.len()];
+    (0..size).step_by(ZEROS.len()).try_for_each(|offset| {
+        let part = &mut buffer[..ZEROS.len().min(size - offset)];
+        from.read_exact_at(part, (from_at + offset) as u64)?;
+        if ZEROS.starts_with(part) { Ok(()) } else { to.write_all_at(part, (to_at + offset) as u64) }
+    })
 }
 
 /// The size is fixed, so that no holder can cause a bus error in another.

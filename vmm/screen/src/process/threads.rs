@@ -12,11 +12,12 @@ use super::display_link::DisplayLink;
 use super::framebuffer::Framebuffer;
 use super::hang_timer::HangTimer;
 use super::resources::Resources;
-use super::{confinement, descriptors, display_server, main_loop, media, usb_server, viewers};
-use crate::xhci::DRIVES;
+use super::{confinement, descriptors, display_server, main_loop, media, sockets, usb_server, viewers};
+use crate::xhci::{DRIVES, SOCKETS};
 
 /// Stacks count towards the memory limit.
 const STACK_BYTES: usize = 1 << 20;
+const SOCKET_STACK_BYTES: usize = 256 << 10;
 
 /// The body of the process. Its standard input must be the descriptor from [`Resources::prepare`].
 ///
@@ -61,7 +62,8 @@ fn start(control: BorrowedFd, timer: NewTimer, confine: fn() -> io::Result<()>) 
     let resources = Resources::receive(control).map_err(|error| {
         io::Error::other(format!("cannot receive the sockets from the VM's shim: {error}"))
     })?;
-    let (framebuffer, devices) = (Framebuffer::new(&resources)?, Devices::new(timer()?)?);
+    let (framebuffer, devices) =
+        (Framebuffer::new(&resources)?, Devices::new(timer()?, resources.has_screen)?);
     let shared = Arc::new(Shared { resources, framebuffer, devices, may_work: OnceLock::new() });
     let result = spawn_all(&shared, timer()?).and_then(|()| confine());
     shared.may_work.get_or_init(|| result.is_ok());
@@ -69,13 +71,19 @@ fn start(control: BorrowedFd, timer: NewTimer, confine: fn() -> io::Result<()>) 
 }
 
 fn spawn_all(shared: &Arc<Shared>, display_timer: HangTimer) -> io::Result<()> {
-    let (link, listener) = DisplayLink::new(&shared.resources, display_timer)?;
-    spawn(shared, "display-link", move |it| link.serve(&it.resources))?;
-    spawn(shared, "display", |it| display_server::serve(listener, &it.resources))?;
     for _ in 0..usb_server::THREADS {
         let listener = shared.resources.usb.try_clone()?;
         spawn(shared, "usb", |it| usb_server::serve(listener.into(), &it.devices))?;
     }
+    for socket in 0..SOCKETS {
+        spawn_with(shared, "host-device", SOCKET_STACK_BYTES, move |it| sockets::serve(&it.devices, socket))?;
+    }
+    if !shared.resources.has_screen {
+        return Ok(());
+    }
+    let (link, listener) = DisplayLink::new(&shared.resources, display_timer)?;
+    spawn(shared, "display-link", move |it| link.serve(&it.resources))?;
+    spawn(shared, "display", |it| display_server::serve(listener, &it.resources))?;
     for drive in 0..DRIVES {
         spawn(shared, "cd", move |it| media::serve(&it.devices, drive))?;
     }
@@ -87,10 +95,19 @@ fn spawn_all(shared: &Arc<Shared>, display_timer: HangTimer) -> io::Result<()> {
     spawn(shared, "viewers", |it| viewers::serve(&it.resources.viewers, &it.framebuffer, &it.devices))
 }
 
-/// Returns when the thread has made the system calls of its start, which the filter forbids. Its end stops all others.
 fn spawn(
     shared: &Arc<Shared>,
     name: &'static str,
+    work: impl FnOnce(&Shared) -> io::Result<()> + Send + 'static,
+) -> io::Result<()> {
+    spawn_with(shared, name, STACK_BYTES, work)
+}
+
+/// Returns when the thread has made the system calls of its start, which the filter forbids. Its end stops all others.
+fn spawn_with(
+    shared: &Arc<Shared>,
+    name: &'static str,
+    stack_bytes: usize,
     work: impl FnOnce(&Shared) -> io::Result<()> + Send + 'static,
 ) -> io::Result<()> {
     let (shared, (started, has_started)) = (Arc::clone(shared), mpsc::channel());
@@ -101,6 +118,6 @@ fn spawn(
             shared.devices.stop(format!("thread {name}: {reason}"));
         }
     });
-    thread::Builder::new().name(name.to_owned()).stack_size(STACK_BYTES).spawn(body)?;
+    thread::Builder::new().name(name.to_owned()).stack_size(stack_bytes).spawn(body)?;
     has_started.recv().map_err(io::Error::other)
 }

@@ -1,9 +1,12 @@
-//! The command ring (4.6.1). A command completes at once, so aborting the ring is the same as stopping it.
+//! The command ring (4.6.1). A command waits only before it has any effect, so aborting the ring is the same as stopping it.
+
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
 use super::controller::Host;
 use super::memory::{join, split};
+use super::passed_ports::Sockets;
 use super::registers::{ALIGNED_64, Write, flag};
 use super::trb::{Code, INTERRUPT_ON_COMPLETION, Ring, Trb, kind};
 use super::{Fatal, Fault, Memory, PORTS};
@@ -69,7 +72,15 @@ impl CommandRing {
 
 impl Host {
     /// Handles one TRB of the command ring. Returns whether there was one.
-    pub fn step_commands(&mut self, memory: &mut dyn Memory) -> Result<bool, Fatal> {
+    pub fn step_commands(
+        &mut self,
+        sockets: &mut Sockets,
+        memory: &mut dyn Memory,
+        now: Duration,
+    ) -> Result<bool, Fatal> {
+        if self.commands.state != State::Busy {
+            self.pending_stop = None;
+        }
         let address = self.commands.ring.address;
         let (code, slot) = match self.commands.state {
             State::Stopped | State::Idle => return Ok(false),
@@ -79,14 +90,20 @@ impl Host {
             }
             State::Busy => {
                 let Some(trb) = self.commands.ring.peek(memory)? else {
-                    self.commands.state = State::Idle;
+                    (self.commands.state, self.pending_stop) = (State::Idle, None);
                     return Ok(false);
                 };
+                if trb.kind() == kind::STOP_ENDPOINT && self.delays_stop(trb, sockets, now) {
+                    return Ok(false);
+                }
+                self.pending_stop = None;
                 self.commands.ring.advance(trb)?;
                 if trb.kind() == kind::LINK && !trb.has(INTERRUPT_ON_COMPLETION) {
                     return Ok(true);
                 }
-                self.execute(trb, memory)?
+                let result = self.execute(trb, memory)?;
+                self.abandon_requests(sockets);
+                result
             }
         };
         self.interrupter.post(Trb::event(kind::COMMAND_EVENT, address, code).with_source(slot, 0), true);

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use super::forwarding::Exchange;
 use super::memory::{join, split};
 use super::transfer::Progress;
 use super::trb::Ring;
@@ -22,6 +23,8 @@ const SLOT_STATE_SHIFT: u32 = 27;
 const ENDPOINT_STATE: u32 = 7;
 const STREAMS: u32 = 0x1f << 10;
 const ENDPOINT_TYPE: u32 = 7 << 3;
+const BULK_OR_INTERRUPT: u32 = 2 << 3;
+const MAX_PACKET_BYTES: usize = 1024;
 
 /// The argument of the commands that change contexts (6.2.5).
 pub struct InputContext {
@@ -62,6 +65,7 @@ impl InputContext {
             ring: Ring::new(join([low, high])),
             has_work: false,
             progress: Progress::default(),
+            exchange: Exchange::default(),
         })
     }
 }
@@ -84,6 +88,8 @@ pub struct Slot {
     pub fields: [u32; 3],
     pub state: SlotState,
     pub endpoints: BTreeMap<u8, Endpoint>,
+    /// Whether its device was pulled out. The transfers that remain must not reach the next device in that port.
+    pub is_unplugged: bool,
 }
 
 impl Slot {
@@ -143,11 +149,21 @@ pub struct Endpoint {
     /// Whether the doorbell has rung since the ring was last found empty.
     pub has_work: bool,
     pub progress: Progress,
+    pub exchange: Exchange,
 }
 
 impl Endpoint {
     pub fn is_valid(&self) -> bool {
         self.fields[0] & STREAMS == 0 && self.fields[1] & ENDPOINT_TYPE != 0
+    }
+
+    /// Whether it is the default control endpoint, or has the type bulk or interrupt.
+    pub fn can_be_forwarded(&self) -> bool {
+        self.index == CONTROL_INDEX || self.fields[1] & BULK_OR_INTERRUPT != 0
+    }
+
+    pub fn packet_bytes(&self) -> usize {
+        (self.fields[1] as usize >> 16).clamp(1, MAX_PACKET_BYTES)
     }
 
     /// Odd indexes are IN endpoints (4.5.1).

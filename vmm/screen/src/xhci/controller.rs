@@ -8,10 +8,12 @@ use serde::{Deserialize, Serialize};
 use super::commands::CommandRing;
 use super::context::{EndpointState, Slot};
 use super::interrupter::{Interrupter, Position};
+use super::passed_ports::{PendingStop, Sockets, device_at, port_of};
 use super::port::Port;
-use super::transfer::Connection;
-use super::{Fatal, Memory, PORTS, USB2_PORTS};
+use super::transfer::{Connection, Target};
+use super::{EMULATED_PORTS, Fatal, Memory, PORTS, USB2_PORTS};
 use crate::cd::Drive;
+use crate::usb::passed::Speed;
 use crate::usb::{Device, IN_ENDPOINT, Input, Pipe};
 
 const KEYBOARD: usize = 0;
@@ -28,7 +30,10 @@ const REST: Duration = Duration::from_millis(2);
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Controller {
     pub(super) host: Host,
-    pub(super) devices: [Device; USB2_PORTS],
+    devices: [Device; EMULATED_PORTS],
+    /// Without a screen, the ports of the emulated devices are empty.
+    has_screen: bool,
+    pub(super) sockets: Sockets,
 }
 
 /// The state that a reset of the controller discards.
@@ -49,6 +54,7 @@ pub(super) struct Host {
     /// The enabled slots. They are empty until the command Address Device.
     pub slots: BTreeMap<u8, Option<Slot>>,
     pub has_message: bool,
+    pub pending_stop: Option<PendingStop>,
     next_run: Option<Duration>,
 }
 
@@ -80,13 +86,39 @@ impl Default for Controller {
 
 impl Controller {
     pub fn new() -> Self {
-        Self { host: Host::new(), devices: Device::all() }
+        Self::with_screen(true)
     }
 
-    /// Returns to the state after power-on. The drives keep their media.
+    /// Without a screen, the controller has only the devices of the host.
+    pub fn with_screen(has_screen: bool) -> Self {
+        let mut new =
+            Self { host: Host::new(), devices: Device::all(), has_screen, sockets: Sockets::default() };
+        new.reset();
+        new
+    }
+
+    /// Returns to the state after power-on. The drives keep their media, and the sockets their devices.
     pub fn reset(&mut self) {
         self.host = Host::new();
-        self.devices.iter_mut().for_each(Device::reset);
+        let emulated = (0..EMULATED_PORTS).filter(|_| self.has_screen).map(|port| (port, Speed::High));
+        let speeds =
+            self.sockets.iter().enumerate().filter_map(|(socket, it)| Some((socket, it.as_ref()?.speed)));
+        for (port, speed) in emulated.chain(speeds.map(|(socket, speed)| (port_of(socket, speed), speed))) {
+            self.host.ports[port].connect(Some(speed));
+        }
+        (0..PORTS).for_each(|port| self.reset_device(port));
+    }
+
+    pub(super) fn reset_device(&mut self, port: usize) {
+        match device_at(&mut self.sockets, port) {
+            Some(device) => device.reset(),
+            None => self.devices.get_mut(port).into_iter().for_each(Device::reset),
+        }
+    }
+
+    /// Whether the firmware drives the controller. Unlike an operating system, it uses no interrupts.
+    pub fn is_in_firmware(&self) -> bool {
+        self.host.is_running() && self.host.is_polled()
     }
 
     /// Queues an input, or drops it if no driver polls its device. Call [`Self::run`] afterwards.
@@ -146,7 +178,9 @@ impl Controller {
         }
         let [keyboard, tablet] =
             [KEYBOARD, TABLET].map(|port| self.devices[port].hid_mut()?.supervise(self.host.pipe(port), now));
-        self.host.next_run = [next_wrap, end_of_rest, keyboard, tablet].into_iter().flatten().min();
+        let end_of_stop = self.host.pending_stop.map(|stop| stop.until).filter(|until| *until > now);
+        self.host.next_run =
+            [next_wrap, end_of_rest, end_of_stop, keyboard, tablet].into_iter().flatten().min();
     }
 
     /// Returns whether the budget ended before the work.
@@ -157,10 +191,17 @@ impl Controller {
             if spent_bytes >= BUDGET_BYTES {
                 return Ok(true);
             }
-            let mut has_advanced = host.step_commands(memory)?;
+            let mut has_advanced = host.step_commands(&mut self.sockets, memory, now)?;
             spent_bytes += STEP_COST_BYTES;
             for slot in host.slots.values_mut().flatten() {
-                let (port, device) = (&host.ports[slot.port], &mut self.devices[slot.port]);
+                let stopping =
+                    host.pending_stop.filter(|stop| stop.slot == slot.id).map(|stop| stop.endpoint);
+                let device = match device_at(&mut self.sockets, slot.port) {
+                    _ if slot.is_unplugged => Target::Unplugged,
+                    Some(device) => Target::Passed { device, stopping },
+                    None => self.devices.get_mut(slot.port).map_or(Target::Unplugged, Target::Emulated),
+                };
+                let port = &host.ports[slot.port];
                 let mut connection =
                     Connection { port, device, interrupter: &mut host.interrupter, memory, now };
                 for endpoint in slot.endpoints.values_mut().filter(|endpoint| endpoint.has_work) {
@@ -169,7 +210,10 @@ impl Controller {
                     spent_bytes += STEP_COST_BYTES + length.unwrap_or(0);
                 }
             }
-            if !has_advanced {
+            // An endpoint that still waits may have taken the result for which a command was waiting.
+            if !has_advanced
+                && (host.pending_stop.is_none() || !host.step_commands(&mut self.sockets, memory, now)?)
+            {
                 break;
             }
         }

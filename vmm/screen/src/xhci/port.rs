@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::registers::{Write, flag};
+use crate::usb::passed::Speed;
 
 const PORTSC: u64 = 0;
 const PORTPMSC: u64 = 4;
@@ -13,12 +14,14 @@ const RESET: u32 = 1 << 4;
 const LINK_SHIFT: u32 = 5;
 const LINK: u32 = 0xf << LINK_SHIFT;
 const POWERED: u32 = 1 << 9;
-const HIGH_SPEED: u32 = 3 << 10;
+const SPEED_SHIFT: u32 = 10;
 const LINK_STROBE: u32 = 1 << 16;
 const CONNECT_CHANGE: u32 = 1 << 17;
+const WARM_RESET_CHANGE: u32 = 1 << 19;
 const RESET_CHANGE: u32 = 1 << 21;
 const LINK_CHANGE: u32 = 1 << 22;
 const WAKE_ENABLES: u32 = 7 << 25;
+const WARM_RESET: u32 = 1 << 31;
 
 // The writable bits of PORTPMSC (5.4.9).
 const USB2_POWER_MANAGEMENT: u32 = 0xf000_fff8;
@@ -34,8 +37,9 @@ const RESUMING: u32 = 15;
 
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Port {
-    /// A USB 2 port with its device, or else an empty USB 3 port.
-    has_device: bool,
+    is_usb2: bool,
+    /// None while the port is empty.
+    speed: Option<Speed>,
     link: u32,
     changes: u32,
     wake_enables: u32,
@@ -50,9 +54,23 @@ pub struct Effects {
 }
 
 impl Port {
-    pub fn new(has_device: bool) -> Self {
-        let (link, changes) = if has_device { (POLLING, CONNECT_CHANGE) } else { (DETECTING, 0) };
-        Self { has_device, link, changes, wake_enables: 0, power_management: 0 }
+    pub fn new(is_usb2: bool) -> Self {
+        Self { is_usb2, speed: None, link: DETECTING, changes: 0, wake_enables: 0, power_management: 0 }
+    }
+
+    /// Plugs a device in, or pulls it out.
+    pub fn connect(&mut self, speed: Option<Speed>) {
+        (self.speed, self.changes) = (speed, self.changes | CONNECT_CHANGE);
+        self.link = self.detected_link();
+    }
+
+    /// A USB 3 port enables itself, whereas a USB 2 port waits for a reset.
+    fn detected_link(&self) -> u32 {
+        match self.speed {
+            None => DETECTING,
+            Some(_) if self.is_usb2 => POLLING,
+            Some(_) => ACTIVE,
+        }
     }
 
     pub fn is_enabled(&self) -> bool {
@@ -74,7 +92,9 @@ impl Port {
     pub fn read(&self, offset: u64) -> u32 {
         match offset {
             PORTSC => {
-                let device = flag(self.has_device, CONNECTED | HIGH_SPEED) | flag(self.is_enabled(), ENABLED);
+                let speed = self.speed.filter(|_| self.link != DISABLED);
+                let device = speed.map_or(0, |it| CONNECTED | (it as u32) << SPEED_SHIFT)
+                    | flag(self.is_enabled(), ENABLED);
                 device | POWERED | self.link << LINK_SHIFT | self.changes | self.wake_enables
             }
             PORTPMSC => self.power_management,
@@ -85,7 +105,7 @@ impl Port {
     pub fn write(&mut self, offset: u64, write: Write) -> Effects {
         match offset {
             PORTSC => return self.write_status(write),
-            PORTPMSC if self.has_device => write.store(&mut self.power_management, USB2_POWER_MANAGEMENT),
+            PORTPMSC if self.is_usb2 => write.store(&mut self.power_management, USB2_POWER_MANAGEMENT),
             PORTPMSC => write.store(&mut self.power_management, USB3_POWER_MANAGEMENT),
             _ => {}
         }
@@ -96,16 +116,19 @@ impl Port {
         write.store(&mut self.wake_enables, WAKE_ENABLES);
         write.clear(&mut self.changes, u32::MAX);
         let earlier_changes = self.changes;
-        let resets_device = self.has_device && write.sets(RESET);
-        if resets_device {
-            self.link = ACTIVE;
-            self.changes |= RESET_CHANGE;
+        let is_warm = !self.is_usb2 && write.sets(WARM_RESET);
+        let resets_device = self.speed.is_some() && (is_warm || write.sets(RESET));
+        if resets_device || is_warm {
+            self.link = if resets_device { ACTIVE } else { DETECTING };
+            self.changes |= RESET_CHANGE | flag(is_warm, WARM_RESET_CHANGE);
         } else if write.sets(ENABLED) {
-            self.link = if self.has_device { POLLING } else { DISABLED };
+            self.link = if self.is_usb2 { self.detected_link() } else { DISABLED };
         } else if write.sets(LINK_STROBE) && write.covers(LINK) {
             let wanted = (write.value & LINK) >> LINK_SHIFT;
             match (self.link, wanted) {
-                (ACTIVE, SUSPENDED) | (SUSPENDED, RESUMING) | (DISABLED, DETECTING) => self.link = wanted,
+                (ACTIVE, SUSPENDED) | (SUSPENDED, RESUMING) => self.link = wanted,
+                (DISABLED, DETECTING) if self.speed.is_some() => self.connect(self.speed),
+                (DISABLED, DETECTING) => self.link = wanted,
                 (SUSPENDED | RESUMING, ACTIVE) => {
                     self.link = ACTIVE;
                     self.changes |= LINK_CHANGE;

@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::controller::Host;
 use super::interrupter::MAX_SEGMENTS_LOG2;
 use super::trb::{Code, Trb, kind};
-use super::{Controller, Fatal, MSIX_VECTORS, Memory, PORTS, SLOTS, USB2_PORTS};
+use super::{Controller, Fatal, MSIX_VECTORS, Memory, PORTS, SLOTS, SOCKETS, USB2_PORTS};
 
 pub const ALIGNED_64: u32 = !0x3f;
 
@@ -49,7 +49,6 @@ const PAGES_OF_4_KIB: u32 = 1;
 const MICROFRAME_US: u64 = 125;
 const WRAP_US: u64 = MICROFRAME_US << 14;
 const USB: u32 = u32::from_le_bytes(*b"USB ");
-const PORTS_PER_PROTOCOL: u32 = USB2_PORTS as u32;
 
 #[rustfmt::skip]
 const CAPABILITIES: [u32; USBCMD as usize / 4] = [
@@ -58,8 +57,8 @@ const CAPABILITIES: [u32; USBCMD as usize / 4] = [
     MAX_SEGMENTS_LOG2 << 4, 0,                                        // No scratchpad and no exit latencies
     (PROTOCOLS / 4) << 16 | 0x81,                                     // 64-bit addresses, small contexts, no streams
     DOORBELLS as u32, MFINDEX as u32, 0,
-    0x0200_0402, USB, PORTS_PER_PROTOCOL << 8 | 1, 0,                 // The ports of USB 2.0 and of USB 3.0 (7.2)
-    0x0300_0002, USB, PORTS_PER_PROTOCOL << 8 | (PORTS_PER_PROTOCOL + 1), 0,
+    0x0200_0402, USB, (USB2_PORTS as u32) << 8 | 1, 0,                // The ports of USB 2.0 and of USB 3.0 (7.2)
+    0x0300_0002, USB, (SOCKETS as u32) << 8 | (USB2_PORTS as u32 + 1), 0,
 ];
 
 pub fn flag(is_set: bool, bits: u32) -> u32 {
@@ -129,11 +128,11 @@ impl Controller {
             PORTS_START..PORTS_END => {
                 let port = port_at(offset);
                 let effects = host.ports[port].write(offset % PORT_BYTES, write);
-                if effects.resets_device {
-                    self.devices[port].reset();
-                }
                 if effects.has_new_change {
                     host.announce_port(port);
+                }
+                if effects.resets_device {
+                    self.reset_device(port);
                 }
             }
             INTERRUPTER..DOORBELLS => host.interrupter.write(offset - INTERRUPTER, write),
@@ -225,7 +224,7 @@ impl Host {
         self.halt(now);
     }
 
-    fn announce_port(&mut self, port: usize) {
+    pub fn announce_port(&mut self, port: usize) {
         if self.ports[port].has_changes() {
             self.status |= PORT_CHANGE;
             if self.is_running() {

@@ -8,9 +8,8 @@ use super::controller::Host;
 use super::interrupter::Interrupter;
 use super::memory::join;
 use super::registers::ALIGNED_64;
-use super::transfer::Progress;
 use super::trb::{Code, Ring, Trb, kind};
-use super::{Fault, Memory, SLOTS, USB2_PORTS};
+use super::{Fault, Memory, PORTS, SLOTS};
 
 const BLOCK_SET_ADDRESS: u32 = 1 << 9;
 const DECONFIGURE: u32 = 1 << 9;
@@ -59,13 +58,21 @@ impl Host {
         let id = trb.slot();
         let input = InputContext::read(memory, trb.pointer())?;
         let is_free = |port| self.slots.values().flatten().all(|slot| slot.id == id || slot.port != port);
-        let Some(port) = input.port().filter(|port| *port < USB2_PORTS && is_free(*port)) else {
+        let Some(port) = input.port().filter(|port| *port < PORTS && is_free(*port)) else {
             return Ok(Code::TrbError);
         };
         let [low, high] = memory.read_words(join(self.context_table), 8 * u64::from(id))?;
         let output = join([low & ALIGNED_64, high]);
         let state = if trb.has(BLOCK_SET_ADDRESS) { SlotState::Default } else { SlotState::Addressed };
-        let mut slot = Slot { id, port, output, fields: input.slot, state, endpoints: BTreeMap::new() };
+        let mut slot = Slot {
+            id,
+            port,
+            output,
+            fields: input.slot,
+            state,
+            endpoints: BTreeMap::new(),
+            is_unplugged: false,
+        };
         let endpoint = input.endpoint(memory, &slot, CONTROL_INDEX)?;
         if !(input.adds(SLOT_INDEX) && input.adds(CONTROL_INDEX) && endpoint.is_valid()) {
             return Ok(Code::ParameterError);
@@ -141,7 +148,7 @@ impl Endpoint {
             (kind::STOP_ENDPOINT, EndpointState::Running) => interrupter.post(self.stop_event(memory)?, true),
             (kind::SET_DEQUEUE, EndpointState::Stopped | EndpointState::Error) => {
                 self.ring = Ring::new(trb.parameter);
-                self.progress = Progress::default();
+                (self.progress, self.exchange) = Default::default();
             }
             _ => return Ok(Code::ContextStateError),
         }

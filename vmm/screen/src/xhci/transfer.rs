@@ -13,22 +13,23 @@ use super::port::Port;
 use super::trb::{Code, INTERRUPT_ON_COMPLETION, Trb, kind};
 use super::{Fatal, Fault, Memory};
 use crate::cd::Stall;
+use crate::usb::passed::PassedDevice;
 use crate::usb::{BULK_PACKET_BYTES, Device, Reply};
 
 const INTERRUPT_ON_SHORT: u32 = 1 << 2;
 const CHAIN: u32 = 1 << 4;
-const IMMEDIATE_DATA: u32 = 1 << 6;
+pub(super) const IMMEDIATE_DATA: u32 = 1 << 6;
 const BLOCK_INTERRUPT: u32 = 1 << 9;
 const DIRECTION_IN: u32 = 1 << 16;
 const IS_EVENT_DATA: u32 = 1 << 2;
 const EVENT_LENGTH: usize = 0xff_ffff;
-const IMMEDIATE_BYTES: usize = 8;
+pub(super) const IMMEDIATE_BYTES: usize = 8;
 
 /// The state of the current TD.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub struct Progress {
     /// The part of the current TRB that is done.
-    done_bytes: usize,
+    pub(super) done_bytes: usize,
     /// The bytes since the start of the TD or its last Event Data TRB (4.11.5.2).
     accumulated_bytes: usize,
     /// The part of a packet that crosses the border between two TRBs.
@@ -48,14 +49,24 @@ struct Short {
 /// The parts outside an endpoint that a transfer uses.
 pub struct Connection<'a> {
     pub port: &'a Port,
-    pub device: &'a mut Device,
+    pub device: Target<'a>,
     pub interrupter: &'a mut Interrupter,
     pub memory: &'a mut dyn Memory,
     pub now: Duration,
 }
 
+pub enum Target<'a> {
+    Emulated(&'a mut Device),
+    /// The endpoint with the index `stopping` must not begin another request.
+    Passed {
+        device: &'a mut PassedDevice,
+        stopping: Option<u8>,
+    },
+    Unplugged,
+}
+
 /// The reason why a TRB is not complete.
-enum Incomplete {
+pub(super) enum Incomplete {
     Waiting,
     Failed(Code),
     Fatal(Fatal),
@@ -101,11 +112,19 @@ impl Endpoint {
                 self.progress.done_bytes = 0;
                 if ends_td(trb) {
                     self.progress = Progress::default();
+                    // The stages of a control transfer are separate TDs.
+                    if self.index != CONTROL_INDEX {
+                        self.exchange = Default::default();
+                    }
                 }
             }
             Err(Incomplete::Failed(code)) => {
                 to.interrupter.post(self.event(code, self.residue(trb)), true);
-                self.progress = Progress::default();
+                self.exchange = Default::default();
+                // After a soft retry, the transfer continues where it has failed (4.6.8.1).
+                if code != Code::TransactionError || self.index == CONTROL_INDEX {
+                    self.progress = Progress::default();
+                }
                 let state = if code == Code::TrbError { EndpointState::Error } else { EndpointState::Halted };
                 self.enter(state, to.memory)?;
             }
@@ -124,12 +143,12 @@ impl Endpoint {
         })
     }
 
-    fn is_in(&self) -> bool {
+    pub(super) fn is_in(&self) -> bool {
         if self.index == CONTROL_INDEX { self.progress.is_control_in } else { self.index % 2 == 1 }
     }
 
     /// The guest can shorten a TRB that is partly done.
-    fn residue(&self, trb: Trb) -> usize {
+    pub(super) fn residue(&self, trb: Trb) -> usize {
         trb.length().saturating_sub(self.progress.done_bytes)
     }
 
@@ -154,34 +173,53 @@ impl Endpoint {
         if !self.accepts(trb) {
             return Err(Incomplete::Failed(Code::TrbError));
         }
-        if uses_bus(trb) && !(to.port.is_enabled() && to.device.has_endpoint(self.usb_address())) {
+        let is_reachable = match &to.device {
+            Target::Emulated(device) => device.has_endpoint(self.usb_address()),
+            Target::Passed { .. } => self.can_be_forwarded(),
+            Target::Unplugged => false,
+        };
+        if uses_bus(trb) && !(to.port.is_enabled() && is_reachable) {
             return Err(Incomplete::Failed(Code::TransactionError));
         }
-        match trb.kind() {
-            kind::SETUP_STAGE => {
-                to.device.begin_control(trb.parameter);
-                self.progress = Progress { done_bytes: IMMEDIATE_BYTES, ..Progress::default() };
-                Ok(())
-            }
-            kind::STATUS_STAGE => {
-                self.progress = Progress::default();
-                Ok(to.device.finish_control()?)
-            }
-            // Other TRBs have no length, but can be the end of the TD.
-            _ if self.is_in() => self.receive(trb, to),
-            _ => self.send(trb, to),
+        if trb.kind() == kind::STATUS_STAGE {
+            self.progress = Progress::default();
         }
+        match (&mut to.device, trb.kind()) {
+            (Target::Passed { device, stopping }, _) => {
+                self.forward(trb, device, *stopping != Some(self.index), to.memory)?
+            }
+            (Target::Unplugged, _) => {}
+            (Target::Emulated(device), kind::SETUP_STAGE) => device.begin_control(trb.parameter),
+            (Target::Emulated(device), kind::STATUS_STAGE) => device.finish_control()?,
+            // Other TRBs have no length, but can be the end of the TD.
+            (Target::Emulated(device), _) if self.is_in() => self.receive(trb, device, to.memory, to.now)?,
+            (Target::Emulated(device), _) => self.send(trb, device, to.memory)?,
+        }
+        if trb.kind() == kind::SETUP_STAGE {
+            self.progress = Progress { done_bytes: IMMEDIATE_BYTES, ..Progress::default() };
+        }
+        Ok(())
     }
 
-    fn receive(&mut self, trb: Trb, to: &mut Connection) -> Result<(), Incomplete> {
+    /// Skips the rest of the TD.
+    pub(super) fn end_short(&mut self) {
+        self.progress.short.get_or_insert_default();
+    }
+
+    fn receive(
+        &mut self,
+        trb: Trb,
+        device: &mut Device,
+        memory: &mut dyn Memory,
+        now: Duration,
+    ) -> Result<(), Incomplete> {
         while let wanted @ 1.. = self.residue(trb) {
             if self.progress.carried.is_empty() {
                 if self.progress.has_last_packet {
-                    self.progress.short.get_or_insert_default();
+                    self.end_short();
                     break;
                 }
-                let Reply::Data { bytes, is_last } = to.device.read(self.usb_address(), wanted, to.now)?
-                else {
+                let Reply::Data { bytes, is_last } = device.read(self.usb_address(), wanted, now)? else {
                     return Err(Incomplete::Waiting);
                 };
                 (self.progress.carried, self.progress.has_last_packet) = (bytes, is_last);
@@ -189,29 +227,29 @@ impl Endpoint {
             }
             let count = wanted.min(self.progress.carried.len());
             let address = trb.parameter.checked_add(self.progress.done_bytes as u64).ok_or(Fault)?;
-            to.memory.write(address, self.progress.carried.drain(..count).as_slice())?;
+            memory.write(address, self.progress.carried.drain(..count).as_slice())?;
             self.count(count);
         }
-        if !self.progress.carried.is_empty() && self.ends_data(trb, to.memory)? {
+        if !self.progress.carried.is_empty() && self.ends_data(trb, memory)? {
             return Err(Incomplete::Failed(Code::Babble));
         }
         Ok(())
     }
 
-    fn send(&mut self, trb: Trb, to: &mut Connection) -> Result<(), Incomplete> {
+    fn send(&mut self, trb: Trb, device: &mut Device, memory: &mut dyn Memory) -> Result<(), Incomplete> {
         let mut bytes = std::mem::take(&mut self.progress.carried);
         let start = bytes.len();
         if trb.has(IMMEDIATE_DATA) {
             bytes.extend(trb.parameter.to_le_bytes().into_iter().take(trb.length()));
         } else if trb.length() > 0 {
             bytes.resize(start + trb.length(), 0);
-            to.memory.read(trb.parameter, &mut bytes[start..])?;
+            memory.read(trb.parameter, &mut bytes[start..])?;
         }
-        if !bytes.is_empty() && !self.ends_data(trb, to.memory)? {
+        if !bytes.is_empty() && !self.ends_data(trb, memory)? {
             self.progress.carried = bytes.split_off(bytes.len() - bytes.len() % BULK_PACKET_BYTES);
         }
         if !bytes.is_empty() {
-            to.device.write(self.usb_address(), &bytes)?;
+            device.write(self.usb_address(), &bytes)?;
         }
         self.count(trb.length());
         Ok(())
@@ -226,7 +264,7 @@ impl Endpoint {
         Ok(next.is_some_and(|next| next.kind() == kind::EVENT_DATA && ends_td(next)))
     }
 
-    fn count(&mut self, bytes: usize) {
+    pub(super) fn count(&mut self, bytes: usize) {
         self.progress.done_bytes += bytes;
         self.progress.accumulated_bytes = (self.progress.accumulated_bytes + bytes) & EVENT_LENGTH;
     }
@@ -264,10 +302,10 @@ impl Endpoint {
     }
 }
 
-fn uses_bus(trb: Trb) -> bool {
+pub(super) fn uses_bus(trb: Trb) -> bool {
     matches!(trb.kind(), kind::NORMAL..=kind::STATUS_STAGE)
 }
 
-fn ends_td(trb: Trb) -> bool {
+pub(super) fn ends_td(trb: Trb) -> bool {
     !trb.has(CHAIN) && trb.kind() != kind::LINK
 }

@@ -1,5 +1,7 @@
 //! The controller with memory, a clock and images, as a bus for the driver.
 
+#![allow(dead_code, reason = "each test program uses a part")]
+
 use std::time::Duration;
 
 use holm_screen::usb::Input;

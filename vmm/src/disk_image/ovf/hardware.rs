@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use holm_model::names::proposal;
 use holm_model::port::Mac;
+use uuid::Uuid;
 
 use super::item::{self, Item};
 use super::storage::Storage;
@@ -23,10 +24,23 @@ pub fn read(
     let is_setting = |it: &&Element<'_>| !item::is_item(it) && !matches!(it.name, "Info" | "System");
     for setting in section.children.iter().filter(is_setting) {
         match setting.attribute("key").unwrap_or(setting.name) {
-            key @ ("uuid" | "uuid.bios") => machine.omit(Omission::Identity, key),
+            key @ ("uuid" | "uuid.bios") => {
+                read_identity(key, setting.attribute("value").unwrap_or_default(), machine)
+            }
             key => machine.omit(Omission::Setting, key),
         }
     }
+}
+
+/// VMware puts the bytes into the guest's table in this order, and repeats them in the serial number.
+fn read_identity(key: &str, text: &str, machine: &mut Machine) {
+    let Ok(uuid) = Uuid::parse_str(&text.replace([' ', '-'], "")) else {
+        return machine.omit(Omission::Identity, key);
+    };
+    let spaced = |bytes: &[u8]| Vec::from_iter(bytes.iter().map(|byte| format!("{byte:02x}"))).join(" ");
+    let (first, second) = uuid.as_bytes().split_at(8);
+    machine.set_identity("uuid", Some(Uuid::from_bytes_le(uuid.into_bytes()).to_string()), key);
+    machine.set_identity("serial", Some(format!("VMware-{}-{}", spaced(first), spaced(second))), key);
 }
 
 pub fn read_items(

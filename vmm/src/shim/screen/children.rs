@@ -1,18 +1,21 @@
-//! The processes that a shim forks for its screen. No call waits for a disk or for a child. `Command::spawn` would wait for `exec`.
+//! The processes that a shim forks for its screen and its USB devices. No call waits for a disk or for a child. `Command::spawn` would wait for `exec`.
 
 use std::fs::File;
 use std::io::{self, PipeReader, Read, Write};
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd, OwnedFd};
 use std::os::unix::process::CommandExt;
 use std::process::Command;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
+use holm_model::usb::Selector;
+use holm_screen::process::descriptors;
 use nix::sched::{CpuSet, sched_setaffinity};
 use nix::sys::signal::{SigSet, Signal, kill};
 use nix::sys::signalfd::{SfdFlags, SignalFd};
 use nix::sys::wait::{WaitPidFlag, WaitStatus, waitpid};
 use nix::unistd::{ForkResult, Pid, dup2_stderr, dup2_stdin, fork};
 
+use super::keeper;
 use crate::screen::Confinement;
 use crate::shim::console::set_nonblocking;
 use crate::shim::log_writer::close_all_but;
@@ -21,6 +24,8 @@ use crate::shim::setup::note;
 const LAST_WORDS_BYTES: usize = 512;
 /// Long enough for the screen's process to close an ejected file, or to be killed.
 const HOLD_TIME: Duration = Duration::from_secs(10);
+/// How long the end of a run waits for its USB devices to return to the host, so that the next run finds them free.
+const KEEPER_PATIENCE: Duration = Duration::from_secs(2);
 /// A frozen process looks asleep, but waits in one of these, depending on how the kernel was compiled.
 const FREEZER_FUNCTIONS: [&str; 2] = ["do_freezer_trap", "get_signal"];
 
@@ -31,6 +36,8 @@ pub struct Children {
     signals: SignalFd,
     /// The children that are not reaped yet. Only their ids are safe to signal.
     unreaped: Vec<Pid>,
+    /// Those that end by themselves, after they have returned their device.
+    keepers: Vec<Pid>,
     /// The screen's process, and its standard error.
     current: Option<(Pid, PipeReader)>,
 }
@@ -40,7 +47,7 @@ impl Children {
         let set = SigSet::from(Signal::SIGCHLD);
         set.thread_block()?;
         let signals = SignalFd::with_flags(&set, SfdFlags::SFD_CLOEXEC | SfdFlags::SFD_NONBLOCK)?;
-        Ok(Self { confinement, cpus, signals, unreaped: Vec::new(), current: None })
+        Ok(Self { confinement, cpus, signals, unreaped: Vec::new(), keepers: Vec::new(), current: None })
     }
 
     pub fn signals(&self) -> BorrowedFd<'_> {
@@ -58,6 +65,28 @@ impl Children {
         })?;
         self.current = Some((pid, last_words));
         Ok(())
+    }
+
+    /// Returns the connection to the new process.
+    pub fn spawn_keeper(&mut self, selector: &Selector) -> io::Result<OwnedFd> {
+        let (ours, theirs) = descriptors::pair()?;
+        let pid = self.fork(move |_| {
+            nix::sys::prctl::set_pdeathsig(None)?;
+            close_all_but([theirs.as_raw_fd()]);
+            keeper::run(theirs, selector);
+            Ok(())
+        })?;
+        self.keepers.push(pid);
+        Ok(ours)
+    }
+
+    /// Blocks for a moment. The connections of all keepers must be closed.
+    pub fn await_keepers(&mut self) {
+        let until = Instant::now() + KEEPER_PATIENCE;
+        while !self.keepers.is_empty() && Instant::now() < until {
+            std::thread::sleep(KEEPER_PATIENCE / 200);
+            self.reap();
+        }
     }
 
     fn execute(&self) -> io::Result<()> {
@@ -126,18 +155,19 @@ impl Children {
         self.unreaped.retain(|pid| {
             match waitpid(*pid, Some(WaitPidFlag::WNOHANG | WaitPidFlag::WUNTRACED)) {
                 Ok(WaitStatus::Stopped(..)) => {
-                    note(&format!("killing the screen's process {pid}, because it was suspended"));
+                    note(&format!("killing the process {pid} of a device, because it was suspended"));
                     let _ = kill(*pid, Signal::SIGKILL);
                     true
                 }
                 Ok(WaitStatus::Signaled(_, signal, _)) => {
-                    note(&format!("the screen's process {pid} was ended by {signal}"));
+                    note(&format!("the process {pid} of a device was ended by {signal}"));
                     false
                 }
                 Ok(WaitStatus::Exited(..)) | Err(_) => false,
                 Ok(_) => true,
             }
         });
+        self.keepers.retain(|pid| self.unreaped.contains(pid));
     }
 
     /// Whether a debugger or a frozen cgroup holds the screen's process. Neither is reported to its parent.
@@ -151,7 +181,7 @@ impl Children {
 
 impl Drop for Children {
     fn drop(&mut self) {
-        for pid in &self.unreaped {
+        for pid in self.unreaped.iter().filter(|pid| !self.keepers.contains(pid)) {
             let _ = kill(*pid, Signal::SIGKILL);
         }
     }

@@ -1,9 +1,12 @@
-//! Replaces the USB controller of a dead process, without I/O. Each step is chosen from a new `vm.info`, because the guest can
-//! reboot at any moment.
+//! Replaces the USB controller of a dead process, and unplugs it for a live migration, without I/O. Each step is chosen from a new
+//! `vm.info`, because the guest can reboot at any moment.
 //!
 //! `vm.remove-device` deletes the controller from the configuration at once, but its slot stays taken until the guest releases it,
 //! which firmware never does. The new controller therefore gets any free slot. Without one, the dead controller stays configured.
 //! Either way, the next boot connects exactly one.
+//!
+//! A controller that the guest has not released for a migration still works, and a new one would take its devices. It is therefore
+//! replaced only after the guest has released it or rebooted.
 
 use std::time::{Duration, Instant};
 
@@ -33,9 +36,43 @@ pub struct Replug {
     /// The step during which a process died. Until the next process runs, an addition would block the VMM.
     interrupted: Option<Step>,
     due_at: Option<Instant>,
+    /// Present while a migration needs the guest without a controller.
+    release: Option<Release>,
+    is_ignored: bool,
+}
+
+#[derive(Default)]
+struct Release {
+    /// The controllers that the guest was asked for.
+    requested: Vec<String>,
+    is_complete: bool,
 }
 
 impl Replug {
+    /// A guest arrives without its controller.
+    pub fn after_arrival() -> Self {
+        Self { is_unsettled: true, due_at: Some(Instant::now()), ..Self::default() }
+    }
+
+    pub fn begin_release(&mut self, now: Instant) {
+        (self.release, self.is_unsettled, self.due_at) = (Some(Release::default()), true, Some(now));
+    }
+
+    pub fn is_released(&self) -> bool {
+        self.release.as_ref().is_some_and(|release| release.is_complete)
+    }
+
+    /// A VMM refuses changes for a moment after a migration was cancelled.
+    pub fn end_release(&mut self, now: Instant) {
+        self.is_ignored |= self.release.take().is_some_and(|release| !release.is_complete);
+        self.check_at(now + RETRY_PERIOD);
+    }
+
+    /// Whether the guest keeps a controller that it was asked to release.
+    pub fn is_ignored(&self) -> bool {
+        self.is_ignored
+    }
+
     pub fn process_died(&mut self) {
         (self.is_stale, self.is_unsettled, self.interrupted) = (true, true, self.pending.clone());
     }
@@ -92,8 +129,19 @@ impl Replug {
     }
 
     fn choose(&mut self, controllers: Controllers) -> Option<Step> {
+        if let Some(release) = &mut self.release {
+            release.is_complete = controllers.plugged.is_empty();
+            let next = controllers.plugged.into_iter().find(|id| !release.requested.contains(id))?;
+            release.requested.push(next.clone());
+            return Some(Step::Remove(next));
+        }
+        self.is_ignored &=
+            controllers.configured.is_none() && !controllers.plugged.is_empty() && !self.is_stale;
+        if self.is_ignored {
+            return None;
+        }
         if controllers.configured.is_some() && !self.is_stale {
-            (self.is_unsettled, self.lacks_slot) = (controllers.plugged > 1, false);
+            (self.is_unsettled, self.lacks_slot) = (controllers.plugged.len() > 1, false);
             return None;
         }
         let is_free =
@@ -109,7 +157,7 @@ impl Replug {
 struct Controllers {
     /// The id of the controller that the next boot gets.
     configured: Option<String>,
-    plugged: usize,
+    plugged: Vec<String>,
     /// The slots of all devices.
     taken_slots: Vec<u8>,
 }
@@ -118,7 +166,7 @@ impl Controllers {
     fn parse(info: &[u8]) -> Option<Self> {
         let info: Value = serde_json::from_slice(info).ok()?;
         let tree = info["device_tree"].as_object()?;
-        let configured = info["config"]["user_devices"].as_array()?.iter();
+        let configured = info["config"].as_object()?.get("user_devices")?.as_array().into_iter().flatten();
         // An address has the form 0000:00:1f.0.
         let slot = |device: &Value| {
             u8::from_str_radix(device["pci_bdf"].as_str()?.split([':', '.']).nth(2)?, 16).ok()
@@ -128,7 +176,7 @@ impl Controllers {
                 .filter_map(|it| it["id"].as_str())
                 .find(|id| id.starts_with(USB_PREFIX))
                 .map(str::to_owned),
-            plugged: tree.keys().filter(|id| id.starts_with(USB_PREFIX)).count(),
+            plugged: tree.keys().filter(|id| id.starts_with(USB_PREFIX)).cloned().collect(),
             taken_slots: tree.values().filter_map(slot).collect(),
         })
     }
@@ -168,6 +216,31 @@ mod tests {
         replug.answered(Some(&[]), Instant::now());
         assert_eq!(decide(&mut replug, &[29], &[29]), None);
         assert_eq!((replug.is_settled(), replug.deadline()), (true, None));
+    }
+
+    #[test]
+    fn released_controller_returns_after_the_migration() {
+        let (mut replug, now) = (Replug::default(), Instant::now());
+        replug.begin_release(now);
+        assert_eq!(decide(&mut replug, &[31], &[31]), Some(Step::Remove("usb-31".into())));
+        replug.answered(Some(&[]), now);
+        assert_eq!((decide(&mut replug, &[], &[31]), replug.is_released()), (None, false));
+        replug.check_at(now);
+        assert_eq!((decide(&mut replug, &[], &[]), replug.is_released()), (None, true));
+        replug.end_release(now - RETRY_PERIOD);
+        assert_eq!((replug.is_ignored(), decide(&mut replug, &[], &[])), (false, Some(Step::Add(31))));
+    }
+
+    #[test]
+    fn guest_that_ignores_the_request_keeps_its_controller_until_it_reboots() {
+        let (mut replug, now) = (Replug::default(), Instant::now());
+        replug.begin_release(now);
+        assert_eq!(decide(&mut replug, &[31], &[31]), Some(Step::Remove("usb-31".into())));
+        replug.answered(Some(&[]), now);
+        replug.end_release(now - RETRY_PERIOD);
+        assert_eq!((decide(&mut replug, &[], &[31]), replug.is_ignored()), (None, true));
+        replug.guest_reboots(now);
+        assert_eq!((decide(&mut replug, &[], &[]), replug.is_ignored()), (Some(Step::Add(31)), false));
     }
 
     #[test]

@@ -1,4 +1,5 @@
-//! Keeps one process of the screen running, and owns everything that must outlive it: the sockets, the pixels and the CDs.
+//! Keeps one process of the screen running, and owns everything that must outlive it: the sockets, the pixels, the CDs and
+//! the devices of the host. A VM without a screen has the same process for its USB controller.
 
 use std::fs::File;
 use std::io;
@@ -6,15 +7,18 @@ use std::os::fd::AsFd;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
+use holm_model::usb::{Attachment, Controller};
 use holm_screen::process::{Control, DISPLAY_SOCKET, INSPECTION_PERIOD, Resources, Status, USB_SOCKET};
 
 use super::children::Children;
+use super::host_devices::HostDevices;
 use super::replug::Replug;
 use crate::confinement::grant;
 use crate::hypervisor::{CD_DRIVES, Cd, ScreenStatus};
 use crate::screen::{self, Confinement};
 use crate::shim::poll::{PollSet, Token};
 use crate::shim::setup::note;
+use crate::usb::{UsbStatus, WantedDevice};
 use crate::vmm_process::config::RunSpec;
 
 const START_PATIENCE: Duration = Duration::from_secs(15);
@@ -40,7 +44,9 @@ pub struct Medium {
 
 pub struct Supervisor {
     children: Children,
-    resources: Resources,
+    pub resources: Resources,
+    host_devices: HostDevices,
+    is_in_firmware: bool,
     /// `None` between two processes.
     control: Option<Control>,
     /// When a process that owes a reply is killed, or when the next one starts.
@@ -57,13 +63,12 @@ pub struct Supervisor {
 }
 
 impl Supervisor {
-    /// Blocks until the first process is confined and has its CDs.
-    pub fn start(spec: &RunSpec, rom: &Path, run_dir: &Path) -> Result<Self, String> {
-        let rom = std::fs::read(rom).map_err(|error| format!("cannot read {}: {error}", rom.display()))?;
+    /// Blocks until the first process is confined and has its CDs. Without a ROM, it serves only the USB controller.
+    pub fn start(spec: &RunSpec, rom: Option<&[u8]>, run_dir: &Path) -> Result<Self, String> {
         let mut screen =
-            Self::new(spec, &rom, run_dir).map_err(|error| format!("cannot prepare the screen: {error}"))?;
+            Self::new(spec, rom, run_dir).map_err(|error| format!("cannot prepare the devices: {error}"))?;
         for (medium, path) in screen.media.iter_mut().zip(spec.start.extras.isos()) {
-            let Some(path) = path else { continue };
+            let Some(path) = path.filter(|_| rom.is_some()) else { continue };
             let (file, size_bytes) = screen::open_iso(&path)
                 .map_err(|error| format!("cannot open {}: {error}", path.display()))?;
             *medium = Some(Medium { cd: Cd::inserted(path), file, size_bytes });
@@ -77,11 +82,14 @@ impl Supervisor {
             screen.serve(now);
             screen.tick(now);
         }
-        screen.status.failure.take().map_or(Ok(screen), Err)
+        screen.status.failure.take().map_or(Ok(()), Err)?;
+        screen.set_usb(&spec.start.extras.usb, Instant::now());
+        Ok(screen)
     }
 
-    fn new(spec: &RunSpec, rom: &[u8], run_dir: &Path) -> io::Result<Self> {
-        let resources = Resources::new(rom, |name| screen::bind(run_dir, name))?;
+    fn new(spec: &RunSpec, rom: Option<&[u8]>, run_dir: &Path) -> io::Result<Self> {
+        let resources = Resources::new(rom.unwrap_or_default(), |name| screen::bind(run_dir, name))?;
+        let resources = if rom.is_some() { resources } else { resources.without_screen() };
         for name in [DISPLAY_SOCKET, USB_SOCKET] {
             grant(&run_dir.join(name), spec.vmm_user, true)?;
         }
@@ -89,6 +97,8 @@ impl Supervisor {
         Ok(Self {
             children: Children::new(confinement, spec.vmm_cpus.clone())?,
             resources,
+            host_devices: HostDevices::default(),
+            is_in_firmware: false,
             control: None,
             deadline: None,
             inspect_at: Instant::now() + INSPECTION_PERIOD,
@@ -98,15 +108,40 @@ impl Supervisor {
             has_lost_display: false,
             media: Default::default(),
             status: ScreenStatus::default(),
-            replug: Replug::default(),
+            replug: if spec.incoming.is_some() { Replug::after_arrival() } else { Replug::default() },
         })
     }
 
-    pub fn status(&self) -> ScreenStatus {
-        ScreenStatus {
+    /// None without a screen.
+    pub fn status(&self) -> Option<ScreenStatus> {
+        self.resources.rom_bytes().map(|_| ScreenStatus {
             has_lost_display: self.has_lost_display,
             has_lost_usb: self.replug.lacks_slot(),
             ..self.status.clone()
+        })
+    }
+
+    pub fn usb_status(&self) -> UsbStatus {
+        let mut devices = self.host_devices.status();
+        let lost =
+            self.replug.lacks_slot().then_some("the guest has lost its USB controller until it reboots");
+        if let Some(cause) = self.status.failure.as_deref().or(lost) {
+            let failed = Attachment::Failed { cause: cause.to_owned() };
+            devices.iter_mut().for_each(|(_, attachment)| *attachment = failed.clone());
+        }
+        let is_held = self.is_in_firmware || self.replug.is_ignored() || self.replug.lacks_slot();
+        let controller = if is_held { Controller::Held } else { Controller::Removable };
+        UsbStatus { controller, rom_bytes: self.resources.rom_bytes(), devices }
+    }
+
+    pub fn set_usb(&mut self, wanted: &[WantedDevice], now: Instant) {
+        self.host_devices.want(wanted);
+        self.connect_host_devices(now);
+    }
+
+    fn connect_host_devices(&mut self, now: Instant) {
+        if self.host_devices.connect(&mut self.children, self.control.as_mut(), now) {
+            self.deadline = self.deadline.or(Some(now + REPLY_PATIENCE));
         }
     }
 
@@ -121,11 +156,12 @@ impl Supervisor {
     }
 
     pub fn deadline(&self) -> Instant {
-        self.deadline.map_or(self.inspect_at, |at| at.min(self.inspect_at))
+        self.deadline.into_iter().chain(self.host_devices.deadline()).fold(self.inspect_at, Instant::min)
     }
 
     pub fn register<'a>(&'a self, set: &mut PollSet<'a>) {
         set.add(Token::Screen, self.children.signals(), true, false);
+        self.host_devices.register(set);
         if let Some(control) = &self.control {
             set.add(Token::Screen, control.as_fd(), true, false);
         }
@@ -134,6 +170,7 @@ impl Supervisor {
     /// Reads one status only, so that a flood cannot delay the lease.
     pub fn serve(&mut self, now: Instant) {
         self.children.reap();
+        self.host_devices.serve(now);
         match self.control.as_ref().map(Control::receive) {
             Some(Ok(Some(status))) => self.take(status, now),
             Some(Err(_)) => self.fail("has ended", now),
@@ -143,6 +180,7 @@ impl Supervisor {
 
     pub fn tick(&mut self, now: Instant) {
         self.inspect(now);
+        self.connect_host_devices(now);
         if self.deadline.is_none_or(|at| now < at) {
             return;
         }
@@ -151,6 +189,7 @@ impl Supervisor {
         }
         self.status.restarts += 1;
         self.spawn(now);
+        self.connect_host_devices(now);
     }
 
     /// Has the process killed unless it responds.
@@ -199,8 +238,10 @@ impl Supervisor {
     }
 
     /// The files stay open until the shim exits, because closing one can wait for a disk.
-    pub fn end(self) {
+    pub fn end(self) -> Children {
         std::mem::forget(self.media);
+        drop((self.control, self.host_devices));
+        self.children
     }
 
     fn await_reply(&mut self, sent: Option<io::Result<u64>>, now: Instant) {
@@ -226,7 +267,7 @@ impl Supervisor {
     }
 
     fn take(&mut self, status: Status, now: Instant) {
-        self.status.has_usb_driver = status.has_driver;
+        (self.status.has_usb_driver, self.is_in_firmware) = (status.has_driver, status.is_in_firmware);
         if status.is_usb_connected {
             self.replug.connected();
         }
@@ -255,15 +296,17 @@ impl Supervisor {
         }
         (self.control, self.status.failure, self.status.has_usb_driver) = (None, Some(failure), false);
         self.replug.process_died();
+        self.host_devices.process_died();
         if now >= self.started_at + STABLE_AGE {
             self.delay = FIRST_DELAY;
         }
         if now >= *self.down_since.get_or_insert(now) + OUTAGE_LIMIT {
-            if !self.has_lost_display {
+            let has_display = self.resources.rom_bytes().is_some();
+            if has_display && !self.has_lost_display {
                 note("the guest continues without its display");
             }
             self.resources.disconnect_display();
-            (self.has_lost_display, self.delay) = (true, OUTAGE_DELAY);
+            (self.has_lost_display, self.delay) = (has_display, OUTAGE_DELAY);
         }
         self.deadline = Some(now + self.delay);
         self.delay = (2 * self.delay).min(LONGEST_DELAY);

@@ -1,4 +1,4 @@
-//! The two vfio-user devices of a screen.
+//! The two vfio-user devices of a screen. A VM with USB devices of the host can have only the controller.
 
 use std::path::{Path, PathBuf};
 
@@ -13,6 +13,7 @@ const DISPLAY_SLOT: u8 = 30;
 /// A run begins with the first. The others replace a controller that the guest has not released yet.
 pub const USB_SLOTS: [u8; 4] = [31, 29, 28, 27];
 pub const USB_PREFIX: &str = "usb-";
+const DISPLAY_ID: &str = "display";
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct UserDevice {
@@ -22,6 +23,10 @@ pub struct UserDevice {
 }
 
 impl UserDevice {
+    pub fn display(run_dir: &Path) -> Self {
+        Self { socket: run_dir.join(DISPLAY_SOCKET), id: DISPLAY_ID.to_owned(), pci_device_id: DISPLAY_SLOT }
+    }
+
     pub fn usb(run_dir: &Path, slot: u8) -> Self {
         Self { socket: run_dir.join(USB_SOCKET), id: format!("{USB_PREFIX}{slot}"), pci_device_id: slot }
     }
@@ -32,6 +37,13 @@ impl VmConfig {
     pub fn with_screen(&self, run_dir: &Path) -> Result<Self, String> {
         let mut config = self.clone();
         config.disks.retain(|disk| !disks::ISOS.contains(&disk.id.as_str()));
+        let mut config = config.with_usb_controller(run_dir)?;
+        config.user_devices.insert(0, UserDevice::display(run_dir));
+        Ok(config)
+    }
+
+    pub fn with_usb_controller(&self, run_dir: &Path) -> Result<Self, String> {
+        let mut config = self.clone();
         let optional = usize::from(self.balloon.is_some()) + usize::from(self.vsock.is_some());
         // The host bridge and the source of random numbers take two slots.
         if 2 + optional + config.disks.len() + self.net.len() + self.devices.len() > usize::from(DISPLAY_SLOT)
@@ -40,18 +52,15 @@ impl VmConfig {
         }
         // Memory that is added later is shared too.
         config.memory.shared = true;
-        config.user_devices = vec![
-            UserDevice {
-                socket: run_dir.join(DISPLAY_SOCKET),
-                id: "display".to_owned(),
-                pci_device_id: DISPLAY_SLOT,
-            },
-            UserDevice::usb(run_dir, USB_SLOTS[0]),
-        ];
+        config.user_devices = vec![UserDevice::usb(run_dir, USB_SLOTS[0])];
         Ok(config)
     }
 
-    /// The sockets that the VMM connects to. There are none without a screen.
+    pub fn has_display(&self) -> bool {
+        self.user_devices.iter().any(|device| device.id == DISPLAY_ID)
+    }
+
+    /// The sockets that the VMM connects to. There are none without a USB controller.
     pub fn screen_sockets(&self) -> Vec<PathBuf> {
         self.user_devices.iter().map(|device| device.socket.clone()).collect()
     }

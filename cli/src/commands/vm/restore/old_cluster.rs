@@ -91,10 +91,11 @@ pub async fn restore_untracked(
 fn for_version_5(mut vm: CreateVm, record: &VmBackup) -> CreateVm {
     output::warn(&[format!(
         "VM {0} gets the virtual hardware of the earlier release, and no description, tags, metadata, protection, snapshot \
-         schedule, screen, readiness check or second copy. If this command fails or is interrupted, run `holm vm delete {0}` and restore again",
+         schedule, screen, USB devices, SMBIOS identity, readiness check or second copy. \
+         If this command fails or is interrupted, run `holm vm delete {0}` and restore again",
         vm.name
     )]);
-    (vm.description, vm.tags, vm.metadata, vm.readiness, vm.screen) = Default::default();
+    (vm.description, vm.tags, vm.metadata, vm.readiness, vm.screen, vm.usb, vm.smbios) = Default::default();
     if vm.copies.take().is_some() {
         vm.availability = None;
     }

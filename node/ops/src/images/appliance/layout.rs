@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use holm_api::image::{
-    OVA_DISK_GIB, OVA_DISKS, OVA_MEMORY_MIB, OVA_NO_SEED, OVA_START_ORDER, OVA_VCPUS, OVA_VOLUMES,
-    VMA_INTERFACES, VMA_NAME,
+    OVA_DISK_GIB, OVA_DISKS, OVA_MEMORY_MIB, OVA_NO_SEED, OVA_SMBIOS, OVA_START_ORDER, OVA_VCPUS,
+    OVA_VOLUMES, VMA_INTERFACES, VMA_NAME,
 };
 use holm_model::image::OS_TYPE;
 use holm_vmm::disk_image::{Appliance, Interface, Role, Volume};
@@ -68,7 +68,13 @@ impl Layout {
             (OVA_START_ORDER, machine.start_order.map(|order| order.to_string())),
             (OVA_NO_SEED, Some((!machine.expects_seed).to_string())),
         ];
-        described.into_iter().filter_map(|(key, value)| Some((key.to_owned(), value?))).collect()
+        let identity =
+            machine.identity.pairs().map(|(key, value)| (format!("{OVA_SMBIOS}{key}"), value.to_owned()));
+        described
+            .into_iter()
+            .filter_map(|(key, value)| Some((key.to_owned(), value?)))
+            .chain(identity)
+            .collect()
     }
 
     pub fn warnings(&self, appliance: &Appliance) -> Vec<String> {

@@ -5,7 +5,7 @@ use holm_model::State;
 use holm_site_file::{Config, ConfigKind};
 
 use super::values::typed;
-use super::{policies, repositories, targets};
+use super::{policies, repositories, targets, usb_devices};
 use crate::Result;
 
 /// Spells the values as `config::records` does. Omitted secrets of an existing record get their present values.
@@ -16,6 +16,7 @@ pub fn canonical(state: &State, project: &str, it: &mut Config) -> Result<()> {
         ConfigKind::Policy | ConfigKind::Scheduler | ConfigKind::AlertPolicy => {
             policies::canonical(state, project, it)
         }
+        ConfigKind::UsbDevice => usb_devices::canonical(state, it),
         ConfigKind::AlertTarget => targets::canonical(state, it),
         ConfigKind::Repository => repositories::canonical(state, it),
     }

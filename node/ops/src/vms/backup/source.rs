@@ -70,6 +70,16 @@ impl Source {
         if format < backup::FORMAT_WITH_SCREEN && std::mem::take(&mut record.screen) {
             record.left_out.push("its setting `screen`, which needs a later release of `holm`".to_owned());
         }
+        if format < backup::FORMAT_WITH_USB {
+            let lost = [
+                ("usb", !std::mem::take(&mut record.usb).is_empty()),
+                ("smbios", record.smbios.take().is_some()),
+            ];
+            let lost = lost.into_iter().filter(|(_, is_set)| *is_set);
+            record.left_out.extend(
+                lost.map(|(name, _)| format!("its setting `{name}`, which needs a later release of `holm`")),
+            );
+        }
         Ok(Self { record, epoch: claim.epoch, disks })
     }
 

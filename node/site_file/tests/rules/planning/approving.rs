@@ -1,7 +1,7 @@
 //! The approvals of missed rollouts, and the protection of VMs.
 
 use holm_api::site::{ApplyOptions, Effect, LocalEdits};
-use holm_site_file::{VmStep, Work, approvals, still_wanted};
+use holm_site_file::{VmStep, Work, approvals, approves_restart, still_wanted};
 
 use super::{Cluster, site};
 
@@ -36,6 +36,15 @@ fn approval_covers_only_the_changes_that_it_was_given_for() {
     assert_eq!(refused(&cluster, &[v2, ""]), ["VM a"]);
     cluster.edit(site(v3));
     assert_eq!(refused(&cluster, &[v2, v2]), ["VM a: image"]);
+}
+
+#[test]
+fn earlier_approval_covers_no_restart_for_a_later_device() {
+    let given = approvals(&site("{name: a, image: v1}"), ALL);
+    for (setting, is_approved) in [("tags: [x]", true), ("usb: [printer]", false), ("screen: true", false)] {
+        let later = site(&format!("{{name: a, image: v1, {setting}}}"));
+        assert_eq!(approves_restart(&given, &later, "a"), is_approved, "{setting}");
+    }
 }
 
 #[test]

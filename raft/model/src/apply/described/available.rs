@@ -11,9 +11,12 @@ use crate::command::NewPort;
 use crate::records::description::VmDescription;
 use crate::records::port::{Port, PortOptions};
 use crate::records::scheduling::Scheduling;
+use crate::records::vm::VmSpec;
+use crate::rules::{smbios, usb};
 use crate::values::codes;
 use crate::values::id::{FlavorId, VmId};
 use crate::values::message::Message;
+use crate::values::reply::Reason;
 
 impl Cx<'_> {
     /// Checks everything except the interfaces.
@@ -50,6 +53,25 @@ impl Cx<'_> {
             changes.extend(gone.map(|id| codes::described_vm_deleted(&option, id)));
             vms.retain(exists);
         }
+    }
+
+    /// Another VM may have got the USB devices or the SMBIOS identity.
+    pub(super) fn keep_available_hardware(&self, spec: &mut VmSpec, vm: VmId, changes: &mut Vec<Message>) {
+        let project = &self.actor.project;
+        let mut is_kept = |setting: Message, checked: Result<(), Reason>| {
+            let Err(refusal) = checked else { return true };
+            changes.push(codes::setting_left_out(
+                &setting,
+                &refusal.message().cloned().unwrap_or_else(codes::usb_deleted),
+            ));
+            false
+        };
+        spec.usb.retain(|name| {
+            is_kept(codes::its_usb_device(name), usb::check_available(self.state, project, vm, name))
+        });
+        spec.smbios.take_if(|it| {
+            !is_kept(codes::its_smbios_identity(), smbios::available(self.state, project, vm, it).map(drop))
+        });
     }
 
     /// The requests for as much of `ports` as the new VM can have.

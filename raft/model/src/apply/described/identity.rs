@@ -47,6 +47,9 @@ pub(super) fn copy_of(described: &VmDescription, changes: &mut Vec<Message>) -> 
         changes.push(codes::copy_without_placement());
     }
     copy.spec.scheduling = described.spec.scheduling.without_other_vms();
+    changes
+        .extend(std::mem::take(&mut copy.spec.usb).iter().map(|name| codes::copy_without_usb_device(name)));
+    changes.extend(copy.spec.smbios.take().map(|_| codes::copy_without_smbios()));
     for port in &mut copy.ports {
         changes
             .extend(port.publish.drain(..).map(|port| codes::copy_without_published_port(&port.to_string())));

@@ -65,6 +65,8 @@ impl Needs {
                 self.add(Feature::TwoCopies, c.is_replicated.is_some());
                 self.add(Feature::Readiness, c.readiness.is_some());
                 self.add(Feature::Screen, c.has_screen.is_some());
+                self.add(Feature::Usb, !c.add_usb.is_empty() || !c.remove_usb.is_empty());
+                self.add(Feature::Smbios, c.smbios.is_some());
             }
             Command::SetVmPorts(c) => self.add(Feature::NetworkSettings, c.is_live || has_options(&c.ports)),
             Command::ReportVms(c) => self.add(
@@ -93,12 +95,15 @@ impl Needs {
                 self.add(Feature::ReleaseArchives, c.report.profile.is_some());
                 self.add(Feature::LanChecks, !c.report.lans.is_empty());
                 self.add(Feature::HostUpdates, c.report.software.is_some());
+                self.add(Feature::Usb, c.report.usb.is_some());
             }
             Command::ReportFiles(c) => {
                 for orphan in &c.files.orphans {
                     let OrphanKind::Vm(vm) = &orphan.kind else { continue };
                     self.add(Feature::BootOptions, vm.boot.is_some());
                     self.add(Feature::Screen, vm.boot.as_ref().is_some_and(|it| it.has_screen));
+                    self.add(Feature::Usb, vm.boot.as_ref().is_some_and(|it| !it.usb.is_empty()));
+                    self.add(Feature::Smbios, vm.boot.as_ref().is_some_and(|it| it.smbios.is_some()));
                 }
             }
             Command::RestoreTrash(c) => {
@@ -211,6 +216,8 @@ impl Needs {
         self.add(Feature::BootOptions, vm.initramfs.is_some() || vm.has_no_seed);
         self.add(Feature::Readiness, vm.readiness.is_some());
         self.add(Feature::Screen, vm.has_screen || guest.second_iso.is_some());
+        self.add(Feature::Usb, !vm.usb.is_empty());
+        self.add(Feature::Smbios, vm.smbios.is_some());
         guest.restore.iter().for_each(|request| self.restore(request));
     }
 

@@ -1,12 +1,13 @@
 //! The specification of a VM: given when it is created, and partly changeable later.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
 use super::hardware::GuestProfile;
 use crate::records::readiness::Readiness;
 use crate::records::scheduling::Scheduling;
+use crate::records::smbios::Smbios;
 use crate::values::defaults::is_default;
 use crate::values::id::{FlavorId, ImageId, NodeId, VolumeId};
 use crate::values::resources::Size;
@@ -30,6 +31,12 @@ pub struct VmSpec {
     /// Whether the next run gets a display, a keyboard, a tablet and two CD drives.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_screen: bool,
+    /// The names of its USB devices.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub usb: BTreeSet<String>,
+    /// The identity of the next run, if a user has set one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub smbios: Option<Box<Smbios>>,
     /// Kernel command line.
     #[serde(default)]
     pub cmdline: Option<String>,
