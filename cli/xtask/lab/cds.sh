@@ -6,6 +6,7 @@
 #                    Both use the screen if there is one, and always print to the serial console too.
 #   one.iso two.iso  random data
 #   linux.elf        Debian's standard kernel, to boot with `initrd` and `cmdline`
+#   usb-initrd       the guest of `initrd` with drivers for USB disks, printers and serial adapters, and the program `card`
 #   cloud.elf        Debian's cloud kernel, which has no USB, to boot in the same way
 #   ovmf.deb         the source of the option ROM
 #   font, netpbm/    the kernel's console font and a PNG decoder, to read the text in a screenshot
@@ -78,9 +79,10 @@ read_from_keyboard() {
 INIT
 }
 
+# direct_guest NAME MODULE…
 direct_guest() {
     echo "$cmdline" >"$folder/cmdline"
-    guest direct virtio_pci virtio_blk virtio_net bochs button evdev "${keyboard[@]}" "${drives[@]}" >"$folder/initrd" <<'INIT'
+    guest "$1" virtio_pci virtio_blk virtio_net bochs button evdev "${keyboard[@]}" "${@:2}" >"$folder/$1" <<'INIT'
 printf '#!/bin/sh\n[ "$1" != bound ] || ip address add "$ip/$mask" dev eth0\n' >/lease
 chmod +x /lease
 ip link set eth0 up && udhcpc -s /lease -t 100 -f -n -q >/dev/null 2>&1 &
@@ -95,6 +97,30 @@ while read -r id command; do
     echo "$id: $(sh -c "$command" </dev/null 2>&1 | xargs);"
 done
 INIT
+}
+
+# `card /dev/bus/usb/BUS/DEVICE` powers the smart card in QEMU's reader on, and prints the type and the data of the response.
+usb_guest() {
+    mkdir -p "$work/usb-initrd-initramfs/bin"
+    cc -Os -static -s -x c -o "$work/usb-initrd-initramfs/bin/card" - <<'C'
+#include <fcntl.h>
+#include <linux/usbdevice_fs.h>
+#include <stdio.h>
+#include <sys/ioctl.h>
+enum { POWER_ON = 0x62, HEADER_BYTES = 10, TO_READER = 0x03, FROM_READER = 0x82, TIMEOUT_MS = 20000 };
+int main(int argc, char **argv) {
+    unsigned char message[64] = {POWER_ON};
+    struct usbdevfs_bulktransfer request = {TO_READER, HEADER_BYTES, TIMEOUT_MS, message};
+    struct usbdevfs_bulktransfer response = {FROM_READER, sizeof message, TIMEOUT_MS, message};
+    int reader = argc == 2 ? open(argv[1], O_RDWR) : -1;
+    int length = ioctl(reader, USBDEVFS_BULK, &request) < 0 ? -1 : ioctl(reader, USBDEVFS_BULK, &response);
+    if (length < HEADER_BYTES) return perror("card"), 1;
+    printf("%02x ", message[0]);
+    for (int at = HEADER_BYTES; at < length; at++) printf("%02x", message[at]);
+    return puts("") < 0;
+}
+C
+    direct_guest usb-initrd usb_storage sd_mod usblp ftdi_sio
 }
 
 # efi_files IMAGE PATH CONFIGURATION: makes a FAT file system of 4 MiB with a GRUB at PATH.
@@ -189,7 +215,8 @@ data_cd() {
 }
 
 packages
-direct_guest
+direct_guest initrd "${drives[@]}"
+usb_guest
 small_installer
 graphical_installer
 data_cd one 4M

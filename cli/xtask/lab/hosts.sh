@@ -24,20 +24,6 @@ boot_id() {
     on "$1" cat /proc/sys/kernel/random/boot_id
 }
 
-# monitor HOST COMMAND [ARGUMENTS]: sends a QMP command to the host's QEMU, and waits for its response.
-monitor() {
-    local id=$RANDOM$RANDOM port=${1#host} line
-    {
-        stty raw -echo 115200
-        # The first byte resets the monitor's parser.
-        printf '\1{"execute": "qmp_capabilities"}{"execute": "%s", "arguments": {%s}, "id": %s}\n' "$2" "${3-}" "${id#0}" >&0
-        while read -r -t 60 line; do
-            [[ $line != *"\"id\": ${id#0}"* ]] || break
-        done
-    } <>"/dev/ttyS${port/spare/3}"
-    [[ $line == *'"return"'* ]] || fail "the QEMU of $1 did not accept $2: $line"
-}
-
 # cable HOST in|out: plugs in or pulls the host's cable to the LAN. `on` keeps working.
 cable() {
     monitor "$1" set_link "\"name\": \"lan\", \"up\": $([ "$2" = in ] && echo true || echo false)"

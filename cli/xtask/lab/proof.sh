@@ -85,6 +85,20 @@ has_printed() {
     [ "$(holm vm log "$1" | grep -ac "$2")" -ge "${3:-1}" ]
 }
 
+# monitor HOST COMMAND [ARGUMENTS]: sends a QMP command to the host's QEMU, and waits for its response.
+monitor() {
+    local id=$RANDOM$RANDOM port=${1#host} line
+    {
+        stty raw -echo 115200
+        # The first byte resets the monitor's parser.
+        printf '\1{"execute": "qmp_capabilities"}{"execute": "%s", "arguments": {%s}, "id": %s}\n' "$2" "${3-}" "${id#0}" >&0
+        while read -r -t 60 line; do
+            [[ $line != *"\"id\": ${id#0}"* ]] || break
+        done
+    } <>"/dev/ttyS${port/spare/3}"
+    [[ $line == *'"return"'* ]] || fail "the QEMU of $1 did not accept $2: $line"
+}
+
 # Has to be the last line of a proof that calls `same`.
 no_differences() {
     [ $differences = 0 ] || fail "$differences differences"

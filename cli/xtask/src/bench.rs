@@ -33,6 +33,7 @@ mod stages;
 mod storage_file;
 mod tls;
 mod usage;
+mod usb;
 mod web;
 mod writes;
 
@@ -85,7 +86,7 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let baseline = arguments.baseline.as_deref().map(Programs::in_folder).transpose()?;
     let mut parts = arguments.only.clone();
     if parts.is_empty() {
-        parts.extend(Part::value_variants().iter().filter(|part| **part != Part::Copies));
+        parts.extend(Part::value_variants().iter().filter(|part| !matches!(part, Part::Copies | Part::Usb)));
     }
     // An unoptimised client would measure itself, which only a quick look at given programs accepts.
     let is_quick_look = arguments.quick && arguments.programs.is_some();
@@ -103,7 +104,9 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let mut report = Report::default();
     let result = measure_each(&parts, &mut report, |part, report| stages.measure(part, report));
     if arguments.only.is_empty() {
-        report.note("replicated disks are measured only with `--only copies`".to_owned());
+        report.note(
+            "replicated disks and USB are measured only with `--only copies` and `--only usb`".to_owned(),
+        );
     }
     println!();
     report.print();

@@ -6,11 +6,12 @@
 # - daemon: the daemon restarts, and the devices' process stays.
 # - kill, suspend: that process gets a signal, and is gone within five seconds. The guest keeps running, with its picture.
 # - snapshot: a snapshot is taken and restored.
-# - migrate: a live migration is refused, and a cold one succeeds. This step must be the last.
+# - migrate: a CD prevents a live migration. Without it, one is cancelled, and the guest migrates there and back with its picture.
+# - cold: a cold migration succeeds. This step must be the last.
 # To run only some steps, add for example `-- STEPS=kill,migrate`. `VCPUS=1` helps to recognise a fault of the emulation.
 # needs: cds
 source /lab/screens.sh
-: "${STEPS:=cds,reboot,daemon,kill,suspend,snapshot,migrate}" "${VCPUS:=2}"
+: "${STEPS:=cds,reboot,daemon,kill,suspend,snapshot,migrate,cold}" "${VCPUS:=2}"
 
 declare -A checksums=([empty]=empty)
 for name in one two; do
@@ -136,6 +137,7 @@ has_two_nodes() {
 # A daemon in a network namespace costs much less than another emulated host.
 add_host2() {
     local holmd=(ip netns exec host2 env HOLMD_DATA_DIR=/var/lib/holm2 HOLMD_RUN_DIR=/run/holm2 holmd)
+    ! has_two_nodes || return 0
     holm node token create | "${holmd[@]}" join - --name host2 --address 192.0.2.2 --set hypervisor.first_user_id=2100100000
     "${holmd[@]}" run >>/lab/out/host2.log 2>&1 &
     until_so 300 "host2 is up" has_two_nodes
@@ -143,19 +145,54 @@ add_host2() {
     until_so 120 "host2 can take the VM" holm vm migrate "$vm" --node host2 --cold --dry-run
 }
 
+# is_on HOST: viewers always connect to host1, which has to relay them to host2.
+is_on() {
+    same "node" "$(get '' .node)" "$1"
+    export HOLMD_DATA_DIR=/var/lib/holm
+    on_node=()
+    if [ "$1" = host2 ]; then
+        HOLMD_DATA_DIR=/var/lib/holm2
+        on_node=(ip netns exec host2)
+    fi
+}
+
+has_no_controller() {
+    prints 'ls /sys/bus/usb/devices | wc -l' 0
+}
+
+cancel_migration() {
+    local operation
+    run holm vm migrate "$vm" --node host2 --bandwidth 1M --max-pause 2m --no-wait
+    until_so 120 "the guest has released its controller" has_no_controller
+    operation=$(get '' .migration.operation)
+    run holm operation cancel "$operation"
+    is_on host1
+    works cancelled
+}
+
 step_migrate() {
-    local refusal
+    local refusal host
     add_host2
     ! refusal=$(holm vm migrate "$vm" --node host2 --timeout 1m 2>&1) || fail "the live migration was not refused"
     echo "$refusal"
-    [[ $refusal == *screen* && $refusal == *--cold* ]] || fail "the refusal lacks its cause or the next step"
-    same "boot after the refusal" "$(boot_id)" "$boot"
+    [[ $refusal == *CD* && $refusal == *--cold* ]] || fail "the refusal lacks its cause or the next step"
+    run holm vm eject "$vm"
+    [ "${cds[1]}" = empty ] || run holm vm eject "$vm" --drive 2
+    cds=(empty empty)
+    cancel_migration
+    for host in host2 host1; do
+        run holm vm migrate "$vm" --node $host --max-pause 2m --timeout 10m
+        is_on $host
+        until_so 30 "the picture was kept" shows "$host-kept" "typed $typed"
+        works $host
+    done
+}
+
+step_cold() {
+    add_host2
     write_disk moved
     run holm vm migrate "$vm" --node host2 --cold --timeout 5m
-    same "node" "$(get '' .node)" host2
-    # Viewers still connect to host1, which now has to relay them.
-    export HOLMD_DATA_DIR=/var/lib/holm2
-    on_node=(ip netns exec host2)
+    is_on host2
     boots_again
     same "disk" "$(inside 'head -n 1 /dev/vda')" moved
     works migrated

@@ -62,6 +62,8 @@ pub enum Part {
     /// A replicated disk, compared with DRBD configured by hand, on the lab's emulated hosts. Needs root, and runs only
     /// if you name it.
     Copies,
+    /// A guest's USB disk, compared with the same disk on the lab's emulated host. Needs root, and runs only if you name it.
+    Usb,
 }
 
 impl Part {

@@ -12,7 +12,7 @@ use super::report::Report;
 use super::{
     Arguments, backup, boot, cells, copies, creates, devices, disks, failover, groups, growth, idle, images,
     large_disks, link, memory, migration, openstack, placement, prepare, repository, screen, site_files,
-    sites, storage_file, tls, usage, web, writes,
+    sites, storage_file, tls, usage, usb, web, writes,
 };
 use crate::dev_cluster::DevCluster;
 use crate::process;
@@ -102,6 +102,7 @@ impl Stages<'_> {
                 migration::measure(&programs?, build.path(build::STAND_IN)?, parent, quick, report)?;
             }
             Part::Copies => report.add(copies::measure(&programs?, quick)?),
+            Part::Usb => report.add(usb::measure(&programs?, quick)?),
         }
         Ok(())
     }

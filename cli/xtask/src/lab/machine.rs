@@ -23,6 +23,7 @@ use crate::{interrupt, workspace};
 const SLOW_CLOCK: &str = "slowclock.so";
 /// Time limit for a script.
 pub const LIMIT: Duration = Duration::from_secs(2 * 3600);
+const USB_DISK_BYTES: u64 = 512 << 20;
 /// Number of lines of the console that are shown when the machine fails.
 const CONSOLE_LINES: usize = 20;
 
@@ -112,6 +113,9 @@ pub fn run(job: &Job, hardware: &Hardware, scratch: &Path) -> anyhow::Result<()>
         command.args(["-drive", "file=nvme.img,format=raw,if=none,id=nvme,cache=unsafe"]);
         command.args(["-device", "nvme,drive=nvme,serial=LAB1,smart_critical_warning=4"]);
     }
+    if job.needs.usb {
+        add_usb(&mut command, &shared)?;
+    }
     if job.needs.two_hosts || !job.needs.systemd {
         // This machine boots once. A reset ends it, and is reported.
         command.arg("-no-reboot");
@@ -191,6 +195,20 @@ fn qemu(name: &str, hardware: &Hardware, scratch: &Path) -> Command {
     command
 }
 
+/// Adds a USB controller, and the backends for the devices that `lab/usb.sh` plugs in. The host's serial ports 1 to 3 lead to its
+/// monitor, to the smart card and to the serial adapter.
+fn add_usb(command: &mut Command, shared: &Path) -> anyhow::Result<()> {
+    File::create(shared.join("usb-disk.img"))?.set_len(USB_DISK_BYTES)?;
+    command.args(["-device", "qemu-xhci,p2=8,p3=8,addr=0x14"]);
+    command.args(["-blockdev", "file,node-name=disk,filename=shared/usb-disk.img,cache.no-flush=on"]);
+    for name in ["monitor", "card", "adapter"] {
+        command.arg("-chardev").arg(format!("socket,id={name},path={name},server=on,wait=off"));
+        command.arg("-serial").arg(format!("unix:{name}"));
+    }
+    command.args(["-mon", "chardev=monitor,mode=control"]);
+    Ok(())
+}
+
 fn console(name: &str) -> String {
     format!("shared/out/{name}.console")
 }
@@ -215,6 +233,8 @@ fn share(job: &Job, shared: &Path) -> anyhow::Result<()> {
         "updates.sh",
         "screens.sh",
         "screen-rom.sh",
+        "usb.sh",
+        "printer.sh",
         "verifier.py",
     ] {
         fs::copy(scripts().join(file), shared.join(file))?;

@@ -30,6 +30,8 @@ pub struct Needs {
     pub unequal_cpus: bool,
     /// `failing-nvme`: a single host also has an empty NVMe disk that reports degraded reliability.
     pub failing_nvme: bool,
+    /// `usb`: a single host has a USB controller, and access to its own QEMU monitor.
+    pub usb: bool,
     /// `spare`: two hosts get a third one beside them.
     pub spare: bool,
     /// `releases`: `/lab/releases` holds the signed archives of `releases.sh`.
@@ -65,6 +67,7 @@ impl Needs {
                 "browser" => needs.browser = true,
                 "unequal-cpus" => needs.unequal_cpus = true,
                 "failing-nvme" => needs.failing_nvme = true,
+                "usb" => needs.usb = true,
                 "spare" => needs.spare = true,
                 "releases" => needs.releases = true,
                 "uefi" => needs.uefi = true,
@@ -72,7 +75,7 @@ impl Needs {
                 _ => bail!(
                     "the script needs `{word}`, which the lab does not provide. Use `systemd`, `linux-6.1`, \
                      `real-time`, `two-hosts`, `spare`, `releases`, `unequal-cpus`, `failing-nvme`, \
-                     `uefi`, `stick`, `browser`, `cds`, `installed` or `busybox`"
+                     `usb`, `uefi`, `stick`, `browser`, `cds`, `installed` or `busybox`"
                 ),
             }
         }
