@@ -141,6 +141,20 @@ test('the full screen returns after a reboot and a migration', async ({ page, cl
   await expect(button(page, 'Full screen')).toBeVisible();
 });
 
+test('the viewer reconnects after a live migration', async ({ page, cluster }) => {
+  await cluster.createVms({ name: 'till', screen: true });
+  await page.goto(cluster.url('vms/till/screen'));
+  await expect(page.getByText('connected', { exact: true })).toBeVisible();
+  const before = await cluster.vm('till');
+  const reopened = page.waitForEvent('websocket');
+  // The migration is refused until the node has reported the guest's USB controller.
+  await expect(() => cluster.sh('holm vm migrate till')).toPass();
+  const after = await cluster.vm('till');
+  expect([after.node === before.node, after.observed?.run]).toEqual([false, 1]);
+  await reopened;
+  await expect(page.getByText('connected', { exact: true })).toBeVisible();
+});
+
 test("the top shows the change of a cell's CD, and forms return the keyboard", async ({ page, newCluster }) => {
   const [top, cell] = [await newCluster(1), await newCluster(1)];
   await top.close();
@@ -173,7 +187,7 @@ test('the tab explains why a screen is missing or takes no keys', async ({ page,
   await cluster.createVms({ name: 'till' });
   await page.goto(cluster.url('vms/till/screen'));
   await link(page, 'Add a screen').click();
-  await expect(page.getByRole('dialog')).toContainText('cannot migrate live');
+  await expect(page.getByRole('dialog')).toContainText('Also adds two CD drives');
   await field(page, SETTING).check();
   await expect(command(page)).toHaveText('holm vm set till --screen true');
   await submit(page, 'Save');

@@ -4,8 +4,7 @@ import type { Vm } from '../api/types';
 import { isUnreachable, statusOf } from '../vms/vm-state';
 
 export const SCREEN_LABEL = 'Screen, keyboard and mouse';
-export const SCREEN_HELP =
-  'Also adds two CD drives. A VM with a screen cannot migrate live, so it must stop to move to another node.';
+export const SCREEN_HELP = 'Also adds two CD drives. To migrate the VM live, eject its CDs first.';
 
 export interface Absence {
   title: string;
