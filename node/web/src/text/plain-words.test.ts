@@ -3,6 +3,7 @@ import { eventDetails, spacedWords } from './plain-words';
 
 test('names of conditions become words', () => {
   expect(['DiskReadOnly', 'vm-failed-over'].map(spacedWords)).toEqual(['Disk read only', 'VM failed over']);
+  expect(['vm-usb-unavailable', 'Usb'].map(spacedWords)).toEqual(['VM USB unavailable', 'USB']);
 });
 
 test('only the code of an event selects other words', () => {

@@ -32,7 +32,7 @@ export function eventDetails({ message, message_code: code, message_args: args }
 /** For names such as `DiskReadOnly` and `vm-failed-over`. */
 export function spacedWords(name: string): string {
   const words = name.replace(/(?<=[a-z])(?=[A-Z])|[-_]/g, ' ').toLowerCase();
-  const spelled = words.replace(/\b(vm|vmm|kvm|nic|ups|iso|cpu)\b/g, (word) => word.toUpperCase());
+  const spelled = words.replace(/\b(vm|vmm|kvm|nic|ups|usb|iso|cpu)\b/g, (word) => word.toUpperCase());
   return spelled.charAt(0).toUpperCase() + spelled.slice(1);
 }
 
