@@ -92,6 +92,7 @@ test('each role is offered only its own actions @sample', async ({ page, newClus
     'Networks',
     'Security groups',
     'Flavors',
+    'USB devices',
     'Backups',
     'Trash',
     'Operations',

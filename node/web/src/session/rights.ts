@@ -36,6 +36,7 @@ export const RIGHTS = {
   'GET /v1/spares': ['administrator', 'cluster'],
   'GET /v1/top': ['reader', 'cluster'],
   'GET /v1/trash': ['reader', 'project'],
+  'GET /v1/usb': ['reader', 'project'],
   'GET /v1/vms/{vm}/console': ['support', 'project', 'cells'],
   'GET /v1/vms/{vm}/guest': ['operator', 'project', 'cells'],
   'GET /v1/vms/{vm}/screen': ['support', 'project', 'cells'],
@@ -70,6 +71,7 @@ export const RIGHTS = {
   'POST /v1/security-groups': ['operator', 'project'],
   'POST /v1/site-restores': ['operator', 'project'],
   'POST /v1/trash/{item}/restore': ['support', 'project'],
+  'POST /v1/usb-devices': ['administrator', 'project'],
   'POST /v1/vms': ['operator', 'project', 'cells'],
   'POST /v1/vms/{vm}/accept-loss': ['operator', 'project', 'cells'],
   'POST /v1/vms/{vm}/reboot': ['support', 'project', 'cells'],
@@ -98,6 +100,7 @@ export const SECTION_RIGHTS = new Map<string, Guarded>([
   ['projects', 'GET /v1/quotas/{project}'],
   ['security-groups', 'GET /v1/security-groups'],
   ['sign-on', 'PUT /v1/web'],
+  ['usb', 'GET /v1/usb'],
   ['volumes', 'GET /v1/volumes'],
   ['what-if', 'GET /v1/what-if'],
 ]);

@@ -136,6 +136,18 @@ export const SECTIONS: Section[] = [
       ),
   },
   {
+    path: 'usb',
+    label: 'USB devices',
+    icon: 'usb',
+    group: 'Resources',
+    page: () =>
+      lazy(
+        'USB devices',
+        () => import('../usb/usb-page'),
+        ({ UsbPage }) => <UsbPage />,
+      ),
+  },
+  {
     path: 'backups',
     label: 'Backups',
     icon: 'archive',

@@ -14,6 +14,7 @@ const PATHS = {
   archive: 'M1.5 2.5h13V6h-13zM2.5 6v7.5h11V6M6.5 9h3',
   folder: 'M1.5 3h4.5l1.5 2h7v8h-13z',
   sizes: 'M2 9h5v5H2zM2 6.5V2h12v12H9.5',
+  usb: 'M5.5 6V1.5h5V6M4 6h8v6l-2 2.5H6L4 12z',
   trash: 'M2 4h12M6 4V2h4v2M3.5 4l.75 10h7.5l.75-10M6.5 7v4M9.5 7v4',
   node: 'M2 2.5h12V7H2zM2 9h12v4.5H2zM4.5 4.75h1M4.5 11.25h1',
   branch: 'M1.5 8H6l3-4h5M6 8l3 4h5M12 2l2 2l-2 2M12 10l2 2l-2 2',
