@@ -6,6 +6,7 @@ import { LostDisks } from '../backups/lost-vms';
 import { hasDrives } from '../screen/state';
 import { may } from '../session/session';
 import { href, panelHref } from '../shell/router';
+import { isExcused } from '../usb/status';
 import { mayDo } from '../vms/action-rights';
 import { isUnreachable, isWaiting } from '../vms/vm-state';
 import { Callout } from '../widgets/callout';
@@ -23,6 +24,7 @@ export function Attention({ vm }: { vm: Vm }): VNode {
       </p>
     );
   const { pending, replication, cell_move } = vm;
+  const usbFaults = (vm.usb ?? []).flatMap((device) => (!isExcused(device) && device.message) || []);
   return (
     <>
       <LostDisks vm={vm} />
@@ -55,6 +57,13 @@ export function Attention({ vm }: { vm: Vm }): VNode {
         </Callout>
       )}
       {vm.run_screen?.message && <Callout tone="warn" text={vm.run_screen.message} />}
+      {usbFaults.length > 0 && (
+        <Callout tone="warn" title="This VM has a problem with a USB device" text={usbFaults}>
+          <p>
+            <a href={href(['vms', vm.id, 'hardware'])}>See its USB devices</a>
+          </p>
+        </Callout>
+      )}
       {vm.iso && (
         <Callout
           tone="info"

@@ -13,6 +13,7 @@ import { BACKUPS, IsInCell, NextActions, TRASH } from '../widgets/next-actions';
 import { Empty, Loaded, Page, Tabs } from '../widgets/page';
 import { PanelSubject } from '../widgets/panel';
 import { DisksTab } from './disks-tab';
+import { HardwareTab } from './hardware-tab';
 import { HistoryTab } from './history-tab';
 import { NetworkTab } from './network-tab';
 import { PlacementTab } from './placement-tab';
@@ -22,9 +23,9 @@ import { VmActions, VmPanel } from './vm-actions';
 
 const REFRESH_MS = 2000;
 
-/** A top has events only for the summary of a cell's VM, and a node's report of a screen or a CD causes none. */
-function changesWithoutEvent({ cell, run_screen: run }: Vm): boolean {
-  return Boolean(cell || (run && (run.present === null || run.pending_cds.length > 0)));
+/** A top has events only for the summary of a cell's VM, and a node's report of a screen, a CD or a USB device causes none. */
+function changesWithoutEvent({ cell, usb, run_screen: run }: Vm): boolean {
+  return Boolean(cell || usb?.length || (run && (run.present === null || run.pending_cds.length > 0)));
 }
 
 const TABS: { path: string; label: string; View: (props: { vm: Vm }) => VNode }[] = [
@@ -34,6 +35,7 @@ const TABS: { path: string; label: string; View: (props: { vm: Vm }) => VNode }[
   { path: 'usage', label: 'Usage', View: ({ vm }) => <UsageCharts of="vm" id={vm.id} /> },
   { path: 'disks', label: 'Disks', View: DisksTab },
   { path: 'network', label: 'Network', View: NetworkTab },
+  { path: 'hardware', label: 'Hardware', View: HardwareTab },
   { path: 'snapshots', label: 'Snapshots', View: SnapshotsTab },
   { path: 'backups', label: 'Backups', View: BackupsTab },
   { path: 'placement', label: 'Placement', View: PlacementTab },
