@@ -1,7 +1,7 @@
 //! VMs prefer the nodes that have their USB devices, but never wait for one.
 
 use holm_model::accepted_risk::{LossKind, Weakness};
-use holm_model::command::{CreateUsbDevice, FenceNode, ReportScreen};
+use holm_model::command::{CreateUsbDevice, FenceNode, ReportImage, ReportScreen};
 use holm_model::screen::{self, ScreenDevices, ScreenRun};
 use holm_model::usb::{Attachment, Controller, PluggedDevice, Selector, UsbRun};
 use holm_model::vm::{Availability, DiskLoss};
@@ -67,6 +67,9 @@ fn risk_names_the_vm_exactly_if_its_failover_would_lose_the_device() {
     for (printers, is_cordoned, taken) in [(&[1][..], false, 2), (&[1, 3], false, 3), (&[1, 3], true, 2)] {
         let mut cluster = site(printers);
         let vm = cluster.running_on(1, till);
+        for image in Vec::from_iter(cluster.state.images.keys().copied()) {
+            cluster.done(Command::ReportImage(ReportImage { node: NodeId(2), image, held: true }));
+        }
         if is_cordoned {
             cluster.cordon(3, "new fan");
         }

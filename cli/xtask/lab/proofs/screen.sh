@@ -198,8 +198,6 @@ step_cold() {
     works migrated
 }
 
-# The emulated host was seen to stop getting timer interrupts while one vCPU waited for the other. RTC_UIE_ON adds a second source.
-perl -e 'open RTC, "/dev/rtc0" and ioctl RTC, 0x7003, 0 or die "the RTC has no interrupts: $!\n"; sleep' &
 ip netns add host2
 ip link add lan up type veth peer name lan netns host2
 ip address add 192.0.2.1/24 dev lan

@@ -319,3 +319,17 @@ fn reserved_quota_needs_version_9_and_is_written_unchanged() {
     state.cells.reserved.insert(vm(), reserved);
     check("snapshot-reserved-quota.mp", &state);
 }
+
+#[test]
+fn devices_and_identity_of_an_orphan_need_version_10_and_are_written_unchanged() {
+    let mut files = files();
+    let OrphanKind::Vm(found) = &mut files.orphans[0].kind else { unreachable!() };
+    let (usb, smbios) = (vec!["printer".to_owned()], super::usb::identity());
+    found.boot = Some(node_files::OrphanBoot { usb, smbios, ..Default::default() });
+    let (boot_id, seen) = (BootId(uuid(9)), Revision(3));
+    let report = ReportFiles { node: NODE, boot_id, seen, present: Vec::new(), missing: Vec::new(), files };
+    let entry = entry(Command::ReportFiles(report));
+    assert_eq!(entry.proposal.command.needs_version(), 10);
+    let committed = committed("entry-ReportFiles-usb.mp", &entry.encode());
+    assert_eq!((Entry::decode(&committed).unwrap(), entry.encode()), (entry, committed));
+}

@@ -17,7 +17,7 @@ fn selector() -> Selector {
     }
 }
 
-fn identity() -> Option<Box<Smbios>> {
+pub fn identity() -> Option<Box<Smbios>> {
     let mut identity = Smbios::default();
     for key in Smbios::KEYS {
         *identity.value_mut(key).unwrap() =

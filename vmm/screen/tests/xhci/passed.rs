@@ -23,7 +23,7 @@ fn port_shows_the_speed_and_the_removal() {
         driver.events();
         driver.bus.controller.plug(0, None);
         driver.bus.pass(Default::default());
-        assert_eq!(driver.event(|event| event.kind() == PORT_EVENT).parameter >> 24, wire.port.into());
+        assert_eq!(driver.event(|event| event.kind() == PORT_EVENT).parameter >> 24, u64::from(wire.port));
         assert_eq!(driver.bus.read_register(portsc(wire.port)) & 3, 0);
         assert_eq!(driver.order(DISABLE_SLOT, slot, 0), SUCCESS);
     }
