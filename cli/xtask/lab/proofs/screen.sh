@@ -162,7 +162,7 @@ has_no_controller() {
 
 cancel_migration() {
     local operation
-    run holm vm migrate "$vm" --node host2 --bandwidth 1M --max-pause 2m --no-wait
+    run holm vm migrate "$vm" --node host2 --bandwidth 4M --max-pause 2m --no-wait
     until_so 120 "the guest has released its controller" has_no_controller
     operation=$(get '' .migration.operation)
     run holm operation cancel "$operation"
