@@ -50,6 +50,7 @@ const RENAMED: &[(&str, &str, &str)] = &[
     ("vm interface", "networks", "network"),
     ("vm port-forward", "port", "ports"),
     ("vm set", "add_tags", "tags"),
+    ("vm set", "add_usb", "usb"),
     ("vm set", "networks", "names"),
     ("vm set", "publish", "publish_add"),
     ("vm set", "remove_tags", "untag"),

@@ -86,7 +86,10 @@ fn only_the_original_keeps_the_device_and_the_identity() {
     site.good("vm create till --image disk --memory 64M --usb printer --smbios serial=A1");
     until_printer_is(&site, "simulated");
     site.bad("vm migrate till", &["printer", "--cold"]);
-    site.good("vm migrate till --cold");
+    let node = site.json("vm show till")["node"].as_str().unwrap().to_owned();
+    site.good(&format!("usb create printer --port {node}=0000:00:14.0/1 --replace"));
+    assert!(site.warnings("vm migrate till --cold").contains("does not get its USB device `printer`"));
+    site.good("usb create printer --id 04b8:0e15 --replace");
     until_printer_is(&site, "simulated");
     site.bad("vm create other --image disk --memory 64M --smbios serial=A1", &["till", "already"]);
 
@@ -129,5 +132,24 @@ fn one_site_file_names_the_devices_of_each_shop() {
     assert_eq!(site.good(&format!("diff {by_port} --exit-code")), "");
     fs::write(site.path("export.yaml"), site.good("export")).unwrap();
     assert_eq!(site.good("diff -f @/export.yaml --exit-code"), "");
+    assert_eq!(hardware(&site, "till"), json!(["printer", "A1"]));
+}
+
+#[test]
+fn site_file_takes_nothing_from_others() {
+    let Some(site) = site(1) else { return };
+    let write =
+        |rest: &str| fs::write(site.path("site.yaml"), format!("version: 1\nname: shop\n{rest}\n")).unwrap();
+    site.good("project create other");
+    site.good("usb create printer --id 04b8:0e15 --project other");
+    write("usb_devices: [{name: printer, id: '04b8:0e15'}]");
+    site.bad("apply -f @/site.yaml", &["another project"]);
+    assert!(site.warnings("usb create printer --id 04b8:0e15 --replace").contains("from project `other`"));
+
+    site.good("vm create other --image disk --memory 64M --smbios serial=B2");
+    write("vms: [{name: till, image: disk, memory: 64M, usb: [printer], smbios: {serial: A1}}]");
+    site.good("apply -f @/site.yaml");
+    write("vms: [{name: till, image: disk, memory: 64M, smbios: {serial: B2}}]");
+    site.bad("apply -f @/site.yaml", &["`other` already has"]);
     assert_eq!(hardware(&site, "till"), json!(["printer", "A1"]));
 }

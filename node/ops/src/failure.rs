@@ -162,6 +162,9 @@ impl From<Reason> for Failure {
         let new = |code| Self { message: message.clone(), ..Self::new(code, detail.clone()) };
         match reason {
             Reason::NotFound { kind, .. } => new(Code::NotFound).hint(list_hint(kind)),
+            Reason::NameTaken { kind: Kind::UsbDevice, .. } => new(Code::NameTaken)
+                .field("name")
+                .hint("all projects share these names. Choose another one, or change the device with --replace"),
             Reason::NameTaken { .. } => {
                 new(Code::NameTaken).field("name").hint("choose another name")
             }

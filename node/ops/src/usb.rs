@@ -5,14 +5,14 @@ mod shown;
 use holm_api::{Code, CreateUsbDevice};
 use holm_model::access::AccessRole;
 use holm_model::names::qualified_name;
-use holm_model::node::Node;
 use holm_model::reply::Kind;
-use holm_model::usb::{self, Attachment, PluggedDevice, Refusal, Selector, UsbDevice};
+use holm_model::usb::{self, Attachment, Refusal, Selector, UsbDevice};
 use holm_model::vm::Vm;
 use holm_model::{Command, Reason, State, codes, command};
 use holm_node_base::app::App;
 use holm_wording::Worded;
 
+use self::shown::matches;
 pub use self::shown::{entries, of_vm, shown};
 use super::{Accepted, Basis, Failure, Intent, Project, Result, checked_name, perform};
 
@@ -86,16 +86,6 @@ fn refuse_needed(state: &State, selector: &Selector) -> Result<()> {
         }
         _ => Ok(()),
     }
-}
-
-fn matches<'a>(
-    state: &'a State,
-    selector: &'a Selector,
-) -> impl Iterator<Item = (&'a Node, &'a PluggedDevice)> {
-    state.nodes.values().flat_map(|node| {
-        let selector = selector.on(&node.name);
-        usb::plugged(node).iter().filter(move |it| selector.matches(it)).map(move |it| (node, it))
-    })
 }
 
 /// The reasons why a VM would not get `device`, as of the nodes' latest reports.

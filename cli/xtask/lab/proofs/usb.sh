@@ -138,7 +138,7 @@ step_kill() {
     local keepers
     # The two root hubs are found again too.
     survives 7 "$(screen_pid)"
-    mapfile -t keepers < <(pgrep -x holm-usb)
+    read -ra keepers <<<"$(pgrep -d ' ' -x holm-usb)"
     survives 5 "${keepers[@]}"
 }
 

@@ -205,6 +205,8 @@ fn add_usb(command: &mut Command, shared: &Path) -> anyhow::Result<()> {
         command.arg("-chardev").arg(format!("socket,id={name},path={name},server=on,wait=off"));
         command.arg("-serial").arg(format!("unix:{name}"));
     }
+    // With a guest's dead controller, QEMU loses a timer interrupt. Only a periodic timer survives that. The last option counts.
+    command.arg("-append").arg(format!("{CMDLINE} nohz=off highres=off"));
     command.args(["-mon", "chardev=monitor,mode=control"]);
     Ok(())
 }

@@ -165,6 +165,7 @@ impl Fit<'_> {
             && let Err(cause) =
                 unless_copy().and_then(|()| Ok(smbios::available(state, project, id, identity)?))
         {
+            let cause = Failure::new(cause.code, format!("{}; the backup has {identity}", cause.detail));
             self.conflicts.add(Setting::Smbios, "", cause)?;
             body.smbios = None;
         }

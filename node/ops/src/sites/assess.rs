@@ -188,9 +188,10 @@ fn outlook(before: &State, after: &State, created: &[VmId]) -> Outlook {
 
 /// Gives each problem to the change of its record that is most likely the cause.
 fn mark(changes: &mut [SiteChange], mut problems: BTreeMap<String, (Effect, String)>) {
+    // The reason of a live change is only a remark.
     changes
         .iter()
-        .filter(|change| change.reason.is_some())
+        .filter(|change| change.reason.is_some() && change.effect != Effect::Live)
         .for_each(|change| drop(problems.remove(&change.record)));
     for is_last_resort in [false, true] {
         for change in changes.iter_mut().filter(|change| change.action != Action::Keep) {

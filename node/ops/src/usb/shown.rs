@@ -3,11 +3,10 @@
 use holm_api::{UsbEntry, UsbState, VmUsbDevice};
 use holm_model::State;
 use holm_model::node::{HypervisorKind, Node};
-use holm_model::usb::{self, Attachment, PluggedDevice, UsbDevice};
+use holm_model::usb::{self, Attachment, PluggedDevice, Selector, UsbDevice};
 use holm_model::vm::Vm;
 use holm_wording::Worded;
 
-use super::matches;
 use crate::{Project, timestamp};
 
 pub fn shown(state: &State, device: &UsbDevice) -> holm_api::UsbDevice {
@@ -130,4 +129,15 @@ fn plugged_entry(
         state: shown,
         reason: refusal.filter(|_| shown == UsbState::Refused).map(|it| it.message().worded()),
     }
+}
+
+/// The devices of all nodes that match.
+pub(super) fn matches<'a>(
+    state: &'a State,
+    selector: &'a Selector,
+) -> impl Iterator<Item = (&'a Node, &'a PluggedDevice)> {
+    state.nodes.values().flat_map(|node| {
+        let selector = selector.on(&node.name);
+        usb::plugged(node).iter().filter(move |it| selector.matches(it)).map(move |it| (node, it))
+    })
 }

@@ -39,11 +39,17 @@ async fn list_plugged(request: ListRequest<UsbEntry>) -> Result<Answer<List<UsbE
     responses((status = 201, body = UsbDevice)))]
 async fn create(State(app): State<Shared>, change: Change<CreateUsbDevice>) -> Result<Answer<UsbDevice>> {
     let Change { body, intent } = change;
+    let owner = app.raft.state().state.usb_devices.get(&body.name).map(|it| it.project.clone());
     let accepted = usb::create(&app, &intent, &body).await?;
     let state = &accepted.published.state;
     let device =
         state.usb_devices.get(&body.name).ok_or_else(|| Failure::gone(Kind::UsbDevice, &accepted))?;
-    let shown = UsbDevice { warnings: usb::warnings(state, device), ..usb::shown(state, device) };
+    let (name, project) = (&device.name, &device.project);
+    let moved = owner.filter(|owner| owner != project);
+    let moved =
+        moved.map(|owner| format!("USB device `{name}` has moved from project `{owner}` to `{project}`"));
+    let warnings = moved.into_iter().chain(usb::warnings(state, device)).collect();
+    let shown = UsbDevice { warnings, ..usb::shown(state, device) };
     let answer = Answer::accepted(StatusCode::CREATED, &accepted, shown).etag(device.revision.0);
     Ok(answer.location(format!("/v1/usb-devices/{}", device.name)))
 }

@@ -38,7 +38,7 @@ fn of_threads(rig: &Rig, field: &str) -> Vec<u64> {
 #[test]
 fn every_thread_is_filtered_and_sleeps_without_a_viewer() {
     let rig = Rig::start();
-    assert_eq!(of_threads(&rig, "Seccomp:"), [2; 10]);
+    assert_eq!(of_threads(&rig, "Seccomp:"), [2; 10 + holm_screen::xhci::SOCKETS]);
     let display = Display::connect(rig.dir());
     display.draw(320, 200, 0);
     let (mut guest, slot) = rig.keyboard();

@@ -16,7 +16,7 @@ pub fn canonical(state: &State, project: &str, it: &mut Config) -> Result<()> {
         ConfigKind::Policy | ConfigKind::Scheduler | ConfigKind::AlertPolicy => {
             policies::canonical(state, project, it)
         }
-        ConfigKind::UsbDevice => usb_devices::canonical(state, it),
+        ConfigKind::UsbDevice => usb_devices::canonical(state, project, it),
         ConfigKind::AlertTarget => targets::canonical(state, it),
         ConfigKind::Repository => repositories::canonical(state, it),
     }

@@ -9,7 +9,7 @@ use holm_site_file::{Config, ConfigKind, Live, Record};
 use serde_json::json;
 
 use super::values::typed;
-use crate::{Intent, Project, Result, require_feature, usb};
+use crate::{Failure, Intent, Project, Result, require_feature, usb};
 
 pub fn records(state: &State, project: &Project) -> Vec<Live> {
     let visible = state.usb_devices.values().filter_map(|it| project.visible(Some(it), |it| &it.project));
@@ -27,10 +27,14 @@ fn config(name: &str, Selector { id, serial, ports }: &Selector, optional: bool)
     Config::new(ConfigKind::UsbDevice, values)
 }
 
-pub fn canonical(state: &State, it: &mut Config) -> Result<()> {
+pub fn canonical(state: &State, project: &str, it: &mut Config) -> Result<()> {
     // A rollout must not finish the upgrade of a cell.
     require_feature(state, Feature::Usb, "a USB device")?;
     let body: CreateUsbDevice = typed(it)?;
+    if let Some(other) = state.usb_devices.get(&body.name).filter(|it| it.project != project) {
+        return Err(Failure::invalid("name", "is taken by a device of another project")
+            .hint(format!("choose another name, or run `holm usb delete {}`", other.name)));
+    }
     *it = config(&body.name, &usb::selector(&body)?, body.optional);
     Ok(())
 }

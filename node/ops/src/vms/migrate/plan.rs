@@ -5,7 +5,7 @@ use holm_model::actions::{self, VmAction};
 use holm_model::node::{HypervisorKind, Node};
 use holm_model::operation::MigrationRequest;
 use holm_model::vm::{Vm, WantPower};
-use holm_model::{Message, NodeId, Reason, State, codes, fitness, migration, screen};
+use holm_model::{Message, NodeId, Reason, State, codes, fitness, migration, screen, usb};
 use holm_sched::migration::{Outlook, outlook};
 use holm_sched::queue::HELD_BACK_BY;
 use holm_vmm::storage::Cost;
@@ -146,6 +146,10 @@ fn warnings(state: &State, vm: &Vm, to: &Node, is_live: bool) -> Vec<String> {
     }
     let fault = screen::node_fault(to).filter(|_| vm.spec.has_screen);
     warnings.extend(fault.map(|reason| codes::screen_unavailable_on(&to.name, &reason).worded()));
+    let lost = usb::devices_of(state, vm).filter(|device| !usb::is_on(device, to));
+    warnings.extend(lost.map(|device| {
+        format!("VM {name} does not get its USB device `{}` on node {}", device.name, to.name)
+    }));
     let missing = fitness::networks_of(state, vm).filter(|network| fitness::lacks(to, network.id));
     warnings.extend(
         missing.map(|network| {
