@@ -13,6 +13,7 @@
 #
 # The guest in `initrd` runs DHCP and prints `online`. It answers each line from its keyboard with `typed LINE` on its screen.
 # It reads lines of the form `ID COMMAND` from its serial console, and prints `ID: OUTPUT;` for each. It obeys the power button.
+# With a USB controller, it first waits for a keyboard, unless its command line has `no_keyboard`.
 set -euo pipefail
 scripts=$(cd "$(dirname "$0")" && pwd)
 source "$scripts/debian.sh"
@@ -70,7 +71,7 @@ say() {
     echo "$1"
 }
 read_from_keyboard() {
-    [ -e /sys/bus/usb/devices/usb1 ] || return
+    [ -e /sys/bus/usb/devices/usb1 ] && ! grep -q no_keyboard /proc/cmdline || return
     until grep -q 'Handlers=.*sysrq' /proc/bus/input/devices; do sleep 0.2; done
     # A slow guest would repeat keys.
     printf '\033[?8l' >/dev/tty1

@@ -44,7 +44,7 @@ start_guest() {
     vm=$1
     run holm image import /images/linux.elf --name linux
     run holm image import /images/usb-initrd --name initrd
-    run holm vm create "$@" --image linux --initramfs initrd --cmdline "$(cat /images/cmdline) usb_storage.delay_use=0" \
+    run holm vm create "$@" --image linux --initramfs initrd --cmdline "$(cat /images/cmdline) usb_storage.delay_use=0 no_keyboard" \
         --memory 256M --no-network || fail "no VM"
     vm_id=$(get '' .id)
     until_so 300 "the guest has booted" has_logged '^online'

@@ -29,7 +29,7 @@ run holm usb create printer --id 04b8:0e15
 until_so 60 "only host2 has the printer" is_on_nodes host2
 import_image linux /images/linux.elf
 import_image initrd /images/usb-initrd
-create_replicated --image linux --initramfs initrd --cmdline "$(cat /images/cmdline)" --memory 256M --usb printer
+create_replicated --image linux --initramfs initrd --cmdline "$(cat /images/cmdline) no_keyboard" --memory 256M --usb printer
 vm_id=$(field db .id)
 same "node of the VM" "$primary" host2
 prints_on host2

@@ -35,9 +35,11 @@ talks() {
     wait $! || true
 }
 
+# The escape sequence keeps a slow guest from repeating keys.
 reads_keys() {
     local number=$RANDOM key
     guest_has "$vm_id" '/sys/bus/hid/devices/*:0627:*/input'
+    inside "printf '\\033[?8l' >/dev/tty1" >/dev/null
     for key in $(fold -w 1 <<<$number) ret; do
         monitor host1 send-key "\"keys\": [{\"type\": \"qcode\", \"data\": \"$key\"}], \"hold-time\": 1"
     done
