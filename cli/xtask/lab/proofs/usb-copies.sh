@@ -10,7 +10,7 @@ is_on_nodes() {
 }
 
 names_the_risk() {
-    { holm risk || true; } | grep 'printer'
+    { holm risk show db || true; } | grep 'printer'
 }
 
 prints_on() {
