@@ -104,7 +104,7 @@ async fn changed_cds_outlive_the_daemon_the_process_and_their_files() {
 
     let (link, _far) = tokio::io::duplex(4096);
     let sent = rig.driver.send(vm, SendOptions { downtime_ms: 300 }, Box::new(link)).await;
-    assert!(sent.err().unwrap().to_string().contains("has a screen"));
+    assert!(sent.err().unwrap().to_string().contains("CD"));
 
     let death = Death::of(process_of(&rig, vm));
     rig.driver.stop(vm, StopMode::Force).await.unwrap();
