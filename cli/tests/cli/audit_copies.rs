@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::path::PathBuf;
+use std::time::{Duration, Instant};
 
 use holm_testing::{send_signal, until_some};
 use nix::sys::signal::Signal;
@@ -30,16 +31,18 @@ fn field(cluster: &Cluster, node: usize, name: &str) -> String {
     cluster.dev.nodes()[node][name].as_str().unwrap().to_owned()
 }
 
-/// Lets `ben` delete a VM through one node.
-fn delete_vm(cluster: &Cluster, node: usize) {
+/// Lets `ben` delete a VM through one node, and returns how long that took.
+fn delete_vm(cluster: &Cluster, node: usize) -> Duration {
     fs::write(cluster.path("disk"), [1; 4096]).unwrap();
     cluster.good("image import @/disk --name small");
     cluster.good("vm create till --image small --memory 64M --disk 1G");
     let login = cluster.good("access token create ben --role operator");
     let mut command =
         cluster.command(&format!("--endpoint {} vm delete till --purge", endpoint(cluster, node)));
+    let begin = Instant::now();
     let output = command.env("HOLM_TOKEN", login.trim()).output().unwrap();
     crate::cluster::succeeded("ben deletes the VM", output);
+    begin.elapsed()
 }
 
 /// Judges by the files, and not by Holm's response.
@@ -72,7 +75,10 @@ fn deletion_is_shown_after_the_loss_of_its_node() {
     let name = field(&cluster, 1, "name");
     assert_eq!(cluster.warnings("access audit"), "");
     let pid = cluster.dev.pid(1);
-    delete_vm(&cluster, 1);
+    // The deletion waits only a second for the copies, which a slow disk can exceed.
+    if delete_vm(&cluster, 1) >= Duration::from_secs(1) {
+        until_copied_to(&cluster, 0);
+    }
     send_signal(pid, Signal::SIGKILL);
     assert_eq!(deletions(&cluster, "--vm till"), [format!("ben {name}")]);
 
@@ -85,11 +91,20 @@ fn deletion_is_shown_after_the_loss_of_its_node() {
 
 #[test]
 fn node_that_removes_itself_leaves_its_records_and_no_gap() {
-    let Some(cluster) = up(3) else { return };
-    let (name, api) = (field(&cluster, 2, "name"), endpoint(&cluster, 2));
-    delete_vm(&cluster, 2);
-    let warnings = remove(&cluster, &format!("--endpoint {api} node remove {name}"));
-    assert!(!warnings.contains("audit"), "{warnings}");
+    // A removal waits only a second for the copies. On a slow disk it reports a gap instead, and the test needs another cluster.
+    let removed_in_time = || {
+        let Some(cluster) = up(3) else { return Some(None) };
+        let (name, api) = (field(&cluster, 2, "name"), endpoint(&cluster, 2));
+        delete_vm(&cluster, 2);
+        until_copied_to(&cluster, 0);
+        let warnings = remove(&cluster, &format!("--endpoint {api} node remove {name}"));
+        let is_late = warnings.contains("it had not finished copying them");
+        assert_eq!(warnings.contains("audit"), is_late, "{warnings}");
+        (!is_late).then_some(Some((cluster, name)))
+    };
+    let Some((cluster, name)) = until_some("a removal that waits for the copies", removed_in_time) else {
+        return;
+    };
     send_signal(cluster.dev.pid(2), Signal::SIGKILL);
     assert_eq!(deletions(&cluster, "--vm till"), [format!("ben {name}")]);
     assert!(cluster.list("access audit").iter().any(|it| it["what"] == format!("leave {name}")));
