@@ -1,7 +1,7 @@
 //! Reports whether each run has a screen, and makes its CD drives match the VM's record.
 //!
 //! This is separate from a VM's worker, so that the transfer of an ISO delays no stop, start or failover. A VM is examined when
-//! its record changes, and repeatedly only while its drives or its report are unsettled.
+//! its [`Basis`] changes, and repeatedly only while its drives or its report are unsettled.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -11,10 +11,10 @@ use futures::stream::FuturesUnordered;
 use holm_model::command::ReportScreen;
 use holm_model::image::Image;
 use holm_model::limits::clip;
-use holm_model::screen::{self, CdResult, Drive, ScreenDevices, ScreenRun};
+use holm_model::screen::{self, CdResult, Drive, ScreenDevices, ScreenRecord, ScreenRun};
 use holm_model::version::Feature;
-use holm_model::vm::{Vm, VmStatus};
-use holm_model::{Command, Epoch, Reply, Revision, State, VmId};
+use holm_model::vm::{Observed, Vm, VmStatus};
+use holm_model::{Command, Epoch, ImageId, Reply, Revision, State, VmId};
 use holm_node_base::app::{App, Shared};
 use holm_node_base::consensus::propose::propose;
 use holm_node_base::diagnostics::error_chain::chain;
@@ -32,12 +32,12 @@ pub async fn run(app: Shared, images: Images, stop: CancellationToken) {
     let mut states =
         app.raft.watch_part(|before, now| before.vms.ptr_eq(&now.vms) && before.version() == now.version());
     let mut caught_up = app.watch_caught_up();
-    let mut settled: BTreeMap<VmId, Revision> = BTreeMap::new();
+    let mut settled: BTreeMap<VmId, Basis> = BTreeMap::new();
     let (mut busy, mut tasks) = (BTreeSet::new(), FuturesUnordered::new());
     loop {
         let published = app.raft.state();
         let state = &published.state;
-        settled.retain(|vm, revision| state.vms.get(vm).is_some_and(|vm| vm.revision == *revision));
+        settled.retain(|vm, basis| state.vms.get(vm).is_some_and(|vm| Basis::of(&app, state, vm) == *basis));
         // This includes VMs without the setting, which a recovery of the cluster may have lost.
         for vm in state.vms_on(app.raft.node_id()) {
             if !settled.contains_key(&vm.id) && goal(&app, state, vm).is_some() && busy.insert(vm.id) {
@@ -49,9 +49,9 @@ pub async fn run(app: Shared, images: Images, stop: CancellationToken) {
             () = stop.cancelled() => return,
             changed = states.changed() => if changed.is_err() { return },
             Ok(()) = caught_up.changed() => {}
-            Some((vm, revision)) = tasks.next() => {
+            Some((vm, basis)) = tasks.next() => {
                 busy.remove(&vm);
-                settled.extend(revision.map(|revision| (vm, revision)));
+                settled.extend(basis.map(|basis| (vm, basis)));
             }
         }
     }
@@ -63,6 +63,29 @@ struct Goal {
     epoch: Epoch,
     run: u64,
     cd_changes: [Revision; 2],
+}
+
+/// The parts of a record on which an examination depends. Other changes, such as tags, must not cost a read of the VM's files.
+#[derive(PartialEq)]
+struct Basis {
+    goal: Option<Goal>,
+    has_screen: bool,
+    isos: [Option<ImageId>; 2],
+    reported: Option<Box<ScreenRecord>>,
+    /// A guest that resets can lose or regain its drives.
+    observed: Option<Observed>,
+}
+
+impl Basis {
+    fn of(app: &App, state: &State, vm: &Vm) -> Self {
+        Self {
+            goal: goal(app, state, vm),
+            has_screen: vm.spec.has_screen,
+            isos: [vm.iso, vm.second_iso],
+            reported: vm.screen.clone(),
+            observed: vm.observed.clone(),
+        }
+    }
 }
 
 /// None unless the guest runs here. An outdated replica would undo later changes of CDs.
@@ -83,8 +106,8 @@ struct Drives<'a> {
 }
 
 impl Drives<'_> {
-    /// Returns the revision of the record that is settled, or none if the goal has changed first.
-    async fn settle(mut self, id: VmId) -> (VmId, Option<Revision>) {
+    /// Returns the basis of the record that is settled, or none if the goal has changed first.
+    async fn settle(mut self, id: VmId) -> (VmId, Option<Basis>) {
         let app = self.app;
         let goal_in = |state: &State| goal(app, state, state.vms.get(&id)?);
         let (mut states, mut published) = (app.raft.watch(), app.raft.state());
@@ -93,7 +116,7 @@ impl Drives<'_> {
             let (state, vm) = (&published.state, &published.state.vms[&id]);
             let found = self.examine(state, vm, wanted).await;
             if found.as_ref().is_some_and(is_settled) {
-                return (id, Some(vm.revision));
+                return (id, Some(Basis::of(app, state, vm)));
             }
             let superseded =
                 async { states.wait_for(|now| goal_in(&now.state) != Some(wanted)).await.is_ok() };
