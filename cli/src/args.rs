@@ -55,6 +55,7 @@ pub mod vm_backup;
 pub mod vm_copies;
 pub mod vm_copy;
 pub mod vm_create;
+pub mod vm_export;
 pub mod vm_hardware;
 pub mod vm_interface;
 pub mod vm_metadata;

@@ -21,6 +21,7 @@ fn the_daemons_unit_never_ends_a_vm() {
         ("Delegate", "yes"),
         ("OOMPolicy", "continue"),
         ("OOMScoreAdjust", "-900"),
+        ("CPUWeight", "1000"),
         ("TasksMax", "infinity"),
         ("LimitNOFILE", "65536"),
         ("RuntimeDirectoryPreserve", "yes"),
@@ -74,6 +75,7 @@ fn the_watchdog_is_fed_through_anything_and_rests_after_the_guests() {
     assert_eq!(unit["Restart"], ["always"]);
     assert_eq!(unit["StartLimitIntervalSec"], ["0"], "it is never given up");
     assert_eq!(unit["OOMScoreAdjust"], ["-1000"]);
+    assert_eq!(unit["CPUWeight"], ["1000"]);
     assert_eq!(unit["LimitMEMLOCK"], ["infinity"]);
     assert!(unit["Before"][0].contains("holm-guests.service"), "stopped after the guests");
     let restart_ms: u64 =

@@ -12,6 +12,7 @@ use futures::future::BoxFuture;
 use holm_model::node::HypervisorFacts;
 use holm_model::port::Mac;
 use holm_model::smbios::Smbios;
+use holm_model::vm::GuestLimits;
 use holm_model::vm::{DEFAULT_STOP_TIMEOUT_S, GuestProfile, Hardware, StopMode, WINDOWS_STOP_TIMEOUT_S};
 use holm_model::{BootId, ClusterId, Disposal, Epoch, VmId};
 use nix::errno::Errno;
@@ -305,7 +306,7 @@ pub struct StartSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cluster: Option<ClusterId>,
     /// Order at a shutdown of the host: the VM with the highest number goes first.
-    #[serde(default, skip_serializing_if = "is_zero")]
+    #[serde(default, skip_serializing_if = "is_default")]
     pub start_order: i32,
     /// Begins the same run once more: it was ended for a shutdown of its host, which did not come.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -345,6 +346,11 @@ pub struct Extras {
     pub usb: Vec<WantedDevice>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub smbios: Option<Box<Smbios>>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub limits: GuestLimits,
+    /// Whether vCPUs that are added later join the socket of the others.
+    #[serde(skip_serializing_if = "is_default")]
+    pub has_one_socket: bool,
 }
 
 impl Extras {
@@ -354,8 +360,8 @@ impl Extras {
     }
 }
 
-fn is_zero(n: &i32) -> bool {
-    *n == 0
+fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
 }
 
 impl StartSpec {

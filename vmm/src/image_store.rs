@@ -279,6 +279,10 @@ async fn blocking<T: Send + 'static>(
 ) -> Result<T, Error> {
     let cut_short =
         |e: tokio::task::JoinError| io_error("an operation was interrupted on", path)(io::Error::other(e));
+    let work = move || {
+        let _yielding = crate::background::yielding();
+        work()
+    };
     crate::task::spawn_blocking(work).await.map_err(cut_short)?
 }
 

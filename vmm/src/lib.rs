@@ -1,6 +1,7 @@
 //! Drives VMs on one host: the [`Hypervisor`] trait, Cloud Hypervisor behind a shim process per VM, a
 //! simulated driver that needs no host support, and the store of images they boot from.
 
+pub mod background;
 pub mod baseline;
 pub mod boot_helper;
 pub mod bounded_log;
@@ -27,6 +28,7 @@ pub mod link;
 mod loop_device;
 mod migration;
 mod nic;
+pub mod oom;
 pub mod option_rom;
 pub mod packed_disk;
 pub mod pci;

@@ -29,6 +29,7 @@ mod live_copy;
 mod new_disk;
 mod packed_snapshot;
 mod progress;
+mod range_clone;
 mod replace;
 mod restore_space;
 mod snapshots;
@@ -74,6 +75,8 @@ pub struct Cost {
     pub can_reflink: bool,
     /// Whether a migration finds changed blocks without reading the disks.
     pub can_compare_extents: bool,
+    /// The extents of the disks on XFS, and 0 elsewhere.
+    pub extents: u64,
 }
 
 /// The assumed rate at which a node reads and hashes the disks of a paused guest. The node also measures the real rate before it
@@ -81,11 +84,20 @@ pub struct Cost {
 const COMPARED_BYTES_PER_MS: u64 = 400_000;
 
 /// The expected time for which a guest is paused while its node compares this much data with a copy.
-pub fn expected_pause_ms(data_bytes: u64) -> u64 {
+fn expected_pause_ms(data_bytes: u64) -> u64 {
     data_bytes.div_ceil(COMPARED_BYTES_PER_MS)
 }
 
 impl Cost {
+    /// The expected time for which a running guest or its writes wait for a snapshot or a backup.
+    pub fn capture_pause_ms(&self) -> u64 {
+        if self.can_reflink {
+            range_clone::expected_pause_ms(self.extents)
+        } else {
+            expected_pause_ms(self.data_bytes)
+        }
+    }
+
     /// The expected pause of a live migration. None if it does not depend on the amount of data.
     pub fn migration_pause_ms(&self) -> Option<u64> {
         (!self.can_compare_extents && self.data_bytes > 0).then(|| expected_pause_ms(self.data_bytes))
@@ -180,15 +192,21 @@ impl Storage {
 
     /// Measures the cost of capturing `disks`. Disks without a file cost nothing.
     pub fn cost(&self, vm: VmId, disks: &[DiskId]) -> Result<Cost, Error> {
-        let mut data_bytes = 0;
+        self.cost_with(vm, disks, self.can_reflink())
+    }
+
+    /// Like [`cost`](Self::cost) without its test for reflinks, which writes to the disk.
+    pub fn cost_with(&self, vm: VmId, disks: &[DiskId], can_reflink: bool) -> Result<Cost, Error> {
+        let (mut data_bytes, mut extents) = (0, 0);
         for disk in disks {
             if let Some(file) = files::open_existing(&self.disk_path(vm, *disk))? {
                 data_bytes += files::allocated_bytes(&file)?;
+                extents += range_clone::count_extents(&file).unwrap_or(0);
             }
         }
-        let can_reflink = self.can_reflink();
         Ok(Cost {
             data_bytes,
+            extents,
             can_reflink,
             can_compare_extents: can_reflink && files::has_comparable_extents(&self.root),
         })
@@ -223,7 +241,8 @@ mod tests {
 
     #[test]
     fn reflinks_without_comparable_extents_do_not_shorten_a_migration() {
-        let on_zfs = Cost { data_bytes: 4_000_000_000, can_reflink: true, can_compare_extents: false };
+        let on_zfs =
+            Cost { data_bytes: 4_000_000_000, can_reflink: true, can_compare_extents: false, extents: 0 };
         assert_eq!(on_zfs.migration_pause_ms(), Some(10_000));
         assert_eq!(Cost { can_compare_extents: true, ..on_zfs }.migration_pause_ms(), None);
     }

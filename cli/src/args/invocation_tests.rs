@@ -77,15 +77,16 @@ const REQUESTS: &[(&str, &str, &str)] = &[
     ("trash empty", "delete /v1/trash", ""),
     ("trash restore", "post /v1/trash/{}/restore", ""),
     ("vm attach", "post /v1/vms/{}/attach", ""),
-    ("vm backup", "get /v1/vms/{}/backup", "format"),
+    ("vm backup", "get /v1/vms/{}/backup", "format all_volumes"),
     ("vm clone", "post /v1/vms/{}/clone", ""),
     ("vm copies keep", "post /v1/vms/{}/copies/keep", ""),
-    ("vm create", "post /v1/vms", "default_ssh_keys restore"),
+    ("vm create", "post /v1/vms", "default_ssh_keys restore one_socket"),
     ("vm delete", "delete /v1/vms/{}", ""),
     ("backup inherit", "post /v1/backups/{}/inherit", ""),
     ("backup schedule set", "patch /v1/backup-schedules/{}", ""),
     ("vm detach", "post /v1/vms/{}/detach", ""),
     ("vm evacuate", "post /v1/vms/{}/evacuate", ""),
+    ("vm export", "get /v1/vms/{}/backup", "format all_volumes"),
     ("vm insert", "put /v1/vms/{}/cds/{}", ""),
     ("vm interface attach", "post /v1/vms/{}/interfaces", ""),
     ("vm interface set", "patch /v1/vms/{}/interfaces/{}", ""),
@@ -106,6 +107,7 @@ const REQUESTS: &[(&str, &str, &str)] = &[
     ("volume create", "post /v1/volumes", ""),
     ("volume delete", "delete /v1/volumes/{}", ""),
     ("volume resize", "post /v1/volumes/{}/resize", ""),
+    ("volume set", "patch /v1/volumes/{}", "no_backup"),
 ];
 
 /// Parses `line`, in which required arguments can be missing.

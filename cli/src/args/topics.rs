@@ -31,7 +31,17 @@ const VM_TOPICS: Topics = &[
     ("Place and move", &["migrate", "move", "evacuate", "explain", "replay"]),
     (
         "Back up and repair",
-        &["backup", "restore", "copies", "rebuild", "rescue", "unrescue", "accept-loss", "reset-state"],
+        &[
+            "backup",
+            "restore",
+            "export",
+            "copies",
+            "rebuild",
+            "rescue",
+            "unrescue",
+            "accept-loss",
+            "reset-state",
+        ],
     ),
     ("Tools", &["help"]),
 ];

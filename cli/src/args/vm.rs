@@ -150,6 +150,11 @@ pub enum Verb {
     ///
     /// To continue an interrupted restore, run the command again.
     Restore(Box<backup::Restore>),
+    /// Write a VM's disks and a description to files that other hypervisors can use.
+    ///
+    /// The root disk and all local volumes are from one moment. The VM keeps running, except for a pause that
+    /// --max-pause limits. To move the VM permanently, stop it first.
+    Export(super::vm_export::Export),
     /// Give up the disks that a VM has lost, so that it no longer awaits a restore.
     AcceptLoss(Target),
     /// Clear the task of a VM that is stuck.

@@ -48,6 +48,10 @@ pub struct Restore {
     /// Its current disks move to the trash.
     #[arg(long)]
     pub replace_disk: bool,
+    /// With --replace-disk, overwrite only this disk: `root`, or the name of a volume in the backup. You can repeat this option.
+    /// Write `volume:root` for a volume named `root`.
+    #[arg(long = "only-disk", value_name = "DISK", requires = "replace_disk", conflicts_with = "abandon")]
+    pub only_disks: Vec<String>,
     /// Use a backup of the VM with this id. You need this option to choose between VMs that had the same name, or to
     /// overwrite a disk with the backup of another VM.
     #[arg(long, value_name = "ID")]

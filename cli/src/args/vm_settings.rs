@@ -72,7 +72,7 @@ pub struct Recovery {
 #[derive(Debug, Args)]
 #[command(group(clap::ArgGroup::new("change").required(true).multiple(true)
     .args(["availability", "copies", "disk_loss", "restart_policy", "start_order", "start_delay", "readiness", "screen", "usb", "remove_usb", "smbios",
-        "any_node", "names", "no_network", "ip", "mac", "publish", "publish_add", "unpublish",
+        "disk_bandwidth", "disk_iops", "nested", "any_node", "names", "no_network", "ip", "mac", "publish", "publish_add", "unpublish",
         "security_groups", "no_security_groups", "tags", "untag", "pairs", "description", "protected", "unprotect"])))]
 pub struct Set {
     /// The name or id of the VM.

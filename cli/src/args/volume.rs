@@ -17,6 +17,11 @@ pub enum Verb {
     List(ListOfProject),
     /// Show a volume and the VMs that use it.
     Show(Target),
+    /// Leave a local volume out of backups, or include it again.
+    ///
+    /// A restore of a backup never overwrites a volume that is left out, and its last backup does not expire.
+    /// Snapshots, clones and second copies still include the volume.
+    Set(Set),
     /// Grow a local volume, also while its VM is running.
     Resize(Resize),
     /// Delete volumes that no VM uses.
@@ -58,6 +63,24 @@ pub struct Create {
     /// How shared storage blocks writes from a node that has lost the volume.
     #[arg(long, value_enum, default_value_t = Lock::None)]
     pub lock: Lock,
+    /// Leave the local volume out of the backups of its VM.
+    #[arg(long, conflicts_with = "path")]
+    pub no_backup: bool,
+}
+
+#[derive(Debug, Args)]
+pub struct Set {
+    /// The name or id of the volume.
+    pub volume: String,
+    /// Whether the backups of its VM include the volume.
+    #[arg(long, value_enum)]
+    pub backup: Backup,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub enum Backup {
+    On,
+    Off,
 }
 
 #[derive(Debug, Args)]

@@ -12,6 +12,7 @@ mod delete;
 mod download;
 mod evacuate;
 mod explain;
+mod export;
 mod guest;
 mod history;
 mod interface;
@@ -92,6 +93,7 @@ pub async fn run(cx: &Context, verb: Verb) -> Result<(), Error> {
         Verb::Move(typed) => move_to_cell::run(cx, &typed).boxed_local().await,
         Verb::Backup(typed) => backup::run(cx, &typed).boxed_local().await,
         Verb::Restore(typed) => restore::run(cx, &typed).boxed_local().await,
+        Verb::Export(typed) => export::run(cx, &typed).boxed_local().await,
         Verb::AcceptLoss(typed) => accept_loss::run(cx, &typed).boxed_local().await,
         Verb::ResetState(typed) => evacuate::reset_state(cx, &typed).boxed_local().await,
     }

@@ -62,6 +62,7 @@ pub mod usage;
 pub mod usb;
 pub mod vm;
 pub mod vm_backup;
+pub mod vm_export;
 mod volume;
 mod web_name;
 mod what_if;

@@ -1,5 +1,6 @@
 //! The backups that the cluster makes itself, with real daemons. The guests are simulated, and the tests write their disks.
 
+mod chosen_disks;
 mod faults;
 mod files;
 mod grace;

@@ -11,6 +11,7 @@ use crate::lost_disks::until;
 
 /// Add the option of a new setting here, with a value that is not its default.
 const OPTIONS: &str = "--flavor custom --image disk --kernel linux --initramfs initrd --cmdline quiet --screen --smbios serial=A1 \
+    --disk-bandwidth 5M --disk-iops 100 --nested off \
     --ssh-key @/key.pub --password-file @/password --publish 8080:80 --on-no-host fail --disk-loss recreate --restart always \
     --start-order 3 --start-delay 2s --readiness port=80,path=/up,timeout=1h,permanent,fail-after=2m,max-reboots=3 \
     --selector rack!=b --toleration gpu --priority 5 --preemptible --description till --tag shop --metadata owner=anna --protect";

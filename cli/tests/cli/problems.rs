@@ -257,6 +257,8 @@ fn every_kind_has_a_case() {
         "audit-export-failing",
         // `usb` has its case.
         "vm-usb-unavailable",
+        // `limits` has its case.
+        "vm-long-pause",
     ];
     assert_eq!(Vec::from_iter(all.filter(|kind| !covered.contains(kind))), elsewhere);
 }

@@ -1,6 +1,7 @@
 //! Compares this node's files with the records, and reports the differences. It changes no guest data.
 
 mod orphans;
+mod pauses;
 
 use std::time::{Duration, Instant};
 
@@ -22,12 +23,15 @@ use tokio_util::sync::CancellationToken;
 const PERIOD: Duration = Duration::from_secs(5);
 /// The shortest time between two comparisons.
 const BURST: Duration = Duration::from_millis(250);
+const REFLINK_RETEST: Duration = Duration::from_secs(3_600);
 
 /// Runs until cancelled.
 pub async fn run(app: Shared, boot_id: BootId, stop: CancellationToken) {
-    let mut states = app
-        .raft
-        .watch_part(|before, now| before.files.ptr_eq(&now.files) && before.version() == now.version());
+    let mut states = app.raft.watch_part(|before, now| {
+        before.files.ptr_eq(&now.files)
+            && before.version() == now.version()
+            && pauses::has_same_exclusions(before, now)
+    });
     let (mut caught_up, mut storage) = (app.watch_caught_up(), app.storage.watch());
     let mut failing_since = None;
     loop {
@@ -108,6 +112,7 @@ async fn compare(
             report.files.larger.extend(found.map(|found| (found.id, found.size_gib)));
         }
         report.files.orphans = orphans::find(&shared, state)?;
+        report.files.pauses = pauses::estimate(&storage, state, node, can_reflink(&shared, &storage));
         Ok::<_, Error>((report, omitted))
     });
     let (mut report, omitted) = work.await.map_err(std::io::Error::other)??;
@@ -130,6 +135,19 @@ async fn compare(
         now.files.get(&node).map_or(report.files == NodeFiles::default(), |known| *known == report.files);
     let has_news = !is_known || !report.present.is_empty() || !report.missing.is_empty();
     Ok((has_news && app.storage_problem().is_none()).then_some(report))
+}
+
+/// The test writes to the disk, so its result is kept. It also fails for lack of space, so a failed one is repeated later.
+fn can_reflink(app: &App, storage: &Storage) -> bool {
+    let known = *app.storage.can_reflink.lock();
+    match known {
+        Some((at, can_reflink)) if can_reflink || at.elapsed() < REFLINK_RETEST => can_reflink,
+        _ => {
+            let can_reflink = storage.can_reflink();
+            *app.storage.can_reflink.lock() = Some((Instant::now(), can_reflink));
+            can_reflink
+        }
+    }
 }
 
 /// Whether no step is creating, replacing or removing the files of `vm`.

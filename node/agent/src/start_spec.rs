@@ -72,6 +72,8 @@ pub fn build(
             has_guest_agent: guests::has_guest_agent(state, record),
             usb: usb::wanted(state, record, app.raft.node_id()),
             smbios: record.spec.smbios.clone(),
+            limits: record.spec.limits.as_deref().copied().unwrap_or_default(),
+            has_one_socket: record.spec.has_one_socket,
         },
     })
 }

@@ -1,4 +1,4 @@
-//! Samples the resource use of this host and its VMs every few seconds.
+//! Samples the resource use of this host and its VMs every few seconds, and ranks the VMs that it finds for the OOM killer.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,7 +11,7 @@ use holm_node_base::app::{App, Shared};
 use holm_node_base::host::clock;
 use holm_node_base::usage::SAMPLER_THREAD;
 use holm_node_base::usage::rates::Sample;
-use holm_vmm::usage::Reader;
+use holm_vmm::usage::{Reader, Reading, Readings};
 use tokio_util::sync::CancellationToken;
 
 /// A rate needs two samples, so the second one follows sooner.
@@ -29,15 +29,28 @@ pub async fn run(app: Shared, reader: Reader, stop: CancellationToken) {
 }
 
 fn sample(app: &App, mut reader: Reader, stop: &CancellationToken) {
-    let mut period = FIRST_PERIOD;
+    let (mut period, mut has_warned) = (FIRST_PERIOD, false);
     while !stop.is_cancelled() {
         let readings = reader.read(&real_vms(app));
+        if let Err(error) = rank(app, &readings)
+            && !std::mem::replace(&mut has_warned, true)
+        {
+            tracing::warn!(%error, "cannot make the kernel end VMs in the order of their priorities when memory runs out");
+        }
         let boot_ms = clock::boot_ns() / 1_000_000;
         let sample = Sample::new(app.usage.latest().as_deref(), readings, clock::now(), boot_ms);
         app.usage.publish(Arc::new(sample));
         std::thread::sleep(period);
         period = Duration::from_secs(SAMPLE_PERIOD_S);
     }
+}
+
+fn rank(app: &App, readings: &Readings) -> std::io::Result<()> {
+    let published = app.raft.state();
+    let with_priority = |(vm, reading): (&VmId, &Reading)| {
+        Some((reading.process?, published.state.vms.get(vm)?.spec.scheduling.priority))
+    };
+    holm_vmm::oom::rank(&Vec::from_iter(readings.vms.iter().filter_map(with_priority)))
 }
 
 /// The VMs of this node with their local volumes. Simulated VMs have nothing to measure.

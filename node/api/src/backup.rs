@@ -15,12 +15,15 @@ use crate::image::ImageKind;
 use crate::restore::Predecessor;
 use crate::snapshot::SetSnapshotSchedule;
 use crate::time::Timestamp;
-use crate::vm::{CreateVm, Readiness, Smbios};
+use crate::vm::{CreateVm, GuestLimits, Readiness, Smbios};
 
 /// The format of a [`VmBackup`] without local volumes, which all releases read.
 pub const FORMAT: u32 = 1;
 /// The format of a backup with local volumes. Earlier releases refuse it, because they would restore only the root disk.
 pub const FORMAT_WITH_VOLUMES: u32 = 2;
+/// The format of a backup with [`VmBackup::excluded_volumes`]. Earlier releases refuse it, and cannot make it, because they would
+/// count it as a replacement for the last backup of such a volume. It can have everything of the other formats too.
+pub const FORMAT_WITH_EXCLUDED_VOLUMES: u32 = 6;
 /// The format of a backup whose interfaces have security groups, bandwidth limits or extra addresses. Earlier releases
 /// refuse it, because they would restore the VM without them. It can have local volumes too.
 pub const FORMAT_WITH_INTERFACE_OPTIONS: u32 = 3;
@@ -28,7 +31,7 @@ pub const FORMAT_WITH_INTERFACE_OPTIONS: u32 = 3;
 pub const FORMAT_WITH_BOOT_OPTIONS: u32 = 4;
 /// A client that requests this format stores [`VmBackup::screen`]. No backup is marked with it.
 pub const FORMAT_WITH_SCREEN: u32 = 5;
-/// Likewise for [`VmBackup::usb`] and [`VmBackup::smbios`].
+/// Likewise for [`VmBackup::usb`], [`VmBackup::smbios`] and [`VmBackup::limits`].
 pub const FORMAT_WITH_USB: u32 = 6;
 pub const LATEST_FORMAT: u32 = FORMAT_WITH_USB;
 /// A longer part is damage.
@@ -79,6 +82,9 @@ pub struct VmBackup {
     /// The local volumes, whose data is in the backup. `vm.volumes` names only the shared ones.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub volumes: Vec<BackupVolume>,
+    /// The local volumes that a user has left out of backups. `left_out` describes them too.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub excluded_volumes: Vec<BackupVolume>,
     /// The VM's virtual hardware. Earlier releases did not record it, and had only the original profile.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub profile: Option<GuestProfile>,
@@ -107,6 +113,11 @@ pub struct VmBackup {
     pub usb: Vec<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub smbios: Option<Smbios>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub limits: Option<GuestLimits>,
+    /// A part of the virtual hardware, like `profile`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub one_socket: bool,
     /// The extra specs that the VM took from its flavor. Earlier releases did not record them.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub extra_specs: BTreeMap<String, String>,

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 pub use holm_model::readiness::{Readiness, ReadinessState};
 pub use holm_model::smbios::Smbios;
-pub use holm_model::vm::{Availability, DiskLoss, RestartPolicy};
+pub use holm_model::vm::{Availability, DISK_BYTES_PER_S, DISK_IOPS, DiskLoss, GuestLimits, RestartPolicy};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -46,6 +46,9 @@ pub struct PatchVm {
     /// Replaces the SMBIOS identity from the next start. An empty object removes it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub smbios: Option<Smbios>,
+    /// Replaces the limits from the next start. An empty object removes them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub limits: Option<GuestLimits>,
     /// Allows a VM that was created for one specific node to run on any node.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub any_node: bool,

@@ -172,6 +172,7 @@ pub use usage::{NodeUsage, Usage, UsageHistory, UsageHistoryQuery, UsageState, V
 pub use usb::{CreateUsbDevice, UsbDevice, UsbEntry, UsbState, VmUsbDevice};
 pub use vm::{CreateVm, CreatedVms, RebootVm, RefusedVm, StopVm, Vm, VmStatus};
 pub use volume::{
-    CreateVolume, DeleteVolumeQuery, ResizeVolume, Volume, VolumeAttachment, VolumeKind, VolumeLock,
+    CreateVolume, DeleteVolumeQuery, PatchVolume, ResizeVolume, Volume, VolumeAttachment, VolumeKind,
+    VolumeLock,
 };
 pub use what_if::{LostCopy, Move, NPlusOneVerdict, NodeLoss, StayReason, WhatIf};

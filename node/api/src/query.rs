@@ -133,6 +133,9 @@ pub struct BackupQuery {
     /// Below 5, the setting `screen` is left out.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub format: Option<u32>,
+    /// Also sends the volumes that backups leave out.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub all_volumes: bool,
 }
 
 /// Query parameters for a connection to a guest.

@@ -12,7 +12,7 @@ pub use self::setting::Setting;
 use crate::backup::VmBackup;
 use crate::network::PortRequest;
 use crate::snapshot::SetSnapshotSchedule;
-use crate::vm::{Availability, CreateVm};
+use crate::vm::{Availability, CreateVm, GuestLimits};
 
 /// The values of each known setting of a VM. A setting that is not set has no values.
 #[derive(Clone, Default, PartialEq, Eq)]
@@ -47,6 +47,7 @@ impl VmBackup {
             screen: self.screen,
             usb: self.usb.clone(),
             smbios: self.smbios.clone(),
+            limits: self.limits,
             ..self.vm.clone()
         }
     }
@@ -72,6 +73,9 @@ impl Settings {
             screen: _,
             usb: _,
             smbios: _,
+            limits: _,
+            // Only a guest that gets more vCPUs while it runs can notice this.
+            one_socket: _,
             // These describe the backup and its disks.
             format: _,
             id: _,
@@ -87,6 +91,7 @@ impl Settings {
             freeze_problem: _,
             left_out: _,
             volumes: _,
+            excluded_volumes: _,
             has_shifted_interfaces: _,
         } = backup;
         let settings = Self::of_request(&backup.request())
@@ -112,6 +117,8 @@ impl Settings {
             screen,
             usb,
             smbios,
+            limits,
+            one_socket: _,
             kernel,
             initramfs,
             no_seed,
@@ -169,6 +176,7 @@ impl Settings {
             .with(Setting::Screen, flag(*screen))
             .with(Setting::Usb, usb)
             .with(Setting::Smbios, smbios)
+            .with(Setting::Limit, limits.iter().flat_map(describe_limits))
             .with(Setting::Cmdline, cmdline)
             .with(Setting::Node, node)
             .with(Setting::OnNoHost, [format!("{on_no_host:?}").to_lowercase()])
@@ -273,6 +281,18 @@ impl Settings {
         };
         self.0.iter().filter_map(compare).collect()
     }
+}
+
+/// Each limit that is set, such as `500 disk operations per second`.
+pub fn describe_limits(limits: &GuestLimits) -> Vec<String> {
+    let GuestLimits { disk_bytes_per_s, disk_iops, no_nested } = *limits;
+    let bandwidth = disk_bytes_per_s.map(|rate| format!("{}/s of disk bandwidth", crate::text::bytes(rate)));
+    let operations = disk_iops.map(|rate| format!("{rate} disk operations per second"));
+    bandwidth
+        .into_iter()
+        .chain(operations)
+        .chain(no_nested.then(|| "no nested virtualisation".to_owned()))
+        .collect()
 }
 
 fn pairs(map: &BTreeMap<String, String>) -> impl Iterator<Item = String> {

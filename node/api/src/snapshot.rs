@@ -80,7 +80,7 @@ pub struct SnapshotCost {
     pub copy_bytes: u64,
     /// The space that would count against the node's capacity and the project's quota.
     pub space_gib: u64,
-    /// An estimate from the amount of data. It is 0 for a VM that is off.
+    /// An estimate from the amount of data, or on XFS from the number of extents. It is 0 for a VM that is off.
     pub expected_pause_ms: u64,
 }
 
@@ -108,6 +108,9 @@ pub struct SnapshotSchedule {
     pub failure: Option<String>,
     /// The time of the first failure since the last success.
     pub failing_since: Option<Timestamp>,
+    /// Long pauses that the schedule is expected to cause.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<String>,
 }
 
 /// Body of `PUT /v1/vms/{vm}/snapshot-schedule`.

@@ -16,8 +16,8 @@ pub use self::screen::{InsertCd, PendingCd, RunScreen, ScreenStatus};
 use crate::cell::CellMove;
 use crate::explain::{Advice, Decision};
 pub use crate::keep::{
-    Availability, DiskLoss, EvacuateVm, PatchVm, PendingMove, Readiness, ReadinessStatus, Recovery,
-    RestartPolicy, Smbios,
+    Availability, DISK_BYTES_PER_S, DISK_IOPS, DiskLoss, EvacuateVm, GuestLimits, PatchVm, PendingMove,
+    Readiness, ReadinessStatus, Recovery, RestartPolicy, Smbios,
 };
 use crate::network::Port;
 use crate::node::Hypervisor;
@@ -149,6 +149,15 @@ pub struct Vm {
     /// The identity that was set explicitly. It applies from the VM's next start.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub smbios: Option<Smbios>,
+    /// The limits that apply from the VM's next start.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub limits: Option<GuestLimits>,
+    /// For how many seconds a backup is expected to pause the running guest. 0 stands for less than one. Omitted if it is unknown.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub expected_pause_s: Option<u32>,
+    /// For how long the guest stood still for its latest snapshot or backup to a repository.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub last_pause_ms: Option<u64>,
     pub cmdline: Option<String>,
     /// Names of the VM's local and shared volumes, in the order in which they were attached.
     #[serde(default)]

@@ -39,6 +39,9 @@ pub struct Volume {
     pub path: String,
     pub read_only: bool,
     pub lock: VolumeLock,
+    /// Whether the backups of its VM leave this local volume out. A shared volume is never in a backup.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub no_backup: bool,
     /// Names of the VMs that use the volume, including VMs that have not released it yet.
     pub vms: Vec<String>,
     /// The serial number that guests see. It never changes.
@@ -100,6 +103,18 @@ pub struct CreateVolume {
     pub read_only: bool,
     #[serde(default)]
     pub lock: VolumeLock,
+    /// Leaves a local volume out of the backups of its VM. Needs cluster version 10.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub no_backup: bool,
+}
+
+/// Body of `PATCH /v1/volumes/{volume}`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct PatchVolume {
+    /// Whether the backups of its VM leave this local volume out. A restore of a backup then never overwrites the volume, and
+    /// its last backup stays. Snapshots, clones and second copies still include it. Needs cluster version 10.
+    pub no_backup: bool,
 }
 
 /// Body of `POST /v1/volumes/{volume}/resize`.

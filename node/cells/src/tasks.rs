@@ -71,7 +71,9 @@ impl CellClient {
             body.readiness.is_some().then_some(("a readiness check", Feature::Readiness.version()));
         let usb = (!body.usb.is_empty()).then_some(("a USB device", Feature::Usb.version()));
         let smbios = body.smbios.is_some().then_some(("an SMBIOS identity", Feature::Smbios.version()));
-        if let Some((setting, needed)) = usb.or(smbios).or(screen).or(readiness)
+        let limits = body.limits.is_some().then_some(("a limit", Feature::GuestLimits.version()));
+        let socket = body.one_socket.is_some().then_some(("`one_socket`", Feature::OneSocket.version()));
+        if let Some((setting, needed)) = usb.or(smbios).or(limits).or(socket).or(screen).or(readiness)
             && self.find::<holm_api::Cluster>("/v1/cluster").await?.is_none_or(|it| it.version < needed)
         {
             return Ok(TaskOutcome::Refused(format!(

@@ -96,6 +96,7 @@ async fn create(call: &Call) -> Reply {
         path: None,
         read_only: false,
         lock: Default::default(),
+        no_backup: false,
     };
     fields.fixed("multiattach", false, "only one server at a time can write to a volume")?;
     fields.one_of("volume_type", &["__DEFAULT__"], "Holm has no volume types")?;

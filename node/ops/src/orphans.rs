@@ -122,6 +122,8 @@ fn new_vm(
             .smbios
             .map(|it| *it)
             .filter(|it| smbios::available(state, project.name(), id, it).is_ok()),
+        limits: boot.limits.map(|it| *it),
+        one_socket: Some(boot.has_one_socket),
         name: name.clone(),
         image: body.image.clone().ok_or_else(|| required("image"))?,
         vcpus: found.size.map(|(vcpus, _)| vcpus),

@@ -13,6 +13,7 @@ mod new_vm;
 mod plan;
 mod readers;
 mod request;
+mod selection;
 pub mod space;
 mod target;
 mod warnings;
@@ -63,13 +64,15 @@ pub async fn resolve(app: &App, intent: &Intent, body: CreateRestore) -> Result<
     let project = options.project.as_ref().unwrap_or(&record.project);
     let mut intent = intent.clone();
     intent.project = Project::new(&intent.caller, Some(project.clone()))?;
-    let request = Request { record, disks, options, purpose: Purpose::Restore, unreadable };
+    let mut request =
+        Request { record, disks, options, purpose: Purpose::Restore, unreadable, spared: Vec::new() };
     // An id can name a VM of another project, which must also get the images.
     let published = app.raft.read(READ_TIMEOUT).await?;
     let found = published.state.find_vm(intent.project.name(), request.name());
     if let Some(vm) = intent.project.visible(found, |vm| &vm.project) {
         intent.project = Project::new(&intent.caller, Some(vm.project.clone()))?;
     }
+    request.spared = selection::spared(&published.state, &intent, &request);
     Ok((intent, request))
 }
 
@@ -200,6 +203,6 @@ fn begun(
         Failure::new(Code::WrongState, "this restore has ended, and its record was removed")
             .hint("`holm vm list` shows whether the VM exists")
     })?;
-    notes.extend(warnings::of_volumes(state, &request.record, vm));
+    notes.extend(warnings::of_volumes(state, request, vm));
     Ok(Begun { accepted, vm, operation, warnings: notes, conflicts })
 }

@@ -54,7 +54,8 @@ pub async fn dry_run(
     vm: VmId,
     body: &CreateSnapshot,
 ) -> Result<SnapshotCost> {
-    let (command, Cost { data_bytes, can_reflink, .. }) = measure(app, intent, vm, body).await?;
+    let (command, cost) = measure(app, intent, vm, body).await?;
+    let Cost { data_bytes, can_reflink, .. } = cost;
     let record = intent.project.find_vm(state, &vm.to_string())?;
     check_count(state, intent, record)?;
     let proposal = Proposal { key: None, seen: state.revision, actor: intent.actor(), command };
@@ -69,7 +70,7 @@ pub async fn dry_run(
         instant: can_reflink,
         copy_bytes,
         space_gib: space_gib(data_bytes),
-        expected_pause_ms: if is_on { holm_vmm::storage::expected_pause_ms(copy_bytes) } else { 0 },
+        expected_pause_ms: if is_on { cost.capture_pause_ms() } else { 0 },
     })
 }
 
@@ -226,6 +227,7 @@ pub fn shown_schedule(state: &State, vm: &Vm) -> Option<api::SnapshotSchedule> {
         next_at: timestamp(schedule.next_at(now)),
         failure: schedule.failure.as_ref().map(|failure| failure.reason.worded()),
         failing_since: schedule.failure.as_ref().map(|failure| timestamp(failure.since)),
+        warnings: holm_model::pauses::of_snapshots(state, vm).iter().map(Worded::worded).collect(),
     })
 }
 

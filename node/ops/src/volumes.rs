@@ -4,7 +4,7 @@
 pub(super) mod shared_path;
 pub mod status;
 
-use holm_api::{CreateVolume, ResizeVolume, VolumeLock};
+use holm_api::{CreateVolume, PatchVolume, ResizeVolume, VolumeLock};
 use holm_model::access::AccessRole;
 use holm_model::reply::Kind;
 use holm_model::vm::Vm;
@@ -46,9 +46,11 @@ pub async fn create(app: &App, intent: &Intent, body: &CreateVolume) -> Result<A
 }
 
 fn creation(id: VolumeId, body: &CreateVolume) -> Result<Command> {
-    let CreateVolume { name, size_gib, path, read_only, lock, .. } = body.clone();
+    let CreateVolume { name, size_gib, path, read_only, lock, no_backup, .. } = body.clone();
     let only_shared = |field| Failure::invalid(field, "applies only to a shared volume, which has a `path`");
     match (path, size_gib) {
+        (Some(_), None) if no_backup => Err(Failure::invalid("no_backup", "applies only to a local volume")
+            .hint("a shared volume is never in a backup")),
         (Some(path), None) => {
             limits::volume_path("path", &path)?;
             Ok(Command::CreateVolume(command::CreateVolume { id, name, path, read_only, lock }))
@@ -57,7 +59,7 @@ fn creation(id: VolumeId, body: &CreateVolume) -> Result<Command> {
         (None, Some(_)) if lock != VolumeLock::None => Err(only_shared("lock")),
         (None, Some(size_gib)) => {
             limits::volume_size(size_gib)?;
-            Ok(Command::CreateLocalVolume(command::CreateLocalVolume { id, name, size_gib }))
+            Ok(Command::CreateLocalVolume(command::CreateLocalVolume { id, name, size_gib, no_backup }))
         }
         (Some(_), Some(_)) => Err(Failure::invalid("size_gib", "cannot be combined with `path`")
             .hint("a local volume has a size, and a shared volume has a path")),
@@ -96,6 +98,26 @@ pub async fn resize(app: &Shared, intent: &Intent, name: &str, body: &ResizeVolu
         Ok(Command::ResizeVolume(command::ResizeVolume { id, size_gib, admitted: None, expected }))
     };
     perform_admitted(app, intent, Basis::of(Kind::Volume, name), &build).await
+}
+
+/// Leaves a local volume out of backups, or includes it again.
+pub async fn update(app: &App, intent: &Intent, name: &str, body: &PatchVolume) -> Result<Accepted> {
+    intent.require(AccessRole::Operator)?;
+    let (no_backup, expected) = (body.no_backup, intent.expected);
+    perform(&app.raft, intent, Basis::of(Kind::Volume, name), |state| {
+        let id = find(state, &intent.project, name)?;
+        // A refusal by apply would first raise the version of a cluster that is being upgraded.
+        if !state.volumes[&id].is_local() {
+            let message = codes::backup_of_shared_volume(&state.volumes[&id].name);
+            return Err(Reason::WrongState { message }.into());
+        }
+        // All volumes are included before the upgrade, and a request that changes nothing must not finish it.
+        if !no_backup {
+            crate::require_feature(state, holm_model::version::Feature::ChosenDisks, "this setting")?;
+        }
+        Ok(Command::SetVolumeBackup(command::SetVolumeBackup { id, no_backup, expected }))
+    })
+    .await
 }
 
 /// Deletes a local volume with its data, or the record of a shared volume.

@@ -6,7 +6,8 @@ mod disks;
 use axum::extract::State;
 use axum::http::StatusCode;
 use holm_api::{
-    CreateVolume, DeleteVolumeQuery, Deleted, List, ProjectListQuery, ReadQuery, ResizeVolume, Volume,
+    CreateVolume, DeleteVolumeQuery, Deleted, List, PatchVolume, ProjectListQuery, ReadQuery, ResizeVolume,
+    Volume,
 };
 use holm_macros::documented;
 use holm_model::reply::{Kind, Outcome};
@@ -25,6 +26,7 @@ pub fn routes() -> Vec<Route> {
         route!(create, Operator, Project, AllCells, Relayed => "Create {volume}", AtOnce),
         route!(list, Reader, Project, AllCells, Relayed),
         route!(show, Reader, Project, AllCells, Relayed => Unrecorded, OfVolume),
+        route!(update, Operator, Project, AllCells, Relayed => "Change {volume}", AtOnce),
         route!(resize, Operator, Project, AllCells, Relayed => "Resize {volume}", Ready),
         route!(delete, Operator, Project, AllCells, Relayed => "Delete {volume}", Removed),
     ];
@@ -57,6 +59,21 @@ async fn list(request: ListRequest<Volume>) -> Result<Answer<List<Volume>>> {
     responses((status = 200, body = Volume)))]
 async fn show(request: ShowRequest<Volume>) -> Result<Answer<Volume>> {
     request.answer().await
+}
+
+/// Leave a local volume out of backups, or include it again.
+#[documented(patch, path = "/v1/volumes/{volume}", tag = "volumes",
+    params(("volume" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
+    request_body = PatchVolume,
+    responses((status = 200, body = Volume)))]
+async fn update(
+    State(app): State<Shared>,
+    name: Named,
+    change: Change<PatchVolume>,
+) -> Result<Answer<Volume>> {
+    let Change { body, intent } = change;
+    let accepted = ops::volumes::update(&app, &intent, &name, &body).await?;
+    changed(&app, &intent, StatusCode::OK, &accepted)
 }
 
 /// Grow a local volume.

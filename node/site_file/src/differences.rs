@@ -198,7 +198,7 @@ pub fn classify(setting: &str, role: Role, wanted: &Record, live: &Live) -> (Act
                 (Action::Replace, Effect::DestroysData, None)
             }
             "image" => (Action::Rebuild, Effect::DestroysData, None),
-            "smbios" if live.is_on => {
+            "smbios" | "limits" if live.is_on => {
                 (Action::Update, Effect::Live, Some("it applies from the VM's next start".to_owned()))
             }
             _ if live.is_on && needs_restart(setting, new, old) => (Action::Update, Effect::Restart, None),
@@ -218,7 +218,7 @@ pub fn classify(setting: &str, role: Role, wanted: &Record, live: &Live) -> (Act
         _ if role == Role::Fixed => {
             refused("this cannot change in an existing record. Declare a new one with another name")
         }
-        (Record::Volume(new), Record::Volume(old)) if new.size_gib < old.size_gib => {
+        (Record::Volume(new), Record::Volume(old)) if setting == "size" && new.size_gib < old.size_gib => {
             refused("a volume can only grow")
         }
         _ => (Action::Update, Effect::Live, None),

@@ -177,6 +177,7 @@ const VOLUME: &[Field] = &[
     NAME,
     field("size", Size(GIB), "The size of a local volume, which can only grow.").api("size_gib").open(),
     field("image", Text, "The image that a new local volume is filled from.").initial(),
+    field("no_backup", Flag, "Whether backups leave a local volume out."),
     field("path", Text, "The storage of a shared volume.").fixed(),
     field("read_only", Flag, "Whether a shared volume is read-only.").fixed(),
     field("lock", Choice(&["none", "persistent-reservation"]), "The lock of a shared volume.")

@@ -32,6 +32,8 @@ pub enum Work {
     SetRules(CreateSecurityGroup),
     CreateVolume(CreateVolume),
     GrowVolume(u64),
+    /// Whether backups leave the volume out.
+    ExcludeVolume(bool),
     PutSchedule(CreateBackupSchedule),
     Vm(VmStep),
     DeleteSchedule,
@@ -83,6 +85,7 @@ impl Step {
             Work::SetRules(_)
             | Work::CreateVolume(_)
             | Work::GrowVolume(_)
+            | Work::ExcludeVolume(_)
             | Work::Vm(VmStep::Protect(false)) => 2,
             Work::Vm(
                 VmStep::Delete | VmStep::Unpublish(_) | VmStep::DetachVolume(_) | VmStep::DetachInterface(_),
@@ -185,7 +188,10 @@ pub fn update(wanted: &Record, live: &Record, changed: &BTreeSet<String>, restar
             })]
         }
         (Record::Volume(volume), _) => {
-            Vec::from_iter(volume.size_gib.filter(|_| has("size")).map(Work::GrowVolume))
+            let grow = volume.size_gib.filter(|_| has("size")).map(Work::GrowVolume);
+            grow.into_iter()
+                .chain(has("no_backup").then_some(Work::ExcludeVolume(volume.no_backup)))
+                .collect()
         }
         (Record::BackupSchedule(schedule), _) => vec![Work::PutSchedule(schedule)],
         (Record::Vm(new), Record::Vm(old)) => {
@@ -219,6 +225,7 @@ fn update_vm(wanted: &SiteVm, old: &CreateVm, changed: &BTreeSet<String>, restar
         screen: has("screen").then_some(new.screen),
         add_usb: if has("usb") { without(&new.usb, &old.usb) } else { Vec::new() },
         smbios: has("smbios").then(|| new.smbios.clone().unwrap_or_default()),
+        limits: has("limits").then(|| new.limits.unwrap_or_default()),
         description: has("description").then(|| new.description.clone()),
         tags: has("tags").then(|| new.tags.clone()),
         metadata: under(changed, "metadata.")

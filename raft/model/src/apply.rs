@@ -95,6 +95,7 @@ mod vm;
 mod vm_actions;
 mod vm_image;
 mod volume;
+mod volume_backup;
 mod web_name;
 mod workflow;
 
@@ -254,6 +255,7 @@ impl Cx<'_> {
             Command::CreateLocalVolume(c) => self.create_local_volume(c),
             Command::CreateVolumeFromImage(c) => self.create_volume_from_image(c),
             Command::ResizeVolume(c) => self.resize_volume(c),
+            Command::SetVolumeBackup(c) => self.set_volume_backup(c),
             Command::DeleteVolumeData(c) => self.delete_volume_data(c),
             Command::AttachVolume(c) => self.attach_volume(c),
             Command::DetachVolume(c) => self.detach_volume(c),

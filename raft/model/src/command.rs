@@ -122,7 +122,7 @@ pub use self::vm::{
 pub use self::vm_actions::{MetadataChange, RenameVm, SetVmPaused};
 pub use self::volume::{
     AttachVolume, CreateLocalVolume, CreateVolume, CreateVolumeFromImage, DeleteVolume, DetachVolume,
-    ReportVolume, ResizeVolume, VolumeReport,
+    ReportVolume, ResizeVolume, SetVolumeBackup, VolumeReport,
 };
 pub use self::web_name::SetWebName;
 pub use self::workflow::{AdoptionChange, WorkflowChange};
@@ -382,6 +382,7 @@ pub enum Command {
     ChangeAuditExport(Box<AuditExportChange>),
     CreateUsbDevice(CreateUsbDevice),
     DeleteUsbDevice(DeleteUsbDevice),
+    SetVolumeBackup(SetVolumeBackup),
 }
 
 /// Names the cluster and its first node. Refused when the cluster already has a name.

@@ -34,8 +34,8 @@ pub use rules::wanted;
 pub use rules::web_service;
 pub use rules::{actions, extra_specs, feasible, migration, names, quota, required_node, resize};
 pub use rules::{fitness, hypervisors, retries};
+pub use rules::{pauses, smbios, usb};
 pub use rules::{power, power_setup};
-pub use rules::{smbios, usb};
 pub use state::event::Event;
 pub use state::{State, cells, event, generation, node_summary, nodes, port_index, snapshot, window};
 pub use values::id::{

@@ -20,6 +20,7 @@ pub mod link;
 pub mod lost_disks;
 pub mod migration;
 pub mod names;
+pub mod pauses;
 pub mod power;
 pub mod power_setup;
 pub mod problems;

@@ -1,6 +1,11 @@
 //! Texts about disks and their space.
 
 pub const TEXTS: &[(&str, &str)] = &[
+    ("disk_bandwidth_invalid", "must be between 1 MiB and 1 TiB per second"),
+    (
+        "move_target_without_limits",
+        "the VM has limits, which the new cell does not support yet. Upgrade that cell's nodes, and run `holm cluster upgrade` there",
+    ),
     (
         "node_lacks_space",
         "node `{node}` has {free_gib} GiB of unallocated disk space, and {gib} GiB are needed. Delete snapshots, volumes or VMs there. \

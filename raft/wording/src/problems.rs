@@ -29,6 +29,9 @@ fn describe(kind: AlertKind) -> (&'static str, &'static str, Action) {
         AlertKind::VmUsbUnavailable => {
             ("has a problem with a USB device", "had a problem with a USB device", Run("usb list"))
         }
+        AlertKind::VmLongPause => {
+            ("pauses long for backups or snapshots", "paused long for backups or snapshots", Run("check"))
+        }
         AlertKind::LvmUnfiltered => ("needs an LVM filter", "needed an LVM filter", Run("check")),
         AlertKind::SignInsFailing => {
             ("cannot sign people in", "could not sign people in", Run("access sso show"))

@@ -2,6 +2,23 @@
 
 pub const TEXTS: &[(&str, &str)] = &[
     (
+        "pause_of_backups",
+        "each backup of schedule {schedule} is expected to pause VM {vm} for about {pause_s} s. {cause}",
+    ),
+    (
+        "pause_of_snapshots",
+        "each scheduled snapshot is expected to pause VM {vm} for about {pause_s} s. {cause}",
+    ),
+    (
+        "pause_exceeds_limit",
+        "That exceeds the limit of {max_pause_s} s, so it will probably fail. See \"Put VM disks on XFS\" in the manual, or raise \
+         the schedule's --max-pause",
+    ),
+    (
+        "pause_is_long",
+        "To avoid that, see \"Put VM disks on XFS\" in the manual. To accept it, give the schedule another --max-pause than the default",
+    ),
+    (
         "too_many_snapshots",
         "VM `{vm}` already has {max} snapshots, which is the limit. Delete one with `holm snapshot delete {vm} SNAPSHOT`",
     ),

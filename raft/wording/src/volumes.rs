@@ -100,6 +100,22 @@ pub const TEXTS: &[(&str, &str)] = &[
          create {volume} --size {size_gib}G`. Attach it with `holm vm attach {vm} {volume}`, and repeat the restore",
     ),
     (
+        "restore_over_excluded_volume",
+        "volume `{volume}` is left out of backups, so a restore does not overwrite it. Choose the other disks with --only-disk. \
+         To overwrite it, first run `holm volume set {volume} --backup on`",
+    ),
+    ("position_of_each_volume", "must have one entry for each volume"),
+    ("option_only_disk", "--only-disk {disk}"),
+    (
+        "backup_of_shared_volume",
+        "volume `{volume}` is shared, and Holm never backs up a shared volume. Back it up on its storage",
+    ),
+    (
+        "volume_awaits_backup",
+        "an unfinished restore of VM `{vm}` will overwrite volume `{volume}`. Wait for that restore, or cancel it. To find it, \
+         run `holm operation list`",
+    ),
+    (
         "restore_volume_too_small",
         "volume `{volume}` is smaller than in the backup. Run `holm volume resize {volume} --size {size_gib}G`, and repeat the \
          restore",

@@ -254,7 +254,12 @@ fn node_can_be_emptied_only_if_all_its_vms_fit_together() {
 fn volume_without_a_vm_stays_on_the_node() {
     let mut cluster = Cluster::of(&[MEDIUM; 2]);
     let id = VolumeId(Uuid::from_u128(9000));
-    cluster.done(Command::CreateLocalVolume(CreateLocalVolume { id, name: "data".into(), size_gib: 1 }));
+    cluster.done(Command::CreateLocalVolume(CreateLocalVolume {
+        id,
+        name: "data".into(),
+        size_gib: 1,
+        no_backup: false,
+    }));
     let vm = cluster.running_on(1, |cluster| cluster.create(SMALL_VM, |vm| vm.volumes = vec![id]));
     assert_eq!(unattached_volumes(&cluster.state, FIRST).len(), 0);
     cluster.delete(vm);

@@ -63,7 +63,12 @@ fn local_volume_moves_with_its_vm_and_needs_space() {
     let mut cluster =
         Cluster::of(&[MEDIUM, HostSize { disk_gib: 50, ..MEDIUM }, HostSize { vcpus: 1, ..MEDIUM }]);
     let id = VolumeId(Uuid::from_u128(9000));
-    cluster.done(Command::CreateLocalVolume(CreateLocalVolume { id, name: "data".into(), size_gib: 60 }));
+    cluster.done(Command::CreateLocalVolume(CreateLocalVolume {
+        id,
+        name: "data".into(),
+        size_gib: 60,
+        no_backup: false,
+    }));
     let vm = cluster.running_on(1, |cluster| cluster.create(SMALL_VM, |vm| vm.volumes = vec![id]));
     cluster.done(Command::ReportVolume(ReportVolume {
         node: NodeId(1),

@@ -81,7 +81,12 @@ fn backed_up(nodes: usize) -> (Cluster, VmId) {
 
 fn attach(cluster: &mut Cluster, vm: VmId) -> VolumeId {
     let id = VolumeId(Uuid::from_u128(9000));
-    cluster.done(Command::CreateLocalVolume(CreateLocalVolume { id, name: "data".into(), size_gib: 1 }));
+    cluster.done(Command::CreateLocalVolume(CreateLocalVolume {
+        id,
+        name: "data".into(),
+        size_gib: 1,
+        no_backup: false,
+    }));
     cluster.state.vms.get_mut(&vm).unwrap().spec.volumes.push(id);
     id
 }
@@ -234,4 +239,15 @@ fn accepted_lack_of_a_backup_ends_with_a_volume_a_backup_or_the_vm() {
     assert_eq!((data(&cluster, vm), lapsed_and_silenced(&cluster, vm)), ([Unknown; 3], (false, false)));
     cluster.delete(vm);
     assert!(cluster.state.accepted_risks.is_empty());
+}
+
+#[test]
+fn volume_that_backups_leave_out_is_at_risk() {
+    let (mut cluster, vm) = backed_up(2);
+    let id = attach(&mut cluster, vm);
+    cluster.state.volumes.get_mut(&id).unwrap().no_backup = true;
+    assert_eq!(data(&cluster, vm), [SomeDisks; 3]);
+    let [node, ..] = assess(&cluster, vm);
+    assert!(!node.exposure.weaknesses.contains(&Weakness::PartialBackup), "{node:?}");
+    assert!(node.reasons.iter().any(|it| it.contains("`holm volume set data --backup on`")), "{node:?}");
 }

@@ -15,7 +15,12 @@ const LARGE_DISK: HostSize = HostSize { disk_gib: 300, vcpus: 2, memory_mib: 409
 
 fn volume(cluster: &mut Cluster, n: u128, size_gib: u64) -> VolumeId {
     let id = VolumeId(Uuid::from_u128(9000 + n));
-    cluster.done(Command::CreateLocalVolume(CreateLocalVolume { id, name: format!("v{n}"), size_gib }));
+    cluster.done(Command::CreateLocalVolume(CreateLocalVolume {
+        id,
+        name: format!("v{n}"),
+        size_gib,
+        no_backup: false,
+    }));
     id
 }
 

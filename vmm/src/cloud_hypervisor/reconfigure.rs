@@ -47,6 +47,7 @@ impl CloudHypervisor {
             run_dir: self.run_dir(vm),
             dir: &dir,
             has: run.hardware(),
+            has_disk_limits: false,
             interfaces: Interfaces::new(&run.start.nics),
             run: &run,
             obstacle: None,
@@ -107,6 +108,7 @@ struct Change<'a> {
     run_dir: PathBuf,
     run: &'a RunSpec,
     has: Hardware,
+    has_disk_limits: bool,
     interfaces: Interfaces,
     /// The first obstacle that was found.
     obstacle: Option<Obstacle>,
@@ -169,6 +171,7 @@ impl Change<'_> {
     /// which makes the guest be notified of the real size again.
     fn adopt(&mut self, info: &Info) {
         (self.has.vcpus, self.has.memory_mib) = (info.vcpus, info.memory_mib);
+        self.has_disk_limits = info.has_disk_limits;
         self.has.volumes.retain(|volume| info.volumes.contains(&volume.id));
         for &id in &info.volumes {
             if !self.has.has_volume(id) {
@@ -297,7 +300,8 @@ impl Change<'_> {
     }
 
     async fn add(&mut self, disk: Disk, volume: AttachedVolume) -> Result<(), Setback> {
-        self.guest.add_disk(&disk.with_queues(self.run.start.profile, self.has.vcpus)).await?;
+        let disk = disk.with_queues(self.run.start.profile, self.has.vcpus).limited(self.has_disk_limits);
+        self.guest.add_disk(&disk).await?;
         self.has.volumes.push(volume);
         Ok(())
     }

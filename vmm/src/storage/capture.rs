@@ -1,6 +1,7 @@
 //! Captures the disks of a VM as they are at one moment, while its guest keeps running.
 //!
 //! ```text
+//! XFS, many extents, VM runs      ─► reflink in ranges ─► pause ─► reflink the changes ─► resume
 //! reflinks (XFS, btrfs), one disk ─► sync ─► reflink, for which the guest's writes wait
 //! reflinks, several disks         ─► sync ─► pause ─► reflink each ─► resume
 //! no reflinks, VM is off          ─► the disks themselves, which must not change until they are read
@@ -21,6 +22,7 @@ use holm_model::{DiskId, Epoch, VmId};
 
 use super::captured::{Origin, Stamp};
 use super::live_copy::LiveCopy;
+use super::range_clone::{self, RangeClone};
 use super::{Captured, CapturedDisk, Error, Progress, Storage, files, is_root};
 use crate::hypervisor::{self, DiskFormat, Hypervisor, InstanceState, Observation, Pause};
 use crate::{disk_journal, vm_files};
@@ -62,27 +64,46 @@ impl Storage {
             return Ok(originals);
         }
         let guest = Guest { hypervisor, vm, pause_limit, sources: Arc::new(sources) };
-        let reflinked = if can_reflink { self.reflink(&guest, runs).await? } else { None };
+        let cancel = progress.cancel_on_drop();
+        let in_ranges =
+            if can_reflink && runs { self.reflink_in_ranges(&guest, &progress).await } else { Ok(None) };
+        let (mut reflinked, range_failure) = match in_ranges {
+            // A long wait is better than a missing backup.
+            Err(error @ (Error::Io(_) | Error::Pause(_) | Error::WouldTakeTooLong { .. })) => {
+                (None, Some(error))
+            }
+            // Several disks would need another pause within the same limit.
+            Err(error @ Error::TooLong(_)) if guest.sources.len() == 1 => (None, Some(error)),
+            other => (other?, None),
+        };
+        if can_reflink && reflinked.is_none() {
+            reflinked = self.reflink(&guest, runs).await?;
+        }
         let Copies { files: copies, paused, freeze } = if let Some(reflinked) = reflinked {
             reflinked
         } else if !runs {
+            cancel.disarm();
             return Ok(originals);
         } else {
-            let cancel = progress.cancel_on_drop();
-            let copied = self.copy_live(&guest, progress).await?;
-            cancel.disarm();
-            copied
+            self.copy_live(&guest, progress).await?
         };
+        cancel.disarm();
         if !runs {
             originals.check()?;
         }
+        let paused = if let Some(Error::TooLong(first)) = range_failure { first + paused } else { paused };
         let mut copies = copies.into_iter();
         let disks = originals.disks.into_iter().map(|disk| CapturedDisk {
             file: disk.file.and_then(|_| copies.next()),
             origin: Origin::Nameless,
             ..disk
         });
-        Ok(Captured { disks: disks.collect(), paused: if runs { paused } else { Duration::ZERO }, freeze })
+        Ok(Captured {
+            disks: disks.collect(),
+            paused: if runs { paused } else { Duration::ZERO },
+            freeze,
+            range_failure,
+        })
     }
 
     /// Opens the disks themselves. Without `epoch`, a plain root disk belongs to an earlier placement.
@@ -119,7 +140,29 @@ impl Storage {
                 return Err(Error::Changed);
             }
         }
-        Ok(Captured { disks, paused: Duration::ZERO, freeze: None })
+        Ok(Captured { disks, paused: Duration::ZERO, freeze: None, range_failure: None })
+    }
+
+    /// None if a whole reflink is quick.
+    async fn reflink_in_ranges(
+        &self,
+        guest: &Guest<'_>,
+        progress: &Arc<Progress>,
+    ) -> Result<Option<Copies>, Error> {
+        let (root, sources, progress) = (self.root.clone(), Arc::clone(&guest.sources), Arc::clone(progress));
+        let prepared = blocking(move || {
+            // Cached data has no extents yet.
+            sources.iter().try_for_each(File::sync_data)?;
+            let extents = sources.iter().filter_map(range_clone::count_extents).sum();
+            range_clone::is_worthwhile(extents)
+                .then(|| RangeClone::prepare(&sources, &root, &progress))
+                .transpose()
+        });
+        let Some(prepared) = prepared.await?.map(Arc::new) else { return Ok(None) };
+        let (clone, limit) = (Arc::clone(&prepared), guest.pause_limit);
+        clone.check_pause(limit)?;
+        let finish = guest.while_paused(Box::new(move |begin| clone.finish(begin, limit)));
+        guest.while_frozen(Box::pin(finish)).await.map(Some)
     }
 
     /// None if the file system refuses a reflink of these files. Btrfs does that after `chattr +C`, and OpenZFS 2.3.0 to 2.3.2

@@ -19,6 +19,8 @@ pub struct Captured {
     pub paused: Duration,
     /// Whether the guest's agent had frozen the file systems, or why it had not. `None` for a guest without an agent.
     pub freeze: Option<Result<(), String>>,
+    /// Why fragmented disks were not cloned in ranges, so that the guest had to wait for whole reflinks.
+    pub range_failure: Option<Error>,
 }
 
 /// One disk of a [`Captured`]. Only read from its file.
@@ -64,7 +66,7 @@ impl Storage {
         file.set_len(size_gib << 30)?;
         let disk =
             CapturedDisk { id: disk, file: Some(file), format: DiskFormat::Raw, origin: Origin::Nameless };
-        Ok(Captured { disks: vec![disk], paused: Duration::ZERO, freeze: None })
+        Ok(Captured { disks: vec![disk], paused: Duration::ZERO, freeze: None, range_failure: None })
     }
 }
 
@@ -73,7 +75,7 @@ impl Captured {
     pub fn of_image(disk: DiskId, path: &Path, format: DiskFormat) -> Result<Self, Error> {
         let disk =
             CapturedDisk { id: disk, file: Some(File::open(path)?), format, origin: Origin::Immutable };
-        Ok(Self { disks: vec![disk], paused: Duration::ZERO, freeze: None })
+        Ok(Self { disks: vec![disk], paused: Duration::ZERO, freeze: None, range_failure: None })
     }
 
     /// Takes the disks of `other`, in place of those with the same ids.

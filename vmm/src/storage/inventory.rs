@@ -90,6 +90,8 @@ impl Storage {
                 .map(|device| device.name.clone())
                 .collect(),
             smbios: run.start.extras.smbios.clone(),
+            limits: run.start.extras.limits.checked().ok().flatten().map(Box::new),
+            has_one_socket: run.start.extras.has_one_socket,
         });
         Ok(FoundVm {
             boot: boot.filter(|boot| *boot != OrphanBoot::default()),

@@ -102,7 +102,7 @@ impl Storage {
             disks.push(CapturedDisk { id, file, format, origin: Origin::Immutable });
         }
         disks.sort_by_key(|disk| !is_root(vm, disk.id));
-        Ok(Captured { disks, paused: Duration::ZERO, freeze: None })
+        Ok(Captured { disks, paused: Duration::ZERO, freeze: None, range_failure: None })
     }
 
     /// The complete snapshots of `vm` on this host.

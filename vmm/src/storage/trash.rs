@@ -64,6 +64,7 @@ impl Storage {
             disks: disks.iter().map(open).collect::<Result<_, Error>>()?,
             paused: Duration::ZERO,
             freeze: None,
+            range_failure: None,
         })
     }
 

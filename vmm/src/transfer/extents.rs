@@ -124,6 +124,29 @@ impl Map {
         self.extents.is_empty()
     }
 
+    /// The number of extents that overlap `range`.
+    pub fn count(&self, range: Range<u64>) -> usize {
+        let before_end = self.extents.partition_point(|extent| extent.range.start < range.end);
+        if range.is_empty() { 0 } else { before_end - self.first_from(range.start) }
+    }
+
+    /// The offset at which the first `count` extents from `start` have ended, and the next one begins.
+    pub fn end_after(&self, start: u64, count: usize) -> u64 {
+        self.extents.get(self.first_from(start) + count).map_or(u64::MAX, |extent| extent.range.start)
+    }
+
+    fn first_from(&self, at: u64) -> usize {
+        self.extents.partition_point(|extent| extent.range.end <= at)
+    }
+
+    #[cfg(test)]
+    pub fn of_ranges(ranges: Vec<Range<u64>>) -> Self {
+        Self {
+            extents: ranges.into_iter().map(|range| Extent { range, shift: None }).collect(),
+            is_compressed: false,
+        }
+    }
+
     /// The changes that turn `old` into this file, which has `len` bytes.
     pub fn changes_since(&self, old: &Self, len: u64) -> Changes {
         let (mut changes, mut at) = (Changes::default(), 0);

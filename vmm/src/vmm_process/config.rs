@@ -1,5 +1,6 @@
 //! Makes from a [`StartSpec`] the JSON of `vm.create`, and the other data that the shim needs.
 
+pub mod disk_limits;
 mod platform;
 pub mod screen;
 
@@ -112,6 +113,8 @@ pub struct VmConfig {
     #[serde(skip_serializing_if = "Vec::is_empty", default)]
     disks: Vec<Disk>,
     #[serde(skip_serializing_if = "Vec::is_empty", default)]
+    rate_limit_groups: Vec<disk_limits::Group>,
+    #[serde(skip_serializing_if = "Vec::is_empty", default)]
     net: Vec<Net>,
     /// Devices of the host, through VFIO.
     #[serde(skip_serializing_if = "Vec::is_empty", default)]
@@ -142,6 +145,20 @@ struct Cpus {
     kvm_hyperv: bool,
     #[serde(skip_serializing_if = "Option::is_none", default)]
     max_phys_bits: Option<u8>,
+    /// Without it, a socket has as many cores as the guest has vCPUs at its boot.
+    #[serde(skip_serializing_if = "Option::is_none", default)]
+    topology: Option<Topology>,
+    /// The default is true.
+    #[serde(skip_serializing_if = "Option::is_none", default)]
+    nested: Option<bool>,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+struct Topology {
+    threads_per_core: u32,
+    cores_per_die: u32,
+    dies_per_package: u32,
+    packages: u32,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -282,6 +299,8 @@ pub fn vm_config(
     let is_current = spec.profile == GuestProfile::Current;
     let affinity = if shared_cpus(spec).is_empty() { spec.cpu_affinity.clone() } else { Vec::new() };
     let device = |address: &PciAddress| Device { path: address.sysfs(), id: format!("pci-{address}") };
+    let group = disk_limits::Group::of(spec.extras.limits);
+    let disks = disks::at_boot(spec, &VmDir::at(dir.to_owned()));
     VmConfig {
         cpus: Cpus {
             boot_vcpus: spec.vcpus,
@@ -289,6 +308,13 @@ pub fn vm_config(
             affinity,
             kvm_hyperv: spec.hyperv,
             max_phys_bits: None,
+            topology: spec.extras.has_one_socket.then_some(Topology {
+                threads_per_core: 1,
+                cores_per_die: headroom.max_vcpus,
+                dies_per_package: 1,
+                packages: 1,
+            }),
+            nested: spec.extras.limits.no_nested.then_some(false),
         },
         memory: Memory {
             size: spec.memory_mib << 20,
@@ -304,7 +330,8 @@ pub fn vm_config(
                 .and(spec.extras.initramfs.as_ref())
                 .map(|_| VmDir::at(dir.to_owned()).initramfs()),
         },
-        disks: disks::at_boot(spec, &VmDir::at(dir.to_owned())),
+        disks: disks.into_iter().map(|disk| disk.limited(group.is_some())).collect(),
+        rate_limit_groups: group.into_iter().collect(),
         net: spec.nics.iter().enumerate().map(|(number, nic)| Net::new(number, nic, spec.vcpus)).collect(),
         devices: spec.pci_devices.iter().map(device).collect(),
         user_devices: Vec::new(),

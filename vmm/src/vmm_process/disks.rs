@@ -7,6 +7,7 @@ use holm_model::volume::serial;
 use holm_model::{DiskId, VolumeId};
 use serde::{Deserialize, Serialize};
 
+use super::config::disk_limits;
 use crate::confinement::shared_devices;
 use crate::device_nodes::device_path;
 use crate::hypervisor::{Boot, CD_DRIVES, DiskFormat, LocalVolume, SharedVolume, StartSpec};
@@ -41,12 +42,23 @@ pub struct Disk {
     serial: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none", default)]
     num_queues: Option<u32>,
+    #[serde(skip_serializing_if = "Option::is_none", default)]
+    rate_limit_group: Option<String>,
 }
 
 impl Disk {
     fn raw(path: PathBuf, id: String) -> Self {
         let image_type = "Raw".to_owned();
-        Self { path, image_type, id, readonly: false, direct: false, serial: None, num_queues: None }
+        Self {
+            path,
+            image_type,
+            id,
+            readonly: false,
+            direct: false,
+            serial: None,
+            num_queues: None,
+            rate_limit_group: None,
+        }
     }
 
     pub fn read_only(path: PathBuf, id: String) -> Self {
@@ -98,6 +110,11 @@ impl Disk {
             Self::raw(volume_links::path(dir, volume.id), device_id(volume.id))
         };
         Self { serial, ..disk }
+    }
+
+    /// Lets the disk count for the guest's limits, if it has any.
+    pub fn limited(self, has_limits: bool) -> Self {
+        Self { rate_limit_group: has_limits.then(|| disk_limits::GROUP.to_owned()), ..self }
     }
 
     /// Gives the disk one queue per vCPU, if the profile allows it. Cloud Hypervisor refuses more.

@@ -18,6 +18,8 @@ pub struct Info {
     pub vcpus: u32,
     pub memory_mib: u64,
     pub has_root: bool,
+    /// Whether the guest was booted with limits for its disks, on this node or before a migration.
+    pub has_disk_limits: bool,
     /// The ids of all devices that the guest can access.
     pub devices: Vec<String>,
     /// The volumes that the guest can access.
@@ -77,6 +79,7 @@ impl Info {
             memory_mib: config["memory"]["size"].as_u64()? >> 20,
             devices: devices.keys().cloned().collect(),
             has_root: devices.contains_key(disks::ROOT),
+            has_disk_limits: config["rate_limit_groups"].as_array().is_some_and(|groups| !groups.is_empty()),
             leaving: volumes.iter().copied().filter(|id| !is_configured(*id)).collect(),
             has_numbered_volumes: devices.keys().any(|id| disks::is_numbered_volume(id)),
             volumes,

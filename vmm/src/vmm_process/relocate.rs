@@ -15,7 +15,7 @@ use crate::hypervisor::StartSpec;
 use crate::vm_dir::VmDir;
 
 /// The parts of a configuration that Holm uses. Any other part could name a file of the host, so it must be unset.
-const PARTS: [&str; 14] = [
+const PARTS: [&str; 15] = [
     "balloon",
     "console",
     "cpus",
@@ -26,6 +26,7 @@ const PARTS: [&str; 14] = [
     "net",
     "payload",
     "platform",
+    "rate_limit_groups",
     "rng",
     "serial",
     "user_devices",

@@ -43,6 +43,32 @@ async fn snapshot_of_a_running_vm_restores_on_every_file_system() {
 }
 
 #[tokio::test]
+async fn fragmented_disk_is_cloned_in_ranges_or_else_at_once() {
+    let Some(mounted) = Mounted::new("snapshot of a fragmented disk", FileSystem::Xfs) else { return };
+    let host = Host::with_vm(&mounted.root(), 1);
+    host.driver.start(crate::spec(1)).await.expect("started");
+    let disk = std::fs::File::options().write(true).open(host.storage.root_path(VM)).expect("disk");
+    let places = || (0..6_000).map(|block| (1 << 20) + block * 8192);
+    let capture = async |limit| {
+        let progress = Arc::new(Progress::default());
+        let captured =
+            host.storage.capture(&host.driver, VM, PLACED.epoch, &[ROOT], limit, progress.clone()).await;
+        (captured.expect("captured").disks.remove(0).file.expect("file"), progress.bytes().0 > 0)
+    };
+    assert!(!capture(std::time::Duration::from_secs(600)).await.1, "few extents need no ranges");
+    for (byte, limit_s) in [(5, 600), (6, 0)] {
+        places().for_each(|at| disk.write_all_at(&[byte; 4096], at).expect("written"));
+        let (copy, used_ranges) = capture(std::time::Duration::from_secs(limit_s)).await;
+        assert!(used_ranges);
+        for at in places() {
+            let mut read = [9; 2];
+            copy.read_exact_at(&mut read, at + 4095).expect("read");
+            assert_eq!(read, [byte, 0]);
+        }
+    }
+}
+
+#[tokio::test]
 async fn snapshot_copies_a_disk_that_cannot_be_reflinked() {
     let Some(mounted) = Mounted::new("snapshot without a reflink", FileSystem::Btrfs) else { return };
     let host = Host::with_vm(&mounted.root(), 1);

@@ -20,6 +20,10 @@ pub struct Restore {
     /// Its current disks move to the trash.
     #[arg(long)]
     pub replace_disk: bool,
+    /// With --replace-disk, overwrite only this disk: `root`, or the name of a volume in the backup. You can repeat this option.
+    /// Write `volume:root` for a volume named `root`.
+    #[arg(long = "only-disk", value_name = "DISK", requires = "replace_disk", conflicts_with = "all")]
+    pub only_disks: Vec<String>,
     /// With --replace-disk, shut the VM down first.
     #[arg(long, requires = "replace_disk", conflicts_with = "all")]
     pub stop: bool,

@@ -22,7 +22,16 @@ pub async fn run(cx: &Context, typed: &Restore) -> Result<(), Error> {
     if !is_id && let Some(vm) = cx.client.find::<Vm>(&path::of("vms", word, "")?).await? {
         (name, backup.project) = (name.or(Some(vm.name)), Some(vm.project));
     }
-    let node = typed.node.clone();
-    let options = RestoreBackup { name, replace_disk, stop, node, off, salvage, ..RestoreBackup::default() };
+    let (node, only_disks) = (typed.node.clone(), typed.only_disks.clone());
+    let options = RestoreBackup {
+        name,
+        replace_disk,
+        only_disks,
+        stop,
+        node,
+        off,
+        salvage,
+        ..RestoreBackup::default()
+    };
     Box::pin(from_repository(cx, &backup, &options, typed.wait)).await
 }

@@ -96,6 +96,7 @@ async fn set(cx: &Context, typed: Set) -> Result<(), Error> {
 }
 
 async fn report(cx: &Context, it: BackupSchedule, old: Option<BackupSchedule>) -> Result<(), Error> {
+    output::warn(&it.warnings);
     if let Some(old) = old.filter(|old| keeps_less(it.keep, old.keep)) {
         output::note(&format!(
             "warning: the schedule kept {} before. The backups beyond the new numbers expire in its next run",

@@ -22,6 +22,7 @@ pub async fn run(cx: &Context, typed: &Schedule) -> Result<(), Error> {
     if let Some((every_s, keep)) = typed.every.zip(typed.keep) {
         let body = SetSnapshotSchedule { every_s, keep, max_pause_s: typed.max_pause };
         let schedule: SnapshotSchedule = cx.client.write(Method::PUT, &path, &body, &look).await?;
+        crate::output::warn(&schedule.warnings);
         let sentence = format!(
             "VM {} gets a snapshot every {}, and keeps the latest {keep}. The next one is due at {}",
             with_cell(&schedule.vm, split_cell(vm).1),

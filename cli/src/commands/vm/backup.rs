@@ -9,7 +9,7 @@
 
 pub mod catalog;
 pub mod images;
-mod interrupt;
+pub(super) mod interrupt;
 mod receive;
 pub mod record;
 mod report;

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use holm_api::vm::{OnNoHost, Readiness, Smbios};
+use holm_api::vm::{GuestLimits, OnNoHost, Readiness, Smbios};
 use holm_api::{Code, CreateVm, CreateVmQuery, CreatedVms, Explanation, Vm};
 use hyper::Method;
 use serde::de::DeserializeOwned;
@@ -161,6 +161,9 @@ fn request(typed: Create) -> Result<CreateVm, Error> {
         second_iso: typed.second_iso,
         screen: typed.screen,
         smbios: Some(typed.hardware.changed(Smbios::default())).filter(|it| *it != Smbios::default()),
+        limits: Some(typed.hardware.limits(GuestLimits::default()))
+            .filter(|it| *it != GuestLimits::default()),
+        one_socket: None,
         usb: typed.hardware.usb,
         kernel: typed.kernel,
         initramfs: typed.initramfs,

@@ -36,8 +36,9 @@ pub async fn run(cx: &Context, typed: &Restore) -> Result<(), Error> {
     }
     let from = typed.from.as_deref().expect("the parser requires a backup without --abandon");
     let Restore { replace_disk, off, from_vm, .. } = *typed;
-    let (name, node) = (typed.name.clone(), typed.node.clone());
-    let options = RestoreBackup { name, node, replace_disk, off, from_vm, ..RestoreBackup::default() };
+    let (name, node, only_disks) = (typed.name.clone(), typed.node.clone(), typed.only_disks.clone());
+    let options =
+        RestoreBackup { name, node, replace_disk, only_disks, off, from_vm, ..RestoreBackup::default() };
     if let Some(reference) = from.strip_prefix(PLACE_PREFIX).filter(|_| !Path::new(from).exists()) {
         let backup: Backup = cx.client.get(&path::of("backups", reference, "")?).await?;
         return Box::pin(from_repository(cx, &backup, &options, typed.wait)).await;
@@ -107,16 +108,16 @@ async fn from_files(
              `holm vm set {name} --screen true`"
         )]);
     }
-    if (record.smbios.is_some() || !record.usb.is_empty()) && !typed.replace_disk {
+    if (record.smbios.is_some() || record.limits.is_some() || !record.usb.is_empty()) && !typed.replace_disk {
         let vm = follow::vm_of(cx, &operation).await?;
         let version = cx.client.get::<holm_api::Cluster>("/v1/cluster").await?.version;
         if version < holm_api::Feature::Usb.version() && vm.smbios.is_none() && vm.usb.is_empty() {
             output::warn(&[format!(
-                "VM {name} is restored without its USB devices and its SMBIOS identity. Set them again after `holm cluster upgrade`"
+                "VM {name} is restored without its USB devices, its SMBIOS identity and its limits. Set them again after `holm cluster upgrade`"
             )]);
         }
     }
-    let operation = Box::pin(disk::send_awaited(cx, source, entry, operation)).await?;
+    let operation = Box::pin(disk::send_awaited(cx, source, entry, &body.options, operation)).await?;
     if plan.needs_client {
         Box::pin(old_cluster::complete(cx, typed, record, follow::vm_of(cx, &operation).await?)).await?;
     }

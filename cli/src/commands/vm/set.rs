@@ -17,14 +17,18 @@ use crate::output::record::vm::start_order;
 
 pub async fn run(cx: &Context, typed: &Set) -> Result<(), Error> {
     let target = path::of("vms", &typed.vm, "")?;
-    let smbios = match typed.hardware.smbios.is_empty() {
-        true => None,
-        false => Some(typed.hardware.changed(cx.client.get::<Vm>(&target).await?.smbios.unwrap_or_default())),
-    };
+    let hardware = &typed.hardware;
+    let (mut smbios, mut limits) = (None, None);
+    if !hardware.smbios.is_empty() || hardware.has_limits() {
+        let present: Vm = cx.client.get(&target).await?;
+        smbios = (!hardware.smbios.is_empty()).then(|| hardware.changed(present.smbios.unwrap_or_default()));
+        limits = hardware.has_limits().then(|| hardware.limits(present.limits.unwrap_or_default()));
+    }
     let body = PatchVm {
         add_usb: typed.hardware.usb.clone(),
         remove_usb: typed.remove_usb.clone(),
         smbios,
+        limits,
         any_node: typed.any_node,
         screen: typed.screen,
         description: typed.metadata.description.clone(),

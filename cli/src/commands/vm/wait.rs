@@ -24,7 +24,7 @@ const COPY_OBSTACLE_MAX: Duration = Duration::from_secs(15);
 
 /// As [`follow`], for work without a request of its own.
 pub async fn until(cx: &Context, vm: Vm, goal: Goal, limit: Duration) -> Result<Vm, Error> {
-    follow(cx, (vm, Ticket::default()), goal, limit).await
+    Box::pin(follow(cx, (vm, Ticket::default()), goal, limit)).await
 }
 
 pub async fn until_gone(cx: &Context, vm: Vm, limit: Duration) -> Result<(), Error> {

@@ -20,6 +20,7 @@ pub async fn run(cx: &Context, typed: Create) -> Result<(), Error> {
         path: typed.path,
         read_only: typed.read_only,
         lock,
+        no_backup: typed.no_backup,
     };
     let look = format!("holm volume show {}", body.name);
     let volume: Volume = cx.client.write(Method::POST, "/v1/volumes", &body, &look).await?;
@@ -28,5 +29,6 @@ pub async fn run(cx: &Context, typed: Create) -> Result<(), Error> {
         Some(gib) => format!("{}. To use it, run `holm vm attach VM {name}`", text::exact_bytes(gib << 30)),
         None => format!("{}, lock {}", volume.path, volume.lock),
     };
-    cx.output.done(&volume, &format!("volume {name} created: {details}"))
+    let backup = if volume.no_backup { ", and left out of backups" } else { "" };
+    cx.output.done(&volume, &format!("volume {name} created{backup}: {details}"))
 }

@@ -66,7 +66,7 @@ fn taken(snapshot: &Snapshot) -> &'static str {
     if snapshot.scheduled { "by schedule" } else { "manually" }
 }
 
-fn milliseconds(ms: u64) -> String {
+pub fn milliseconds(ms: u64) -> String {
     text::short(Duration::from_millis(ms))
 }
 
@@ -109,8 +109,9 @@ impl Record for SnapshotCost {
 }
 
 fn pause(cost: &SnapshotCost) -> Option<String> {
+    let unless_idle = if cost.instant { "" } else { ", or less if the disks are idle" };
     (cost.expected_pause_ms > 0)
-        .then(|| format!("about {}, or less if the disks are idle", milliseconds(cost.expected_pause_ms)))
+        .then(|| format!("about {}{unless_idle}", milliseconds(cost.expected_pause_ms)))
 }
 
 /// The cost of a snapshot that is a copy.

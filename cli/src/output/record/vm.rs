@@ -86,6 +86,10 @@ impl Record for Vm {
             optional("Second ISO", screen::drive(self, 2)),
             field("USB", super::usb::of_vm(&self.usb)),
             optional("SMBIOS", self.smbios.as_ref().map(|identity| verbatim(&identity.to_string()))),
+            optional(
+                "Limits",
+                self.limits.as_ref().map(|it| holm_api::settings::describe_limits(it).join(", ")),
+            ),
             optional("Lost disks", self.lost_disks.as_ref().map(|lost| lost.message.clone())),
             optional("Restore", restore(self)),
             optional("In this step", in_step(self, now)),
@@ -96,6 +100,7 @@ impl Record for Vm {
                 "Last backup",
                 self.last_backup_at.as_ref().map(|at| format!("{} ago ({at})", now.age(at))),
             ),
+            optional("Backup pause", backup_pause(self)),
             optional(
                 "Disk loss",
                 Some(self.disk_loss.as_str())
@@ -355,6 +360,16 @@ fn restarts(vm: &Vm, now: Now) -> String {
 }
 
 /// The VM's place in the start order of its host, if it has one.
+fn backup_pause(vm: &Vm) -> Option<String> {
+    let expected = vm.expected_pause_s.map(|seconds| match seconds {
+        0 => "less than 1s expected".to_owned(),
+        _ => format!("about {} expected", super::snapshot::seconds(seconds)),
+    });
+    let last = vm.last_pause_ms.map(|ms| format!("last {}", super::snapshot::milliseconds(ms)));
+    let parts = Vec::from_iter(expected.into_iter().chain(last));
+    (!parts.is_empty() && !vm.disks.is_empty()).then(|| parts.join(", "))
+}
+
 pub fn start_order(vm: &Vm) -> Option<String> {
     match (vm.start_order, vm.start_delay_s) {
         (0, 0) => None,

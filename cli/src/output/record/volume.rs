@@ -41,6 +41,7 @@ impl Record for Volume {
             field("Size", size(self)),
             field("Node", node(self)),
             field("Copies", super::replication::brief(&self.copies)),
+            optional("Backup", self.no_backup.then_some("off")),
             field("Path", &self.path),
             field("Access", access(self)),
             field("Lock", lock(self)),

@@ -48,6 +48,8 @@ pub fn find(app: &App, state: &State) -> Result<Vec<Orphan>, Error> {
                     has_screen: boot.has_screen && state.supports(Feature::Screen),
                     usb: if state.supports(Feature::Usb) { boot.usb } else { Vec::new() },
                     smbios: boot.smbios.filter(|_| state.supports(Feature::Smbios)),
+                    limits: boot.limits.filter(|_| state.supports(Feature::GuestLimits)),
+                    has_one_socket: boot.has_one_socket && state.supports(Feature::OneSocket),
                     ..boot
                 }),
         });

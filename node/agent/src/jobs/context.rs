@@ -168,6 +168,9 @@ impl JobContext {
             captured = captured => captured?,
             never = self.report(&progress) => match never {},
         };
+        if let Some(error) = &captured.range_failure {
+            tracing::warn!(%vm, error = chain(error), "the disks were not cloned in ranges, so the guest waited longer");
+        }
         if self.app.until_disks_are_readable(vm).await.map_err(JobError::Failed)? != readable {
             return Err(storage::Error::Changed.into());
         }

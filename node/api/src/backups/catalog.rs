@@ -43,7 +43,8 @@ pub struct Backup {
     pub damage: Option<String>,
     /// Whether the latest check could not read the repository, so that the state of the backup is unknown.
     pub store_unreadable: bool,
-    /// Whether it is the last backup of a disk that its VM no longer has. It then stays until you delete it.
+    /// Whether it is the last backup of a disk that its VM no longer has, or that backups now leave out. It then stays
+    /// until you delete it.
     #[serde(default)]
     pub last_of_disk: bool,
     /// Null unless the backup has expired or was deleted.

@@ -1,5 +1,6 @@
 //! Restores from a repository.
 
+use holm_model::volume::choice_of;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use uuid::Uuid;
@@ -38,6 +39,10 @@ pub struct RestoreBackup {
     /// Gives the disks to the existing VM that the backup was made of, or to a later VM with its name.
     /// It must be off, and its present disks move to the trash.
     pub replace_disk: bool,
+    /// With `replace_disk`, the only disks to replace: `root`, or the name of a volume in the backup. Write `volume:root` for a
+    /// volume named `root`. An upload lists all files, but sends only those of these disks. Needs cluster version 10.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub only_disks: Vec<String>,
     /// The only node on which a new VM may run.
     pub node: Option<String>,
     /// Leaves the VM off, even if it was running when the backup was made.
@@ -55,6 +60,13 @@ pub struct RestoreBackup {
     /// The project of the restored VM. The default is the header `Holm-Project`, and without that the project of the backup.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub project: Option<String>,
+}
+
+impl RestoreBackup {
+    /// Whether the request selects this volume of the backup, or the root disk if there is no `volume`.
+    pub fn selects(&self, volume: Option<&str>) -> bool {
+        self.only_disks.is_empty() || self.only_disks.contains(&choice_of(volume))
+    }
 }
 
 /// The images for a VM that is created from a backup.

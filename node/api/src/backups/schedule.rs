@@ -32,6 +32,9 @@ pub struct BackupSchedule {
     pub completed_at: Option<Timestamp>,
     /// When the work that failed in the latest run is repeated.
     pub retry_at: Option<Timestamp>,
+    /// Long pauses that the schedule is expected to cause.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<String>,
     pub created_at: Timestamp,
     pub revision: u64,
 }

@@ -13,6 +13,7 @@ pub enum Setting {
     Screen,
     Usb,
     Smbios,
+    Limit,
     /// The name of the image.
     Image,
     Kernel,
@@ -71,6 +72,7 @@ impl Setting {
             Self::Screen => "screen",
             Self::Usb => "USB device",
             Self::Smbios => "SMBIOS identity",
+            Self::Limit => "limit",
             Self::Image | Self::ImageDigest => "image",
             Self::Kernel => "kernel",
             Self::Initramfs => "initramfs",

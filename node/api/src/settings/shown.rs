@@ -32,6 +32,8 @@ impl Settings {
             screen: vm.screen,
             usb: vm.usb.iter().map(|device| device.name.clone()).collect(),
             smbios: vm.smbios.clone(),
+            limits: vm.limits,
+            one_socket: None,
             kernel: vm.kernel.as_ref().map(|kernel| kernel.name.clone()),
             initramfs: vm.initramfs.as_ref().map(|initramfs| initramfs.name.clone()),
             no_seed: vm.no_seed,

@@ -5,7 +5,9 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::{Availability, DiskLoss, OnNoHost, Readiness, RestartPolicy, Smbios, Vm, split_cell};
+use super::{
+    Availability, DiskLoss, GuestLimits, OnNoHost, Readiness, RestartPolicy, Smbios, Vm, split_cell,
+};
 use crate::network::PortRequest;
 use crate::restore::BeginRestore;
 use crate::scheduling::{Requirement, Term, Toleration};
@@ -48,6 +50,11 @@ pub struct CreateVm {
     pub usb: Vec<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub smbios: Option<Smbios>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub limits: Option<GuestLimits>,
+    /// Whether vCPUs that are added to the running guest join the socket of the others. The default is true, except for a restore.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub one_socket: Option<bool>,
     /// Name or id of a kernel image that boots the disk instead of the node's firmware.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub kernel: Option<String>,

@@ -39,6 +39,7 @@ pub fn record() -> VmBackup {
         paused_ms: 12,
         left_out: vec!["the data on its shared volumes (data)".into()],
         volumes: Vec::new(),
+        excluded_volumes: Vec::new(),
         profile: None,
         description: String::new(),
         tags: Vec::new(),
@@ -52,6 +53,8 @@ pub fn record() -> VmBackup {
         extra_specs: Default::default(),
         usb: Vec::new(),
         smbios: None,
+        limits: None,
+        one_socket: false,
     }
 }
 

@@ -166,6 +166,9 @@ pub fn building() -> Vm {
         warnings: vec![],
         usb: Vec::new(),
         smbios: None,
+        limits: None,
+        expected_pause_s: None,
+        last_pause_ms: None,
     }
 }
 

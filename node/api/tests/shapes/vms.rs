@@ -127,6 +127,9 @@ fn vm() -> Vm {
         metadata: Default::default(),
         usb: Vec::new(),
         smbios: None,
+        limits: None,
+        expected_pause_s: None,
+        last_pause_ms: None,
     }
 }
 

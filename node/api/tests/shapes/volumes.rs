@@ -13,6 +13,7 @@ fn a_volume_shows_where_it_is_how_it_is_guarded_and_who_has_it() {
         path: "/dev/disk/by-id/wwn-0x5000c500a0b1c2d3".into(),
         read_only: false,
         lock: VolumeLock::PersistentReservation,
+        no_backup: false,
         kind: VolumeKind::Shared,
         status: "in-use".into(),
         problem: None,

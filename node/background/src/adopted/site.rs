@@ -83,11 +83,13 @@ fn losses(state: &State, restored: Operation, younger_vms: &[String], lost: &Los
             format!("VM {it} was not restored, because it was created or renamed after the backups")
         }),
     );
-    losses.extend(
-        lost.volumes
-            .iter()
-            .map(|it| format!("Volume {it} was not restored, because it was attached to no VM")),
-    );
+    losses.extend(lost.volumes.iter().map(|name| {
+        if state.volumes.values().any(|it| it.no_backup && it.name == *name) {
+            format!("Volume {name} has lost its latest data, because it is left out of backups")
+        } else {
+            format!("Volume {name} was not restored, because it was attached to no VM")
+        }
+    }));
     losses
 }
 

@@ -61,6 +61,7 @@ pub async fn run(turn: &Turn, drill: Drill) -> Ending {
             options: RestoreBackup::default(),
             purpose: Purpose::Drill { id: drill.vm, images },
             unreadable: Default::default(),
+            spared: Vec::new(),
         };
         Box::pin(restores::begin(app, &intent(), request)).await.map_err(failed)?;
     }
@@ -124,9 +125,11 @@ async fn boot(turn: &Turn, drill: &Drill, backup: &Backup, record: &VmBackup) ->
     } else {
         format!("console showed `{expected}`")
     };
+    let excluded = record.excluded_volumes.iter().map(|volume| format!(" or its volume {}", volume.name));
+    let excluded: String = excluded.collect();
     Ok(TurnEnd::Drilled {
         summary: format!(
-            "Restored backup {id} of VM {name}, and started it without a network. {guest} {sign} after {took}"
+            "Restored backup {id} of VM {name}, and started it without a network{excluded}. {guest} {sign} after {took}"
         ),
     })
 }

@@ -15,6 +15,7 @@ pub const TEXTS_MAX: usize = 200;
 
 pub async fn check(turn: &Turn, read_bytes: u64, suspect: Option<Digest>) -> Ending {
     turn.on_thread(move |turn, repository| {
+        let _yielding = holm_vmm::background::yielding();
         let (it, id) = (turn.repository(), |digest: Digest| Id(digest.0));
         let sample = Sample {
             cursor: it.check_cursor.map(id),
@@ -156,6 +157,7 @@ fn problem(
 
 pub async fn prune(turn: &Turn) -> Ending {
     turn.on_thread(|turn, repository| {
+        let _yielding = holm_vmm::background::yielding();
         let records = turn.records();
         let survey = Survey::take(repository, &records, &|| turn.progress(Step::ReadingIndex, 0, 0))?;
         turn.record_survey(&survey)?;

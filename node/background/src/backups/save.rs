@@ -169,6 +169,7 @@ fn save_vm(
         Err(end) => return Ok(Err(end)),
     };
     let captured = &*kept.insert(captured);
+    let _yielding = holm_vmm::background::yielding();
     let (vm, taken_at) = (VmId(record.id), turn.app.raft.now());
     if record.images.len() != images.len() + left_out.len()
         || images.iter().any(|(sha256, _)| record.images.iter().all(|it| it.sha256 != *sha256))
@@ -218,6 +219,8 @@ fn save_vm(
         series: if turn.has_backup_series() { series } else { Vec::new() },
         is_frozen: record.frozen,
         freeze_problem: record.freeze_problem.clone(),
+        paused_ms: (record.was_on && turn.state().supports(holm_model::version::Feature::Pauses))
+            .then_some(record.paused_ms),
         ..Content::default()
     };
     let end = finish(

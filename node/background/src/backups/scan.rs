@@ -109,6 +109,8 @@ fn read(turn: &Turn, repository: &Repository, ids: &[Id]) -> Result<(Vec<Backup>
         if !turn.has_backup_series() {
             content.series.clear();
         }
+        // Only the cluster that makes a backup needs this, and an older cluster cannot store it.
+        content.paused_ms = None;
         found.push(Backup {
             id: Digest(id.0),
             repository: turn.run.repository,

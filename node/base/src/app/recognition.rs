@@ -32,6 +32,8 @@ pub struct OwnStorage {
     pub compare_files: Notify,
     /// Why that comparison keeps failing, with the next step.
     pub unreadable_files: Mutex<Option<String>>,
+    /// The time and the result of the latest test for reflinks.
+    pub can_reflink: Mutex<Option<(std::time::Instant, bool)>>,
 }
 
 impl Default for OwnStorage {
@@ -42,6 +44,7 @@ impl Default for OwnStorage {
             first_result_deadline: OnceLock::new(),
             compare_files: Notify::new(),
             unreadable_files: Mutex::default(),
+            can_reflink: Mutex::default(),
         }
     }
 }

@@ -47,7 +47,8 @@ impl App {
         )
     }
 
-    /// Checks that a copy of the disks of `vm` would be complete and could be restored. `vm` is on this node.
+    /// Checks that a copy of the disks of `vm` would be complete and could be restored. `vm` is on this node, and may lack the
+    /// volumes that the copy leaves out.
     ///
     /// # Errors
     /// The difference between the records and the files, with the command that resolves it.
@@ -74,7 +75,8 @@ impl App {
         }
         let guest = self.hypervisor.hardware(vm.id).await.map_err(|error| chain(&error))?;
         let mut local = guest.iter().flat_map(|guest| &guest.volumes).filter(|volume| volume.size_gib > 0);
-        match local.find(|volume| !vm.spec.volumes.contains(&volume.id)) {
+        let recorded = &state.vms.get(&vm.id).unwrap_or(vm).spec.volumes;
+        match local.find(|volume| !recorded.contains(&volume.id)) {
             Some(volume) => Err(disk_faults::unrecorded_volume(state, vm, volume.id)),
             None => Ok(()),
         }

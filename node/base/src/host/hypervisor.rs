@@ -116,6 +116,7 @@ fn real(config: &Config, data_dir: &Path) -> Result<Arc<dyn Hypervisor>> {
     {
         tracing::warn!(%error, "cannot keep the users of VMs out of the directories of other VMs");
     }
+    holm_vmm::background::enable();
     Ok(Arc::new(CloudHypervisor::new(Settings {
         vm_dir: vm_dir(data_dir),
         run_dir: config.run_dir.clone(),

@@ -56,7 +56,7 @@ pub struct LostSite {
     pub repository: String,
     /// After a theft, the new repository gets the name of that one, which site files use.
     pub original_name: String,
-    /// The volumes with data that no VM had attached, so that the latest backups lack them.
+    /// The volumes with data that the latest backups lack, because they were left out or no VM had them attached.
     pub volumes: Vec<String>,
     /// The other repositories to which the site wrote.
     pub other_repositories: Vec<String>,

@@ -99,7 +99,7 @@ impl CellClient {
         mut restore: BeginRestore,
     ) -> Result<(), RequestError> {
         let backup = source.record().await.map_err(|error| RequestError::Unreachable(error.to_string()))?;
-        if !backup.volumes.is_empty() {
+        if !backup.volumes.is_empty() || !backup.excluded_volumes.is_empty() {
             let error = source.fail("the VM has local volumes, which cannot move to another cell".to_owned());
             return Err(RequestError::Unreachable(error.to_string()));
         }

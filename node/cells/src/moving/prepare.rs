@@ -48,6 +48,9 @@ impl CellClient {
         if recipe.smbios.is_some() && version < Feature::Smbios.version() {
             return Err(MoveError::abandon(codes::move_target_without_smbios()));
         }
+        if recipe.limits.is_some() && version < Feature::GuestLimits.version() {
+            return Err(MoveError::abandon(codes::move_target_without_limits()));
+        }
         match there.find::<Vm>(&path).await? {
             // The VM has left that cell a moment ago.
             Some(former) if former.status == VmStatus::Deleting && former.node_up != Some(false) => {

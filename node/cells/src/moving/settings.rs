@@ -61,6 +61,7 @@ fn handling(Difference { setting, before, after }: &Difference) -> Handling {
         | Setting::Screen
         | Setting::Usb
         | Setting::Smbios
+        | Setting::Limit
         | Setting::ImageDigest
         | Setting::Cmdline
         | Setting::Network

@@ -96,6 +96,8 @@ pub fn prepare(node: &Node, config: &Config, is_closed: bool, members: Option<&M
         .context("cannot set up the storage, so the node was not created")?;
     if node.prepare_host {
         host::prepare(&Installation::any(), config, data_dir);
+    } else {
+        host::note_storage(data_dir);
     }
     Ok(())
 }

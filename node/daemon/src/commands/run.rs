@@ -78,10 +78,14 @@ pub fn run(mut args: Run, embedded: EmbeddedFiles) -> Result<()> {
         .and_then(|_| super::vm_storage::require_units(&data_dir))
         .map_err(fault::of_host)
         .inspect_err(alert)?;
-    let runtime = tokio::runtime::Builder::new_multi_thread().thread_name(log::TASKS).enable_all().build()?;
+    let new_runtime = |name: &str| {
+        let mut builder = tokio::runtime::Builder::new_multi_thread();
+        builder.thread_name(name).on_thread_start(holm_vmm::background::reset_thread).enable_all().build()
+    };
+    let runtime = new_runtime(log::TASKS)?;
     // Work on VMs and images writes to disks on threads of its own. If a disk hangs, only they do: leases, leadership
     // and answers go on.
-    let vms = tokio::runtime::Builder::new_multi_thread().thread_name(log::VM_TASKS).enable_all().build()?;
+    let vms = new_runtime(log::VM_TASKS)?;
     let raft = RaftThread::start()?;
     let result = runtime.block_on(serve(config, page, &start, &host, timing, &raft.runtime, vms.handle()));
     if let Err(error) = &result {

@@ -147,6 +147,15 @@ pub fn passed_over(state: &State, chosen: &Backup, backups: &[&Backup]) -> Vec<S
         } else if has_other_disk
             && (is_last_of_disk(state, other) || other.vm() != chosen.vm() && is_newest_of_vm(other))
         {
+            if let Some(volume) = excluded_volume(state, other).filter(|_| is_last_of_disk(state, other)) {
+                warnings.push(format!(
+                    "backup {} is the last one of volume {volume}, which backups now leave out. To get that disk in a copy of the \
+                     VM, run `holm backup restore {} --name COPY`",
+                    dated(other),
+                    other.short_id()
+                ));
+                continue;
+            }
             let what = match other.vm() == chosen.vm() || is_last_of_disk(state, other) {
                 true => "a disk that was lost, replaced or detached",
                 false => "an earlier VM with this name",
@@ -166,6 +175,15 @@ pub fn passed_over(state: &State, chosen: &Backup, backups: &[&Backup]) -> Vec<S
         format!("backup {} has the VM's new root disk, and {last}", chosen.short_id())
     }));
     warnings
+}
+
+/// The name of a volume in `backup` that later backups leave out.
+fn excluded_volume<'a>(state: &'a State, backup: &Backup) -> Option<&'a str> {
+    let series = in_backup(backup);
+    let mut volumes = state.volumes.values();
+    volumes
+        .find(|it| it.no_backup && series.contains(&of_disk(state, it.id.into())))
+        .map(|it| it.name.as_str())
 }
 
 /// The newest backup with a root disk that a rebuild has replaced before `chosen` was made.

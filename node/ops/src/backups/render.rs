@@ -68,6 +68,12 @@ pub fn schedule(state: &State, it: &Schedule) -> api::BackupSchedule {
         last_run: it.last_run.map(|operation| operation.0),
         completed_at: it.completed_at.map(timestamp),
         retry_at: it.retry.as_ref().map(|retry| timestamp(retry.at)),
+        warnings: state
+            .vms
+            .values()
+            .filter_map(|vm| holm_model::pauses::of_backups(state, it, vm))
+            .map(|it| it.worded())
+            .collect(),
         created_at: timestamp(it.created_at),
         revision: it.revision.0,
     }

@@ -37,5 +37,6 @@ fn request(state: &State, id: VmId, RestoreCopy { mut record, images }: RestoreC
         options: RestoreBackup::default(),
         purpose: Purpose::Move { id, images },
         unreadable: Default::default(),
+        spared: Vec::new(),
     }
 }

@@ -60,6 +60,7 @@ pub(super) async fn inspect(
     let names: Vec<String> = query.file_name.iter().chain([&query.name]).cloned().collect();
     let store = app.images.clone();
     let inspected = run_blocking(move || {
+        let _yielding = holm_vmm::background::yielding();
         if !is_recorded_disk && is_initramfs(verified.path(), is_checked).map_err(refused)? {
             return Ok(boot_file(verified, [(image::INITRAMFS.to_owned(), true.to_string())].into()));
         }

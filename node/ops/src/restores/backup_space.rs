@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use holm_api::VmBackup;
+use holm_api::Origin;
 use holm_model::backup::Backup;
 use holm_model::{State, lost_disks};
 use holm_node_base::app::App;
@@ -27,9 +27,7 @@ pub(super) async fn check(app: &App, state: &State, request: &Request, target: &
     let Some(space) = space_of(app, state, node, None).await? else { return Ok(()) };
     let needed_bytes = match &request.disks {
         // Such a backup records only its compressed size.
-        Disks::Upload(upload) => {
-            upload.disk.iter().chain(&upload.volume_files).map(|file| file.bytes).fold(0, u64::saturating_add)
-        }
+        Disks::Upload(_) => request.awaited(state, Origin::default()).packed_bytes.unwrap_or(0),
         Disks::Repository(backup) => {
             let index_bytes = repository_bytes(state, backup.repository) / DATA_PER_INDEX_BYTE;
             if backup.content.data_bytes + index_bytes <= space.usable_bytes {
@@ -37,7 +35,11 @@ pub(super) async fn check(app: &App, state: &State, request: &Request, target: &
             }
             // The recorded size includes the images, of which only the size with their holes is known.
             let image_bytes: u64 = request.record.images.iter().map(|image| image.size_bytes).sum();
-            let sampled = disk_bytes(app, state, backup, &request.record).await;
+            let sampled = disk_bytes(app, state, backup, request).await;
+            // The recorded size may be mostly that of a skipped disk.
+            if sampled.is_none() && request.is_partial() {
+                return Ok(());
+            }
             sampled.unwrap_or(backup.content.data_bytes.saturating_sub(image_bytes)) + index_bytes
         }
     };
@@ -45,11 +47,11 @@ pub(super) async fn check(app: &App, state: &State, request: &Request, target: &
 }
 
 /// Estimates the space of the restored disks. None if this node cannot read them in time, which the restore does not require.
-async fn disk_bytes(app: &App, state: &State, backup: &Backup, record: &VmBackup) -> Option<u64> {
+async fn disk_bytes(app: &App, state: &State, backup: &Backup, request: &Request) -> Option<u64> {
     let (connection, id) = (Connection::of(app, state, backup.repository, false).ok()?, Id(backup.id.0));
     let _cancel = connection.cancel_on_drop();
     let disks: Vec<Option<usize>> =
-        (0..record.volumes.len()).map(Some).chain(record.disk_bytes.map(|_| None)).collect();
+        request.positions().into_iter().map(Some).chain(request.restores_root().then_some(None)).collect();
     let measured = on_thread(move || -> holm_restic::Result<u64> {
         let mut file = Reader::new(&connection.open()?)?.into_files();
         disks

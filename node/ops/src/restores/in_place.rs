@@ -5,8 +5,9 @@ use holm_model::vm::{Completion, PREDECESSORS_MAX, Restore, RestoreRequest, Vm, 
 use holm_model::{ImageId, State, VmId, lost_disks};
 
 use super::request::{Disks, Request};
-use super::{identity, target, warnings};
+use super::{identity, selection, target, warnings};
 use crate::backups::choice;
+use crate::vms::restore::shown_origin;
 use crate::{Failure, Result};
 
 pub fn plan(state: &State, request: &Request, vm: &Vm, notes: &mut Vec<String>) -> Result<RestoreRequest> {
@@ -26,6 +27,9 @@ pub fn plan(state: &State, request: &Request, vm: &Vm, notes: &mut Vec<String>) 
         check_can_take_disks(request, vm)?;
     }
     target::check_node_is_up(state, vm)?;
+    selection::check(state, request, vm, is_empty)?;
+    notes.extend(selection::detached(state, request, vm));
+    let keeps_root = record.disk_bytes.is_some() && !request.restores_root();
     notes.extend(warnings::of_backup(state, record, &vm.project));
     if !is_own {
         notes.push(format!(
@@ -38,7 +42,7 @@ pub fn plan(state: &State, request: &Request, vm: &Vm, notes: &mut Vec<String>) 
             earlier.short_id()
         ));
     }
-    if state.vault.replaced.get(&VmId(record.id)) == Some(&vm.id) {
+    if state.vault.replaced.get(&VmId(record.id)) == Some(&vm.id) && !request.is_partial() {
         notes.push(format!(
             "this backup is of a VM that VM {name} has replaced. The VM keeps its settings, but gets the root disk and the \
              volumes of that VM"
@@ -47,8 +51,14 @@ pub fn plan(state: &State, request: &Request, vm: &Vm, notes: &mut Vec<String>) 
     if let Some(node) = &options.node {
         notes.push(format!("VM {name} keeps its placement rules, so it is not restricted to node {node}"));
     }
-    let (mut origin, new_machine) = identity::for_disk(state, request, vm, is_own);
-    if joins_history {
+    // The guest's identity is stored on its root disk.
+    let (mut origin, new_machine) = if keeps_root {
+        notes.push(format!("VM {name} keeps its current root disk"));
+        (shown_origin(vm).unwrap_or_default(), None)
+    } else {
+        identity::for_disk(state, request, vm, is_own)
+    };
+    if joins_history && !keeps_root {
         let nearer = record.predecessors_of_successor(target::is_local(state, record));
         origin.predecessors.retain(|it| !nearer.contains(it));
         let nearer = nearer.into_iter().filter(|it| it.vm != vm.id.0);
@@ -57,7 +67,11 @@ pub fn plan(state: &State, request: &Request, vm: &Vm, notes: &mut Vec<String>) 
     let obstacle = warnings::boot_obstacle(state, request, &images_of(vm));
     let mut awaited = request.awaited(state, origin);
     awaited.off |= obstacle.is_some();
-    notes.extend([other_image(state, request, vm), new_machine, obstacle].into_iter().flatten());
+    notes.extend(
+        [other_image(state, request, vm).filter(|_| !keeps_root), new_machine, obstacle]
+            .into_iter()
+            .flatten(),
+    );
     let completion = Completion {
         // The removal of its node has required the user to unprotect a lost VM.
         protects: record.protected && lost_disks::awaits_restore(state, vm),

@@ -84,6 +84,7 @@ fn wanted(request: &Request, images: &[ImageId]) -> CreateVm {
         count: None,
         atomic: None,
         restore: None,
+        one_socket: record.one_socket.then_some(true),
         ..record.request()
     }
 }
@@ -97,6 +98,21 @@ fn differences(state: &State, request: &Request, body: &CreateVm, later: &Comple
     if record.disk_bytes.is_none() && record.vm.disk_gib != Some(0) {
         notes.push(format!("the backup has no disk, so VM {name} starts from its image"));
     }
+    notes.extend(record.excluded_volumes.iter().map(|volume| {
+        let is_original = |it: &&holm_model::volume::Volume| {
+            it.no_backup
+                && it.serial() == volume.serial
+                && !it.is_lost()
+                && state.users_of_volume(it.id).next().is_none()
+        };
+        let advice = match state.volumes_of(&record.project).find(is_original) {
+            Some(it) => {
+                format!("That volume still exists. To use it, run `holm vm attach {name} {}`", it.name)
+            }
+            None => "If the guest needs it, attach one with `holm vm attach`".to_owned(),
+        };
+        format!("VM {name} is restored without volume {} of {} GiB. {advice}", volume.name, volume.size_gib)
+    }));
     if record.protected && !later.protects {
         notes.push(format!("VM {name} is a copy, so it is not protected against deletion"));
     }

@@ -112,7 +112,7 @@ pub fn preview(state: &State, intent: &Intent, request: &Request) -> Result<Rest
         Step::Keep(_) => return Ok(shown),
     };
     if let (after, Outcome::Vm(vm)) = fit::rehearse(state, intent, *command)? {
-        shown.warnings.extend(warnings::of_volumes(&after, &request.record, vm));
+        shown.warnings.extend(warnings::of_volumes(&after, request, vm));
     }
     Ok(shown)
 }

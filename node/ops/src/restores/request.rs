@@ -25,6 +25,8 @@ pub struct Request {
     pub purpose: Purpose,
     /// The nodes that cannot read the repository, each with a sentence that names the cause.
     pub unreadable: BTreeMap<NodeId, String>,
+    /// The positions in `record.volumes` that are skipped, because the VM's backups now leave those volumes out.
+    pub spared: Vec<usize>,
 }
 
 /// The source of the disks.
@@ -97,11 +99,16 @@ impl Request {
             (upload.is_some() && options.salvage, "salvage", "applies only to a backup in a repository"),
             (options.replace_disk && options.node.is_some(), "node", "applies only to a new VM"),
             (options.stop && !options.replace_disk, "stop", "applies only with `replace_disk`"),
+            (
+                !options.only_disks.is_empty() && !options.replace_disk,
+                "only_disks",
+                "applies only with `replace_disk`",
+            ),
             (options.from_vm.is_some_and(|id| id != record.id), "from_vm", "is not the VM of this backup"),
         ];
         match faults.into_iter().find(|(applies, ..)| *applies) {
             Some((_, field, message)) => Err(Failure::invalid(field, message)),
-            None if options.replace_disk => Ok(()),
+            None if options.replace_disk => self.check_chosen_disks(),
             None => checked_name(self.name()),
         }
     }
@@ -118,7 +125,7 @@ impl Request {
         record.metadata.clear();
         // Either would let a scheduled drill raise the cluster's version.
         (record.readiness, record.screen) = (None, false);
-        (record.usb, record.smbios) = (Vec::new(), None);
+        (record.usb, record.smbios, record.limits) = (Vec::new(), None, None);
         (record.was_on, record.protected, record.copies, record.snapshot_schedule) =
             (true, false, None, None);
         record.vm = CreateVm {
@@ -151,13 +158,16 @@ impl Request {
                 }
             }
         };
-        let packed_bytes = volume_files.iter().chain(&disk).map(|it| it.bytes).fold(0, u64::saturating_add);
-        let volumes = record.volumes.iter().zip(volume_files).map(|(saved, file)| RestoreVolume {
+        let (disk, positions) = (disk.filter(|_| options.selects(None)), self.positions());
+        let chosen = || positions.iter().filter_map(|at| record.volumes.get(*at).zip(volume_files.get(*at)));
+        let files = chosen().map(|(_, file)| file).chain(&disk);
+        let packed_bytes = files.map(|it| it.bytes).fold(0, u64::saturating_add);
+        let volumes = chosen().map(|(saved, file)| RestoreVolume {
             name: saved.name.clone(),
             serial: saved.serial.clone(),
             size_gib: saved.size_gib,
             packed_bytes: file.bytes,
-            sha256: file.sha256,
+            sha256: file.sha256.clone(),
         });
         BeginRestore {
             source: record.id,
@@ -184,7 +194,8 @@ impl Request {
         }
     }
 
-    /// The record of the operation, with as much of `completion` as the cluster's version can store. Only a stop raises it.
+    /// The record of the operation, with as much of `completion` as the cluster's version can store. Only a stop or a choice
+    /// of disks raises it.
     pub(super) fn stored(
         &self,
         state: &State,
@@ -205,6 +216,7 @@ impl Request {
         RestoreRequest {
             unattended: self.is_unattended().then_some(unattended),
             completion: completes.then_some(completion),
+            positions: self.is_partial().then(|| self.positions().into_iter().map(|at| at as u32).collect()),
             ..to_request(awaited)
         }
     }

@@ -97,21 +97,52 @@ pub fn boot_obstacle(state: &State, request: &Request, images: &[ImageId]) -> Op
     ))
 }
 
-/// Names the volumes that got another name when the restore began, and those that the backup does not contain.
-pub fn of_volumes(state: &State, record: &VmBackup, vm: VmId) -> Vec<String> {
-    let Some((vm, restore)) = state.vms.get(&vm).and_then(|vm| Some((&vm.name, shown_restore(state, vm)?)))
-    else {
+/// Names the volumes that got another name when the restore began, and those that the restore does not fill.
+pub fn of_volumes(state: &State, request: &Request, vm: VmId) -> Vec<String> {
+    let Some((vm, restore)) = state.vms.get(&vm).and_then(|vm| Some((vm, shown_restore(state, vm)?))) else {
         return Vec::new();
     };
     let why = if restore.created_vm { ", because its name is taken" } else { "" };
-    let renamed = record.volumes.iter().zip(&restore.volumes).filter(|(saved, name)| saved.name != **name);
+    let saved = &request.record.volumes;
+    let chosen = request.positions().into_iter().map(|at| &saved[at]);
+    let renamed = chosen.zip(&restore.volumes).filter(|(saved, name)| saved.name != **name);
     let renamed = renamed.map(|(saved, name)| {
         format!(
             "volume {} of the backup is restored as volume {name}{why}. The guest sees the same serial number, {}",
             saved.name, saved.serial
         )
     });
-    let kept =
-        |name: &String| format!("volume {name} of VM {vm} is not in the backup, and keeps its current data");
-    renamed.chain(restore.kept_volumes.iter().map(kept)).collect()
+    let volumes = state.local_volumes_of(vm).map(|(volume, _)| volume);
+    let kept = volumes.filter(|it| restore.kept_volumes.contains(&it.name)).map(|volume| {
+        let why = if volume.no_backup {
+            "is left out of backups"
+        } else if saved.iter().any(|it| it.serial == volume.serial() || it.name == volume.name)
+            && request.is_partial()
+        {
+            "was not chosen"
+        } else {
+            "is not in the backup"
+        };
+        let is_empty = volume.no_backup && (volume.file.lacks_data || volume.file.confirmed_gib == 0);
+        let result = match &volume.file.problem {
+            Some(holm_model::volume::FileProblem::Missing) => {
+                "is still missing. `holm check` has the next step"
+            }
+            _ if is_empty => "is empty",
+            _ => "keeps its current data",
+        };
+        format!("volume {} of VM {} {why}, and {result}", volume.name, vm.name)
+    });
+    let is_left_out =
+        |serial: &str| state.volumes_of(&vm.project).any(|it| it.no_backup && it.serial() == serial);
+    let included = state.local_volumes_of(vm).map(|(volume, _)| volume);
+    let included = included
+        .filter(|it| restore.volumes.contains(&it.name) && !it.no_backup && is_left_out(&it.serial()));
+    let included = included.map(|volume| {
+        format!(
+            "unlike its original, volume {0} is included in backups and restores. To change that, run `holm volume set {0} --backup off`",
+            volume.name
+        )
+    });
+    renamed.chain(kept).chain(included).collect()
 }

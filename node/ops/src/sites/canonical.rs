@@ -46,6 +46,9 @@ pub fn canonical(state: &State, project: &str, site: &mut Site, provided: &[Want
                     || vec![NewSecurityRule { direction: Direction::Egress, ..NewSecurityRule::default() }];
                 group.rules.get_or_insert_with(outgoing).iter_mut().try_for_each(|it| rule(state, it))
             }
+            Record::Volume(it) if it.no_backup => {
+                require_feature(state, Feature::ChosenDisks, "the key `no_backup`")
+            }
             Record::Volume(_) => Ok(()),
             Record::Vm(it) => vm(state, project, it, has_default, &flavors),
             Record::Config(it) => config::canonical(state, project, it),
@@ -134,6 +137,17 @@ fn vm(
     }
     if request.smbios.is_some() {
         require_feature(state, Feature::Smbios, "the key `smbios`")?;
+    }
+    if request
+        .limits
+        .and_then(|it| it.disk_bytes_per_s)
+        .is_some_and(|it| !holm_api::vm::DISK_BYTES_PER_S.contains(&it))
+    {
+        return Err(Failure::invalid("limits.disk_bandwidth", "must be between 1M and 1T per second"));
+    }
+    request.limits = request.limits.as_ref().map(holm_api::vm::GuestLimits::checked).transpose()?.flatten();
+    if request.limits.is_some() {
+        require_feature(state, Feature::GuestLimits, "the key `limits`")?;
     }
     if !request.flavor.is_empty() {
         let present = state.find_flavor(&request.flavor).map(|it| (&it.name, &it.size));

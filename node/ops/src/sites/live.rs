@@ -67,6 +67,7 @@ pub fn records(state: &State, project: &Project, site: &str) -> BTreeMap<String,
             path: Some(it.path.clone()).filter(|path| !path.is_empty()),
             read_only: it.read_only,
             lock: it.lock,
+            no_backup: it.no_backup,
         };
         add(it.id.to_string(), Record::Volume(volume), false, None);
     }

@@ -3,7 +3,7 @@
 use holm_api::backups::CreateBackupSchedule;
 use holm_api::{
     Code, CreateSecurityGroup, CreateVm, ImageChoice, PatchSecurityGroup, PatchVm, PatchVmNetworks,
-    PortRequest, ResizeVolume, SetVmNetworks, VolumeAttachment,
+    PatchVolume, PortRequest, ResizeVolume, SetVmNetworks, VolumeAttachment,
 };
 use holm_model::State;
 use holm_model::vm::{Vm, VmStatus};
@@ -45,6 +45,9 @@ pub async fn make(app: &Shared, intent: &Intent, state: &State, step: &Step) -> 
         Work::CreateVolume(body) => drop(Box::pin(volumes::create(app, intent, body)).await?),
         &Work::GrowVolume(size_gib) => {
             drop(Box::pin(volumes::resize(app, intent, name, &ResizeVolume { size_gib })).await?)
+        }
+        &Work::ExcludeVolume(no_backup) => {
+            drop(Box::pin(volumes::update(app, intent, name, &PatchVolume { no_backup })).await?)
         }
         Work::PutSchedule(body) => {
             let present = state

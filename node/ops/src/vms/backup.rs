@@ -45,7 +45,7 @@ pub async fn start(
     project: &Project,
     vm: VmId,
     pause_limit: Duration,
-    format: Option<u32>,
+    query: holm_api::BackupQuery,
 ) -> Result<ByteStream> {
     caller.require(AccessRole::Operator, "a backup of a VM")?;
     // A node that is cut off may not know that a VM went on elsewhere. Pinned VMs do not, so they need no quorum.
@@ -53,7 +53,9 @@ pub async fn start(
         Err(_) if is_pinned(&app.raft.state().state, vm) => app.raft.state(),
         current => current?,
     };
-    let source = Source::read(&app, &published.state, project, vm, format.unwrap_or(backup::FORMAT)).await?;
+    let without_exclusions = query.all_volumes.then(|| without_exclusions(&published.state, vm));
+    let state = without_exclusions.as_deref().unwrap_or(&published.state);
+    let source = Source::read(&app, state, project, vm, query.format.unwrap_or(backup::FORMAT)).await?;
     let (parts, receiver) = mpsc::channel::<Bytes>(PARTS);
     let stopping = app.stopping.clone().cancelled_owned();
     holm_vmm::task::spawn(async move {
@@ -66,6 +68,17 @@ pub async fn start(
     });
     // A daemon that stops waits for no backup; the client sees that the end is missing.
     Ok(received(receiver).take_until(stopping).map(Ok).boxed())
+}
+
+/// The state as it would be if backups included all volumes of `vm`.
+fn without_exclusions(state: &holm_model::State, vm: VmId) -> Box<holm_model::State> {
+    let mut changed = Box::new(state.clone());
+    for id in state.vms.get(&vm).into_iter().flat_map(|vm| &vm.spec.volumes) {
+        if let Some(volume) = changed.volumes.get_mut(id) {
+            volume.no_backup = false;
+        }
+    }
+    changed
 }
 
 fn received(receiver: mpsc::Receiver<Bytes>) -> impl futures::Stream<Item = Bytes> {
@@ -139,6 +152,7 @@ impl Backup {
     async fn send(&self, mut packer: Packer) -> std::result::Result<(), Interruption> {
         let parts = self.parts.clone();
         let sending = holm_vmm::task::spawn_blocking(move || {
+            let _yielding = holm_vmm::background::yielding();
             while let Some(frame) = packer.next_frame().map_err(|error| refused(&error.into()))? {
                 let sent = BackupProgress::Sent { done_bytes: packer.done_bytes() };
                 for part in [BackupPart::Disk(frame), BackupPart::News(sent)] {

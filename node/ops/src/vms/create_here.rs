@@ -5,6 +5,8 @@ use holm_model::command::{self, NewGuest};
 use holm_model::reply::Kind;
 use holm_model::scheduling::Scheduling;
 use holm_model::smbios::Smbios;
+use holm_model::version::Feature;
+use holm_model::vm::GuestLimits;
 use holm_model::vm::VmPolicies;
 use holm_model::{Command, State as Model, VmId};
 
@@ -96,6 +98,9 @@ pub fn template(
         has_screen: body.screen,
         usb: body.usb.iter().cloned().collect(),
         smbios: body.smbios.as_ref().map(Smbios::checked).transpose()?.flatten().map(Box::new),
+        limits: body.limits.as_ref().map(GuestLimits::checked).transpose()?.flatten().map(Box::new),
+        // This alone must not finish the upgrade of a cluster.
+        has_one_socket: body.one_socket.filter(|_| state.supports(Feature::OneSocket)),
         cmdline: body.cmdline.clone(),
         node: body.node.as_ref().map(node).transpose()?,
         availability: replication::availability_of(body),

@@ -138,6 +138,7 @@ async fn begin_restore(app: &App, actor: &Actor, target: &Target, digest: &str) 
     let request = RestoreRequest {
         unattended: None,
         completion: None,
+        positions: None,
         source: target.vm,
         taken_at: String::new(),
         place: None,

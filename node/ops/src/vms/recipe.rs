@@ -43,13 +43,19 @@ pub fn recipe(state: &State, project: &Project, vm: &Vm, now: holm_model::Timest
     };
     // A CD is not a part of the VM, and must not mark its backups as incomplete.
     left_out.extend(holm_model::screen::has_iso_disk(vm).then(|| "its ISO".to_owned()));
-    let volumes = state.local_volumes_of(vm).map(|(volume, disk)| BackupVolume {
-        name: volume.name.clone(),
-        serial: volume.serial(),
-        size_gib: disk.size_gib,
-    });
-    let volumes: Vec<_> = volumes.collect();
+    let (mut volumes, mut excluded_volumes) = (Vec::new(), Vec::new());
+    for (volume, disk) in state.local_volumes_of(vm) {
+        let described =
+            BackupVolume { name: volume.name.clone(), serial: volume.serial(), size_gib: disk.size_gib };
+        if volume.no_backup {
+            left_out.push(format!("its volume {}, whose backup is turned off", volume.name));
+            excluded_volumes.push(described);
+        } else {
+            volumes.push(described);
+        }
+    }
     let format = match (has_interface_options(state, vm), volumes.is_empty()) {
+        _ if !excluded_volumes.is_empty() => backup::FORMAT_WITH_EXCLUDED_VOLUMES,
         _ if has_boot_options(vm) => backup::FORMAT_WITH_BOOT_OPTIONS,
         (true, _) => backup::FORMAT_WITH_INTERFACE_OPTIONS,
         (false, false) => backup::FORMAT_WITH_VOLUMES,
@@ -77,6 +83,7 @@ pub fn recipe(state: &State, project: &Project, vm: &Vm, now: holm_model::Timest
         freeze_problem: None,
         left_out,
         volumes,
+        excluded_volumes,
         profile: Some(spec.profile),
         description,
         tags: tags.into_iter().collect(),
@@ -92,6 +99,8 @@ pub fn recipe(state: &State, project: &Project, vm: &Vm, now: holm_model::Timest
         screen: spec.has_screen,
         usb: spec.usb.into_iter().collect(),
         smbios: spec.smbios.map(|identity| *identity),
+        limits: spec.limits.map(|limits| *limits),
+        one_socket: spec.has_one_socket,
     }
 }
 
@@ -136,13 +145,15 @@ fn request(
         on_no_host,
         scheduling: demands,
         volumes,
-        // `is_replicated` and the next six fields are at the top level of the backup.
+        // `is_replicated` and the next eight fields are at the top level of the backup.
         policies: VmPolicies { disk_loss, restart_policy, start_order, start_delay_s, is_replicated: _ },
         profile: _,
         readiness: _,
         has_screen: _,
         usb: _,
         smbios: _,
+        limits: _,
+        has_one_socket: _,
         extra_specs: _,
         // A new VM takes these from its flavor and its image.
         flavor: _,
@@ -213,6 +224,8 @@ fn request(
         screen: false,
         usb: Vec::new(),
         smbios: None,
+        limits: None,
+        one_socket: None,
         off: false,
         restore: None,
         count: None,

@@ -75,6 +75,7 @@ pub fn to_request(body: &BeginRestore) -> vm::RestoreRequest {
         profile: body.profile,
         unattended: None,
         completion: None,
+        positions: None,
     }
 }
 

@@ -19,7 +19,7 @@ pub async fn update(app: &Shared, intent: &Intent, name: &str, body: &PatchVm) -
             .field("availability")
             .hint(
                 "specify `availability`, `copies`, `disk_loss`, `restart_policy`, `start_order`, `start_delay_s`, \
-                 `readiness`, `screen`, `add_usb`, `remove_usb`, `smbios`, `any_node`, \
+                 `readiness`, `screen`, `add_usb`, `remove_usb`, `smbios`, `limits`, `any_node`, \
                  `description`, `tags`, `add_tags`, `remove_tags`, `metadata` or `protected`",
             ));
     }
@@ -31,6 +31,10 @@ pub async fn update(app: &Shared, intent: &Intent, name: &str, body: &PatchVm) -
         body.screen == Some(false) && intent.read(&app.raft).await?.state.supports(Feature::Screen);
     let has_screen = body.screen.filter(|is_on| *is_on || is_supported);
     body.smbios.iter().try_for_each(|identity| identity.checked().map(drop))?;
+    body.limits.iter().try_for_each(|limits| limits.checked().map(drop))?;
+    let is_needless = body.limits == Some(Default::default())
+        && !intent.read(&app.raft).await?.state.supports(Feature::GuestLimits);
+    let limits = body.limits.filter(|_| !is_needless);
     if !body.add_usb.is_empty() || !body.remove_usb.is_empty() {
         let current = intent.read(&app.raft).await?;
         for (field, names) in [("add_usb", &body.add_usb), ("remove_usb", &body.remove_usb)] {
@@ -51,6 +55,7 @@ pub async fn update(app: &Shared, intent: &Intent, name: &str, body: &PatchVm) -
             add_usb: body.add_usb.iter().cloned().collect(),
             remove_usb: body.remove_usb.iter().cloned().collect(),
             smbios: body.smbios.clone().map(Box::new),
+            limits: limits.map(Box::new),
             is_replicated: body.copies.map(|copies| copies == COPIES),
             admitted: None,
             any_node: body.any_node,
@@ -80,11 +85,11 @@ pub async fn update(app: &Shared, intent: &Intent, name: &str, body: &PatchVm) -
     let state = &admitted.accepted.published.state;
     let warnings = metadata::changed_vm(&admitted).map(|vm| {
         let name = qualified_name(&vm.project, &vm.name);
-        let is_later = body.smbios.is_some() && vm.is_on();
-        let identity = is_later.then(|| {
-            format!("VM `{name}` gets this SMBIOS identity at its next start. Run `holm vm reboot {name}`")
+        let later = [body.smbios.as_ref().map(|_| "this SMBIOS identity"), limits.map(|_| "these limits")];
+        let later = later.into_iter().flatten().filter(|_| vm.is_on()).map(|setting| {
+            format!("VM `{name}` gets {setting} at its next start. Run `holm vm reboot {name}`")
         });
-        usb::assignment_warnings(state, vm, &body.add_usb).into_iter().chain(identity).collect::<Vec<_>>()
+        usb::assignment_warnings(state, vm, &body.add_usb).into_iter().chain(later).collect::<Vec<_>>()
     });
     admitted.warnings.extend(warnings.into_iter().flatten());
     if body.copies.is_some() {

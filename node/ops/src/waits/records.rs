@@ -167,6 +167,7 @@ mod tests {
                 lock: VolumeLock::default(),
                 file,
                 kept_serial: None,
+                no_backup: false,
                 created_at: Timestamp(0),
                 revision: Revision(1),
             };

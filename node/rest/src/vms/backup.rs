@@ -44,7 +44,7 @@ async fn backup(
         Place::Here(vm) => vm,
         Place::There(node) => return forward(&app, &node, request).await,
     };
-    let parts = ops::vms::backup::start(app, &caller, &project, vm, pause_limit, query.format).await?;
+    let parts = ops::vms::backup::start(app, &caller, &project, vm, pause_limit, query).await?;
     Ok(([(header::CONTENT_TYPE, "application/octet-stream")], Body::from_stream(parts)).into_response())
 }
 

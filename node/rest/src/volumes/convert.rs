@@ -39,6 +39,7 @@ pub fn volume(state: &State, volume: &Volume) -> api::Volume {
         path: volume.path.clone(),
         read_only: volume.read_only,
         lock: volume.lock,
+        no_backup: volume.no_backup,
         vms: users.iter().map(|vm| vm.name.clone()).collect(),
         serial: volume.serial(),
         guest_path: guest_path(volume),

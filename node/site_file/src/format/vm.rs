@@ -2,7 +2,7 @@
 
 use holm_api::quantity::{GIB, MIB};
 
-use super::Shape::{BitRate, Choice, Duration, File, Flag, List, Map, Pairs, Size, Text, Whole};
+use super::Shape::{BitRate, ByteRate, Choice, Duration, File, Flag, List, Map, Pairs, Size, Text, Whole};
 use super::{Field, MAX_PAUSE, NAME, TEXTS, field};
 
 pub const INTERFACE: &[Field] = &[
@@ -47,6 +47,13 @@ const SMBIOS: &[Field] = &[
     field("version", Text, "Its version."),
     field("family", Text, "Its family."),
     field("sku", Text, "Its SKU number."),
+];
+
+const LIMITS: &[Field] = &[
+    field("disk_bandwidth", ByteRate, "The limit for all its disks together, such as 50M.")
+        .api("disk_bytes_per_s"),
+    field("disk_iops", Whole, "The limit of operations per second on all its disks together."),
+    field("no_nested", Flag, "Keeps the guest from running VMs of its own."),
 ];
 
 pub const VM: &[Field] = &[
@@ -101,6 +108,7 @@ pub const VM: &[Field] = &[
     field("screen", Flag, "Gives it a screen from its next start."),
     field("usb", TEXTS, "Its named USB devices."),
     field("smbios", Map(SMBIOS), "Its SMBIOS identity from its next start."),
+    field("limits", Map(LIMITS), "Its limits from its next start."),
     field("tags", TEXTS, "Its tags."),
     field("metadata", Pairs, "Pairs for your own use."),
     field("protected", Flag, "Refuses its deletion and its rebuild."),

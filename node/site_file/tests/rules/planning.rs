@@ -193,3 +193,12 @@ fn vms_are_created_after_their_references_and_after_fixed_addresses() {
     let steps = Cluster::default().plan(&file, LocalEdits::Refuse).steps;
     assert_eq!(Vec::from_iter(steps[2..].iter().map(Step::name)), ["d", "c", "b", "a"]);
 }
+
+#[test]
+fn volume_is_left_out_of_backups_in_one_step() {
+    let cluster = Cluster::with(&site(""));
+    let text = "version: 1\nname: shop\nvolumes: [{name: a, no_backup: true}, {name: b, size: 1G}]";
+    let wanted = read(text, &BTreeMap::new(), &BTreeMap::new()).unwrap();
+    let steps = cluster.plan(&wanted, LocalEdits::Refuse).steps;
+    assert_eq!(steps, [Step { record: "volumes/a".into(), work: Work::ExcludeVolume(true) }]);
+}

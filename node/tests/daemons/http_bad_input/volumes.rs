@@ -43,6 +43,7 @@ pub fn cases() -> Vec<Case> {
         invalid(json!({"name": "v", "size_gib": 65_537}), "size_gib"),
         invalid(json!({"name": "v", "size_gib": 1, "read_only": true}), "read_only"),
         invalid(json!({"name": "v", "size_gib": 1, "lock": "persistent-reservation"}), "lock"),
+        invalid(with("no_backup", json!(true)), "no_backup"),
         Case::post("/v1/volumes/shared/resize", json!({"size_gib": 1}), 409, "wrong_state", None),
         Case::post("/v1/volumes/shared/resize", json!({}), 422, "missing_field", Some("size_gib")),
         Case::post("/v1/vms/web/attach", json!({}), 422, "missing_field", Some("volume")),

@@ -97,10 +97,18 @@ impl Cx<'_> {
         }
     }
 
+    /// A VM that was off has not paused, so it keeps its last pause.
+    pub(super) fn record_pause(&mut self, vm: VmId, paused_ms: u64) {
+        if self.supports(Feature::Pauses) && self.state.vms.get(&vm).is_some_and(Vm::is_on) {
+            self.state.vault.paused_ms.insert(vm, paused_ms);
+        }
+    }
+
     /// Removes the results of a deleted VM, whose backups stay. The volumes of a drill go with its VM.
     pub(super) fn forget_backup_results(&mut self, vm: &Vm) {
         self.state.vault.results.remove(&vm.id);
         self.state.vault.exported_at.remove(&vm.id);
+        self.state.vault.paused_ms.remove(&vm.id);
         self.end_loss(vm.id);
         self.forget_series(vm.id);
         if self.state.vault.drill_vms.remove(&vm.id).is_none() {

@@ -128,7 +128,8 @@ impl Cx<'_> {
         let name = (1..).map(|number| prefixed(clone, name, number)).find(is_free);
         let name = name.expect("the number of volumes is limited");
         let id = volume_id(clone.id, &source.to_string());
-        let new = [CreateLocalVolume { id, name, size_gib }];
+        let no_backup = self.state.volumes.get(&source).is_some_and(|volume| volume.no_backup);
+        let new = [CreateLocalVolume { id, name, size_gib, no_backup }];
         self.check_volumes_for(clone, &new)?;
         self.create_volumes_for(clone, &new);
         self.await_data(id, &serial);

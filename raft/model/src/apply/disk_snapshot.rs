@@ -133,6 +133,7 @@ impl Cx<'_> {
         }
         self.release_snapshot(&before);
         self.charge_snapshot(&now);
+        self.record_pause(now.vm, c.paused_ms);
         self.state.snapshots.insert(now.id, now);
         Ok(Outcome::Operation(c.operation))
     }

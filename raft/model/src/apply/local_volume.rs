@@ -110,7 +110,7 @@ impl Cx<'_> {
 
     fn check_new_volumes(&self, project: &str, volumes: &[CreateLocalVolume]) -> Result<(), Reason> {
         let (mut names, mut ids) = (BTreeSet::new(), BTreeSet::new());
-        for CreateLocalVolume { id, name, size_gib } in volumes {
+        for CreateLocalVolume { id, name, size_gib, .. } in volumes {
             limits::name("name", name)?;
             limits::volume_size(*size_gib)?;
             if !names.insert(name) || self.state.volumes_of(project).any(|other| other.name == *name) {
@@ -145,6 +145,7 @@ impl Cx<'_> {
             lock: VolumeLock::None,
             file: VolumeFile::default(),
             kept_serial: None,
+            no_backup: c.no_backup,
             created_at: self.at,
             revision: self.revision,
         };

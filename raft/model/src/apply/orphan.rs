@@ -185,7 +185,11 @@ impl Cx<'_> {
             let serial = orphan.name.as_ref().filter(|serial| limits::name("name", serial).is_ok());
             let name = name.or(serial.filter(is_free)).cloned().unwrap_or_else(|| recovered_name(id.0));
             let size_gib = orphan.disks.first().map_or(1, |disk| disk.size_gib.max(1));
-            self.create_volume_in(project, &CreateLocalVolume { id, name, size_gib }, node)?;
+            self.create_volume_in(
+                project,
+                &CreateLocalVolume { id, name, size_gib, no_backup: false },
+                node,
+            )?;
             let volume = self.state.volumes.get_mut(&id).expect("the volume has just been created");
             volume.kept_serial = serial.cloned().filter(|serial| *serial != volume.serial());
             volume.file.confirmed_gib = size_gib;

@@ -75,6 +75,9 @@ impl Cx<'_> {
         if let Some(identity) = c.smbios.as_deref().filter(|_| self.supports(Feature::Smbios)) {
             vm.spec.smbios = smbios::available(self.state, &vm.project, vm.id, identity)?.map(Box::new);
         }
+        if let Some(limits) = c.limits.as_deref().filter(|_| self.supports(Feature::GuestLimits)) {
+            vm.spec.limits = limits.checked()?.map(Box::new);
+        }
         let screen =
             c.has_screen.filter(|wanted| *wanted != vm.spec.has_screen && self.supports(Feature::Screen));
         let claim = if screen.is_some() { self.switch_screen(&mut vm)? } else { None };

@@ -163,6 +163,9 @@ pub(super) fn check_request(request: &RestoreRequest) -> Result<(), Reason> {
         return Err(invalid("disk_sha256", codes::not_a_disk_digest()));
     }
     check_saved_volumes(&request.volumes)?;
+    if request.positions.as_ref().is_some_and(|positions| positions.len() != request.volumes.len()) {
+        return Err(invalid("positions", codes::position_of_each_volume()));
+    }
     request.completion.iter().try_for_each(check_completion)?;
     let predecessors = &request.origin.predecessors;
     if predecessors.len() > PREDECESSORS_MAX {

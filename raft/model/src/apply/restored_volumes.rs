@@ -64,6 +64,9 @@ impl Cx<'_> {
                 return Err(wrong_state(codes::restore_lacks_volume(&vm.name, &one.name, &one.size_gib)));
             };
             volume.check_usable().map_err(wrong_state)?;
+            if volume.refuses_restore() {
+                return Err(wrong_state(codes::restore_over_excluded_volume(&volume.name)));
+            }
             if self.state.disk_of_volume(volume.id).is_some_and(|disk| disk.size_gib < one.size_gib) {
                 return Err(wrong_state(codes::restore_volume_too_small(&volume.name, &one.size_gib)));
             }
@@ -88,7 +91,12 @@ impl Cx<'_> {
             let mut names =
                 std::iter::once(one.name.clone()).chain((1..).map(|number| prefixed(vm, &one.name, number)));
             let name = names.find(is_free).expect("the number of volumes is limited");
-            new.push(CreateLocalVolume { id: volume_id(vm.id, &one.serial), name, size_gib: one.size_gib });
+            new.push(CreateLocalVolume {
+                id: volume_id(vm.id, &one.serial),
+                name,
+                size_gib: one.size_gib,
+                no_backup: false,
+            });
         }
         new
     }

@@ -149,7 +149,11 @@ impl Cx<'_> {
 
     fn trashed_volume(&self, id: VolumeId) -> Option<TrashedDisk> {
         let (volume, disk) = (self.state.volumes.get(&id)?, self.state.disk_of_volume(id)?);
-        let volume = Some(TrashedVolume { name: volume.name.clone(), serial: volume.serial() });
+        let volume = Some(TrashedVolume {
+            name: volume.name.clone(),
+            serial: volume.serial(),
+            no_backup: volume.no_backup,
+        });
         Some(TrashedDisk { id: disk.id, size_gib: disk.size_gib, volume })
     }
 
@@ -179,7 +183,8 @@ impl Cx<'_> {
         let volume = files.disks.iter().find_map(|disk| self.state.volumes.get(&VolumeId(disk.id.0)));
         let owner = vm.map(|vm| (&vm.project, &vm.name)).or(volume.map(|it| (&it.project, &it.name)));
         let disk = |&FoundDisk { id, size_gib }: &FoundDisk| {
-            let unknown = TrashedVolume { name: recovered_name(id.0), serial: recovered_name(id.0) };
+            let unknown =
+                TrashedVolume { name: recovered_name(id.0), serial: recovered_name(id.0), no_backup: false };
             let volume =
                 self.trashed_volume(VolumeId(id.0)).and_then(|known| known.volume).unwrap_or(unknown);
             TrashedDisk { id, size_gib, volume: vm.is_none_or(|vm| vm.id.0 != id.0).then_some(volume) }

@@ -161,7 +161,7 @@ impl Cx<'_> {
             std::iter::once(name.to_owned()).chain((1..).map(|number| prefixed(vm, name, number)));
         let name = names.find(is_free).expect("the number of volumes is limited");
         let id = volume_id(vm.id, &format!("{} {}", disk.id, self.revision));
-        let new = [CreateLocalVolume { id, name, size_gib: disk.size_gib }];
+        let new = [CreateLocalVolume { id, name, size_gib: disk.size_gib, no_backup: disk.has_no_backup() }];
         self.check_volumes_for(vm, &new)?;
         self.create_volumes_for(vm, &new);
         self.await_data(id, serial);
@@ -330,7 +330,10 @@ impl Cx<'_> {
         // A volume keeps its id where it can, because snapshots refer to it. The files of a VM must not meet the volume's.
         let keeps_id = item.source == Source::Volumes && !self.state.disks.contains_key(&disk.id);
         let id = VolumeId(if keeps_id { disk.id.0 } else { Operation::id_for(disk.id.0, self.revision).0 });
-        self.create_volume_on(&CreateLocalVolume { id, name, size_gib: disk.size_gib }, item.node)?;
+        self.create_volume_on(
+            &CreateLocalVolume { id, name, size_gib: disk.size_gib, no_backup: disk.has_no_backup() },
+            item.node,
+        )?;
         if let Some(former) = &disk.volume {
             let volume = self.state.volumes.get_mut(&id).expect("the volume has just been created");
             volume.kept_serial = Some(former.serial.clone()).filter(|serial| *serial != volume.serial());

@@ -11,8 +11,8 @@ use crate::records::flavor::{Flavor, Size};
 use crate::records::image::{Image, ImageKind};
 use crate::records::operation::OperationResult;
 use crate::records::vm::{
-    Availability, DEFAULT_STOP_TIMEOUT_S, GuestProfile, Power, Recovery, StopMode, TaskState, Vm, VmMetadata,
-    VmSpec, VmStatus, WantPower,
+    Availability, DEFAULT_STOP_TIMEOUT_S, GuestLimits, GuestProfile, Power, Recovery, StopMode, TaskState,
+    Vm, VmMetadata, VmSpec, VmStatus, WantPower,
 };
 use crate::rules::actions::VmAction;
 use crate::rules::quota::usage_of;
@@ -181,6 +181,7 @@ impl Cx<'_> {
         let identity = c.smbios.as_deref().filter(|_| self.supports(Feature::Smbios));
         let smbios =
             identity.map(|it| smbios::available(self.state, &self.actor.project, c.id, it)).transpose()?;
+        let limits = c.limits.as_deref().filter(|_| self.supports(Feature::GuestLimits));
         let spec = VmSpec {
             flavor: flavor.map(|flavor| flavor.id).unwrap_or_default(),
             flavor_name: flavor.map(|flavor| flavor.name.clone()).unwrap_or_default(),
@@ -192,6 +193,9 @@ impl Cx<'_> {
             has_screen: c.has_screen && self.supports(Feature::Screen),
             usb,
             smbios: smbios.flatten().map(Box::new),
+            limits: limits.map(GuestLimits::checked).transpose()?.flatten().map(Box::new),
+            has_one_socket: c.has_one_socket.unwrap_or(c.guest.restore.is_none())
+                && self.supports(Feature::OneSocket),
             cmdline: c.cmdline.clone(),
             node: c.node,
             availability: c.availability,

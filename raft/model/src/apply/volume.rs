@@ -50,6 +50,7 @@ impl Cx<'_> {
             lock: c.lock,
             file: VolumeFile::default(),
             kept_serial: None,
+            no_backup: false,
             created_at: self.at,
             revision: self.revision,
         };

@@ -65,6 +65,7 @@ impl Command {
             Self::CreateLocalVolume(_) => "CreateLocalVolume",
             Self::CreateVolumeFromImage(_) => "CreateVolumeFromImage",
             Self::ResizeVolume(_) => "ResizeVolume",
+            Self::SetVolumeBackup(_) => "SetVolumeBackup",
             Self::DeleteVolumeData(_) => "DeleteVolumeData",
             Self::AttachVolume(_) => "AttachVolume",
             Self::DetachVolume(_) => "DetachVolume",

@@ -88,6 +88,7 @@ impl Command {
             | Self::AttachVolume(_)
             | Self::DetachVolume(_)
             | Self::ReportVolume(_) => Feature::LocalVolumes,
+            Self::SetVolumeBackup(_) => Feature::ChosenDisks,
             Self::ResizeVm(_) | Self::ResizeCellVm(_) | Self::ReportHardware(_) => Feature::Resizing,
             Self::CreateSnapshot(_)
             | Self::SnapshotCaptured(_)

@@ -12,8 +12,8 @@ use crate::records::readiness::Readiness;
 use crate::records::scheduling::Scheduling;
 use crate::records::smbios::Smbios;
 use crate::records::vm::{
-    Availability, DiskLoss, HostReason, ObservedState, OnNoHost, RestartPolicy, Score, StopMode, TaskState,
-    VmPolicies, WantPower,
+    Availability, DiskLoss, GuestLimits, HostReason, ObservedState, OnNoHost, RestartPolicy, Score, StopMode,
+    TaskState, VmPolicies, WantPower,
 };
 use crate::values::id::{BootId, Epoch, FlavorId, ImageId, NodeId, Revision, VmId, VolumeId};
 use crate::values::message::Message;
@@ -39,6 +39,11 @@ pub struct CreateVm {
     pub usb: BTreeSet<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub smbios: Option<Box<Smbios>>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub limits: Option<Box<GuestLimits>>,
+    /// None gives a new guest one socket, and a restored one the sockets of earlier releases.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub has_one_socket: Option<bool>,
     #[serde(default)]
     pub cmdline: Option<String>,
     #[serde(default)]
@@ -254,6 +259,9 @@ pub struct SetVmPolicies {
     /// Replaces the identity from the next start. An empty one removes it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub smbios: Option<Box<Smbios>>,
+    /// Replaces the limits from the next start. Empty ones remove them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub limits: Option<Box<GuestLimits>>,
     /// Replaces the readiness check. An empty one removes it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub readiness: Option<Box<Readiness>>,

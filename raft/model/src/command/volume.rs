@@ -32,6 +32,8 @@ pub struct CreateLocalVolume {
     pub id: VolumeId,
     pub name: String,
     pub size_gib: u64,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub no_backup: bool,
 }
 
 /// Creates a local volume that begins as a copy of an image. The node makes the copy when the volume is first used.
@@ -49,6 +51,15 @@ pub struct ResizeVolume {
     /// The revision at which the proposer checked N+1.
     #[serde(default)]
     pub admitted: Option<Revision>,
+    #[serde(default)]
+    pub expected: Option<Revision>,
+}
+
+/// Leaves a local volume out of backups, or includes it again.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SetVolumeBackup {
+    pub id: VolumeId,
+    pub no_backup: bool,
     #[serde(default)]
     pub expected: Option<Revision>,
 }

@@ -81,6 +81,9 @@ pub struct Content {
     /// Why a guest with an agent was not frozen.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub freeze_problem: Option<String>,
+    /// For how long the guest stood still. None for a VM that was off, and without `Feature::Pauses`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub paused_ms: Option<u64>,
     /// The [series](crate::disk_series) of the root disk, the volumes and the images. Empty before cluster version 8.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub series: Vec<DiskId>,

@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use crate::records::smbios::Smbios;
+use crate::records::vm::GuestLimits;
 use crate::values::id::{DiskId, Epoch, Revision, SnapshotId, VmId, VolumeId};
 
 /// Most entries in each list of [`NodeFiles`]. The others are reported when these are resolved.
@@ -21,6 +22,17 @@ pub struct NodeFiles {
     /// Volumes that a running guest has, although its record does not list them.
     pub unrecorded_users: BTreeMap<VolumeId, VmId>,
     pub orphans: Vec<Orphan>,
+    /// Only the VMs with a pause of a second or more. It needs `Feature::Pauses`.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub pauses: BTreeMap<VmId, ExpectedPauses>,
+}
+
+/// For how long a running guest is expected to stand still, in whole seconds. 0 stands for less than one.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ExpectedPauses {
+    pub snapshot_s: u32,
+    /// A backup can leave out volumes.
+    pub backup_s: u32,
 }
 
 /// Files that no record explains.
@@ -37,6 +49,7 @@ pub struct Orphan {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[allow(clippy::large_enum_variant, reason = "a node has few orphans")]
 pub enum OrphanKind {
     Vm(OrphanVm),
     /// One of the two copies of a VM's disks. `began` identifies its mirror.
@@ -89,6 +102,12 @@ pub struct OrphanBoot {
     /// It needs `Feature::Smbios`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub smbios: Option<Box<Smbios>>,
+    /// It needs `Feature::GuestLimits`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub limits: Option<Box<GuestLimits>>,
+    /// It needs `Feature::OneSocket`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_one_socket: bool,
 }
 
 /// A disk file.
@@ -108,6 +127,11 @@ impl NodeFiles {
         self.larger = self.larger.iter().map(|(id, gib)| (*id, *gib)).take(DIFFERENCES_MAX).collect();
         self.missing_snapshots = self.missing_snapshots.iter().copied().take(DIFFERENCES_MAX).collect();
         self.orphans.truncate(DIFFERENCES_MAX);
+        if self.pauses.len() > DIFFERENCES_MAX {
+            let mut pauses = Vec::from_iter(std::mem::take(&mut self.pauses));
+            pauses.sort_by_key(|(_, it)| std::cmp::Reverse(it.snapshot_s));
+            self.pauses = pauses.into_iter().take(DIFFERENCES_MAX).collect();
+        }
     }
 }
 

@@ -116,4 +116,5 @@ kinds! {
     SignInsFailing: "sign-ins-failing", Warning, "web", Identities;
     AuditExportFailing: "audit-export-failing", Warning, "audit", AuditExport;
     VmUsbUnavailable: "vm-usb-unavailable", Critical, "vms", Usb;
+    VmLongPause: "vm-long-pause", Warning, "backups", Pauses;
 }

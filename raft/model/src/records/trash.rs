@@ -127,6 +127,16 @@ pub struct TrashedDisk {
 pub struct TrashedVolume {
     pub name: String,
     pub serial: String,
+    /// From cluster version 10.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub no_backup: bool,
+}
+
+impl TrashedDisk {
+    /// Whether it is a volume that backups left out.
+    pub fn has_no_backup(&self) -> bool {
+        self.volume.as_ref().is_some_and(|volume| volume.no_backup)
+    }
 }
 
 impl TrashItem {

@@ -17,6 +17,7 @@
 //! only) or by an operator's statement that the node is off (FENCING.md, rule 1): no status frees it.
 
 mod decision;
+mod guest_limits;
 mod hardware;
 mod lost_data;
 mod metadata;
@@ -47,6 +48,7 @@ use crate::values::message::Message;
 use crate::values::resources::Resources;
 
 pub use self::decision::{Decision, HostReason, RUNNERS_UP_MAX, Reservation, Score};
+pub use self::guest_limits::{DISK_BYTES_PER_S, DISK_IOPS, GuestLimits};
 pub use self::hardware::{AttachedVolume, GuestProfile, Hardware, Obstacle, PendingHardware};
 pub use self::lost_data::{LostData, LostRange};
 pub use self::metadata::{DESCRIPTION_MAX, TAG_MAX, TAGS_MAX, VmMetadata, check_tag};

@@ -16,6 +16,8 @@ use crate::values::message::Message;
 
 /// The length of a virtio disk's serial number.
 pub const SERIAL_MAX: usize = 20;
+/// The name of the root disk in a choice of disks.
+const ROOT: &str = "root";
 
 /// One volume.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -37,6 +39,9 @@ pub struct Volume {
     /// The serial number from a backup or from the source of a clone, if it differs from the one that the name and the id give.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub kept_serial: Option<String>,
+    /// Whether the backups of its VM leave this local volume out. From cluster version 10.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub no_backup: bool,
     pub created_at: Timestamp,
     pub revision: Revision,
 }
@@ -59,6 +64,11 @@ impl Volume {
     /// Whether the volume's node was removed. A lost volume can only be detached and deleted.
     pub fn is_lost(&self) -> bool {
         matches!(self.file.problem, Some(FileProblem::Lost(_)))
+    }
+
+    /// Whether the volume may have data that exists in no backup, which a restore must therefore not overwrite.
+    pub fn refuses_restore(&self) -> bool {
+        self.no_backup && !self.is_lost() && !self.file.lacks_data
     }
 
     /// Checks that the volume can be attached or grown.
@@ -91,6 +101,14 @@ pub fn serial(id: VolumeId, name: &str) -> String {
     }
     let id = format!("{:06x}", id.0.as_u128() & 0xff_ffff);
     name.chars().take(SERIAL_MAX - id.len()).chain(id.chars()).collect()
+}
+
+/// The word with which a user chooses a volume for a restore, or the root disk if there is no `volume`.
+pub fn choice_of(volume: Option<&str>) -> String {
+    match volume {
+        Some(ROOT) => format!("volume:{ROOT}"),
+        other => other.unwrap_or(ROOT).to_owned(),
+    }
 }
 
 /// The state of a local volume's file.

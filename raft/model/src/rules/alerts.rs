@@ -72,6 +72,7 @@ fn rules(kind: AlertKind) -> &'static [Rule] {
         Kind::VmImpaired => &[Rule::Vm(vms::impaired)],
         Kind::VmLanMismatch => &[Rule::Vm(vms::lan_mismatch)],
         Kind::VmUsbUnavailable => &[Rule::Vm(usb::unavailable)],
+        Kind::VmLongPause => &[Rule::Vm(vms::long_pause)],
         Kind::VmStuck => &[Rule::Vm(vms::stuck), Rule::Listed(cells::waiting_vms)],
         Kind::VmUnprotected => &[Rule::Vm(vms::unprotected)],
         Kind::FailoverImpaired => &[Rule::Vm(vms::cannot_fail_over)],

@@ -84,11 +84,12 @@ pub fn last_backups(state: &State, vm: &Vm, backups: &[&Backup]) -> BTreeSet<Dig
     last.into_values().map(|backup| backup.id).collect()
 }
 
-/// Whether the backup is its schedule's last one of a disk that its VM no longer has.
+/// Whether the backup is its schedule's last one of a disk that its VM no longer has, or that backups now leave out.
 pub fn is_last_of_disk(state: &State, backup: &Backup) -> bool {
     let heir = || state.vms.values().find(|vm| is_backup_of(state, backup, vm));
     let Some(vm) = backup.vm().and_then(|id| state.vms.get(&id).or_else(heir)) else { return false };
-    let disks = vm.spec.volumes.iter().map(|volume| DiskId::from(*volume)).chain([vm.id.into()]);
+    let saved = vm.spec.volumes.iter().filter(|id| state.volumes.get(*id).is_none_or(|it| !it.no_backup));
+    let disks = saved.map(|volume| DiskId::from(*volume)).chain([vm.id.into()]);
     let images = vm.spec.images().filter_map(|id| of_image(&state.images.get(&id)?.sha256));
     let present: Vec<DiskId> = disks.map(|disk| of_disk(state, disk)).chain(images).collect();
     let is_later = |other: &&Backup| {

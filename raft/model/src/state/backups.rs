@@ -40,6 +40,9 @@ pub struct Backups {
     /// The latest successor of each VM that was replaced by one without its root disk. It needs `Feature::Successions`.
     #[serde(default, skip_serializing_if = "is_default")]
     pub replaced: OrdMap<VmId, VmId>,
+    /// For how long each guest last stood still for a snapshot or a backup. It needs `Feature::Pauses`.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub paused_ms: OrdMap<VmId, u64>,
 }
 
 impl Backups {

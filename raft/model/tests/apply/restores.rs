@@ -2,6 +2,8 @@
 
 mod completion;
 
+mod excluded;
+
 mod lost;
 
 use holm_model::command::*;
@@ -162,6 +164,7 @@ fn request() -> RestoreRequest {
     RestoreRequest {
         unattended: None,
         completion: None,
+        positions: None,
         source: SOURCE,
         taken_at: "2027-01-31T02:00:00.000Z".into(),
         place: Some("/mnt/my nas/till".into()),

@@ -76,6 +76,7 @@ fn backup() -> Backup {
         left_out: vec!["a shared volume".into()],
         is_frozen: false,
         freeze_problem: None,
+        paused_ms: None,
         series: Vec::new(),
     };
     Backup { id: ID, repository: REPOSITORY, sequence: 0, content, damage: Some("a pack is missing".into()) }

@@ -19,6 +19,7 @@ mod host_updates;
 mod identities;
 mod iso;
 mod jobs;
+mod limits;
 mod members;
 mod messages;
 mod migrating_drains;

@@ -14,6 +14,7 @@ fn request() -> RestoreRequest {
     RestoreRequest {
         unattended: None,
         completion: None,
+        positions: None,
         source,
         taken_at,
         place: Some("/mnt/nas/till".into()),
@@ -168,5 +169,15 @@ fn avoided_nodes_need_version_9_and_are_written_unchanged() {
     assert_eq!(command.needs_version(), 9);
     let entry = Entry { rules: 10, ..entry(command) };
     let committed = committed("entry-CreateVm-restore-avoided.mp", &entry.encode());
+    assert_eq!((Entry::decode(&committed).unwrap(), entry.encode()), (entry, committed));
+}
+
+#[test]
+fn restore_of_chosen_disks_needs_version_10_and_is_written_unchanged() {
+    let request = RestoreRequest { positions: Some(Vec::new()), ..request() };
+    let command = Command::BeginRestore(BeginRestore { vm: vm(), request, expected: None });
+    assert_eq!(command.needs_version(), 10);
+    let entry = entry(command);
+    let committed = committed("entry-BeginRestore-chosen-disks.mp", &entry.encode());
     assert_eq!((Entry::decode(&committed).unwrap(), entry.encode()), (entry, committed));
 }

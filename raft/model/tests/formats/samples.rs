@@ -248,6 +248,7 @@ pub fn samples() -> Vec<Command> {
             | Command::CreateLocalVolume(_)
             | Command::CreateVolumeFromImage(_)
             | Command::ResizeVolume(_)
+            | Command::SetVolumeBackup(_)
             | Command::DeleteVolumeData(_)
             | Command::AttachVolume(_)
             | Command::DetachVolume(_)

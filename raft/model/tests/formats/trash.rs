@@ -45,6 +45,7 @@ fn files() -> NodeFiles {
         missing_snapshots: [snapshot].into(),
         unrecorded_users: [(volume, vm())].into(),
         orphans: kinds.map(orphan).into(),
+        pauses: Default::default(),
     }
 }
 
@@ -156,7 +157,7 @@ fn item(state: &State, number: u128, source: Source) -> TrashItem {
         created_at: Timestamp(5),
         revision: Revision(3),
     };
-    let volume = Some(TrashedVolume { name: "data".into(), serial: "data".into() });
+    let volume = Some(TrashedVolume { name: "data".into(), serial: "data".into(), no_backup: false });
     TrashItem {
         id: TrashId(uuid(number)),
         project: "default".into(),
@@ -259,6 +260,8 @@ fn boot_options_of_an_orphan_need_version_8_and_are_written_unchanged() {
         has_screen: false,
         usb: Default::default(),
         smbios: None,
+        limits: None,
+        has_one_socket: false,
     });
     let (boot_id, seen) = (BootId(uuid(9)), Revision(3));
     let report = ReportFiles { node: NODE, boot_id, seen, present: Vec::new(), missing: Vec::new(), files };
@@ -332,4 +335,22 @@ fn devices_and_identity_of_an_orphan_need_version_10_and_are_written_unchanged()
     assert_eq!(entry.proposal.command.needs_version(), 10);
     let committed = committed("entry-ReportFiles-usb.mp", &entry.encode());
     assert_eq!((Entry::decode(&committed).unwrap(), entry.encode()), (entry, committed));
+}
+
+#[test]
+fn limits_of_an_orphan_and_exclusion_of_a_trashed_volume_are_written_unchanged() {
+    let cluster = super::samples().into_iter().take(1);
+    let mut state = state_under(
+        10,
+        cluster.chain([networks::disk_image(), vm_actions::create(), volumes::local_volume(16)]),
+    );
+    let mut files = files();
+    let OrphanKind::Vm(found) = &mut files.orphans[0].kind else { unreachable!() };
+    let limits = Some(Box::new(holm_model::vm::GuestLimits { no_nested: true, ..Default::default() }));
+    found.boot = Some(node_files::OrphanBoot { limits, has_one_socket: true, ..Default::default() });
+    state.files.insert(NODE, files);
+    let mut item = item(&state, 70, Source::Volumes);
+    item.disks[0].volume.as_mut().unwrap().no_backup = true;
+    state.trash.insert(ITEM, item);
+    check("snapshot-trash-no-backup.mp", &state);
 }

@@ -22,6 +22,7 @@ pub fn local_volume(n: u128) -> Command {
         id: VolumeId(uuid(n)),
         name: format!("volume{n}"),
         size_gib: 100,
+        no_backup: false,
     })
 }
 
@@ -41,7 +42,12 @@ pub fn commands() -> Vec<Command> {
         Command::DeleteVolume(DeleteVolume { id: VolumeId(uuid(13)), expected: Some(Revision(3)) }),
         local_volume(16),
         Command::CreateVolumeFromImage(holm_model::command::CreateVolumeFromImage {
-            volume: CreateLocalVolume { id: VolumeId(uuid(17)), name: "filled".into(), size_gib: 10 },
+            volume: CreateLocalVolume {
+                id: VolumeId(uuid(17)),
+                name: "filled".into(),
+                size_gib: 10,
+                no_backup: false,
+            },
             image: holm_model::ImageId(uuid(5)),
         }),
         Command::ResizeVolume(ResizeVolume { id: local, size_gib: 200, admitted, expected }),
@@ -49,6 +55,7 @@ pub fn commands() -> Vec<Command> {
         Command::AttachVolume(AttachVolume { vm: vm(), volume: local, admitted, expected }),
         Command::DetachVolume(DetachVolume { vm: vm(), volume: local, expected }),
         report(VolumeReport::Present { size_gib: 100 }),
+        Command::SetVolumeBackup(SetVolumeBackup { id: local, no_backup: true, expected }),
     ]
 }
 
@@ -110,4 +117,19 @@ fn snapshot_with_a_lost_volume_is_read_and_written_unchanged() {
     state.volumes.get_mut(&VolumeId(uuid(16))).unwrap().file =
         VolumeFile { lacks_data: true, ..VolumeFile::default() };
     check_snapshot("snapshot-volume-without-data.mp", &state);
+    state.volumes.get_mut(&VolumeId(uuid(16))).unwrap().no_backup = true;
+    check_snapshot("snapshot-volume-no-backup.mp", &state);
+}
+
+#[test]
+fn volume_without_backup_needs_version_10_and_is_written_unchanged() {
+    let volume =
+        CreateLocalVolume { id: VolumeId(uuid(16)), name: "video".into(), size_gib: 10, no_backup: true };
+    let filled = CreateVolumeFromImage { volume: volume.clone(), image: ImageId(uuid(5)) };
+    for command in [Command::CreateLocalVolume(volume), Command::CreateVolumeFromImage(filled)] {
+        assert_eq!(command.needs_version(), 10);
+        let (file, entry) = (format!("entry-{}-no-backup.mp", command.name()), entry(command));
+        let committed = committed(&file, &entry.encode());
+        assert_eq!((Entry::decode(&committed).unwrap(), entry.encode()), (entry, committed));
+    }
 }

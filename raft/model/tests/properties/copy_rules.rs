@@ -37,7 +37,12 @@ fn import(n: u8, size_bytes: u64) -> Command {
 
 fn attach_volume(site: &mut Site) {
     let (volume, name) = (volume_id(0), "data".into());
-    site.done(Command::CreateLocalVolume(CreateLocalVolume { id: volume, name, size_gib: 2 }));
+    site.done(Command::CreateLocalVolume(CreateLocalVolume {
+        id: volume,
+        name,
+        size_gib: 2,
+        no_backup: false,
+    }));
     site.done(Command::AttachVolume(AttachVolume { vm: vm_id(0), volume, admitted: None, expected: None }));
 }
 

@@ -29,7 +29,12 @@ fn site() -> Site {
     }
     site.take("before");
     let (vm, volume) = (vm_id(0), volume_id(0));
-    site.done(Command::CreateLocalVolume(CreateLocalVolume { id: volume, name: "data".into(), size_gib: 2 }));
+    site.done(Command::CreateLocalVolume(CreateLocalVolume {
+        id: volume,
+        name: "data".into(),
+        size_gib: 2,
+        no_backup: false,
+    }));
     site.done(Command::AttachVolume(AttachVolume { vm, volume, admitted: None, expected: None }));
     site.step(Step::Hardware { vm: 0, is_complete: true, stale: false });
     site.state.volumes.get_mut(&volume).unwrap().file.confirmed_gib = 2;

@@ -185,6 +185,7 @@ fn of_user(record: &Vm, action: u8, variant: u8) -> Command {
             id: volume,
             name: format!("v{variant}"),
             size_gib: 2,
+            no_backup: false,
         }),
         5 | 6 => Command::AttachVolume(AttachVolume { vm, volume, admitted, expected }),
         7 => Command::DetachVolume(DetachVolume { vm, volume, expected }),

@@ -243,6 +243,7 @@ fn restore_names_every_volume_that_it_leaves_out() {
             id: volume_id(n),
             name: name.into(),
             size_gib: 1,
+            no_backup: false,
         }));
     }
     let (name, path) = ("shared".to_owned(), "/dev/disk/san".to_owned());

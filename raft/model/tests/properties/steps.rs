@@ -471,6 +471,7 @@ pub fn restore_request(has_disk: bool) -> vm::RestoreRequest {
     vm::RestoreRequest {
         unattended: None,
         completion: None,
+        positions: None,
         source: vm_id(0),
         taken_at: "2027-01-31T02:00:00.000Z".into(),
         place: Some("/backups/web".into()),

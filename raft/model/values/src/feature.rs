@@ -136,5 +136,9 @@ features! {
     TrustedProxies = 10, // Reverse proxies supply the addresses of clients, and can end TLS for the web name.
     AuditExport = 10, // The audit log goes to the journal and to a log server.
     Usb = 10, // VMs get USB devices of their hosts, and a VM with a screen migrates live.
+    ChosenDisks = 10, // A volume can be left out of backups, and a restore can replace only some disks.
     Smbios = 10, // A VM can have its own SMBIOS identity.
+    GuestLimits = 10, // A VM can have limits for its disks, and no nested virtualisation.
+    OneSocket = 10, // The vCPUs of a new VM are the cores of one socket.
+    Pauses = 10, // The state has the expected and the last pause of each VM for a snapshot or a backup.
 }

@@ -6,7 +6,7 @@ use std::net::{Ipv4Addr, Ipv6Addr};
 
 use holm_model::accepted_risk::{DataAtRisk, LossKind, Weakness};
 use holm_model::backup::{Backup, DAY_MS, Location, Repository};
-use holm_model::backups::{is_backup_of, is_misdated, lineage};
+use holm_model::backups::{is_backup_of, is_misdated, lineage, newest};
 use holm_model::disk_series::{in_backup, of_disk, of_image};
 use holm_model::names::qualified_name;
 use holm_model::version::Feature;
@@ -51,6 +51,19 @@ impl<'a> Catalog<'a> {
         if saved.iter().any(|it| it.damage.is_some() && Some(it.content.taken_at) > best.backup_at) {
             best.note("a damaged backup does not count. To see it, run `holm backup list`");
         }
+        for (volume, disk) in self.state.local_volumes_of(vm).filter(|(volume, _)| volume.no_backup) {
+            let series = of_disk(self.state, disk.id);
+            let with_volume =
+                saved.iter().copied().filter(|it| it.damage.is_none() && in_backup(it).contains(&series));
+            let last =
+                newest(self.state, with_volume).map(|it| format!(". Its last backup is {}", it.short_id()));
+            best.loses(DataAtRisk::SomeDisks);
+            best.note(format!(
+                "the volume `{0}` is left out of backups{1}. To include it, run `holm volume set {0} --backup on`",
+                volume.name,
+                last.unwrap_or_default()
+            ));
+        }
         best
     }
 
@@ -83,9 +96,13 @@ impl<'a> Catalog<'a> {
         prospect
     }
 
-    /// The number of the present local disks of `vm` that `backup` has, and the number that it lacks.
+    /// The number of the present local disks of `vm` that `backup` has, and the number that it lacks. Neither counts the
+    /// volumes that are left out on purpose.
     fn coverage(&self, vm: &Vm, backup: &Backup) -> (usize, usize) {
-        let (disks, series) = (self.state.local_disks_of(vm), in_backup(backup));
+        let (mut disks, series) = (self.state.local_disks_of(vm), in_backup(backup));
+        disks.retain(|disk| {
+            !self.state.local_volumes_of(vm).any(|(it, own)| it.no_backup && own.id == disk.id)
+        });
         let has = disks.iter().filter(|disk| series.contains(&of_disk(self.state, disk.id))).count();
         (has, disks.len() - has)
     }
@@ -161,7 +178,7 @@ impl<'a> Catalog<'a> {
         } else {
             *state.vault.exported_at.get(&vm.id)?
         };
-        let is_partial = state.local_volumes_of(vm).any(|(volume, _)| volume.created_at > at);
+        let is_partial = state.local_volumes_of(vm).any(|(it, _)| !it.no_backup && it.created_at > at);
         let mut prospect = self.since(vm, at, is_partial);
         prospect.weaken(
             Weakness::Downloaded,

@@ -202,3 +202,26 @@ fn seed_comes_after_the_volumes_and_interfaces_bring_their_landlock_rules() {
     let kernel = StartSpec { boot: Boot::Kernel { kernel: "/images/k".into() }, ..spec };
     assert_eq!(config(&kernel, true)["disks"].as_array().expect("disks").len(), 1, "no seed without a disk");
 }
+
+#[test]
+fn all_disks_share_one_limit_and_all_vcpus_one_socket() {
+    let mut spec = StartSpec {
+        profile: GuestProfile::Current,
+        volumes: vec![volume("/srv/data.img")],
+        ..spec(Boot::Disk { source: "/images/d".into(), format: DiskFormat::Raw, kernel: None })
+    };
+    (spec.extras.limits.disk_iops, spec.extras.limits.no_nested, spec.extras.has_one_socket) =
+        (Some(100), true, true);
+    let json = serde_json::to_value(vm_config(&spec, Path::new("/vms/a"), None, None, false)).expect("json");
+    let topology =
+        serde_json::json!({"threads_per_core": 1, "cores_per_die": 4, "dies_per_package": 1, "packages": 1});
+    assert_eq!(
+        json["cpus"],
+        serde_json::json!({"boot_vcpus": 2, "max_vcpus": 4, "topology": topology, "nested": false})
+    );
+    assert_eq!(
+        json["rate_limit_groups"],
+        serde_json::json!([{"id": "disk-limits", "rate_limiter_config": {"ops": {"size": 100, "refill_time": 1000}}}])
+    );
+    assert_eq!([0, 1].map(|at| json["disks"][at]["rate_limit_group"].clone()), ["disk-limits"; 2]);
+}

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::io::{self, Read, Write};
 
+use holm_api::backups::RestoreBackup;
 pub use holm_api::restores::DiskFile;
 use holm_api::{VmBackup, backup};
 use serde::{Deserialize, Serialize};
@@ -95,13 +96,16 @@ impl BackupRecord {
 
     /// The names of the disk files in the folder, in the order in which a restore sends them.
     pub fn files(&self) -> Vec<(String, &DiskFile)> {
-        let volumes = self.volume_files.iter().enumerate().map(|(index, file)| (volume_file(index), file));
-        volumes.chain(self.disk.iter().map(|file| (DISK.to_owned(), file))).collect()
+        self.chosen_files(&RestoreBackup::default())
     }
 
-    /// The size of all disk files, if there are any.
-    pub fn packed_bytes(&self) -> Option<u64> {
-        self.files().iter().map(|(_, file)| file.bytes).reduce(u64::saturating_add)
+    /// The part of [`Self::files`] that a restore with `options` sends.
+    pub fn chosen_files(&self, options: &RestoreBackup) -> Vec<(String, &DiskFile)> {
+        let is_chosen =
+            |index: usize| self.backup.volumes.get(index).is_none_or(|it| options.selects(Some(&it.name)));
+        let volumes = self.volume_files.iter().enumerate().filter(|(index, _)| is_chosen(*index));
+        let root = self.disk.iter().filter(|_| options.selects(None)).map(|file| (DISK.to_owned(), file));
+        volumes.map(|(index, file)| (volume_file(index), file)).chain(root).collect()
     }
 }
 

@@ -1,9 +1,12 @@
 //! `--keep`: deletes the old backups of one VM after a new one was written.
 //!
 //! Only backups that can be restored count. Backups of other VMs, backups whose record cannot be read, and images are never
-//! deleted.
+//! deleted. Neither is the last backup of a volume that later backups leave out.
 
+use std::collections::BTreeSet;
 use std::io;
+
+use holm_api::BackupVolume;
 
 use super::catalog::{Catalog, Entry, split};
 use super::images::{self, Stored};
@@ -63,5 +66,27 @@ fn expired<'a>(earlier: &'a [Entry], new: &BackupRecord, images: &Stored, keep: 
         restorable += usize::from(entry.damage.is_none() && has_images(&entry.kept));
         is_needed
     });
-    expired.collect()
+    let last = last_of_excluded_volumes(earlier, new);
+    expired.filter(|entry| !last.contains(entry.folder.as_str())).collect()
+}
+
+/// The folders of the last intact backup of each volume that a later one leaves out. If `new` no longer names the volume, the
+/// last backup that does stays too, because the next run would otherwise not know about the exclusion.
+fn last_of_excluded_volumes<'a>(earlier: &'a [Entry], new: &BackupRecord) -> BTreeSet<&'a str> {
+    let own = || earlier.iter().rev().filter(|entry| is_same_vm(&entry.kept.backup, &new.backup));
+    let named =
+        own().flat_map(|entry| &entry.kept.backup.excluded_volumes).chain(&new.backup.excluded_volumes);
+    let serials: BTreeSet<&str> = named.map(|volume| volume.serial.as_str()).collect();
+    let mut folders = BTreeSet::new();
+    for serial in serials {
+        let has = |volumes: &[BackupVolume]| volumes.iter().any(|volume| volume.serial == serial);
+        let last = own().find(|entry| entry.damage.is_none() && has(&entry.kept.backup.volumes));
+        let Some(last) = last.filter(|_| !has(&new.backup.volumes)) else { continue };
+        folders.insert(last.folder.as_str());
+        if !has(&new.backup.excluded_volumes) {
+            let naming = own().find(|entry| has(&entry.kept.backup.excluded_volumes));
+            folders.extend(naming.map(|entry| entry.folder.as_str()));
+        }
+    }
+    folders
 }

@@ -50,7 +50,12 @@ impl Share {
             self.put(&format!("{folder}/{DISK}"), "disk");
             DiskFile { bytes, sha256: String::new() }
         });
-        Received { backup, folder, disk, volume_files: Vec::new() }
+        let volume_file = |index| {
+            self.put(&format!("{folder}/{}", super::record::volume_file(index)), "data");
+            DiskFile { bytes: 4, sha256: String::new() }
+        };
+        let volume_files = (0..backup.volumes.len()).map(volume_file).collect();
+        Received { backup, folder, disk, volume_files }
     }
 
     fn save(&self, backup: VmBackup, keep: u32) -> String {
@@ -190,6 +195,25 @@ fn backups_without_a_disk_displace_none_with_one() {
         share.save(VmBackup { disk_bytes: (year <= 2003).then_some(4), ..web(year) }, 2);
     }
     assert_eq!(share.years(), [2002, 2003, 2008, 2009]);
+}
+
+#[test]
+fn last_backup_of_an_excluded_volume_stays_also_after_its_detachment() {
+    let share = Share::new();
+    let video = || vec![holm_api::BackupVolume { name: "video".into(), serial: "video".into(), size_gib: 1 }];
+    for year in 2001..=2002 {
+        share.save(VmBackup { volumes: video(), ..web(year) }, 1);
+    }
+    for year in 2003..=2005 {
+        share.save(VmBackup { excluded_volumes: video(), ..web(year) }, 1);
+    }
+    assert_eq!(share.years(), [2002, 2005]);
+    for year in 2006..=2007 {
+        share.save(web(year), 1);
+    }
+    assert_eq!(share.years(), [2002, 2005, 2007]);
+    share.save(VmBackup { volumes: video(), ..web(2008) }, 1);
+    assert_eq!(share.years(), [2008]);
 }
 
 #[test]

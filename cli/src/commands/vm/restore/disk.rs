@@ -6,6 +6,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use bytes::Bytes;
+use holm_api::backups::RestoreBackup;
 use holm_api::restore::UNKNOWN_DIGEST;
 use holm_api::{Code, Operation, OperationState, Vm, header};
 use tokio::sync::mpsc;
@@ -34,6 +35,7 @@ pub async fn send_awaited(
     cx: &Context,
     source: &Source,
     entry: &Entry,
+    options: &RestoreBackup,
     mut begun: Operation,
 ) -> Result<Operation, Error> {
     let target = follow::vm_path(&begun);
@@ -44,7 +46,9 @@ pub async fn send_awaited(
     {
         // A VM that has changed its node has another operation for the same backup.
         begun.id = id;
-        let Err(error) = Box::pin(send(cx, source, entry, &vm, Some(id))).await else { return Ok(begun) };
+        let Err(error) = Box::pin(send(cx, source, entry, options, &vm, Some(id))).await else {
+            return Ok(begun);
+        };
         if matches!(&error, Error::Problem(it) if matches!(it.code, Code::ChecksumMismatch | Code::InvalidField))
         {
             abandon::after_failure(cx, &vm, true).await;
@@ -68,17 +72,21 @@ pub async fn send(
     cx: &Context,
     source: &Source,
     entry: &Entry,
+    options: &RestoreBackup,
     vm: &Vm,
     operation: Option<Uuid>,
 ) -> Result<(), Error> {
     let Entry { folder, kept, .. } = entry;
-    let names: Vec<String> = kept.files().iter().map(|(name, _)| join(folder, name)).collect();
-    let (store, total_bytes) = (Arc::clone(&source.store), kept.packed_bytes().unwrap_or(0));
+    let files = kept.chosen_files(options);
+    let names: Vec<String> = files.iter().map(|(name, _)| join(folder, name)).collect();
+    let total_bytes = files.iter().map(|(_, file)| file.bytes).fold(0, u64::saturating_add);
+    let store = Arc::clone(&source.store);
     let failure = Arc::new(OnceLock::new());
     let sent = Arc::new(AtomicU64::new(0));
     let target = path::of("vms", &vm.id.to_string(), "/disk")?;
     let body = counted(chunks(store, names, Arc::clone(&failure)), Arc::clone(&sent));
-    let root_digest = kept.disk.as_ref().map_or(UNKNOWN_DIGEST, |disk| &disk.sha256);
+    let root_digest =
+        kept.disk.as_ref().filter(|_| options.selects(None)).map_or(UNKNOWN_DIGEST, |disk| &disk.sha256);
     let mut headers = vec![(header::SHA256, root_digest.to_owned())];
     headers.extend(operation.map(|id| (header::OPERATION, id.to_string())));
     let mut sending = std::pin::pin!(cx.client.put(&target, &headers, &sent, total_bytes, body));

@@ -78,7 +78,7 @@ pub async fn restore_untracked(
         vm = Box::pin(wait::until(cx, vm, Goal::Off, limit.unwrap_or(wait::PLACING))).await?;
     }
     if entry.kept.disk.is_some() {
-        Box::pin(disk::send(cx, source, entry, &vm, None)).await?;
+        Box::pin(disk::send(cx, source, entry, &body.options, &vm, None)).await?;
     }
     Box::pin(complete(cx, typed, record, vm)).await?;
     let vm: Vm = cx.client.get(&target).await?;
@@ -91,11 +91,12 @@ pub async fn restore_untracked(
 fn for_version_5(mut vm: CreateVm, record: &VmBackup) -> CreateVm {
     output::warn(&[format!(
         "VM {0} gets the virtual hardware of the earlier release, and no description, tags, metadata, protection, snapshot \
-         schedule, screen, USB devices, SMBIOS identity, readiness check or second copy. \
+         schedule, screen, USB devices, SMBIOS identity, limits, readiness check or second copy. \
          If this command fails or is interrupted, run `holm vm delete {0}` and restore again",
         vm.name
     )]);
     (vm.description, vm.tags, vm.metadata, vm.readiness, vm.screen, vm.usb, vm.smbios) = Default::default();
+    (vm.limits, vm.one_socket) = (None, None);
     if vm.copies.take().is_some() {
         vm.availability = None;
     }

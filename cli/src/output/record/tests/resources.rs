@@ -94,6 +94,7 @@ fn volumes_are_printed_in_all_formats() {
         path: "/dev/disk/by-id/wwn-0x5000c500a0b1c2d3".into(),
         read_only: false,
         lock: VolumeLock::PersistentReservation,
+        no_backup: false,
         kind: VolumeKind::Shared,
         status: "in-use".into(),
         problem: None,

@@ -62,7 +62,7 @@ impl Site {
             forget_tokens(&mut state);
         }
         let aggregates = fit_placement(&mut state, warnings);
-        let volumes = detached_volumes(&state);
+        let volumes = unsaved_volumes(&state);
         warnings.extend(
             volumes.iter().map(|it| {
                 format!("volume {it} loses ALL DATA, unless an earlier backup of a VM contains it")
@@ -139,13 +139,13 @@ impl Site {
     }
 }
 
-fn detached_volumes(state: &State) -> Vec<String> {
+fn unsaved_volumes(state: &State) -> Vec<String> {
     let is_attached = |id| state.vms.values().any(|vm| vm.spec.volumes.contains(id));
     let with_data = state
         .volumes
         .values()
         .filter(|it| state.disk_of_volume(it.id).is_some_and(|disk| !disk.nodes.is_empty()));
-    with_data.filter(|it| !is_attached(&it.id)).map(|it| it.name.clone()).collect()
+    with_data.filter(|it| it.no_backup || !is_attached(&it.id)).map(|it| it.name.clone()).collect()
 }
 
 /// Returns the aggregates that the new node inherits.

@@ -131,12 +131,21 @@ fn smart(root: &Path) -> Result<&'static str> {
     present(found.ok_or("smartctl is not installed. Run `apt install smartmontools`"))
 }
 
+/// Without `--prepare-host`, the cost of a file system without reflinks is still worth a note.
+pub fn note_storage(data_dir: &Path) {
+    if let Err(error) = storage(data_dir) {
+        let _ = std::io::Write::write_all(&mut std::io::stderr(), format!("Note: {error:#}.\n").as_bytes());
+    }
+}
+
 fn storage(data_dir: &Path) -> Result<&'static str> {
     let found = statfs(&data_dir.join("vms")).or_else(|_| statfs(data_dir));
     let kind = found.context("cannot identify the file system of the VMs")?.filesystem_type();
     ensure!(
         [XFS_SUPER_MAGIC, BTRFS_SUPER_MAGIC].contains(&kind),
-        "snapshots and backups pause guests on this file system. See \"Put VM disks on XFS\" in the manual"
+        "on this file system, each snapshot and backup pauses its guest for a second or more per GiB of data, and fails if that \
+         takes over a minute. To avoid this, create the node with --storage-device or --storage-file, or install its host from \
+         Holm's USB stick. For an existing node, see \"Put VM disks on XFS\" in the manual"
     );
     Ok("on XFS or btrfs")
 }

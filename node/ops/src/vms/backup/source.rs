@@ -45,7 +45,10 @@ impl Source {
             let detail = format!("VM `{name}` is no longer on this node");
             return Err(Failure::new(Code::WrongState, detail).hint("try again"));
         };
-        actions::check(state, VmAction::Backup, record)?;
+        // A problem of a volume that is left out must not cost the backup of the other disks.
+        let mut saved = record.clone();
+        saved.spec.volumes.retain(|id| state.volumes.get(id).is_none_or(|volume| !volume.no_backup));
+        actions::check(state, VmAction::Backup, &saved)?;
         // After a failed restore, an empty backup would become the VM's newest one.
         if lost_disks::is_empty(state, record) {
             lost::check_has_data(state, record)?;
@@ -57,7 +60,7 @@ impl Source {
                 .hint("a backup can contain only raw disks. Copy the data from inside the guest instead"));
         }
         let project = project.of_record(&record.project);
-        app.check_disks(state, record)
+        app.check_disks(state, &saved)
             .await
             .map_err(|cause| Failure::new(Code::WrongState, cause.worded()))?;
         let has_root = holm_model::disk_faults::has_root_disk(state, record);
@@ -74,6 +77,7 @@ impl Source {
             let lost = [
                 ("usb", !std::mem::take(&mut record.usb).is_empty()),
                 ("smbios", record.smbios.take().is_some()),
+                ("limits", record.limits.take().is_some()),
             ];
             let lost = lost.into_iter().filter(|(_, is_set)| *is_set);
             record.left_out.extend(
@@ -99,6 +103,9 @@ impl Source {
         let before = readable().await?;
         let captured = storage.capture(hypervisor, vm, self.epoch, &disks, pause_limit, progress).await;
         let captured = captured.map_err(|error| CaptureError::from(&error))?;
+        if let Some(error) = &captured.range_failure {
+            tracing::warn!(%vm, error = chain(error), "the disks were not cloned in ranges, so the guest waited longer");
+        }
         if readable().await? != before {
             return Err((&Error::Changed).into());
         }
@@ -137,6 +144,11 @@ struct SourceDisk {
 /// Checks that a client that stores `format` can back up the settings of `vm`.
 fn check_settings(state: &Model, vm: &Vm, format: u32) -> Result<()> {
     let needs = [
+        (
+            state.local_volumes_of(vm).any(|(volume, _)| volume.no_backup),
+            backup::FORMAT_WITH_EXCLUDED_VOLUMES,
+            "the setting `no_backup` on a volume",
+        ),
         (has_boot_options(vm), backup::FORMAT_WITH_BOOT_OPTIONS, "an initramfs or no seed"),
         (
             has_interface_options(state, vm),
@@ -151,10 +163,10 @@ fn check_settings(state: &Model, vm: &Vm, format: u32) -> Result<()> {
         .hint(format!("make the backup with the current release of `holm`. Over REST, add `format={needed}` to the query")))
 }
 
-/// The local volumes of `vm`, if a client that stores `format` can back them up.
+/// The local volumes that a backup of `vm` includes, if a client that stores `format` can back them up.
 fn volumes(state: &Model, vm: &Vm, format: u32) -> Result<Vec<SourceDisk>> {
     let (mut disks, name) = (Vec::new(), &vm.name);
-    for (volume, disk) in state.local_volumes_of(vm) {
+    for (volume, disk) in state.local_volumes_of(vm).filter(|(volume, _)| !volume.no_backup) {
         if format < backup::FORMAT_WITH_VOLUMES {
             let detail =
                 format!("VM `{name}` has the local volume `{}`, which this client cannot save", volume.name);

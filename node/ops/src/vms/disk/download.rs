@@ -19,8 +19,8 @@ pub struct Download {
     pub vm: VmId,
     /// The volumes come first, in the order of the backup.
     pub parts: Vec<Part>,
-    /// Their names.
-    pub volumes: Vec<String>,
+    /// Their names, and their positions in the backup.
+    pub volumes: Vec<(String, usize)>,
     /// None for a salvage, which must read everything to list its losses.
     pub resumes: Option<OperationId>,
 }
@@ -58,7 +58,9 @@ impl Download {
     fn read_parts(&self, mut file: FileReader, progress: &dyn Fn(u64)) -> Result<Disks, ReadError> {
         let (mut losses, mut staged, mut done_bytes) = (Vec::new(), Staged::default(), 0_u64);
         for (at, part) in self.parts.iter().enumerate() {
-            let path = layout::disk((part.disk != self.vm.into()).then_some(at));
+            let volume = self.volumes.get(at);
+            let position = volume.map_or(at, |(_, position)| *position);
+            let path = layout::disk((part.disk != self.vm.into()).then_some(position));
             file.switch_to(self.backup, &path)?;
             if file.file_bytes() > part.disk_bytes {
                 return Err(ReadError::TooLarge(part.label.clone()));
@@ -73,7 +75,7 @@ impl Download {
             copy(&mut file, &mut disk, &|bytes| progress(done_bytes + bytes))?;
             done_bytes += disk.data_bytes();
             staged.add(part.disk, disk.into_file());
-            losses.extend(LostData::of(self.volumes.get(at).cloned(), file.lost()));
+            losses.extend(LostData::of(volume.map(|(name, _)| name.clone()), file.lost()));
         }
         Ok(Disks { staged, losses, damage: file.into_damage() })
     }

@@ -113,7 +113,7 @@ pub async fn fetch(
         backup: Id(backup.id.0),
         vm,
         parts: target.parts.clone(),
-        volumes: volume_names(&app.raft.state().state, operation),
+        volumes: saved_volumes(&app.raft.state().state, operation),
         resumes: (mode != Mode::Salvage).then_some(operation),
     };
     let total_bytes = backup.content.data_bytes;
@@ -179,9 +179,13 @@ fn advise_salvage(failure: Failure, backup: &Backup) -> Failure {
     ))
 }
 
-fn volume_names(state: &State, operation: OperationId) -> Vec<String> {
-    let restore = state.operations.get(&operation).and_then(|it| it.restore());
-    restore.into_iter().flat_map(|it| &it.request.volumes).map(|volume| volume.name.clone()).collect()
+/// The names of the volumes that the restore reads, and their positions in the backup.
+fn saved_volumes(state: &State, operation: OperationId) -> Vec<(String, usize)> {
+    let Some(restore) = state.operations.get(&operation).and_then(|it| it.restore()) else {
+        return Vec::new();
+    };
+    let volumes = restore.request.volumes.iter().enumerate();
+    volumes.map(|(at, volume)| (volume.name.clone(), restore.request.position(at))).collect()
 }
 
 /// Removes the downloaded data of the restores that have ended.

@@ -124,6 +124,7 @@ impl Cx<'_> {
         for one in saved {
             self.prepare_volume(vm, one, saved)?;
         }
+        self.detach_lost_excluded_volumes(vm);
         if let Some(RequiredNode { node: None, reason }) = required_node(self.state, vm) {
             return Err(wrong_state(codes::vm_has_no_node(&vm.name, &reason)));
         }

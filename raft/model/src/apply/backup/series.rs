@@ -77,7 +77,10 @@ impl Cx<'_> {
         let digest = request.disk_sha256.as_ref().or(request.volumes.first().map(|volume| &volume.sha256));
         let find = |id| state.vault.repositories.keys().find_map(|of| state.vault.catalog.get(&(*of, id)));
         let source = digest.and_then(|text| text.parse().ok()).and_then(find).filter(|_| losses.is_empty());
-        let ends_loss = losses.is_empty() && source.is_none_or(|it| !is_of_new_disk(state, vm, it));
+        let skips_root =
+            request.positions.is_some() && request.disk_sha256.is_none() && vm.spec.size.disk_gib > 0;
+        let ends_loss =
+            !skips_root && losses.is_empty() && source.is_none_or(|it| !is_of_new_disk(state, vm, it));
         let saved = source.map(|backup| continued_by(state, backup, vm)).unwrap_or_default();
         let volume =
             |saved| state.volume_for_restore(vm, saved, &request.volumes).map(|it| DiskId::from(it.id));
@@ -92,7 +95,8 @@ impl Cx<'_> {
             self.end_volume_loss(VolumeId(disk.0));
         }
         for (at, disk) in disks.into_iter().enumerate() {
-            match (disk, saved.get(at).copied().flatten()) {
+            let position = at.checked_sub(1).map_or(0, |at| request.position(at) + 1);
+            match (disk, saved.get(position).copied().flatten()) {
                 (Some(disk), Some(id)) => {
                     self.state.vault.retired.remove(&id);
                     self.state.vault.series.insert(disk, Series { id, is_restored: true });

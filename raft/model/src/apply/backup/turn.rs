@@ -251,6 +251,9 @@ impl Cx<'_> {
         }
         if let Some((vm, name)) = vm.and_then(|vm| Some((vm, self.state.vms.get(&vm)?.name.clone()))) {
             self.state.backups.insert(vm, content.taken_at.min(self.at));
+            if let Some(paused_ms) = content.paused_ms {
+                self.record_pause(vm, paused_ms);
+            }
             self.event(Kind::Vm, vm, &name, "backed-up", "");
         }
         Ok(())

@@ -41,6 +41,8 @@ impl Needs {
             Command::CreateVms(c) => c.items.iter().for_each(|vm| self.vm(vm)),
             Command::AdoptOrphan(c) => c.vm.iter().for_each(|vm| self.vm(vm)),
             Command::BeginRestore(c) => self.restore(&c.request),
+            Command::CreateLocalVolume(c) => self.add(Feature::ChosenDisks, c.no_backup),
+            Command::CreateVolumeFromImage(c) => self.add(Feature::ChosenDisks, c.volume.no_backup),
             Command::BeginReboot(c) => {
                 self.add(Feature::HostUpdates, c.options.allows_restart || c.update.is_some())
             }
@@ -67,6 +69,7 @@ impl Needs {
                 self.add(Feature::Screen, c.has_screen.is_some());
                 self.add(Feature::Usb, !c.add_usb.is_empty() || !c.remove_usb.is_empty());
                 self.add(Feature::Smbios, c.smbios.is_some());
+                self.add(Feature::GuestLimits, c.limits.is_some());
             }
             Command::SetVmPorts(c) => self.add(Feature::NetworkSettings, c.is_live || has_options(&c.ports)),
             Command::ReportVms(c) => self.add(
@@ -98,12 +101,15 @@ impl Needs {
                 self.add(Feature::Usb, c.report.usb.is_some());
             }
             Command::ReportFiles(c) => {
+                self.add(Feature::Pauses, !c.files.pauses.is_empty());
                 for orphan in &c.files.orphans {
                     let OrphanKind::Vm(vm) = &orphan.kind else { continue };
                     self.add(Feature::BootOptions, vm.boot.is_some());
                     self.add(Feature::Screen, vm.boot.as_ref().is_some_and(|it| it.has_screen));
                     self.add(Feature::Usb, vm.boot.as_ref().is_some_and(|it| !it.usb.is_empty()));
                     self.add(Feature::Smbios, vm.boot.as_ref().is_some_and(|it| it.smbios.is_some()));
+                    self.add(Feature::GuestLimits, vm.boot.as_ref().is_some_and(|it| it.limits.is_some()));
+                    self.add(Feature::OneSocket, vm.boot.as_ref().is_some_and(|it| it.has_one_socket));
                 }
             }
             Command::RestoreTrash(c) => {
@@ -218,6 +224,8 @@ impl Needs {
         self.add(Feature::Screen, vm.has_screen || guest.second_iso.is_some());
         self.add(Feature::Usb, !vm.usb.is_empty());
         self.add(Feature::Smbios, vm.smbios.is_some());
+        self.add(Feature::GuestLimits, vm.limits.is_some());
+        self.add(Feature::OneSocket, vm.has_one_socket.is_some());
         guest.restore.iter().for_each(|request| self.restore(request));
     }
 
@@ -227,6 +235,7 @@ impl Needs {
         self.add(Feature::RestoreCompletion, request.completion.is_some());
         self.add(Feature::RestoreCompletion, request.unattended.is_some_and(|it| it.salvages));
         self.add(Feature::RestoreReaders, request.avoids_nodes());
+        self.add(Feature::ChosenDisks, request.positions.is_some());
     }
 
     fn backups(&mut self, change: &BackupChange) {
@@ -244,6 +253,9 @@ impl Needs {
                 BackupReport::End(TurnEnd::DoesNotFit(_)) => Feature::FullStores,
                 BackupReport::Surveyed { .. } | BackupReport::End(TurnEnd::StoreFull(_)) => {
                     Feature::BackupSeries
+                }
+                BackupReport::End(TurnEnd::Saved { content, .. }) if content.paused_ms.is_some() => {
+                    Feature::Pauses
                 }
                 BackupReport::End(TurnEnd::Saved { content, .. }) if !content.series.is_empty() => {
                     Feature::BackupSeries

@@ -1,6 +1,7 @@
 //! How to continue an operation that is waiting for its client, as codes that the edge puts into words.
 
 use super::Operation;
+use crate::records::volume::choice_of;
 use crate::values::codes;
 use crate::values::message::Message;
 
@@ -15,7 +16,12 @@ impl Operation {
                 .then(|| codes::option_from_vm(&request.source)),
             request.off.then(codes::option_off),
         ];
-        let options: Vec<_> = options.into_iter().flatten().collect();
+        let mut options: Vec<_> = options.into_iter().flatten().collect();
+        if request.positions.is_some() {
+            let root = request.disk_sha256.as_ref().map(|_| choice_of(None));
+            let volumes = request.volumes.iter().map(|volume| choice_of(Some(&volume.name)));
+            options.extend(root.into_iter().chain(volumes).map(|disk| codes::option_only_disk(&disk)));
+        }
         Some(codes::restore_command(request.place.as_ref()?, &self.target.name, &options, &self.project))
     }
 

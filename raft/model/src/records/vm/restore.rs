@@ -67,6 +67,9 @@ pub struct RestoreRequest {
     /// The local volumes in the backup, in the order in which the client sends them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub volumes: Vec<RestoredVolume>,
+    /// Present if the restore skips a disk of the backup. It has the position in the backup of each of `volumes`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub positions: Option<Vec<u32>>,
     /// The hardware profile of a VM that the restore creates.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub profile: Option<GuestProfile>,
@@ -152,8 +155,14 @@ impl RestoreRequest {
     /// Whether this request is for the same backup as `earlier`. It may add that the backup has no disk.
     pub(crate) fn continues(&self, earlier: &Self) -> bool {
         (self.source, &self.taken_at, &self.place) == (earlier.source, &earlier.taken_at, &earlier.place)
-            && (self.disk_sha256.is_none() || self.disk_sha256 == earlier.disk_sha256)
+            && (self.disk_sha256.is_none() && self.positions.is_none()
+                || self.disk_sha256 == earlier.disk_sha256)
             && self.volumes == earlier.volumes
+    }
+
+    /// The position in the backup of the entry `at` of `volumes`.
+    pub fn position(&self, at: usize) -> usize {
+        self.positions.as_ref().and_then(|all| all.get(at)).map_or(at, |position| *position as usize)
     }
 
     /// Whether the client has a root disk or a volume to send.

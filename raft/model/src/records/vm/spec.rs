@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
+use super::guest_limits::GuestLimits;
 use super::hardware::GuestProfile;
 use crate::records::readiness::Readiness;
 use crate::records::scheduling::Scheduling;
@@ -37,6 +38,9 @@ pub struct VmSpec {
     /// The identity of the next run, if a user has set one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub smbios: Option<Box<Smbios>>,
+    /// The limits of the next run.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub limits: Option<Box<GuestLimits>>,
     /// Kernel command line.
     #[serde(default)]
     pub cmdline: Option<String>,
@@ -64,6 +68,9 @@ pub struct VmSpec {
     pub volumes: Vec<VolumeId>,
     #[serde(default, skip_serializing_if = "is_default")]
     pub profile: GuestProfile,
+    /// Whether vCPUs that are added to the running guest join the socket of the others. Like the profile, it never changes.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub has_one_socket: bool,
 }
 
 /// Whether the VM may be restarted on another node.

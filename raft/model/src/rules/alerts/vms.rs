@@ -211,6 +211,11 @@ fn late_in_schedule(state: &State, vm: &Vm) -> Option<Message> {
         .then(|| codes::alert_scheduled_backup_late(&name(vm), &max_age_s, &schedule.name, repository))
 }
 
+pub fn long_pause(state: &State, _: Timestamp, vm: &Vm) -> Verdict {
+    let causes = crate::rules::pauses::warnings(state, vm);
+    (!causes.is_empty()).then(|| codes::problem_causes(&causes)).into()
+}
+
 pub fn needs_backup(state: &State, vm: &Vm) -> bool {
     state.alerts.policy.backup_max_age_s > 0
         && !vm.metadata.tags.contains(NO_BACKUP_TAG)

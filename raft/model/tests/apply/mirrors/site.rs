@@ -212,7 +212,12 @@ impl Site {
     }
 
     pub fn attach(&mut self, size_gib: u64) -> Result<(), Reason> {
-        self.done(Command::CreateLocalVolume(CreateLocalVolume { id: DATA, name: "data".into(), size_gib }));
+        self.done(Command::CreateLocalVolume(CreateLocalVolume {
+            id: DATA,
+            name: "data".into(),
+            size_gib,
+            no_backup: false,
+        }));
         self.send(Command::AttachVolume(AttachVolume {
             vm: DB,
             volume: DATA,

@@ -56,7 +56,12 @@ fn delete_vm(state: &mut State, n: u128) {
 }
 
 fn create(n: u128, size_gib: u64) -> Command {
-    Command::CreateLocalVolume(CreateLocalVolume { id: id(n), name: format!("v{n}"), size_gib })
+    Command::CreateLocalVolume(CreateLocalVolume {
+        id: id(n),
+        name: format!("v{n}"),
+        size_gib,
+        no_backup: false,
+    })
 }
 
 fn attach(vm: u128, volume: u128) -> Command {

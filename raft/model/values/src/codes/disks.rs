@@ -1,6 +1,8 @@
 //! Codes about disks and their space.
 
 codes! {
+    disk_bandwidth_invalid();
+    move_target_without_limits();
     node_lacks_space(node, gib, free_gib);
     root_disk_missing(vm, node, next);
     advice_root_missing(vm);

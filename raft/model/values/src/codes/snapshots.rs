@@ -15,4 +15,8 @@ codes! {
     snapshot_exceeds_quota(gib, project);
     move_loses_snapshots();
     move_has_snapshots(vm);
+    pause_of_backups(vm, pause_s, schedule, cause);
+    pause_of_snapshots(vm, pause_s, cause);
+    pause_exceeds_limit(max_pause_s);
+    pause_is_long();
 }

@@ -14,6 +14,11 @@ codes! {
     shared_volume_keeps_data(volume);
     restore_lacks_volume(vm, volume, size_gib);
     restore_volume_too_small(volume, size_gib);
+    restore_over_excluded_volume(volume);
+    position_of_each_volume();
+    option_only_disk(disk);
+    backup_of_shared_volume(volume);
+    volume_awaits_backup(volume, vm);
     volumes_share_serial(volume, other, serial);
     volume_being_deleted(volume);
     volume_lost(volume, node);

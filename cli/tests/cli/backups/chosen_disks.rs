@@ -1,0 +1,123 @@
+//! Volumes that backups leave out, and restores of single disks.
+
+use std::fs::File;
+use std::os::unix::fs::FileExt;
+use std::path::PathBuf;
+
+use super::Site;
+
+const OFFSET: u64 = 5 << 20;
+
+/// The VM `db` is off, and has the volumes `video` and `data` in this order.
+fn recorder() -> Option<Site> {
+    let site = Site::new(1)?;
+    for name in ["video", "data"] {
+        site.good(&format!("volume create {name} --size 1G"));
+        site.good(&format!("vm attach db {name}"));
+    }
+    site.good("vm stop db --force");
+    Some(site)
+}
+
+/// The files of the root disk, `video` and `data`.
+fn files(site: &Site) -> [PathBuf; 3] {
+    let of_volume = |name: &str| {
+        let volume = site.json(&format!("volume show {name}"));
+        site.data_dir(&volume["node"]).join(format!("vms/volumes/{}.img", volume["id"].as_str().unwrap()))
+    };
+    [site.disk("db"), of_volume("video"), of_volume("data")]
+}
+
+fn mark(site: &Site, marks: [u8; 3]) {
+    for (path, mark) in files(site).into_iter().zip(marks) {
+        File::options().write(true).open(path).unwrap().write_all_at(&[mark], OFFSET).unwrap();
+    }
+}
+
+fn marks(site: &Site) -> [u8; 3] {
+    files(site).map(|path| {
+        let mut mark = [0];
+        File::open(path).unwrap().read_exact_at(&mut mark, OFFSET).unwrap();
+        mark[0]
+    })
+}
+
+#[test]
+fn excluded_volume_keeps_its_data_and_its_last_backup() {
+    let Some(site) = recorder() else { return };
+    site.use_schedule("--keep-last 1");
+    mark(&site, [1, 2, 3]);
+    let whole = site.run_nightly();
+    site.good("volume set video --backup off");
+    site.run_nightly();
+    let partial = site.run_nightly();
+    assert_eq!(site.backups("db"), [partial.clone(), whole.clone()]);
+
+    for backup in [&whole, &partial] {
+        mark(&site, [7, 8, 9]);
+        let warnings = site.warnings(&format!("backup restore {backup} --replace-disk"));
+        assert!(warnings.contains("volume video of VM db is left out of backups"), "{warnings}");
+        assert_eq!(marks(&site), [1, 8, 3]);
+    }
+    let warnings = site.warnings(&format!("backup restore {partial} --name copy"));
+    assert!(warnings.contains("VM copy is restored without volume video"), "{warnings}");
+    let warnings = site.warnings(&format!("backup restore {whole} --name earlier"));
+    assert!(warnings.contains("`holm volume set earlier-video --backup off`"), "{warnings}");
+    assert_eq!(site.json("vm show copy")["volumes"], serde_json::json!(["copy-data"]));
+
+    let only_video = |backup: &str| format!("backup restore {backup} --replace-disk --only-disk video");
+    site.bad(&only_video(&partial), &["which the backup does not contain"]);
+    site.bad(&only_video(&whole), &["`holm volume set video --backup on`"]);
+    site.good("volume set video --backup on");
+    mark(&site, [7, 8, 9]);
+    site.good(&only_video(&whole));
+    assert_eq!(marks(&site), [7, 2, 9]);
+}
+
+#[test]
+fn restore_from_files_sends_only_the_chosen_disks() {
+    let Some(site) = recorder() else { return };
+    mark(&site, [1, 2, 3]);
+    site.good("vm backup db --to @/nas");
+    site.good("volume set video --backup off");
+    mark(&site, [7, 8, 9]);
+    site.bad("vm restore @/nas/db --replace-disk", &["--only-disk"]);
+    site.good("vm restore @/nas/db --replace-disk --only-disk data");
+    assert_eq!(marks(&site), [7, 8, 3]);
+    site.good("vm restore @/nas/db --replace-disk --only-disk root");
+    assert_eq!(marks(&site), [1, 8, 3]);
+    let warnings = site.warnings("vm backup db --to @/nas");
+    assert!(warnings.contains("its volume video, whose backup is turned off"), "{warnings}");
+}
+
+#[test]
+fn missing_excluded_volume_does_not_prevent_a_backup() {
+    let Some(site) = recorder() else { return };
+    site.use_directory();
+    site.good("volume set video --backup off");
+    std::fs::remove_file(&files(&site)[1]).unwrap();
+    site.good("backup create db");
+    assert_eq!(site.backups("db").len(), 1);
+}
+
+#[test]
+fn restore_of_a_deleted_vm_names_its_remaining_volume() {
+    let Some(site) = recorder() else { return };
+    site.use_directory();
+    site.good("backup create db");
+    site.good("volume set video --backup off");
+    site.good("backup create db");
+    site.good("vm delete db");
+    let warnings = site.warnings("backup restore db");
+    assert!(warnings.contains("`holm vm attach db video`"), "{warnings}");
+}
+
+#[test]
+fn volume_from_the_trash_is_still_left_out() {
+    let Some(site) = recorder() else { return };
+    site.good("volume set video --backup off");
+    site.good("vm detach db video");
+    site.good("volume delete video --delete-data");
+    site.good("trash restore video");
+    assert_eq!(site.json("volume show video")["no_backup"], true);
+}
