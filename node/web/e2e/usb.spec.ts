@@ -88,3 +88,23 @@ test("the top manages the devices and the identity of a cell's VM", async ({ pag
   await submit(page, 'Remove printer from till@harbour');
   await expect(plugged(page, 2)).toContainText('unused');
 });
+
+test('the limits of a VM are set and removed', async ({ page, newCluster }) => {
+  const cluster = await newCluster(1);
+  await cluster.createVms({ name: 'till' });
+  await page.goto(cluster.url('vms/till/hardware'));
+  await link(page, 'Set limits').click();
+  await field(page, 'Disk bandwidth').fill('50M');
+  await field(page, 'Disk operations per second').fill('500');
+  await field(page, 'Allow nested virtualisation').uncheck();
+  await expect(command(page)).toHaveText('holm vm set till --disk-bandwidth 50M --disk-iops 500 --nested off');
+  await submit(page, 'Save');
+  const limits = page.getByRole('region', { name: 'Limits' }).getByRole('definition');
+  await expect(limits).toHaveText(['50 MiB/s', '500 per second', 'Off']);
+
+  await link(page, 'Set limits').click();
+  await field(page, 'Disk bandwidth').fill('');
+  await expect(command(page)).toHaveText('holm vm set till --disk-bandwidth none');
+  await submit(page, 'Save');
+  await expect(limits).toHaveText(['No limit', '500 per second', 'Off']);
+});

@@ -121,7 +121,8 @@ export function DeleteBackupPanel({ backup }: { backup: Backup }): VNode {
         tone={graceS ? 'warn' : 'bad'}
         text={[
           `This deletes the backup of ${backup.vm} from ${moment(backup.taken_at)}.`,
-          backup.last_of_disk && 'This is the last backup of a disk that was lost, replaced or detached.',
+          backup.last_of_disk &&
+            'This is the last backup of a disk that was lost, replaced, detached or left out of backups.',
           graceText(graceS),
         ]}
       />

@@ -21,6 +21,11 @@ import { ofBackup, referenceOf } from './backup-panels';
 /** The node first imports the VM's image from the backup, if the cluster lacks it. */
 const LIMIT_MS = 60 * 60_000;
 
+function choiceOf({ kind, owner }: NonNullable<Vm['disks']>[number]): [string, string] {
+  if (kind === 'root') return ['root', 'Only the root disk'];
+  return [owner === 'root' ? 'volume:root' : owner, `Only volume ${owner}`];
+}
+
 /** `name` is the name that the VM has now, or had last. */
 export function RestoreBackupPanel({ backup, name: ownName, vm }: { backup: Backup; name: string; vm?: Vm }): VNode {
   const projects = useQuery(may('GET /v1/projects') ? 'projects' : null, (signal) =>
@@ -32,6 +37,7 @@ export function RestoreBackupPanel({ backup, name: ownName, vm }: { backup: Back
     mode: (vm?.lost_disks?.has_new_disk === false ? 'replace' : 'new') as string,
     name: vm ? `${ownName.slice(0, 54)}-restored` : ownName,
     project: ownProject,
+    disk: '',
     off: false,
     salvage: false,
   });
@@ -41,6 +47,7 @@ export function RestoreBackupPanel({ backup, name: ownName, vm }: { backup: Back
   const replaced = values.mode === 'replace' ? vm : undefined;
   const { name, project } = replaced ?? values;
   const mustStop = replaced?.power === 'on' && Boolean(replaced.node);
+  const onlyDisk = replaced ? values.disk : '';
 
   async function submit(): Promise<undefined> {
     const url = location.href;
@@ -49,6 +56,7 @@ export function RestoreBackupPanel({ backup, name: ownName, vm }: { backup: Back
       replace_disk: Boolean(replaced),
       off: values.off,
       ...(mustStop && { stop: true }),
+      ...(onlyDisk && { only_disks: [onlyDisk] }),
       ...(values.salvage && { salvage: true }),
       ...(project !== backup.project && { project }),
     };
@@ -69,6 +77,7 @@ export function RestoreBackupPanel({ backup, name: ownName, vm }: { backup: Back
   const restore = holm('backup restore', [referenceOf(backup)], {
     name: name || 'NAME',
     'replace-disk': Boolean(replaced),
+    'only-disk': onlyDisk,
     off: values.off,
     salvage: values.salvage,
     project,
@@ -108,11 +117,19 @@ export function RestoreBackupPanel({ backup, name: ownName, vm }: { backup: Back
           ]}
         />
       )}
+      {replaced?.disks && replaced.disks.length > 1 && (
+        <SelectField
+          label="Disks to replace"
+          {...bind('disk')}
+          choices={[['', 'All disks in the backup'], ...replaced.disks.map(choiceOf)]}
+          help="A volume that is left out of backups always keeps its data."
+        />
+      )}
       {replaced ? (
         <Callout
           tone="warn"
           text={[
-            `${name} loses all changes since the backup.`,
+            `${name} loses all changes ${onlyDisk ? 'to this disk ' : ''}since the backup.`,
             trashText('the present disks', trashMs),
             mustStop && 'Holm shuts the VM down first, and starts it again if the backup cannot be read.',
           ]}

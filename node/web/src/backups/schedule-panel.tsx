@@ -77,7 +77,7 @@ export function SchedulePanel({ repositories, present, taken = [] }: SchedulePan
       ...unchanged,
     };
     const saved = await write('post', '/v1/backup-schedules', { project: project || undefined, body });
-    notify(`Saved schedule ${name}.`);
+    notify(`Saved schedule ${name}.`, saved.warnings);
     // The schedule exists, so a failure must not keep its form open.
     if (values.runsNow)
       await write('post', '/v1/backup-schedules/{schedule}/run', { path: { schedule: saved.id } }).catch((error) =>

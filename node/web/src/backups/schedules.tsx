@@ -6,6 +6,7 @@ import { panelHref, panelTarget, param } from '../shell/router';
 import { holm } from '../text/command';
 import { isId } from '../text/plain-words';
 import { listed } from '../text/units';
+import { Callout } from '../widgets/callout';
 import { ConfirmPanel } from '../widgets/confirm-panel';
 import { DeletePanel } from '../widgets/delete-panel';
 import { ButtonLink, Section } from '../widgets/page';
@@ -50,6 +51,12 @@ export function Schedules({
       title="Schedules"
       actions={canCreate && <ButtonLink href={panelHref('create-schedule')} label="Create schedule" />}
     >
+      {schedules.map(
+        ({ id, name, warnings = [] }) =>
+          warnings.length > 0 && (
+            <Callout key={id} tone="warn" title={`Schedule ${name} needs attention`} text={warnings} />
+          ),
+      )}
       {schedules.length === 0 ? (
         <p class="card padded muted">No schedules.</p>
       ) : (

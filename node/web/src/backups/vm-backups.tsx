@@ -5,12 +5,12 @@ import type { Backup, Vm } from '../api/types';
 import { useQuery } from '../live/query';
 import { currentUser, may } from '../session/session';
 import { here, href, panelHref, param } from '../shell/router';
-import { bytes, moment } from '../text/units';
-import { allows } from '../vms/vm-state';
+import { bytes, duration, moment } from '../text/units';
+import { allows, vmCommand } from '../vms/vm-state';
 import { Badge } from '../widgets/badge';
 import { Callout } from '../widgets/callout';
 import { Menu } from '../widgets/menu';
-import { ButtonLink, Empty, Loaded, Section } from '../widgets/page';
+import { ButtonLink, Empty, Facts, Loaded, Section } from '../widgets/page';
 import { Prose, Time } from '../widgets/prose';
 import { SearchedTable } from '../widgets/searched-table';
 import { RowAction } from '../widgets/table';
@@ -36,8 +36,34 @@ export function BackupsTab({ vm }: { vm: Vm }): VNode {
   return (
     <>
       <Schedule vm={vm} />
+      <Pauses vm={vm} />
       <VmBackups project={vm.project} name={vm.name} vm={vm} />
+      {may('POST /v1/backups') && allows(vm, 'backup') && (
+        <p class="muted">
+          <Prose
+            text={`To get the disks as files for another hypervisor, run \`${vmCommand('vm export', vm, { to: 'DIR' })}\`.`}
+          />
+        </p>
+      )}
     </>
+  );
+}
+
+function expectedPause(seconds: Vm['expected_pause_s']): string {
+  if (typeof seconds !== 'number') return 'Unknown';
+  return seconds === 0 ? 'Less than 1 s per backup' : `About ${duration(seconds * 1000)} per backup`;
+}
+
+function Pauses({ vm: { disks, expected_pause_s, last_pause_ms } }: { vm: Vm }): VNode | null {
+  if (!disks?.length) return null;
+  return (
+    <Facts
+      facts={{
+        'Expected pause': expectedPause(expected_pause_s),
+        'Last pause':
+          typeof last_pause_ms === 'number' && `${duration(last_pause_ms)}, for the latest backup or snapshot`,
+      }}
+    />
   );
 }
 
@@ -190,7 +216,7 @@ export function VmBackups({ project, name, vm }: { project: string; name: string
                   cell: ({ schedule, last_of_disk }) => (
                     <>
                       {schedule && !last_of_disk ? `By schedule ${schedule}` : 'Until it is deleted'}
-                      {last_of_disk && <p class="muted">Last backup of a lost, replaced or detached disk</p>}
+                      {last_of_disk && <p class="muted">Last backup of a lost, replaced, detached or excluded disk</p>}
                     </>
                   ),
                 },

@@ -8,6 +8,7 @@ import { isExcused, UsbStatus } from '../usb/status';
 import { allows } from '../vms/vm-state';
 import { ButtonLink, Empty, Section } from '../widgets/page';
 import { RowAction, Table } from '../widgets/table';
+import { LimitsSection } from './limits-section';
 import { SmbiosSection } from './smbios-section';
 
 /** Only a cell can list its devices, so the form for its VM opens on the cell's page. */
@@ -21,7 +22,7 @@ function AddLink({ vm }: { vm: Vm }): VNode {
 }
 
 export function HardwareTab({ vm }: { vm: Vm }): VNode {
-  // The top's summary of a cell's VM has neither devices nor an identity.
+  // The top's summary of a cell's VM has no devices, limits or identity.
   if (vm.cell_up === false)
     return <Empty icon="usb" title="This VM is unreachable" text="Its cell does not respond." />;
   const canChange = may('PATCH /v1/vms/{vm}', vm) && allows(vm, 'set');
@@ -61,6 +62,7 @@ export function HardwareTab({ vm }: { vm: Vm }): VNode {
           />
         )}
       </Section>
+      <LimitsSection vm={vm} canChange={canChange} />
       <SmbiosSection vm={vm} canChange={canChange} />
       {canChange && !vm.cell && param('do') === 'add-usb' && <AddUsbPanel vm={vm} />}
       {removed && <RemoveUsbPanel vm={vm} name={removed.name} />}

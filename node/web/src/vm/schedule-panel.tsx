@@ -25,13 +25,16 @@ export function SnapshotSchedulePanel({ vm }: { vm: Vm }): VNode {
   };
 
   async function submit(): Promise<undefined> {
-    if (values.isOn)
-      await write('put', '/v1/vms/{vm}/snapshot-schedule', {
+    if (values.isOn) {
+      const { warnings } = await write('put', '/v1/vms/{vm}/snapshot-schedule', {
         path,
         body: { every_s: everyS ?? 0, keep, max_pause_s: present?.max_pause_s },
       });
-    else await write('delete', '/v1/vms/{vm}/snapshot-schedule', { path });
-    notify(`${values.isOn ? 'Saved' : 'Removed'} the snapshot schedule of ${fullName(vm)}.`);
+      notify(`Saved the snapshot schedule of ${fullName(vm)}.`, warnings);
+    } else {
+      await write('delete', '/v1/vms/{vm}/snapshot-schedule', { path });
+      notify(`Removed the snapshot schedule of ${fullName(vm)}.`);
+    }
   }
 
   return (

@@ -51,10 +51,11 @@ export function SnapshotsTab({ vm }: { vm: Vm }): VNode {
     >
       {schedule && (
         <Callout
-          tone={schedule.failure ? 'bad' : 'info'}
+          tone={schedule.failure ? 'bad' : schedule.warnings?.length ? 'warn' : 'info'}
           text={[
             `Holm takes a snapshot every ${duration(schedule.every_s * 1000)} and keeps the latest ${schedule.keep}. The next one is due on ${moment(schedule.next_at)}.`,
             schedule.failure,
+            ...(schedule.warnings ?? []),
           ]}
         />
       )}

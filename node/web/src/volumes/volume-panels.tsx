@@ -11,7 +11,7 @@ import { PurgeField } from '../trash/purge-field';
 import { deletionNotice, deletionText, useTrashMs } from '../trash/retention';
 import { Callout } from '../widgets/callout';
 import { ConfirmPanel } from '../widgets/confirm-panel';
-import { NameField, TextField } from '../widgets/fields';
+import { CheckField, NameField, TextField } from '../widgets/fields';
 import { FormPanel } from '../widgets/panel';
 import { ProjectField } from '../widgets/project-field';
 
@@ -20,16 +20,24 @@ export function CreateVolumePanel(): VNode {
   const [size, setSize] = useState('10');
   const sizeGib = parseGibibytes(size);
   const [project, setProject] = useState(homeProject());
+  const [isExcluded, setExcluded] = useState(false);
 
   async function submit(): Promise<undefined> {
-    await write('post', '/v1/volumes', { project, body: { name, size_gib: sizeGib } });
+    await write('post', '/v1/volumes', {
+      project,
+      body: { name, size_gib: sizeGib, ...(isExcluded && { no_backup: true }) },
+    });
     notify(`Created volume ${name}.`);
   }
 
   return (
     <FormPanel
       title="Create volume"
-      command={holm('volume create', [name || 'NAME'], { size: sizeGib ? `${sizeGib}G` : 'SIZE', project })}
+      command={holm('volume create', [name || 'NAME'], {
+        size: sizeGib ? `${sizeGib}G` : 'SIZE',
+        'no-backup': isExcluded,
+        project,
+      })}
       submitLabel="Create volume"
       onSubmit={submit}
     >
@@ -43,6 +51,7 @@ export function CreateVolumePanel(): VNode {
         onChange={setSize}
         help="The volume is stored on the node of the first VM that you attach it to."
       />
+      <CheckField label="Leave out of backups" value={isExcluded} onChange={setExcluded} />
     </FormPanel>
   );
 }
@@ -108,6 +117,31 @@ export function GrowVolumePanel({ volume: { id, name, project, size_gib } }: { v
         error={sizeError(size)}
         help="A volume can only grow. Afterwards, grow its file system in the guest."
       />
+    </ConfirmPanel>
+  );
+}
+
+export function VolumeBackupPanel({ volume: { id, name, project, no_backup } }: { volume: Volume }): VNode {
+  return (
+    <ConfirmPanel
+      action={no_backup ? `Include ${name} in backups` : `Leave ${name} out of backups`}
+      command={holm('volume set', [name], { backup: no_backup ? 'on' : 'off', project })}
+      notice={`Changed volume ${name}.`}
+      request={() =>
+        write('patch', '/v1/volumes/{volume}', { path: { volume: id }, project, body: { no_backup: !no_backup } })
+      }
+    >
+      {no_backup ? (
+        <p>The next backup of its VM includes the volume, and a restore can overwrite it.</p>
+      ) : (
+        <Callout
+          tone="warn"
+          text={[
+            'No backup will have the data that is written to this volume from now on.',
+            'Its last backup does not expire, and a restore of a backup never overwrites the volume.',
+          ]}
+        />
+      )}
     </ConfirmPanel>
   );
 }

@@ -9,7 +9,7 @@ import { Badge, type Status, type Tone } from '../widgets/badge';
 import { CreateLink, Empty, Loaded, Page } from '../widgets/page';
 import { Prose } from '../widgets/prose';
 import { projectColumn, RowAction, Table } from '../widgets/table';
-import { CreateVolumePanel, DeleteVolumePanel, GrowVolumePanel } from './volume-panels';
+import { CreateVolumePanel, DeleteVolumePanel, GrowVolumePanel, VolumeBackupPanel } from './volume-panels';
 
 const TONES: Record<string, Tone> = { available: 'neutral', 'in-use': 'good', missing: 'bad', lost: 'bad' };
 
@@ -26,6 +26,7 @@ export function VolumesPage(): VNode {
   const query = useQuery('volumes', (signal) => list('/v1/volumes', { ...everyProject(), signal }));
   const canChange = may('POST /v1/volumes');
   const grown = canChange && panelTarget('grow', query.data);
+  const toggled = canChange && panelTarget('backup', query.data);
   const doomed = canChange && panelTarget('delete', query.data);
   return (
     <Page
@@ -54,6 +55,7 @@ export function VolumesPage(): VNode {
                   cell: (volume) => (
                     <>
                       <Badge {...volumeStatus(volume)} />
+                      {volume.no_backup && <p class="muted">Left out of backups</p>}
                       {volume.problem && (
                         <p>
                           <Prose text={volume.problem} />
@@ -90,6 +92,9 @@ export function VolumesPage(): VNode {
                       {volume.kind === 'local' && (
                         <RowAction verb="Grow" name={volume.name} href={panelHref('grow', volume.id)} />
                       )}
+                      {volume.kind === 'local' && (
+                        <RowAction verb="Backup setting" name={volume.name} href={panelHref('backup', volume.id)} />
+                      )}
                       {isDeletable(volume) && (
                         <RowAction verb="Delete" name={volume.name} href={panelHref('delete', volume.id)} />
                       )}
@@ -103,6 +108,7 @@ export function VolumesPage(): VNode {
       </Loaded>
       {canChange && param('do') === 'create' && <CreateVolumePanel />}
       {grown && <GrowVolumePanel key={grown.id} volume={grown} />}
+      {toggled && <VolumeBackupPanel key={toggled.id} volume={toggled} />}
       {doomed && <DeleteVolumePanel key={doomed.id} volume={doomed} />}
     </Page>
   );
