@@ -104,6 +104,28 @@ no_differences() {
     [ $differences = 0 ] || fail "$differences differences"
 }
 
+# Runs the function `step_NAME` for each name in `$STEPS`, and ends the proof.
+run_steps() {
+    local step
+    for step in ${STEPS//,/ }; do
+        echo "== $step"
+        "step_$step"
+    done
+    no_differences
+}
+
+# fragment FILE OFFSET_MIB EXTENTS: writes 4 KiB of random data into each 8 KiB of a file on XFS.
+fragment() {
+    perl -e 'my ($file, $mib, $extents) = @ARGV;
+        open DISK, "+<", $file and open RANDOM, "/dev/urandom" or die "$file: $!\n";
+        for (0 .. $extents - 1) {
+            read RANDOM, my $block, 4096;
+            sysseek DISK, ($mib << 20) + $_ * 8192, 0 and syswrite DISK, $block or die "$file: $!\n";
+        }' "$@"
+    sync "$1"
+    (($(xfs_io -r -c stat "$1" | sed -n 's/^fsxattr.nextents = //p') >= $3)) || fail "$1 has fewer than $3 extents"
+}
+
 # receive_alerts ADDRESS: creates a webhook on this machine, which appends each message to /lab/out/webhook.
 receive_alerts() {
     cat >/root/webhook <<'SCRIPT'

@@ -24,16 +24,6 @@ save_evidence() {
 }
 trap save_evidence EXIT
 
-# Runs the function `step_NAME` for each name in `$STEPS`.
-run_steps() {
-    local step
-    for step in ${STEPS//,/ }; do
-        echo "== $step"
-        "step_$step"
-    done
-    no_differences
-}
-
 # get PATH FILTER: reads from the VM's REST resource. `curl` starts much faster than an unoptimised `holm`.
 get() {
     curl -sS --fail-with-body --max-time 30 --unix-socket /run/holm/api.sock "http://localhost/v1/vms/$vm$1" | jq -r "$2"

@@ -14,6 +14,7 @@ mod etcd;
 mod failover;
 mod groups;
 mod growth;
+mod guest;
 mod idle;
 mod images;
 mod large_disks;
@@ -86,7 +87,11 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let baseline = arguments.baseline.as_deref().map(Programs::in_folder).transpose()?;
     let mut parts = arguments.only.clone();
     if parts.is_empty() {
-        parts.extend(Part::value_variants().iter().filter(|part| !matches!(part, Part::Copies | Part::Usb)));
+        parts.extend(
+            Part::value_variants()
+                .iter()
+                .filter(|part| !matches!(part, Part::Copies | Part::Usb | Part::Guest)),
+        );
     }
     // An unoptimised client would measure itself, which only a quick look at given programs accepts.
     let is_quick_look = arguments.quick && arguments.programs.is_some();
@@ -105,7 +110,7 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let result = measure_each(&parts, &mut report, |part, report| stages.measure(part, report));
     if arguments.only.is_empty() {
         report.note(
-            "replicated disks and USB are measured only with `--only copies` and `--only usb`".to_owned(),
+            "the parts `copies`, `usb` and `guest` are measured only if `--only` names them".to_owned(),
         );
     }
     println!();

@@ -33,7 +33,7 @@ const MEMORY_MIB: u32 = 6144;
 pub struct Arguments {
     /// The script to run as root in the emulated host: `cloud-image`, `changes`, `scheduled-backup`, `rollout`, `failed-pause`, `vlan`, `migrate`,
     /// `migrate-upgraded`, `rolling-reboot`, `readiness`, `release`, `remote-repair`, `spare`, `copies`, `copies-encrypted`, `rollout-copies`, `networks`, `networks-encrypted`, `no-kvm`,
-    /// `kernels`, `kernels-copies`, `stick`, `stick-site`, `usb`, `usb-copies`,
+    /// `kernels`, `kernels-copies`, `stick`, `stick-site`, `usb`, `usb-copies`, `limits`,
     /// `bios-disk`, `iso`, `screen`, `screen-iso`, `screen-installer`, `netboot`, `guest-agent`, `failing-disk`, `power-failure`, `security-groups`, `tap-down`, `dev-download`, `systemd`, `package`, `upgrade`, `install`, `address-width`, `old-kernel`, `hypervisor`, or your own bash script.
     ///
     /// `cloud-image` imports Debian's cloud image into a cluster of one node, logs in to its VM, and backs it up and
@@ -103,6 +103,7 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
         _ if needs.busybox => Part::Busybox,
         _ if needs.installed => Part::Installed,
         _ if needs.cds => Part::Cds,
+        _ if needs.fio => Part::Fio,
         Image::Fast => Part::Fast,
         Image::Debian => Part::Debian,
     })?;
@@ -141,16 +142,47 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
 /// # Errors
 /// As for [`run`].
 pub fn benchmark(name: &str, arguments: &[String], programs: &Programs, out: &Path) -> anyhow::Result<()> {
+    run_benchmark(name, arguments, programs, out, |job, images, store| {
+        let host = store.part(Part::Host)?;
+        let hardware =
+            Hardware { host: &host, uefi: None, images, memory_mib: MEMORY_MIB, slowness: SLOWNESS };
+        machine::run(job, &hardware, store.folder())
+    })
+}
+
+/// As [`benchmark`], but in namespaces on this machine instead of an emulated host.
+///
+/// # Errors
+/// As for [`run`].
+pub fn benchmark_with_kvm(
+    name: &str,
+    arguments: &[String],
+    programs: &Programs,
+    out: &Path,
+) -> anyhow::Result<()> {
+    run_benchmark(name, arguments, programs, out, |job, images, store| {
+        stick::run(job, images, MEMORY_MIB, 1, store.folder())
+    })
+}
+
+fn run_benchmark(
+    name: &str,
+    arguments: &[String],
+    programs: &Programs,
+    out: &Path,
+    run: impl FnOnce(&Job, &Path, &Store) -> anyhow::Result<()>,
+) -> anyhow::Result<()> {
     let script = scripts().join("benchmarks").join(name).with_extension("sh");
     let programs = [tools::check()?, programs.holm.clone(), programs.holmd.clone()];
     let store = Store::open()?;
     let needs = Needs::read(&script)?;
-    let images = if needs.cds { Part::Cds } else { Part::Busybox };
-    let (host, images) = (store.part(Part::Host)?, store.part(images)?);
+    let images = store.part(match needs {
+        Needs { cds: true, .. } => Part::Cds,
+        Needs { fio: true, .. } => Part::Fio,
+        _ => Part::Busybox,
+    })?;
     let job = Job { script: &script, needs, arguments, programs: &programs, files: &[], out: Some(out) };
-    let hardware =
-        Hardware { host: &host, uefi: None, images: &images, memory_mib: MEMORY_MIB, slowness: SLOWNESS };
-    machine::run(&job, &hardware, store.folder())
+    run(&job, &images, &store)
 }
 
 fn step(what: &str) {
@@ -198,7 +230,7 @@ mod tests {
         let error = script("hypervisr").expect_err("no such proof");
         assert_eq!(
             error.to_string(),
-            "hypervisr is neither a file nor one of the lab's tests. Use one of address-width, bios-disk, changes, cloud-image, copies, copies-encrypted, dev-download, failed-pause, failing-disk, guest-agent, hypervisor, install, iso, kernels, kernels-copies, migrate, migrate-upgraded, netboot, networks, networks-encrypted, new-subnet, no-kvm, old-kernel, openstack, package, password, power-failure, readiness, release, remote-repair, rolling-reboot, rollout, rollout-copies, scheduled-backup, screen, screen-installer, screen-iso, security-groups, spare, stick, stick-site, systemd, tap-down, trash, upgrade, usb, usb-copies, vlan, web-console"
+            "hypervisr is neither a file nor one of the lab's tests. Use one of address-width, bios-disk, changes, cloud-image, copies, copies-encrypted, dev-download, failed-pause, failing-disk, guest-agent, hypervisor, install, iso, kernels, kernels-copies, limits, migrate, migrate-upgraded, netboot, networks, networks-encrypted, new-subnet, no-kvm, old-kernel, openstack, package, password, power-failure, readiness, release, remote-repair, rolling-reboot, rollout, rollout-copies, scheduled-backup, screen, screen-installer, screen-iso, security-groups, spare, stick, stick-site, systemd, tap-down, trash, upgrade, usb, usb-copies, vlan, web-console"
         );
     }
 }

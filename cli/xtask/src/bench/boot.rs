@@ -73,9 +73,21 @@ pub fn holm(cluster: &DevCluster, rounds: usize) -> anyhow::Result<Vec<Measureme
     for round in 0..rounds {
         ms.push(first_byte(&client, &format!("boot-{round}"), None)?.as_secs_f64() * 1e3);
     }
+    let slowest = slowest("create → first guest byte", &ms)?;
     let sample = Sample::new(ms).context("no rounds")?;
     let note = "target: bare + 15; POST until the log has a byte";
-    Ok(vec![Measurement::spread("create → first guest byte", "ms", &sample, note)])
+    Ok(vec![Measurement::spread("create → first guest byte", "ms", &sample, note), slowest])
+}
+
+/// The slowest of the starts as a multiple of their median. Its position shows whether a daemon's timer may be the cause.
+///
+/// # Errors
+/// When there was no start.
+pub fn slowest(name: &str, starts_ms: &[f64]) -> anyhow::Result<Measurement> {
+    let sample = Sample::new(starts_ms.to_vec()).context("no rounds")?;
+    let earlier = starts_ms.iter().take_while(|ms| **ms < sample.at(1.0)).count();
+    let note = format!("target ≤ 2; start {} of {}", earlier + 1, starts_ms.len());
+    Ok(Measurement::number(&format!("{name}, slowest / median"), "×", sample.at(1.0) / sample.at(0.5), &note))
 }
 
 fn first_byte(client: &Client, name: &str, node: Option<&str>) -> anyhow::Result<Duration> {

@@ -65,6 +65,7 @@ struct Times {
 impl Times {
     /// Adds the rows of one build, and returns its median.
     fn report(self, prefix: &str, rows: &mut Vec<Measurement>) -> anyhow::Result<f64> {
+        let slowest = boot::slowest(&format!("{prefix}create → ACTIVE"), &self.holm_ms)?;
         let holm = Sample::new(self.holm_ms).context("no rounds")?;
         let bare = Sample::new(self.bare_ms).context("no rounds")?;
         let ratio = holm.at(0.5) / bare.at(0.5);
@@ -87,6 +88,7 @@ impl Times {
                 ratio,
                 "",
             ),
+            slowest,
         ]);
         Ok(holm.at(0.5))
     }

@@ -15,7 +15,7 @@ use crate::dev_cluster::DevCluster;
 use crate::interrupt;
 
 /// VMs in one request.
-const BATCH: usize = 100;
+pub const BATCH: usize = 100;
 /// Longest wait until all VMs run.
 const LIMIT: Duration = Duration::from_secs(600);
 /// Clients that read at the same time.

@@ -10,9 +10,9 @@ use super::build::{self, Build};
 use super::part::{Extent, Part};
 use super::report::Report;
 use super::{
-    Arguments, backup, boot, cells, copies, creates, devices, disks, failover, groups, growth, idle, images,
-    large_disks, link, memory, migration, openstack, placement, prepare, repository, screen, site_files,
-    sites, storage_file, tls, usage, usb, web, writes,
+    Arguments, backup, boot, cells, copies, creates, devices, disks, failover, groups, growth, guest, idle,
+    images, large_disks, link, memory, migration, openstack, placement, prepare, repository, screen,
+    site_files, sites, storage_file, tls, usage, usb, web, writes,
 };
 use crate::dev_cluster::DevCluster;
 use crate::process;
@@ -49,7 +49,7 @@ impl Stages<'_> {
             Part::Placement => report.add(placement::measure(build.path(build::PLACEMENT)?, quick)?),
             Part::Writes => self.on_cluster(3, |cluster| {
                 report.add(memory::daemons(cluster, "idle", "target < 50")?);
-                writes::measure(cluster, baseline, parent, extent.write_time, report)
+                writes::measure(&programs?, cluster, baseline, parent, extent.write_time, report)
             })?,
             Part::Creates => self.on_cluster(3, |it| measure_creates(&programs?, it, extent, report))?,
             Part::Failover => self.on_cluster(3, |it| failover::measure(it, parent, extent.kills, report))?,
@@ -103,6 +103,7 @@ impl Stages<'_> {
             }
             Part::Copies => report.add(copies::measure(&programs?, quick)?),
             Part::Usb => report.add(usb::measure(&programs?, quick)?),
+            Part::Guest => guest::measure(&programs?, real_guests().is_err(), quick, report)?,
         }
         Ok(())
     }

@@ -12,10 +12,14 @@ use serde_json::json;
 use super::etcd::Etcd;
 use super::load::{self, Request, Script, Server};
 use super::report::{Measurement, Report};
+use super::{growth, prepare};
+use crate::client::Client;
 use crate::dev_cluster::DevCluster;
 use crate::workspace::Programs;
 
 const CLIENTS: [usize; 3] = [1, 64, 256];
+/// Each client updates its own VM.
+const VMS: usize = 64;
 /// Each round moves the clients on by one node, so a single client meets the leader once, whichever node leads.
 const ROUNDS: u32 = 3;
 
@@ -23,14 +27,31 @@ const ROUNDS: u32 = 3;
 struct Workload {
     /// Added to the names of its rows.
     suffix: &'static str,
+    clients: &'static [usize],
+    /// Runs once on each cluster, before the workload's first round.
+    prepare: fn(&Programs, &DevCluster) -> anyhow::Result<()>,
     holm: fn(&DevCluster, Range<usize>) -> anyhow::Result<Vec<Script>>,
     etcd: fn(&Etcd, Range<usize>) -> Vec<Script>,
 }
 
 /// Half of the first workload's writes are deletions, which since 0.6.0 also wait for the copies of their audit records.
-const WORKLOADS: [Workload; 2] = [
-    Workload { suffix: "", holm: writers, etcd: Etcd::writers },
-    Workload { suffix: ", updates only", holm: updaters, etcd: Etcd::updaters },
+/// The VMs come last, because they remain in the cluster.
+const WORKLOADS: [Workload; 3] = [
+    Workload { suffix: "", clients: &CLIENTS, prepare: |_, _| Ok(()), holm: writers, etcd: Etcd::writers },
+    Workload {
+        suffix: ", updates only",
+        clients: &CLIENTS,
+        prepare: |_, _| Ok(()),
+        holm: updaters,
+        etcd: Etcd::updaters,
+    },
+    Workload {
+        suffix: ", updates of VMs",
+        clients: &[VMS],
+        prepare: create_vms,
+        holm: vm_updaters,
+        etcd: Etcd::updaters,
+    },
 ];
 
 /// Measures writes of Holm, etcd and the baseline for `time` each, in alternating rounds, so that all meet the machine in the same state.
@@ -38,6 +59,7 @@ const WORKLOADS: [Workload; 2] = [
 /// # Errors
 /// When a write fails.
 pub fn measure(
+    programs: &Programs,
     cluster: &DevCluster,
     baseline: Option<&Programs>,
     parent: &Path,
@@ -49,8 +71,15 @@ pub fn measure(
     if etcd.is_none() {
         report.note("etcd is not on PATH, so the writes are not compared with it".to_owned());
     }
+    let earlier_programs = baseline;
     let baseline = baseline.map(|programs| DevCluster::up(programs, parent, 3, "simulated")).transpose()?;
-    for (workload, clients) in WORKLOADS.iter().flat_map(|it| CLIENTS.map(|clients| (it, clients))) {
+    for (workload, &clients) in WORKLOADS.iter().flat_map(|it| it.clients.iter().map(move |n| (it, n))) {
+        if clients == workload.clients[0] {
+            (workload.prepare)(programs, cluster)?;
+            if let Some((programs, cluster)) = earlier_programs.zip(baseline.as_ref()) {
+                (workload.prepare)(programs, cluster).context("the baseline")?;
+            }
+        }
         let case = format!("{clients} clients{}", workload.suffix);
         let (mut ours, mut theirs, mut earlier) = (Rounds::default(), Rounds::default(), Rounds::default());
         for first in 0..ROUNDS as usize {
@@ -166,6 +195,25 @@ fn updaters(cluster: &DevCluster, numbers: Range<usize>) -> anyhow::Result<Vec<S
         let path = format!("/v1/flavors/{name}");
         let update = |value: &str| Request::patch(&path, &json!({ "extra_specs": { "bench": value } }));
         Ok(Script { server: creation.server, requests: vec![update("a"), update("b")] })
+    };
+    numbers.map(updater).collect()
+}
+
+fn create_vms(programs: &Programs, cluster: &DevCluster) -> anyhow::Result<()> {
+    growth::make_room(cluster)?;
+    prepare(programs, cluster)?;
+    growth::fill(cluster, 0, VMS.next_multiple_of(growth::BATCH)).map(drop)
+}
+
+/// Each client sets the description of a running VM to two values in turn.
+fn vm_updaters(cluster: &DevCluster, numbers: Range<usize>) -> anyhow::Result<Vec<Script>> {
+    let nodes = cluster.nodes()?;
+    let vms = Client::new(&cluster.leader()?.endpoint(), Duration::from_secs(30)).get("/v1/vms")?;
+    let updater = |n: usize| {
+        let name = vms["items"][n % VMS]["name"].as_str().context("a VM is missing from the list")?;
+        let update = |text: &str| Request::patch(&format!("/v1/vms/{name}"), &json!({ "description": text }));
+        let server = Server::new(&nodes[n % nodes.len()].endpoint(), cluster.token());
+        Ok(Script { server, requests: vec![update("a"), update("b")] })
     };
     numbers.map(updater).collect()
 }

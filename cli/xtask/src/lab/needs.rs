@@ -24,6 +24,8 @@ pub struct Needs {
     pub installed: bool,
     /// `cds`: `/images` holds the CDs and guests of `cds.sh` instead, and the host has the option ROM for screens.
     pub cds: bool,
+    /// `fio`: `/images` holds the guest and the programs of `fio.sh` instead.
+    pub fio: bool,
     /// `browser`: a single host can have its web page tested in Chromium.
     pub browser: bool,
     /// `unequal-cpus`: of two hosts, the first has 39 physical address bits and the second 46.
@@ -64,6 +66,7 @@ impl Needs {
                 "busybox" => needs.busybox = true,
                 "installed" => needs.installed = true,
                 "cds" => needs.cds = true,
+                "fio" => needs.fio = true,
                 "browser" => needs.browser = true,
                 "unequal-cpus" => needs.unequal_cpus = true,
                 "failing-nvme" => needs.failing_nvme = true,
@@ -75,7 +78,7 @@ impl Needs {
                 _ => bail!(
                     "the script needs `{word}`, which the lab does not provide. Use `systemd`, `linux-6.1`, \
                      `real-time`, `two-hosts`, `spare`, `releases`, `unequal-cpus`, `failing-nvme`, \
-                     `usb`, `uefi`, `stick`, `browser`, `cds`, `installed` or `busybox`"
+                     `usb`, `uefi`, `stick`, `browser`, `cds`, `fio`, `installed` or `busybox`"
                 ),
             }
         }

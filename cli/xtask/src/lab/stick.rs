@@ -1,4 +1,5 @@
 //! Runs a proof of the installer image. Its machines must contain nothing of the lab, so the script stays outside and starts them.
+//! A benchmark that has KVM runs in the same way.
 //!
 //! The script has its own network, mounts and process ids. The kernel therefore ends all its processes together with it.
 

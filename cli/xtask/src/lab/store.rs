@@ -34,6 +34,8 @@ pub enum Part {
     Installed,
     /// Installers on CDs, and guests with drivers for a screen.
     Cds,
+    /// A guest with fio and iperf3.
+    Fio,
 }
 
 impl Part {
@@ -47,6 +49,7 @@ impl Part {
             Self::Busybox => "busybox",
             Self::Installed => "installed",
             Self::Cds => "cds",
+            Self::Fio => "fio",
         }
     }
 
@@ -58,6 +61,7 @@ impl Part {
             Self::Busybox => "busybox.sh",
             Self::Installed => "installed.sh",
             Self::Cds => "cds.sh",
+            Self::Fio => "fio.sh",
         }
     }
 
@@ -71,6 +75,7 @@ impl Part {
             Self::Busybox => "a guest with Debian's cloud kernel and busybox",
             Self::Installed => "disks that were installed for a BIOS, and an installer",
             Self::Cds => "installers on CDs, and guests with drivers for a screen",
+            Self::Fio => "a guest with fio and iperf3",
         }
     }
 }
