@@ -10,8 +10,8 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use holm_model::{DiskId, VmId};
 
+use crate::storage::extents::{Map, are_comparable};
 use crate::storage::files;
-use crate::transfer::extents::{Map, are_comparable};
 use crate::{durable, host};
 
 const FOLDER: &str = "backup-baselines";

@@ -22,6 +22,7 @@ mod captured;
 mod disk_copy;
 mod error;
 mod estimate;
+pub(crate) mod extents;
 pub(crate) mod files;
 mod identity;
 mod inventory;

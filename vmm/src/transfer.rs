@@ -20,7 +20,6 @@ mod connection;
 mod departure;
 mod error;
 mod estimate;
-pub(crate) mod extents;
 mod item;
 mod message;
 mod output;

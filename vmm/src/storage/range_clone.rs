@@ -6,7 +6,7 @@
 //! ```
 //!
 //! The clone shares each block that it has with the disk, so a later write gives the disk's block another address. See
-//! [`extents`](crate::transfer::extents).
+//! [`extents`](super::extents).
 
 use std::fs::File;
 use std::io;
@@ -17,8 +17,8 @@ use std::time::{Duration, Instant};
 
 use nix::sys::statfs::{XFS_SUPER_MAGIC, fstatfs};
 
+use super::extents::Map;
 use super::{Error, Progress, files};
-use crate::transfer::extents::Map;
 
 /// Up to this number of extents in all disks, one reflink each is about as quick as a pause.
 const QUICK_EXTENTS: u64 = 5_000;

@@ -8,10 +8,10 @@ use std::os::unix::fs::MetadataExt;
 use holm_model::DiskId;
 
 use super::Error;
-use super::extents::{self, Map};
 use super::item::Item;
 use super::message::{Offer, OfferedFile};
 use super::record::Record;
+use crate::storage::extents::{self, Map};
 use crate::storage::{self, Placement, Storage, files};
 use crate::vm_files;
 

@@ -9,10 +9,10 @@ use std::time::Duration;
 
 use super::Error;
 use super::channel::{Channel, Payload};
-use super::extents::Changes;
 use super::message::{Request, Response};
 use super::pieces::{self, Digests, Piece};
 use crate::storage::Progress;
+use crate::storage::extents::{Changes, append};
 
 pub const UNEXPECTED: Error = Error::Invalid("the response does not match the request");
 /// The largest message with changed extents. Larger ones would make progress coarse on a slow link.
@@ -102,7 +102,7 @@ impl Output {
         }
         let mut holes = Vec::new();
         for number in old.pieces.into_keys() {
-            pieces::append(&mut holes, pieces::range_of(number, piece_bytes, len));
+            append(&mut holes, pieces::range_of(number, piece_bytes, len));
         }
         self.erase(index, &holes)?;
         Ok(new)

@@ -9,6 +9,7 @@ use std::os::unix::fs::FileExt;
 use super::channel::Payload;
 use super::connection::MAX_PART_BYTES;
 use crate::disk_image::{is_zero, next_data};
+use crate::storage::extents::append;
 
 const PAGE_BYTES: usize = 4096;
 /// The sizes of pieces that a source can choose.
@@ -119,13 +120,4 @@ pub fn with_data(file: &File, len: u64, piece_bytes: u64) -> io::Result<impl Ite
 pub fn range_of(number: u64, piece_bytes: u64, len: u64) -> Range<u64> {
     let start = number.saturating_mul(piece_bytes).min(len);
     start..(start + piece_bytes).min(len)
-}
-
-/// Adds `range` at the end of ordered `ranges`, and joins it to the last one if they touch.
-pub fn append(ranges: &mut Vec<Range<u64>>, range: Range<u64>) {
-    match ranges.last_mut() {
-        Some(last) if last.end == range.start => last.end = range.end,
-        _ if range.is_empty() => {}
-        _ => ranges.push(range),
-    }
 }

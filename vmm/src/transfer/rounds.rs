@@ -13,10 +13,10 @@ use std::time::Instant;
 use super::Error;
 use super::channel::Channel;
 use super::departure::Sources;
-use super::extents::{self, Map};
 use super::message::{Request, Response};
 use super::output::{Output, UNEXPECTED, Work};
 use super::pieces::Digests;
+use crate::storage::extents::{self, Map};
 use crate::storage::{Progress, files};
 
 /// The content of one file on the destination.

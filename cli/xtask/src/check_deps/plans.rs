@@ -61,6 +61,7 @@ pub const PLANS: &[Plan] = &[
         folder: "vmm/src",
         layers: &[
             &[
+                "background",
                 "bounded_log",
                 "device_nodes",
                 "durable",
@@ -80,7 +81,7 @@ pub const PLANS: &[Plan] = &[
                 "vm_group",
                 "vm_state",
             ],
-            &["disposal", "loop_device"],
+            &["disposal", "loop_device", "oom"],
             &["disk_floor", "lease", "seed", "volume"],
             &["boot_helper", "hardware"],
             &["disk_image", "vm_dir", "hypervisor"],

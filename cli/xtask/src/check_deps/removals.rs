@@ -46,6 +46,7 @@ const EXEMPT: &[(&str, &str)] = &[
     ("vmm/src/storage/disk_copy.rs", "sizes a file without a name"),
     ("vmm/src/storage/files.rs", "sizes a file without a name"),
     ("vmm/src/storage/new_disk.rs", "sizes a file without a name"),
+    ("vmm/src/storage/range_clone.rs", "sizes a file without a name"),
     ("vmm/src/storage/volumes.rs", "grows a disk"),
     ("vmm/src/transfer/writer.rs", "sizes a file that it is receiving"),
     ("node/agent/src/power.rs", "its marker"),

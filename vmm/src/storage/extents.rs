@@ -10,8 +10,7 @@ use std::os::fd::AsRawFd;
 
 use nix::sys::statfs::fstatfs;
 
-use super::pieces::append;
-use crate::storage::files::COMPARABLE;
+use super::files::COMPARABLE;
 
 /// Writes cached data first. Without it, most recent writes are missed.
 const FLAG_SYNC: u32 = 0x1;
@@ -182,6 +181,15 @@ fn look_up<'a>(extents: &mut &'a [Extent], at: u64) -> (Option<&'a Extent>, u64)
         }
     }
     (None, u64::MAX)
+}
+
+/// Adds `range` at the end of ordered `ranges`, and joins it to the last one if they touch.
+pub fn append(ranges: &mut Vec<Range<u64>>, range: Range<u64>) {
+    match ranges.last_mut() {
+        Some(last) if last.end == range.start => last.end = range.end,
+        _ if range.is_empty() => {}
+        _ => ranges.push(range),
+    }
 }
 
 #[cfg(test)]
