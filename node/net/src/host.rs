@@ -79,8 +79,8 @@ pub struct HostPlan {
 }
 
 impl HostPlan {
-    /// Omits the slow work that a starting VM does not need. The kernel takes tens of milliseconds to remove a tap, and
-    /// to search its tracked flows.
+    /// Omits the slow work that a starting VM does not need. Each removal of a tap takes the kernel's locks, and a search
+    /// of its tracked flows takes tens of milliseconds.
     pub fn postpone_cleanup(&mut self) {
         let is_tap = |name: &String| {
             self.observed

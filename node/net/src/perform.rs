@@ -1,6 +1,7 @@
 //! Performs steps. A step that was performed before is no error: the thing may already exist, or be gone.
 
 mod entries;
+mod removal;
 
 use std::io;
 use std::net::IpAddr;
@@ -53,10 +54,7 @@ pub fn perform(netlink: &mut Netlink, step: &Step) -> Result<(), StepError> {
 fn change(netlink: &mut Netlink, name: &str, change: &Change) -> io::Result<()> {
     let number = |name: &str| nix::net::if_::if_nametoindex(name).map_err(io::Error::from);
     match change {
-        Change::Remove => {
-            let gone = number(name).and_then(|number| netlink.change(Message::DelLink(link(number)), 0));
-            gone.or_else(|error| if error.raw_os_error() == Some(libc::ENODEV) { Ok(()) } else { Err(error) })
-        }
+        Change::Remove => removal::remove(name),
         Change::MakeBridge { mac } => {
             let more = vec![LinkAttribute::Address(mac.to_vec())];
             make(netlink, name, InfoKind::Bridge, None, more)
