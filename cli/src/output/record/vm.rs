@@ -359,7 +359,6 @@ fn restarts(vm: &Vm, now: Now) -> String {
     text
 }
 
-/// The VM's place in the start order of its host, if it has one.
 fn backup_pause(vm: &Vm) -> Option<String> {
     let expected = vm.expected_pause_s.map(|seconds| match seconds {
         0 => "less than 1s expected".to_owned(),
@@ -370,6 +369,7 @@ fn backup_pause(vm: &Vm) -> Option<String> {
     (!parts.is_empty() && !vm.disks.is_empty()).then(|| parts.join(", "))
 }
 
+/// The VM's place in the start order of its host, if it has one.
 pub fn start_order(vm: &Vm) -> Option<String> {
     match (vm.start_order, vm.start_delay_s) {
         (0, 0) => None,

@@ -54,10 +54,11 @@ impl Record for Volume {
     }
 
     fn footer(records: &[Self]) -> Vec<String> {
-        records
+        let problems = records
             .iter()
-            .filter_map(|volume| Some(format!("{}: {}", volume.name, volume.problem.as_ref()?)))
-            .collect()
+            .filter_map(|volume| Some(format!("{}: {}", volume.name, volume.problem.as_ref()?)));
+        let excluded = records.iter().filter(|volume| volume.no_backup);
+        problems.chain(excluded.map(|volume| format!("{}: left out of backups", volume.name))).collect()
     }
 }
 

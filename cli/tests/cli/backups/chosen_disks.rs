@@ -50,6 +50,7 @@ fn excluded_volume_keeps_its_data_and_its_last_backup() {
     let whole = site.run_nightly();
     site.good("volume set video --backup off");
     site.run_nightly();
+    assert!(site.good("volume list").contains("video: left out of backups"));
     let partial = site.run_nightly();
     assert_eq!(site.backups("db"), [partial.clone(), whole.clone()]);
 
