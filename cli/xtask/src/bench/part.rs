@@ -65,7 +65,7 @@ pub enum Part {
     /// A guest's USB disk, compared with the same disk on the lab's emulated host. Needs root, and runs only if you name it.
     Usb,
     /// Disk, network and boot of a Linux guest, compared with Cloud Hypervisor alone and QEMU, and its waits during a backup.
-    /// Uses the lab's emulated host if this machine has no KVM. Needs root, and runs only if you name it.
+    /// Uses the lab's emulated host if this machine has no KVM with hardware support. Needs root, and runs only if you name it.
     Guest,
 }
 

@@ -103,7 +103,7 @@ impl Stages<'_> {
             }
             Part::Copies => report.add(copies::measure(&programs?, quick)?),
             Part::Usb => report.add(usb::measure(&programs?, quick)?),
-            Part::Guest => guest::measure(&programs?, real_guests().is_err(), quick, report)?,
+            Part::Guest => guest::measure(&programs?, !runs_linux_guests(), quick, report)?,
         }
         Ok(())
     }
@@ -225,6 +225,12 @@ fn measure_guests(
     }
     report.add(memory::shims(&cluster)?);
     cluster.down()
+}
+
+/// A KVM without the processor's virtualisation, such as PVM, runs the test guest but no ordinary Linux kernel.
+fn runs_linux_guests() -> bool {
+    let processor = fs::read_to_string("/proc/cpuinfo").unwrap_or_default();
+    real_guests().is_ok() && processor.split_whitespace().any(|flag| ["vmx", "svm"].contains(&flag))
 }
 
 /// Fails if no real guests can run here.
