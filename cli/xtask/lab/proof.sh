@@ -114,8 +114,8 @@ run_steps() {
     no_differences
 }
 
-# fragment FILE OFFSET_MIB EXTENTS: writes 4 KiB of random data into each 8 KiB of a file on XFS.
-fragment() {
+# scatter FILE OFFSET_MIB COUNT: writes 4 KiB of random data into each 8 KiB.
+scatter() {
     perl -e 'my ($file, $mib, $extents) = @ARGV;
         open DISK, "+<", $file and open RANDOM, "/dev/urandom" or die "$file: $!\n";
         for (0 .. $extents - 1) {
@@ -123,7 +123,16 @@ fragment() {
             sysseek DISK, ($mib << 20) + $_ * 8192, 0 and syswrite DISK, $block or die "$file: $!\n";
         }' "$@"
     sync "$1"
-    (($(xfs_io -r -c stat "$1" | sed -n 's/^fsxattr.nextents = //p') >= $3)) || fail "$1 has fewer than $3 extents"
+}
+
+count_extents() {
+    xfs_io -r -c stat "$1" | sed -n 's/^fsxattr.nextents = //p'
+}
+
+# fragment FILE OFFSET_MIB EXTENTS: gives a file on XFS at least this many extents.
+fragment() {
+    scatter "$@"
+    (($(count_extents "$1") >= $3)) || fail "$1 has fewer than $3 extents"
 }
 
 # receive_alerts ADDRESS: creates a webhook on this machine, which appends each message to /lab/out/webhook.

@@ -33,7 +33,7 @@ const MEMORY_MIB: u32 = 6144;
 pub struct Arguments {
     /// The script to run as root in the emulated host: `cloud-image`, `changes`, `scheduled-backup`, `rollout`, `failed-pause`, `vlan`, `migrate`,
     /// `migrate-upgraded`, `rolling-reboot`, `readiness`, `release`, `remote-repair`, `spare`, `copies`, `copies-encrypted`, `rollout-copies`, `networks`, `networks-encrypted`, `no-kvm`,
-    /// `kernels`, `kernels-copies`, `stick`, `stick-site`, `usb`, `usb-copies`, `limits`,
+    /// `kernels`, `kernels-copies`, `stick`, `stick-site`, `usb`, `usb-copies`, `limits`, `snapshot-copies`,
     /// `bios-disk`, `iso`, `screen`, `screen-iso`, `screen-installer`, `netboot`, `guest-agent`, `failing-disk`, `power-failure`, `security-groups`, `tap-down`, `dev-download`, `systemd`, `package`, `upgrade`, `install`, `address-width`, `old-kernel`, `hypervisor`, or your own bash script.
     ///
     /// `cloud-image` imports Debian's cloud image into a cluster of one node, logs in to its VM, and backs it up and
@@ -230,7 +230,7 @@ mod tests {
         let error = script("hypervisr").expect_err("no such proof");
         assert_eq!(
             error.to_string(),
-            "hypervisr is neither a file nor one of the lab's tests. Use one of address-width, bios-disk, changes, cloud-image, copies, copies-encrypted, dev-download, failed-pause, failing-disk, guest-agent, hypervisor, install, iso, kernels, kernels-copies, limits, migrate, migrate-upgraded, netboot, networks, networks-encrypted, new-subnet, no-kvm, old-kernel, openstack, package, password, power-failure, readiness, release, remote-repair, rolling-reboot, rollout, rollout-copies, scheduled-backup, screen, screen-installer, screen-iso, security-groups, spare, stick, stick-site, systemd, tap-down, trash, upgrade, usb, usb-copies, vlan, web-console"
+            "hypervisr is neither a file nor one of the lab's tests. Use one of address-width, bios-disk, changes, cloud-image, copies, copies-encrypted, dev-download, failed-pause, failing-disk, guest-agent, hypervisor, install, iso, kernels, kernels-copies, limits, migrate, migrate-upgraded, netboot, networks, networks-encrypted, new-subnet, no-kvm, old-kernel, openstack, package, password, power-failure, readiness, release, remote-repair, rolling-reboot, rollout, rollout-copies, scheduled-backup, screen, screen-installer, screen-iso, security-groups, snapshot-copies, spare, stick, stick-site, systemd, tap-down, trash, upgrade, usb, usb-copies, vlan, web-console"
         );
     }
 }
