@@ -202,3 +202,15 @@ async fn interrupted_export_leaves_no_files() {
     assert!(!output.status.success() && stderr(&output).contains("interrupted"), "{}", stderr(&output));
     assert!(names(parent.path()).is_empty());
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn files_of_a_killed_export_are_named_and_kept() {
+    let (_server, endpoint) = node(vm("ACTIVE", None), String::new(), false).await;
+    let parent = tempfile::tempdir().unwrap();
+    std::fs::create_dir(parent.path().join("out.partial-killed")).unwrap();
+    let out = parent.path().join("out");
+    let (_, _, errors) =
+        outcome(&["vm", "export", "web", "--to", out.to_str().unwrap(), "--endpoint", &endpoint]).await;
+    assert!(errors.contains("out.partial-killed is an unfinished export"), "{errors}");
+    assert_eq!(names(parent.path()), ["out.partial-killed"]);
+}

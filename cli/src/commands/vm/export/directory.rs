@@ -9,6 +9,7 @@ use tempfile::TempDir;
 
 use crate::commands::vm::backup::blocking;
 use crate::error::Error;
+use crate::output;
 use crate::progress::Progress;
 
 /// Dropping it removes the files, unless it was committed. Only their owner can read them.
@@ -31,6 +32,7 @@ impl Directory {
         // The error of `tempfile` would name the temporary directory.
         fs::metadata(parent).map_err(Error::file("create", target))?;
         let prefix = format!("{}.partial-", name.to_string_lossy());
+        output::warn(&leftovers(parent, &prefix));
         let partial = tempfile::Builder::new()
             .prefix(&prefix)
             .permissions(Permissions::from_mode(0o700))
@@ -71,6 +73,20 @@ impl Directory {
         sync_directory(&parent);
         Ok(())
     }
+}
+
+/// The warnings about the directories of other exports. One of them may still be running, so they stay.
+fn leftovers(parent: &Path, prefix: &str) -> Vec<String> {
+    let entries = fs::read_dir(parent).into_iter().flatten().flatten();
+    let partial = entries.filter(|entry| entry.file_name().to_string_lossy().starts_with(prefix));
+    partial
+        .map(|entry| {
+            format!(
+                "{} is an unfinished export. Delete it, unless it is still running",
+                entry.path().display()
+            )
+        })
+        .collect()
 }
 
 fn sync_files(directory: &Path) -> io::Result<()> {
