@@ -86,10 +86,7 @@ impl Record for Vm {
             optional("Second ISO", screen::drive(self, 2)),
             field("USB", super::usb::of_vm(&self.usb)),
             optional("SMBIOS", self.smbios.as_ref().map(|identity| verbatim(&identity.to_string()))),
-            optional(
-                "Limits",
-                self.limits.as_ref().map(|it| holm_api::settings::describe_limits(it).join(", ")),
-            ),
+            optional("Limits", limits(self)),
             optional("Lost disks", self.lost_disks.as_ref().map(|lost| lost.message.clone())),
             optional("Restore", restore(self)),
             optional("In this step", in_step(self, now)),
@@ -357,6 +354,15 @@ fn restarts(vm: &Vm, now: Now) -> String {
         text += &format!(", next in {} ({next})", text::span(std::time::Duration::from_millis(wait_ms)));
     }
     text
+}
+
+fn limits(vm: &Vm) -> Option<String> {
+    let limits = holm_api::settings::describe_limits(vm.limits.as_ref()?).join(", ");
+    Some(if vm.power == Power::On {
+        format!("{limits} (a change applies from the next start)")
+    } else {
+        limits
+    })
 }
 
 fn backup_pause(vm: &Vm) -> Option<String> {
