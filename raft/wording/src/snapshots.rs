@@ -54,6 +54,11 @@ pub const TEXTS: &[(&str, &str)] = &[
         "snapshot `{snapshot}` contains only volumes that are no longer attached to VM `{vm}`: {volumes|names}. Attach \
          them again to restore it",
     ),
+    (
+        "snapshot_of_excluded_volumes",
+        "snapshot `{snapshot}` has only volumes that are left out of backups, which a restore does not overwrite. To overwrite \
+         `{volume}`, first run `holm volume set {volume} --backup on`",
+    ),
     ("snapshots_ended", "the node no longer holds the VM, so these snapshots are gone: {snapshots|names}"),
     (
         "interval_out_of_range",

@@ -16,10 +16,11 @@ use crate::output::record::operation::accepted;
 use crate::output::{text, warn};
 
 /// The details of the operation that list volumes, each with the reason why they keep their data.
-const UNTOUCHED: [(&str, &str); 3] = [
+const UNTOUCHED: [(&str, &str); 4] = [
     ("skipped_volumes", "it is no longer attached to the VM"),
     ("newer_volumes", "it is not in the snapshot"),
     ("shared_volumes", "it is a shared volume"),
+    ("excluded_volumes", "it is left out of backups. To overwrite it, turn them on with `holm volume set`"),
 ];
 
 pub async fn run(cx: &Context, typed: &Restore) -> Result<(), Error> {

@@ -76,6 +76,21 @@ fn excluded_volume_keeps_its_data_and_its_last_backup() {
 }
 
 #[test]
+fn snapshot_does_not_overwrite_an_excluded_volume() {
+    let Some(site) = recorder() else { return };
+    mark(&site, [1, 2, 3]);
+    site.good("volume set video --backup off");
+    site.good("snapshot create db before");
+    mark(&site, [7, 8, 9]);
+    let warnings = site.warnings("snapshot restore db before");
+    assert!(warnings.contains("volume video is not restored, because it is left out"), "{warnings}");
+    assert_eq!(marks(&site), [1, 8, 3]);
+    site.good("volume set video --backup on");
+    site.good("snapshot restore db before");
+    assert_eq!(marks(&site), [1, 2, 3]);
+}
+
+#[test]
 fn restore_from_files_sends_only_the_chosen_disks() {
     let Some(site) = recorder() else { return };
     mark(&site, [1, 2, 3]);

@@ -27,6 +27,7 @@ pub fn details(job: &Job) -> Vec<(&'static str, Option<String>)> {
                 ("skipped_volumes", names(&job.skipped_volumes)),
                 ("newer_volumes", names(&job.newer_volumes)),
                 ("shared_volumes", names(&job.shared_volumes)),
+                ("excluded_volumes", names(&job.excluded_volumes)),
             ]
         }
 

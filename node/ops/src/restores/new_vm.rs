@@ -109,7 +109,9 @@ fn differences(state: &State, request: &Request, body: &CreateVm, later: &Comple
             Some(it) => {
                 format!("That volume still exists. To use it, run `holm vm attach {name} {}`", it.name)
             }
-            None => "If the guest needs it, attach one with `holm vm attach`".to_owned(),
+            None => "A backup from before it was left out may have its data. To find one, run `holm backup list`. For an \
+                     empty volume, use `holm volume create` and `holm vm attach`"
+                .to_owned(),
         };
         format!("VM {name} is restored without volume {} of {} GiB. {advice}", volume.name, volume.size_gib)
     }));

@@ -40,7 +40,9 @@ impl Request {
             return Ok(());
         };
         let hint = if self.record.excluded_volumes.iter().any(|it| choice_of(Some(&it.name)) == *name) {
-            "the backup of this volume was turned off. Choose a backup from before that".to_owned()
+            "the backup of this volume was turned off. Give the id of a backup from before that. `holm backup list` shows \
+             the later ones as partial"
+                .to_owned()
         } else if present.is_empty() {
             "the backup has no disks. Choose another one".to_owned()
         } else {

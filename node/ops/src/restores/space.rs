@@ -18,7 +18,10 @@ const NODE_TIMEOUT: Duration = Duration::from_secs(10);
 pub async fn check_snapshot(app: &App, state: &State, snapshot: &Snapshot) -> Result<()> {
     let Some(vm) = state.vms.get(&snapshot.vm) else { return Ok(()) };
     let Some(space) = space_of(app, state, snapshot.node, None).await? else { return Ok(()) };
-    let attached = state.local_disks_of(vm);
+    let mut attached = state.local_disks_of(vm);
+    attached.retain(|disk| {
+        !state.local_volumes_of(vm).any(|(it, own)| own.id == disk.id && it.refuses_restore())
+    });
     let skipped = snapshot.disks.iter().filter(|disk| attached.iter().all(|it| it.id != disk.id));
     let data_bytes = snapshot.data_bytes.saturating_sub(skipped.map(|disk| disk.size_gib << 30).sum());
     require(state, snapshot.node, space, space.cost_of_copy(data_bytes))

@@ -113,7 +113,7 @@ async fn show(
 /// Return the disks of a VM to a snapshot.
 ///
 /// A running VM is shut down first, and is started again when the operation ends. The operation's `details` list the volumes that
-/// are not restored, separated by commas: `skipped_volumes`, `newer_volumes` and `shared_volumes`.
+/// are not restored, separated by commas: `skipped_volumes`, `newer_volumes`, `shared_volumes` and `excluded_volumes`.
 #[documented(post, path = "/v1/vms/{vm}/snapshots/{snapshot}/restore", tag = "snapshots",
     params(("vm" = String, Path, description = "Name or id"), ("snapshot" = String, Path, description = "Name or id"),
         WriteHeaders, MatchHeader),

@@ -1,6 +1,6 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import { dryRun, write } from '../api/client';
+import { dryRun, list, write } from '../api/client';
 import type { Snapshot, Vm } from '../api/types';
 import { useQuery } from '../live/query';
 import { notify } from '../shell/notices';
@@ -58,7 +58,15 @@ export function RestorePanel({ vm, snapshot }: { vm: Vm; snapshot: Snapshot }): 
     });
   }
   const trashMs = useTrashMs();
-  const disks = snapshot.disks.map((disk) => (disk.volume ? `volume ${disk.volume}` : 'the root disk')).join(', ');
+  const { project } = vm;
+  const volumes = useQuery(project, (signal) => list('/v1/volumes', { project, signal }));
+  const kept = (volumes.data ?? []).filter(
+    (it) => it.no_backup && snapshot.disks.some((disk) => disk.volume === it.name),
+  );
+  const disks = snapshot.disks
+    .filter((disk) => !kept.some((it) => it.name === disk.volume))
+    .map((disk) => (disk.volume ? `volume ${disk.volume}` : 'the root disk'))
+    .join(', ');
   return (
     <FormPanel
       title={`Restore ${snapshot.name}?`}
@@ -72,6 +80,7 @@ export function RestorePanel({ vm, snapshot }: { vm: Vm; snapshot: Snapshot }): 
         tone="bad"
         text={[
           `Everything that ${fullName(vm)} has written since ${moment(snapshot.created_at)} is removed from: ${disks}.`,
+          ...kept.map((it) => `Volume ${it.name} is left out of backups, and keeps its data.`),
           trashText('the present disks', vm.cell ? undefined : trashMs),
           vm.power === 'on' && 'The VM is shut down for the restore, and then starts again.',
         ]}

@@ -24,10 +24,17 @@ impl Cx<'_> {
         let present = self.state.snapshot_disks_of(&vm);
         let skipped_volumes = volumes_without(&snapshot.disks, &present);
         let newer_volumes = volumes_without(&present, &snapshot.disks);
-        let disks: Vec<_> = present
+        let is_excluded = |disk: &SnapshotDisk| {
+            self.state.local_volumes_of(&vm).any(|(volume, it)| it.id == disk.id && volume.refuses_restore())
+        };
+        let (excluded, disks): (Vec<_>, Vec<_>) = present
             .into_iter()
             .filter(|disk| contains(&snapshot.disks, disk) && (disk.volume.is_none() || !is_root_only))
-            .collect();
+            .partition(is_excluded);
+        let excluded_volumes = volumes_without(&excluded, &[]);
+        if let Some(volume) = excluded_volumes.first().filter(|_| disks.is_empty()) {
+            return Err(wrong_state(codes::snapshot_of_excluded_volumes(&snapshot.name, volume)));
+        }
         if disks.is_empty() {
             return Err(wrong_state(codes::snapshot_disks_missing(
                 &snapshot.name,
@@ -49,6 +56,7 @@ impl Cx<'_> {
             skipped_volumes,
             newer_volumes,
             shared_volumes: self.state.shared_volume_names(&vm),
+            excluded_volumes,
         };
         let operation = self.begin_job(&mut vm, Job::Revert(job));
         self.put_vm(vm);

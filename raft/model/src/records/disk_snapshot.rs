@@ -105,6 +105,9 @@ pub struct RevertToSnapshot {
     /// Local volumes of the VM that are not in the snapshot.
     pub newer_volumes: Vec<String>,
     pub shared_volumes: Vec<String>,
+    /// Volumes of the snapshot that keep their data, because backups leave them out.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub excluded_volumes: Vec<String>,
 }
 
 impl Snapshot {

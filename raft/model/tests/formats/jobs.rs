@@ -21,6 +21,7 @@ fn jobs(disks: &[SnapshotDisk]) -> Vec<Job> {
             skipped_volumes: vec![name()],
             newer_volumes: vec![name()],
             shared_volumes: vec![name()],
+            excluded_volumes: Vec::new(),
         }),
         Job::Clone(CloneDisks {
             source: VmId(uuid(1)),
@@ -131,4 +132,11 @@ fn snapshot_with_jobs_and_their_records_is_read_and_written_unchanged() {
     state.vms.get_mut(&id).unwrap().recovery.starts_after = Some(OperationId(uuid(100)));
     state.operations.get_mut(&OperationId(uuid(101))).unwrap().start_failure = Some(codes::node_is_down());
     check("snapshot-last-steps.mp", &state);
+
+    let Work::Job(Job::Revert(job)) = &mut state.operations.get_mut(&OperationId(uuid(101))).unwrap().work
+    else {
+        panic!("the second job restores a snapshot");
+    };
+    job.excluded_volumes = vec!["video".into()];
+    check("snapshot-excluded-volumes.mp", &state);
 }

@@ -9,6 +9,7 @@ codes! {
     snapshot_not_ready(snapshot, state);
     snapshot_volumes_missing(snapshot, vm, volumes);
     snapshot_disks_missing(snapshot, vm, volumes);
+    snapshot_of_excluded_volumes(snapshot, volume);
     snapshots_ended(snapshots);
     interval_out_of_range(value_s, min_s, max_s);
     snapshot_schedule(every_s, keep);
