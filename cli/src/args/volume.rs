@@ -19,7 +19,7 @@ pub enum Verb {
     Show(Target),
     /// Leave a local volume out of backups, or include it again.
     ///
-    /// A restore of a backup never overwrites a volume that is left out, and its last backup does not expire.
+    /// A restore never overwrites a volume that is left out, and its last backup does not expire.
     /// Snapshots, clones and second copies still include the volume.
     Set(Set),
     /// Grow a local volume, also while its VM is running.

@@ -112,7 +112,7 @@ pub struct CreateVolume {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct PatchVolume {
-    /// Whether the backups of its VM leave this local volume out. A restore of a backup then never overwrites the volume, and
+    /// Whether the backups of its VM leave this local volume out. A restore then never overwrites the volume, and
     /// its last backup stays. Snapshots, clones and second copies still include it. Needs cluster version 10.
     pub no_backup: bool,
 }

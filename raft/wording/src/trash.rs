@@ -45,6 +45,11 @@ pub const TEXTS: &[(&str, &str)] = &[
          new VM with --name",
     ),
     (
+        "trashed_disk_of_excluded_volume",
+        "volume `{volume}` is left out of backups, so a restore does not overwrite it. To keep both versions, restore the item \
+         without --replace-disk and with --name. To overwrite it, first run `holm volume set {volume} --backup on`",
+    ),
+    (
         "trashed_snapshots_left_out",
         "these snapshots were not restored, and are deleted with the item: {snapshots}",
     ),

@@ -20,7 +20,10 @@ const UNTOUCHED: [(&str, &str); 4] = [
     ("skipped_volumes", "it is no longer attached to the VM"),
     ("newer_volumes", "it is not in the snapshot"),
     ("shared_volumes", "it is a shared volume"),
-    ("excluded_volumes", "it is left out of backups. To overwrite it, turn them on with `holm volume set`"),
+    (
+        "excluded_volumes",
+        "it is left out of backups. To overwrite it, first run `holm volume set VOLUME --backup on`",
+    ),
 ];
 
 pub async fn run(cx: &Context, typed: &Restore) -> Result<(), Error> {
@@ -50,7 +53,9 @@ fn untouched(operation: &Operation) -> Vec<String> {
     let mut warnings = Vec::new();
     for (key, reason) in UNTOUCHED {
         let volumes = operation.details.get(key).into_iter().flat_map(|names| names.split(','));
-        warnings.extend(volumes.map(|volume| format!("volume {volume} is not restored, because {reason}")));
+        warnings.extend(volumes.map(|volume| {
+            format!("volume {volume} is not restored, because {}", reason.replace("VOLUME", volume))
+        }));
     }
     warnings
 }

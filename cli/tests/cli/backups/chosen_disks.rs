@@ -91,6 +91,21 @@ fn snapshot_does_not_overwrite_an_excluded_volume() {
 }
 
 #[test]
+fn trash_does_not_overwrite_an_excluded_volume() {
+    let Some(site) = recorder() else { return };
+    site.good("snapshot create db before");
+    mark(&site, [1, 2, 3]);
+    site.good("snapshot restore db before");
+    site.good("volume set video --backup off");
+    mark(&site, [7, 8, 9]);
+    site.bad("trash restore db --replace-disk", &["`holm volume set video --backup on`"]);
+    assert_eq!(marks(&site), [7, 8, 9]);
+    site.good("volume set video --backup on");
+    site.good("trash restore db --replace-disk");
+    assert_eq!(marks(&site), [1, 2, 3]);
+}
+
+#[test]
 fn restore_from_files_sends_only_the_chosen_disks() {
     let Some(site) = recorder() else { return };
     mark(&site, [1, 2, 3]);

@@ -138,7 +138,7 @@ export function VolumeBackupPanel({ volume: { id, name, project, no_backup } }: 
           tone="warn"
           text={[
             'No backup will have the data that is written to this volume from now on.',
-            'Its last backup does not expire, and a restore of a backup never overwrites the volume.',
+            'Its last backup does not expire, and a restore never overwrites the volume.',
           ]}
         />
       )}

@@ -233,6 +233,12 @@ impl Cx<'_> {
                 present.iter().find(|target| target.id == disk.id && target.size_gib >= disk.size_gib);
             let target = target
                 .ok_or_else(|| wrong_state(codes::trashed_disk_does_not_fit(shown, &disk.size_gib, &name)))?;
+            // Skipping the volume would delete its old data together with the item.
+            if let Some(volume) =
+                self.state.volumes.get(&VolumeId(disk.id.0)).filter(|it| it.refuses_restore())
+            {
+                return Err(wrong_state(codes::trashed_disk_of_excluded_volume(&volume.name)));
+            }
             disks.push(CopiedDisk { from: disk.id, to: disk.id, size_gib: target.size_gib });
         }
         let recorded =

@@ -1,7 +1,8 @@
-//! Local volumes that backups leave out. No restore of a backup overwrites one, or replaces a lost one with an empty file.
+//! Local volumes that backups leave out. No restore overwrites one, or replaces a lost one with an empty file.
 
 use crate::apply::context::{Cx, check_expected, not_found, wrong_state};
 use crate::command::SetVolumeBackup;
+use crate::records::operation::Job;
 use crate::records::vm::Vm;
 use crate::records::volume::Volume;
 use crate::values::codes;
@@ -30,6 +31,13 @@ impl Cx<'_> {
     }
 
     fn is_restoring_into(&self, vm: &Vm, id: VolumeId) -> bool {
+        match vm.operation.and_then(|operation| self.state.operations.get(&operation)?.job()) {
+            Some(Job::Revert(job)) => return job.disks.iter().any(|disk| disk.id == id.into()),
+            Some(Job::RestoreTrash(job)) if !job.creates_vm => {
+                return job.disks.iter().any(|disk| disk.to == id.into());
+            }
+            _ => {}
+        }
         let Some((_, restore)) = self.state.awaited_restore(vm) else { return false };
         let saved = &restore.request.volumes;
         saved.iter().filter_map(|one| self.state.volume_for_restore(vm, one, saved)).any(|it| it.id == id)

@@ -13,6 +13,7 @@ codes! {
     trashed_vm_exists(vm, id);
     trashed_vm_lacks_image(vm);
     trashed_disk_does_not_fit(disk, size_gib, vm);
+    trashed_disk_of_excluded_volume(volume);
     trashed_snapshots_left_out(snapshots);
     name_with_replacement();
     image_for_volumes(name);

@@ -68,6 +68,19 @@ pub fn finish(state: &mut State, result: operation::JobResult) {
 }
 
 #[test]
+fn backups_stay_on_while_a_snapshot_overwrites_the_volume() {
+    let mut state = with_root_disk();
+    tell(&mut state, snapshot()).unwrap();
+    finish(&mut state, operation::JobResult::Done);
+    let snapshot = *state.snapshots.keys().next().unwrap();
+    let restore = RestoreSnapshot { snapshot, skip_missing_volumes: false, expected: None };
+    tell(&mut state, Command::RestoreSnapshot(restore)).unwrap();
+    let exclude = Command::SetVolumeBackup(SetVolumeBackup { id: id(1), no_backup: true, expected: None });
+    let refusal = tell(&mut state, exclude).unwrap_err();
+    assert!(refusal.contains("will overwrite volume `v1`"), "{refusal}");
+}
+
+#[test]
 fn missing_root_disk_blocks_copies_until_it_returns() {
     let mut state = with_root_disk();
     report_root(&mut state, Revision(1), false);
