@@ -1,9 +1,9 @@
 #!/bin/bash
-# The package of 0.5.0 upgrades to an archive of this tree under a running guest, and reaches cluster version 10. Both releases
-# refuse an archive with empty firmware. A later package takes over, and VMs start after a cold boot.
+# The package of 0.5.0 or 0.6.0 upgrades to an archive of this tree under a running guest, and reaches cluster version 10. Both
+# releases refuse an archive with empty firmware. A later package takes over, and VMs start after a cold boot.
 #
-# Give it three files with `--file`: holm_0.5.0….deb, the later holm_….deb, and archives.tar from sign.sh.
-# With `-- fallback`, the archive first crashes at cluster version 8, and the host returns to 0.5.0.
+# Give it three files with `--file`: the earlier and the later holm_….deb, and archives.tar from sign.sh.
+# With `-- fallback`, the archive first crashes at the earlier cluster version, and the host returns to the earlier release.
 # needs: systemd
 source /lab/proof.sh
 source /lab/screen-rom.sh
@@ -12,6 +12,9 @@ source /lab/screen-rom.sh
 PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
 mapfile -t packages < <(printf '%s\n' "$PWD"/holm_*.deb | sort --version-sort)
 [ ${#packages[@]} = 2 ] && [ -e archives.tar ] || fail "this proof needs two packages and archives.tar"
+earlier=$(basename "${packages[0]}" | cut -d _ -f 2)
+declare -A cluster_versions=([0.5.0]=8 [0.6.0]=9)
+[ -n "${cluster_versions[$earlier]-}" ] || fail "the cluster version of $earlier is unknown. Add it to this proof"
 later=$(basename "${packages[1]}" | cut -d _ -f 2)
 
 explain() {
@@ -80,9 +83,9 @@ falls_back() {
         run kill -ABRT "$pid"
         until_so 60 "the daemon has crashed" test ! -e "/proc/$pid"
     done
-    until_so 90 "0.5.0 runs again" runs_package 0.5.0
+    until_so 90 "$earlier runs again" runs_package "$earlier"
     same "links after the fallback" "$(find /opt/holm -type l)" ""
-    until_so 60 "an alert gives the reason" grep -F "returns to 0.5.0" /lab/out/webhook
+    until_so 60 "an alert gives the reason" grep -F "returns to $earlier" /lab/out/webhook
 }
 
 if [ ! -e /root/rebooted ]; then
@@ -93,8 +96,8 @@ if [ ! -e /root/rebooted ]; then
     run dpkg --install "${packages[0]}"
     run holmd --version
     run holmd init --cluster lab --name host1 --start || fail "the node did not start"
-    until_so 90 "0.5.0 runs" runs_package 0.5.0
-    same "cluster version" "$(status .version)" 8
+    until_so 90 "$earlier runs" runs_package "$earlier"
+    same "cluster version" "$(status .version)" "${cluster_versions[$earlier]}"
     import_tiny_guest
     start_vm first
     first=$(vmm first) || fail "the VM has no VMM"
