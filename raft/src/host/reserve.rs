@@ -1,8 +1,9 @@
 //! A file that only reserves disk space. When the disk is full it is deleted, so that the node can be started again,
 //! finish its log and purge it; it is created again when there is plenty of space. Empty files reserve inodes in the same way.
 
-use std::fs::{self, File, OpenOptions};
+use std::fs::{self, DirBuilder, File, OpenOptions};
 use std::io;
+use std::os::unix::fs::DirBuilderExt;
 use std::path::Path;
 
 use nix::fcntl::{FallocateFlags, fallocate};
@@ -49,7 +50,7 @@ fn adjust_inodes(data_dir: &Path) -> io::Result<bool> {
     let (free, files) = (disk.files_available(), (0..INODES).map(|number| dir.join(number.to_string())));
     if free > 2 * INODES_NEEDED {
         let mut missing = files.filter(|file| !file.exists()).take((free - 2 * INODES_NEEDED) as usize);
-        fs::create_dir_all(&dir)?;
+        DirBuilder::new().recursive(true).mode(0o700).create(&dir)?;
         missing.try_for_each(|file| File::create(file).map(drop))?;
     }
     // A file system without a number of inodes makes them as needed.
