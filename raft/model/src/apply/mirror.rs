@@ -106,8 +106,8 @@ impl Cx<'_> {
                     self.end_operation(vm, OperationResult::MigrationFailed { reason });
                 }
             }
-            Change::Admit(..) => {
-                require(!mirror.is_seeding())?;
+            Change::Admit(node, _) => {
+                require(node != NO_NODE && !mirror.is_seeding())?;
                 advance(mirror, change)?;
                 mirror.disks.iter_mut().for_each(|disk| disk.stage = Stage::InUse);
             }

@@ -104,6 +104,13 @@ fn disk_is_pristine_from_its_seeding_until_the_first_admission() {
 }
 
 #[test]
+fn copy_without_a_node_is_never_admitted() {
+    let mut site = placed();
+    site.done(site.change(A, MirrorChange::Seeded { attachment: AttachmentId(1), pristine: Vec::new() }));
+    assert_eq!(site.send(site.planned(A, Change::Admit(NO_NODE, Ticket(1)))), Err(Reason::StaleReport));
+}
+
+#[test]
 fn new_vm_begins_again_if_its_node_is_lost_before_seeding() {
     let mut site = placed();
     site.fence(A);
