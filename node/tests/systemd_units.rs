@@ -41,6 +41,7 @@ fn the_control_groups_of_vms_are_delegated_before_the_daemon_starts_one() {
     assert_eq!(unit["KillMode"], ["process"], "VMs outlive that process");
     assert_eq!(unit["Restart"], ["always"]);
     assert_eq!(unit["Before"], ["holmd.service"]);
+    assert_eq!(unit["CPUWeight"], ["1000"]);
     assert!(self::unit("holmd.service")["Wants"][0].contains("holm-vms.service"));
     for binding in ["Requires", "BindsTo", "PartOf", "Requisite"] {
         assert!(!unit.contains_key(binding), "{binding} would end VMs with another unit");
