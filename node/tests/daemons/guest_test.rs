@@ -38,6 +38,8 @@ fn enter_host(test: &str) -> bool {
     }
     shell("mkdir -p /opt/holm/hypervisor /opt/holm/9.0.0/hypervisor; ln -s /bin/true /opt/holm/9.0.0/holm");
     shell("ln -s $(command -v cloud-hypervisor) /opt/holm/9.0.0/hypervisor/");
+    // A confined script does not have the PATH of the test.
+    shell("install $(command -v cloud-hypervisor) /opt/cloud-hypervisor");
     true
 }
 
@@ -107,7 +109,7 @@ async fn release_whose_guests_fail_only_when_confined_is_refused() {
         return;
     }
     let node = Daemon::first().await;
-    use_script(&node.data_dir(), r#"[ "$(id -u)" = 0 ] && exec cloud-hypervisor "$@""#);
+    use_script(&node.data_dir(), r#"[ "$(id -u)" = 0 ] && exec /opt/cloud-hypervisor "$@""#);
     let refusal = check(&node).unwrap_err();
     assert!(refusal.contains("cannot boot the test guest"), "{refusal}");
 }
@@ -121,7 +123,7 @@ async fn unchanged_firmware_that_fails_only_when_confined_is_refused() {
     // As in a jail that is too small for its copy of a real firmware.
     use_script(
         &node.data_dir(),
-        r#"[ "$(cat /.copy-* 2>&1 | wc -c)" -lt 500000 ] && exec cloud-hypervisor "$@""#,
+        r#"[ "$(cat /.copy-* 2>&1 | wc -c)" -lt 500000 ] && exec /opt/cloud-hypervisor "$@""#,
     );
     let mut large = elf(Variant::Banner);
     large.resize(1 << 20, 0);
@@ -232,7 +234,6 @@ async fn guest_of_a_script_without_exec_ends_with_its_shim() {
     if !enter_host("guest_of_a_script_without_exec_ends_with_its_shim") {
         return;
     }
-    shell("install $(command -v cloud-hypervisor) /opt/cloud-hypervisor");
     let line = r#"/opt/cloud-hypervisor "$@"; exit $?"#;
     let scratch = tempfile::tempdir().unwrap();
     let node = Daemon::first_real(&scratch.path().join("holmd"), |dir| use_script(dir, line)).await;
