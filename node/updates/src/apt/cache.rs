@@ -26,6 +26,10 @@ pub fn copy_lists(host: &Host) -> Result<(), Error> {
         if to.exists() {
             fs::remove_dir_all(&to)?;
         }
+        // apt would keep its index if the new lists had the same size and were copied in the same second.
+        for name in host.names(DIR).iter().filter(|name| name.ends_with("pkgcache.bin")) {
+            fs::remove_file(to.with_file_name(name))?;
+        }
         fs::create_dir_all(to.join("partial"))?;
         for name in
             host.names(LISTS).iter().filter(|name| name.contains("Release") || name.contains("_Packages"))
