@@ -63,6 +63,8 @@ impl Differences {
                 continue;
             }
             let left = base.and_then(|base| base.get(name).copied().or((!field.is_open).then(|| digest(""))));
+            // This setting protects a volume from restores, so it is a local edit even before the file adopts the volume.
+            let left = left.or((name == "no_backup").then(|| digest("")));
             let (action, effect, reason) = classify(name, field.role, wanted, live);
             let change = SiteChange {
                 action,
@@ -220,6 +222,9 @@ pub fn classify(setting: &str, role: Role, wanted: &Record, live: &Live) -> (Act
         }
         (Record::Volume(new), Record::Volume(old)) if setting == "size" && new.size_gib < old.size_gib => {
             refused("a volume can only grow")
+        }
+        (Record::Volume(new), _) if setting == "no_backup" && !new.no_backup => {
+            (Action::Update, Effect::Live, Some("restores then overwrite the volume".to_owned()))
         }
         _ => (Action::Update, Effect::Live, None),
     }
