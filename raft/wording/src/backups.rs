@@ -164,6 +164,18 @@ pub const TEXTS: &[(&str, &str)] = &[
     ),
     ("advice_no_backup", "The cluster has no record of a backup of this VM"),
     (
+        "advice_excluded_volume",
+        "Backups and restores leave this volume out. To get its data back from its last backup, stop the VM if \
+         it runs, and run `holm volume set {volume} --backup on{project|project option}`, `holm backup restore \
+         {backup} --replace-disk --name {vm} --only-disk {disk}{project|project option}` and `holm volume set \
+         {volume} --backup off{project|project option}`",
+    ),
+    (
+        "advice_excluded_volume_unsaved",
+        "Backups and restores leave this volume out, and no repository has an intact backup of it. Before you \
+         restore it from another source, run `holm volume set {volume} --backup on{project|project option}`",
+    ),
+    (
         "advice_root_from_backup",
         "Check the node's storage, because the fault ends when the file is back. If the guest still runs, \
          save its data from inside the guest first. {advice}. A snapshot or an item of `holm trash list` \

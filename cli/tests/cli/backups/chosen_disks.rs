@@ -4,6 +4,8 @@ use std::fs::File;
 use std::os::unix::fs::FileExt;
 use std::path::PathBuf;
 
+use holm_testing::until_some;
+
 use super::Site;
 
 const OFFSET: u64 = 5 << 20;
@@ -129,6 +131,44 @@ fn missing_excluded_volume_does_not_prevent_a_backup() {
     std::fs::remove_file(&files(&site)[1]).unwrap();
     site.good("backup create db");
     assert_eq!(site.backups("db").len(), 1);
+}
+
+#[test]
+fn advice_for_a_missing_excluded_volume_restores_only_that() {
+    let Some(site) = recorder() else { return };
+    site.use_directory();
+    mark(&site, [1, 2, 3]);
+    site.good("backup create db");
+    site.good("volume set video --backup off");
+    site.good("backup create db");
+    mark(&site, [7, 8, 9]);
+    std::fs::remove_file(&files(&site)[1]).unwrap();
+    site.bad("vm start db", &["is missing"]);
+    let fault = until_some("the start has failed", || {
+        let vm = site.json("vm show db");
+        vm["fault"]["message"].as_str().filter(|_| vm["power"] == "off").map(str::to_owned)
+    });
+    let commands = fault.split('`').filter_map(|it| it.strip_prefix("holm "));
+    for command in commands.take_while(|it| !it.starts_with("vm detach")) {
+        site.good(command);
+    }
+    assert_eq!(marks(&site), [7, 2, 9], "{fault}");
+    assert_eq!(site.json("volume show video")["no_backup"], true);
+}
+
+#[test]
+fn site_file_that_adopts_an_excluded_volume_needs_a_decision() {
+    let Some(site) = recorder() else { return };
+    site.good("volume set video --backup off");
+    std::fs::write(site.path("site.yaml"), "version: 1\nname: shop\nvolumes: [{name: video}]").unwrap();
+    for _ in 0..2 {
+        site.bad("apply -f @/site.yaml", &["no_backup", "--keep-edits"]);
+        site.good("apply -f @/site.yaml --keep-edits");
+        assert_eq!(site.json("volume show video")["no_backup"], true);
+    }
+    let printed = site.good("apply -f @/site.yaml --revert-edits");
+    assert!(printed.contains("restores then overwrite the volume"), "{printed}");
+    assert_ne!(site.json("volume show video")["no_backup"], true);
 }
 
 #[test]

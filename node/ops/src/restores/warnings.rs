@@ -129,7 +129,7 @@ pub fn of_volumes(state: &State, request: &Request, vm: VmId) -> Vec<String> {
                 "is still missing. `holm check` has the next step"
             }
             _ if is_empty => "is empty",
-            _ => "keeps its current data",
+            _ => "is not changed",
         };
         format!("volume {} of VM {} {why}, and {result}", volume.name, vm.name)
     });

@@ -8,7 +8,7 @@ use crate::records::trash::{Cause, Stage, TrashItem};
 use crate::records::vm::{DiskLoss, Fault, Vm, VmStatus, WantPower};
 use crate::records::volume::{FileProblem, Volume};
 use crate::rules::fitness::impairment;
-use crate::rules::lost_disks::advice;
+use crate::rules::lost_disks::{advice, advice_for_volume};
 use crate::rules::names::qualified_name;
 use crate::state::replicated::State;
 use crate::values::codes;
@@ -140,7 +140,11 @@ fn volume_missing(state: &State, volume: &Volume, disk: &Disk) -> Message {
     };
     // The file of an attached volume can be taken back only on the node of its VM.
     let detach = || match state.supports(Feature::LostDisks) {
-        true => codes::advice_volume_from_backup(&name(user), &volume.name, &advice(state, user)),
+        true => codes::advice_volume_from_backup(
+            &name(user),
+            &volume.name,
+            &advice_for_volume(state, user, volume),
+        ),
         false => codes::advice_volume_missing(&name(user), &volume.name),
     };
     let next = where_found(state, disk.id, |on| disk.nodes == [on]).unwrap_or_else(detach);

@@ -33,6 +33,16 @@ pub fn in_backup(backup: &Backup) -> Vec<DiskId> {
     }
 }
 
+/// The newest of `backups` that is intact and has the present contents of `disk`.
+pub fn last_with<'a>(
+    state: &State,
+    disk: DiskId,
+    backups: impl Iterator<Item = &'a Backup>,
+) -> Option<&'a Backup> {
+    let series = of_disk(state, disk);
+    newest(state, backups.filter(|it| it.damage.is_none() && in_backup(it).contains(&series)))
+}
+
 /// The series of a backup that is restored to `vm`, with none in place of each that has a later backup.
 pub(crate) fn continued_by(state: &State, backup: &Backup, vm: &Vm) -> Vec<Option<DiskId>> {
     let time_of = |it: &Backup| known_time(state, it);

@@ -3,8 +3,9 @@
 use crate::records::backup::{Backup, SiteEnd};
 use crate::records::operation::OperationState;
 use crate::records::vm::{Vm, VmStatus, WantPower};
+use crate::records::volume::{Volume, choice_of};
 use crate::rules::backups::{is_backup_of, newest, newest_of_each};
-use crate::rules::disk_series::{in_backup, is_displaced};
+use crate::rules::disk_series::{in_backup, is_displaced, last_with};
 use crate::rules::names::qualified_name;
 use crate::state::replicated::State;
 use crate::values::codes;
@@ -72,6 +73,19 @@ pub fn advice(state: &State, vm: &Vm) -> Message {
         Some(it) => codes::advice_replace_from_backup(&it.short_id(), name, project),
         None if state.vault.exported_at.contains_key(&vm.id) => codes::advice_restore_files(name, project),
         None => codes::advice_no_backup(),
+    }
+}
+
+/// The sentence that leads to a backup of this volume. A restore of the whole VM would skip a volume that backups leave out.
+pub fn advice_for_volume(state: &State, vm: &Vm, volume: &Volume) -> Message {
+    if !volume.no_backup {
+        return advice(state, vm);
+    }
+    let own = state.vault.catalog.values().filter(|it| is_backup_of(state, it, vm));
+    let (name, choice) = (&volume.name, choice_of(Some(&volume.name)));
+    match last_with(state, volume.id.into(), own) {
+        Some(it) => codes::advice_excluded_volume(name, &it.short_id(), &vm.name, &choice, &vm.project),
+        None => codes::advice_excluded_volume_unsaved(name, &vm.project),
     }
 }
 

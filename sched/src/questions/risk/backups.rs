@@ -6,8 +6,8 @@ use std::net::{Ipv4Addr, Ipv6Addr};
 
 use holm_model::accepted_risk::{DataAtRisk, LossKind, Weakness};
 use holm_model::backup::{Backup, DAY_MS, Location, Repository};
-use holm_model::backups::{is_backup_of, is_misdated, lineage, newest};
-use holm_model::disk_series::{in_backup, of_disk, of_image};
+use holm_model::backups::{is_backup_of, is_misdated, lineage};
+use holm_model::disk_series::{in_backup, last_with, of_disk, of_image};
 use holm_model::names::qualified_name;
 use holm_model::version::Feature;
 use holm_model::vm::Vm;
@@ -52,11 +52,8 @@ impl<'a> Catalog<'a> {
             best.note("a damaged backup does not count. To see it, run `holm backup list`");
         }
         for (volume, disk) in self.state.local_volumes_of(vm).filter(|(volume, _)| volume.no_backup) {
-            let series = of_disk(self.state, disk.id);
-            let with_volume =
-                saved.iter().copied().filter(|it| it.damage.is_none() && in_backup(it).contains(&series));
-            let last =
-                newest(self.state, with_volume).map(|it| format!(". Its last backup is {}", it.short_id()));
+            let last = last_with(self.state, disk.id, saved.iter().copied());
+            let last = last.map(|it| format!(". Its last backup is {}", it.short_id()));
             best.loses(DataAtRisk::SomeDisks);
             best.note(format!(
                 "the volume `{0}` is left out of backups{1}. To include it, run `holm volume set {0} --backup on`",

@@ -52,6 +52,8 @@ codes! {
     advice_salvage_backup(backup, project);
     advice_restore_files(vm, project);
     advice_no_backup();
+    advice_excluded_volume(volume, backup, vm, disk, project);
+    advice_excluded_volume_unsaved(volume, project);
     advice_root_from_backup(vm, advice);
     advice_volume_from_backup(vm, volume, advice);
     site_restore_running(operation);
