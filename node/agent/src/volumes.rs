@@ -12,7 +12,7 @@ use holm_model::command::{Command, ReportVolume, VolumeReport};
 use holm_model::trash::TrashItem;
 use holm_model::vm::{PendingHardware, Vm};
 use holm_model::volume::{FileProblem, VolumeFile};
-use holm_model::{DiskId, Disposal, NodeId, Reply, State, VmId, VolumeId, codes, limits};
+use holm_model::{DiskId, Disposal, NodeId, Reply, State, VmId, VolumeId, disk_faults, limits};
 use holm_node_base::app::{App, Shared};
 use holm_node_base::consensus::propose::propose;
 use holm_node_base::diagnostics::error_chain::chain;
@@ -292,8 +292,7 @@ pub(super) async fn prepare(
             file_gib(&storage, id)
         });
         if found.await.map_err(|error| hypervisor::Error::Unknown(error.to_string()))??.is_none() {
-            let node = state.nodes.get(&app.raft.node_id()).map_or("", |node| &node.name);
-            let reason = codes::volume_file_missing(&volume.name, &node).worded();
+            let reason = disk_faults::missing(state, vm, disk).worded();
             // After a power cut, the record can be older than the deletion of the volume.
             return Err(match app.caught_up() {
                 true => hypervisor::Error::BuildFailed(reason),
