@@ -14,13 +14,15 @@ from cluster import PASSPHRASE, Cluster, Failure, temporary
 
 # The routes below /v1 whose responses are recorded.
 ROUTES = """
-    access access-tokens aggregates alert-policy alert-targets backups cells cluster flavors images keypairs networks
-    nodes openstack people policy projects quotas rollouts scheduler security-groups server-groups session-limits sites
-    snapshot-schedules snapshots vms volumes
+    access access-tokens aggregates alert-policy alert-targets backups cells cluster flavors images keypairs
+    log-server networks nodes openstack people policy projects quotas rollouts scheduler security-groups server-groups
+    session-limits sites snapshot-schedules snapshots usb-devices vms volumes web
 """.split()
 ARCHIVES = {
     releases.LATEST_CLUSTER: "n1 n2 n3 n4 config responses".split(),
-    releases.BACKUPS: "cluster.holm vm-backup vm-backup-volumes repository banner.elf cloud.raw.gz".split(),
+    releases.BACKUPS: """
+        cluster.holm vm-backup vm-backup-desk vm-backup-volumes repository banner.elf cloud.raw.gz
+    """.split(),
 }
 # A megabyte of random bytes that only holds space.
 RESERVE = "repository/holm/reserve"

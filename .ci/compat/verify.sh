@@ -35,14 +35,23 @@ if [ "$1" = stored ]; then
     fi
     holm access audit --actor hotline --vm kiosk -o json | jq -e 'length > 0'
     holm access group list -o json | jq -e 'any(.name == "north")'
+    holm vm history desk -o json | jq -e 'any(.what == "backed-up" and .actor == "operator")'
+    # A restored VM gets its identity and its devices only if the original is gone.
+    holm vm delete desk --purge
+    holm vm restore "$PWD/vm-backup-desk/desk" --off
+    holm vm show desk -o json | jq -e '.smbios.serial == "S-1" and .usb[0].name == "printer" and .limits.no_nested'
     holm site show annex
     holm rollout status
     timeout 60 sh -c 'until holm --in-cell berlin network show branch; do sleep 1; done'
+    holm cell node list berlin -o json | jq -e 'map(.name) == ["n4"]'
+    holm rollout plan --update --retry-kernel --max-pause 1s --allow-restart
     holm rollout undo
-    holm rollout wait
+    holm rollout wait --problem-timeout 5m
     holm --in-cell berlin network list -o json | jq -e 'all(.name != "branch")'
 else
     for vm in web till db spare; do holm vm show "$vm"; done
+    holm usb show printer -o json | jq -e '.vm == "desk"'
+    holm access log-server show -o json | jq -e .has_client_certificate
     holm image import banner.elf --name banner
     holm image import cloud.raw.gz --name cloud
     holm vm restore "$PWD/vm-backup/db" --name db-restored --node new1
@@ -58,3 +67,6 @@ holm backup restore app --name from-repository --off
 was_written after from-repository from-repository-files
 holm backup restore imported --name imported-again --off
 holm vm show imported-again -o json | jq -e '.screen and .readiness.path == "/ready"'
+holm backup restore desk --name desk-again --off
+holm vm show desk-again -o json | jq -e '.limits.disk_iops == 500 and .volumes == ["desk-again-papers"]'
+holm backup list --vm books -o json | jq -e 'any(.vm == "ledger")'
