@@ -161,10 +161,6 @@ fn qemu(name: &str, hardware: &Hardware, scratch: &Path) -> Command {
     command.args(["-accel", "tcg", "-cpu", "max,-la57", "-smp", "1", "-m", &memory_mib.to_string()]);
     // The date follows the slow clock too, so a host that reboots agrees with the other machines.
     command.args(["-nodefaults", "-display", "none", "-device", "virtio-rng-pci", "-rtc", "clock=rt"]);
-    if uefi.is_some() {
-        // With this feature, programs copy memory with an instruction that QEMU emulates byte by byte.
-        command.args(["-global", "max-x86_64-cpu.erms=off"]);
-    }
     let system = if let Some(uefi) = uefi
         && name != site::WITNESS
     {

@@ -33,6 +33,9 @@ const DATA_BYTES: u64 = 40 << 30;
 /// Size of the spare's further disk. An erasure reads all of it, and a node reserves 10 GiB.
 const USED_BYTES: u64 = 13 << 30;
 const LISTEN_TIMEOUT: Duration = Duration::from_secs(120);
+/// With this feature, QEMU copies memory byte by byte. In pages that held the code of an earlier guest, a single write to a file then
+/// stalls the host until it is marked as down.
+const WITHOUT_ERMS: &str = "max-x86_64-cpu.erms=off";
 
 pub fn hosts(has_spare: bool) -> &'static [Host] {
     if has_spare { HOSTS } else { &HOSTS[..2] }
@@ -74,6 +77,7 @@ pub fn start_hosts(
 
 fn host_options(name: &str, number: u8) -> Vec<String> {
     let mut options = vec![
+        ("-global", WITHOUT_ERMS.to_owned()),
         ("-drive", format!("file={name}.data,format=raw,if=virtio,cache=unsafe,discard=unmap")),
         ("-qmp", format!("unix:{name}.monitor,server=on,wait=off")),
     ];
@@ -94,7 +98,7 @@ fn host_options(name: &str, number: u8) -> Vec<String> {
 
 /// The options that connect the witness to the hosts.
 pub fn witness_options(hosts: &[Host]) -> Vec<String> {
-    let mut options = vec![];
+    let mut options = vec![("-global", WITHOUT_ERMS.to_owned())];
     for (name, _) in hosts {
         options.push(("-serial", format!("unix:{name}.monitor")));
     }
