@@ -44,7 +44,7 @@ pub struct Adopt {
     /// Confirm that all machines of the cell are off and will stay off. All changes since the backups are lost.
     #[arg(long)]
     pub confirm_node_off: bool,
-    /// Lock out the cell's machines even if they respond. This needs --from, --new-repository and new credentials.
+    /// Lock out the cell's machines even if they respond. This needs --from, --new-repository, --new-passphrase-file and new credentials.
     #[arg(long)]
     pub stolen: bool,
     /// The repository to restore from [default: the one that the cell has reported].
@@ -59,6 +59,9 @@ pub struct Adopt {
     /// With --stolen, an empty place in the same store for all later backups.
     #[arg(long = "new-repository", value_name = "LOCATION")]
     pub new_location: Option<String>,
+    /// With --stolen, the file with another passphrase for the new repository. Keep it, because a restore needs it.
+    #[arg(long = "new-passphrase-file", value_name = "FILE")]
+    pub new_passphrase: Option<PathBuf>,
     /// The machine's network device for a device of the old hosts. Can be repeated.
     #[arg(long = "device", value_name = "OLD=NEW", value_parser = value::key_value)]
     pub devices: Vec<(String, String)>,

@@ -84,3 +84,21 @@ fn older_cell_keeps_its_vms_and_is_reported_with_its_way_to_upgrade() {
         assert!(top.good(line).contains("no longer tested"), "{line}");
     }
 }
+
+#[test]
+fn new_feature_never_finishes_the_upgrade() {
+    let Some(site) = released("0.6.0", 1) else { return };
+    create_db(&site, "");
+    site.good("volume create video --size 1G");
+    site.dev.kill_daemons();
+    site.good("dev up");
+    for line in
+        ["access person set bob", "volume set video --backup off", "volume create new --size 1G --no-backup"]
+    {
+        site.bad(line, &["needs cluster version 10", "holm cluster upgrade"]);
+    }
+    assert_waits(&site, &CHANGES);
+    assert!(
+        site.good("cluster status").lines().any(|it| it.split_whitespace().take(2).eq(["Version:", "9"]))
+    );
+}

@@ -172,8 +172,8 @@ fn of_lvm(root: &Path, used: &StorageUse) -> Option<Gap> {
             return Some((LVM_UNKNOWN.to_owned(), clip(&text)));
         }
     };
-    let is_visible = |path: &&String| match Path::new(path).canonicalize() {
-        Ok(device) => !visibility.hides(&[path, &device.to_string_lossy()]),
+    let is_visible = |path: &&String| match holm_node_base::host::lvm::names_of(root, path) {
+        Ok(names) => !visibility.hides(&Vec::from_iter(names.iter().map(String::as_str))),
         Err(error) => error.kind() != std::io::ErrorKind::NotFound,
     };
     let patterns = match used.has_devices && !visibility.hides_guest_disks() {
@@ -182,7 +182,7 @@ fn of_lvm(root: &Path, used: &StorageUse) -> Option<Gap> {
     };
     let text = format!(
         "Put {patterns} first in `global_filter` in \
-         /etc/lvm/lvm.conf, and remove a final \"a|.*|\". See \"Hide guest disks from LVM\" in the manual"
+         /etc/lvm/lvm.conf, and remove each \"a|…|\" that accepts another name of the device. See \"Hide guest disks from LVM\" in the manual"
     );
     Some((LVM_GAP.to_owned(), clip(&text)))
 }

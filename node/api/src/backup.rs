@@ -85,6 +85,9 @@ pub struct VmBackup {
     /// The local volumes that a user has left out of backups. `left_out` describes them too.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub excluded_volumes: Vec<BackupVolume>,
+    /// The serial numbers of the project's other such volumes, which the VM may have had. A client keeps their last backup, and does not store this list.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub other_excluded_serials: Vec<String>,
     /// The VM's virtual hardware. Earlier releases did not record it, and had only the original profile.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub profile: Option<GuestProfile>,

@@ -1,6 +1,6 @@
 //! The machines that have dialled a top, and their adoption.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -44,7 +44,7 @@ pub struct AdoptCellSpare {
     pub replaces: Option<String>,
     /// Confirms that all machines of that cell are off and will stay off.
     pub confirm_node_off: bool,
-    /// Locks out the cell's machines even if they respond. It needs `location`, `new_location` and new credentials.
+    /// Locks out the cell's machines even if they respond. It needs `location`, `new_location`, `new_passphrase` and new credentials.
     pub stolen: bool,
     /// The location of the backup repository. The default is the one that the cell has reported.
     pub location: Option<String>,
@@ -54,8 +54,12 @@ pub struct AdoptCellSpare {
     pub s3: Option<S3Settings>,
     /// The id of a backup of the cluster state. With `stolen`, all later backups are ignored. The default is the newest intact one.
     pub backup: Option<String>,
-    /// With `stolen`, an empty place in the same store for a new repository, which gets the same passphrase.
+    /// With `stolen`, an empty place in the same store for a new repository.
     pub new_location: Option<String>,
+    /// With `stolen`, the passphrase of the new repository. The thief may know the old one.
+    pub new_passphrase: Option<String>,
+    /// With `stolen`, the `digest` of the backups that a dry run has shown. The request fails if the repository now has others.
+    pub expected_digest: Option<String>,
     /// The machine's network device for each device of the cell's `bridge` networks that it lacks.
     pub devices: BTreeMap<String, String>,
     /// The serial number of a further disk. The machine erases all its data, and stores VM disks on it.
@@ -106,6 +110,8 @@ pub struct SiteBackups {
     pub cell_id: Uuid,
     /// The SHA-256 of the key of this repository, and then those of the other repositories of the cell.
     pub key_digests: Vec<String>,
+    /// Changes when a backup is added that the restore could use.
+    pub digest: String,
     /// When the cluster state was saved.
     pub taken_at: Timestamp,
     /// The data of all VMs before compression.
@@ -113,4 +119,6 @@ pub struct SiteBackups {
     /// The time of each VM's newest backup, by the VM's name. Null if the VM has none, and is lost.
     #[schema(value_type = BTreeMap<String, Option<String>>)]
     pub vms: BTreeMap<String, Option<Timestamp>>,
+    /// The ids of the VMs and volumes that existed at the time of these backups.
+    pub ids: BTreeSet<Uuid>,
 }

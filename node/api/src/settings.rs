@@ -92,6 +92,7 @@ impl Settings {
             left_out: _,
             volumes: _,
             excluded_volumes: _,
+            other_excluded_serials: _,
             has_shifted_interfaces: _,
         } = backup;
         let settings = Self::of_request(&backup.request())

@@ -1,5 +1,6 @@
 //! On a machine that a top has adopted, does the rest of the order. The cluster state decides each step, so a restart continues it.
 
+mod losses;
 pub mod reporter;
 pub mod site;
 

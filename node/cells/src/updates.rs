@@ -174,6 +174,11 @@ impl UpdateTracker {
                     .as_deref()
                     .filter(|_| state.supports(Feature::CellAdoptions))
                     .map(|it| holm_model::limits::clip(&it.replace(char::is_control, ""))),
+                newest_volumes: (update.summary.newest_volumes.iter())
+                    .filter(|_| state.supports(Feature::CellAdoptions))
+                    .take(CellSummary::VOLUMES_MAX)
+                    .map(|(id, name)| (*id, holm_model::limits::clip(&name.replace(char::is_control, ""))))
+                    .collect(),
                 roster: roster.map(holm_model::line::Roster::bounded),
                 ..update.summary.clone()
             }),

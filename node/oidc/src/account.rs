@@ -40,7 +40,7 @@ impl Account {
     /// Takes each claim from the first source that has it. The first source is the verified ID token.
     pub(crate) fn of(sources: &[&Claims], groups_claim: &str) -> Self {
         let text = |claim: &str| sources.iter().find_map(|it| first_text(it.get(claim)?));
-        let is_false = |value: &Value| value.as_bool() == Some(false) || value.as_str() == Some("false");
+        let is_false = |value: &Value| matches!(value.to_string().trim_matches('"'), "false" | "0");
         let is_email_unverified = sources.iter().any(|it| it.get("email_verified").is_some_and(is_false));
         let parts: Vec<_> = ["given_name", "family_name"].into_iter().filter_map(text).collect();
         let groups = sources.iter().find_map(|it| groups(find(it, groups_claim)?));
@@ -76,7 +76,15 @@ impl SignedAccount {
         for claims in self.user_info.iter().chain([&self.id_token]) {
             collect_lists(claims, "", &mut found);
         }
-        found.into_iter().filter(|it| !OTHER_LISTS.contains(&it.as_str())).collect()
+        found
+            .into_iter()
+            .filter(|it| !OTHER_LISTS.contains(&it.as_str()) && !it.starts_with("_claim_"))
+            .collect()
+    }
+
+    /// Whether the provider only refers to `claim`, as Entra ID does for more than 200 groups.
+    pub fn has_only_reference(&self, claim: &str) -> bool {
+        self.id_token.get("_claim_names").is_some_and(|names| names.get(claim).is_some())
     }
 }
 
@@ -187,7 +195,7 @@ mod tests {
 
     #[test]
     fn unverified_address_is_not_a_group() {
-        for (is_verified, expected) in [(true, 1), (false, 0)] {
+        for (is_verified, expected) in [(json!(true), 1), (json!(false), 0), (json!(0), 0)] {
             let claims = [json!({"email": "anna@example.com", "email_verified": is_verified})];
             assert_eq!(account(&claims, "email").groups.unwrap().len(), expected);
         }

@@ -14,6 +14,10 @@ pub enum Error {
     Unreachable(String),
     #[error("the identity provider sent an unusable response")]
     Unusable(String),
+    #[error("the identity provider refuses to send the user info")]
+    NoUserInfo(String),
+    #[error("the identity provider's token has a claim of a type that OpenID Connect forbids")]
+    Claim(String),
     #[error("the identity provider reports another issuer")]
     OtherIssuer(String),
     #[error("the identity provider publishes no usable signing key")]
@@ -49,6 +53,8 @@ impl Error {
             Self::Setting { .. }
             | Self::Unreachable(_)
             | Self::Unusable(_)
+            | Self::NoUserInfo(_)
+            | Self::Claim(_)
             | Self::OtherIssuer(_)
             | Self::NoKeys
             | Self::NeedsSecret
@@ -62,6 +68,8 @@ impl Error {
         match self {
             Self::Unreachable(cause)
             | Self::Unusable(cause)
+            | Self::NoUserInfo(cause)
+            | Self::Claim(cause)
             | Self::OtherIssuer(cause)
             | Self::Client(cause)
             | Self::Registration(cause)
@@ -89,6 +97,12 @@ impl Error {
             ),
             Self::Unusable(cause) | Self::OtherIssuer(cause) => {
                 (cause, "Check the issuer's URL and the provider. Access tokens work without the provider")
+            }
+            Self::NoUserInfo(cause) => {
+                (cause, "Let the provider put the groups and the address in the ID token")
+            }
+            Self::Claim(cause) => {
+                (cause, "Correct that claim at the provider, or leave it out of the ID token")
             }
             Self::Client(cause) => (
                 cause,

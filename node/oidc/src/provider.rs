@@ -285,9 +285,12 @@ fn exchange_error(error: CoreRequestTokenError<Error>, secret: Option<&str>) -> 
                 _ => Error::Unusable(cause),
             }
         }
-        RequestTokenError::Parse(error, _) => {
-            Error::Unusable(clean(format!("its tokens are not readable: {error}")))
-        }
+        RequestTokenError::Parse(error, _) => match error.to_string().split_once("payload JSON: Error(\"") {
+            Some((_, claim)) => {
+                Error::Claim(clean(claim.split("\", line").next().unwrap_or(claim).to_owned()))
+            }
+            None => Error::Unusable(clean(format!("its tokens are not readable: {error}"))),
+        },
         RequestTokenError::Other(cause) => Error::Unusable(cause),
     }
 }

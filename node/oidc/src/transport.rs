@@ -59,7 +59,9 @@ impl Transport {
     pub fn json<T: DeserializeOwned>(&self, url: &str, bearer: Option<&str>) -> Result<T> {
         let response = self.get(url, "application/json", bearer)?;
         if !response.status().is_success() {
-            return Err(Error::Unusable(format!("{url} responded with {}", response.status())));
+            let cause = format!("{url} responded with {}", response.status());
+            let refuses_token = bearer.is_some() && matches!(response.status().as_u16(), 401 | 403);
+            return Err(if refuses_token { Error::NoUserInfo(cause) } else { Error::Unusable(cause) });
         }
         serde_json::from_slice(response.body())
             .map_err(|error| Error::Unusable(format!("{url} did not return the expected JSON: {error}")))

@@ -106,14 +106,15 @@ pub async fn update(app: &App, intent: &Intent, name: &str, body: &PatchVolume) 
     let (no_backup, expected) = (body.no_backup, intent.expected);
     perform(&app.raft, intent, Basis::of(Kind::Volume, name), |state| {
         let id = find(state, &intent.project, name)?;
-        // A refusal by apply would first raise the version of a cluster that is being upgraded.
-        if !state.volumes[&id].is_local() {
-            let message = codes::backup_of_shared_volume(&state.volumes[&id].name);
-            return Err(Reason::WrongState { message }.into());
-        }
-        // All volumes are included before the upgrade, and a request that changes nothing must not finish it.
-        if !no_backup {
-            crate::require_feature(state, holm_model::version::Feature::ChosenDisks, "this setting")?;
+        let volume = &state.volumes[&id];
+        // A restore would put its data in a new volume, which has its own setting.
+        if volume.is_lost() && state.users_of_volume(id).next().is_none() {
+            let name = &volume.name;
+            let detail = format!("volume `{name}` is lost and detached, so this setting has no effect");
+            return Err(Failure::new(holm_api::Code::WrongState, detail).hint(format!(
+                "to get its data in a new volume, run `holm backup restore ID --replace-disk --only-disk {name}` with its \
+                 last backup. Then change the setting of that volume, which `holm volume list` shows"
+            )));
         }
         Ok(Command::SetVolumeBackup(command::SetVolumeBackup { id, no_backup, expected }))
     })

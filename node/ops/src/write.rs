@@ -125,7 +125,9 @@ pub fn attempt<'a>(
     Box::pin(async move {
         let build = |state: &State| {
             intent.project.known(state)?;
-            build(state)
+            let command = build(state)?;
+            crate::versions::refuse_raise(state, &command)?;
+            Ok(command)
         };
         match &intent.rehearsal {
             Some(copy) => rehearse(raft, intent, &mut copy.lock(), &build),

@@ -4,6 +4,7 @@ use axum::extract::Request;
 use axum::http::{HeaderValue, Uri};
 use holm_api::header as holm;
 use holm_model::State;
+use holm_model::access::AccessRole;
 use holm_model::project::DEFAULT;
 use holm_node_base::app::App;
 use holm_node_ops::cells::vms::look_up;
@@ -61,8 +62,7 @@ pub async fn choose(
     let uri = request.uri().clone();
     let own = named.or_else(|| caller.project.clone()).unwrap_or_else(|| DEFAULT.to_owned());
     let is_read = request.method().is_safe();
-    // A reader can download only public images.
-    let depends_on_role = matches!(target, Target::Vm(_)) || request.uri().path().ends_with("/data");
+    let is_download = is_read && ["/data", "/file"].iter().any(|end| uri.path().ends_with(end));
     let best = |state: &State| {
         let implied = project_in_path(state, &uri);
         let project = implied.filter(|it| !caller.choices(it).is_empty()).unwrap_or_else(|| own.clone());
@@ -73,10 +73,15 @@ pub async fn choose(
             };
             let is_seen = target.is_seen_by(state, &choice, &project);
             let is_allowed = may(&choice);
-            let is_wide = is_allowed && !depends_on_role;
+            // A reader can download only public images, and a limit to cells hides the others of the top.
+            let gets_private_image = is_download
+                && choice.role >= AccessRole::Operator
+                && (choice.cells.is_empty() || matches!(target, Target::Cell(_)));
+            let is_wide = is_allowed && !matches!(target, Target::Vm(_));
             let reach = (is_wide && matches!(target, Target::Any | Target::MovingVm(_))).then(reach);
             let sees_all_projects = is_wide && is_read && choice.project.is_none();
-            ((is_seen, is_allowed, reach, sees_all_projects, choice.role, choice.project.is_none()), choice)
+            let widest = (reach, sees_all_projects, choice.role, choice.project.is_none());
+            ((is_seen, is_allowed, gets_private_image, widest), choice)
         });
         ranked.max_by_key(|(rank, _)| *rank).map(|((is_seen, ..), choice)| (is_seen, choice))
     };

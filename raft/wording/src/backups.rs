@@ -171,6 +171,17 @@ pub const TEXTS: &[(&str, &str)] = &[
          {volume} --backup off{project|project option}`",
     ),
     (
+        "advice_single_volume",
+        "To get its data back from its last backup, stop the VM if it runs, and run `holm backup restore {backup} \
+         --replace-disk --name {vm} --only-disk {disk}{project|project option}`",
+    ),
+    (
+        "advice_volume_of_other_vm",
+        "Its last backup is of another VM. To get the data in a copy of that VM, run `holm backup restore {backup} \
+         --name COPY{project|project option}`",
+    ),
+    ("advice_volume_unsaved", "No repository has an intact backup of this volume"),
+    (
         "advice_excluded_volume_unsaved",
         "Backups and restores leave this volume out, and no repository has an intact backup of it. Before you \
          restore it from another source, run `holm volume set {volume} --backup on{project|project option}`",

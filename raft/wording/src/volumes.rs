@@ -39,14 +39,14 @@ pub const TEXTS: &[(&str, &str)] = &[
     ("volume_being_deleted", "volume `{volume}` is being deleted"),
     (
         "volume_lost",
-        "volume `{volume}` was lost when its node `{node}` was removed. A restore of its VM brings it back. \
-         Otherwise, detach the volume if a VM has it, and run \
+        "volume `{volume}` was lost when its node `{node}` was removed. A restore of its VM brings it back, if the \
+         backup contains it. Otherwise, detach the volume if a VM has it, and run \
          `holm volume delete {volume} --delete-data`",
     ),
     (
         "volume_file_missing",
         "the file of volume `{volume}` is missing on node `{node}`, and Holm does not replace it with an empty one. \
-         Check that the node's disks are mounted. If the data is lost, detach the volume and run \
+         Check that the node's disks are mounted, and run `holm check`, which names any backup. If the data is lost, detach the volume and run \
          `holm volume delete {volume} --delete-data`",
     ),
     (

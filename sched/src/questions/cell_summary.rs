@@ -40,6 +40,7 @@ pub fn cell_summary(state: &State) -> CellSummary {
         // A top takes a missing line as evidence, so every node must have a release that opens one.
         software: None,
         repository: None,
+        newest_volumes: Vec::new(),
         roster: state.supports(Feature::Lines).then(|| roster(state)),
     }
 }

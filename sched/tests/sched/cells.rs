@@ -46,6 +46,7 @@ pub fn report(cluster: &Cluster, cell: ClusterId, free: u64, largest: u64) -> Re
             roster: None,
             software: None,
             repository: None,
+            newest_volumes: Vec::new(),
             nodes: 2,
             nodes_up: 2,
             zones: BTreeMap::from([("bow".into(), zone)]),

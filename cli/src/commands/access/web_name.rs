@@ -61,7 +61,8 @@ async fn set(cx: &Context, typed: Set) -> Result<(), Error> {
     let serving = nodes(WebNodeState::Serving);
     if serving + nodes(WebNodeState::Pending) == 0 {
         return Err(Error::failed(format!(
-            "the certificate is saved, but no node serves {}. Free the port, or choose another one with `--port`",
+            "the certificate is saved, but no node serves {}. Free the port, or choose another one with `--port`. \
+             If a proxy ends TLS there, use `--no-certificate`",
             web.url
         )));
     }

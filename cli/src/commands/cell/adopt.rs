@@ -49,6 +49,8 @@ pub async fn run(cx: &Context, typed: Adopt) -> Result<(), Error> {
         passphrase: restores.then(|| ask(typed.passphrase_file.as_deref(), false)).transpose()?,
         backup: typed.backup,
         new_location: typed.new_location,
+        new_passphrase: typed.new_passphrase.map(|file| ask(Some(&file), true)).transpose()?,
+        expected_digest: None,
         devices: once(typed.devices)?,
         erase_disk: typed.erase_disk,
         image: None,
@@ -66,7 +68,8 @@ pub async fn run(cx: &Context, typed: Adopt) -> Result<(), Error> {
     output::warn(&warned);
     if body.dry_run && !typed.dry_run {
         confirm(&adoption.cell)?;
-        adoption = send(cx, &AdoptCellSpare { dry_run: false, ..body }).await?;
+        let expected_digest = adoption.plan.restore.map(|it| it.digest).filter(|_| body.stolen);
+        adoption = send(cx, &AdoptCellSpare { dry_run: false, expected_digest, ..body }).await?;
     }
     let Some(id) = adoption.operation else {
         return cx.output.done(&adoption, "the machine has passed its checks, and was not adopted");

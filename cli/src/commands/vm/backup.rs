@@ -158,7 +158,8 @@ struct Pruned {
 
 /// Writes the record, which completes the backup, and applies `--keep`.
 fn commit(store: &dyn Store, received: Received, keep: Option<u32>) -> Result<Pruned, Error> {
-    let Received { backup, folder, disk, volume_files } = received;
+    let Received { mut backup, folder, disk, volume_files } = received;
+    let others = std::mem::take(&mut backup.other_excluded_serials);
     let group = group_of(&backup);
     // Only backups that existed before this one can be deleted, so two commands never delete each other's result.
     let earlier = Catalog::read(store, &group).map_err(cannot("read", store, &group))?;
@@ -171,7 +172,7 @@ fn commit(store: &dyn Store, received: Received, keep: Option<u32>) -> Result<Pr
     kept.write(store, &folder).map_err(cannot("write", store, &folder))?;
     let Some(keep) = keep else { return Ok(Pruned::default()) };
     let mut deleted = Vec::new();
-    let pruned = retention::prune(store, &earlier, &kept, &folder, keep as usize, &mut deleted);
+    let pruned = retention::prune(store, &earlier, &kept, &folder, (keep as usize, &others), &mut deleted);
     Ok(Pruned { deleted, error: pruned.map_err(cannot("delete older backups in", store, &group)).err() })
 }
 

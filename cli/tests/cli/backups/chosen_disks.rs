@@ -143,6 +143,10 @@ fn advice_for_a_missing_excluded_volume_restores_only_that() {
     site.good("backup create db");
     mark(&site, [7, 8, 9]);
     std::fs::remove_file(&files(&site)[1]).unwrap();
+    for setting in ["on", "off"] {
+        site.good(&format!("volume set video --backup {setting}"));
+        site.bad("vm export db --to @/export", &["--only-disk video"]);
+    }
     site.bad("vm start db", &["is missing"]);
     let fault = until_some("the start has failed", || {
         let vm = site.json("vm show db");
@@ -181,6 +185,35 @@ fn restore_of_a_deleted_vm_names_its_remaining_volume() {
     site.good("vm delete db");
     let warnings = site.warnings("backup restore db");
     assert!(warnings.contains("`holm vm attach db video`"), "{warnings}");
+}
+
+#[test]
+fn last_file_backup_stays_when_the_volume_moves_at_once() {
+    let Some(site) = recorder() else { return };
+    std::fs::create_dir(site.path("files")).unwrap();
+    let save = || site.good("vm backup db --to @/files --keep 1 --allow-unmounted");
+    save();
+    site.good("volume set video --backup off");
+    site.good("vm detach db video");
+    site.create_vm("new --volume video");
+    save();
+    save();
+    let folders = std::fs::read_dir(site.path("files/db")).unwrap();
+    let records = folders.map(|it| std::fs::read_to_string(it.unwrap().path().join("vm.json")).unwrap());
+    let mut has_video = Vec::from_iter(records.map(|it| it.contains("video")));
+    has_video.sort_unstable();
+    assert_eq!(has_video, [false, true]);
+}
+
+#[test]
+fn setting_of_a_volume_names_its_restored_copy() {
+    let Some(site) = recorder() else { return };
+    site.use_directory();
+    site.good("backup create db");
+    site.good("vm delete db");
+    site.good("backup restore db");
+    let warnings = site.warnings("volume set video --backup off");
+    assert!(warnings.contains("`holm volume set db-video --backup off`"), "{warnings}");
 }
 
 #[test]

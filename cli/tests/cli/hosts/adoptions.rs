@@ -49,6 +49,7 @@ fn fleet(publisher: &Publisher) -> Site {
     top.good(&format!("cell adopt {code} --name berlin --label region=north"));
     fs::write(publisher.path("disk.raw"), [1; 4096]).unwrap();
     fs::write(publisher.path("passphrase"), "a long passphrase").unwrap();
+    fs::write(publisher.path("other"), "another passphrase").unwrap();
     ["nas", "new"].iter().for_each(|name| fs::create_dir(publisher.path(name)).unwrap());
     for line in [
         "image import @/disk.raw",
@@ -90,7 +91,8 @@ fn until_old_machine_is_reported(top: &Site) {
 fn dead_site_returns_and_its_old_machine_is_locked_out() {
     let Some(publisher) = Publisher::new("the replacement of a site") else { return };
     let mut top = fleet(&publisher);
-    top.good("--in-cell berlin vm create late --image disk --memory 64M --disk 1G");
+    top.good("--in-cell berlin volume create ledger --size 1G");
+    top.good("--in-cell berlin vm create late --image disk --memory 64M --disk 1G --volume ledger");
     let (before, adopt) = (till(&top), format!("cell adopt {} {REPLACE}", add_machine(&mut top)));
     let authority = |top: &Site| top.json("--in-cell berlin access show")["fingerprint"].clone();
     let old_authority = authority(&top);
@@ -104,6 +106,7 @@ fn dead_site_returns_and_its_old_machine_is_locked_out() {
         until_some("the site is silent", || top.read(&format!("{adopt} --confirm-node-off --dry-run")));
     let vms = plan["plan"]["restore"]["vms"].as_object().unwrap();
     assert!(vms["till"].is_string() && vms["late"].is_null(), "{plan}");
+    assert!(plan["plan"]["warnings"].to_string().contains("volume ledger loses ALL DATA"), "{plan}");
     top.bad(&adopt, &["--confirm-node-off"]);
 
     let begun = top.json(&format!("{adopt} --confirm-node-off --no-wait"));
@@ -111,7 +114,10 @@ fn dead_site_returns_and_its_old_machine_is_locked_out() {
     top.hosts[2].stop();
     top.hosts[2].start();
     let id = begun["operation"].as_str().unwrap();
-    top.bad(&format!("operation wait {id} --timeout 3m"), &["VM late was not restored"]);
+    top.bad(
+        &format!("operation wait {id} --timeout 3m"),
+        &["VM late was not restored", "Volume ledger was not"],
+    );
     until_idle(&top);
     assert_is_back(&top, &before);
     assert_ne!(authority(&top), old_authority);
@@ -131,6 +137,7 @@ fn dead_site_returns_and_its_old_machine_is_locked_out() {
     top.hosts[1]
         .shell("HOLM_SOCKET=run/holm/api.sock holm backup schedule run nightly 2>&1 | grep 'has taken'");
     assert_eq!(files(), untouched);
+    top.hosts[1].shell("until HOLM_SOCKET=run/holm/api.sock holm check 2>&1 | grep 'switch this one off'; do sleep 1; [ $((n+=1)) -lt 60 ] || exit 1; done");
     assert_is_back(&top, &before);
 }
 
@@ -141,7 +148,13 @@ fn stolen_site_returns_while_its_machine_responds() {
     let (before, adopt) =
         (till(&top), format!("cell adopt {} {REPLACE} --stolen --from @/nas", add_machine(&mut top)));
     top.bad(&adopt, &["--new-repository"]);
+    top.bad(
+        &format!("{adopt} --new-repository @/new --new-passphrase-file @/passphrase"),
+        &["--new-passphrase-file", "must differ"],
+    );
+    let adopt = format!("{adopt} --new-passphrase-file @/other");
     top.bad(&format!("{adopt} --new-repository @/nas"), &["is not empty"]);
+    top.bad(&format!("{adopt} --new-repository @/new --backup="), &["must not be empty"]);
     let plan = top.json(&format!("{adopt} --new-repository @/new --dry-run")).to_string();
     let before_theft = plan.split_once("choices for --backup: ").unwrap().1.split(' ').next().unwrap();
     disk(&top, 1).write_all_at(b"thief", 0).unwrap();
@@ -158,7 +171,8 @@ fn stolen_site_returns_while_its_machine_responds() {
     until_old_machine_is_reported(&top);
 
     let second = format!("cell adopt {} {REPLACE}", add_machine(&mut top));
-    top.good(&format!("{second} --dry-run"));
+    top.bad(&format!("{second} --dry-run"), &["passphrase"]);
+    top.good(&format!("{} --dry-run", second.replace("@/passphrase", "@/other")));
     top.bad(&format!("{second} --dry-run --from @/nas"), &["was stolen earlier"]);
 }
 
@@ -214,6 +228,98 @@ fn removed_site_returns_before_a_rollout_and_names_its_losses() {
 }
 
 #[test]
+fn rollout_makes_no_blank_vm_whose_newer_backup_has_failed() {
+    let Some(publisher) = Publisher::new("the failed restore of a newer VM") else { return };
+    let mut top = fleet(&publisher);
+    let packs = || {
+        let folders = fs::read_dir(publisher.path("nas/data")).unwrap();
+        Vec::from_iter(
+            folders.flat_map(|it| fs::read_dir(it.unwrap().path()).unwrap()).map(|it| it.unwrap().path()),
+        )
+    };
+    top.good("--in-cell berlin vm create cache --image disk --memory 64M --disk 1G --tag no-backup");
+    top.good("--in-cell berlin backup schedule run nightly");
+    until_idle(&top);
+    let file = "version: 1\nname: shop\nimages: [{name: os, source: disk.raw}]\nvms: [{name: pos, image: os, memory: 64M, disk: 1G}]";
+    fs::write(publisher.path("site.yaml"), file).unwrap();
+    top.good("rollout start -f @/site.yaml");
+    top.good("rollout wait");
+    let root = |top: &Site, host: usize| {
+        let id = top.json("--in-cell berlin vm show pos")["id"].as_str().unwrap().to_owned();
+        File::options()
+            .read(true)
+            .write(true)
+            .open(top.hosts[host].path(&format!("data/vms/{id}/root.img")))
+            .unwrap()
+    };
+    let (earlier, data) = (packs(), crate::cluster::noise(64 << 10));
+    root(&top, 1).write_all_at(&data, 1 << 20).unwrap();
+    top.good("--in-cell berlin backup create pos");
+    until_idle(&top);
+    let new = packs().into_iter().filter(|it| !earlier.contains(it));
+    let pack = new.max_by_key(|it| it.metadata().unwrap().len()).unwrap();
+    fs::rename(&pack, publisher.path("pack")).unwrap();
+
+    let adopt = format!("cell adopt {} {REPLACE} --confirm-node-off", add_machine(&mut top));
+    top.hosts[1].stop();
+    top.until_cell("berlin", false);
+    until_some("the site is silent", || top.read(&format!("{adopt} --dry-run")));
+    top.bad(&adopt, &["VM cache has no backup", "VM pos was not restored. Fix"]);
+    until("the rollout has refused", PATIENCE, || {
+        format!("{:?}", top.run("rollout status")).contains("has a backup that was not restored")
+    });
+    assert_eq!(top.read("--in-cell berlin vm show pos"), None);
+
+    until_idle(&top);
+    fs::rename(publisher.path("pack"), pack).unwrap();
+    top.good("--in-cell berlin vm start cache");
+    top.good("--in-cell berlin backup check");
+    top.good("--in-cell berlin vm accept-loss cache");
+    top.good("--in-cell berlin backup restore --all");
+    let mut restored = vec![0; data.len()];
+    root(&top, 2).read_exact_at(&mut restored, 1 << 20).unwrap();
+    assert!(restored == data);
+}
+
+#[test]
+fn reused_names_and_a_later_detachment_hide_no_loss() {
+    let Some(publisher) = Publisher::new("the changes after a site's backups") else { return };
+    let mut top = fleet(&publisher);
+    let create = "vm create web --image disk --memory 64M --disk 1G --volume files";
+    for line in [
+        "volume create files --size 1G",
+        "volume create loose --size 1G",
+        create,
+        "vm attach till loose",
+        "backup schedule run nightly",
+        "vm detach till loose",
+        "backup create till",
+        "vm delete web",
+        "volume delete files --delete-data",
+        "volume create files --size 1G",
+        create,
+    ] {
+        top.good(&format!("--in-cell berlin {line}"));
+        until_idle(&top);
+    }
+    let (before, adopt) = (till(&top), format!("cell adopt {} {REPLACE}", add_machine(&mut top)));
+    top.hosts[1].stop();
+    top.until_cell("berlin", false);
+    let adopt = format!("{adopt} --confirm-node-off");
+    let plan = until_some("the site is silent", || top.read(&format!("{adopt} --dry-run"))).to_string();
+    for warning in
+        ["volume loose loses ALL DATA", "volume files loses ALL DATA", "An earlier VM with its name"]
+    {
+        assert!(plan.contains(warning), "{plan}");
+    }
+    top.bad(
+        &adopt,
+        &["VM web was not restored", "Volume files was not restored", "Volume loose was not restored"],
+    );
+    assert_is_back(&top, &before);
+}
+
+#[test]
 fn each_vm_returns_from_the_repository_with_its_newest_backup() {
     let Some(publisher) = Publisher::new("the replacement of a site with two repositories") else { return };
     let mut top = fleet(&publisher);
@@ -249,7 +355,7 @@ fn token_readmits_the_machine_of_a_cancelled_replacement() {
     let mut top = fleet(&publisher);
     let (before, code) = (till(&top), add_machine(&mut top));
     let begun = top
-        .json(&format!("cell adopt {code} {REPLACE} --stolen --from @/nas --new-repository @/new --no-wait"));
+        .json(&format!("cell adopt {code} {REPLACE} --stolen --from @/nas --new-repository @/new --new-passphrase-file @/other --no-wait"));
     top.hosts[2].stop();
     top.good(&format!("operation cancel {}", begun["operation"].as_str().unwrap()));
     until_old_machine_is_reported(&top);

@@ -112,6 +112,29 @@ fn owned_tokens_end_with_their_person_in_every_cell() {
 }
 
 #[test]
+fn removal_remembers_deleted_tokens_and_tells_their_namesakes_apart() {
+    let Some((top, cell)) = top_and_cell() else { return };
+    let create = "access token create laptop --role administrator --owner";
+    top.good("access person set rita");
+    let login = top.good(&format!("{create} rita"));
+    let cron =
+        logged_in(&top, &login, "access token create cron --role administrator").output().unwrap().stdout;
+    assert!(succeeds(&top, &String::from_utf8(cron).unwrap(), "access token create deep --role reader"));
+    assert!(succeeds(&top, &login, "--in-cell berlin access token create script --role reader"));
+    assert!(top.good("access audit --actor rita").contains("cron"));
+    top.good("access token delete laptop");
+    until_tokens(&cell, &["anna", "cron", "deep", "script"]);
+    for _ in 0..2 {
+        let warnings = top.warnings("access person remove rita");
+        assert!(warnings.contains("delete cron deep`") && warnings.contains("delete script`"), "{warnings}");
+    }
+    top.good("access person set val");
+    top.good(&format!("{create} val"));
+    let warnings = top.warnings("access person remove val");
+    assert!(!warnings.contains("cron"), "{warnings}");
+}
+
+#[test]
 fn absent_cell_is_named_and_catches_up() {
     let Some((top, cell)) = top_and_cell() else { return };
     cell.dev.kill_daemons();

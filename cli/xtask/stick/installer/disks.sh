@@ -57,13 +57,36 @@ may_hold_holm() {
     return $status
 }
 
+# The names of partitions outlast a new file system, so each must also hold only what the installer writes.
+has_only_own_files() {
+    local device found others
+    for device in "$(partition "$1" 1)" "$(partition "$1" 2)" "$(partition "$1" 3)"; do
+        # The status 2 means that there is no signature.
+        found=$(blkid --probe --no-part-details --match-tag TYPE --match-tag LABEL --match-tag PTTYPE --output value "$device") ||
+            (($? == 2)) || return 1
+        case ${found//$'\n'/ } in
+        '' | 'HOLM-EFI vfat' | 'holm-stick ext4' | 'holm-root ext4') ;;
+        'holm-data xfs')
+            mount -t xfs -o loop,ro,norecovery "$device" /mnt || return 1
+            others=$(find /mnt -mindepth 1 ! -name spare-top.json -print -quit 2>&1)
+            umount /mnt
+            [ -z "$others" ] || return 1
+            ;;
+        *) return 1 ;;
+        esac
+    done
+}
+
 # Prints `system`, `unfinished`, `data`, `used`, or `blank` for a disk that begins with zeros.
 contents() {
     local device type
     # A failing disk can be the one with the installed system.
     dd if="$1" iflag=direct bs=1M count=1 of=/dev/null status=none || { echo data && return; }
     case $(partx --noheadings --raw --output NAME "$1" 2>/dev/null | paste -sd ' ') in
-    'holm-efi holm-root holm-unfinished') echo unfinished && return ;;
+    'holm-efi holm-root holm-unfinished')
+        if has_only_own_files "$1"; then echo unfinished; else echo data; fi
+        return
+        ;;
     'holm-efi holm-root '*) echo system && return ;;
     *holm-root* | *holm-data*) echo data && return ;;
     esac

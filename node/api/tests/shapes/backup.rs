@@ -40,6 +40,7 @@ pub fn record() -> VmBackup {
         left_out: vec!["the data on its shared volumes (data)".into()],
         volumes: Vec::new(),
         excluded_volumes: Vec::new(),
+        other_excluded_serials: Vec::new(),
         profile: None,
         description: String::new(),
         tags: Vec::new(),

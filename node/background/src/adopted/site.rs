@@ -12,19 +12,18 @@ use holm_api::{Code, Operation, OperationState, PatchAggregate, PatchNode, Patch
 use holm_model::access::AccessRole;
 use holm_model::backup::{SiteEnd, SiteRestore, SiteVm, SiteVmState};
 use holm_model::command::BackupRequest;
-use holm_model::names::qualified_name;
-use holm_model::vm::{Vm, VmStatus};
-use holm_model::{Kind, OperationId, Outcome, State, WriterId, lost_disks};
+use holm_model::vm::VmStatus;
+use holm_model::{Kind, OperationId, Outcome, State, WriterId};
 use holm_node_base::app::Shared;
 use holm_node_base::spare::order::{LostSite, Order};
 use holm_node_base::tasks::Backoff;
 use holm_node_ops::backups::{find_repository, render, repositories, schedules, site};
 use holm_node_ops::{
-    Accepted, Caller, Failure, Intent, Project, READ_TIMEOUT, Result, aggregates, nodes, operations, vm_name,
-    vms,
+    Accepted, Caller, Failure, Intent, Project, READ_TIMEOUT, Result, aggregates, nodes, operations, vms,
 };
 use holm_store::S3;
 
+use super::losses;
 use super::reporter::{Reporter, Unwanted};
 
 const ACTOR: &str = "controller/adoption";
@@ -37,10 +36,11 @@ const RETRY: Backoff = Backoff::new(Duration::from_secs(5), Duration::from_secs(
 /// The inner error names the parts of the site that have not returned.
 pub async fn restore(
     app: &Shared,
-    Order { request, younger_vms, .. }: &Order,
+    order: &Order,
     lost: &LostSite,
     reporter: &mut Reporter<'_>,
 ) -> std::result::Result<std::result::Result<(), String>, Unwanted> {
+    let request = &order.request;
     let site = Site { app, request, lost };
     step(&site, reporter, "removing the old nodes", &|| site.remove_old_nodes().boxed()).await?;
     // An old machine can write to the repositories until these steps, so they precede the long one. The VMs do not wait for a
@@ -58,7 +58,7 @@ pub async fn restore(
     }
     let repositories = site.take_over_others(reporter).boxed().await?;
     let state = app.raft.state().state.clone();
-    let failures = [losses(&state, restored, younger_vms, lost), repositories].concat();
+    let failures = [losses::describe(&state, succeeded(restored).err(), order), repositories].concat();
     let running = state.vms.values().filter(|vm| vm.status == VmStatus::Active).count();
     Ok(match failures.is_empty() {
         true => Ok(()),
@@ -67,30 +67,6 @@ pub async fn restore(
             failures.join(". ")
         )),
     })
-}
-
-fn losses(state: &State, restored: Operation, younger_vms: &[String], lost: &LostSite) -> Vec<String> {
-    let is_faulty = |vm: &&Vm| vm.status == VmStatus::Error && !state.vault.drill_vms.contains_key(&vm.id);
-    let mut losses = Vec::from_iter(state.vms.values().filter(is_faulty).map(|vm| advice(state, vm)));
-    if losses.is_empty() {
-        losses.extend(succeeded(restored).err().map(|it| it.detail));
-    }
-    // Another repository may have had a backup.
-    let is_absent =
-        |name: &&String| !state.vms.values().any(|vm| qualified_name(&vm.project, &vm.name) == **name);
-    losses.extend(
-        younger_vms.iter().filter(is_absent).map(|it| {
-            format!("VM {it} was not restored, because it was created or renamed after the backups")
-        }),
-    );
-    losses.extend(lost.volumes.iter().map(|name| {
-        if state.volumes.values().any(|it| it.no_backup && it.name == *name) {
-            format!("Volume {name} has lost its latest data, because it is left out of backups")
-        } else {
-            format!("Volume {name} was not restored, because it was attached to no VM")
-        }
-    }));
-    losses
 }
 
 /// Repeats the work until it succeeds. The cell has its link meanwhile, so an administrator can remove the cause.
@@ -113,14 +89,6 @@ async fn step<'a, T>(
         };
         reporter.begin(&format!("{name} has failed, and will be repeated: {failure}")).await?;
         backoff.wait().await;
-    }
-}
-
-fn advice(state: &State, vm: &Vm) -> String {
-    let name = vm_name(state, vm.id);
-    match lost_disks::awaits_restore(state, vm) && lost_disks::unrestored(state, vm).is_none() {
-        true => format!("VM {name} has no backup. To start it with empty disks, run `holm vm start {name}`"),
-        false => format!("VM {name} does not run. Check it with `holm vm show {name}`"),
     }
 }
 
@@ -283,7 +251,7 @@ impl Site<'_> {
             let body = CreateBackupRepository {
                 name: name.clone(),
                 location: place.to_owned(),
-                passphrase: self.request.passphrase.clone().unwrap_or_default(),
+                passphrase: self.request.new_passphrase.clone().unwrap_or_default(),
                 s3: self.request.s3.clone().filter(|_| place.starts_with(S3)),
                 existing: false,
                 earlier_versions: false,
@@ -317,9 +285,32 @@ impl Site<'_> {
         self.app.is_replacing_site.store(false, Relaxed);
         let state = self.state().await?;
         if let Some(cause) = state.vault.site_restores.get(&id).and_then(|it| obstacle(&state, it)) {
+            self.detach_unsaved_volumes(&state, id).await?;
             return Err(Failure::new(Code::WrongState, cause));
         }
         Ok(ended)
+    }
+
+    /// A lost volume that its VM's backup lacks would prevent the restore of that VM.
+    async fn detach_unsaved_volumes(&self, state: &State, restore: OperationId) -> Result<()> {
+        for entry in
+            state.vault.site_restores[&restore].vms.values().filter(|it| it.state == SiteVmState::Failed)
+        {
+            let backup = entry.backup.and_then(|key| state.vault.catalog.get(&key));
+            let Some((vm, backup)) = entry.vm.and_then(|id| state.vms.get(&id)).zip(backup) else { continue };
+            let mut intent = intent();
+            intent.project = intent.project.of_record(&vm.project);
+            for (volume, disk) in state.local_volumes_of(vm) {
+                if volume.is_lost()
+                    && backup.vm() == Some(vm.id)
+                    && !backup.content.chunk_bytes.contains_key(&disk.id)
+                {
+                    let body = holm_api::VolumeAttachment { volume: volume.id.to_string() };
+                    Box::pin(vms::attachments::detach(self.app, &intent, &vm.id.to_string(), &body)).await?;
+                }
+            }
+        }
+        Ok(())
     }
 
     /// A new repository must not stay empty until the next night.

@@ -22,7 +22,7 @@ use holm_model::{DiskId, State, VmId};
 use holm_node_agent::images::Images;
 use holm_node_ops::backups::description::Describer;
 use holm_node_ops::backups::layout::{self, Description};
-use holm_node_ops::vms::backup::{CaptureError, Source};
+use holm_node_ops::vms::backup::{CaptureError, Source, Volumes};
 use holm_node_ops::{Project, READ_TIMEOUT, node_name};
 use holm_restic::{ChunkList, Earlier, Error, Id, Writer, chunk_sizes};
 use holm_vmm::baseline::Baselines;
@@ -116,7 +116,8 @@ async fn read_source(turn: &Turn, id: VmId, item: Item) -> Result<Source, TurnEn
         return Err(TurnEnd::Failed(problem));
     }
     let is_busy = vm.operation.is_some() || vm.task_state.is_some();
-    let source = Source::read(&turn.app, state, &Project::default(), id, LATEST_FORMAT).await;
+    let source =
+        Source::read(&turn.app, state, &Project::default(), id, Volumes::Included, LATEST_FORMAT).await;
     source.map_err(|failure| if is_busy { later(failure.with_hint()) } else { failed(failure) })
 }
 

@@ -73,8 +73,7 @@ impl Message {
             if stream.class == Class::Losses {
                 record.summary = describe_loss(&record, &stream.source);
             }
-            // Records from before the export began are not expected.
-            let missing = if sent == 0 { 0 } else { position.number.saturating_sub(sent + 1) };
+            let missing = position.number.saturating_sub(sent + 1);
             if missing > 0 {
                 let summary =
                     format!("The export lacks {} of this node", count(missing as usize, "earlier record"));
@@ -120,5 +119,8 @@ mod tests {
         let summaries: Vec<_> = messages.iter().map(|it| it.record.summary.as_deref()).collect();
         assert_eq!(summaries, [None, Some("The export lacks 2 earlier records of this node"), None]);
         assert_eq!(last, at(7));
+        let (messages, _) =
+            Message::of_lines(&lines, (&stream, Position::default()), "shops", &RouteTable::default());
+        assert_eq!(messages[0].record.left_out, 3);
     }
 }

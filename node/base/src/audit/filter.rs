@@ -19,6 +19,8 @@ pub struct Filter {
     pub until: Option<String>,
     /// A name, or the id of a person.
     pub caller: Option<String>,
+    /// The people whom `caller` names. Their tokens have other names.
+    pub people: Vec<Uuid>,
     pub project: Option<String>,
     /// A name or an id.
     pub cell: Option<String>,
@@ -89,6 +91,7 @@ impl Filter {
             since: query.since.as_deref().map(|text| time("since", text)).transpose()?,
             until: query.until.as_deref().map(|text| time("until", text)).transpose()?,
             caller: query.actor.clone(),
+            people: query.actor.iter().flat_map(|name| people_named(state, name)).collect(),
             project: query.project.clone(),
             cell: query.cell.clone().filter(|_| own_site.is_none()),
             own_site,
@@ -106,7 +109,8 @@ impl Filter {
 
     pub fn has(&self, record: &Record) -> bool {
         self.has_time(&record.at)
-            && self.caller.as_deref().is_none_or(|wanted| is_caller(wanted, record))
+            && (self.caller.as_deref().is_none_or(|wanted| is_caller(wanted, record))
+                || record.person.is_some_and(|id| self.people.contains(&id)))
             && fits(self.project.as_deref(), record.project.as_deref(), None)
             && fits(self.cell.as_deref(), record.cell.as_deref(), record.cell_id)
             && (record.cell.is_none()
@@ -115,6 +119,14 @@ impl Filter {
             && (record.is_refusal() || !self.only_refusals)
             && !(self.hides_handshakes && record.is_handshake())
     }
+}
+
+/// A name from the provider does not count, because the person may have chosen that of another.
+fn people_named(state: &State, name: &str) -> Vec<Uuid> {
+    let people = state.access.people.values();
+    let named =
+        people.filter(|it| it.name.eq_ignore_ascii_case(name) || it.display_name.as_deref() == Some(name));
+    named.map(|it| it.id).collect()
 }
 
 fn is_caller(wanted: &str, record: &Record) -> bool {

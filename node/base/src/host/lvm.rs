@@ -115,6 +115,22 @@ impl Lvm {
     }
 }
 
+/// All names of the device at `path`. LVM uses the device if it accepts any of them.
+pub fn names_of(root: &Path, path: &str) -> io::Result<Vec<String>> {
+    let device = Path::new(path).canonicalize()?;
+    let number = device.metadata()?.rdev();
+    let number = format!("{}:{}", nix::sys::stat::major(number), nix::sys::stat::minor(number));
+    let read = |file: String| match fs::read_to_string(root.join(file)) {
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(String::new()),
+        text => text,
+    };
+    let (udev, mapped) =
+        (read(format!("run/udev/data/b{number}"))?, read(format!("sys/dev/block/{number}/dm/name"))?);
+    let links = udev.lines().filter_map(|line| Some(format!("/dev/{}", line.strip_prefix("S:")?)));
+    let own = [path.to_owned(), device.to_string_lossy().into_owned(), format!("/dev/block/{number}")];
+    Ok(own.into_iter().chain(links).chain(mapped.lines().map(|name| format!("/dev/mapper/{name}"))).collect())
+}
+
 fn setting<'a>(text: &'a str, key: &str) -> Option<&'a str> {
     text.lines().find_map(|line| line.trim().strip_prefix(key)?.strip_prefix('='))
 }

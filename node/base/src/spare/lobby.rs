@@ -28,6 +28,8 @@ const SILENCE_LIMIT: Duration = Duration::from_secs(90);
 const LISTED_MAX: usize = 2_000;
 /// A line that was refused calls again within five minutes.
 const RETURNED_FOR: Duration = Duration::from_secs(660);
+/// The most addresses that are shown for the replaced machines of one cell.
+const RETURNED_MAX: usize = 4;
 
 type Arrival = (Spare, OnUpgrade);
 
@@ -51,7 +53,7 @@ struct Callers {
     /// When the last machine that lost its place had called.
     displaced: Option<Instant>,
     awaited: BTreeMap<Digest, oneshot::Sender<Arrival>>,
-    returned: BTreeMap<ClusterId, (Instant, IpAddr)>,
+    returned: BTreeMap<ClusterId, BTreeMap<IpAddr, Instant>>,
 }
 
 fn is_recent(at: &Instant) -> bool {
@@ -95,10 +97,13 @@ impl Lobby {
 
     /// The caller has proved a secret or a key that the replacement of `cell` has revoked.
     pub fn note_returned(&self, cell: ClusterId, from: IpAddr) {
-        let returned = &mut self.0.lock().returned;
-        // A change of the address would repeat the alert.
-        let first = returned.get(&cell).filter(|(at, _)| at.elapsed() < RETURNED_FOR).map_or(from, |it| it.1);
-        returned.insert(cell, (Instant::now(), first));
+        let mut callers = self.0.lock();
+        let addresses = callers.returned.entry(cell).or_default();
+        addresses.retain(|_, at| at.elapsed() < RETURNED_FOR);
+        // Each new address repeats the alert.
+        if addresses.len() < RETURNED_MAX || addresses.contains_key(&from) {
+            addresses.insert(from, Instant::now());
+        }
     }
 
     /// Leaves out the cells whose machines a token has readmitted.
@@ -106,9 +111,11 @@ impl Lobby {
         let callers = self.0.lock();
         let is_locked_out =
             |id: &ClusterId| state.cells.cells.get(id).is_some_and(|it| !it.revoked.is_empty());
-        let recent =
-            callers.returned.iter().filter(|(id, (at, _))| at.elapsed() < RETURNED_FOR && is_locked_out(id));
-        recent.map(|(cell, (_, address))| (*cell, address.to_string())).collect()
+        let recent = callers.returned.iter().filter(|(id, _)| is_locked_out(id)).map(|(cell, addresses)| {
+            let recent = addresses.iter().filter(|(_, at)| at.elapsed() < RETURNED_FOR);
+            (*cell, Vec::from_iter(recent.map(|(address, _)| address.to_string())).join(" and "))
+        });
+        recent.filter(|(_, addresses)| !addresses.is_empty()).collect()
     }
 }
 

@@ -37,8 +37,8 @@ pub struct Order {
     pub join_token: Option<String>,
     /// The findings of the top, for the record of the operation.
     pub warnings: Vec<String>,
-    /// The VMs that the top knows in the lost cell, but that its backups lack.
-    pub younger_vms: Vec<String>,
+    /// The VMs and volumes that the top knows in the lost cell, but that its backups lack. Each has its kind and name.
+    pub younger: BTreeMap<uuid::Uuid, String>,
 }
 
 /// The work that is left for the daemon.
@@ -56,8 +56,6 @@ pub struct LostSite {
     pub repository: String,
     /// After a theft, the new repository gets the name of that one, which site files use.
     pub original_name: String,
-    /// The volumes with data that the latest backups lack, because they were left out or no VM had them attached.
-    pub volumes: Vec<String>,
     /// The other repositories to which the site wrote.
     pub other_repositories: Vec<String>,
     pub protected_vms: Vec<VmId>,

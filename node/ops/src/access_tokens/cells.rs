@@ -1,12 +1,13 @@
-//! The tokens that cells hold.
+//! The tokens and people that cells hold.
 
 use std::time::Duration;
 
-use holm_api::List;
+use holm_api::sso::SsoStatus;
+use holm_api::{Code, List};
 use holm_model::ClusterId;
 use holm_model::cell::Cell;
 use holm_node_base::app::App;
-use holm_node_cells::client::CellClient;
+use holm_node_cells::client::{CellClient, RequestError};
 use serde::de::DeserializeOwned;
 
 /// Clients repeat a request after five seconds.
@@ -15,7 +16,7 @@ const PAGE_SIZE: usize = 1_000;
 /// A cell holds at most one page of its own tokens, and one of its top's.
 const PAGES_MAX: usize = 2;
 
-/// All records of a collection of tokens in a cell of any release. None if the cell did not send them in time.
+/// All records of a collection in a cell of any release. None if the cell did not send them in time.
 pub async fn list<T: DeserializeOwned>(app: &App, cell: &Cell, collection: &str) -> Option<Vec<T>> {
     if !cell.up {
         return None;
@@ -23,12 +24,28 @@ pub async fn list<T: DeserializeOwned>(app: &App, cell: &Cell, collection: &str)
     app.links.within(cell.id, RESPONSE_TIMEOUT, pages(app, cell.id, collection)).await.ok()?
 }
 
+/// The issuer of the cell's own single sign-on, if it has one. None if the cell did not respond in time.
+pub async fn issuer(app: &App, cell: &Cell) -> Option<Option<String>> {
+    if !cell.up {
+        return None;
+    }
+    let client = CellClient::new(app, cell.id);
+    match app.links.within(cell.id, RESPONSE_TIMEOUT, client.find::<SsoStatus>("/v1/sso")).await.ok()? {
+        Err(RequestError::Refused(problem)) if problem.code == Code::NoSuchRoute => Some(None),
+        found => Some(found.ok()??.sso.map(|it| it.issuer)),
+    }
+}
+
+/// A release that lacks the collection has no such records.
 async fn pages<T: DeserializeOwned>(app: &App, cell: ClusterId, collection: &str) -> Option<Vec<T>> {
     let client = CellClient::new(app, cell);
     let (mut items, mut marker) = (Vec::new(), String::new());
     for _ in 0..PAGES_MAX {
         let path = format!("/v1/{collection}?limit={PAGE_SIZE}{marker}");
-        let page: List<T> = client.find(&path).await.ok()??;
+        let page: List<T> = match client.find(&path).await {
+            Err(RequestError::Refused(problem)) if problem.code == Code::NoSuchRoute => return Some(items),
+            found => found.ok()??,
+        };
         items.extend(page.items.into_iter().take(PAGE_SIZE));
         let Some(next) = page.next else { return Some(items) };
         marker = format!("&marker={}", next.replace('+', "%2B"));

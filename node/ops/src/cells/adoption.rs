@@ -10,9 +10,12 @@ use holm_api::cell_adoption::{AdoptCellSpare, CellAdoption, CellAdoptionPlan, Fl
 use holm_api::spare::{Spare, SpareState};
 use holm_api::{Code, CreateJoinToken, JoinToken};
 use holm_model::access::AccessRole;
+use holm_model::cell::CellSummary;
 use holm_model::command::AdoptionChange;
+use holm_model::names::qualified_name;
 use holm_model::secret::Digest;
 use holm_model::version::Feature;
+use holm_model::volume::Volume;
 use holm_model::workflow::{self, Purpose};
 use holm_model::{ClusterId, Command, Outcome, State};
 use holm_node_base::app::{App, Shared};
@@ -32,8 +35,8 @@ use crate::spares::verdict::JOIN_MAX_S;
 use crate::{Basis, Failure, Intent, READ_TIMEOUT, Result, join_tokens, perform, require_feature};
 
 const CELL_TIMEOUT: Duration = Duration::from_secs(30);
-const REMOVED: &str = "the cell was removed from this top, which therefore cannot name VMs that are younger than the backups, \
-    or report an old machine that still runs";
+const REMOVED: &str = "the cell was removed from this top, which therefore cannot name VMs and volumes that are younger than \
+    the backups, or report an old machine that still runs";
 
 pub fn settings(app: &App, state: &State) -> Result<FleetSettings> {
     if let Some(top) = &state.top {
@@ -59,6 +62,24 @@ pub(super) fn repository_for_top(state: &State) -> Option<String> {
         )
     });
     best.map(|it| it.location.place())
+}
+
+/// The local volumes that have or had data on a node.
+pub fn volumes_with_data(state: &State) -> impl Iterator<Item = &Volume> {
+    state.volumes.values().filter(|it| state.disk_of_volume(it.id).is_some_and(|disk| !disk.nodes.is_empty()))
+}
+
+pub(super) fn volumes_for_top(state: &State) -> Vec<(holm_model::VolumeId, String)> {
+    let is_of_drill = |it: &Volume| {
+        !state.vault.drill_vms.is_empty()
+            && state.users_of_volume(it.id).any(|vm| state.vault.drill_vms.contains_key(&vm.id))
+    };
+    let mut all = Vec::from_iter(volumes_with_data(state).filter(|it| !is_of_drill(it)));
+    all.sort_by_key(|it| std::cmp::Reverse(it.created_at));
+    all.iter()
+        .take(CellSummary::VOLUMES_MAX)
+        .map(|it| (it.id, qualified_name(&it.project, &it.name)))
+        .collect()
 }
 
 pub fn is_being_replaced(state: &State, id: ClusterId) -> bool {
@@ -92,6 +113,8 @@ pub async fn adopt(app: &Shared, intent: &Intent, body: &AdoptCellSpare) -> Resu
     };
     let mut plan = plan(&mut connection, state, &mut order).await?;
     order.warnings.extend(release::difference(&release));
+    // The machine reads the repository again, and a thief may still write to it.
+    order.request.expected_digest = plan.restore.as_ref().map(|it| it.digest.clone()).filter(|_| body.stolen);
     if let (Purpose::Replacement { cell, .. }, None, Some(found)) = (&mut purpose, order.cell, &plan.restore)
     {
         *cell = ClusterId(found.cell_id);
@@ -99,7 +122,7 @@ pub async fn adopt(app: &Shared, intent: &Intent, body: &AdoptCellSpare) -> Resu
         order.warnings.push(REMOVED.to_owned());
     }
     plan.warnings.extend(order.warnings.clone());
-    if !order.younger_vms.is_empty() && !plan.warnings.iter().any(|it| it == INCOMPLETE) {
+    if !order.younger.is_empty() && !plan.warnings.iter().any(|it| it == INCOMPLETE) {
         plan.warnings.push(INCOMPLETE.to_owned());
     }
     // The checks can have taken an hour.

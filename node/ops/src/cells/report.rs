@@ -126,6 +126,7 @@ async fn update(
         update.summary.hosts = Some(state.host_summary());
         update.summary.software = crate::host_updates::for_top(state);
         update.summary.repository = super::adoption::repository_for_top(state);
+        update.summary.newest_volumes = super::adoption::volumes_for_top(state);
         if takes_no_vms {
             // The top must place no VM here.
             update.summary.zones.clear();

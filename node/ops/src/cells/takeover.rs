@@ -64,7 +64,7 @@ pub async fn check(app: &App, cell: ClusterId, connection: &Connection, off: &[S
         Some(Obstacle::Leader(node)) => refusal(format!("node `{}` may lead a working cell without a link, so the top would not notice an original of this machine", name_of(node)))
             .hint(format!("repair that node or the link first. {list}")),
         Some(Obstacle::TooEarly { left_ms }) => refusal(format!("the top has not listened long enough for other machines of cell `{name}`"))
-            .hint(format!("try again in {} seconds", left_ms.div_ceil(1_000))),
+            .hint(format!("try again in {}", holm_api::text::count(left_ms.div_ceil(1_000) as usize, "second"))),
     })
 }
 
@@ -82,7 +82,7 @@ pub async fn check_silent(app: &App, state: &State, cell: &Cell) -> Result<()> {
             Code::WrongState,
             format!("the top has not listened long enough for the machines of cell `{}`", cell.name),
         )
-        .hint(format!("try again in {} seconds", left_ms.div_ceil(1_000)))),
+        .hint(format!("try again in {}", holm_api::text::count(left_ms.div_ceil(1_000) as usize, "second")))),
     }
 }
 

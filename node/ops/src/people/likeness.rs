@@ -119,6 +119,7 @@ mod tests {
             full_name: None,
             user_name: user_name.map(str::to_owned),
             other_addresses: Default::default(),
+            token_names: Default::default(),
         }
     }
 

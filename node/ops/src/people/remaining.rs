@@ -1,11 +1,14 @@
 //! The access that remains after a person was removed or a token was deleted. Each warning names the next command.
 
+mod accounts;
+
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use futures::future::join_all;
 use holm_model::access::{AccessRole, AccessToken, Person, is_same_name};
 use holm_model::cell::Cell;
-use holm_model::{State, limits};
+use holm_model::{State, Timestamp, limits};
 use holm_node_base::app::App;
 
 use super::likeness::{Likeness, has_lost_letters_of};
@@ -41,17 +44,20 @@ pub async fn find(app: &App, caller: &Caller, name: &str, before: &State, state:
     }
     let owner = before.access.person_behind(name).and_then(|it| state.access.people.get(&it.id));
     let person = owner.or_else(|| state.access.person_named(name));
-    let owned = person.iter().flat_map(|it| before.access.tokens_of(it));
+    let owned = person.iter().flat_map(|it| before.access.tokens_of(it)).filter(|it| it.person.is_none());
     let mut names: Vec<&str> = owned.map(|it| it.name.as_str()).chain([name]).collect();
     names.extend(person.iter().flat_map(|it| it.email.iter().chain([&it.name])).map(String::as_str));
     let mut likenesses = person.map(Likeness::of_person).unwrap_or_default();
     likenesses.push(Likeness::of(name));
-    let search = Search { app, caller, state, name, names, likenesses, deleted, person };
+    let mut search =
+        Search { app, caller, state, name, names, likenesses, deleted, person, created_here: Vec::new() };
+    let here = search.tokens_here();
+    search.created_here = search.descendants(&here, BTreeSet::new()).into_iter().map(str::to_owned).collect();
     let (covered, hidden): (Vec<&Cell>, Vec<&Cell>) =
         state.cells.cells.values().partition(|it| caller.covers(state, Some(it.id)));
     let in_cells = join_all(covered.iter().map(|cell| search.in_cell(cell)));
     let (in_cells, in_hidden) = tokio::join!(in_cells, search.in_hidden(&hidden, before));
-    let own = search.accounts().into_iter().chain(search.here());
+    let own = search.accounts().into_iter().chain(search.describe("this cluster", "holm", &here));
     own.chain(in_cells.into_iter().flatten()).chain(in_hidden.map(Remainder::possible)).collect()
 }
 
@@ -60,11 +66,13 @@ struct Search<'a> {
     caller: &'a Caller,
     state: &'a State,
     name: &'a str,
-    /// The names of the person and of their tokens.
+    /// The names of the person, and of the tokens that are theirs only by that name.
     names: Vec<&'a str>,
     likenesses: Vec<Likeness>,
     deleted: Option<&'a AccessToken>,
     person: Option<&'a Person>,
+    /// The [`Self::descendants`] in this cluster, which can have created tokens in cells.
+    created_here: Vec<String>,
 }
 
 /// A valid access token or join token, here or in a cell.
@@ -75,6 +83,8 @@ struct Token {
     creator: Option<String>,
     /// The name of the person who owns it.
     owner: Option<String>,
+    /// None in a cell, whose clock may differ.
+    created_at: Option<Timestamp>,
 }
 
 impl Token {
@@ -85,6 +95,7 @@ impl Token {
             name,
             creator,
             owner: None,
+            created_at: None,
         })
     }
 }
@@ -98,79 +109,20 @@ impl Search<'_> {
         self.names.iter().any(|own| is_same_name(own, name))
     }
 
+    /// Whether the person has or had a token with this name. At the time `at`, it must not have been another's.
+    fn had_token(&self, name: &str, at: Option<Timestamp>) -> bool {
+        let Some((person, since)) = self.person.and_then(|it| Some((it, it.token_names.get(name)?))) else {
+            return false;
+        };
+        let present = self.state.access.access_tokens.get(name).filter(|it| it.person != Some(person.id));
+        at.is_none_or(|at| at >= *since && present.is_none_or(|it| at < it.created_at))
+    }
+
     fn resembles(&self, other: &Likeness) -> bool {
         self.likenesses.iter().any(|it| it.resembles(other))
     }
 
-    /// Accounts at the provider, and the rights that the top gives.
-    fn accounts(&self) -> Vec<Remainder> {
-        let access = &self.state.access;
-        let others = access.people.values().filter(|it| {
-            let has_account = access.sso.as_ref().is_some_and(|sso| sso.issuer == it.issuer);
-            let has_access = has_account || access.tokens_of(it).any(|token| token.person.is_some());
-            it.removed_at.is_none() && self.caller.cells.is_empty() && has_access
-        });
-        let shown = self.person.map(Likeness::of_shown).unwrap_or_default();
-        let is_shown = |name: &Likeness| shown.iter().any(|own| own.resembles(name));
-        let (people, others): (Vec<&Person>, Vec<&Person>) = others.partition(|it| {
-            Likeness::of_person(it).iter().any(|name| self.resembles(name) || is_shown(name))
-                || self.names.iter().any(|own| has_lost_letters_of(it, own) || is_shown_as(it, own))
-        });
-        // Many people share a display name, so that alone is only a warning.
-        let namesakes = others.into_iter().filter(|it| Likeness::of_shown(it).iter().any(is_shown));
-        let namesakes = namesakes.map(|Person { name, .. }| {
-            Remainder::possible(format!(
-                "the person {name} has the same display name, and still has access. If they are not someone else, run \
-                 `holm access person remove {name}`"
-            ))
-        });
-        let people = people.into_iter().map(|Person { name, issuer, .. }| {
-            let access = if issuer.is_empty() {
-                "still owns tokens"
-            } else {
-                "can still sign in through the provider"
-            };
-            format!(
-                "the person {name} has the same or a similar name or address, and {access}. \
-                 To end that, run `holm access person remove {name}`"
-            )
-        });
-        let top = self.state.top.iter().flat_map(|top| {
-            let names = top
-                .common
-                .access_tokens
-                .keys()
-                .filter(|name| self.is_theirs(name) || self.resembles(&Likeness::of(name)));
-            names.map(|name| {
-                format!(
-                    "the token {name} of the top {} still reaches this cell through the top. \
-                     To end that, delete it there too",
-                    top.name
-                )
-            })
-        });
-        let nameless = access.people.values().filter(|it| {
-            let has_no_name =
-                it.name.split('-').next() == Some("person") && it.email.is_none() && it.user_name.is_none();
-            has_no_name
-                && it.full_name.is_none()
-                && it.display_name.is_none()
-                && it.removed_at.is_none()
-                && access.sso.is_some()
-                && self.caller.cells.is_empty()
-        });
-        let nameless = Vec::from_iter(nameless.map(|it| it.name.as_str())).join(", ");
-        let nameless = (!nameless.is_empty()).then(|| {
-            Remainder::possible(format!(
-                "these accounts have no recorded name, so one of them may belong to {}: {nameless}. Compare the subjects in \
-                 `holm access person list -o json` with those at the provider, and name them with `holm access person set`",
-                self.name
-            ))
-        });
-        people.chain(top).map(Remainder::theirs).chain(namesakes).chain(nameless).collect()
-    }
-
-    fn here(&self) -> Vec<Remainder> {
+    fn tokens_here(&self) -> Vec<Token> {
         let (access, now, grant) = (&self.state.access, self.app.raft.now(), self.caller.grant());
         let tokens = access.access_tokens.values().filter(|it| {
             let is_own = it.delegation.is_none() && self.state.top_of(it).is_none();
@@ -181,20 +133,23 @@ impl Search<'_> {
             name: it.name.clone(),
             creator: it.creator.as_ref().map(|it| it.name.clone()),
             owner: it.person.and_then(|id| access.people.get(&id)).map(|it| it.name.clone()),
+            created_at: Some(it.created_at),
         });
         let joining = access.join_tokens.values().filter(|it| it.expires_at > now && grant.cells.is_empty());
         let joining = joining.filter_map(|it| {
             let creator = it.creator.as_ref().map(|it| it.name.clone());
             Token::for_joining(it.for_cells, it.uses_left, it.id.to_string(), creator)
         });
-        self.describe("this cluster", "holm", &tokens.chain(joining).collect::<Vec<_>>())
+        tokens.chain(joining).collect()
     }
 
     async fn in_cell(&self, cell: &Cell) -> Vec<Remainder> {
         let (place, holm) = (format!("cell {}", cell.name), format!("holm --in-cell {}", cell.name));
         let is_confirmed = self.confirms(cell).await;
-        let tokens = self.tokens_in(cell).await;
+        let (tokens, accounts) = tokio::join!(self.tokens_in(cell), self.accounts_in(cell));
         let mut warnings = self.describe(&place, &holm, tokens.as_deref().unwrap_or_default());
+        let has_responded = tokens.is_some() && accounts.is_some();
+        warnings.extend(accounts.into_iter().flatten());
         if self.state.is_ignored_by(cell) {
             warnings.push(Remainder::theirs(format!(
                 "{place} has seen a later recovery of this top and ignores its tokens, so {} may still have access \
@@ -203,7 +158,7 @@ impl Search<'_> {
             )));
             return warnings;
         }
-        let why = match (cell.up, tokens.is_some(), is_confirmed) {
+        let why = match (cell.up, has_responded, is_confirmed) {
             (false, ..) => "is away",
             (_, false, _) => "did not respond",
             (_, _, false) => "has not confirmed the change",
@@ -261,11 +216,35 @@ impl Search<'_> {
             name: it.name,
             creator: it.created_by,
             owner: it.person,
+            created_at: None,
         });
         let joining = joining?.into_iter().filter(|it| it.expires_at > now).filter_map(|it| {
             Token::for_joining(it.for_cells, it.uses_left, it.id.to_string(), it.created_by)
         });
         Some(tokens.chain(joining).collect())
+    }
+
+    /// The access tokens among `tokens` that the person has created, also through other such tokens. `known` are those of the top.
+    fn descendants<'t>(&self, tokens: &'t [Token], mut known: BTreeSet<&'t str>) -> BTreeSet<&'t str> {
+        let is_new = |it: &&Token, known: &BTreeSet<&str>| {
+            // A token with an owner acts for that person, such as a colleague.
+            let is_unowned = it.noun == ACCESS_TOKENS
+                && it.owner.is_none()
+                && self.state.access.person_named(&it.name).is_none();
+            is_unowned && !known.contains(it.name.as_str()) && self.has_created(it, known)
+        };
+        while let Some(token) = tokens.iter().find(|it| is_new(it, &known)) {
+            known.insert(&token.name);
+        }
+        known
+    }
+
+    fn has_created(&self, token: &Token, descendants: &BTreeSet<&str>) -> bool {
+        token.creator.as_deref().is_some_and(|creator| {
+            self.is_theirs(creator)
+                || self.had_token(creator, token.created_at)
+                || descendants.contains(creator)
+        })
     }
 
     /// Creators are compared by name, because a person keeps their name when their token is replaced.
@@ -277,8 +256,10 @@ impl Search<'_> {
             let is_human = self.person.is_some_and(|it| it.signed_in_at.is_some() || it.name.contains('@'));
             let device =
                 if is_human && it.owner.is_none() { Likeness::of_device_token(&it.name) } else { Vec::new() };
+            let has_name_of_token = it.owner.is_none() && self.had_token(&it.name, it.created_at);
             it.noun == ACCESS_TOKENS
                 && (self.is_theirs(holder)
+                    || has_name_of_token
                     || device.iter().chain([&Likeness::of(holder)]).any(|name| self.resembles(name))
                     || self
                         .person
@@ -288,27 +269,31 @@ impl Search<'_> {
             || self.person.is_some_and(|it| it.signed_in_at.is_some())
             || self.deleted.is_none_or(|it| it.role == AccessRole::Administrator);
         let mut warnings = Vec::new();
-        for Token { name, .. } in own {
+        for Token { name, owner, .. } in own {
+            let owned = if owner.is_some() { ", whose owner has the same or a similar name" } else { "" };
             warnings.push(Remainder::theirs(format!(
-                "{place} still has a valid token named {name}. To delete it, run `{holm} access token delete {name}`"
+                "{place} still has a valid token named {name}{owned}. To delete it, run `{holm} access token delete {name}`"
             )));
         }
         let name = self.name;
+        let descendants = self.descendants(tokens, self.created_here.iter().map(String::as_str).collect());
         for (noun, kind) in
             [(ACCESS_TOKENS, "access tokens"), ("node", "join tokens"), ("cell", "cell tokens")]
         {
-            let names = |is_wanted: &dyn Fn(Option<&str>) -> bool| {
-                let wanted = others.iter().filter(|it| it.noun == noun && is_wanted(it.creator.as_deref()));
-                wanted.map(|it| it.name.as_str()).collect::<Vec<_>>()
-            };
-            let created = names(&|creator| creator.is_some_and(|it| self.is_theirs(it))).join(" ");
+            let of_kind = || others.iter().filter(|it| it.noun == noun);
+            let created = of_kind().filter(|it| self.has_created(it, &descendants));
+            let (creators, created): (BTreeSet<&str>, Vec<&str>) =
+                created.filter_map(|it| Some((it.creator.as_deref()?, it.name.as_str()))).unzip();
             if !created.is_empty() {
                 warnings.push(Remainder::possible(format!(
-                    "{place} still has {kind} that were created under the name {name}. \
-                     To delete them, run `{holm} {noun} token delete {created}`"
+                    "{place} still has {kind} that were created under the name {}. \
+                     To delete them, run `{holm} {noun} token delete {}`",
+                    Vec::from_iter(creators).join(" or "),
+                    created.join(" ")
                 )));
             }
-            let unknown = names(&|creator| creator.is_none()).join(", ");
+            let unknown = of_kind().filter(|it| it.creator.is_none()).map(|it| it.name.as_str());
+            let unknown = Vec::from_iter(unknown).join(", ");
             if could_create && !unknown.is_empty() {
                 warnings.push(Remainder::possible(format!(
                     "{place} has {kind} without a recorded creator, which {name} may have created: {unknown}. \

@@ -107,7 +107,12 @@ fn differences(state: &State, request: &Request, body: &CreateVm, later: &Comple
         };
         let advice = match state.volumes_of(&record.project).find(is_original) {
             Some(it) => {
-                format!("That volume still exists. To use it, run `holm vm attach {name} {}`", it.name)
+                let node = state.disk_of_volume(it.id).and_then(|disk| state.nodes.get(disk.nodes.iter().next()?));
+                let migration = node.filter(|_| state.nodes.len() > 1).map(|node| {
+                    format!(" `holm vm migrate {name} --node {0}` unless the VM is on node {0}, and then", node.name)
+                });
+                let migration = migration.unwrap_or_default();
+                format!("That volume still exists. To use it, run{migration} `holm vm attach {name} {}`", it.name)
             }
             None => "A backup from before it was left out may have its data. To find one, run `holm backup list`. For an \
                      empty volume, use `holm volume create` and `holm vm attach`"

@@ -140,7 +140,7 @@ pub fn of_volumes(state: &State, request: &Request, vm: VmId) -> Vec<String> {
         .filter(|it| restore.volumes.contains(&it.name) && !it.no_backup && is_left_out(&it.serial()));
     let included = included.map(|volume| {
         format!(
-            "unlike its original, volume {0} is included in backups and restores. To change that, run `holm volume set {0} --backup off`",
+            "unlike its original, volume {0} is included in backups and restores, so the original's last backup can expire. To change that, run `holm volume set {0} --backup off`",
             volume.name
         )
     });

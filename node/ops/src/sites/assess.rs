@@ -96,7 +96,7 @@ pub async fn assess(
         changes.iter().filter_map(|change| change.obstacle(order.request.options)).collect();
     if order.is_from_top {
         obstacles.extend(newer_disks::obstacles(state, project.name(), &changes, order, false));
-        let (refused, doubted) = newer_disks::forgotten_vms(state, &changes, order);
+        let (refused, doubted) = newer_disks::forgotten(state, project.name(), &changes, order);
         obstacles.extend(refused);
         warnings.extend(doubted);
     }

@@ -3,6 +3,8 @@
 use std::ops::RangeInclusive;
 
 use holm_api::site::{Action, ApplyOptions, Effect, SiteChange};
+use holm_model::backup::Backup;
+use holm_model::names::qualified_name;
 use holm_model::node_files::OrphanKind;
 use holm_model::trash::{Cause, Stage};
 use holm_model::vm::Vm;
@@ -43,19 +45,36 @@ pub fn obstacles(
     obstacles
 }
 
-/// The obstacles and the warnings for VMs that the order creates, and that the cell may have had before its restore.
-pub fn forgotten_vms(state: &State, changes: &[SiteChange], order: &Order) -> (Vec<String>, Vec<String>) {
+/// The obstacles and the warnings for VMs and volumes that the order creates, and that the cell may have had before its restore.
+pub fn forgotten(
+    state: &State,
+    project: &str,
+    changes: &[SiteChange],
+    order: &Order,
+) -> (Vec<String>, Vec<String>) {
     let (mut obstacles, mut warnings) = (Vec::new(), Vec::new());
     let is_recent = |since: RangeInclusive<Revision>| {
         order.approved_at.as_ref().is_some_and(|at| since.contains(&at.own))
     };
-    if since_loss(state).is_none_or(is_recent) {
-        return (obstacles, warnings);
-    }
-    let created = changes.iter().filter(|it| it.action == Action::Create && it.setting.is_none());
-    for name in created.filter_map(|it| it.record.strip_prefix("vms/")) {
+    let is_outdated = since_loss(state).is_some_and(|since| !is_recent(since));
+    let created = |kind: &'static str| {
+        let created = changes.iter().filter(|it| it.action == Action::Create && it.setting.is_none());
+        created.filter_map(move |it| it.record.strip_prefix(kind))
+    };
+    warnings.extend(created("volumes/").filter(|_| is_outdated).map(|name| {
+        format!("volume {name} is new and empty. If the cell had it before it was restored or recovered, its data is missing")
+    }));
+    for name in created("vms/") {
         let mut orphans = state.files.values().flat_map(|it| &it.orphans);
-        if orphans.any(|it| {
+        if let Some(backup) = unrestored_backup(state, project, name) {
+            obstacles.push(format!(
+                "VM {name} would get a blank disk, but has a backup that was not restored. Run `holm backup restore --all` in \
+                 the cell, or give the data up with `holm backup delete {} --force`",
+                backup.short_id()
+            ));
+        } else if !is_outdated {
+            continue;
+        } else if orphans.any(|it| {
             matches!(it.kind, OrphanKind::Vm(_) | OrphanKind::Copy { .. })
                 && !it.disks.is_empty()
                 && it.name.as_ref().is_none_or(|known| known == name)
@@ -72,6 +91,14 @@ pub fn forgotten_vms(state: &State, changes: &[SiteChange], order: &Order) -> (V
         }
     }
     (obstacles, warnings)
+}
+
+/// The backup from which the latest restore of the site has not created this VM. A VM that had a record keeps it until a user
+/// deletes it.
+fn unrestored_backup<'a>(state: &'a State, project: &str, name: &str) -> Option<&'a Backup> {
+    let restores = state.vault.site_restores.values().filter(|it| !it.vms.is_empty() && it.covers(project));
+    let vm = restores.max_by_key(|it| it.began)?.vms.get(&qualified_name(project, name))?;
+    state.vault.catalog.get(&vm.backup?).filter(|it| vm.state.lacks_data() && it.vm() != vm.vm)
 }
 
 /// Whether a running node has yet to report its disks to the restored cell.

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use holm_api::Code;
 use holm_api::sso::{BeginSso, FinishSso, SignInOptions, SsoAttempt, SsoLogin};
-use holm_model::access::{AccessMode, AccessToken, Identity, Sso};
+use holm_model::access::{AccessMode, AccessToken, Identity, Person, Sso};
 use holm_model::command::{PeopleChange, SignIn};
 use holm_model::limits::{self, KEY_BYTES_MAX};
 use holm_model::secret::Digest;
@@ -107,18 +107,22 @@ pub async fn finish(app: &App, body: &FinishSso) -> Result<SignedIn> {
 
 /// The account, unless the user info has failed and this sign-in depends on it.
 fn sufficient(state: &State, signed: SignedAccount) -> std::result::Result<Account, Error> {
-    let SignedAccount { account, user_info_failure, .. } = signed;
-    // During an outage, a removed person could otherwise get a new record without their barred address.
-    let may_be_barred = || {
-        account.email.is_none()
-            && state.access.person_of(&identity(state, &account)).is_none()
-            && state.access.people.values().any(|it| it.removed_at.is_some())
-    };
-    match user_info_failure {
-        Some(error) if account.groups.is_none() => Err(error),
-        Some(error @ Error::Unreachable(_)) if may_be_barred() => Err(error),
-        _ => Ok(account),
-    }
+    let is_needed = signed.account.groups.is_none() || may_be_barred(state, &signed);
+    signed.user_info_failure.filter(|_| is_needed).map_or(Ok(signed.account), Err)
+}
+
+/// Whether a removed person could get a new record, because only the failed user info has their barred address.
+pub(super) fn may_be_barred(state: &State, signed: &SignedAccount) -> bool {
+    let SignedAccount { account, user_info_failure: Some(failure), .. } = signed else { return false };
+    // AD FS always refuses the user info, but its user names are addresses or have a domain.
+    let is_ad_fs = matches!(failure, Error::NoUserInfo(_))
+        && account.user_name.as_ref().is_some_and(|it| it.contains(['@', '\\']));
+    let has_address =
+        |it: &Person| it.email.is_some() || it.name.contains('@') || !it.other_addresses.is_empty();
+    !is_ad_fs
+        && account.email.is_none()
+        && state.access.person_of(&identity(state, account)).is_none()
+        && state.access.people.values().any(|it| it.removed_at.is_some() && has_address(it))
 }
 
 /// A person who has lost their last group must not keep its rights through an earlier sign-in.
@@ -128,9 +132,9 @@ async fn after_refusal(app: &App, account: &Account) -> Result<()> {
     let person =
         access.people.values().find(|it| it.issuer == account.issuer && it.subject == account.subject);
     // Some providers omit the claim for a person without groups, so a stranger's account proves nothing.
-    if account.groups.is_none()
-        && (person.is_some_and(|it| it.removed_at.is_none()) || access.people.is_empty())
-    {
+    let is_unproved =
+        access.former_groups_claim.is_some() || access.people.values().all(|it| it.signed_in_at.is_none());
+    if account.groups.is_none() && (is_unproved || person.is_some_and(|it| it.removed_at.is_none())) {
         count_failure(app, "the identity provider does not send the claim with the groups");
     }
     let has_group = account.groups.iter().flatten().any(|it| access.groups.contains_key(it));
@@ -253,7 +257,10 @@ fn refusal(code: Code, message: Message) -> Failure {
 }
 
 fn failure(error: &Error) -> Failure {
-    let is_outage = matches!(error, Error::Unreachable(_) | Error::Unusable(_) | Error::NoKeys);
+    let is_outage = matches!(
+        error,
+        Error::Unreachable(_) | Error::Unusable(_) | Error::NoUserInfo(_) | Error::Claim(_) | Error::NoKeys
+    );
     let code = if is_outage { Code::ProviderUnreachable } else { Code::Unauthenticated };
     Failure::new(code, error.to_string()).hint(error.hint())
 }

@@ -12,7 +12,7 @@ use holm_wording::Worded;
 
 use super::account::identity;
 use super::settings::{for_provider, merged, rehearse, require_full_administrator, trial_key};
-use super::sign_in::{call, now};
+use super::sign_in::{call, may_be_barred, now};
 use crate::people::grants;
 use crate::{Failure, Intent, Result};
 
@@ -84,11 +84,19 @@ fn result(state: &State, sso: &Sso, signed: SignedAccount) -> SsoTrial {
         true => "none of their groups has rights. To give a group rights, run `holm access group set GROUP --role ROLE`".to_owned(),
         false => message.worded(),
     });
+    let refusal = refusal.or_else(|| {
+        let why = "Holm needs the address of a new account, because that of a removed person is barred. Let the provider put it in the ID token";
+        may_be_barred(state, &signed).then(|| why.to_owned())
+    });
     let known = access.person_of(&identity);
     let mut warnings = Vec::new();
     if account.groups.is_none() {
         let others = signed.possible_groups_claims();
         let advice = match others.as_slice() {
+            _ if signed.has_only_reference(&sso.groups_claim) => {
+                "The person has too many groups for a token. Let the provider send only those of this application"
+                    .to_owned()
+            }
             [] => "Let the provider send the groups, or request their scope with `--scope`".to_owned(),
             _ => format!(
                 "These claims contain lists, and may suit `--groups-claim`: {}",

@@ -16,7 +16,7 @@ use holm_vmm::packed_disk::{self, Packer};
 use holm_vmm::storage::{Captured, Error, Progress};
 use tokio::sync::mpsc;
 
-pub use self::source::{CaptureError, Source};
+pub use self::source::{CaptureError, Source, Volumes};
 use crate::{ByteStream, Caller, Failure, Project, READ_TIMEOUT, Result};
 
 const MAX_PAUSE_S: u32 = 60;
@@ -53,9 +53,12 @@ pub async fn start(
         Err(_) if is_pinned(&app.raft.state().state, vm) => app.raft.state(),
         current => current?,
     };
-    let without_exclusions = query.all_volumes.then(|| without_exclusions(&published.state, vm));
-    let state = without_exclusions.as_deref().unwrap_or(&published.state);
-    let source = Source::read(&app, state, project, vm, query.format.unwrap_or(backup::FORMAT)).await?;
+    let format = query.format.unwrap_or(backup::FORMAT);
+    let volumes = if query.all_volumes { Volumes::All } else { Volumes::Included };
+    let mut source = Source::read(&app, &published.state, project, vm, volumes, format).await?;
+    if format >= backup::FORMAT_WITH_EXCLUDED_VOLUMES && !query.all_volumes {
+        source.record.other_excluded_serials = other_excluded_serials(&published.state, vm);
+    }
     let (parts, receiver) = mpsc::channel::<Bytes>(PARTS);
     let stopping = app.stopping.clone().cancelled_owned();
     holm_vmm::task::spawn(async move {
@@ -70,15 +73,10 @@ pub async fn start(
     Ok(received(receiver).take_until(stopping).map(Ok).boxed())
 }
 
-/// The state as it would be if backups included all volumes of `vm`.
-fn without_exclusions(state: &holm_model::State, vm: VmId) -> Box<holm_model::State> {
-    let mut changed = Box::new(state.clone());
-    for id in state.vms.get(&vm).into_iter().flat_map(|vm| &vm.spec.volumes) {
-        if let Some(volume) = changed.volumes.get_mut(id) {
-            volume.no_backup = false;
-        }
-    }
-    changed
+fn other_excluded_serials(state: &Model, vm: VmId) -> Vec<String> {
+    let Some(vm) = state.vms.get(&vm) else { return Vec::new() };
+    let others = state.volumes_of(&vm.project).filter(|it| it.no_backup && !vm.spec.volumes.contains(&it.id));
+    others.map(|it| it.serial()).collect()
 }
 
 fn received(receiver: mpsc::Receiver<Bytes>) -> impl futures::Stream<Item = Bytes> {

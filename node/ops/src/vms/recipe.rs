@@ -84,6 +84,7 @@ pub fn recipe(state: &State, project: &Project, vm: &Vm, now: holm_model::Timest
         left_out,
         volumes,
         excluded_volumes,
+        other_excluded_serials: Vec::new(),
         profile: Some(spec.profile),
         description,
         tags: tags.into_iter().collect(),

@@ -12,6 +12,7 @@ use holm_model::version::Feature;
 use holm_node_base::app::App;
 use holm_node_base::peer::uplink::{self, Status};
 use holm_node_base::peer::{Peer, Timeouts, read_json};
+use holm_node_cells::dial::DialError;
 use holm_node_ops::node_name;
 use hyper::Request;
 use tokio::time::timeout;
@@ -26,9 +27,22 @@ pub async fn notes(app: &App, state: &State) -> Vec<Finding> {
     let link = of_leader.ok().flatten().unwrap_or_else(|| uplink::status(&top.addresses));
     let has_responded = probe.unwrap_or(false);
     if !(link.is_polled && link.is_slow || has_responded && (link.is_polled || link.failure.is_none())) {
+        let advice = match link
+            .failure
+            .as_ref()
+            .is_some_and(|it| it.contains(&DialError::WrongSecret.to_string()))
+        {
+            true => {
+                "If another machine has replaced this one, switch this one off, because its VMs are old copies. \
+                     Otherwise run `holm cell reconnect ADDRESS --token TOKEN` with a new token of the top"
+            }
+            false => {
+                "The VMs keep running, and this cell reconnects automatically. \
+                      If the top has a new address, run `holm cell reconnect ADDRESS`"
+            }
+        };
         let message = format!(
-            "the top `{}` {}{}. The VMs keep running, and this cell reconnects automatically. \
-             If the top has a new address, run `holm cell reconnect ADDRESS`",
+            "the top `{}` {}{}. {advice}",
             top.name,
             if has_responded { "has no link with this cell" } else { "did not respond" },
             link.failure.map(|it| format!(". The last attempt failed at {it}")).unwrap_or_default()

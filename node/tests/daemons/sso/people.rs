@@ -134,3 +134,46 @@ async fn name_of_a_token_removes_only_an_owner_whom_it_resembles() {
     node.delete("/v1/people/carl").await.expect(202);
     site.whoami(&login).await.expect(401);
 }
+
+#[tokio::test]
+async fn removed_person_stays_out_while_the_user_info_fails() {
+    let site = Site::new().await;
+    let node = &site.nodes[0];
+    node.put("/v1/people/bob@shops.example", json!({})).await;
+    node.delete("/v1/people/bob@shops.example").await.expect(202);
+    site.provider.script().claims = json!({"sub": "b", "groups": ["/help desk"]});
+    site.provider.script().user_info = Value::Null;
+    site.login().await.expect(502);
+}
+
+#[tokio::test]
+async fn removal_names_the_account_at_the_provider_of_a_cell() {
+    let (cell, top) = (Site::new().await, Site::new().await);
+    top.login().await.expect(200);
+    crate::cells::join(&cell.nodes[0], &top.nodes[0], "berlin").await;
+    let is_warned = async |top: &crate::daemon::Daemon| {
+        let removed = top.delete("/v1/people/anna@example.com").await.json;
+        removed["warnings"].to_string().contains("may still admit anna@example.com").then_some(())
+    };
+    top.nodes[0].until("the removal names the cell", is_warned).await;
+    cell.login().await.expect(200);
+    let advice = "`holm --in-cell berlin access person remove anna@example.com`";
+    let is_named = async |top: &crate::daemon::Daemon| {
+        let removed = top.delete("/v1/people/anna@example.com").await.json;
+        removed["remaining"].to_string().contains(advice).then_some(())
+    };
+    top.nodes[0].until("the removal names the account", is_named).await;
+}
+
+#[tokio::test]
+async fn further_group_takes_no_download_away() {
+    let site = Site::new().await;
+    let node = &site.nodes[0];
+    let image = crate::image_rights::import(node, "default", "name=server").await;
+    let north = json!([{"key": "region", "operator": "In", "values": ["north"]}]);
+    node.put(super::site::GROUP, json!({"role": "operator"})).await.expect(200);
+    node.put("/v1/sso/groups/staff", json!({"role": "administrator", "cells": north})).await.expect(200);
+    let bearer = format!("Bearer {}", site.login().await.json["token"].as_str().unwrap());
+    let request = format!("GET /v1/images/{}/data", image["id"].as_str().unwrap());
+    site.browser.send(&request, &[("authorization", &bearer)]).await.expect(200);
+}

@@ -71,6 +71,28 @@ async fn user_info_is_needed_only_for_missing_groups() {
 }
 
 #[tokio::test]
+async fn claim_of_a_forbidden_type_is_named() {
+    let site = Site::new().await;
+    site.provider.script().claims = json!({"email_verified": 0});
+    let trial = try_with(&site, json!({})).await;
+    assert_refused(&trial, 409, "email_verified: invalid type");
+    assert_refused(&trial, 409, "Correct that claim");
+}
+
+#[tokio::test]
+async fn mistyped_groups_claim_is_a_warning_also_with_only_new_accounts() {
+    let site = Site::new().await;
+    site.login().await.expect(200);
+    site.set(json!({"groups_claim": "grups"})).await.expect(200);
+    site.provider.script().claims = json!({"sub": "2"});
+    site.provider.script().user_info["sub"] = json!("2");
+    for _ in 0..3 {
+        site.login().await.expect(403);
+    }
+    site.nodes[0].until("the warning is raised", async |_| has_warning(&site).await.then_some(())).await;
+}
+
+#[tokio::test]
 async fn hmac_signature_needs_the_secret_of_the_client() {
     let site = Site::new().await;
     site.provider.script().algorithm = "HS512";

@@ -35,6 +35,7 @@ const EMPTY = {
   devices: '',
   location: '',
   newLocation: '',
+  newPassphrase: '',
   passphrase: '',
   backup: '',
 };
@@ -97,6 +98,7 @@ export function AdoptPanel({ cells }: { cells: Cell[] }): VNode {
     stolen,
     location: (restores && values.location.trim()) || undefined,
     new_location: stolen ? values.newLocation.trim() : undefined,
+    new_passphrase: stolen ? values.newPassphrase : undefined,
     passphrase: restores ? values.passphrase : undefined,
     backup: (restores && values.backup.trim()) || undefined,
     s3: usesS3 ? s3Settings(values) : undefined,
@@ -106,7 +108,8 @@ export function AdoptPanel({ cells }: { cells: Cell[] }): VNode {
   const plan = checked?.input === input ? checked.plan : undefined;
   async function submit(): Promise<'stay' | undefined> {
     if (plan) {
-      await write('post', '/v1/cell-spares/adopt', { body, limitMs: LIMIT_MS, retryLimitMs: 0 });
+      const approved = { ...body, expected_digest: stolen ? plan.restore?.digest : undefined };
+      await write('post', '/v1/cell-spares/adopt', { body: approved, limitMs: LIMIT_MS, retryLimitMs: 0 });
       notify('The adoption has begun.');
       return undefined;
     }
@@ -126,6 +129,7 @@ export function AdoptPanel({ cells }: { cells: Cell[] }): VNode {
     from: body.location,
     backup: body.backup,
     'new-repository': body.new_location,
+    'new-passphrase-file': stolen ? 'FILE' : undefined,
     device,
   });
   const needsConfirmation = restores && plan !== undefined;
@@ -181,7 +185,16 @@ export function AdoptPanel({ cells }: { cells: Cell[] }): VNode {
             help="The top stores neither this nor the credentials. The new machine keeps the credentials."
           />
           {stolen && (
-            <TextField label="New repository" required {...bind('newLocation')} placeholder="s3://backups/berlin-2" />
+            <>
+              <TextField label="New repository" required {...bind('newLocation')} placeholder="s3://backups/berlin-2" />
+              <TextField
+                label="New passphrase"
+                type="password"
+                required
+                {...bind('newPassphrase')}
+                help="The thief may know the old one. Keep this one, because a restore needs it."
+              />
+            </>
           )}
           <TextField label="Backup" {...bind('backup')} help="The id of an earlier one. The default is the newest." />
           {usesS3 && <S3Fields bind={bind} />}

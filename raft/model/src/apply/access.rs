@@ -305,6 +305,7 @@ impl Cx<'_> {
         // A certificate has the same digest in each token that is made for it.
         self.state.access.token_dates.remove(&c.secret);
         self.state.access.access_tokens.insert(c.name.clone(), token);
+        self.remember_token(person, &c.name, self.at);
         self.event(Kind::AccessToken, &c.name, &c.name, "created", message);
         self.delete_orphaned_credentials();
         Ok(Outcome::AccessToken(c.name.clone()))

@@ -179,6 +179,7 @@ impl Cx<'_> {
             full_name: None,
             user_name: None,
             other_addresses: BTreeSet::new(),
+            token_names: Default::default(),
         })
     }
 

@@ -5,6 +5,7 @@ use uuid::Uuid;
 use crate::apply::context::{Cx, invalid, not_found, wrong_state};
 use crate::apply::people::check_required;
 use crate::records::access::{AccessToken, Person, is_reserved_name};
+use crate::values::id::Timestamp;
 use crate::values::reply::{Kind, Reason};
 use crate::values::{codes, limits};
 
@@ -64,11 +65,27 @@ impl Cx<'_> {
         }
         let credentials = access.credentials_of(token.secret).map(|(it, _)| it);
         let changed: Vec<_> = credentials.chain([token]).cloned().collect();
+        let (former, created_at) = (token.person.filter(|id| Some(*id) != person), token.created_at);
+        if let Some(former) = former.and_then(|id| self.state.access.people.get_mut(&id)) {
+            former.token_names.remove(name);
+        }
+        self.remember_token(person, name, created_at);
         for token in changed {
             let token = AccessToken { person, revision: self.revision, ..token };
             self.state.access.access_tokens.insert(token.name.clone(), token);
         }
         self.event(Kind::AccessToken, name, name, "changed", "");
         Ok(())
+    }
+
+    pub(super) fn remember_token(&mut self, owner: Option<Uuid>, name: &str, created_at: Timestamp) {
+        let Some(person) = owner.and_then(|id| self.state.access.people.get_mut(&id)) else { return };
+        let names = &mut person.token_names;
+        if names.len() >= Person::TOKEN_NAMES_MAX
+            && let Some((oldest, _)) = names.iter().min_by_key(|(_, at)| **at)
+        {
+            names.remove(&oldest.clone());
+        }
+        names.entry(name.to_owned()).or_insert(created_at);
     }
 }

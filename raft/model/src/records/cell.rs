@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::records::host_software::HostSoftware;
 use crate::records::line::{RecoveryGrant, Roster};
-use crate::values::id::{ClusterId, Revision, Timestamp};
+use crate::values::id::{ClusterId, Revision, Timestamp, VolumeId};
 use crate::values::limits::{NODES_MAX, clip};
 use crate::values::resources::Resources;
 use crate::values::secret::{Digest, Secret};
@@ -94,6 +94,14 @@ pub struct CellSummary {
     /// The location from which the site can be restored. None before the top has version 10.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub repository: Option<String>,
+    /// The newest local volumes with data, which the backups may lack, with their qualified names. Empty before the top has
+    /// version 10.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub newest_volumes: Vec<(VolumeId, String)>,
+}
+
+impl CellSummary {
+    pub const VOLUMES_MAX: usize = 64;
 }
 
 /// The software on the hosts of a cluster, according to the latest report of each.

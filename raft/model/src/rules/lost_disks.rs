@@ -5,7 +5,7 @@ use crate::records::operation::OperationState;
 use crate::records::vm::{Vm, VmStatus, WantPower};
 use crate::records::volume::{Volume, choice_of};
 use crate::rules::backups::{is_backup_of, newest, newest_of_each};
-use crate::rules::disk_series::{in_backup, is_displaced, last_with};
+use crate::rules::disk_series::{in_backup, is_displaced, last_with, of_disk};
 use crate::rules::names::qualified_name;
 use crate::state::replicated::State;
 use crate::values::codes;
@@ -76,16 +76,24 @@ pub fn advice(state: &State, vm: &Vm) -> Message {
     }
 }
 
-/// The sentence that leads to a backup of this volume. A restore of the whole VM would skip a volume that backups leave out.
+/// The sentence that leads to a backup of this volume. A restore of the whole VM helps only if it would include the volume.
 pub fn advice_for_volume(state: &State, vm: &Vm, volume: &Volume) -> Message {
-    if !volume.no_backup {
+    let series = of_disk(state, volume.id.into());
+    let is_in_latest = backup_of(state, vm, None).is_none_or(|it| in_backup(it).contains(&series));
+    if !state.supports(Feature::ChosenDisks) || !volume.no_backup && is_in_latest {
         return advice(state, vm);
     }
-    let own = state.vault.catalog.values().filter(|it| is_backup_of(state, it, vm));
-    let (name, choice) = (&volume.name, choice_of(Some(&volume.name)));
-    match last_with(state, volume.id.into(), own) {
-        Some(it) => codes::advice_excluded_volume(name, &it.short_id(), &vm.name, &choice, &vm.project),
-        None => codes::advice_excluded_volume_unsaved(name, &vm.project),
+    let (name, choice, project) = (&volume.name, choice_of(Some(&volume.name)), &vm.project);
+    let all = || state.vault.catalog.values();
+    let own = last_with(state, volume.id.into(), all().filter(|it| is_backup_of(state, it, vm)));
+    match (own, last_with(state, volume.id.into(), all()), volume.no_backup) {
+        (Some(it), _, true) => {
+            codes::advice_excluded_volume(name, &it.short_id(), &vm.name, &choice, project)
+        }
+        (Some(it), _, false) => codes::advice_single_volume(&it.short_id(), &vm.name, &choice, project),
+        (None, Some(it), _) => codes::advice_volume_of_other_vm(&it.short_id(), project),
+        (None, None, true) => codes::advice_excluded_volume_unsaved(name, project),
+        (None, None, false) => codes::advice_volume_unsaved(),
     }
 }
 

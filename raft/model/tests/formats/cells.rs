@@ -99,6 +99,7 @@ pub fn commands() -> Vec<Command> {
                 roster: None,
                 software: None,
                 repository: None,
+                newest_volumes: Vec::new(),
                 nodes: 3,
                 nodes_up: 2,
                 zones: BTreeMap::from([("bow".into(), zone)]),

@@ -84,5 +84,7 @@ fn records_are_read_and_written_unchanged() {
         assert!(matches!(reply, Reply::Done(_)), "{reply:?}");
     }
     state.access.people.get_mut(&uuid(90)).unwrap().other_addresses.insert("ozlem@example.com".into());
+    cells::check("snapshot-token-names.mp", &state);
+    state.access.people.get_mut(&uuid(90)).unwrap().token_names.clear();
     cells::check("snapshot-identities.mp", &state);
 }

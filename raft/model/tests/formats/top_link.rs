@@ -101,11 +101,15 @@ fn roster_and_lans_are_read_and_written_unchanged() {
     };
     let mut saved = cell.clone();
     saved.summary.as_mut().unwrap().repository = Some("s3://backups/berlin".into());
+    let mut with_volumes = cell.clone();
+    with_volumes.summary.as_mut().unwrap().newest_volumes =
+        vec![(holm_model::VolumeId(uuid(2)), "ledger".into())];
     cell.summary.as_mut().unwrap().roster = Some(Roster { generation: 2, nodes });
     for (name, command) in [
         ("ReportNode-lans", Command::ReportNode(node)),
         ("ReportCell-roster", Command::ReportCell(cell)),
         ("ReportCell-repository", Command::ReportCell(saved)),
+        ("ReportCell-volumes", Command::ReportCell(with_volumes)),
     ] {
         let entry = entry(command);
         let committed = committed(&format!("entry-{name}.mp"), &entry.encode());

@@ -15,17 +15,19 @@ use crate::output;
 use crate::store::{File, Store, is_abandoned};
 
 /// Deletes backups of `earlier` so that `keep` remain, including the `new` one in `folder`. Adds each deleted folder
-/// to `deleted`, also if another deletion fails.
+/// to `deleted`, also if another deletion fails. `others` has the serial numbers of excluded volumes that the VM does not have now.
 pub fn prune(
     store: &dyn Store,
     earlier: &Catalog,
     new: &BackupRecord,
     folder: &str,
-    keep: usize,
+    (keep, others): (usize, &[String]),
     deleted: &mut Vec<String>,
 ) -> io::Result<()> {
     let images = Stored::read(store)?;
+    let last = last_of_excluded_volumes(&earlier.backups, new, others);
     let expired = expired(&earlier.backups, new, &images, keep).into_iter().map(|entry| &entry.folder);
+    let expired = expired.filter(|folder| !last.contains(folder.as_str()));
     // The new record shows the store's present time.
     let now = store.list(folder)?.into_iter().filter_map(|file| file.modified).max();
     for place in [split(folder).0, images::FOLDER] {
@@ -66,17 +68,21 @@ fn expired<'a>(earlier: &'a [Entry], new: &BackupRecord, images: &Stored, keep: 
         restorable += usize::from(entry.damage.is_none() && has_images(&entry.kept));
         is_needed
     });
-    let last = last_of_excluded_volumes(earlier, new);
-    expired.filter(|entry| !last.contains(entry.folder.as_str())).collect()
+    expired.collect()
 }
 
 /// The folders of the last intact backup of each volume that a later one leaves out. If `new` no longer names the volume, the
 /// last backup that does stays too, because the next run would otherwise not know about the exclusion.
-fn last_of_excluded_volumes<'a>(earlier: &'a [Entry], new: &BackupRecord) -> BTreeSet<&'a str> {
+fn last_of_excluded_volumes<'a>(
+    earlier: &'a [Entry],
+    new: &BackupRecord,
+    others: &[String],
+) -> BTreeSet<&'a str> {
     let own = || earlier.iter().rev().filter(|entry| is_same_vm(&entry.kept.backup, &new.backup));
     let named =
         own().flat_map(|entry| &entry.kept.backup.excluded_volumes).chain(&new.backup.excluded_volumes);
-    let serials: BTreeSet<&str> = named.map(|volume| volume.serial.as_str()).collect();
+    let serials: BTreeSet<&str> =
+        named.map(|volume| &volume.serial).chain(others).map(String::as_str).collect();
     let mut folders = BTreeSet::new();
     for serial in serials {
         let has = |volumes: &[BackupVolume]| volumes.iter().any(|volume| volume.serial == serial);

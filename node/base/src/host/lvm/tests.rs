@@ -77,3 +77,17 @@ fn damaged_configuration_is_an_error() {
     let Some((_root, lvm)) = host("devices { filter = [") else { return };
     assert!(matches!(lvm.visibility(), Err(Error::Program { .. })));
 }
+
+#[test]
+fn device_has_the_names_of_udev_and_of_the_device_mapper() {
+    let root = tempfile::tempdir().unwrap();
+    for (file, text) in
+        [("run/udev/data/b1:3", "S:disk/by-path/a\nE:X=1\n"), ("sys/dev/block/1:3/dm/name", "mpatha\n")]
+    {
+        let file = root.path().join(file);
+        fs::create_dir_all(file.parent().unwrap()).unwrap();
+        fs::write(file, text).unwrap();
+    }
+    let names = names_of(root.path(), "/dev/null").unwrap();
+    assert_eq!(names[2..], ["/dev/block/1:3", "/dev/disk/by-path/a", "/dev/mapper/mpatha"]);
+}

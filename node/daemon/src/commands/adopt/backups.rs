@@ -1,6 +1,6 @@
 //! Reads the repository of a lost site. It writes nothing.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,6 +15,7 @@ use holm_model::version::Feature;
 use holm_model::{RepositoryId, State, snapshot};
 use holm_node_ops::backups::layout::Description;
 use holm_node_ops::backups::{repositories, store};
+use holm_node_ops::cells::adoption::volumes_with_data;
 use holm_node_ops::timestamp;
 use holm_restic::{Id, Repository, STATE_TAG, Snapshot};
 use holm_store::{Link, S3, Store};
@@ -31,6 +32,8 @@ pub struct Found {
     pub repository: RepositoryId,
     pub backups: SiteBackups,
     pub original_name: String,
+    /// The volumes with data that the newest backups lack.
+    pub unsaved_volumes: Vec<String>,
 }
 
 fn location(request: &AdoptCellSpare, place: &str) -> Result<Location> {
@@ -68,9 +71,21 @@ pub fn read(request: &AdoptCellSpare, warnings: &mut Vec<String>) -> Result<Foun
     let chosen = snapshots
         .iter()
         .filter(|(id, _)| id.to_string().starts_with(request.backup.as_deref().unwrap_or("")));
+    let is_state = |snapshot: &Snapshot| snapshot.tags.iter().any(|tag| tag == STATE_TAG);
+    if let Some(id) =
+        request.backup.as_ref().filter(|_| chosen.clone().filter(|(_, it)| is_state(it)).count() > 1)
+    {
+        bail!("several backups begin with {id}. Give --backup more of the id");
+    }
+    let choices = || {
+        let states = snapshots.iter().filter(|(_, it)| is_state(it)).take(STATES_SHOWN);
+        Vec::from_iter(states.map(|(id, it)| format!("{} of {}", id.short(), it.time))).join(", ")
+    };
     let (state_id, saved, bytes) =
         repository.first_state(chosen, warn)?.with_context(|| match &request.backup {
-            Some(id) => format!("{place} has no backup {id} of the cluster state"),
+            Some(id) => {
+                format!("{place} has no backup {id} of the cluster state. The latest ones are {}", choices())
+            }
             None => format!(
                 "{place} has no backup of the cluster state yet. Name an earlier repository with --from"
             ),
@@ -84,12 +99,7 @@ pub fn read(request: &AdoptCellSpare, warnings: &mut Vec<String>) -> Result<Foun
     let original_name = own.name.clone();
     own.is_sheet_confirmed |= own.key_file == Digest(key_file.0) && state.supports(Feature::BackupSeries);
     if request.stolen && request.backup.is_none() {
-        let states =
-            snapshots.iter().filter(|(_, it)| it.tags.iter().any(|tag| tag == STATE_TAG)).take(STATES_SHOWN);
-        warn(format!(
-            "these are the latest choices for --backup: {}",
-            Vec::from_iter(states.map(|(id, it)| format!("{} of {}", id.short(), it.time))).join(", ")
-        ));
+        warn(format!("these are the latest choices for --backup: {}", choices()));
     }
     if let Some(new) = &request.new_location {
         own.name = format!("{original_name:.45}-stolen-{}", state.generation());
@@ -119,7 +129,16 @@ pub fn read(request: &AdoptCellSpare, warnings: &mut Vec<String>) -> Result<Foun
         backup.is_some_and(|it| it.damage.is_some() || is_displaced(&state, it))
     };
     let candidates = usable.clone().filter(|(id, _)| !is_passed_over(id)).map(|(_, it)| it);
-    let backups = summary(&state, id, place, saved, candidates);
+    let digest = Digest::of(&Vec::from_iter(usable.clone().flat_map(|(id, _)| id.0))).to_string();
+    ensure!(
+        request.expected_digest.as_ref().is_none_or(|expected| *expected == digest),
+        "the backups in {place} have changed since they were shown, so the thief may still write there. Revoke the old \
+         credentials, and choose a backup from before the theft with --backup"
+    );
+    let mut backups = summary(&state, id, (place, digest), saved, candidates);
+    let unsaved = Vec::from_iter(volumes_with_data(&state).filter(|it| !backups.ids.contains(&it.id.0)));
+    backups.ids.extend(unsaved.iter().map(|it| it.id.0));
+    let unsaved_volumes = unsaved.iter().map(|it| qualified_name(&it.project, &it.name)).collect();
     let unrecorded = Vec::from_iter(usable.filter(|(id, _)| !is_recorded(id)).map(|(id, _)| Digest(id.0)));
     if request.stolen {
         for mut it in Vec::from_iter(state.vault.repositories.values().cloned()) {
@@ -132,7 +151,7 @@ pub fn read(request: &AdoptCellSpare, warnings: &mut Vec<String>) -> Result<Foun
                 .to_owned(),
         );
     }
-    Ok(Found { state, repository: id, backups, original_name })
+    Ok(Found { state, repository: id, backups, original_name, unsaved_volumes })
 }
 
 /// Other repositories with the same account would keep credentials that may be revoked.
@@ -171,7 +190,7 @@ fn check_after_theft(request: &AdoptCellSpare, state: &State, new: &str) -> Resu
 fn summary<'a>(
     state: &State,
     repository: RepositoryId,
-    place: &str,
+    (place, digest): (&str, String),
     saved: &Snapshot,
     newest_first: impl Iterator<Item = &'a Snapshot>,
 ) -> SiteBackups {
@@ -182,6 +201,7 @@ fn summary<'a>(
             .filter(|vm| !state.vault.drill_vms.contains_key(&vm.id))
             .map(|vm| (qualified_name(&vm.project, &vm.name), None)),
     );
+    let mut ids = BTreeSet::from_iter(state.vms.keys().map(|id| id.0));
     // The restore takes a VM as deleted if a later cluster state lacks it.
     let (mut download_bytes, mut later_vms) = (0, None);
     for snapshot in newest_first {
@@ -190,7 +210,8 @@ fn summary<'a>(
         if later_vms.is_none() && snapshot.tags.iter().any(|it| it == STATE_TAG) {
             later_vms = description.as_ref().map(|it| it.vms.clone());
         }
-        let Some(Content { vm: Some(vm), taken_at, data_bytes, .. }) = description.map(|it| it.content)
+        let Some(Content { vm: Some(vm), taken_at, data_bytes, chunk_bytes, .. }) =
+            description.map(|it| it.content)
         else {
             continue;
         };
@@ -204,16 +225,19 @@ fn summary<'a>(
         if let unset @ None = vms.entry(name).or_default() {
             *unset = Some(timestamp(taken_at));
             download_bytes += data_bytes;
+            ids.extend(chunk_bytes.keys().map(|disk| disk.0).chain([vm.id.0]));
         }
     }
     let mut repositories = Vec::from_iter(state.vault.repositories.values());
     repositories.sort_by_key(|it| it.id != repository);
     SiteBackups {
         key_digests: repositories.iter().map(|it| Digest::of(it.key.reveal()).to_string()).collect(),
+        digest,
         location: place.to_owned(),
         cell_id: state.cluster.as_ref().map(|it| it.id.0).unwrap_or_default(),
         taken_at: holm_api::Timestamp(saved.time.clone()),
         download_bytes,
         vms,
+        ids,
     }
 }

@@ -8,11 +8,12 @@ use std::time::Duration;
 
 use anyhow::{Result, bail, ensure};
 use holm_api::cell_adoption::SiteBackups;
-use holm_model::access::AccessMode;
+use holm_model::access::{AccessMode, Sso};
 use holm_model::cell::{Common, Top};
 use holm_model::image::ImageKind;
 use holm_model::network::{Network, NetworkKind};
 use holm_model::node::Node;
+use holm_model::secret::{Digest, Secret};
 use holm_model::{ClusterId, ResourceClass, State};
 use holm_node_base::health::host_addresses;
 use holm_node_base::spare::fitness::Needs;
@@ -20,6 +21,7 @@ use holm_node_base::spare::order::{INCOMPLETE, LostSite, Order};
 use holm_node_ops::nodes::setup;
 use holm_release::Installation;
 use holm_trust::NodeKey;
+use holm_trust::token::new_secret;
 
 use super::backups::{self, Found};
 use crate::commands::new_node;
@@ -28,7 +30,7 @@ const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 const OLD_MACHINE: &str = "an old machine that returns is locked out of the top and stops writing backups, but starts its own copies \
     of the VMs with their addresses. Keep it disconnected";
 const THIEF: &str = "the thief can read the VMs' disks and all earlier backups, and may have written the newest ones, so compare their \
-    times with that of the theft. All its repositories become read-only, and all schedules use the new one. All join tokens for cells and the logins of this cell are deleted. Replace the secrets in guests, site files and alert targets, and the location of the repository in site files";
+    times with that of the theft. All its repositories become read-only, and all schedules use the new one. All join tokens for cells and the logins of this cell are deleted. Replace the secrets in guests, site files and alert targets, and the location and the passphrase of the repository in site files";
 
 pub struct Site {
     pub state: State,
@@ -42,7 +44,7 @@ fn hosts(state: &State) -> Vec<&Node> {
 
 impl Site {
     pub fn read(order: &Order, address: IpAddr, warnings: &mut Vec<String>) -> Result<Self> {
-        let Found { mut state, repository, backups, original_name } =
+        let Found { mut state, repository, backups, original_name, unsaved_volumes: volumes } =
             backups::read(&order.request, warnings)?;
         let cluster = ClusterId(backups.cell_id);
         let had_name = state.top.as_ref().is_some_and(|it| it.cell == order.top.cell);
@@ -62,7 +64,6 @@ impl Site {
             forget_tokens(&mut state);
         }
         let aggregates = fit_placement(&mut state, warnings);
-        let volumes = unsaved_volumes(&state);
         warnings.extend(
             volumes.iter().map(|it| {
                 format!("volume {it} loses ALL DATA, unless an earlier backup of a VM contains it")
@@ -104,7 +105,6 @@ impl Site {
             protected_vms: state.vms.values().filter(|vm| vm.metadata.protected).map(|vm| vm.id).collect(),
             labels,
             original_name,
-            volumes,
             aggregates,
         };
         Ok(Self { state, backups, lost })
@@ -137,15 +137,6 @@ impl Site {
             ..Needs::default()
         }
     }
-}
-
-fn unsaved_volumes(state: &State) -> Vec<String> {
-    let is_attached = |id| state.vms.values().any(|vm| vm.spec.volumes.contains(id));
-    let with_data = state
-        .volumes
-        .values()
-        .filter(|it| state.disk_of_volume(it.id).is_some_and(|disk| !disk.nodes.is_empty()));
-    with_data.filter(|it| it.no_backup || !is_attached(&it.id)).map(|it| it.name.clone()).collect()
 }
 
 /// Returns the aggregates that the new node inherits.
@@ -239,6 +230,11 @@ fn replace_secrets(state: &mut State, cluster: ClusterId, top: &Top) {
     });
     (access.mode, access.rotation) = (AccessMode::Closed, None);
     access.join_tokens.clear();
+    let new_key = || Secret::new(Digest::of(new_secret().as_bytes()).0.to_vec());
+    access.sso = access.sso.as_deref().map(|it| Sso { key: new_key(), ..it.clone() }.into());
+    if let Some(api) = &mut state.openstack {
+        api.key = new_key();
+    }
     for node in Vec::from_iter(state.nodes.values().cloned()) {
         state.nodes.insert(node.id, Node { key: Some(NodeKey::generate().digest()), ..node });
     }

@@ -50,12 +50,11 @@ pub fn enable_watchdog(root: &Path, run_dir: &Path, is_started: bool) {
             root.join("dev/watchdog").exists(),
             "/dev/watchdog is missing. Load its driver (iTCO_wdt for Intel, sp5100_tco for AMD), and run `holmd watchdog --enable`"
         );
-        if holm_vmm::watchdog::Record::read(run_dir).is_ok_and(|it| it.is_some()) {
-            return Ok("already enabled");
-        }
+        // Its margin may still have to be raised in this cluster.
+        let is_own = holm_vmm::watchdog::Record::read(run_dir).is_ok_and(|it| it.is_some());
         let state = fs::read_to_string(root.join("sys/class/watchdog/watchdog0/state")).unwrap_or_default();
         ensure!(
-            state.trim() != "active",
+            is_own || state.trim() != "active",
             "the device is in use. Unset systemd's RuntimeWatchdogSec or stop the other program, and run `holmd watchdog --enable`"
         );
         ensure!(is_started && manages_services(root), "when holmd runs, run `holmd watchdog --enable`");

@@ -1,8 +1,5 @@
 //! Compares the backups that a machine has found with the top's own records of the cell.
 
-use std::collections::BTreeSet;
-use std::collections::btree_map::Entry;
-
 use holm_api::Code;
 use holm_api::cell_adoption::{AdoptCellSpare, SiteBackups};
 use holm_model::cell::Cell;
@@ -39,21 +36,32 @@ pub fn stolen_keys(
     Ok(if body.stolen { keys } else { Vec::new() })
 }
 
-/// Only the top knows the changes since the backups. This adds the VMs that are younger.
+/// Only the top knows the changes since the backups. This adds the VMs and volumes that are younger.
 pub fn note_later_changes(state: &State, cell: &Cell, backups: &mut SiteBackups, order: &mut Order) {
     let of_cell = state.cells.vms().values().filter(|vm| vm.cell == Some(cell.id));
-    let names = BTreeSet::from_iter(of_cell.map(|vm| qualified_name(vm.project(), vm.name())));
-    let deleted = backups.vms.keys().filter(|it| !names.contains(*it));
-    let Order { warnings, younger_vms, request, .. } = order;
-    warnings.extend(deleted.map(|it| format!("VM {it} returns, although the cell no longer had it")));
+    let vms = Vec::from_iter(of_cell.map(|vm| (vm.id.0, qualified_name(vm.project(), vm.name()))));
+    let deleted = backups.vms.keys().filter(|it| vms.iter().all(|(_, name)| name != *it));
+    let Order { warnings, younger, request, .. } = order;
+    warnings.extend(
+        deleted.map(|it| format!("VM {it} returns, although the cell no longer had a VM with that name")),
+    );
+    // A name can have been given to a new VM or volume, so only the ids count.
+    for (id, name) in vms.into_iter().filter(|(id, _)| !backups.ids.contains(id)) {
+        let instead = match backups.vms.insert(name.clone(), None) {
+            Some(_) => "An earlier VM with its name returns instead",
+            None => "A site file can create it again, without its data",
+        };
+        warnings.push(format!("VM {name} does not return, because it is newer than the backups. {instead}"));
+        younger.insert(id, format!("VM {name}"));
+    }
+    let volumes = cell.summary.iter().flat_map(|it| &it.newest_volumes);
+    for (id, name) in volumes.filter(|(id, _)| !backups.ids.contains(&id.0)) {
+        warnings.push(format!("volume {name} loses ALL DATA, because it is newer than the backups"));
+        younger.insert(id.0, format!("Volume {name}"));
+    }
     // The administrator has chosen to drop the later changes, which are the thief's.
-    let is_intended = request.stolen && request.backup.is_some();
-    for name in names {
-        if let Entry::Vacant(entry) = backups.vms.entry(name) {
-            warnings.push(format!("VM {} does not return, because it was created or renamed after the backups. A site file can create it again, without its data", entry.key()));
-            younger_vms.extend((!is_intended).then(|| entry.key().clone()));
-            entry.insert(None);
-        }
+    if request.stolen && request.backup.is_some() {
+        younger.clear();
     }
     let reported = cell.summary.as_ref().and_then(|it| it.repository.as_ref());
     warnings.extend(

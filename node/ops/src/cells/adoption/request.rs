@@ -1,6 +1,7 @@
 //! Validates the request for an adoption, and makes the machine's order.
 
 use holm_api::Code;
+use holm_api::backups::PASSPHRASE_MIN;
 use holm_api::cell_adoption::{AdoptCellSpare, TopContact};
 use holm_model::cell::{Cell, Top};
 use holm_model::secret::Secret;
@@ -69,7 +70,7 @@ pub fn read(
         node: format!("node-{}", code.id()),
         join_token: None,
         warnings: Vec::new(),
-        younger_vms: Vec::new(),
+        younger: Default::default(),
     };
     Ok((purpose, order))
 }
@@ -81,6 +82,8 @@ fn refuse_unused(body: &AdoptCellSpare) -> Result<()> {
         ("witness", body.witness, (body.add_to.is_some(), "a further node")),
         ("erase_disk", body.erase_disk.is_some(), (!body.witness, "a node that runs VMs")),
         ("new_location", body.new_location.is_some(), (body.stolen, "a stolen site")),
+        ("new_passphrase", body.new_passphrase.is_some(), (body.stolen, "a stolen site")),
+        ("expected_digest", body.expected_digest.is_some(), (body.stolen, "a stolen site")),
         ("stolen", body.stolen, replacement),
         ("confirm_node_off", body.confirm_node_off, replacement),
         ("location", body.location.is_some(), replacement),
@@ -109,6 +112,19 @@ fn complete_replacement(request: &mut AdoptCellSpare, cell: Option<&Cell>) -> Re
             request.location.is_some(),
             "is required after a theft, because the thief may have sent the cell's last report. It is on the recovery sheet",
         )?;
+        let new = request.new_passphrase.as_ref().filter(|it| Some(*it) != request.passphrase.as_ref());
+        require(
+            "new_passphrase",
+            new.is_some(),
+            "is required after a theft, and must differ from the old passphrase, which the thief may know",
+        )?;
+        if new.is_some_and(|it| it.chars().count() < PASSPHRASE_MIN) {
+            let why = format!("must have at least {PASSPHRASE_MIN} characters");
+            return Err(Failure::invalid("new_passphrase", why));
+        }
+    }
+    if request.backup.as_ref().is_some_and(String::is_empty) {
+        return Err(Failure::invalid("backup", "must not be empty"));
     }
     request.location = request.location.take().or_else(|| cell?.summary.as_ref()?.repository.clone());
     require(

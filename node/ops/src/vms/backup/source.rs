@@ -27,6 +27,14 @@ pub struct Source {
     disks: Vec<SourceDisk>,
 }
 
+/// The local volumes to read.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Volumes {
+    Included,
+    /// Also those that backups leave out.
+    All,
+}
+
 pub struct CaptureError {
     pub detail: String,
     pub hint: Option<&'static str>,
@@ -36,7 +44,14 @@ pub struct CaptureError {
 
 impl Source {
     /// Checks that a reader of `format` can get a backup of `vm` from this node.
-    pub async fn read(app: &App, state: &Model, project: &Project, vm: VmId, format: u32) -> Result<Self> {
+    pub async fn read(
+        app: &App,
+        state: &Model,
+        project: &Project,
+        vm: VmId,
+        wanted: Volumes,
+        format: u32,
+    ) -> Result<Self> {
         let record = project.visible(state.vms.get(&vm), |vm| &vm.project);
         let record = record.ok_or_else(|| Failure::new(Code::NotFound, "the VM was deleted"))?;
         let name = &record.name;
@@ -47,7 +62,8 @@ impl Source {
         };
         // A problem of a volume that is left out must not cost the backup of the other disks.
         let mut saved = record.clone();
-        saved.spec.volumes.retain(|id| state.volumes.get(id).is_none_or(|volume| !volume.no_backup));
+        let is_included = |id: &_| state.volumes.get(id).is_none_or(|volume| !volume.no_backup);
+        saved.spec.volumes.retain(|id| wanted == Volumes::All || is_included(id));
         actions::check(state, VmAction::Backup, &saved)?;
         // After a failed restore, an empty backup would become the VM's newest one.
         if lost_disks::is_empty(state, record) {
@@ -66,6 +82,9 @@ impl Source {
         let has_root = holm_model::disk_faults::has_root_disk(state, record);
         let if_missing = has_root.then(|| "the VM's disk is missing from its node".to_owned());
         let mut disks = vec![SourceDisk { id: vm.into(), if_missing }];
+        // The checks above need the real setting, on which their advice depends.
+        let with_all = (wanted == Volumes::All).then(|| without_exclusions(state, vm));
+        let state = with_all.as_deref().unwrap_or(state);
         check_settings(state, record, format)?;
         disks.extend(volumes(state, record, format)?);
         let mut record = recipe(state, &project, record, app.raft.now());
@@ -133,6 +152,17 @@ impl Source {
         record.freeze_problem = captured.freeze.clone().and_then(|freeze| freeze.err());
         Ok(captured)
     }
+}
+
+/// The state as it would be if backups included all volumes of `vm`.
+fn without_exclusions(state: &Model, vm: VmId) -> Box<Model> {
+    let mut changed = Box::new(state.clone());
+    for id in state.vms.get(&vm).into_iter().flat_map(|vm| &vm.spec.volumes) {
+        if let Some(volume) = changed.volumes.get_mut(id) {
+            volume.no_backup = false;
+        }
+    }
+    changed
 }
 
 struct SourceDisk {

@@ -193,6 +193,7 @@ impl Needs {
                     self.add(Feature::Lines, summary.roster.is_some());
                     self.add(Feature::HostUpdates, summary.software.is_some());
                     self.add(Feature::CellAdoptions, summary.repository.is_some());
+                    self.add(Feature::CellAdoptions, !summary.newest_volumes.is_empty());
                 }
             }
             Command::ReportCellMove(c) => match &c.step {

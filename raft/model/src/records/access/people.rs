@@ -1,7 +1,7 @@
 //! People, their identity provider, and the rules that admit and name them.
 
 use std::cmp::Reverse;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
@@ -76,9 +76,16 @@ pub struct Person {
     /// The addresses that were names of the tokens of a removed person. They are barred too.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub other_addresses: BTreeSet<String>,
+    /// The names of the tokens that the person was given, with the time at which each name was first created. They stay after a
+    /// token is deleted, because other tokens have only the name of their creator.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub token_names: BTreeMap<String, Timestamp>,
 }
 
 impl Person {
+    /// With more names, the oldest is forgotten.
+    pub const TOKEN_NAMES_MAX: usize = 256;
+
     /// The person after a change of the provider.
     pub(crate) fn without_account(&self) -> Self {
         Self { issuer: String::new(), subject: String::new(), groups: BTreeSet::new(), ..self.clone() }

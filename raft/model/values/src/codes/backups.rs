@@ -54,6 +54,9 @@ codes! {
     advice_no_backup();
     advice_excluded_volume(volume, backup, vm, disk, project);
     advice_excluded_volume_unsaved(volume, project);
+    advice_single_volume(backup, vm, disk, project);
+    advice_volume_of_other_vm(backup, project);
+    advice_volume_unsaved();
     advice_root_from_backup(vm, advice);
     advice_volume_from_backup(vm, volume, advice);
     site_restore_running(operation);

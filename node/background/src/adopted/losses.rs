@@ -1,0 +1,75 @@
+//! Names the parts of a replaced site that have not returned. It examines the result, not the plan.
+
+use std::collections::BTreeSet;
+
+use holm_model::backup::{SiteVm, SiteVmState};
+use holm_model::names::qualified_name;
+use holm_model::vm::{Vm, VmStatus};
+use holm_model::volume::Volume;
+use holm_model::{State, lost_disks};
+use holm_node_base::spare::order::Order;
+use holm_node_ops::{Failure, vm_name};
+use uuid::Uuid;
+
+/// One sentence for each loss. `failure` is that of the last restore.
+pub fn describe(state: &State, failure: Option<Failure>, order: &Order) -> Vec<String> {
+    let since = state.generations.last().map(|it| it.began).unwrap_or_default();
+    let restores = state.vault.site_restores.values().filter(|it| it.began > since);
+    let entries = Vec::from_iter(restores.flat_map(|it| it.vms.values()));
+
+    let is_faulty = |vm: &&Vm| {
+        (vm.status == VmStatus::Error || lost_disks::describe(state, vm).is_some())
+            && !state.vault.drill_vms.contains_key(&vm.id)
+    };
+    let mut losses = Vec::from_iter(state.vms.values().filter(is_faulty).map(|vm| advice(state, vm)));
+    let absent =
+        entries.iter().filter(|it| it.state.lacks_data() && state.find_vm(&it.project, &it.name).is_none());
+    let absent = BTreeSet::from_iter(absent.map(|it| qualified_name(&it.project, &it.name)));
+    losses.extend(absent.iter().map(|name| not_restored(name)));
+    if losses.is_empty() {
+        losses.extend(failure.map(|it| it.detail));
+    }
+    // Another repository may have had a backup.
+    let restored = restored_ids(state, &entries);
+    let younger = order.younger.iter().filter(|(id, _)| !restored.contains(id));
+    losses.extend(
+        younger.map(|(_, name)| format!("{name} was not restored, because it is newer than the backups")),
+    );
+    let lost = state.volumes.values().filter(|it| it.is_lost() && !restored.contains(&it.id.0));
+    losses.extend(lost.filter(|it| state.users_of_volume(it.id).next().is_none()).map(of_volume));
+    losses
+}
+
+/// The VMs and the disks in the backups that were restored.
+fn restored_ids(state: &State, entries: &[&SiteVm]) -> BTreeSet<Uuid> {
+    let restored = entries.iter().filter(|it| it.state == SiteVmState::Restored);
+    let backups = restored.filter_map(|it| state.vault.catalog.get(&it.backup?));
+    backups
+        .flat_map(|it| it.content.chunk_bytes.keys().map(|disk| disk.0).chain(it.vm().map(|vm| vm.0)))
+        .collect()
+}
+
+fn not_restored(name: &str) -> String {
+    format!("VM {name} was not restored. Fix the cause in the warnings, and run `holm backup restore --all`")
+}
+
+fn advice(state: &State, vm: &Vm) -> String {
+    let name = vm_name(state, vm.id);
+    match (lost_disks::awaits_restore(state, vm), lost_disks::unrestored(state, vm)) {
+        (true, None) => {
+            format!("VM {name} has no backup. To start it with empty disks, run `holm vm start {name}`")
+        }
+        (true, Some(_)) => not_restored(&name),
+        (false, _) => format!("VM {name} does not run. Check it with `holm vm show {name}`"),
+    }
+}
+
+fn of_volume(volume: &Volume) -> String {
+    let name = qualified_name(&volume.project, &volume.name);
+    match volume.no_backup {
+        true => format!("Volume {name} has lost its latest data, because it is left out of backups"),
+        false => format!(
+            "Volume {name} was not restored, because no VM's newest backup contains it. An earlier backup of its former VM may"
+        ),
+    }
+}
