@@ -23,7 +23,7 @@ const REQUESTS: &[(&str, &str, &str)] = &[
     ("aggregate set-inventory", "patch /v1/aggregates/{}", "name add_nodes remove_nodes metadata"),
     ("cluster upgrade", "post /v1/cluster/release", "image"),
     ("node adopt", "post /v1/spares/adopt", ""),
-    ("cell adopt", "post /v1/cell-spares/adopt", "passphrase s3"),
+    ("cell adopt", "post /v1/cell-spares/adopt", "passphrase s3 expected_digest"),
     ("node spares", "get /v1/spares", ""),
     ("cell drain", "patch /v1/cells/{}", "enabled drain"),
     ("cell join", "put /v1/top", ""),

@@ -177,8 +177,13 @@ pub const TEXTS: &[(&str, &str)] = &[
     ),
     (
         "advice_volume_of_other_vm",
-        "Its last backup is of another VM. To get the data in a copy of that VM, run `holm backup restore {backup} \
+        "To get its last backup in a copy of the VM that had it, run `holm backup restore {backup} \
          --name COPY{project|project option}`",
+    ),
+    (
+        "advice_volume_from_files",
+        "The VM was backed up to files. Stop it if it runs, and give the folder of a backup with this volume to \
+         `holm vm restore FOLDER --replace-disk --name {vm} --only-disk {disk}{project|project option}`",
     ),
     ("advice_volume_unsaved", "No repository has an intact backup of this volume"),
     (

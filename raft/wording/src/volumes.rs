@@ -46,7 +46,7 @@ pub const TEXTS: &[(&str, &str)] = &[
     (
         "volume_file_missing",
         "the file of volume `{volume}` is missing on node `{node}`, and Holm does not replace it with an empty one. \
-         Check that the node's disks are mounted, and run `holm check`, which names any backup. If the data is lost, detach the volume and run \
+         Check that the node's disks are mounted. If the data is lost, detach the volume and run \
          `holm volume delete {volume} --delete-data`",
     ),
     (

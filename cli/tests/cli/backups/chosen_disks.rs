@@ -206,6 +206,28 @@ fn last_file_backup_stays_when_the_volume_moves_at_once() {
 }
 
 #[test]
+fn advice_for_a_missing_volume_spares_the_other_disks_and_follows_a_detachment() {
+    let Some(site) = recorder() else { return };
+    std::fs::create_dir(site.path("files")).unwrap();
+    site.good("vm backup db --to @/files --allow-unmounted");
+    let video = files(&site)[1].clone();
+    std::fs::rename(&video, site.path("away")).unwrap();
+    site.bad(
+        "vm export db --to @/export",
+        &["holm vm restore FOLDER --replace-disk --name db --only-disk video"],
+    );
+    std::fs::rename(site.path("away"), &video).unwrap();
+    site.use_directory();
+    until_some("the volume is back", || site.run("backup create db").status.success().then_some(()));
+    site.good("vm detach db video");
+    std::fs::remove_file(video).unwrap();
+    let advice = format!("holm backup restore {} --name COPY", &site.backups("db")[0][..8]);
+    until_some("the check names the backup", || {
+        format!("{:?}", site.run("check")).contains(&advice).then_some(())
+    });
+}
+
+#[test]
 fn setting_of_a_volume_names_its_restored_copy() {
     let Some(site) = recorder() else { return };
     site.use_directory();

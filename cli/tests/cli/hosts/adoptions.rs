@@ -291,7 +291,11 @@ fn reused_names_and_a_later_detachment_hide_no_loss() {
         "volume create loose --size 1G",
         create,
         "vm attach till loose",
+        "vm create app --image disk --memory 64M --disk 1G",
         "backup schedule run nightly",
+        "vm rename app old",
+        "vm create app --image disk --memory 64M --disk 1G",
+        "backup create app",
         "vm detach till loose",
         "backup create till",
         "vm delete web",
@@ -316,6 +320,9 @@ fn reused_names_and_a_later_detachment_hide_no_loss() {
         &adopt,
         &["VM web was not restored", "Volume files was not restored", "Volume loose was not restored"],
     );
+    for name in ["app", "old"] {
+        assert_eq!(top.json(&format!("--in-cell berlin vm show {name}"))["status"], "ACTIVE");
+    }
     assert_is_back(&top, &before);
 }
 

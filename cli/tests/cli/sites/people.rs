@@ -132,6 +132,17 @@ fn removal_remembers_deleted_tokens_and_tells_their_namesakes_apart() {
     top.good(&format!("{create} val"));
     let warnings = top.warnings("access person remove val");
     assert!(!warnings.contains("cron"), "{warnings}");
+
+    top.good("access person set kai");
+    let login = top.good(&format!("{create} kai"));
+    let short =
+        logged_in(&top, &login, "access token create short --role administrator --ttl 5s").output().unwrap();
+    let short = String::from_utf8(short.stdout).unwrap();
+    assert!(succeeds(&top, &short, "access token create leaf --role reader"));
+    assert!(succeeds(&top, &login, "--in-cell berlin access token create later --role reader"));
+    assert!(!top.warnings("access person remove rita").contains("later"));
+    until("the token has expired", || !succeeds(&top, &short, "whoami"));
+    assert!(top.warnings("access person remove kai").contains("delete leaf`"));
 }
 
 #[test]

@@ -3,11 +3,13 @@
 use std::collections::BTreeSet;
 
 use holm_model::backup::{SiteVm, SiteVmState};
+use holm_model::backups::lineage;
 use holm_model::names::qualified_name;
 use holm_model::vm::{Vm, VmStatus};
 use holm_model::volume::Volume;
 use holm_model::{State, lost_disks};
 use holm_node_base::spare::order::Order;
+use holm_node_ops::cells::adoption::volumes_with_data;
 use holm_node_ops::{Failure, vm_name};
 use uuid::Uuid;
 
@@ -29,12 +31,19 @@ pub fn describe(state: &State, failure: Option<Failure>, order: &Order) -> Vec<S
     if losses.is_empty() {
         losses.extend(failure.map(|it| it.detail));
     }
-    // Another repository may have had a backup.
+    // The top knows the records that are newer than the cluster state, and those that a user has deleted meanwhile.
     let restored = restored_ids(state, &entries);
-    let younger = order.younger.iter().filter(|(id, _)| !restored.contains(id));
-    losses.extend(
-        younger.map(|(_, name)| format!("{name} was not restored, because it is newer than the backups")),
-    );
+    let recorded = state.vms.keys().flat_map(|vm| lineage(state, *vm)).map(|it| it.0);
+    let recorded = BTreeSet::from_iter(recorded.chain(volumes_with_data(state).map(|it| it.id.0)));
+    let is_back = |id: &Uuid| restored.contains(id) || recorded.contains(id);
+    let vms =
+        order.vms.iter().filter(|(_, name)| !absent.contains(*name)).map(|(id, name)| (id.0, "VM", name));
+    let known = vms.chain(order.volumes.iter().map(|(id, name)| (id.0, "Volume", name)));
+    losses.extend(known.filter(|(id, ..)| !is_back(id)).map(|(_, kind, name)| {
+        format!(
+            "{kind} {name} was not restored, because the newest backups lack it, or it was deleted meanwhile"
+        )
+    }));
     let lost = state.volumes.values().filter(|it| it.is_lost() && !restored.contains(&it.id.0));
     losses.extend(lost.filter(|it| state.users_of_volume(it.id).next().is_none()).map(of_volume));
     losses

@@ -43,6 +43,7 @@ pub async fn restore(
     let request = &order.request;
     let site = Site { app, request, lost };
     step(&site, reporter, "removing the old nodes", &|| site.remove_old_nodes().boxed()).await?;
+    site.rename_vms(order).boxed().await;
     // An old machine can write to the repositories until these steps, so they precede the long one. The VMs do not wait for a
     // store that is full or away, so both steps are repeated afterwards.
     reporter.begin(&format!("{}. {PATIENCE}", site.next_backups_step())).await?;
@@ -186,6 +187,21 @@ impl Site<'_> {
             nodes::remove(self.app, &intent(), &node.to_string(), true).await?;
         }
         self.set_protected(true).await
+    }
+
+    /// A newer VM may have taken a former name. A VM that cannot be renamed is restored under the name that it had.
+    async fn rename_vms(&self, order: &Order) {
+        let state = self.app.raft.state().state.clone();
+        for (vm, known) in order.vms.iter().filter_map(|(id, name)| Some((state.vms.get(id)?, name))) {
+            let Some(name) = known.rsplit('/').next().filter(|it| *it != vm.name) else { continue };
+            let (mut intent, body) = (intent(), holm_api::vm::RenameVm { name: name.to_owned() });
+            intent.project = intent.project.of_record(&vm.project);
+            if let Err(failure) =
+                Box::pin(vms::metadata::rename(self.app, &intent, &vm.id.to_string(), &body)).await
+            {
+                tracing::warn!(vm = vm.name, cause = failure.detail, "cannot give a VM its latest name");
+            }
+        }
     }
 
     async fn set_protected(&self, protected: bool) -> Result<()> {

@@ -15,7 +15,7 @@ use std::path::Path;
 
 use holm_api::cell_adoption::AdoptCellSpare;
 use holm_model::cell::Top;
-use holm_model::{ClusterId, VmId};
+use holm_model::{ClusterId, VmId, VolumeId};
 use holm_vmm::durable::{self, Sync};
 use serde::{Deserialize, Serialize};
 
@@ -37,8 +37,10 @@ pub struct Order {
     pub join_token: Option<String>,
     /// The findings of the top, for the record of the operation.
     pub warnings: Vec<String>,
-    /// The VMs and volumes that the top knows in the lost cell, but that its backups lack. Each has its kind and name.
-    pub younger: BTreeMap<uuid::Uuid, String>,
+    /// The VMs and the newest volumes that the top knows in the lost cell, with their qualified names. Both are empty if the
+    /// administrator drops the changes of a thief.
+    pub vms: BTreeMap<VmId, String>,
+    pub volumes: BTreeMap<VolumeId, String>,
 }
 
 /// The work that is left for the daemon.

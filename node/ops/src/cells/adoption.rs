@@ -122,9 +122,6 @@ pub async fn adopt(app: &Shared, intent: &Intent, body: &AdoptCellSpare) -> Resu
         order.warnings.push(REMOVED.to_owned());
     }
     plan.warnings.extend(order.warnings.clone());
-    if !order.younger.is_empty() && !plan.warnings.iter().any(|it| it == INCOMPLETE) {
-        plan.warnings.push(INCOMPLETE.to_owned());
-    }
     // The checks can have taken an hour.
     let now = app.raft.read(READ_TIMEOUT).await?;
     let stolen_keys = match order.cell.zip(plan.restore.as_ref()) {
@@ -210,8 +207,10 @@ async fn plan(connection: &mut Connection, state: &State, order: &mut Order) -> 
         .map_err(|error| refused(format!("its report cannot be read ({error})")))?;
     if let Some((restore, cell)) =
         plan.restore.as_mut().zip(order.cell.and_then(|id| state.cells.cells.get(&id)))
+        && note_later_changes(state, cell, restore, order)
+        && !plan.warnings.iter().any(|it| it == INCOMPLETE)
     {
-        note_later_changes(state, cell, restore, order);
+        order.warnings.push(INCOMPLETE.to_owned());
     }
     Ok(plan)
 }

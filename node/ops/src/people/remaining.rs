@@ -8,7 +8,7 @@ use std::time::Duration;
 use futures::future::join_all;
 use holm_model::access::{AccessRole, AccessToken, Person, is_same_name};
 use holm_model::cell::Cell;
-use holm_model::{State, Timestamp, limits};
+use holm_model::{State, limits};
 use holm_node_base::app::App;
 
 use super::likeness::{Likeness, has_lost_letters_of};
@@ -75,7 +75,7 @@ struct Search<'a> {
     created_here: Vec<String>,
 }
 
-/// A valid access token or join token, here or in a cell.
+/// An access token or a valid join token, here or in a cell.
 struct Token {
     /// The word before `token` in its commands.
     noun: &'static str,
@@ -83,8 +83,10 @@ struct Token {
     creator: Option<String>,
     /// The name of the person who owns it.
     owner: Option<String>,
-    /// None in a cell, whose clock may differ.
-    created_at: Option<Timestamp>,
+    created_at: Option<holm_api::Timestamp>,
+    is_in_cell: bool,
+    /// It then counts only as the creator of others.
+    has_expired: bool,
 }
 
 impl Token {
@@ -96,6 +98,8 @@ impl Token {
             creator,
             owner: None,
             created_at: None,
+            is_in_cell: false,
+            has_expired: false,
         })
     }
 }
@@ -109,13 +113,16 @@ impl Search<'_> {
         self.names.iter().any(|own| is_same_name(own, name))
     }
 
-    /// Whether the person has or had a token with this name. At the time `at`, it must not have been another's.
-    fn had_token(&self, name: &str, at: Option<Timestamp>) -> bool {
+    /// Whether the person has or had a token with this name. It must not have been another's when `later` was created.
+    fn had_token(&self, name: &str, later: Option<&Token>) -> bool {
         let Some((person, since)) = self.person.and_then(|it| Some((it, it.token_names.get(name)?))) else {
             return false;
         };
+        let Some((later, at)) = later.and_then(|it| Some((it, it.created_at.as_ref()?))) else { return true };
         let present = self.state.access.access_tokens.get(name).filter(|it| it.person != Some(person.id));
-        at.is_none_or(|at| at >= *since && present.is_none_or(|it| at < it.created_at))
+        // A cell whose clock is behind must not hide a token.
+        (later.is_in_cell || *at >= timestamp(*since))
+            && present.is_none_or(|it| *at < timestamp(it.created_at))
     }
 
     fn resembles(&self, other: &Likeness) -> bool {
@@ -126,14 +133,16 @@ impl Search<'_> {
         let (access, now, grant) = (&self.state.access, self.app.raft.now(), self.caller.grant());
         let tokens = access.access_tokens.values().filter(|it| {
             let is_own = it.delegation.is_none() && self.state.top_of(it).is_none();
-            is_own && !it.has_expired(now) && self.caller.includes(&it.grant())
+            is_own && self.caller.includes(&it.grant())
         });
         let tokens = tokens.map(|it| Token {
             noun: ACCESS_TOKENS,
             name: it.name.clone(),
             creator: it.creator.as_ref().map(|it| it.name.clone()),
             owner: it.person.and_then(|id| access.people.get(&id)).map(|it| it.name.clone()),
-            created_at: Some(it.created_at),
+            created_at: Some(timestamp(it.created_at)),
+            is_in_cell: false,
+            has_expired: it.has_expired(now),
         });
         let joining = access.join_tokens.values().filter(|it| it.expires_at > now && grant.cells.is_empty());
         let joining = joining.filter_map(|it| {
@@ -196,7 +205,7 @@ impl Search<'_> {
         cell.up && self.app.links.within(cell.id, CONFIRM_TIMEOUT, copied).await.is_ok_and(|it| it.is_ok())
     }
 
-    /// The cell's valid tokens, except copies of present ones. Names are checked, because they become part of commands.
+    /// The cell's tokens, except copies of present ones. Names are checked, because they become part of commands.
     async fn tokens_in(&self, cell: &Cell) -> Option<Vec<Token>> {
         let (tokens, joining) = tokio::join!(
             cells::list::<holm_api::AccessToken>(self.app, cell, "access-tokens"),
@@ -209,14 +218,16 @@ impl Search<'_> {
         let tokens = tokens.into_iter().filter(|it| {
             let original = self.state.access.access_tokens.get(&it.name);
             let is_copy = original.is_some_and(|original| timestamp(original.created_at) == it.created_at);
-            !is_copy && it.owner.is_none() && it.expires_at.as_ref().is_none_or(|at| *at > now)
+            !is_copy && it.owner.is_none()
         });
         let tokens = tokens.map(|it| Token {
             noun: ACCESS_TOKENS,
             name: it.name,
             creator: it.created_by,
             owner: it.person,
-            created_at: None,
+            created_at: Some(it.created_at),
+            is_in_cell: true,
+            has_expired: it.expires_at.is_some_and(|at| at <= now),
         });
         let joining = joining?.into_iter().filter(|it| it.expires_at > now).filter_map(|it| {
             Token::for_joining(it.for_cells, it.uses_left, it.id.to_string(), it.created_by)
@@ -241,30 +252,33 @@ impl Search<'_> {
 
     fn has_created(&self, token: &Token, descendants: &BTreeSet<&str>) -> bool {
         token.creator.as_deref().is_some_and(|creator| {
-            self.is_theirs(creator)
-                || self.had_token(creator, token.created_at)
-                || descendants.contains(creator)
+            self.is_theirs(creator) || self.had_token(creator, Some(token)) || descendants.contains(creator)
         })
     }
 
     /// Creators are compared by name, because a person keeps their name when their token is replaced.
     fn describe(&self, place: &str, holm: &str, tokens: &[Token]) -> Vec<Remainder> {
         // An explicit owner settles a similar name.
-        let (own, others): (Vec<&Token>, Vec<&Token>) = tokens.iter().partition(|it| {
-            let holder = it.owner.as_ref().unwrap_or(&it.name);
-            // The name of a program's token, such as `ci`, says nothing about `ci-prod`.
-            let is_human = self.person.is_some_and(|it| it.signed_in_at.is_some() || it.name.contains('@'));
-            let device =
-                if is_human && it.owner.is_none() { Likeness::of_device_token(&it.name) } else { Vec::new() };
-            let has_name_of_token = it.owner.is_none() && self.had_token(&it.name, it.created_at);
-            it.noun == ACCESS_TOKENS
-                && (self.is_theirs(holder)
-                    || has_name_of_token
-                    || device.iter().chain([&Likeness::of(holder)]).any(|name| self.resembles(name))
-                    || self
-                        .person
-                        .is_some_and(|it| has_lost_letters_of(it, holder) || is_shown_as(it, holder)))
-        });
+        let (own, others): (Vec<&Token>, Vec<&Token>) =
+            tokens.iter().filter(|it| !it.has_expired).partition(|it| {
+                let holder = it.owner.as_ref().unwrap_or(&it.name);
+                // The name of a program's token, such as `ci`, says nothing about `ci-prod`.
+                let is_human =
+                    self.person.is_some_and(|it| it.signed_in_at.is_some() || it.name.contains('@'));
+                let device = if is_human && it.owner.is_none() {
+                    Likeness::of_device_token(&it.name)
+                } else {
+                    Vec::new()
+                };
+                let has_name_of_token = it.owner.is_none() && self.had_token(&it.name, Some(it));
+                it.noun == ACCESS_TOKENS
+                    && (self.is_theirs(holder)
+                        || has_name_of_token
+                        || device.iter().chain([&Likeness::of(holder)]).any(|name| self.resembles(name))
+                        || self
+                            .person
+                            .is_some_and(|it| has_lost_letters_of(it, holder) || is_shown_as(it, holder)))
+            });
         let could_create = !own.is_empty()
             || self.person.is_some_and(|it| it.signed_in_at.is_some())
             || self.deleted.is_none_or(|it| it.role == AccessRole::Administrator);

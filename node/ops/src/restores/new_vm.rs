@@ -107,7 +107,7 @@ fn differences(state: &State, request: &Request, body: &CreateVm, later: &Comple
         };
         let advice = match state.volumes_of(&record.project).find(is_original) {
             Some(it) => {
-                let node = state.disk_of_volume(it.id).and_then(|disk| state.nodes.get(disk.nodes.iter().next()?));
+                let node = state.disk_of_volume(it.id).and_then(|disk| state.nodes.get(disk.nodes.first()?));
                 let migration = node.filter(|_| state.nodes.len() > 1).map(|node| {
                     format!(" `holm vm migrate {name} --node {0}` unless the VM is on node {0}, and then", node.name)
                 });

@@ -40,7 +40,7 @@ impl Request {
             return Ok(());
         };
         let hint = if self.record.excluded_volumes.iter().any(|it| choice_of(Some(&it.name)) == *name) {
-            "the backup of this volume was turned off. Give the id of a backup from before that. `holm backup list` shows \
+            "the backup of this volume was turned off. Give the id or the dated folder of a backup from before that. For a repository, `holm backup list` shows \
              the later ones as partial"
                 .to_owned()
         } else if present.is_empty() {

@@ -150,10 +150,12 @@ async fn removed_person_stays_out_while_the_user_info_fails() {
 async fn removal_names_the_account_at_the_provider_of_a_cell() {
     let (cell, top) = (Site::new().await, Site::new().await);
     top.login().await.expect(200);
+    top.provider.script().user_info["email"] = json!("married@example.com");
+    top.login().await.expect(200);
     crate::cells::join(&cell.nodes[0], &top.nodes[0], "berlin").await;
     let is_warned = async |top: &crate::daemon::Daemon| {
         let removed = top.delete("/v1/people/anna@example.com").await.json;
-        removed["warnings"].to_string().contains("may still admit anna@example.com").then_some(())
+        removed["warnings"].to_string().contains("may still admit married@example.com").then_some(())
     };
     top.nodes[0].until("the removal names the cell", is_warned).await;
     cell.login().await.expect(200);

@@ -7,6 +7,7 @@ use crate::records::node_files::{Orphan, OrphanKind};
 use crate::records::trash::{Cause, Stage, TrashItem};
 use crate::records::vm::{DiskLoss, Fault, Vm, VmStatus, WantPower};
 use crate::records::volume::{FileProblem, Volume};
+use crate::rules::disk_series::last_with;
 use crate::rules::fitness::impairment;
 use crate::rules::lost_disks::{advice, advice_for_volume};
 use crate::rules::names::qualified_name;
@@ -133,7 +134,10 @@ pub fn root_missing(state: &State, vm: &Vm) -> Message {
 fn volume_missing(state: &State, volume: &Volume, disk: &Disk) -> Message {
     let node = disk.nodes.first().map_or("", |node| node_name(state, *node));
     let Some(user) = state.users_of_volume(volume.id).next() else {
-        return match where_found(state, disk.id, |_| true) {
+        let backup = last_with(state, disk.id, state.vault.catalog.values());
+        let backup = backup.filter(|_| state.supports(Feature::ChosenDisks));
+        let restore = || Some(codes::advice_volume_of_other_vm(&backup?.short_id(), &volume.project));
+        return match where_found(state, disk.id, |_| true).or_else(restore) {
             Some(next) => codes::volume_file_elsewhere(&volume.name, &node, &next),
             None => codes::volume_file_missing(&volume.name, &node),
         };

@@ -79,7 +79,8 @@ pub fn advice(state: &State, vm: &Vm) -> Message {
 /// The sentence that leads to a backup of this volume. A restore of the whole VM helps only if it would include the volume.
 pub fn advice_for_volume(state: &State, vm: &Vm, volume: &Volume) -> Message {
     let series = of_disk(state, volume.id.into());
-    let is_in_latest = backup_of(state, vm, None).is_none_or(|it| in_backup(it).contains(&series));
+    let has_files = state.vault.exported_at.contains_key(&vm.id);
+    let is_in_latest = backup_of(state, vm, None).map_or(!has_files, |it| in_backup(it).contains(&series));
     if !state.supports(Feature::ChosenDisks) || !volume.no_backup && is_in_latest {
         return advice(state, vm);
     }
@@ -93,6 +94,7 @@ pub fn advice_for_volume(state: &State, vm: &Vm, volume: &Volume) -> Message {
         (Some(it), _, false) => codes::advice_single_volume(&it.short_id(), &vm.name, &choice, project),
         (None, Some(it), _) => codes::advice_volume_of_other_vm(&it.short_id(), project),
         (None, None, true) => codes::advice_excluded_volume_unsaved(name, project),
+        (None, None, false) if has_files => codes::advice_volume_from_files(&vm.name, &choice, project),
         (None, None, false) => codes::advice_volume_unsaved(),
     }
 }

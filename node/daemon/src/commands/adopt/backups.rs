@@ -8,11 +8,13 @@ use std::time::Duration;
 use anyhow::{Context, Result, anyhow, bail, ensure};
 use holm_api::cell_adoption::{AdoptCellSpare, SiteBackups};
 use holm_model::backup::{Content, Location};
-use holm_model::disk_series::is_displaced;
+use holm_model::backups::lineage;
+use holm_model::disk_series::{is_displaced, of_disk};
 use holm_model::names::qualified_name;
 use holm_model::secret::Digest;
 use holm_model::version::Feature;
-use holm_model::{RepositoryId, State, snapshot};
+use holm_model::{RepositoryId, State, VmId, snapshot};
+use holm_node_base::spare::order::Order;
 use holm_node_ops::backups::layout::Description;
 use holm_node_ops::backups::{repositories, store};
 use holm_node_ops::cells::adoption::volumes_with_data;
@@ -54,7 +56,7 @@ fn open(location: &Location) -> Result<Arc<dyn Store>> {
     Ok(store::open(location, &Arc::new(link))?)
 }
 
-pub fn read(request: &AdoptCellSpare, warnings: &mut Vec<String>) -> Result<Found> {
+pub fn read(Order { request, vms, .. }: &Order, warnings: &mut Vec<String>) -> Result<Found> {
     let (place, passphrase) = request
         .location
         .as_ref()
@@ -135,9 +137,12 @@ pub fn read(request: &AdoptCellSpare, warnings: &mut Vec<String>) -> Result<Foun
         "the backups in {place} have changed since they were shown, so the thief may still write there. Revoke the old \
          credentials, and choose a backup from before the theft with --backup"
     );
-    let mut backups = summary(&state, id, (place, digest), saved, candidates);
-    let unsaved = Vec::from_iter(volumes_with_data(&state).filter(|it| !backups.ids.contains(&it.id.0)));
-    backups.ids.extend(unsaved.iter().map(|it| it.id.0));
+    let mut backups = summary(&state, id, (place, digest), saved, vms, candidates);
+    let unsaved =
+        Vec::from_iter(volumes_with_data(&state).filter(|it| {
+            [it.id.0, of_disk(&state, it.id.into()).0].iter().all(|id| !backups.ids.contains(id))
+        }));
+    backups.ids.extend(volumes_with_data(&state).map(|it| it.id.0));
     let unsaved_volumes = unsaved.iter().map(|it| qualified_name(&it.project, &it.name)).collect();
     let unrecorded = Vec::from_iter(usable.filter(|(id, _)| !is_recorded(id)).map(|(id, _)| Digest(id.0)));
     if request.stolen {
@@ -192,14 +197,21 @@ fn summary<'a>(
     repository: RepositoryId,
     (place, digest): (&str, String),
     saved: &Snapshot,
+    present_names: &BTreeMap<VmId, String>,
     newest_first: impl Iterator<Item = &'a Snapshot>,
 ) -> SiteBackups {
+    let name_of = |id: VmId, project: &str, name: &str| {
+        present_names.get(&id).cloned().unwrap_or_else(|| qualified_name(project, name))
+    };
+    // A restored VM continues the backups of its predecessors.
+    let heirs =
+        BTreeMap::from_iter(state.vms.values().flat_map(|vm| lineage(state, vm.id).map(move |id| (id, vm))));
     let mut vms = BTreeMap::from_iter(
         state
             .vms
             .values()
             .filter(|vm| !state.vault.drill_vms.contains_key(&vm.id))
-            .map(|vm| (qualified_name(&vm.project, &vm.name), None)),
+            .map(|vm| (name_of(vm.id, &vm.project, &vm.name), None)),
     );
     let mut ids = BTreeSet::from_iter(state.vms.keys().map(|id| id.0));
     // The restore takes a VM as deleted if a later cluster state lacks it.
@@ -210,22 +222,22 @@ fn summary<'a>(
         if later_vms.is_none() && snapshot.tags.iter().any(|it| it == STATE_TAG) {
             later_vms = description.as_ref().map(|it| it.vms.clone());
         }
-        let Some(Content { vm: Some(vm), taken_at, data_bytes, chunk_bytes, .. }) =
+        let Some(Content { vm: Some(vm), taken_at, data_bytes, chunk_bytes, series, .. }) =
             description.map(|it| it.content)
         else {
             continue;
         };
-        let name = match state.vms.get(&vm.id) {
-            Some(known) => qualified_name(&known.project, &known.name),
+        let name = match state.vms.get(&vm.id).or(heirs.get(&vm.id).copied()) {
+            Some(known) => name_of(known.id, &known.project, &known.name),
             None if later_vms.as_ref().is_none_or(|all| all.contains(&vm.id)) => {
-                qualified_name(&vm.project, &vm.name)
+                name_of(vm.id, &vm.project, &vm.name)
             }
             None => continue,
         };
         if let unset @ None = vms.entry(name).or_default() {
             *unset = Some(timestamp(taken_at));
             download_bytes += data_bytes;
-            ids.extend(chunk_bytes.keys().map(|disk| disk.0).chain([vm.id.0]));
+            ids.extend(chunk_bytes.keys().chain(&series).map(|disk| disk.0).chain([vm.id.0]));
         }
     }
     let mut repositories = Vec::from_iter(state.vault.repositories.values());

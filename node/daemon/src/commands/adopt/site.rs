@@ -45,7 +45,7 @@ fn hosts(state: &State) -> Vec<&Node> {
 impl Site {
     pub fn read(order: &Order, address: IpAddr, warnings: &mut Vec<String>) -> Result<Self> {
         let Found { mut state, repository, backups, original_name, unsaved_volumes: volumes } =
-            backups::read(&order.request, warnings)?;
+            backups::read(order, warnings)?;
         let cluster = ClusterId(backups.cell_id);
         let had_name = state.top.as_ref().is_some_and(|it| it.cell == order.top.cell);
         ensure!(

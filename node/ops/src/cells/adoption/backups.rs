@@ -1,11 +1,13 @@
 //! Compares the backups that a machine has found with the top's own records of the cell.
 
+use std::collections::BTreeMap;
+
 use holm_api::Code;
 use holm_api::cell_adoption::{AdoptCellSpare, SiteBackups};
 use holm_model::cell::Cell;
 use holm_model::names::qualified_name;
 use holm_model::secret::Digest;
-use holm_model::{ClusterId, State};
+use holm_model::{ClusterId, State, VmId, VolumeId};
 use holm_node_base::diagnostics::host_logs::printable;
 use holm_node_base::spare::order::Order;
 
@@ -36,33 +38,32 @@ pub fn stolen_keys(
     Ok(if body.stolen { keys } else { Vec::new() })
 }
 
-/// Only the top knows the changes since the backups. This adds the VMs and volumes that are younger.
-pub fn note_later_changes(state: &State, cell: &Cell, backups: &mut SiteBackups, order: &mut Order) {
-    let of_cell = state.cells.vms().values().filter(|vm| vm.cell == Some(cell.id));
-    let vms = Vec::from_iter(of_cell.map(|vm| (vm.id.0, qualified_name(vm.project(), vm.name()))));
-    let deleted = backups.vms.keys().filter(|it| vms.iter().all(|(_, name)| name != *it));
-    let Order { warnings, younger, request, .. } = order;
-    warnings.extend(
-        deleted.map(|it| format!("VM {it} returns, although the cell no longer had a VM with that name")),
-    );
-    // A name can have been given to a new VM or volume, so only the ids count.
-    for (id, name) in vms.into_iter().filter(|(id, _)| !backups.ids.contains(id)) {
+/// The values of [`Order::vms`] and [`Order::volumes`].
+pub fn known_records(state: &State, cell: &Cell) -> (BTreeMap<VmId, String>, BTreeMap<VolumeId, String>) {
+    let vms = state.cells.vms().values().filter(|vm| vm.cell == Some(cell.id));
+    let volumes = cell.summary.iter().flat_map(|it| it.newest_volumes.clone());
+    (vms.map(|vm| (vm.id, qualified_name(vm.project(), vm.name()))).collect(), volumes.collect())
+}
+
+/// Only the top knows the changes since the backups. This adds the VMs and volumes that they lack, and returns whether there
+/// are any. A name can have been given to a new one, so only the ids count.
+pub fn note_later_changes(state: &State, cell: &Cell, backups: &mut SiteBackups, order: &mut Order) -> bool {
+    let ((vms, volumes), warnings) = (known_records(state, cell), &mut order.warnings);
+    let deleted = backups.vms.keys().filter(|it| vms.values().all(|name| name != *it));
+    warnings.extend(deleted.map(|it| format!("VM {it} returns, although the cell no longer had it")));
+    let before = warnings.len();
+    for (_, name) in vms.iter().filter(|(id, _)| !backups.ids.contains(&id.0)) {
         let instead = match backups.vms.insert(name.clone(), None) {
             Some(_) => "An earlier VM with its name returns instead",
             None => "A site file can create it again, without its data",
         };
-        warnings.push(format!("VM {name} does not return, because it is newer than the backups. {instead}"));
-        younger.insert(id, format!("VM {name}"));
+        warnings.push(format!("VM {name} does not return, because the newest backups lack it. {instead}"));
     }
-    let volumes = cell.summary.iter().flat_map(|it| &it.newest_volumes);
-    for (id, name) in volumes.filter(|(id, _)| !backups.ids.contains(&id.0)) {
-        warnings.push(format!("volume {name} loses ALL DATA, because it is newer than the backups"));
-        younger.insert(id.0, format!("Volume {name}"));
-    }
-    // The administrator has chosen to drop the later changes, which are the thief's.
-    if request.stolen && request.backup.is_some() {
-        younger.clear();
-    }
+    let volumes = volumes.iter().filter(|(id, _)| !backups.ids.contains(&id.0));
+    warnings.extend(
+        volumes.map(|(_, name)| format!("volume {name} loses ALL DATA, because the newest backups lack it")),
+    );
+    let is_incomplete = warnings.len() > before && !order.vms.is_empty();
     let reported = cell.summary.as_ref().and_then(|it| it.repository.as_ref());
     warnings.extend(
         reported.filter(|it| it.trim_end_matches('/') != backups.location.trim_end_matches('/')).map(|it| {
@@ -73,4 +74,5 @@ pub fn note_later_changes(state: &State, cell: &Cell, backups: &mut SiteBackups,
             )
         }),
     );
+    is_incomplete
 }

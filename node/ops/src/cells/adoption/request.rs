@@ -12,6 +12,7 @@ use holm_store::S3;
 use holm_trust::pairing::PairingCode;
 use holm_trust::token::new_secret;
 
+use super::backups::known_records;
 use crate::{Failure, Result, cells};
 
 pub fn read(
@@ -62,6 +63,8 @@ pub fn read(
         common: Default::default(),
     };
     let cell = purpose.cell().filter(|id| state.cells.cells.contains_key(id));
+    let lost = cell.filter(|_| body.replaces.is_some() && !(body.stolen && body.backup.is_some()));
+    let (vms, volumes) = lost.map(|id| known_records(state, &state.cells.cells[&id])).unwrap_or_default();
     // The label of the machine has this id, and no earlier node of the cell has the name.
     let order = Order {
         request,
@@ -70,7 +73,8 @@ pub fn read(
         node: format!("node-{}", code.id()),
         join_token: None,
         warnings: Vec::new(),
-        younger: Default::default(),
+        vms,
+        volumes,
     };
     Ok((purpose, order))
 }

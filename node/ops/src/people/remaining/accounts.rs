@@ -1,8 +1,9 @@
 //! The accounts at a provider that remain, here and in cells.
 
-use holm_model::access::Person;
+use holm_model::access::{Person, is_same_name};
 use holm_model::cell::Cell;
 use holm_model::limits;
+use holm_model::version::Feature;
 
 use super::{Remainder, Search, is_shown_as};
 use crate::access_tokens::cells;
@@ -89,24 +90,35 @@ impl Search<'_> {
             is_same_provider && it.subject.as_ref() == self.person.map(|own| &own.subject)
                 || names.any(|name| self.is_theirs(name) || self.resembles(&Likeness::of(name)))
         });
-        let (place, holm) = (&cell.name, format!("holm --in-cell {} access person", cell.name));
-        if let Some(Person { name, .. }) =
-            self.person.filter(|it| it.removed_at.is_some() && similar.is_empty())
-        {
+        let (place, holm) = (&cell.name, format!("holm --in-cell {} access", cell.name));
+        let (removed, present): (Vec<_>, Vec<_>) =
+            similar.into_iter().partition(|it| it.removed_at.is_some());
+        if let Some(person) = self.person.filter(|it| it.removed_at.is_some() && present.is_empty()) {
+            // The cell bars an account by its subject, or else by the latest address.
+            let address = person.email.as_ref().filter(|it| limits::is_email(it)).unwrap_or(&person.name);
+            let bars = |it: &holm_api::person::Person| {
+                is_same_provider && it.subject.as_ref() == Some(&person.subject)
+                    || it.email.iter().chain([&it.name]).any(|name| is_same_name(name, address))
+            };
+            let version = cell.summary.as_ref().and_then(|it| it.version);
+            let add = match version >= Some(Feature::Identities.version()) {
+                true => format!("person set {address}"),
+                false => format!("token create {address} --role reader"),
+            };
             let warning = format!(
-                "cell {place} has its own single sign-on, which may still admit {name}. To bar them there, run \
-                 `{holm} set {name}` and `{holm} remove {name}`"
+                "cell {place} has its own single sign-on, which may still admit {address}. Disable their account at its \
+                 provider, and run `{holm} {add}` and `{holm} person remove {address}`"
             );
-            return Some(vec![Remainder { warning, is_theirs: is_same_provider }]);
+            let remainder = Remainder { warning, is_theirs: is_same_provider };
+            return Some(Vec::from_iter((!removed.iter().any(bars)).then_some(remainder)));
         }
-        let present = similar.into_iter().filter(|it| it.removed_at.is_none()).map(|it| it.name);
         let remainder = |name: String| {
             limits::token_name("name", &name).ok()?;
             Some(Remainder::theirs(format!(
                 "cell {place} has its own single sign-on, and its person {name} has the same account or a similar name. \
-                 To end their access, run `{holm} remove {name}`"
+                 To end their access, run `{holm} person remove {name}`"
             )))
         };
-        present.map(remainder).collect()
+        present.into_iter().map(|it| remainder(it.name)).collect()
     }
 }

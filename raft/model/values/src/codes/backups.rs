@@ -57,6 +57,7 @@ codes! {
     advice_single_volume(backup, vm, disk, project);
     advice_volume_of_other_vm(backup, project);
     advice_volume_unsaved();
+    advice_volume_from_files(vm, disk, project);
     advice_root_from_backup(vm, advice);
     advice_volume_from_backup(vm, volume, advice);
     site_restore_running(operation);
