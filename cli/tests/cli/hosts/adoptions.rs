@@ -292,7 +292,11 @@ fn reused_names_and_a_later_detachment_hide_no_loss() {
         create,
         "vm attach till loose",
         "vm create app --image disk --memory 64M --disk 1G",
+        "vm create again --image disk --memory 64M --disk 1G",
         "backup schedule run nightly",
+        "vm delete again",
+        "vm create again --image disk --memory 64M --disk 1G",
+        "backup create again",
         "vm rename app old",
         "vm create app --image disk --memory 64M --disk 1G",
         "backup create app",
@@ -320,7 +324,7 @@ fn reused_names_and_a_later_detachment_hide_no_loss() {
         &adopt,
         &["VM web was not restored", "Volume files was not restored", "Volume loose was not restored"],
     );
-    for name in ["app", "old"] {
+    for name in ["again", "app", "old"] {
         assert_eq!(top.json(&format!("--in-cell berlin vm show {name}"))["status"], "ACTIVE");
     }
     assert_is_back(&top, &before);

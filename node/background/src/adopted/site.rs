@@ -1,5 +1,6 @@
 //! Brings a site back on its restored cluster state, with the requests that an administrator would send.
 
+use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
@@ -13,7 +14,7 @@ use holm_model::access::AccessRole;
 use holm_model::backup::{SiteEnd, SiteRestore, SiteVm, SiteVmState};
 use holm_model::command::BackupRequest;
 use holm_model::vm::VmStatus;
-use holm_model::{Kind, OperationId, Outcome, State, WriterId};
+use holm_model::{Kind, OperationId, Outcome, State, VmId, WriterId, lost_disks};
 use holm_node_base::app::Shared;
 use holm_node_base::spare::order::{LostSite, Order};
 use holm_node_base::tasks::Backoff;
@@ -41,9 +42,9 @@ pub async fn restore(
     reporter: &mut Reporter<'_>,
 ) -> std::result::Result<std::result::Result<(), String>, Unwanted> {
     let request = &order.request;
-    let site = Site { app, request, lost };
+    let site = Site { app, request, lost, known_vms: &order.vms };
     step(&site, reporter, "removing the old nodes", &|| site.remove_old_nodes().boxed()).await?;
-    site.rename_vms(order).boxed().await;
+    site.rename_vms().boxed().await;
     // An old machine can write to the repositories until these steps, so they precede the long one. The VMs do not wait for a
     // store that is full or away, so both steps are repeated afterwards.
     reporter.begin(&format!("{}. {PATIENCE}", site.next_backups_step())).await?;
@@ -123,6 +124,7 @@ struct Site<'a> {
     app: &'a Shared,
     request: &'a AdoptCellSpare,
     lost: &'a LostSite,
+    known_vms: &'a BTreeMap<VmId, String>,
 }
 
 impl Site<'_> {
@@ -190,9 +192,9 @@ impl Site<'_> {
     }
 
     /// A newer VM may have taken a former name. A VM that cannot be renamed is restored under the name that it had.
-    async fn rename_vms(&self, order: &Order) {
+    async fn rename_vms(&self) {
         let state = self.app.raft.state().state.clone();
-        for (vm, known) in order.vms.iter().filter_map(|(id, name)| Some((state.vms.get(id)?, name))) {
+        for (vm, known) in self.known_vms.iter().filter_map(|(id, name)| Some((state.vms.get(id)?, name))) {
             let Some(name) = known.rsplit('/').next().filter(|it| *it != vm.name) else { continue };
             let (mut intent, body) = (intent(), holm_api::vm::RenameVm { name: name.to_owned() });
             intent.project = intent.project.of_record(&vm.project);
@@ -301,21 +303,30 @@ impl Site<'_> {
         self.app.is_replacing_site.store(false, Relaxed);
         let state = self.state().await?;
         if let Some(cause) = state.vault.site_restores.get(&id).and_then(|it| obstacle(&state, it)) {
-            self.detach_unsaved_volumes(&state, id).await?;
+            self.remove_outdated_records(&state, id).await?;
             return Err(Failure::new(Code::WrongState, cause));
         }
         Ok(ended)
     }
 
-    /// A lost volume that its VM's backup lacks would prevent the restore of that VM.
-    async fn detach_unsaved_volumes(&self, state: &State, restore: OperationId) -> Result<()> {
+    /// A backup can be newer than the cluster state. Its restore is then prevented by the empty record of an earlier VM with its
+    /// name, or by a lost volume that it lacks.
+    async fn remove_outdated_records(&self, state: &State, restore: OperationId) -> Result<()> {
         for entry in
             state.vault.site_restores[&restore].vms.values().filter(|it| it.state == SiteVmState::Failed)
         {
             let backup = entry.backup.and_then(|key| state.vault.catalog.get(&key));
-            let Some((vm, backup)) = entry.vm.and_then(|id| state.vms.get(&id)).zip(backup) else { continue };
+            let Some((vm, backup)) = state.find_vm(&entry.project, &entry.name).zip(backup) else { continue };
             let mut intent = intent();
             intent.project = intent.project.of_record(&vm.project);
+            let is_known = |id: VmId| self.known_vms.contains_key(&id);
+            if backup.vm().is_some_and(is_known)
+                && !is_known(vm.id)
+                && vm.claim.is_none()
+                && lost_disks::awaits_restore(state, vm)
+            {
+                vms::delete(self.app, &intent, &vm.id.to_string(), false).await?;
+            }
             for (volume, disk) in state.local_volumes_of(vm) {
                 if volume.is_lost()
                     && backup.vm() == Some(vm.id)

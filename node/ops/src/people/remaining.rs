@@ -173,9 +173,11 @@ impl Search<'_> {
             (_, _, false) => "has not confirmed the change",
             (true, true, true) => return warnings,
         };
+        let is_removal = self.person.is_some_and(|it| it.removed_at.is_some());
+        let next = if is_removal { "Repeat the removal later, or check them" } else { "Check them later" };
         warnings.push(Remainder::possible(format!(
             "{place} {why}, so {} may still have access there. The cell deletes its copies of deleted tokens when it \
-             reaches the top, but keeps its own tokens. Check them later with `{holm} access token list`",
+             reaches the top, but keeps its own tokens. {next} with `{holm} access token list`",
             self.name
         )));
         warnings

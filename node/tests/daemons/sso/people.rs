@@ -179,3 +179,17 @@ async fn further_group_takes_no_download_away() {
     let request = format!("GET /v1/images/{}/data", image["id"].as_str().unwrap());
     site.browser.send(&request, &[("authorization", &bearer)]).await.expect(200);
 }
+
+#[tokio::test]
+async fn rewritten_name_does_not_count_as_a_bar_in_a_cell() {
+    let (cell, top) = (Site::new().await, Site::new().await);
+    sign_in_as(&top, "1", json!({"upn": "uli@shops.example"})).await;
+    crate::cells::join(&cell.nodes[0], &top.nodes[0], "berlin").await;
+    let path = "/v1/people/uli-shops.example";
+    assert!(cell.nodes[0].put(path, json!({})).await.status.is_success());
+    cell.nodes[0].delete(path).await.expect(202);
+    let is_warned = async |top: &crate::daemon::Daemon| {
+        top.delete(path).await.json["warnings"].to_string().contains("no address to bar").then_some(())
+    };
+    top.nodes[0].until("the removal names the cell", is_warned).await;
+}

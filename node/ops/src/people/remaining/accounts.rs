@@ -94,20 +94,28 @@ impl Search<'_> {
         let (removed, present): (Vec<_>, Vec<_>) =
             similar.into_iter().partition(|it| it.removed_at.is_some());
         if let Some(person) = self.person.filter(|it| it.removed_at.is_some() && present.is_empty()) {
-            // The cell bars an account by its subject, or else by the latest address.
-            let address = person.email.as_ref().filter(|it| limits::is_email(it)).unwrap_or(&person.name);
+            // The cell bars an account by its subject or its latest address. It may not recognise any other name.
+            let address =
+                Some(person.email.as_ref().unwrap_or(&person.name)).filter(|it| limits::is_email(it));
             let bars = |it: &holm_api::person::Person| {
+                let mut names = it.email.iter().chain([&it.name]);
                 is_same_provider && it.subject.as_ref() == Some(&person.subject)
-                    || it.email.iter().chain([&it.name]).any(|name| is_same_name(name, address))
+                    || address.is_some_and(|address| names.any(|name| is_same_name(name, address)))
             };
-            let version = cell.summary.as_ref().and_then(|it| it.version);
-            let add = match version >= Some(Feature::Identities.version()) {
-                true => format!("person set {address}"),
-                false => format!("token create {address} --role reader"),
+            let can_add =
+                cell.summary.as_ref().and_then(|it| it.version) >= Some(Feature::Identities.version());
+            let advice = match address {
+                Some(it) if can_add => {
+                    format!("and run `{holm} person set {it}` and `{holm} person remove {it}`")
+                }
+                Some(it) => format!(
+                    "and run `{holm} token create {it} --role reader` and `{holm} person remove {it}`"
+                ),
+                None => "because Holm has no address to bar there".to_owned(),
             };
             let warning = format!(
-                "cell {place} has its own single sign-on, which may still admit {address}. Disable their account at its \
-                 provider, and run `{holm} {add}` and `{holm} person remove {address}`"
+                "cell {place} has its own single sign-on, which may still admit {}. Disable their account at its provider, {advice}",
+                address.unwrap_or(&person.name)
             );
             let remainder = Remainder { warning, is_theirs: is_same_provider };
             return Some(Vec::from_iter((!removed.iter().any(bars)).then_some(remainder)));
