@@ -99,7 +99,7 @@ async fn remove(cx: &Context, name: &str) -> Result<(), Error> {
     Err(Error::Failed {
         detail: format!("{person} was removed, but probably still has access"),
         hint: Some(
-            "run the commands in the warnings, except for a namesake. If a token belongs to someone else, record that with \
+            "follow the advice in the warnings, except for a namesake. If a token belongs to someone else, record that with \
              `holm access person link PERSON TOKEN`"
                 .into(),
         ),

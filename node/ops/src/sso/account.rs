@@ -13,6 +13,9 @@ pub(super) fn identity(state: &State, account: &Account) -> Identity {
     let recorded =
         |name: &Option<String>| readable(name.as_ref()?).filter(|_| state.supports(Feature::Identities));
     let groups = account.groups.iter().flatten();
+    // An address such as `o'hara@…` cannot be a name. As the user name, it is still barred by a removal.
+    let odd_address = account.email.clone().filter(|it| it.contains('@') && !limits::is_email(it));
+    let user_name = account.user_name.clone().filter(|it| it.contains('@') || odd_address.is_none());
     Identity {
         issuer: account.issuer.clone(),
         subject: account.subject.clone(),
@@ -21,7 +24,7 @@ pub(super) fn identity(state: &State, account: &Account) -> Identity {
         is_email_unverified: account.is_email_unverified,
         groups: groups.filter(|it| state.access.groups.contains_key(*it)).cloned().collect(),
         full_name: recorded(&account.full_name),
-        user_name: recorded(&account.user_name),
+        user_name: recorded(&user_name.or(odd_address)),
     }
 }
 

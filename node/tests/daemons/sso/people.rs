@@ -193,3 +193,13 @@ async fn rewritten_name_does_not_count_as_a_bar_in_a_cell() {
     };
     top.nodes[0].until("the removal names the cell", is_warned).await;
 }
+
+#[tokio::test]
+async fn unusual_address_is_barred_for_a_new_account() {
+    let site = Site::new().await;
+    let login = sign_in_as(&site, "1", json!({"email": "o'hara@shops.example"})).await;
+    site.nodes[0].delete(&format!("/v1/people/{}", login.json["name"].as_str().unwrap())).await.expect(202);
+    site.provider.script().claims = json!({"sub": "2"});
+    site.provider.script().user_info["sub"] = json!("2");
+    site.login().await.expect(403);
+}
