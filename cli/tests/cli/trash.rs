@@ -69,6 +69,18 @@ fn replaced_and_migrated_disks_can_be_restored() {
 }
 
 #[test]
+fn replaced_disk_is_in_the_trash_when_the_command_ends() {
+    let Some(site) = Site::new() else { return };
+    // The node's report of an item races with the next command.
+    for _ in 0..10 {
+        run(&site, "vm rebuild web --image debian");
+        run(&site, "trash restore web --replace-disk");
+        assert_eq!(run(&site, "trash empty"), "1 item deleted permanently\n");
+        site.assert_disk("web", "what the guest wrote");
+    }
+}
+
+#[test]
 fn purge_emptying_and_the_policy_leave_no_file() {
     let Some(site) = Site::new() else { return };
     let trash = site.disk("web").ancestors().nth(2).unwrap().join("trash");

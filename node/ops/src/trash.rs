@@ -2,6 +2,7 @@
 
 pub mod quota;
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use holm_api::{Code, RestoreTrash, TrashEmptied};
@@ -9,10 +10,12 @@ use holm_model::access::AccessRole;
 use holm_model::disk_snapshot::{Snapshot, SnapshotState};
 use holm_model::names::split_cell;
 use holm_model::reply::Kind;
-use holm_model::trash::{Cause, Stage, TrashItem};
+use holm_model::trash::{Cause, Source, Stage, TrashItem};
 use holm_model::trash_removal::{Obstacle, Removal, obstacle};
 use holm_model::{Command, ImageId, State, TrashId, command};
 use holm_node_base::app::{App, Shared};
+use holm_raft::Published;
+use tokio::time::Instant;
 
 use super::admission::{Admitted, perform_admitted};
 use super::{
@@ -21,6 +24,8 @@ use super::{
 
 /// How long a restore waits for the node to move the files of a new item.
 const PENDING_PATIENCE: Duration = Duration::from_secs(5);
+/// How long any request waits for the report of replaced disks. The CLI tries another node after five seconds.
+const REPORT_PATIENCE: Duration = Duration::from_secs(2);
 /// How long a deletion waits for the end of a hold. A cell learns shortly after its top that a rollout has ended.
 const HOLD_PATIENCE: Duration = Duration::from_secs(5);
 
@@ -29,10 +34,42 @@ pub fn keeps_ms(state: &State) -> Option<u64> {
     Some(state.policy.trash_ms).filter(|ms| *ms > 0 && state.has_trash())
 }
 
+/// Whether an operation has finished with the disks of `item`, and their node has not yet reported which it has replaced.
+fn awaits_report(state: &State, item: &TrashItem) -> bool {
+    let Source::Replaced(operation) = item.source else { return false };
+    item.stage == Stage::Pending && !state.operations.get(&operation).is_some_and(|it| state.is_at_work(it))
+}
+
+/// Reads a state whose trash has the disks of each finished rebuild or restore. A late item remains pending.
+pub async fn read(app: &App, caller: &Caller) -> Result<Arc<Published>> {
+    let read = app.raft.read(READ_TIMEOUT).await?;
+    let state = &read.state;
+    let is_awaited = |item: &&TrashItem| {
+        awaits_report(state, item)
+            && state.nodes.get(&item.node).is_some_and(|node| node.up)
+            && is_listed(state, item, caller, None)
+    };
+    let awaited: Vec<_> = state.trash.values().filter(is_awaited).map(|item| item.id).collect();
+    if awaited.is_empty() {
+        return Ok(read);
+    }
+    until_moved(app, &awaited, Instant::now() + REPORT_PATIENCE).await;
+    Ok(app.raft.state())
+}
+
+async fn until_moved(app: &App, items: &[TrashId], deadline: Instant) {
+    let is_moved = |state: &State, id| state.trash.get(id).is_none_or(|item| item.stage != Stage::Pending);
+    let mut states = app.raft.watch();
+    let moved = states.wait_for(|now| items.iter().all(|id| is_moved(&now.state, id)));
+    let _ = tokio::time::timeout_at(deadline, async { moved.await.is_ok() }).await;
+}
+
 /// Whether `caller` sees the item, in the list of `project` or in that of all projects. An item without an owner is in every
 /// list of an administrator.
-pub fn is_listed(item: &TrashItem, caller: &Caller, project: Option<&str>) -> bool {
-    let is_replacing = item.stage == Stage::Pending && matches!(item.cause, Cause::Rebuilt | Cause::Restored);
+pub fn is_listed(state: &State, item: &TrashItem, caller: &Caller, project: Option<&str>) -> bool {
+    let is_replacing = item.stage == Stage::Pending
+        && matches!(item.cause, Cause::Rebuilt | Cause::Restored)
+        && !awaits_report(state, item);
     let is_owner = match item.project.as_str() {
         "" => caller.role == AccessRole::Administrator,
         owner => caller.project.as_deref().or(project).is_none_or(|project| project == owner),
@@ -51,7 +88,7 @@ pub fn find<'a>(
 ) -> Result<&'a TrashItem> {
     let name = state.local_name(name);
     let by_id = name.parse::<TrashId>().ok().and_then(|id| state.trash.get(&id));
-    if let Some(item) = by_id.filter(|item| is_listed(item, caller, None)) {
+    if let Some(item) = by_id.filter(|item| is_listed(state, item, caller, None)) {
         return Ok(item);
     }
     let project = project.known(state)?;
@@ -59,7 +96,7 @@ pub fn find<'a>(
     let mut named: Vec<_> = state
         .trash
         .values()
-        .filter(|it| it.name == bare_name && is_listed(it, caller, Some(project)))
+        .filter(|it| it.name == bare_name && is_listed(state, it, caller, Some(project)))
         .collect();
     named.retain(|item| bare_name == name || item.project == project);
     if prefers_deleted && named.iter().filter(|item| item.cause == Cause::Deleted).count() == 1 {
@@ -114,7 +151,8 @@ pub async fn restore(
     intent.refuse_if_match()?;
     body.name.as_deref().map(checked_name).transpose()?;
     let (mut in_project, mut id) = (intent.clone(), TrashId::default());
-    let read = app.raft.read(READ_TIMEOUT).await?;
+    let deadline = Instant::now() + PENDING_PATIENCE;
+    let read = read(app, &intent.caller).await?;
     // A repeated request no longer finds its item, and gets its first response.
     if let Ok(item) = find(&read.state, &intent.caller, &intent.project, name, !body.replace_disk) {
         id = item.id;
@@ -123,10 +161,7 @@ pub async fn restore(
         } else {
             intent.project.of_record(&item.project)
         };
-        let mut states = app.raft.watch();
-        let moved =
-            states.wait_for(|now| now.state.trash.get(&id).is_none_or(|item| item.stage != Stage::Pending));
-        let _ = tokio::time::timeout(PENDING_PATIENCE, async { moved.await.is_ok() }).await;
+        until_moved(app, &[id], deadline).await;
         if body.replace_disk && in_project.answered(&read.state)?.is_none() {
             Box::pin(super::restores::space::check_trash(app, &read.state, item)).await?;
         }
@@ -182,7 +217,7 @@ pub async fn delete(app: &App, intent: &Intent, name: &str) -> Result<(TrashEmpt
 pub async fn empty(app: &App, intent: &Intent, all_projects: bool) -> Result<(TrashEmptied, Accepted)> {
     let all = |state: &State| {
         let project = Some(intent.project.known(state)?).filter(|_| !all_projects);
-        let listed = state.trash.values().filter(|it| is_listed(it, &intent.caller, project));
+        let listed = state.trash.values().filter(|it| is_listed(state, it, &intent.caller, project));
         Ok(listed.map(|item| (item.id, Removal::Emptying)).collect())
     };
     delete_items(app, intent, &all, all_projects).await
@@ -199,6 +234,7 @@ async fn delete_items(
 ) -> Result<(TrashEmptied, Accepted)> {
     intent.require(AccessRole::Operator)?;
     intent.refuse_if_match()?;
+    read(app, &intent.caller).await?;
     let has_hold = |state: &State| {
         choose(state).unwrap_or_default().iter().any(|(id, removal)| {
             matches!(obstacle(state, &state.trash[id], *removal), Some(Obstacle::Rollout(_)))
@@ -261,6 +297,21 @@ pub fn require_trash(state: &State) -> Result<()> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn replaced_disk_is_listed_while_its_node_is_down() {
+        let stored = include_bytes!("../../../raft/model/tests/golden/snapshot-trash.mp");
+        let mut state = holm_model::snapshot::decode(stored).unwrap();
+        let item = TrashItem {
+            stage: Stage::Pending,
+            cause: Cause::Rebuilt,
+            source: Source::Replaced(holm_model::OperationId::default()),
+            keeps: true,
+            ..state.trash.values().next().unwrap().clone()
+        };
+        state.nodes.remove(&item.node);
+        assert!(is_listed(&state, &item, &Caller::new("anna".into(), AccessRole::Administrator, None), None));
+    }
 
     #[test]
     fn only_an_operator_discards_snapshots() {

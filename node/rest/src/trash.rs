@@ -6,7 +6,7 @@ use axum::Extension;
 use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode};
 use holm_api::{
-    EmptyTrashQuery, List, ProjectListQuery, RestoreTrash, TrashEmptied, TrashItem, TrashRestore,
+    Consistency, EmptyTrashQuery, List, ProjectListQuery, RestoreTrash, TrashEmptied, TrashItem, TrashRestore,
 };
 use holm_macros::documented;
 use holm_model::disk_snapshot::SnapshotState;
@@ -49,10 +49,13 @@ async fn list(
     Query(query): Query<ProjectListQuery>,
 ) -> Result<Answer<List<TrashItem>>> {
     let page = Page::<String>::new(query.limit, query.marker.as_deref())?;
-    let read = Snapshot::take(&app.raft, query.consistency).await?;
+    let read = match query.consistency {
+        Consistency::Linearizable => Snapshot::of(ops::trash::read(&app, &caller).await?),
+        Consistency::Stale => Snapshot::take(&app.raft, query.consistency).await?,
+    };
     let state = read.state();
     let project = Some(project.known(state)?).filter(|_| !query.all_projects);
-    let listed = state.trash.values().filter(|item| ops::trash::is_listed(item, &caller, project));
+    let listed = state.trash.values().filter(|item| ops::trash::is_listed(state, item, &caller, project));
     let key = |item: &trash::TrashItem| format!("{:016x}-{}", u64::MAX - item.began.0, item.id);
     let sorted: BTreeMap<_, _> = listed.map(|item| (key(item), item)).collect();
     let rest = sorted.range(page.keys()).map(|(key, item)| (key.clone(), shown(state, item)));
