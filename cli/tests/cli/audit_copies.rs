@@ -142,6 +142,21 @@ fn top_shows_a_deletion_after_the_loss_of_the_cell_and_of_its_own_node() {
 }
 
 #[test]
+fn cell_that_is_removed_before_the_top_notices_its_loss_leaves_a_gap() {
+    let (Some(top), Some(cell)) = (up(1), up(1)) else { return };
+    cell.good(&format!("cell join {} --name berlin", top.good("cell token create").trim()));
+    delete_vm(&cell, 0);
+    until_copied_to(&top, 0);
+    until("there is no gap", || top.warnings("access audit").is_empty());
+    // As after a power cut, the connection stays open.
+    send_signal(cell.dev.pid(0), Signal::SIGSTOP);
+    let warnings = top.warnings("cell remove berlin");
+    cell.dev.kill_daemons();
+    assert!(warnings.contains("audit records of cell `berlin` may be lost"), "{warnings}");
+    assert!(top.warnings("access audit").contains("cell `berlin` may be missing. It was removed"));
+}
+
+#[test]
 fn cell_that_leaves_reports_unsent_records() {
     let (Some(top), Some(cell)) = (up(1), up(1)) else { return };
     cell.good(&format!("cell join {} --name berlin", top.good("cell token create").trim()));

@@ -7,6 +7,8 @@ use holm_model::node::Node;
 use holm_model::{ClusterId, State, Timestamp};
 use holm_node_base::app::App;
 use holm_node_base::audit::{Destination, HAND_OVER_TIMEOUT, Record};
+use holm_node_cells::client::{CellClient, RequestError};
+use serde::de::IgnoredAny;
 
 use super::list::{self, Read};
 use super::{HAND_OVER, call};
@@ -14,6 +16,8 @@ use crate::{Intent, timestamp};
 
 /// Time for the response of a node, in addition to its hand-over.
 const GRACE: Duration = Duration::from_millis(500);
+/// Time for the response of a cell.
+const CELL_TIMEOUT: Duration = Duration::from_secs(2);
 /// The space that the copies of all removed nodes and cells share.
 const REMOVED_MAX_BYTES: u64 = 1 << 30;
 
@@ -93,19 +97,28 @@ pub async fn note_replacements(app: &App, before: &State, now: &State) {
     }
 }
 
-/// Checks whether records of `cell` are still outstanding.
-pub async fn prepare_cell(app: &App, cell: Option<ClusterId>) -> Option<Loss> {
+/// A lost cell counts as up until the top notices its silence.
+async fn responds(app: &App, cell: ClusterId) -> bool {
+    let client = CellClient::new(app, cell);
+    let response = tokio::time::timeout(CELL_TIMEOUT, client.find::<IgnoredAny>("/v1/cluster")).await;
+    matches!(response, Ok(Ok(_) | Err(RequestError::Refused(_))))
+}
+
+/// Checks whether records of `cell` are still outstanding. `is_caller` says that the cell itself requests its removal.
+pub async fn prepare_cell(app: &App, cell: Option<ClusterId>, is_caller: bool) -> Option<Loss> {
     let published = app.raft.state();
     let cell = published.state.cells.cells.get(&cell?)?;
-    let cause = if cell.up {
+    let cause = if !cell.up {
+        unreachable(cell.up_changed_at)
+    } else if !is_caller && !Box::pin(responds(app, cell.id)).await {
+        "it did not respond".to_owned()
+    } else {
         let read = Read { query: holm_api::AuditQuery::default(), most: 1, cells: Some(vec![cell.id]) };
         match tokio::time::timeout(HAND_OVER_TIMEOUT, Box::pin(list::page(app, &read, false))).await {
             Ok(Ok(log)) if log.gaps.iter().all(|gap| gap.until.is_some()) => return None,
             Ok(Ok(_)) => "some of its nodes had not finished copying them".to_owned(),
             _ => "the top could not check its copies".to_owned(),
         }
-    } else {
-        unreachable(cell.up_changed_at)
     };
     let note = Record {
         cell: Some(cell.name.clone()),
