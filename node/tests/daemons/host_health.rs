@@ -86,15 +86,20 @@ async fn vms_on_a_hung_disk_delay_no_other_vm() {
         return;
     }
     let (daemon, mut vms) = with_a_disk_for_vms().await;
-    for n in 0..many() {
+    // The node keeps examining the USB devices of a VM with a screen.
+    let mut with_screen = vm("vm0");
+    with_screen["screen"] = json!(true);
+    daemon.post("/v1/vms", with_screen).await.expect(202);
+    daemon.until_status("vm0", "ACTIVE").await;
+    for n in 1..many() {
         assert_takes_vms(&daemon, &format!("vm{n}")).await;
     }
 
     vms.freeze();
-    for n in 0..many() {
-        daemon.send(Method::DELETE, &format!("/v1/vms/vm{n}"), &[], bytes::Bytes::new()).await.expect(202);
-    }
     let answers = async {
+        for n in 1..many() {
+            daemon.delete(&format!("/v1/vms/vm{n}")).await.expect(202);
+        }
         let shown = async |daemon: &Daemon| condition(daemon, "DiskHung").await;
         daemon.until("the condition is shown", shown).await;
         for n in 0..20 {
@@ -108,6 +113,7 @@ async fn vms_on_a_hung_disk_delay_no_other_vm() {
     assert_eq!(left, Some(many()));
 
     vms.thaw();
+    daemon.delete("/v1/vms/vm0").await.expect(202);
     let gone = async |daemon: &Daemon| {
         daemon.get("/v1/vms").await.json["items"].as_array()?.is_empty().then_some(())
     };

@@ -102,14 +102,6 @@ pub fn start(
     let report = node_report::run(app.clone(), here, drbd, orphans.clone(), stop.clone());
     essential(tasks, stop, "node report", report);
     essential(tasks, stop, "load", load::run(app.clone(), stop.clone()));
-    // Tests describe the devices of a simulated host in a directory of their own.
-    let sysfs = std::env::var_os("HOLMD_USB_SYSFS").unwrap_or_else(|| holm_vmm::usb::SYSFS.into()).into();
-    essential(
-        tasks,
-        stop,
-        "USB devices",
-        holm_node_agent::usb::run(app.clone(), sysfs, usb_report, stop.clone()),
-    );
     essential(
         tasks,
         stop,
@@ -152,6 +144,7 @@ pub fn start(
     app.usage.start_history(data_dir);
     let reader = holm_vmm::usage::Reader::new(vm_dir(data_dir), boot_id);
     tasks.spawn(usage::run(app.clone(), reader, stop.clone()));
+    // The following tasks use the files of VMs, and so can hang with their disk.
     let _on = vms_runtime.enter();
     essential(tasks, stop, "storage", storage_identity::run(app.clone(), data_dir.to_owned(), stop.clone()));
     essential(tasks, stop, "test guest", guest_test.run(stop.clone()));
@@ -174,6 +167,14 @@ pub fn start(
         holm_node_background::readiness::run(app.clone(), stop.clone()),
     );
     essential(tasks, stop, "screens", screens::run(app.clone(), images.clone(), stop.clone()));
+    // Tests describe the devices of a simulated host in a directory of their own.
+    let sysfs = std::env::var_os("HOLMD_USB_SYSFS").unwrap_or_else(|| holm_vmm::usb::SYSFS.into()).into();
+    essential(
+        tasks,
+        stop,
+        "USB devices",
+        holm_node_agent::usb::run(app.clone(), sysfs, usb_report, stop.clone()),
+    );
     essential(tasks, stop, "snapshot schedules", snapshot_schedule::run(app.clone(), stop.clone()));
     essential(
         tasks,
