@@ -157,6 +157,35 @@ fn cell_that_is_removed_before_the_top_notices_its_loss_leaves_a_gap() {
 }
 
 #[test]
+fn cell_that_is_removed_just_after_the_loss_of_a_node_leaves_a_gap() {
+    let (Some(top), Some(cell)) = (up(1), up(3)) else { return };
+    cell.good(&format!("cell join {} --name berlin", top.good("cell token create").trim()));
+    until("there is no gap", || top.warnings("access audit").is_empty());
+    send_signal(cell.dev.pid(2), Signal::SIGKILL);
+    let warnings = top.warnings("cell remove berlin");
+    assert!(warnings.contains("audit records of cell `berlin` may be lost"), "{warnings}");
+    assert!(top.warnings("access audit").contains("cell `berlin` may be missing. It was removed"));
+}
+
+#[test]
+fn removal_of_a_cell_waits_for_its_newest_records() {
+    // A slow machine may need longer than the removal waits. That is reported, and the test needs other clusters.
+    until_some("a removal that waits for the copies", || {
+        let (Some(top), Some(cell)) = (up(1), up(1)) else { return Some(()) };
+        cell.good(&format!("cell join {} --name berlin", top.good("cell token create").trim()));
+        until("there is no gap", || top.warnings("access audit").is_empty());
+        top.good("--in-cell berlin group create relayed --policy affinity");
+        for n in 1..10 {
+            cell.good(&format!("group create g{n} --policy affinity"));
+        }
+        (!top.warnings("cell remove berlin").contains("audit")).then_some(())?;
+        let records = top.list("access audit --cell berlin");
+        assert_eq!(records.iter().filter(|it| it["what"].as_str().unwrap().ends_with("groups")).count(), 10);
+        Some(())
+    });
+}
+
+#[test]
 fn cell_that_leaves_reports_unsent_records() {
     let (Some(top), Some(cell)) = (up(1), up(1)) else { return };
     cell.good(&format!("cell join {} --name berlin", top.good("cell token create").trim()));

@@ -3,12 +3,13 @@
 use std::io;
 use std::time::Duration;
 
+use futures::future::join_all;
+use holm_api::{AuditLog, AuditQuery, AuditRecord};
 use holm_model::node::Node;
 use holm_model::{ClusterId, State, Timestamp};
 use holm_node_base::app::App;
 use holm_node_base::audit::{Destination, HAND_OVER_TIMEOUT, Record};
-use holm_node_cells::client::{CellClient, RequestError};
-use serde::de::IgnoredAny;
+use holm_node_cells::client::CellClient;
 
 use super::list::{self, Read};
 use super::{HAND_OVER, call};
@@ -18,6 +19,9 @@ use crate::{Intent, timestamp};
 const GRACE: Duration = Duration::from_millis(500);
 /// Time for the response of a cell.
 const CELL_TIMEOUT: Duration = Duration::from_secs(2);
+/// Number of a cell's newest records that the top looks for. Each node sends its records in order, and reports a backlog.
+const COMPARED: u16 = 25;
+const COMPARE_PAUSE: Duration = Duration::from_millis(50);
 /// The space that the copies of all removed nodes and cells share.
 const REMOVED_MAX_BYTES: u64 = 1 << 30;
 
@@ -97,28 +101,55 @@ pub async fn note_replacements(app: &App, before: &State, now: &State) {
     }
 }
 
-/// A lost cell counts as up until the top notices its silence.
-async fn responds(app: &App, cell: ClusterId) -> bool {
-    let client = CellClient::new(app, cell);
-    let response = tokio::time::timeout(CELL_TIMEOUT, client.find::<IgnoredAny>("/v1/cluster")).await;
-    matches!(response, Ok(Ok(_) | Err(RequestError::Refused(_))))
+/// Reads the newest records in the cell itself, because a lost cell or node counts as up until its silence is noticed.
+async fn newest_in(app: &App, cell: ClusterId) -> Option<AuditLog> {
+    let (client, path) = (CellClient::new(app, cell), format!("/v1/audit?limit={COMPARED}"));
+    tokio::time::timeout(CELL_TIMEOUT, client.find(&path)).await.ok()?.ok()?
 }
 
-/// Checks whether records of `cell` are still outstanding. `is_caller` says that the cell itself requests its removal.
+/// Waits until the top has these records of `cell`, and knows of no missing ones. Otherwise, returns the cause.
+async fn until_copied(app: &App, cell: ClusterId, newest: &[AuditRecord]) -> Option<&'static str> {
+    // Later records and refusals also take places in the page.
+    let read = Read { query: AuditQuery::default(), most: 4 * COMPARED, cells: Some(vec![cell]) };
+    let mut cause = "the top could not check its copies";
+    let copied = async {
+        loop {
+            let log = Box::pin(list::page(app, &read, false)).await.ok()?;
+            // For a relayed request, the top shows its own record, which has the same time.
+            let is_held = |record: &AuditRecord| {
+                log.items
+                    .iter()
+                    .any(|copy| copy.id == record.id || record.from == "top" && copy.at == record.at)
+            };
+            // A former top keeps the copies of its cells to itself.
+            let has_all = newest.iter().filter(|record| !record.node.contains('@')).all(is_held);
+            if has_all && log.gaps.iter().all(|gap| gap.until.is_some()) {
+                return Some(());
+            }
+            cause = "some of its nodes had not finished copying them";
+            tokio::time::sleep(COMPARE_PAUSE).await;
+        }
+    };
+    let is_copied = matches!(tokio::time::timeout(HAND_OVER_TIMEOUT, copied).await, Ok(Some(())));
+    (!is_copied).then_some(cause)
+}
+
+/// Waits until the top has the records of `cell`. `is_caller` says that the cell itself requests its removal.
 pub async fn prepare_cell(app: &App, cell: Option<ClusterId>, is_caller: bool) -> Option<Loss> {
     let published = app.raft.state();
     let cell = published.state.cells.cells.get(&cell?)?;
-    let cause = if !cell.up {
-        unreachable(cell.up_changed_at)
-    } else if !is_caller && !Box::pin(responds(app, cell.id)).await {
-        "it did not respond".to_owned()
-    } else {
-        let read = Read { query: holm_api::AuditQuery::default(), most: 1, cells: Some(vec![cell.id]) };
-        match tokio::time::timeout(HAND_OVER_TIMEOUT, Box::pin(list::page(app, &read, false))).await {
-            Ok(Ok(log)) if log.gaps.iter().all(|gap| gap.until.is_some()) => return None,
-            Ok(Ok(_)) => "some of its nodes had not finished copying them".to_owned(),
-            _ => "the top could not check its copies".to_owned(),
+    let cause = if cell.up {
+        match Box::pin(newest_in(app, cell.id)).await {
+            Some(log) => match (until_copied(app, cell.id, &log.items).await, log.unanswered.first()) {
+                (_, Some(silent)) => format!("its node `{}` did not respond", silent.node),
+                (cause, None) => cause?.to_owned(),
+            },
+            // The caller may have no connection for the top's requests, and has checked its nodes itself.
+            None if is_caller => until_copied(app, cell.id, &[]).await?.to_owned(),
+            None => "it did not show its newest records in time".to_owned(),
         }
+    } else {
+        unreachable(cell.up_changed_at)
     };
     let note = Record {
         cell: Some(cell.name.clone()),
@@ -131,10 +162,16 @@ pub async fn prepare_cell(app: &App, cell: Option<ClusterId>, is_caller: bool) -
 
 /// Sends this cell's records to the top that it leaves. Returns a warning unless the top has them.
 pub async fn prepare_leave(app: &App, state: &State) -> Option<String> {
+    let others = state.nodes.values().filter(|node| node.up && node.id != app.raft.node_id());
+    let theirs = join_all(others.map(|node| call(app, node, HAND_OVER, &(), HAND_OVER_TIMEOUT + GRACE)));
+    // They copy to the leader, which may be the only node that reaches the top.
+    let theirs = theirs.await;
     let cause = if !app.audit.hand_over(Destination::Top).await {
         "it did not confirm the copies"
     } else if state.nodes.values().any(|node| !node.up) {
         "a node is down"
+    } else if !theirs.iter().all(|it| matches!(it, Ok(true))) {
+        "a node did not confirm its copies"
     } else {
         return None;
     };
