@@ -1,7 +1,10 @@
 //! `holm trash`, with real daemons.
 
+use holm_testing::send_signal;
+use nix::sys::signal::Signal;
 use serde_json::Value;
 
+use crate::cluster::Cluster;
 use crate::lost_disks::{run, until};
 use crate::vm_backup::Site;
 
@@ -78,6 +81,22 @@ fn replaced_disk_is_in_the_trash_when_the_command_ends() {
         assert_eq!(run(&site, "trash empty"), "1 item deleted permanently\n");
         site.assert_disk("web", "what the guest wrote");
     }
+}
+
+#[test]
+#[ignore = "slow: waits for timers or retries"]
+fn emptying_names_a_node_that_keeps_the_files() {
+    let Some(cluster) = Cluster::down() else { return };
+    cluster.good("dev up --nodes 3 --hypervisor simulated");
+    std::fs::write(cluster.path("disk"), [1; 4096]).unwrap();
+    cluster.good("image import @/disk --name small");
+    cluster.good("vm create till --image small --memory 64M --disk 1G --node n3");
+    cluster.good("vm rebuild till --image small");
+    until("the item is stored", || cluster.good("trash list -o json").contains(r#""stored""#));
+    send_signal(cluster.dev.pid(2), Signal::SIGKILL);
+    until("n3 is down", || cluster.good("node list").contains("DOWN"));
+    let warnings = cluster.warnings("trash empty");
+    assert!(warnings.contains("node `n3` is down, so it keeps the files until it returns"), "{warnings}");
 }
 
 #[test]

@@ -2,6 +2,7 @@
 
 pub mod quota;
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -274,6 +275,11 @@ async fn delete_items(
                 }
             }
         }
+        let nodes: BTreeSet<_> = items.iter().map(|id| state.trash[id].node).collect();
+        let down = nodes.iter().filter_map(|node| state.nodes.get(node)).filter(|node| !node.up);
+        warnings.extend(
+            down.map(|node| format!("node `{}` is down, so it keeps the files until it returns", node.name)),
+        );
         *chosen.lock() = (items.iter().map(|id| id.0).collect(), warnings);
         Ok(Command::EmptyTrash(command::EmptyTrash { items }))
     })
