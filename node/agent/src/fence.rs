@@ -12,6 +12,7 @@ use holm_node_base::app::Shared;
 use holm_node_base::consensus::propose::{PROPOSE_TIMEOUT, propose};
 use holm_node_base::diagnostics::error_chain::chain;
 use holm_vmm::hypervisor::Observation;
+use holm_vmm::task::may_block;
 use tokio_util::sync::CancellationToken;
 
 use super::plan::{alive, is_foreign};
@@ -59,7 +60,7 @@ async fn come_back(app: &Shared, boot_id: BootId) {
             (found, told) = (BTreeSet::new(), Some(fence.revision));
         }
         // Observe after the read: a VM that is not alive now, at an epoch that the state has ended, never starts again.
-        let here = match look(app).await {
+        let here = match may_block(look(app)).await {
             Ok(here) => here,
             Err(error) => {
                 tracing::error!(error, "cannot list the VMs on this host, so the node stays fenced");

@@ -12,6 +12,7 @@ use holm_model::{Message, VmId, codes, legacy};
 use holm_node_base::app::App;
 use holm_node_base::diagnostics::error_chain::chain;
 use holm_vmm::hypervisor::Observation;
+use holm_vmm::task::may_block;
 
 use super::orphans::{Orphans, stray};
 use super::plan::alive;
@@ -53,7 +54,7 @@ impl RecoverySurvey {
         let mut states = app.raft.watch();
         let has_generation = |state: &holm_model::State| state.generation() >= identity.generation().number;
         let _ = tokio::time::timeout(STATE_WAIT, states.wait_for(|now| has_generation(&now.state))).await;
-        let vms = match app.hypervisor.vms().await {
+        let vms = match may_block(app.hypervisor.vms()).await {
             Ok(vms) => vms,
             Err(error) => {
                 tracing::error!(error = %chain(&error), "cannot list the VMs of this host, so the node does not report");
@@ -64,7 +65,7 @@ impl RecoverySurvey {
         let state = &published.state;
         let mut unverified = BTreeMap::new();
         for vm in vms {
-            let observed = app.hypervisor.observe(vm).await;
+            let observed = may_block(app.hypervisor.observe(vm)).await;
             let is_claimed = state.vms_by_node.get(&me).is_some_and(|claimed| claimed.contains(&vm));
             let may_be_orphan = match &observed {
                 Observation::Unknown { .. } => !is_claimed,

@@ -102,12 +102,22 @@ async fn vms_on_a_hung_disk_delay_no_other_vm() {
         }
         let shown = async |daemon: &Daemon| condition(daemon, "DiskHung").await;
         daemon.until("the condition is shown", shown).await;
-        for n in 0..20 {
-            daemon.get("/health").await.expect(200);
-            let flavor = json!({"name": format!("f{n}"), "vcpus": 1, "memory_mib": 16, "disk_gib": 0});
-            daemon.post("/v1/flavors", flavor).await.expect(201);
+        let others = async {
+            for n in 0..20 {
+                daemon.get("/health").await.expect(200);
+                let flavor = json!({"name": format!("f{n}"), "vcpus": 1, "memory_mib": 16, "disk_gib": 0});
+                daemon.post("/v1/flavors", flavor).await.expect(201);
+            }
+            daemon.get("/v1/vms").await.json["items"].as_array().map(Vec::len)
+        };
+        // These requests use the VM's files, so they may wait for the disk.
+        let paths = ["screen/status", "screenshot", "log?follow=true"].map(|it| format!("/v1/vms/vm0/{it}"));
+        let waiting = futures::future::join_all(paths.iter().cycle().take(many()).map(|it| daemon.get(it)));
+        tokio::select! {
+            biased;
+            left = async { waiting.await; std::future::pending().await } => left,
+            left = others => left,
         }
-        daemon.get("/v1/vms").await.json["items"].as_array().map(Vec::len)
     };
     let left = tokio::time::timeout(PATIENCE, answers).await.expect("the daemon answers");
     assert_eq!(left, Some(many()));

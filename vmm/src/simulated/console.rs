@@ -11,6 +11,7 @@ use tokio::sync::broadcast;
 use super::Simulated;
 use crate::bounded_log::BoundedLog;
 use crate::hypervisor::{Error, ExitCause, Observation};
+use crate::task::{may_block, spawn};
 
 /// Messages that a console client may lag behind before it misses output.
 const CONSOLE_BACKLOG: usize = 64;
@@ -41,7 +42,7 @@ impl Simulated {
             UnixStream::pair().map_err(|e| Error::Unknown(format!("cannot create a socket pair: {e}")))?;
         let output =
             self.consoles().entry(vm).or_insert_with(|| broadcast::channel(CONSOLE_BACKLOG).0).subscribe();
-        crate::task::spawn(serve_console(self.clone(), vm, ours, output));
+        spawn(may_block(serve_console(self.clone(), vm, ours, output)));
         Ok(theirs)
     }
 }

@@ -11,6 +11,7 @@ use anyhow::{Context, Result};
 use holm_model::VmId;
 use holm_model::vm::StopMode;
 use holm_vmm::hypervisor::{Hypervisor, InstanceState, Observation};
+use holm_vmm::task::may_block;
 use tokio::task::JoinSet;
 
 use crate::diagnostics::error_chain::chain;
@@ -64,7 +65,7 @@ pub async fn hold_and_stop(
             for (vm, _) in vms {
                 let (hypervisor, mode) =
                     (hypervisor.clone(), StopMode::Graceful { timeout_s: timeout_s(vm) });
-                stops.spawn(async move { (vm, hypervisor.stop(vm, mode).await) });
+                stops.spawn(async move { (vm, may_block(hypervisor.stop(vm, mode)).await) });
             }
             while let Some(done) = stops.join_next().await {
                 match done? {
@@ -86,10 +87,10 @@ type Guest = (i32, VmId, u64);
 /// The guests that run on this host.
 async fn running(hypervisor: &Arc<dyn Hypervisor>) -> Result<Vec<Guest>> {
     let mut looks = JoinSet::new();
-    for vm in hypervisor.vms().await? {
+    for vm in may_block(hypervisor.vms()).await? {
         let hypervisor = hypervisor.clone();
         looks.spawn(async move {
-            let Observation::Known(instance) = hypervisor.observe(vm).await else { return None };
+            let Observation::Known(instance) = may_block(hypervisor.observe(vm)).await else { return None };
             match instance.state {
                 InstanceState::Prepared | InstanceState::Ended(_) => None,
                 InstanceState::Incoming
@@ -97,7 +98,7 @@ async fn running(hypervisor: &Arc<dyn Hypervisor>) -> Result<Vec<Guest>> {
                 | InstanceState::Paused
                 | InstanceState::Frozen { .. }
                 | InstanceState::Unresponsive { .. } => {
-                    Some((hypervisor.start_order(vm).await, vm, instance.run))
+                    Some((may_block(hypervisor.start_order(vm)).await, vm, instance.run))
                 }
             }
         });

@@ -6,6 +6,7 @@ use holm_node_base::diagnostics::error_chain::chain;
 use holm_node_ops::vms::location::{Place, place};
 use holm_node_ops::{Failure, Result};
 use holm_vmm::hypervisor;
+use holm_vmm::task::may_block;
 use serde_json::json;
 
 use crate::call::{Call, Reply, ok};
@@ -27,7 +28,7 @@ async fn read(call: &Call, vm: &str) -> Result<Vec<u8>> {
     let node = match place(&call.app, &call.project, vm).await? {
         Place::There(node) => node,
         Place::Here(vm) => {
-            return match call.app.hypervisor.log(vm, LOG_BYTES).await {
+            return match may_block(call.app.hypervisor.log(vm, LOG_BYTES)).await {
                 Err(hypervisor::Error::NotHere) => Ok(Vec::new()),
                 log => log.map_err(|error| Failure::new(Code::Internal, chain(&error))),
             };

@@ -14,6 +14,7 @@ use holm_model::{State as Model, VmId};
 use holm_node_base::app::Shared;
 use holm_vmm::packed_disk::{self, Packer};
 use holm_vmm::storage::{Captured, Error, Progress};
+use holm_vmm::task::may_block;
 use tokio::sync::mpsc;
 
 pub use self::source::{CaptureError, Source, Volumes};
@@ -55,7 +56,7 @@ pub async fn start(
     };
     let format = query.format.unwrap_or(backup::FORMAT);
     let volumes = if query.all_volumes { Volumes::All } else { Volumes::Included };
-    let mut source = Source::read(&app, &published.state, project, vm, volumes, format).await?;
+    let mut source = may_block(Source::read(&app, &published.state, project, vm, volumes, format)).await?;
     if format >= backup::FORMAT_WITH_EXCLUDED_VOLUMES && !query.all_volumes {
         source.record.other_excluded_serials = other_excluded_serials(&published.state, vm);
     }
@@ -102,7 +103,7 @@ impl Backup {
     }
 
     async fn make(&self, mut source: Source, pause_limit: Duration) -> std::result::Result<(), Interruption> {
-        let snapshot = self.snapshot(&mut source, pause_limit).await?;
+        let snapshot = may_block(self.snapshot(&mut source, pause_limit)).await?;
         let mut packers = Vec::new();
         for captured in &snapshot.disks {
             let packer = captured.file.as_ref().map(|file| file.try_clone().and_then(Packer::new));

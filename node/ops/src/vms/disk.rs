@@ -169,7 +169,7 @@ async fn write(app: &App, actor: &Actor, command: Command) -> Result<()> {
 async fn store(app: &App, target: &Target, staged: Staged, disposal: Disposal) -> Result<()> {
     let Target { vm, epoch, operation, .. } = *target;
     let placement = Placement { vm, epoch, cluster: app.raft.identity().cluster };
-    check_storage(app)?;
+    check_storage(app).await?;
     let storage = app.hypervisor.storage();
     let turn =
         app.until_disks_are_offline(vm).await.map_err(|cause| Failure::new(Code::WrongState, cause))?;

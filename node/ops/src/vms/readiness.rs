@@ -13,6 +13,7 @@ use holm_model::vm::Vm;
 use holm_model::{State, VmId};
 use holm_node_base::app::{App, chain};
 use holm_vmm::hypervisor::Error;
+use holm_vmm::task::may_block;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
@@ -68,7 +69,7 @@ pub async fn attempt(app: &App, vm: VmId, check: &Readiness) -> Attempt {
 }
 
 async fn ping(app: &App, vm: VmId) -> Attempt {
-    match app.hypervisor.ping_guest(vm).await {
+    match may_block(app.hypervisor.ping_guest(vm)).await {
         Ok(Some(())) => Attempt::Passed,
         Ok(None) => Attempt::Obstructed(
             "the guest gets the device for its agent only after `holm vm reboot`".to_owned(),

@@ -12,6 +12,7 @@ use holm_model::{Message, Reason, VmId, codes, screen};
 use holm_node_base::app::{App, chain};
 use holm_vmm::hypervisor;
 use holm_vmm::screen::SCREENSHOT_MAX_BYTES;
+use holm_vmm::task::may_block;
 use holm_wording::Worded;
 use tokio::net::UnixStream;
 use tokio::sync::{Semaphore, SemaphorePermit};
@@ -36,7 +37,7 @@ pub async fn place(app: &App, project: &Project, name: &str) -> Result<Place> {
 }
 
 pub async fn connect(app: &App, vm: VmId) -> Result<UnixStream> {
-    app.hypervisor.screen(vm).await.map_err(|error| failure(app, vm, &error))
+    may_block(app.hypervisor.screen(vm)).await.map_err(|error| failure(app, vm, &error))
 }
 
 /// The driver limits the size of the file, and the time for reading it.
@@ -47,7 +48,7 @@ pub async fn screenshot(app: &App, vm: VmId) -> Result<Bytes> {
             Failure::new(Code::Unavailable, "the node is busy with other screenshots").hint("try again")
         );
     };
-    let png = app.hypervisor.screenshot(vm).await.map_err(|error| failure(app, vm, &error))?;
+    let png = may_block(app.hypervisor.screenshot(vm)).await.map_err(|error| failure(app, vm, &error))?;
     Ok(Bytes::from_owner(Screenshot::new(png, memory)))
 }
 
@@ -70,7 +71,7 @@ impl AsRef<[u8]> for Screenshot {
 }
 
 pub async fn status(app: &App, vm: VmId) -> Result<ScreenStatus> {
-    Ok(match app.hypervisor.screen_status(vm).await.map_err(|error| failure(app, vm, &error))? {
+    Ok(match may_block(app.hypervisor.screen_status(vm)).await.map_err(|error| failure(app, vm, &error))? {
         Some(found) => described(&name_of(app, vm), &found),
         None => ScreenStatus { reason: Some(absence(app, vm).worded()), ..ScreenStatus::default() },
     })

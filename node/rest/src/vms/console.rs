@@ -15,6 +15,7 @@ use holm_node_ops::{Failure, Project, Result};
 use holm_node_server::proxy::forward;
 use holm_node_server::{Named, ProjectHeader, Query, Route, framing, route};
 use holm_vmm::hypervisor;
+use holm_vmm::task::may_block;
 use tokio::io::AsyncReadExt;
 use tokio::net::UnixStream;
 
@@ -54,8 +55,8 @@ async fn log(
     };
     // Connect to the console before reading the log, so that output in between is in one of the two. A VM that does not
     // run has no console; its log simply ends.
-    let live = if query.follow { app.hypervisor.console(vm).await.ok() } else { None };
-    let printed = match app.hypervisor.log(vm, bytes).await {
+    let live = if query.follow { may_block(app.hypervisor.console(vm)).await.ok() } else { None };
+    let printed = match may_block(app.hypervisor.log(vm, bytes)).await {
         Ok(printed) => printed,
         Err(hypervisor::Error::NotHere) => Vec::new(),
         Err(error) => return Err(refused(error)),
@@ -152,7 +153,7 @@ async fn console(
         Place::There(node) => return forward(&app, &node, request).await,
     };
     // The host decides, because this node's copy of the state may be outdated. The table explains a refusal.
-    let guest = app.hypervisor.console(vm).await.map_err(|error| {
+    let guest = may_block(app.hypervisor.console(vm)).await.map_err(|error| {
         let state = &app.raft.state().state;
         let refusal = state.vms.get(&vm).and_then(|vm| actions::check(state, VmAction::Console, vm).err());
         refusal.map_or_else(|| refused(error), Failure::from)

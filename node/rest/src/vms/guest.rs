@@ -13,6 +13,7 @@ use holm_node_ops::{Failure, Project, Result};
 use holm_node_server::proxy::forward;
 use holm_node_server::{Named, ProjectHeader, Route, route};
 use holm_vmm::hypervisor;
+use holm_vmm::task::may_block;
 
 pub fn routes() -> Vec<Route> {
     vec![
@@ -33,7 +34,7 @@ async fn show_guest(
         Place::Here(vm) => vm,
         Place::There(node) => return forward(&app, &node, request).await,
     };
-    let reported = app.hypervisor.guest_interfaces(vm).await.map_err(|error| match error {
+    let reported = may_block(app.hypervisor.guest_interfaces(vm)).await.map_err(|error| match error {
         hypervisor::Error::Refused(why) => {
             Failure::new(Code::WrongState, why).hint("check the service of `qemu-ga` in the guest")
         }

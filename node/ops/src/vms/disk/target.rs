@@ -7,13 +7,16 @@ use holm_model::vm::{RestoredVolume, Vm, VmStatus, WantPower};
 use holm_model::{Epoch, OperationId, State, VmId};
 use holm_node_base::app::{App, chain};
 use holm_vmm::storage::Placement;
+use holm_vmm::task::may_block;
 
 use super::receive::Part;
 use crate::vms::restore;
 use crate::{Failure, READ_TIMEOUT, Result};
 
-pub fn check_storage(app: &App) -> Result<()> {
-    app.storage_problem().map_or(Ok(()), |problem| Err(Failure::new(Code::WrongState, problem)))
+pub async fn check_storage(app: &App) -> Result<()> {
+    may_block(async { app.storage_problem() })
+        .await
+        .map_or(Ok(()), |problem| Err(Failure::new(Code::WrongState, problem)))
 }
 
 /// A placement whose disk may be replaced.
@@ -60,11 +63,10 @@ impl Target {
         if !is_settling {
             actions::check(state, VmAction::Restore, record)?;
         }
-        check_storage(app)?;
+        check_storage(app).await?;
         let placement = Placement { vm, epoch: claim.epoch, cluster: app.raft.identity().cluster };
-        app.hypervisor
-            .storage()
-            .check_directory(placement)
+        may_block(async { app.hypervisor.storage().check_directory(placement) })
+            .await
             .map_err(|error| Failure::new(Code::WrongState, chain(&error)))?;
         if record.status == VmStatus::Deleting || record.recovery.vacate.is_some() {
             return refuse("is leaving its node", format!("check `holm vm show {name}`"));
