@@ -186,6 +186,18 @@ fn removal_of_a_cell_waits_for_its_newest_records() {
 }
 
 #[test]
+fn cell_that_leaves_with_a_silent_node_leaves_a_gap() {
+    let (Some(top), Some(cell)) = (up(1), up(3)) else { return };
+    cell.good(&format!("cell join {} --name berlin", top.good("cell token create").trim()));
+    until("there is no gap", || top.warnings("access audit").is_empty());
+    send_signal(cell.dev.pid(2), Signal::SIGSTOP);
+    let warnings = cell.warnings("cell leave");
+    cell.dev.kill_daemons();
+    assert!(warnings.contains("the top may lack audit records"), "{warnings}");
+    assert!(top.warnings("access audit").contains("cell `berlin` may be missing. It was removed"));
+}
+
+#[test]
 fn cell_that_leaves_reports_unsent_records() {
     let (Some(top), Some(cell)) = (up(1), up(1)) else { return };
     cell.good(&format!("cell join {} --name berlin", top.good("cell token create").trim()));

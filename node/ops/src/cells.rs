@@ -53,7 +53,7 @@ pub async fn remove(
     intent.require(AccessRole::Administrator)?;
     let before = app.raft.state();
     let cell = find(&before.state, name).ok();
-    let loss = prepare_cell(app, cell, false).await;
+    let loss = prepare_cell(app, cell).await;
     let accepted = perform(&app.raft, intent, Basis::of(Kind::Cell, name), |state| {
         Ok(Command::RemoveCell(RemoveCell {
             cell: find(state, name)?,
@@ -107,7 +107,7 @@ pub async fn taken_names(app: &App, caller: &Caller, body: Names) -> Result<Name
 pub async fn remove_caller(app: &App, intent: &Intent) -> Result<Accepted> {
     let cell = calling_cell(&intent.caller)?;
     let remove = RemoveCell { cell, confirm_cell_gone: false, expected: None };
-    let loss = prepare_cell(app, Some(cell), true).await;
+    let loss = prepare_cell(app, Some(cell)).await;
     let accepted = perform(&app.raft, intent, Basis::Local, |_| Ok(Command::RemoveCell(remove))).await?;
     if let Some(loss) = loss {
         loss.report(app, intent).await;

@@ -134,8 +134,8 @@ async fn until_copied(app: &App, cell: ClusterId, newest: &[AuditRecord]) -> Opt
     (!is_copied).then_some(cause)
 }
 
-/// Waits until the top has the records of `cell`. `is_caller` says that the cell itself requests its removal.
-pub async fn prepare_cell(app: &App, cell: Option<ClusterId>, is_caller: bool) -> Option<Loss> {
+/// Waits until the top has the records of `cell`.
+pub async fn prepare_cell(app: &App, cell: Option<ClusterId>) -> Option<Loss> {
     let published = app.raft.state();
     let cell = published.state.cells.cells.get(&cell?)?;
     let cause = if cell.up {
@@ -144,8 +144,6 @@ pub async fn prepare_cell(app: &App, cell: Option<ClusterId>, is_caller: bool) -
                 (_, Some(silent)) => format!("its node `{}` did not respond", silent.node),
                 (cause, None) => cause?.to_owned(),
             },
-            // The caller may have no connection for the top's requests, and has checked its nodes itself.
-            None if is_caller => until_copied(app, cell.id, &[]).await?.to_owned(),
             None => "it did not show its newest records in time".to_owned(),
         }
     } else {
