@@ -174,12 +174,15 @@ fn removal_of_a_cell_waits_for_its_newest_records() {
         let (Some(top), Some(cell)) = (up(1), up(1)) else { return Some(()) };
         cell.good(&format!("cell join {} --name berlin", top.good("cell token create").trim()));
         until("there is no gap", || top.warnings("access audit").is_empty());
-        top.good("--in-cell berlin group create relayed --policy affinity");
-        for n in 1..10 {
-            cell.good(&format!("group create g{n} --policy affinity"));
+        let node = field(&cell, 0, "name");
+        for n in 0..5 {
+            cell.good(&format!("group create direct{n} --policy affinity"));
+        }
+        for n in 0..5 {
+            top.good(&format!("--in-cell berlin group create relayed{n} --policy affinity"));
         }
         (!top.warnings("cell remove berlin").contains("audit")).then_some(())?;
-        let records = top.list("access audit --cell berlin");
+        let records = top.list(&format!("access audit --node {node}@berlin"));
         assert_eq!(records.iter().filter(|it| it["what"].as_str().unwrap().ends_with("groups")).count(), 10);
         Some(())
     });

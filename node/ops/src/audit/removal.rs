@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use holm_api::{AuditLog, AuditQuery, AuditRecord};
+use holm_model::cell::Cell;
 use holm_model::node::Node;
 use holm_model::{ClusterId, State, Timestamp};
 use holm_node_base::app::App;
@@ -107,30 +108,39 @@ async fn newest_in(app: &App, cell: ClusterId) -> Option<AuditLog> {
     tokio::time::timeout(CELL_TIMEOUT, client.find(&path)).await.ok()?.ok()?
 }
 
-/// Waits until the top has these records of `cell`, and knows of no missing ones. Otherwise, returns the cause.
-async fn until_copied(app: &App, cell: ClusterId, newest: &[AuditRecord]) -> Option<&'static str> {
-    // Later records and refusals also take places in the page.
-    let read = Read { query: AuditQuery::default(), most: 4 * COMPARED, cells: Some(vec![cell]) };
+/// Whether the top has these records of `cell`, and knows of no missing ones.
+async fn has_copies(app: &App, cell: &Cell, newest: &[AuditRecord]) -> bool {
+    let page = async |node: Option<String>| {
+        // Later records also take places in the page.
+        let (query, most) = (AuditQuery { node, ..AuditQuery::default() }, 4 * COMPARED);
+        Box::pin(list::page(app, &Read { query, most, cells: Some(vec![cell.id]) }, false)).await.ok()
+    };
+    let Some(AuditLog { items: mut copies, gaps, .. }) = page(None).await else { return false };
+    let has = |copies: &[AuditRecord], record: &AuditRecord| copies.iter().any(|copy| copy.id == record.id);
+    // A former top keeps the copies of its cells to itself.
+    for record in newest.iter().filter(|record| !record.node.contains('@')) {
+        if !has(&copies, record) {
+            // Only the page of one node shows the cell's record of a relayed request.
+            let node = format!("{}@{}", record.node, cell.name);
+            copies.extend(page(Some(node)).await.into_iter().flat_map(|log| log.items));
+        }
+        if !has(&copies, record) {
+            return false;
+        }
+    }
+    gaps.iter().all(|gap| gap.until.is_some())
+}
+
+/// Waits for [`has_copies`]. Returns the cause if the time runs out.
+async fn until_copied(app: &App, cell: &Cell, newest: &[AuditRecord]) -> Option<&'static str> {
     let mut cause = "the top could not check its copies";
     let copied = async {
-        loop {
-            let log = Box::pin(list::page(app, &read, false)).await.ok()?;
-            // For a relayed request, the top shows its own record, which has the same time.
-            let is_held = |record: &AuditRecord| {
-                log.items
-                    .iter()
-                    .any(|copy| copy.id == record.id || record.from == "top" && copy.at == record.at)
-            };
-            // A former top keeps the copies of its cells to itself.
-            let has_all = newest.iter().filter(|record| !record.node.contains('@')).all(is_held);
-            if has_all && log.gaps.iter().all(|gap| gap.until.is_some()) {
-                return Some(());
-            }
+        while !has_copies(app, cell, newest).await {
             cause = "some of its nodes had not finished copying them";
             tokio::time::sleep(COMPARE_PAUSE).await;
         }
     };
-    let is_copied = matches!(tokio::time::timeout(HAND_OVER_TIMEOUT, copied).await, Ok(Some(())));
+    let is_copied = tokio::time::timeout(HAND_OVER_TIMEOUT, copied).await.is_ok();
     (!is_copied).then_some(cause)
 }
 
@@ -140,7 +150,7 @@ pub async fn prepare_cell(app: &App, cell: Option<ClusterId>) -> Option<Loss> {
     let cell = published.state.cells.cells.get(&cell?)?;
     let cause = if cell.up {
         match Box::pin(newest_in(app, cell.id)).await {
-            Some(log) => match (until_copied(app, cell.id, &log.items).await, log.unanswered.first()) {
+            Some(log) => match (until_copied(app, cell, &log.items).await, log.unanswered.first()) {
                 (_, Some(silent)) => format!("its node `{}` did not respond", silent.node),
                 (cause, None) => cause?.to_owned(),
             },
