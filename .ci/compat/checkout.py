@@ -75,7 +75,7 @@ def failed_tests(output: str) -> set[str]:
     return set(summary[1].split())
 
 
-def run_tests(tree: Path, programs: Path, selection: list[str]) -> tuple[set[str], set[str]]:
+def run_tests(tree: Path, programs: Path, selection: list[str], log_name: str) -> tuple[set[str], set[str]]:
     """Runs the release's CLI tests against `programs`. Returns the tests that passed, and those that failed."""
     command = [str(tree / KEPT / TESTS), "--include-ignored", *selection]
     if bytes(tree / "target/debug/holm") not in (tree / KEPT / TESTS).read_bytes():
@@ -89,7 +89,7 @@ def run_tests(tree: Path, programs: Path, selection: list[str]) -> tuple[set[str
     env.pop("HOLM_TEST_FULL", None)
     env |= {"CARGO_MANIFEST_DIR": str(tree / "cli"), "INSTA_WORKSPACE_ROOT": str(tree), "INSTA_UPDATE": "no"}
     # A leaked daemon would keep a pipe open forever.
-    log = tree / KEPT / "tests.log"
+    log = tree / KEPT / log_name
     print(f"Running {len(listed)} tests. Their output is in {log}.", flush=True)
     with substituted(tree, programs) as folder, log.open("wb") as file:
         env["HOLM_JEPSEN_HOLMD"] = str(folder / "holmd")

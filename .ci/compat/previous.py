@@ -57,6 +57,13 @@ def previous_tree(programs: Path) -> Path:
     return CACHE / release.name
 
 
+def pass_alone(tree: Path, programs: Path, names: set[str]) -> set[str]:
+    """A released test keeps its races, and loses them on a busy machine. A change of meaning fails every time."""
+    if not names:
+        return set()
+    return checkout.run_tests(tree, programs, ["--exact", "--test-threads=1", *sorted(names)], "alone.log")[0]
+
+
 def check(programs: Path, tree: Path, kinds: list[str], selection: list[str]) -> bool:
     if not checkout.is_built(tree):
         checkout.build(tree)
@@ -66,8 +73,10 @@ def check(programs: Path, tree: Path, kinds: list[str], selection: list[str]) ->
         if kind == "help":
             found = changed_help(tree, programs)
         else:
-            passed, failed = checkout.run_tests(tree, programs, selection)
-            found = dict.fromkeys(sorted(failed), "  The test failed.")
+            passed, failed = checkout.run_tests(tree, programs, selection, "tests.log")
+            unsteady = pass_alone(tree, programs, failed - explained)
+            sys.stdout.writelines(f'failed, and then passed alone: "{name}"\n' for name in sorted(unsteady))
+            found = dict.fromkeys(sorted(failed - unsteady), "  The test failed.")
             if selection:
                 explained &= passed | failed
         sys.stdout.writelines(f'accepted: "{key}"\n' for key in found if key in explained)

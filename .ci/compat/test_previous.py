@@ -1,11 +1,15 @@
 """Shows that the comparison with the previous release can fail."""
 
+import io
 import unittest
+from contextlib import redirect_stdout
+from pathlib import Path
+from unittest import mock
 
 from checkout import failed_tests
 from cluster import Failure
 from help_texts import differences, of_api, page
-from previous import ACCEPTED, accepted, problems
+from previous import ACCEPTED, accepted, check, problems
 
 HELP = """Move VMs
 
@@ -62,6 +66,18 @@ class HelpTexts(unittest.TestCase):
 class Verdicts(unittest.TestCase):
     def test_unexplained_and_stale_entries_fail(self) -> None:
         self.assertEqual(problems({"a": "", "b": "text"}, {"a", "c"}), ['unexplained: "b"\ntext', 'stale: "c"'])
+
+    def test_only_a_failure_that_repeats_is_a_difference(self) -> None:
+        runs = [({"steady"}, {"racy", "changed"}), ({"racy"}, {"changed"})]
+        with (
+            mock.patch("checkout.is_built"),
+            mock.patch("previous.version", return_value="1"),
+            mock.patch("checkout.run_tests", side_effect=runs),
+            redirect_stdout(io.StringIO()) as output,
+        ):
+            self.assertFalse(check(Path(), Path(), ["tests"], []))
+        named = [line for line in output.getvalue().splitlines() if '"' in line]
+        self.assertEqual(named, ['failed, and then passed alone: "racy"', 'unexplained: "changed"'])
 
     def test_entry_needs_a_reason(self) -> None:
         self.assertRaises(Failure, accepted, '[["1 to 2"]]\ntests = ["a"]', "1 to 2", "tests")
