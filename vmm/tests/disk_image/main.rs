@@ -188,11 +188,8 @@ fn disks_that_need_other_files_or_a_key_are_refused_by_their_name() {
     let dir = tempfile::tempdir().expect("temporary directory");
     for (image, command, says) in [
         ("backed", "qemu-img create -q -f qcow2 -b base -F qcow2 backed", "needs the backing file \"base\""),
-        (
-            "luks",
-            "qemu-img create -q -f qcow2 --object secret,id=s,data=x -o encrypt.format=luks,encrypt.key-secret=s,encrypt.iter-time=10 luks 1M",
-            "is encrypted (LUKS)",
-        ),
+        // This sets the header's encryption method. To create a key, qemu-img times a hash, which fails on a fast CPU.
+        ("luks", r"cp base luks; printf '\2' | dd of=luks bs=1 seek=35 conv=notrunc", "is encrypted (LUKS)"),
         (
             "outside",
             "qemu-img create -q -f qcow2 -o data_file=data,data_file_raw=on outside 1M",
