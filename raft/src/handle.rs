@@ -175,10 +175,16 @@ impl Handle {
         self.core.only_host(boot).boxed()
     }
 
-    /// The current time by the clock of the log, to compare with timestamps of entries. It jumps only by an applied
-    /// `SetClock`.
+    /// The current time by the clock of the log, for dates and time windows. It jumps only by an applied `SetClock`. For
+    /// time-outs, use [`Handle::now_in`].
     pub fn now(&self) -> Timestamp {
         self.core.log_clock.now()
+    }
+
+    /// The current time, to compare with the deadlines in `state`. If the clock has been set since that state, [`Handle::now`]
+    /// would count the step as time that has passed. After a power cut, the step is as long as the outage.
+    pub fn now_in(&self, state: &State) -> Timestamp {
+        self.core.log_clock.now_in(state.revision)
     }
 
     /// Whether a token has expired, also if the clock of the log has not been set since the cluster was off. Asks the members for

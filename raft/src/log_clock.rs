@@ -3,7 +3,9 @@
 //! before it, and setting a wall clock moves no deadline. If the clock differs from the members' wall clocks, the
 //! leader proposes a `SetClock`, which moves the clock on every replica together with all deadlines.
 
-use holm_model::{Command, Timestamp};
+use std::collections::VecDeque;
+
+use holm_model::{Revision, Timestamp};
 use nix::time::{ClockId, clock_gettime};
 use parking_lot::Mutex;
 
@@ -14,6 +16,17 @@ const LATE_MS: u64 = 30_000;
 
 /// Wall clocks that differ by at most this much agree on whether a token has expired.
 const AGREE_MS: u64 = 60_000;
+
+/// Steps that are remembered. A task holds a state for much less time than it takes to set the clock this often.
+const STEPS: usize = 64;
+
+/// An applied `SetClock`.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Step {
+    /// The first revision with the moved deadlines.
+    pub(crate) revision: Revision,
+    pub(crate) by_ms: i64,
+}
 
 /// A timestamp, and the time at which this host applied it, in milliseconds since its boot.
 #[derive(Clone, Copy, Debug)]
@@ -30,7 +43,19 @@ impl Anchor {
 
 /// The clock of one member.
 #[derive(Debug, Default)]
-pub(crate) struct LogClock(Mutex<Option<Anchor>>);
+pub(crate) struct LogClock(Mutex<Followed>);
+
+#[derive(Debug, Default)]
+struct Followed {
+    anchor: Option<Anchor>,
+    steps: VecDeque<Step>,
+}
+
+impl Followed {
+    fn now(&self, boot_ms: u64, wall: Timestamp) -> Timestamp {
+        self.anchor.map_or(wall, |anchor| anchor.at(boot_ms))
+    }
+}
 
 impl LogClock {
     /// The current time by the clock of the log.
@@ -39,33 +64,45 @@ impl LogClock {
     }
 
     fn now_at(&self, boot_ms: u64, wall: Timestamp) -> Timestamp {
-        self.0.lock().map_or(wall, |anchor| anchor.at(boot_ms))
+        self.0.lock().now(boot_ms, wall)
+    }
+
+    /// The current time without the steps after `revision`, which have not moved the deadlines of that state.
+    pub(crate) fn now_in(&self, revision: Revision) -> Timestamp {
+        self.now_in_at(revision, boot_ms(), wall())
+    }
+
+    fn now_in_at(&self, revision: Revision, boot_ms: u64, wall: Timestamp) -> Timestamp {
+        let followed = self.0.lock();
+        let later = followed.steps.iter().rev().take_while(|step| step.revision > revision);
+        later.fold(followed.now(boot_ms, wall), |now, step| moved(now, step.by_ms.saturating_neg()))
     }
 
     /// A clock that continues from the time that a snapshot records. Without one it follows the wall clock until an entry is applied.
     pub(crate) fn continuing(recorded: Option<Timestamp>) -> Self {
-        Self(Mutex::new(recorded.map(|stamp| Anchor { stamp, boot_ms: boot_ms() })))
+        let anchor = recorded.map(|stamp| Anchor { stamp, boot_ms: boot_ms() });
+        Self(Mutex::new(Followed { anchor, ..Followed::default() }))
     }
 
     /// Sets the clock by an entry that is applied.
-    pub(crate) fn follow(&self, at: Timestamp, command: &Command) {
-        self.follow_at(at, command, boot_ms());
+    pub(crate) fn follow(&self, at: Timestamp, step: Option<Step>) {
+        self.follow_at(at, step, boot_ms());
     }
 
-    fn follow_at(&self, at: Timestamp, command: &Command, boot_ms: u64) {
-        let mut anchor = self.0.lock();
-        let continued = anchor.map(|anchor| anchor.at(boot_ms));
-        let stamp = match continued {
+    fn follow_at(&self, at: Timestamp, step: Option<Step>, boot_ms: u64) {
+        let mut followed = self.0.lock();
+        let mut stamp = match followed.anchor.map(|anchor| anchor.at(boot_ms)) {
             Some(now) if at <= now && now.since_ms(at) <= LATE_MS => now,
             _ => at,
         };
-        let stamp = match command {
-            Command::SetClock(set) | Command::SetAgreedClock(set) => {
-                Timestamp(stamp.0.saturating_add_signed(set.by_ms))
+        if let Some(step) = step.filter(|step| step.by_ms != 0) {
+            stamp = moved(stamp, step.by_ms);
+            if followed.steps.len() == STEPS {
+                followed.steps.pop_front();
             }
-            _ => stamp,
-        };
-        *anchor = Some(Anchor { stamp, boot_ms });
+            followed.steps.push_back(step);
+        }
+        followed.anchor = Some(Anchor { stamp, boot_ms });
     }
 
     /// How far `wall` is ahead of the log clock, if the difference is too large.
@@ -74,11 +111,15 @@ impl LogClock {
     }
 
     fn apart_at(&self, boot_ms: u64, wall: Timestamp) -> Option<i64> {
-        let now = (*self.0.lock())?.at(boot_ms);
+        let now = self.0.lock().anchor?.at(boot_ms);
         let signed = |at: Timestamp| i64::try_from(at.0).unwrap_or(i64::MAX);
         let by_ms = signed(wall).saturating_sub(signed(now));
         (by_ms.unsigned_abs() > APART_MS).then_some(by_ms)
     }
+}
+
+fn moved(at: Timestamp, by_ms: i64) -> Timestamp {
+    Timestamp(at.0.saturating_add_signed(by_ms))
 }
 
 /// The right time, judged from the clocks of all members that answered: the middle one; of two, the later. A clock that
@@ -112,20 +153,22 @@ pub(crate) fn boot_ms() -> u64 {
 
 #[cfg(test)]
 mod tests {
-    use holm_model::Revision;
-    use holm_model::command::{EndFreeze, SetClock};
-
     use super::*;
 
     const NOON: u64 = 1_800_000_000_000;
     const HOUR: u64 = 3_600_000;
 
-    fn any() -> Command {
-        Command::EndFreeze(EndFreeze { leadership: Revision(1), freeze: Revision(1) })
+    fn step(revision: u64, by_ms: i64) -> Step {
+        Step { revision: Revision(revision), by_ms }
     }
 
-    fn set(by_ms: i64) -> Command {
-        Command::SetClock(SetClock { leadership: Revision(1), by_ms })
+    #[test]
+    fn each_state_keeps_the_clock_of_its_deadlines() {
+        let log_clock = LogClock::default();
+        log_clock.follow_at(Timestamp(NOON), Some(step(5, 7_200_000)), 0);
+        log_clock.follow_at(Timestamp(NOON + 2 * HOUR), Some(step(8, -3_600_000)), 0);
+        let now_in = |revision| log_clock.now_in_at(Revision(revision), 0, Timestamp(0)).0;
+        assert_eq!([4, 5, 7, 8].map(now_in), [NOON, NOON + 2 * HOUR, NOON + 2 * HOUR, NOON + HOUR]);
     }
 
     #[test]
@@ -133,19 +176,19 @@ mod tests {
         let log_clock = LogClock::default();
         assert_eq!(log_clock.now_at(5_000, Timestamp(NOON)), Timestamp(NOON), "nothing to go on from");
         assert_eq!(log_clock.apart_at(5_000, Timestamp(0)), None);
-        log_clock.follow_at(Timestamp(NOON), &any(), 10_000);
+        log_clock.follow_at(Timestamp(NOON), None, 10_000);
         // This host's wall clock is an hour ahead of the leader's; then this host becomes the leader.
         let wall = |boot_ms| Timestamp(NOON + HOUR + boot_ms - 10_000);
         assert_eq!(log_clock.now_at(11_000, wall(11_000)), Timestamp(NOON + 1_000));
         assert_eq!(log_clock.apart_at(11_000, wall(11_000)), Some(3_600_000));
         let at = log_clock.now_at(11_000, wall(11_000));
-        log_clock.follow_at(at, &set(3_600_000), 11_005);
+        log_clock.follow_at(at, Some(step(1, 3_600_000)), 11_005);
         assert_eq!(log_clock.now_at(11_005, wall(11_005)), Timestamp(NOON + HOUR + 1_005));
         assert_eq!(log_clock.apart_at(11_005, wall(11_005)), None);
         // The wall clock goes back by a day.
         let wall = Timestamp(NOON + HOUR + 2_000 - 24 * HOUR);
         assert_eq!(log_clock.apart_at(12_000, wall), Some(-86_400_000));
-        log_clock.follow_at(log_clock.now_at(12_000, wall), &set(-86_400_000), 12_000);
+        log_clock.follow_at(log_clock.now_at(12_000, wall), Some(step(2, -86_400_000)), 12_000);
         assert_eq!(log_clock.apart_at(12_000, wall), None);
     }
 
@@ -183,12 +226,12 @@ mod tests {
     #[test]
     fn entries_committed_late_do_not_turn_the_clock_back() {
         let log_clock = LogClock::default();
-        log_clock.follow_at(Timestamp(NOON), &any(), 0);
-        log_clock.follow_at(Timestamp(NOON), &any(), 20_000);
+        log_clock.follow_at(Timestamp(NOON), None, 0);
+        log_clock.follow_at(Timestamp(NOON), None, 20_000);
         assert_eq!(log_clock.now_at(20_000, Timestamp(0)), Timestamp(NOON + 20_000));
         // A replica that catches up applies old entries, and ends at the timestamp of the last one.
-        log_clock.follow_at(Timestamp(NOON - 5 * HOUR), &any(), 20_001);
-        log_clock.follow_at(Timestamp(NOON + HOUR), &any(), 20_002);
+        log_clock.follow_at(Timestamp(NOON - 5 * HOUR), None, 20_001);
+        log_clock.follow_at(Timestamp(NOON + HOUR), None, 20_002);
         assert_eq!(log_clock.now_at(20_002, Timestamp(0)), Timestamp(NOON + HOUR));
     }
 }

@@ -14,7 +14,7 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use futures::{Stream, StreamExt};
-use holm_model::{ClusterId, Reply, State};
+use holm_model::{ClusterId, Command, Reply, State};
 use openraft::entry::RaftEntry;
 use openraft::storage::{ApplyResponder, EntryResponder, RaftSnapshotBuilder, RaftStateMachine};
 use openraft::{EntryPayload, OptionalSend, StoredMembership};
@@ -24,7 +24,7 @@ use tokio::sync::watch;
 use crate::applied::Waiters;
 use crate::host::blocking;
 use crate::host::fatal::{panic_message, stop_process};
-use crate::log_clock::LogClock;
+use crate::log_clock::{LogClock, Step};
 use crate::published::Published;
 use crate::types::{Entry, LogId, Membership, TypeConfig};
 use crate::{planted, simulated, snapshot};
@@ -129,7 +129,8 @@ impl StateMachine {
                 }));
                 match applied {
                     Ok(applied) => {
-                        self.log_clock.follow(decoded.at, &decoded.proposal.command);
+                        let step = clock_step(&decoded.proposal.command, &applied.reply, &self.state);
+                        self.log_clock.follow(decoded.at, step);
                         Some(applied.reply)
                     }
                     Err(panic) => stop_process(&format!(
@@ -165,6 +166,12 @@ impl Drop for StateMachine {
     fn drop(&mut self) {
         self.waiting.close();
     }
+}
+
+/// A rejected `SetClock` has moved no deadline, so it must not move the clock.
+fn clock_step(command: &Command, reply: &Reply, after: &State) -> Option<Step> {
+    let (Command::SetClock(set) | Command::SetAgreedClock(set)) = command else { return None };
+    matches!(reply, Reply::Done(_)).then_some(Step { revision: after.revision, by_ms: set.by_ms })
 }
 
 fn publication(last: Option<LogId>, state: &State) -> Published {

@@ -228,7 +228,7 @@ fn known(app: &Shared, here: &NodeSettings, report: &NodeReport) -> bool {
             && node.peer_addr == here.peer_addr
             && node.api_addr == here.api_addr
             // One more report shows that this host is now the only one.
-            && node.cloned_at.is_none_or(|at| app.raft.now().since_ms(at) < CLONE_QUIET_MS)
+            && node.cloned_at.is_none_or(|at| app.raft.now_in(&published.state).since_ms(at) < CLONE_QUIET_MS)
     })
 }
 

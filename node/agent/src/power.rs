@@ -34,7 +34,7 @@ const MEMORY: &str = "power.json";
 /// Whether the power is too uncertain for the start of a guest.
 pub fn holds_starts(app: &Shared, state: &State) -> bool {
     let own = app.power_status.borrow().clone();
-    power::holds_starts(state, app.raft.node_id(), &own, app.caught_up(), app.raft.now())
+    power::holds_starts(state, app.raft.node_id(), &own, app.caught_up(), app.raft.now_in(state))
 }
 
 pub struct Watch {
@@ -106,13 +106,14 @@ impl Watch {
         let was_low = self.host.status(&self.setup).supply == Some(Supply::Low);
         let has_quorum = was_low && self.app.raft.read(QUORUM_TIMEOUT).await.is_ok();
         let latest = latest.borrow().clone();
+        let published = self.app.raft.state();
         let action = self.host.step(&Input {
             setup: &self.setup,
             is_caught_up: self.app.caught_up(),
-            state: &self.app.raft.state().state,
+            state: &published.state,
             has_quorum,
             reading: latest.as_ref().map(|it| it.as_ref().map_or(Reading::Unreadable, |it| it.reading)),
-            now: self.app.raft.now(),
+            now: self.app.raft.now_in(&published.state),
             uptime_ms: clock::boot_ns() / 1_000_000,
         });
         if self.host.releases_guests(&self.setup) {

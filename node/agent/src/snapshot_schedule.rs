@@ -30,7 +30,7 @@ pub async fn run(app: Shared, stop: CancellationToken) {
 
 async fn begin_next(app: &App) -> Option<Reply> {
     let (published, node) = (app.raft.state(), app.raft.node_id());
-    let record = next_due(&published.state, node, app.raft.now())?;
+    let record = next_due(&published.state, node, app.raft.now_in(&published.state))?;
     let disks: Vec<_> = published.state.local_disks_of(record).iter().map(|disk| disk.id).collect();
     let (vm, storage) = (record.id, app.hypervisor.storage());
     let cost = holm_vmm::task::spawn_blocking(move || storage.cost(vm, &disks)).await.ok()?;

@@ -93,7 +93,7 @@ fn converge(app: &App, attempt: &mut Attempt) -> Option<ReportTrash> {
     let stored = storage.trash().inspect_err(|error| *attempt = Err(Setback::Failed(chain(error)))).ok()?;
     let mut report = ReportTrash { node: me, ..ReportTrash::default() };
     for item in state.trash_on(me) {
-        if let Err(error) = step(app, state, item, &stored, app.raft.now(), &mut report) {
+        if let Err(error) = step(app, state, item, &stored, app.raft.now_in(state), &mut report) {
             *attempt = Err(Setback::Failed(format!("item {}: {}", item.id, chain(&error))));
         }
     }

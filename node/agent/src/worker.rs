@@ -92,7 +92,7 @@ impl WorkerContext {
             migration,
             has_booted_again: migration.is_some_and(|it| it.is_handed_over)
                 && app.hypervisor.storage().guest_lost_path(vm).exists(),
-            was_stopped_for_reboot: reboot_guests::starts_in_order(state, vm, app.raft.now()),
+            was_stopped_for_reboot: reboot_guests::starts_in_order(state, vm, app.raft.now_in(state)),
             turn: record.is_none_or(|record| self.order.is_turn(record, state, me)),
         }
     }

@@ -26,7 +26,7 @@ async fn step(app: &Shared) {
     }
     for (workflow, adoption) in state.workflows.adoptions() {
         if let Verdict::Ended(ending, vms) =
-            verdict::current(state, adoption, workflow.started_at, app.raft.now()).await
+            verdict::current(state, adoption, workflow.started_at, app.raft.now_in(state)).await
         {
             // The next step repeats a proposal that is lost.
             let end = AdoptionChange::End { began: workflow.began, ending, vms };

@@ -175,7 +175,7 @@ fn facts(state: &State, raft: &Handle, began: Instant, mark: u64) -> Facts {
     let leases = raft.lease_facts();
     let window = state.running_upgrade().and_then(|run| run.order.window.as_ref());
     Facts {
-        now: raft.now(),
+        now: raft.now_in(state),
         silent_ms,
         unheard,
         fenceable: leases.fenceable,

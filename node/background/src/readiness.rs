@@ -55,7 +55,8 @@ async fn watch(app: &App, id: VmId) -> VmId {
         let Some(vm) = state.vms.get(&id).filter(|vm| is_checked_here(app, vm)) else { return id };
         if let Some((boot, result)) = examine(app, state, vm, &mut volumes).await {
             let steady_ms = began.elapsed().as_millis() as u64;
-            if let Some(report) = tracker.decide(state, vm, &boot, result, app.raft.now(), steady_ms) {
+            if let Some(report) = tracker.decide(state, vm, &boot, result, app.raft.now_in(state), steady_ms)
+            {
                 propose(&app.raft, Command::ReportReadiness(report)).await;
             }
         } else {

@@ -116,9 +116,9 @@ async fn drive(app: &Shared) {
             running.forget_unless(|_| false);
             continue;
         }
-        let now = app.raft.now();
+        let (now, uptime) = (app.raft.now_in(&state), app.started_at.elapsed());
         for change in Vec::from_iter(
-            state.fleet.rollouts.values().filter_map(|it| absences::next_change(&state, it, now)),
+            state.fleet.rollouts.values().filter_map(|it| absences::next_change(&state, it, now, uptime)),
         ) {
             record(app, change).await;
         }

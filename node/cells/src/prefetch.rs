@@ -143,7 +143,8 @@ async fn evict(app: &Shared) {
     loop {
         tokio::time::sleep(EVICTION_PERIOD).await;
         let leads = app.raft.status().borrow().leading;
-        for command in if leads { evictions(&app.raft.state().state, app.raft.now()) } else { Vec::new() } {
+        let state = &app.raft.state().state;
+        for command in if leads { evictions(state, app.raft.now_in(state)) } else { Vec::new() } {
             propose(&app.raft, command).await;
         }
     }

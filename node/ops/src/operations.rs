@@ -80,7 +80,7 @@ pub async fn add_progress(raft: &Handle, state: &State, operations: &mut [Operat
         let shown = operations.iter_mut().find(|it| it.id == workflow.id.0);
         if let Some(shown) = shown
             && let Verdict::Running(status) =
-                Box::pin(verdict::current(state, adoption, workflow.started_at, raft.now())).await
+                Box::pin(verdict::current(state, adoption, workflow.started_at, raft.now_in(state))).await
         {
             (shown.progress, shown.next_step) = (status.progress, status.next_step);
         }

@@ -21,7 +21,7 @@ use crate::{Accepted, Basis, Failure, Intent, Result, Snapshot, perform, timesta
 pub async fn begin(app: &App, intent: &Intent, body: &ShutDownCluster) -> Result<Accepted> {
     check(intent)?;
     perform(&app.raft, intent, Basis::Fresh, |state| {
-        refuse_during_installation(state, app.raft.now()).map(|()| command(body))
+        refuse_during_installation(state, app.raft.now_in(state)).map(|()| command(body))
     })
     .await
 }
@@ -34,7 +34,7 @@ pub async fn simulate(
 ) -> Result<(Snapshot, api::Shutdown)> {
     check(intent)?;
     let snapshot = Snapshot::take(&app.raft, Consistency::Linearizable).await?;
-    refuse_during_installation(snapshot.state(), app.raft.now())?;
+    refuse_during_installation(snapshot.state(), app.raft.now_in(snapshot.state()))?;
     let (after, _) = state_after(snapshot.state(), intent.actor(), command(body))?;
     let message = "this is only a plan".to_owned();
     Ok((snapshot, api::Shutdown { dry_run: true, message, ..shown(&after)? }))
@@ -43,7 +43,7 @@ pub async fn simulate(
 pub async fn cancel(app: &App, intent: &Intent) -> Result<Accepted> {
     check(intent)?;
     perform(&app.raft, intent, Basis::Fresh, |state| match state.holding_shutdown() {
-        Some(_) if is_power_failing(state, app.raft.now()) => {
+        Some(_) if is_power_failing(state, app.raft.now_in(state)) => {
             let detail = "no VM can start while a battery is low, or while a UPS is about to switch off";
             Err(Failure::new(Code::WrongState, detail).hint(
                 "wait for the power. If the UPS is wrong, remove `[ups]` from holmd.toml, and restart holmd",

@@ -132,9 +132,11 @@ pub async fn check(
         Goal::Rollout { number, is_undo } => (!project.is_only()).then(|| {
             let end = workflows::of_rollout(state, number, is_undo);
             let running = state.fleet.rollouts.get(&number).filter(|_| end.is_none());
-            running.and_then(|it| overdue(state, it, app.raft.now(), problem_timeout_s)).unwrap_or_else(
-                || status(state, Task::Rollout { number, is_undo }, revision, &[], end.as_ref()),
-            )
+            running
+                .and_then(|it| overdue(state, it, app.raft.now_in(state), problem_timeout_s))
+                .unwrap_or_else(|| {
+                    status(state, Task::Rollout { number, is_undo }, revision, &[], end.as_ref())
+                })
         }),
         Goal::Workflow(task) => workflow(state, project, task, revision, &[]),
         Goal::Trashed | Goal::StorageAccepted(_) | Goal::Pushed(_) | Goal::Keys | Goal::TopSecret

@@ -1,6 +1,7 @@
 //! Real members on real sockets and disks, several in one process: writes, elections, leases, joining, leaving,
 //! lagging, linearizable reads. All tests are one program, so that tests that wait for clocks wait at the same time.
 
+mod clock;
 mod closed;
 mod cluster;
 mod conformance;

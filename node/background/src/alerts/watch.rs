@@ -18,15 +18,15 @@ pub async fn run(app: &App) {
     let mut measure_at = began;
     loop {
         cadence::tick(PERIOD).await;
-        let published = app.raft.state();
-        if published.state.alerts.is_enabled() && Instant::now() >= measure_at {
-            readings.disk_percent = current::disk_percent(app, &published.state).await;
+        if app.raft.state().state.alerts.is_enabled() && Instant::now() >= measure_at {
+            readings.disk_percent = current::disk_percent(app, &app.raft.state().state).await;
             measure_at = Instant::now() + MEASURE_PERIOD;
         }
-        (readings.now, readings.lines) = (app.raft.now(), app.lines.all());
-        readings.returned = app.lobby.returned(&app.raft.state().state);
+        let published = app.raft.state();
+        (readings.now, readings.lines) = (app.raft.now_in(&published.state), app.lines.all());
+        readings.returned = app.lobby.returned(&published.state);
         let steady_ms = u64::try_from(began.elapsed().as_millis()).unwrap_or(u64::MAX);
-        if let Some(command) = watch.decide(&app.raft.state().state, &readings, steady_ms)
+        if let Some(command) = watch.decide(&published.state, &readings, steady_ms)
             && let Err(error) = app.raft.propose_here(command, "controller/alerts").await
         {
             tracing::debug!(%error, "a change of alerts was not committed");

@@ -22,7 +22,7 @@ pub async fn run(app: &App) {
     loop {
         tokio::time::sleep(pause).await;
         let published = app.raft.state();
-        let (state, now) = (&published.state, app.raft.now());
+        let (state, now) = (&published.state, app.raft.now_in(&published.state));
         pause = cadence::pause(PERIOD);
         if !app.caught_up()
             || app.is_replacing_site.load(Relaxed)

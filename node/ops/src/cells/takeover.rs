@@ -44,7 +44,7 @@ pub async fn check(app: &App, cell: ClusterId, connection: &Connection, off: &[S
         linked: cell.up.then(|| roster.nodes.iter().filter(|it| it.up).map(|it| it.id).collect()),
         contacts,
         observed_ms: (connection.opened_at.elapsed().as_millis() as u64)
-            .min(app.raft.now().since_ms(cell.up_changed_at)),
+            .min(app.raft.now_in(state).since_ms(cell.up_changed_at)),
         quiet_ms: QUIET_MS + connection.allowance().as_millis() as u64,
     };
     let list = format!("`holm cell node list {name}` shows the machines that the top hears");
@@ -75,7 +75,7 @@ pub async fn check_silent(app: &App, state: &State, cell: &Cell) -> Result<()> {
         return Err(Reason::WrongState { message: codes::replaced_cell_responds(&cell.name) }.into());
     }
     let observed_ms =
-        app.raft.now().since_ms(cell.up_changed_at).min(app.started_at.elapsed().as_millis() as u64);
+        app.raft.now_in(state).since_ms(cell.up_changed_at).min(app.started_at.elapsed().as_millis() as u64);
     match QUIET_MS.saturating_sub(silences.into_iter().fold(observed_ms, u64::min)) {
         0 => Ok(()),
         left_ms => Err(Failure::new(

@@ -3,6 +3,8 @@
 //! A rollout usually replaces a cell that is away. But a small site is away for each reboot, and for longer if its kernel hangs. Its
 //! replacement would go the same way, and so would the whole fleet. Such a cell therefore holds up its wave, and finally fails.
 
+use std::time::Duration;
+
 use holm_api::Code;
 use holm_model::cell::Cell;
 use holm_model::command::{FleetChange, RolloutChange};
@@ -85,16 +87,22 @@ pub(super) fn check_new_update(state: &State) -> Result<()> {
     )))
 }
 
-/// The change that the rollout makes without a cell's report.
-pub fn next_change(state: &State, rollout: &Rollout, now: Timestamp) -> Option<FleetChange> {
+/// The change that the rollout makes without a cell's report. A cell counts as away for at most this daemon's `uptime`, because
+/// it may have returned while the top was off.
+pub fn next_change(
+    state: &State,
+    rollout: &Rollout,
+    now: Timestamp,
+    uptime: Duration,
+) -> Option<FleetChange> {
     let next = next_move(state, rollout, now);
     let Some(cell) = awaited(state, rollout, next) else {
         return next.map(|_| FleetChange::Rollout { number: rollout.number, change: RolloutChange::Advance });
     };
     let timeout_s = host_work(rollout).update.and_then(|it| it.node_timeout_s).unwrap_or(DEFAULT_TIMEOUT_S);
     let limit_s = 2 * u64::from(timeout_s) + RETURN_S;
-    let ticket =
-        ticket(state, cell.id, rollout).filter(|_| now.since_ms(cell.up_changed_at) >= limit_s * 1_000)?;
+    let away = Duration::from_millis(now.since_ms(cell.up_changed_at)).min(uptime);
+    let ticket = ticket(state, cell.id, rollout).filter(|_| away.as_secs() >= limit_s)?;
     let message = format!(
         "the cell has been away for {} minutes since the work on its hosts began. A host that hangs needs a power cycle",
         limit_s / 60

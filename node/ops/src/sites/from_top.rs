@@ -56,7 +56,7 @@ pub async fn plan_undo(app: &Shared, intent: &Intent, query: &UndoQuery) -> Resu
 pub async fn states(app: &App, intent: &Intent, query: &StatesQuery) -> Result<SiteStates> {
     // An outdated state would look like that of a restored cell.
     let state = app.raft.read(READ_TIMEOUT).await?.state.clone();
-    if let Some(change) = present::holds(&state, query, app.raft.now()) {
+    if let Some(change) = present::holds(&state, query, app.raft.now_in(&state)) {
         let own = Intent::new(intent.caller.clone(), intent.project.clone(), &[]);
         perform(&app.raft, &own, Basis::Local, |_| Ok(command(change.clone()))).await?;
     }

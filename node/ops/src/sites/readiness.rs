@@ -45,7 +45,7 @@ pub async fn confirm(app: &App, state: &State, site: &Site) -> Result<Evidence, 
     }
     let (verdicts, mut found) = (join_all(checks).await, Evidence::Proved);
     for ((vm, test, baseline), verdict) in probes.into_iter().zip(verdicts) {
-        let age_ms = vm.observed.as_ref().map_or(0, |it| app.raft.now().since_ms(it.at));
+        let age_ms = vm.observed.as_ref().map_or(0, |it| app.raft.now_in(state).since_ms(it.at));
         let is_booting =
             vm.power.run != baseline.run && Duration::from_millis(age_ms) < time_limit(Some(test));
         match verdict {

@@ -55,7 +55,8 @@ async fn show_adoption(
     Query(query): Query<AdoptionQuery>,
 ) -> Result<Answer<WaitStatus>> {
     let snapshot = Snapshot::take(&app.raft, ReadQuery::default().consistency).await?;
-    let status = spares::verdict::of_token(snapshot.state(), &query.wait, app.raft.now()).await?;
+    let status =
+        spares::verdict::of_token(snapshot.state(), &query.wait, app.raft.now_in(snapshot.state())).await?;
     Ok(Answer::read(&snapshot, status))
 }
 

@@ -65,7 +65,7 @@ async fn begin(app: &App, intent: &Intent, call: &HostCall, state: &State) -> Re
         return Ok(reply(Stage::Waiting, "the rollout is paused or has failed"));
     }
     check_zone(&call.order)?;
-    if state.are_hosts_busy(app.raft.now()) || state.switching_upgrade().is_some() {
+    if state.are_hosts_busy(app.raft.now_in(state)) || state.switching_upgrade().is_some() {
         return Ok(reply(Stage::Waiting, "another rolling reboot, an upgrade or a shutdown is running"));
     }
     let fetching = reply(Stage::Fetching, "downloading the updates");
