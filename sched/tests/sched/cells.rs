@@ -219,6 +219,32 @@ fn vm_that_no_cell_takes_becomes_an_error_at_once_or_after_the_build_time_out() 
 }
 
 #[test]
+fn moved_clock_neither_ends_nor_prolongs_the_wait_for_a_cell() {
+    for by_ms in [3_600_000, -500_000] {
+        let mut cluster = top();
+        let too_large = VmId(Uuid::from_u128(101));
+        request(&mut cluster, too_large, 10_000, Demands::default());
+        request(&mut cluster, VM, 100, Demands { cell: Some(BERLIN), ..Demands::default() });
+        decide(&mut cluster);
+        let (leadership, message) = (cluster.leadership(), "no host".into());
+        cluster.done(Command::RefuseCellVm(RefuseCellVm { leadership, vm: VM, cell: BERLIN, message }));
+        cluster.done(Command::SetClock(SetClock { leadership, by_ms }));
+        let since = Timestamp(cluster.now.0.saturating_add_signed(by_ms));
+        for (waited_ms, cell, status) in [
+            (ASK_AGAIN_MS - 1, None, VmStatus::Build),
+            (ASK_AGAIN_MS, Some(BERLIN), VmStatus::Build),
+            (599_999, Some(BERLIN), VmStatus::Build),
+            (600_000, Some(BERLIN), VmStatus::Error),
+        ] {
+            cluster.now = since.after_ms(waited_ms);
+            decide(&mut cluster);
+            let found = (cell_of(&cluster, VM), cluster.state.cells.vms()[&too_large].status);
+            assert_eq!(found, (cell, status), "{waited_ms} ms after a step of {by_ms} ms");
+        }
+    }
+}
+
+#[test]
 fn cluster_reports_the_room_of_its_zones_and_of_its_freest_node() {
     let mut cluster = Cluster::of(&[MEDIUM; 3]);
     let before = cell_summary(&cluster.state);

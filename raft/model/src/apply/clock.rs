@@ -7,6 +7,7 @@ use imbl::OrdMap;
 
 use crate::apply::context::Cx;
 use crate::command::SetClock;
+use crate::records::cell_vm::CellRefusal;
 use crate::records::node::Node;
 use crate::records::token_expiry::ClockStep;
 use crate::records::trash::Hold;
@@ -32,6 +33,10 @@ impl Cx<'_> {
         } else {
             self.move_tokens(now, c.by_ms);
         }
+        let moves_all_waits = self.supports(Feature::MovedWaits);
+        if moves_all_waits {
+            self.move_waits_for_cells(c.by_ms);
+        }
         let vms: Vec<Vm> = self.state.vms.values().cloned().collect();
         for mut vm in vms {
             if self.supports(Feature::FixedPastTimes) {
@@ -44,6 +49,10 @@ impl Cx<'_> {
                 vm.updated_at = moved(vm.updated_at, c.by_ms);
             }
             move_vm(&mut vm, c.by_ms);
+            if let Some(mirror) = vm.mirror.as_deref_mut().filter(|_| moves_all_waits) {
+                // A step back would make migrations from before the fault count as attempts to escape it.
+                mirror.behind_since.values_mut().for_each(|at| *at = moved(*at, c.by_ms.max(0)));
+            }
             self.state.vms.insert(vm.id, vm);
         }
         let nodes: Vec<Node> = self.state.nodes.values().cloned().collect();
@@ -93,6 +102,23 @@ impl Cx<'_> {
         let message = codes::clock_moved(&(c.by_ms / 1_000));
         self.event(Kind::Cluster, "clock", "clock", "clock-moved", message);
         Ok(Outcome::Nothing)
+    }
+
+    /// Moves the build timeout of each VM that needs a cell, and the pause after each refusal of a cell.
+    fn move_waits_for_cells(&mut self, by_ms: i64) {
+        let move_all = |all: &mut [CellRefusal]| all.iter_mut().for_each(|it| it.at = moved(it.at, by_ms));
+        let waiting =
+            self.state.cells.vms().values().filter(|vm| vm.request.is_some() || vm.moving.is_some());
+        for mut vm in waiting.cloned().collect::<Vec<_>>() {
+            if let Some(request) = vm.request.as_deref_mut() {
+                request.waiting_since = moved(request.waiting_since, by_ms);
+                move_all(&mut request.refusals);
+            }
+            if let Some(moving) = vm.moving.as_deref_mut() {
+                move_all(&mut moving.refusals);
+            }
+            self.state.cells.put(vm);
+        }
     }
 
     /// Adjusts the expiry of all tokens to a step of the clock.

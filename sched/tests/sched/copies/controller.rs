@@ -1,6 +1,6 @@
 //! The controller that places second copies, begins verifications, and moves VMs away from failed disks.
 
-use holm_model::command::{Command, MirrorReport, ReportMirror};
+use holm_model::command::{Command, MirrorReport, ReportMirror, SetClock};
 use holm_model::flavor::Size;
 use holm_model::group::GroupPolicy;
 use holm_model::mirror::ReplicationPolicy;
@@ -131,6 +131,24 @@ fn absent_copy_is_replaced_at_the_deadline() {
     cluster.carry_out(Copies.decide_unless_at_rest(&mut rest, &cluster.state, &cluster.facts_now()));
     assert_eq!(cluster.members(vm), [1, 3]);
     assert_eq!([1, 2, 3].map(|n| cluster.used_gib(n)), [30, 0, 30]);
+}
+
+#[test]
+fn power_cut_does_not_count_against_a_faulty_copy() {
+    const DOWNTIME_MS: u32 = 30 * 24 * 3_600_000;
+    let mut cluster = Cluster::with_drbd(&[MEDIUM; 3]);
+    let vm = cluster.protected_on(1, 2, DB);
+    cluster.drop_copy(vm, 2);
+    let report = MirrorReport::Problem(Some("input/output error".into()));
+    cluster.done(Command::ReportMirror(ReportMirror { vm, node: NodeId(2), report }));
+    let leadership = cluster.leadership();
+    cluster.done(Command::SetClock(SetClock { leadership, by_ms: DOWNTIME_MS.into() }));
+    cluster.now.0 += u64::from(DOWNTIME_MS) + ReplicationPolicy::default().replace_after_ms.unwrap() - 1_000;
+    cluster.tend_copies();
+    assert_eq!(cluster.members(vm), [1, 2]);
+    cluster.now.0 += 1_000;
+    cluster.tend_copies();
+    assert_eq!(cluster.members(vm), [1, 3]);
 }
 
 #[test]
