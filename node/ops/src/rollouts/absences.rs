@@ -115,3 +115,83 @@ pub(super) fn reason(state: &State, rollout: &Rollout) -> Option<String> {
     let cell = awaited(state, rollout, rollout.soak_until().and_then(|end| next_move(state, rollout, end)))?;
     Some(format!("cell {} has been away since the work on its hosts began", cell.name))
 }
+
+#[cfg(test)]
+mod tests {
+    use holm_model::ClusterId;
+    use holm_model::rollout::{REBOOTS, Target};
+    use holm_model::site::Progress;
+    use holm_model::state::Cluster;
+    use serde_json::json;
+
+    use super::*;
+    use crate::sites::order::pack;
+
+    const DAY: Duration = Duration::from_secs(86_400);
+
+    /// A top whose only cell went away at the time 0, during a rollout that may restart its hosts.
+    fn top_with_an_absent_cell() -> (State, Rollout) {
+        let (id, mut state) = (ClusterId::default(), State::default());
+        state.cluster = Some(Cluster { id, name: "top".into(), created_at: Timestamp(0), version: 10 });
+        let cell = Cell {
+            id,
+            name: "berlin".into(),
+            secret: holm_model::secret::Digest([1; 32]),
+            enabled: true,
+            draining: false,
+            up: false,
+            up_changed_at: Timestamp(0),
+            summary: None,
+            known: Default::default(),
+            common: Default::default(),
+            joined_at: Timestamp(0),
+            revision: Default::default(),
+            recoveries: Vec::new(),
+            revoked: Vec::new(),
+        };
+        state.cells.cells.insert(id, cell);
+        let hosts = json!({"allows_restart": true});
+        let order =
+            json!({"source": {"text": ""}, "options": {}, "variables": {}, "images": {}, "hosts": hosts});
+        let progress = Progress { stage: Stage::Applying, ..Progress::default() };
+        let target = Target { wave: 1, issued: Some(Default::default()), progress, ..Target::default() };
+        let rollout = Rollout {
+            number: 1,
+            project: "default".into(),
+            site: REBOOTS.into(),
+            order: pack(&order).unwrap(),
+            state: RolloutState::Running,
+            is_undo: false,
+            is_urgent: false,
+            targets: [(id, target)].into_iter().collect(),
+            wave: 1,
+            soak_ms: 0,
+            soak_since: None,
+            actor: "anna".into(),
+            started_at: Timestamp(0),
+            revision: Default::default(),
+            identity: None,
+            follow: None,
+            copy_of: None,
+            renamed_from: None,
+            has_passed: false,
+            accepts_data_loss: false,
+            cancelled_by: None,
+            versions: Default::default(),
+        };
+        (state, rollout)
+    }
+
+    #[test]
+    fn downtime_of_the_top_is_not_an_absence_of_its_cell() {
+        let (state, rollout) = top_with_an_absent_cell();
+        let now = Timestamp(DAY.as_secs() * 1_000);
+        assert_eq!(next_change(&state, &rollout, now, Duration::from_secs(60)), None);
+        let Some(FleetChange::Rollout { change: RolloutChange::Report { progress, .. }, .. }) =
+            next_change(&state, &rollout, now, DAY)
+        else {
+            panic!("a cell that was away for a day has not failed")
+        };
+        assert_eq!(progress.stage, Stage::Failed);
+    }
+}
