@@ -189,6 +189,27 @@ fn removal_of_a_cell_waits_for_its_newest_records() {
 }
 
 #[test]
+fn top_shows_who_made_a_cell_leave() {
+    // A slow machine may need longer than the departure waits. That is reported, and the test needs other clusters.
+    until_some("a departure that waits for the copies", || {
+        let (Some(top), Some(cell)) = (up(1), up(1)) else { return Some(()) };
+        cell.good(&format!("cell join {} --name berlin", top.good("cell token create").trim()));
+        until("there is no gap", || top.warnings("access audit").is_empty());
+        (!cell.warnings("cell leave").contains("audit")).then_some(())?;
+        let records = top.list("access audit --cell berlin");
+        let find = |summary: &str| {
+            records
+                .iter()
+                .find(|it| it["summary"] == summary)
+                .unwrap_or_else(|| panic!("{summary}: {records:#?}"))
+        };
+        assert_eq!(find("Remove cell berlin at its own request")["cell"], "berlin");
+        assert_eq!(find("Request the removal of cell berlin")["actor"], "anna");
+        Some(())
+    });
+}
+
+#[test]
 fn cell_that_leaves_with_a_silent_node_leaves_a_gap() {
     let (Some(top), Some(cell)) = (up(1), up(3)) else { return };
     cell.good(&format!("cell join {} --name berlin", top.good("cell token create").trim()));

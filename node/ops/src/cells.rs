@@ -17,6 +17,7 @@ use holm_model::command::{self, AddCell, RemoveCell};
 use holm_model::reply::Kind;
 use holm_model::{ClusterId, Command, State as Model};
 use holm_node_base::app::App;
+use holm_node_base::audit::notes;
 use holm_node_cells::exchange::{Join, Joined, Names};
 
 use super::access_tokens::cells::kept_by_former_cell;
@@ -106,6 +107,7 @@ pub async fn taken_names(app: &App, caller: &Caller, body: Names) -> Result<Name
 /// Removes the calling cell.
 pub async fn remove_caller(app: &App, intent: &Intent) -> Result<Accepted> {
     let cell = calling_cell(&intent.caller)?;
+    notes::cell(&app.raft.state().state, cell);
     let remove = RemoveCell { cell, confirm_cell_gone: false, expected: None };
     let loss = prepare_cell(app, Some(cell)).await;
     let accepted = perform(&app.raft, intent, Basis::Local, |_| Ok(Command::RemoveCell(remove))).await?;

@@ -6,7 +6,7 @@ use holm_model::backup::Backup;
 use holm_model::cell_vm::CellVm;
 use holm_model::operation::Job;
 use holm_model::reply::{Done, Kind};
-use holm_model::{Outcome, State, limits};
+use holm_model::{ClusterId, Outcome, State, limits};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
@@ -125,6 +125,11 @@ pub fn options(request: &[u8], is_edit: bool) {
 /// Notes an option of a request that has no request type.
 pub fn detail(words: &'static str) {
     note(|notes| extend(&mut notes.details, [words.to_owned()], DETAILS_MAX));
+}
+
+/// Notes the cell of a request whose path does not name it. `state` must still contain the cell.
+pub fn cell(state: &State, cell: ClusterId) {
+    note(|notes| notes.locate(state, &cell.to_string()));
 }
 
 /// Notes the VM that a name means for this caller, although other cells may have the same name.

@@ -7,7 +7,7 @@ use futures::future::join_all;
 use holm_api::{AuditLog, AuditQuery, AuditRecord};
 use holm_model::cell::Cell;
 use holm_model::node::Node;
-use holm_model::{ClusterId, State, Timestamp};
+use holm_model::{ClusterId, Kind, State, Timestamp};
 use holm_node_base::app::App;
 use holm_node_base::audit::{Destination, HAND_OVER_TIMEOUT, Record};
 use holm_node_cells::client::CellClient;
@@ -53,21 +53,25 @@ fn unreachable(since: Timestamp) -> String {
     format!("it was unreachable since {}", timestamp(since))
 }
 
+/// Names the caller who removes this node or this cell. The record of the request itself is written too late to be copied.
+fn own_removal(intent: &Intent, kind: Kind, name: &str) -> Record {
+    Record {
+        caller: Some(intent.caller.name.clone()),
+        person: intent.caller.person,
+        from: "local".to_owned(),
+        path: format!("leave {name}"),
+        status: Some(202),
+        names: vec![format!("{kind} {name}")],
+        summary: Some(format!("Request the removal of {kind} {name}")),
+        ..Record::default()
+    }
+}
+
 /// Waits until other nodes have the records of `node`, which cannot send them after its removal.
 pub async fn prepare_node(app: &App, intent: &Intent, node: &Node) -> Option<Loss> {
     let is_copied = if node.id == app.raft.node_id() {
-        // The record of this request is written too late to be copied.
         if intent.rehearsal.is_none() {
-            app.audit.write(Record {
-                caller: Some(intent.caller.name.clone()),
-                person: intent.caller.person,
-                from: "local".to_owned(),
-                path: format!("leave {}", node.name),
-                status: Some(202),
-                names: vec![format!("node {}", node.name)],
-                summary: Some(format!("Request the removal of node {}", node.name)),
-                ..Record::default()
-            });
+            app.audit.write(own_removal(intent, Kind::Node, &node.name));
         }
         Ok(app.audit.hand_over(Destination::Nodes).await)
     } else if node.up {
@@ -169,7 +173,11 @@ pub async fn prepare_cell(app: &App, cell: Option<ClusterId>) -> Option<Loss> {
 }
 
 /// Sends this cell's records to the top that it leaves. Returns a warning unless the top has them.
-pub async fn prepare_leave(app: &App, state: &State) -> Option<String> {
+pub async fn prepare_leave(app: &App, intent: &Intent, state: &State) -> Option<String> {
+    if let Some((cluster, top)) = state.cluster.as_ref().zip(state.top.as_ref()) {
+        let (cell, cell_id) = (Some(top.cell.clone()), Some(cluster.id.0));
+        app.audit.write(Record { cell, cell_id, ..own_removal(intent, Kind::Cell, &top.cell) });
+    }
     let others = state.nodes.values().filter(|node| node.up && node.id != app.raft.node_id());
     let theirs = join_all(others.map(|node| call(app, node, HAND_OVER, &(), HAND_OVER_TIMEOUT + GRACE)));
     // They copy to the leader, which may be the only node that reaches the top.

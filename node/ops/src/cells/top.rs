@@ -81,7 +81,7 @@ pub async fn leave(
     let secret = String::from_utf8_lossy(top.secret.reveal());
     let endpoint = TopEndpoint { addresses: &top.addresses, fingerprint: top.fingerprint, secret: &secret };
     // The top accepts no records after the cell has left.
-    let unsent = crate::audit::removal::prepare_leave(app, &published.state).await;
+    let unsent = crate::audit::removal::prepare_leave(app, intent, &published.state).await;
     match post::<serde_json::Value>(endpoint, LEAVE, &serde_json::json!({})).await {
         // The top has removed this cell already.
         Err(top_client::Error::Refused(problem)) if problem.code == Code::Unauthenticated => {}
