@@ -174,9 +174,8 @@ pub async fn prepare_cell(app: &App, cell: Option<ClusterId>) -> Option<Loss> {
 
 /// Sends this cell's records to the top that it leaves. Returns a warning unless the top has them.
 pub async fn prepare_leave(app: &App, intent: &Intent, state: &State) -> Option<String> {
-    if let Some((cluster, top)) = state.cluster.as_ref().zip(state.top.as_ref()) {
-        let (cell, cell_id) = (Some(top.cell.clone()), Some(cluster.id.0));
-        app.audit.write(Record { cell, cell_id, ..own_removal(intent, Kind::Cell, &top.cell) });
+    if let Some(top) = &state.top {
+        app.audit.write(own_removal(intent, Kind::Cell, &top.cell));
     }
     let others = state.nodes.values().filter(|node| node.up && node.id != app.raft.node_id());
     let theirs = join_all(others.map(|node| call(app, node, HAND_OVER, &(), HAND_OVER_TIMEOUT + GRACE)));

@@ -50,8 +50,7 @@ impl Cx<'_> {
             }
             move_vm(&mut vm, c.by_ms);
             if let Some(mirror) = vm.mirror.as_deref_mut().filter(|_| moves_all_waits) {
-                // A step back would make migrations from before the fault count as attempts to escape it.
-                mirror.behind_since.values_mut().for_each(|at| *at = moved(*at, c.by_ms.max(0)));
+                mirror.behind_since.values_mut().for_each(|at| *at = moved(*at, c.by_ms));
             }
             self.state.vms.insert(vm.id, vm);
         }
@@ -104,7 +103,7 @@ impl Cx<'_> {
         Ok(Outcome::Nothing)
     }
 
-    /// Moves the build timeout of each VM that needs a cell, and the pause after each refusal of a cell.
+    /// Moves the build timeout of each VM that needs a cell, the pauses after refusals, and the reservations of quota.
     fn move_waits_for_cells(&mut self, by_ms: i64) {
         let move_all = |all: &mut [CellRefusal]| all.iter_mut().for_each(|it| it.at = moved(it.at, by_ms));
         let waiting =
@@ -118,6 +117,10 @@ impl Cx<'_> {
                 move_all(&mut moving.refusals);
             }
             self.state.cells.put(vm);
+        }
+        for (vm, mut quota) in self.state.cells.reserved.clone() {
+            quota.at = moved(quota.at, by_ms);
+            self.state.cells.reserved.insert(vm, quota);
         }
     }
 

@@ -236,6 +236,21 @@ fn a_clock_that_is_set_changes_times_of_the_past_in_entries_of_the_first_release
     }
 }
 
+#[test]
+fn a_clock_that_is_set_moves_the_waits_for_cells_from_version_10() {
+    for (rules, time) in [(9, 1_000_000), (RULES, 1_060_000)] {
+        let mut state = cluster();
+        let leads = BeginLeadership { node: NodeId(1), term: 1, incarnation: Incarnation(id(1)) };
+        tell_under(&mut state, rules, Command::BeginLeadership(leads)).unwrap();
+        let size = Size { vcpus: 1, memory_mib: 256, disk_gib: 1 };
+        let quota = cell_vm::ReservedQuota { project: "default".into(), size, at: Timestamp(1_000_000) };
+        state.cells.reserved.insert(VmId(id(9)), quota);
+        let leadership = state.revision;
+        tell_under(&mut state, rules, Command::SetClock(SetClock { leadership, by_ms: 60_000 })).unwrap();
+        assert_eq!(state.cells.reserved[&VmId(id(9))].at, Timestamp(time), "{rules}");
+    }
+}
+
 /// All nodes were off for an hour, or the clock was ahead by an hour and is set right.
 #[test]
 fn a_vm_keeps_the_time_of_its_creation_unless_that_lies_ahead() {

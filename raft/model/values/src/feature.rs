@@ -141,5 +141,5 @@ features! {
     GuestLimits = 10, // A VM can have limits for its disks, and no nested virtualisation.
     OneSocket = 10, // The vCPUs of a new VM are the cores of one socket.
     Pauses = 10, // The state has the expected and the last pause of each VM for a snapshot or a backup.
-    MovedWaits = 10, // Setting the clock moves the waits for a cell and for a faulty copy along.
+    MovedWaits = 10, // Setting the clock moves the waits for cells and for faulty copies along.
 }

@@ -134,21 +134,25 @@ fn absent_copy_is_replaced_at_the_deadline() {
 }
 
 #[test]
-fn power_cut_does_not_count_against_a_faulty_copy() {
-    const DOWNTIME_MS: u32 = 30 * 24 * 3_600_000;
-    let mut cluster = Cluster::with_drbd(&[MEDIUM; 3]);
-    let vm = cluster.protected_on(1, 2, DB);
-    cluster.drop_copy(vm, 2);
-    let report = MirrorReport::Problem(Some("input/output error".into()));
-    cluster.done(Command::ReportMirror(ReportMirror { vm, node: NodeId(2), report }));
-    let leadership = cluster.leadership();
-    cluster.done(Command::SetClock(SetClock { leadership, by_ms: DOWNTIME_MS.into() }));
-    cluster.now.0 += u64::from(DOWNTIME_MS) + ReplicationPolicy::default().replace_after_ms.unwrap() - 1_000;
-    cluster.tend_copies();
-    assert_eq!(cluster.members(vm), [1, 2]);
-    cluster.now.0 += 1_000;
-    cluster.tend_copies();
-    assert_eq!(cluster.members(vm), [1, 3]);
+fn moved_clock_neither_ends_nor_prolongs_the_wait_for_a_faulty_copy() {
+    const MONTH_MS: i64 = 30 * 24 * 3_600_000;
+    for steps in [&[MONTH_MS][..], &[MONTH_MS, -MONTH_MS], &[-500_000]] {
+        let mut cluster = Cluster::with_drbd(&[MEDIUM; 3]);
+        let vm = cluster.protected_on(1, 2, DB);
+        cluster.drop_copy(vm, 2);
+        let report = MirrorReport::Problem(Some("input/output error".into()));
+        cluster.done(Command::ReportMirror(ReportMirror { vm, node: NodeId(2), report }));
+        for &by_ms in steps {
+            cluster.done(Command::SetClock(SetClock { leadership: cluster.leadership(), by_ms }));
+            cluster.now.0 = cluster.now.0.saturating_add_signed(by_ms);
+        }
+        cluster.now.0 += ReplicationPolicy::default().replace_after_ms.unwrap() - 1_000;
+        cluster.tend_copies();
+        assert_eq!(cluster.members(vm), [1, 2], "{steps:?}");
+        cluster.now.0 += 1_000;
+        cluster.tend_copies();
+        assert_eq!(cluster.members(vm), [1, 3], "{steps:?}");
+    }
 }
 
 #[test]
