@@ -238,7 +238,7 @@ fn a_clock_that_is_set_changes_times_of_the_past_in_entries_of_the_first_release
 
 #[test]
 fn a_clock_that_is_set_moves_the_waits_for_cells_from_version_10() {
-    for (rules, time) in [(9, 1_000_000), (RULES, 1_060_000)] {
+    for (rules, time) in [(version::rules_of(9), 1_000_000), (RULES, 1_060_000)] {
         let mut state = cluster();
         let leads = BeginLeadership { node: NodeId(1), term: 1, incarnation: Incarnation(id(1)) };
         tell_under(&mut state, rules, Command::BeginLeadership(leads)).unwrap();
