@@ -99,7 +99,8 @@ power_on() {
     credential systemd.unit-dropin.systemd-udev-trigger.service '[Service]
 ExecStartPre=modprobe kvm halt_poll_ns=0 min_timer_period_us=600000000 lapic_timer_advance=N tsc_tolerance_ppm=100000'
     credential systemd.unit-dropin.dev-ttyS0.device $'[Unit]\nJobRunningTimeoutSec=infinity'
-    ip netns exec site env LD_PRELOAD="$PWD/slowclock.so" qemu-system-x86_64 -machine q35,smm=on -accel tcg -smp 1 -m "$MEMORY_MIB" \
+    # Without the free CPU slot, a virtio device can hang. See ../src/lab/machine.rs.
+    ip netns exec site env LD_PRELOAD="$PWD/slowclock.so" qemu-system-x86_64 -machine q35,smm=on -accel tcg -smp 1,maxcpus=2 -m "$MEMORY_MIB" \
         -cpu max,-la57,-erms,-avx,-avx2 -nodefaults -display none -device ramfb -device virtio-rng-pci -device qemu-xhci \
         -global driver=cfi.pflash01,property=secure,value=on -global ICH9-LPC.noreboot=false -action watchdog=none \
         -drive "if=pflash,format=raw,readonly=on,file=$firmware/OVMF_CODE_4M.ms.fd" -drive "if=pflash,format=raw,file=$1.vars" \

@@ -129,7 +129,8 @@ impl Machine {
     fn start(kernel: &Kernel, initrd: &Path, role: &str, args: &[String]) -> Self {
         let mut qemu = Command::new("qemu-system-x86_64");
         qemu.args(["-accel", "tcg", "-cpu", "max", "-m", "512", "-display", "none", "-monitor", "none"]);
-        qemu.args(["-serial", "stdio", "-no-reboot"]).args(args);
+        // Without a free CPU slot, QEMU before 8.1 omits memory barriers, and a virtio device can hang.
+        qemu.args(["-smp", "1,maxcpus=2", "-serial", "stdio", "-no-reboot"]).args(args);
         qemu.arg("-kernel").arg(&kernel.image).arg("-initrd").arg(initrd);
         // On a busy host an emulated timer may tick too late for the kernel's check of it.
         qemu.arg("-append")

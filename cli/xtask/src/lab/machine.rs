@@ -157,8 +157,18 @@ fn qemu(name: &str, hardware: &Hardware, scratch: &Path) -> Command {
     command.env("LD_PRELOAD", scratch.join(SLOW_CLOCK)).env("SLOWCLOCK", slowness.to_string());
     // Folder in which QEMU stores changes to the disk.
     command.env("TMPDIR", scratch);
-    // One CPU only: with two, guests sometimes reset in the middle of their boot.
-    command.args(["-accel", "tcg", "-cpu", "max,-la57", "-smp", "1", "-m", &memory_mib.to_string()]);
+    // One CPU only: with two, guests sometimes reset in the middle of their boot. Without a free slot for another,
+    // QEMU before 8.1 omits memory barriers, and a busy virtio device can miss a request and hang.
+    command.args([
+        "-accel",
+        "tcg",
+        "-cpu",
+        "max,-la57",
+        "-smp",
+        "1,maxcpus=2",
+        "-m",
+        &memory_mib.to_string(),
+    ]);
     // The date follows the slow clock too, so a host that reboots agrees with the other machines.
     command.args(["-nodefaults", "-display", "none", "-device", "virtio-rng-pci", "-rtc", "clock=rt"]);
     let system = if let Some(uefi) = uefi
