@@ -225,7 +225,11 @@ fn cell_that_leaves_with_a_silent_node_leaves_a_gap() {
 fn cell_that_leaves_reports_unsent_records() {
     let (Some(top), Some(cell)) = (up(1), up(1)) else { return };
     cell.good(&format!("cell join {} --name berlin", top.good("cell token create").trim()));
+    until("there is no gap", || top.warnings("access audit").is_empty());
     top.dev.kill_daemons();
+    cell.bad("cell leave", &["--without-top"]);
+    let records = cell.list("access audit");
+    assert!(records.iter().all(|it| it["what"] != "leave berlin"), "a failed departure looks accepted");
     cell.good("access token create ben --role reader");
     let warnings = cell.warnings("cell leave --without-top");
     assert!(warnings.contains("the top may lack audit records"), "{warnings}");

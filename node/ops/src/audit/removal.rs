@@ -4,13 +4,16 @@ use std::io;
 use std::time::Duration;
 
 use futures::future::join_all;
+use futures::stream::{FuturesUnordered, StreamExt};
 use holm_api::{AuditLog, AuditQuery, AuditRecord};
-use holm_model::cell::Cell;
+use holm_model::cell::{Cell, Top};
 use holm_model::node::Node;
 use holm_model::{ClusterId, Kind, State, Timestamp};
 use holm_node_base::app::App;
 use holm_node_base::audit::{Destination, HAND_OVER_TIMEOUT, Record};
+use holm_node_base::peer::uplink;
 use holm_node_cells::client::CellClient;
+use holm_node_cells::dial::dial;
 
 use super::list::{self, Read};
 use super::{HAND_OVER, call};
@@ -20,6 +23,8 @@ use crate::{Intent, timestamp};
 const GRACE: Duration = Duration::from_millis(500);
 /// Time for the response of a cell.
 const CELL_TIMEOUT: Duration = Duration::from_secs(2);
+/// Time for a connection to the top on a fast link.
+const TOP_TIMEOUT: Duration = Duration::from_secs(3);
 /// Number of a cell's newest records that the top looks for. Each node sends its records in order, and reports a backlog.
 const COMPARED: u16 = 25;
 const COMPARE_PAUSE: Duration = Duration::from_millis(50);
@@ -172,16 +177,35 @@ pub async fn prepare_cell(app: &App, cell: Option<ClusterId>) -> Option<Loss> {
     Some(Loss { owner: format!("cell `{}`", cell.name), note })
 }
 
+async fn responds(app: &App, top: &Top) -> bool {
+    let mut probes: FuturesUnordered<_> =
+        top.addresses.iter().map(|address| dial(app, address, top)).collect();
+    let any = async {
+        while let Some(probe) = probes.next().await {
+            if probe.is_ok() {
+                return true;
+            }
+        }
+        false
+    };
+    tokio::time::timeout(TOP_TIMEOUT + uplink::allowance(), any).await.unwrap_or(false)
+}
+
 /// Sends this cell's records to the top that it leaves. Returns a warning unless the top has them.
 pub async fn prepare_leave(app: &App, intent: &Intent, state: &State) -> Option<String> {
-    if let Some(top) = &state.top {
-        app.audit.write(own_removal(intent, Kind::Cell, &top.cell));
-    }
     let others = state.nodes.values().filter(|node| node.up && node.id != app.raft.node_id());
     let theirs = join_all(others.map(|node| call(app, node, HAND_OVER, &(), HAND_OVER_TIMEOUT + GRACE)));
     // They copy to the leader, which may be the only node that reaches the top.
     let theirs = theirs.await;
-    let cause = if !app.audit.hand_over(Destination::Top).await {
+    // Without a responding top the request can still fail, and its record must not look accepted.
+    let is_copied = match &state.top {
+        Some(top) if Box::pin(responds(app, top)).await => {
+            app.audit.write(Record { from: "cell".to_owned(), ..own_removal(intent, Kind::Cell, &top.cell) });
+            app.audit.hand_over(Destination::Top).await
+        }
+        _ => false,
+    };
+    let cause = if !is_copied {
         "it did not confirm the copies"
     } else if state.nodes.values().any(|node| !node.up) {
         "a node is down"
