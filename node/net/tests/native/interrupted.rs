@@ -46,7 +46,7 @@ fn networks_are_finished_or_removed_after_a_kill_at_any_step() {
     for (from, to) in [(&nothing, &all), (&all, &nothing), (&all, &extended), (&extended, &all)] {
         let mut count = 0;
         loop {
-            node.reconcile(from);
+            node.settle_with_closed_taps(from, "before the change");
             let is_cut = begin(&node, to, count);
             node.settle(to, &format!("after {count} steps"));
             node.settle(from, &format!("back after {count} steps"));

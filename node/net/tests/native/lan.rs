@@ -122,8 +122,7 @@ fn a_kill_at_any_step_of_a_move_leaves_the_host_its_addresses() {
     for (from, to) in [(&nothing, &wanted), (&wanted, &nothing)] {
         let mut count = 0;
         loop {
-            node.reconcile(from);
-            node.reconcile(from);
+            node.settle_with_closed_taps(from, "before the move");
             let is_cut = node.namespace.run(|| {
                 let mut netlink = Netlink::open().expect("netlink");
                 let todo = node.host.compare(&mut netlink, to, &BTreeSet::new()).expect("a look");

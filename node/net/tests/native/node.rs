@@ -17,7 +17,7 @@ use holm_testing::Wait;
 use tokio::sync::oneshot;
 
 use crate::guest::Guest;
-use crate::namespace::{Namespace, PATIENCE};
+use crate::namespace::{Namespace, PATIENCE, until};
 
 pub struct Node {
     pub namespace: Namespace,
@@ -107,6 +107,16 @@ impl Node {
             }
             assert!(wait.pause(), "{when}: {steps:?}, {moves:?} and {blocking:?} remain");
         }
+    }
+
+    /// Like [`Self::settle`], but also waits until the wanted taps are closed. Use it before you count the steps that remove
+    /// them, because the plan keeps an open tap and its bridge.
+    #[track_caller]
+    pub fn settle_with_closed_taps(&self, wanted: &DesiredState, when: &str) {
+        self.settle(wanted, when);
+        until(&format!("{when}: no tap is open"), || {
+            !self.reconcile(wanted).observed.devices.values().any(|device| device.is_in_use)
+        });
     }
 
     /// Whether the tap can stay as it is.

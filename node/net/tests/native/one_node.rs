@@ -45,7 +45,7 @@ fn start_does_not_wait_for_the_removal_of_other_taps() {
         return;
     }
     let node = Node::new("192.0.2.1");
-    node.settle(&nat(vec![port(2), port(3)]), "with two taps");
+    node.settle_with_closed_taps(&nat(vec![port(2), port(3)]), "with two taps");
     let wanted = nat(vec![Port { is_multi_queue: Some(true), ..port(3) }, port(4)]);
     let mut todo = node.namespace.run(|| {
         let mut netlink = Netlink::open().expect("netlink");
