@@ -13,7 +13,7 @@ use std::{env, fs};
 
 type Result<T> = std::result::Result<T, Box<dyn Error>>;
 
-const REMEDY: &str = "Install Node.js 20.19 or later with npm, and run `HOLM_WEB=required cargo build`";
+const REMEDY: &str = "Install Node.js 26 or later with npm, and run `HOLM_WEB=required cargo build`";
 
 fn main() -> Result<()> {
     println!("cargo::rerun-if-env-changed=HOLM_WEB");

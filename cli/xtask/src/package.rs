@@ -59,7 +59,7 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
         None => {
             // Otherwise a missing Node.js would be reported only after the whole build.
             process::capture(Command::new("npm").arg("--version"))
-                .context("the package includes the web page. Install Node.js 20.19 or later with npm")?;
+                .context("the package includes the web page. Install Node.js 26 or later with npm")?;
             workspace::shipped("dist", Some(&arguments.version.clone().unwrap_or_else(default_version)))?
         }
     };

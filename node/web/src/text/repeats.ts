@@ -12,7 +12,7 @@ const CYCLE_MAX = 4;
 export function foldRepeats<T>(entries: T[], keyOf: (entry: T) => string, cycleMax = CYCLE_MAX): Folded<T>[] {
   const keys = entries.map(keyOf);
   const folded: Folded<T>[] = [];
-  for (let start = 0; start < entries.length; ) {
+  for (let start = 0; start < entries.length;) {
     let [length, times] = [1, 1];
     for (let cycle = 1; cycle <= cycleMax; cycle += 1) {
       let end = start + cycle;
