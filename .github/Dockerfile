@@ -1,6 +1,6 @@
 # The system of the hosted workflows. The runners have Ubuntu, but .ci/run installs Debian's packages, and a package that
 # is built here also runs with the older C library of Debian 12. The version of Rust is `rust-version` in Cargo.toml.
-FROM rust:1.95-bookworm
+FROM rust:1.100-bookworm
 COPY --from=node:26-bookworm-slim /usr/local /usr/local
 COPY --from=mambaorg/micromamba:2 /bin/micromamba /usr/local/bin/
 RUN rustup component add clippy rustfmt

@@ -71,7 +71,7 @@ pub struct Fingerprint(String);
 
 impl Fingerprint {
     pub fn of(certificate: &[u8]) -> Self {
-        Self(format!("{:x}", Sha256::digest(certificate)))
+        Self(hex::encode(Sha256::digest(certificate)))
     }
 }
 

@@ -16,7 +16,7 @@ pub fn stream(seed: u64, who: &str, index: u64) -> StdRng {
 
 #[cfg(test)]
 mod tests {
-    use rand::Rng;
+    use rand::RngExt;
 
     use super::*;
 

@@ -17,7 +17,7 @@ pub mod vm_lifecycle;
 
 use std::time::Duration;
 
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::StdRng;
 
 use crate::harness::Client;

@@ -286,10 +286,6 @@ async fn blocking<T: Send + 'static>(
     crate::task::spawn_blocking(work).await.map_err(cut_short)?
 }
 
-fn hex(hash: Sha256) -> String {
-    hash.finalize().iter().map(|byte| format!("{byte:02x}")).collect()
-}
-
 fn is_sha256(name: &str) -> bool {
     name.len() == 64 && name.bytes().all(|b| matches!(b, b'0'..=b'9' | b'a'..=b'f'))
 }

@@ -68,6 +68,9 @@ impl Endpoint {
         if host.is_empty() {
             return Err(wrong("the host is missing"));
         }
+        if !host.is_ascii() {
+            return Err(wrong("write an international name in its ASCII form, which begins with `xn--`"));
+        }
         let host = host.to_owned();
         match (encrypted, credentials) {
             (false, _) => Ok(Self::Tcp { host, port }),
@@ -197,6 +200,7 @@ mod tests {
             "http://a/v1",
             "user@a",
             "a b",
+            "bücher.example",
         ] {
             let error = Endpoint::parse(text).expect_err(text);
             assert_eq!(error.exit_code(), 2, "{text}");

@@ -29,7 +29,7 @@ impl Authority {
 
     /// The SHA-256 of its certificate, in lower-case hex.
     pub fn fingerprint(&self) -> String {
-        format!("{:x}", Sha256::digest(self.0.der()))
+        hex::encode(Sha256::digest(self.0.der()))
     }
 
     /// TLS with a certificate of this authority, as the nodes of its cluster use it.

@@ -21,15 +21,15 @@ fn publish(entry: &Value) {
     let place = |key: &str| Path::new(entry["base_url"].as_str().unwrap()).join(entry[key].as_str().unwrap());
     let image = place("path");
     let name = image.file_name().unwrap().to_str().unwrap();
-    let (sha256, sha512) = (Sha256::digest(DISK), Sha512::digest(DISK));
+    let (sha256, sha512) = (hex::encode(Sha256::digest(DISK)), hex::encode(Sha512::digest(DISK)));
     let sums = match entry["distribution"].as_str().unwrap() {
-        "debian" => format!("{sha512:x}  {name}\n"),
-        "ubuntu" => format!("{sha256:x} *{name}\n"),
+        "debian" => format!("{sha512}  {name}\n"),
+        "ubuntu" => format!("{sha256} *{name}\n"),
         "fedora" => {
-            format!("-----BEGIN PGP SIGNED MESSAGE-----\n\n# {name}: 1 bytes\nSHA256 ({name}) = {sha256:x}\n")
+            format!("-----BEGIN PGP SIGNED MESSAGE-----\n\n# {name}: 1 bytes\nSHA256 ({name}) = {sha256}\n")
         }
-        "alpine" => format!("{sha512:x}\n"),
-        _ => format!("{sha256:x}  {name}\n"),
+        "alpine" => format!("{sha512}\n"),
+        _ => format!("{sha256}  {name}\n"),
     };
     fs::create_dir_all(image.parent().unwrap()).unwrap();
     fs::write(&image, DISK).unwrap();

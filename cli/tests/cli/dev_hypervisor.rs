@@ -44,7 +44,7 @@ async fn cluster_runs_the_verified_download_and_otherwise_simulates() {
     }
     std::fs::create_dir(site.path("dev")).unwrap();
     let program = std::fs::read(site.dev.holm.with_file_name("stand-in-vmm")).unwrap();
-    let checksum = format!("{:x}", Sha256::digest(&program));
+    let checksum = hex::encode(Sha256::digest(&program));
     let server = WebServer::start(move |_, head| match head.request() {
         "GET /cloud-hypervisor/releases/download/v53.0/cloud-hypervisor-static" => {
             response(200, "", &program)
@@ -55,7 +55,7 @@ async fn cluster_runs_the_verified_download_and_otherwise_simulates() {
     .await;
     site.variables = vec![
         ("HOLMD_HYPERVISOR_MIRROR", format!("http://{}", server.address)),
-        ("HOLMD_FIRMWARE_SHA256", format!("{:x}", Sha256::digest(FIRMWARE))),
+        ("HOLMD_FIRMWARE_SHA256", hex::encode(Sha256::digest(FIRMWARE))),
     ];
     let kind = |site: &Cluster| site.json("node show n1")["hypervisor"]["kind"].clone();
     let file = site.dev.path().join("holm-hypervisor/cloud-hypervisor");

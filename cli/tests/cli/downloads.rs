@@ -92,8 +92,7 @@ async fn download_without_a_validator_starts_again_unless_a_checksum_is_given() 
     assert_eq!(made.unwrap().1, NEW);
 
     let mirror = WebServer::start(|n, head| if n == 0 { cut("") } else { serve(head, "", OLD) }).await;
-    let (messages, made) =
-        import(&address(&mirror), &["--sha256", &format!("{:x}", Sha256::digest(OLD))]).await;
+    let (messages, made) = import(&address(&mirror), &["--sha256", &hex::encode(Sha256::digest(OLD))]).await;
     assert_eq!((messages.as_str(), made.unwrap().1.as_slice(), mirror.take().len()), ("", OLD, 2));
 }
 
@@ -107,7 +106,9 @@ async fn redirect_keeps_the_typed_name_and_resumes_from_the_typed_address() {
     .await;
     let (blob, tickets) = (storage.address, std::sync::atomic::AtomicU32::new(0));
     let site = WebServer::start(move |_, head| match head.request() {
-        "GET /SUMS" => response(200, "", format!("{:x}  disk.img\n", Sha256::digest(OLD)).as_bytes()),
+        "GET /SUMS" => {
+            response(200, "", format!("{}  disk.img\n", hex::encode(Sha256::digest(OLD))).as_bytes())
+        }
         _ => {
             let ticket = tickets.fetch_add(2, std::sync::atomic::Ordering::Relaxed);
             response(302, &format!("location: http://{blob}/blob?ticket={ticket}\r\n"), b"")

@@ -3,6 +3,7 @@
 mod access;
 mod addresses;
 mod alerts;
+mod any_certificate;
 mod audit;
 mod audit_copies;
 mod backup_mounts;

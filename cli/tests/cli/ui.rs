@@ -122,7 +122,7 @@ async fn page_uses_the_login_for_uploads_events_and_consoles() {
     dev.good(&["dev", "guest", guest.to_str().expect("text")]);
     let mut image = std::fs::read(guest).expect("it was written");
     image.resize(3 << 20, 7);
-    let sha256 = format!("{:x}", Sha256::digest(&image));
+    let sha256 = hex::encode(Sha256::digest(&image));
     page.send(Method::POST, "/v1/images?name=uploaded&kind=kernel", &[("holm-sha256", &sha256)], image)
         .await
         .expect(201);

@@ -1,9 +1,11 @@
 //! JSON over HTTP to one address, over kept connections: for the probe and the stages, which must not fail over by
 //! themselves as `holm` does.
 
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, bail};
+use rustls::crypto::CryptoProvider;
 use serde_json::Value;
 use ureq::config::Config;
 use ureq::http::header::{AUTHORIZATION, HeaderValue};
@@ -47,7 +49,12 @@ impl Client {
             .proxy(None)
             .http_status_as_error(false)
             // The daemons are on this machine, and their authority is known to nobody else.
-            .tls_config(TlsConfig::builder().disable_verification(true).build())
+            .tls_config(
+                TlsConfig::builder()
+                    .unversioned_rustls_crypto_provider(tls_provider())
+                    .disable_verification(true)
+                    .build(),
+            )
             .build();
         Self {
             agent: Agent::with_parts(config, DefaultConnector::default(), IpFirst),
@@ -145,6 +152,11 @@ impl Client {
         }
         Ok(response.into_body().into_reader())
     }
+}
+
+#[allow(deprecated, reason = "the daemons use this provider")]
+pub fn tls_provider() -> Arc<CryptoProvider> {
+    Arc::new(rustls::crypto::ring::default_provider())
 }
 
 /// Takes an IP address as it is. ureq's own resolver starts a thread for every request that has a time-out, even over a kept

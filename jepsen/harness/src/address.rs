@@ -7,7 +7,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener};
 
 use anyhow::{Result, bail};
 use parking_lot::Mutex;
-use rand::Rng;
+use rand::RngExt;
 
 const API_PORT: u16 = 7460;
 const PEER_PORT: u16 = 7461;

@@ -1,7 +1,7 @@
 //! The faults of a run.
 
 use clap::ValueEnum;
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::StdRng;
 
 use crate::history::FaultKind;

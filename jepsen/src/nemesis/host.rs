@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
-use rand::Rng;
+use rand::RngExt;
 use rand::seq::IndexedRandom;
 use uuid::Uuid;
 

@@ -9,7 +9,7 @@ mod watch;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::StdRng;
 use serde_json::json;
 

@@ -11,7 +11,7 @@ use anyhow::{Context, Result, ensure};
 use holm_api::{Checkpoint, Cluster as ClusterView, Code, CreateFlavor, Event, Flavor, List};
 use hyper::body::Bytes;
 use parking_lot::Mutex;
-use rand::Rng;
+use rand::RngExt;
 use serde::{Deserialize, Serialize};
 use tokio::task::JoinSet;
 

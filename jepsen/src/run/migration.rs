@@ -11,7 +11,7 @@ use std::time::Duration;
 use anyhow::{Context, Result};
 use holm_api::vm::Availability;
 use holm_api::{Cluster as ClusterView, List, Node, Vm};
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
 use serde::{Deserialize, Serialize};

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use holm_api::{Aggregate, CreateAggregate};
 use parking_lot::Mutex;
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::StdRng;
 use tokio_util::sync::CancellationToken;
 use uuid::Uuid;

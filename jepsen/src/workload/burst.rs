@@ -2,7 +2,7 @@
 //! create, so that many requests check quota and capacity at once. A client that is refused deletes one of its own VMs.
 
 use holm_api::{CreateVm, Deleted, Vm};
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::StdRng;
 use tokio::time::Duration;
 use tokio_util::sync::CancellationToken;

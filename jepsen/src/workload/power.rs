@@ -3,7 +3,7 @@
 
 use holm_api::vm::{Power, RebootVm, StopVm};
 use holm_api::{Code, Vm, VmStatus};
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::StdRng;
 use serde::{Deserialize, Serialize};
 use serde_json::json;

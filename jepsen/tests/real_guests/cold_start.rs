@@ -14,7 +14,7 @@ use holm_jepsen::harness::vms::tiny_vm;
 use holm_jepsen::harness::{Cluster, Setup, real, wait_for};
 use holm_jepsen::history::Journal;
 use holm_jepsen::seed;
-use rand::Rng;
+use rand::RngExt;
 use rand::seq::SliceRandom;
 use uuid::Uuid;
 

@@ -11,7 +11,7 @@ use holm_jepsen::harness::client::{Call, Client, Error};
 use holm_jepsen::harness::{Cluster, Setup, wait_for};
 use holm_jepsen::seed;
 use hyper::Method;
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::StdRng;
 use serde_json::{Value, json};
 

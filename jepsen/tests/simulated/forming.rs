@@ -6,7 +6,7 @@ use std::time::Duration;
 use anyhow::{Context, Result};
 use holm_jepsen::harness::{Cluster, Setup};
 use holm_jepsen::seed;
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::StdRng;
 
 use crate::isolation;

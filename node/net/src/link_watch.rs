@@ -2,7 +2,6 @@
 
 use std::io;
 
-use netlink_sys::protocols::NETLINK_ROUTE;
 use netlink_sys::{Socket, SocketAddr};
 use nix::libc;
 use tokio::io::unix::AsyncFd;
@@ -24,7 +23,7 @@ impl LinkWatch {
         let Some(socket) = &self.0 else { return std::future::pending().await };
         let Ok(mut ready) = socket.readable().await else { return std::future::pending().await };
         // The content does not matter, and neither do notifications that did not fit into the queue.
-        let discard_one = || match socket.get_ref().recv(&mut &mut [0_u8][..], 0) {
+        let discard_one = || match socket.get_ref().recv(&mut [0], 0) {
             Ok(_) => true,
             Err(error) => error.raw_os_error() == Some(libc::ENOBUFS),
         };
@@ -34,9 +33,9 @@ impl LinkWatch {
 }
 
 fn subscribe() -> io::Result<AsyncFd<Socket>> {
-    let mut socket = Socket::new(NETLINK_ROUTE)?;
+    let socket = Socket::new(libc::NETLINK_ROUTE)?;
     socket.bind(&SocketAddr::new(0, (libc::RTMGRP_LINK | libc::RTMGRP_IPV4_IFADDR) as u32))?;
-    socket.set_non_blocking(true)?;
+    socket.set_nonblocking(true)?;
     // SAFETY: The socket owns its descriptor, and is never replaced.
     Ok(unsafe { AsyncFd::register(socket) }?)
 }

@@ -4,11 +4,12 @@
 use std::io;
 
 use netlink_packet_core::{
-    NLM_F_ACK, NLM_F_DUMP, NLM_F_DUMP_INTR, NLM_F_REQUEST, NetlinkHeader, NetlinkMessage, NetlinkPayload,
+    Emitable, NLM_F_ACK, NLM_F_DUMP, NLM_F_DUMP_INTR, NLM_F_REQUEST, NetlinkHeader, NetlinkMessage,
+    NetlinkPayload,
 };
 use netlink_packet_route::RouteNetlinkMessage;
-use netlink_sys::protocols::NETLINK_ROUTE;
 use netlink_sys::{Socket, SocketAddr};
+use nix::libc::NETLINK_ROUTE;
 
 /// Greatest number of tries to read a list that changes each time.
 const LISTS: u32 = 16;
@@ -31,7 +32,7 @@ impl Netlink {
     /// # Errors
     /// When this process may not have such a socket.
     pub fn open() -> io::Result<Self> {
-        let mut socket = Socket::new(NETLINK_ROUTE)?;
+        let socket = Socket::new(NETLINK_ROUTE)?;
         socket.bind_auto()?;
         Ok(Self { socket, sequence: 0 })
     }
@@ -70,13 +71,11 @@ impl Netlink {
     ) -> io::Result<ReplyInfo> {
         let mut is_complete = true;
         self.sequence += 1;
-        let mut header = NetlinkHeader::default();
-        header.flags = NLM_F_REQUEST | flags;
-        header.sequence_number = self.sequence;
-        let mut message = NetlinkMessage::new(header, NetlinkPayload::from(message));
-        message.finalize();
-        let mut bytes = vec![0; message.buffer_len()];
-        message.serialize(&mut bytes);
+        let header = NetlinkHeader::new(NLM_F_REQUEST | flags, self.sequence, 0);
+        let mut bytes = Vec::new();
+        NetlinkMessage::new(header, NetlinkPayload::from(message))
+            .emit(&mut bytes)
+            .map_err(io::Error::other)?;
         self.socket.send_to(&bytes, &SocketAddr::new(0, 0), 0)?;
         loop {
             let (answer, _) = self.socket.recv_from_full()?;
@@ -93,7 +92,7 @@ impl Netlink {
                 match answer.payload {
                     NetlinkPayload::Done(_) => return Ok(ReplyInfo { is_complete }),
                     NetlinkPayload::Error(error) => {
-                        return if error.code.is_none() {
+                        return if error.is_ack() {
                             Ok(ReplyInfo { is_complete })
                         } else {
                             Err(error.to_io())

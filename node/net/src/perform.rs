@@ -196,10 +196,10 @@ fn given(address: &AddressMessage, to: u32) -> AddressMessage {
         )
     };
     let makes_route = address.header.family == AddressFamily::Inet6
-        && !address.attributes.iter().any(|one| matches!(one, AddressAttribute::Flags(flags) if flags.contains(AddressFlags::Noprefixroute)));
+        && !address.attributes.iter().any(|one| matches!(one, AddressAttribute::Flags(flags) if flags.contains(AddressFlags::NoPrefixRoute)));
     address.attributes.retain(|one| !told(one));
-    let mut flags = AddressFlags::Permanent | AddressFlags::Nodad;
-    flags.set(AddressFlags::Noprefixroute, !makes_route);
+    let mut flags = AddressFlags::Permanent | AddressFlags::NoDad;
+    flags.set(AddressFlags::NoPrefixRoute, !makes_route);
     address.attributes.push(AddressAttribute::Flags(flags));
     address
 }

@@ -6,6 +6,7 @@ use std::io;
 use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::Path;
 
+use digest_io::IoWrapper;
 use sha2::{Digest, Sha256};
 
 use crate::archive::{self, CLI, DAEMON, HYPERVISOR, HYPERVISOR_DIR, MANIFEST, Manifest};
@@ -107,9 +108,9 @@ fn remove(dir: &Path) -> Result<(), Error> {
 }
 
 fn sha256(path: &Path) -> Result<String, Error> {
-    let mut hash = Sha256::new();
+    let mut hash = IoWrapper(Sha256::new());
     File::open(path).and_then(|mut file| io::copy(&mut file, &mut hash)).map_err(failed("read", path))?;
-    Ok(format!("{:x}", hash.finalize()))
+    Ok(hex::encode(hash.0.finalize()))
 }
 
 #[cfg(test)]

@@ -29,7 +29,7 @@ pub fn whole(answer: &[u8]) -> (VmBackup, Vec<u8>) {
 }
 
 pub fn sha256(bytes: &[u8]) -> String {
-    Sha256::digest(bytes).iter().map(|byte| format!("{byte:02x}")).collect()
+    hex::encode(Sha256::digest(bytes))
 }
 
 #[tokio::test]

@@ -146,7 +146,7 @@ fn digest(size_bytes: u64, digests: &Digests) -> String {
         all.update(number.to_le_bytes());
         all.update(digest);
     }
-    all.finalize().iter().map(|byte| format!("{byte:02x}")).collect()
+    hex::encode(all.finalize())
 }
 
 /// Has workers make and write each block that `produce` gives them; ends at the first failure. `produce` may stop when

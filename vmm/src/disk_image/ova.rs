@@ -1,9 +1,10 @@
 //! Checks an .ova against its own description and manifest (DMTF DSP0243, Open Virtualization Format).
 
 use std::collections::BTreeSet;
-use std::io::Write;
 
+use digest_io::IoWrapper;
 use sha1::Sha1;
+use sha2::digest::Update;
 use sha2::{Digest, Sha256, Sha512};
 
 use super::Refusal;
@@ -60,14 +61,10 @@ fn text(member: &Member) -> Result<String, Refusal> {
         return Err(Refusal::Inconsistent { why, advice: AGAIN });
     }
     let bytes = member.stored.up_to(0, MAX_TEXT_BYTES)?;
-    let utf16 = |unit: fn([u8; 2]) -> u16| {
-        String::from_utf16_lossy(
-            &bytes.chunks_exact(2).map(|pair| unit([pair[0], pair[1]])).collect::<Vec<_>>(),
-        )
-    };
+    let pairs = bytes.as_chunks::<2>().0.as_flattened();
     let text = match bytes[..] {
-        [0xff, 0xfe, ..] => utf16(u16::from_le_bytes),
-        [0xfe, 0xff, ..] => utf16(u16::from_be_bytes),
+        [0xff, 0xfe, ..] => String::from_utf16le_lossy(pairs),
+        [0xfe, 0xff, ..] => String::from_utf16be_lossy(pairs),
         _ => String::from_utf8_lossy(&bytes).into_owned(),
     };
     Ok(text.trim_start_matches('\u{feff}').to_owned())
@@ -138,8 +135,8 @@ impl Checksum {
     }
 }
 
-fn digest<D: Digest + Write>(file: &Member) -> Result<String, Refusal> {
-    let mut digest = D::new();
+fn digest<D: Digest + Update>(file: &Member) -> Result<String, Refusal> {
+    let mut digest = IoWrapper(D::new());
     file.copy_to(&mut digest).map_err(Refusal::io("cannot read the image"))?;
-    Ok(digest.finalize().iter().map(|byte| format!("{byte:02x}")).collect())
+    Ok(hex::encode(digest.0.finalize()))
 }

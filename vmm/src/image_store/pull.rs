@@ -8,9 +8,7 @@ use std::path::Path;
 use futures::{Stream, StreamExt};
 use sha2::{Digest, Sha256};
 
-use super::{
-    Error, ImageStore, IncomingImage, Piece, Sink, StoredImage, blocking, check_name, hex, io_error,
-};
+use super::{Error, ImageStore, IncomingImage, Piece, Sink, StoredImage, blocking, check_name, io_error};
 use crate::disk_floor;
 
 impl ImageStore {
@@ -89,7 +87,7 @@ impl ImageStore {
                 progress(sink.size_bytes);
             }
         }
-        let got = hex(sink.hash);
+        let got = hex::encode(sink.hash.finalize());
         if got != stored.sha256 {
             let _ = std::fs::remove_file(path);
             return Err(Error::WrongChecksum { expected: stored.sha256, got });

@@ -8,7 +8,7 @@ use std::sync::atomic::Ordering;
 use bytes::Bytes;
 use sha2::{Digest, Sha256};
 
-use super::{Error, ImageStore, Piece, Sink, StoredImage, blocking, check_name, hex, io_error};
+use super::{Error, ImageStore, Piece, Sink, StoredImage, blocking, check_name, io_error};
 use crate::disk_floor;
 use crate::disk_image::{self, Appliance, ApplianceDisk, PreparedDisk, Refusal};
 
@@ -81,7 +81,7 @@ impl Upload {
         let Upload { store, sink, temporary } = self;
         let Sink { file, hash, size_bytes } =
             sink.ok_or_else(|| io_error("an earlier write failed on", &temporary.0)(broken()))?;
-        let sha256 = hex(hash);
+        let sha256 = hex::encode(hash.finalize());
         if size_bytes == 0 {
             return Err(Error::Empty);
         }

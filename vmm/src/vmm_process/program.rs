@@ -101,7 +101,7 @@ pub async fn find(configured: Option<&Path>) -> Result<Binary, String> {
 
 /// The SHA-256 of a program or a firmware, in hexadecimal.
 pub fn file_sha256(path: &Path) -> std::io::Result<String> {
-    Ok(Sha256::digest(std::fs::read(path)?).iter().map(|byte| format!("{byte:02x}")).collect())
+    Ok(hex::encode(Sha256::digest(std::fs::read(path)?)))
 }
 
 fn on_path() -> Option<PathBuf> {

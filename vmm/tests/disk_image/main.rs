@@ -43,7 +43,7 @@ fn disk(path: &Path) {
 
 fn sha256(path: &Path) -> String {
     let bytes = std::fs::read(path).expect("read");
-    format!("{:x} {}", Sha256::digest(&bytes), bytes.len())
+    format!("{} {}", hex::encode(Sha256::digest(&bytes)), bytes.len())
 }
 
 #[test]

@@ -4,6 +4,7 @@ use std::fs::File;
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
+use digest_io::IoWrapper;
 use holm_api::release::RELEASE_SIGNATURE;
 use holm_api::{Cluster, Deleted, Image};
 use holm_release::signature;
@@ -29,7 +30,7 @@ pub struct Archive {
 impl Archive {
     /// Uploads the file unless the cluster has it already. The node refuses one that it would not install.
     pub async fn import(cx: &Context, file: &Path, signature: Option<&Path>) -> Result<Self, Error> {
-        let mut digest = Sha256::new();
+        let mut digest = IoWrapper(Sha256::new());
         File::open(file)
             .and_then(|mut file| io::copy(&mut file, &mut digest))
             .map_err(Error::file("read", file))?;
@@ -45,7 +46,7 @@ impl Archive {
         }
         let stem = default_name(&file.file_name().unwrap_or_default().to_string_lossy());
         let name =
-            format!("{stem:.STEM_MAX$}-{:.8}", format!("{:x}", digest.chain_update(&signature).finalize()));
+            format!("{stem:.STEM_MAX$}-{:.8}", hex::encode(digest.0.chain_update(&signature).finalize()));
         let known = cx.client.find::<Image>(&path::of("images", &name, "")?).await?;
         if let Some(image) = &known
             && is_held(cx, image).await

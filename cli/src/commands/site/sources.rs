@@ -5,6 +5,7 @@ use std::fs::{self, File};
 use std::io;
 use std::path::Path;
 
+use digest_io::IoWrapper;
 use holm_api::image::{ARCHIVE_SHA256, OVA_DISKS, OVA_MEMORY_MIB, OVA_VCPUS, VMA_NAME};
 use holm_api::text::DEFAULT_PROJECT;
 use holm_api::{Image, ProjectListQuery};
@@ -95,8 +96,8 @@ fn sha256(path: &Path) -> io::Result<String> {
     if !fs::metadata(path)?.is_file() {
         return Err(io::Error::other("not a regular file"));
     }
-    let (progress, mut hasher) = (Progress::new(), Sha256::new());
+    let (progress, mut hasher) = (Progress::new(), IoWrapper(Sha256::new()));
     progress.step(&format!("checking {}", path.display()));
     io::copy(&mut io::BufReader::with_capacity(256 << 10, File::open(path)?), &mut hasher)?;
-    Ok(format!("{:x}", hasher.finalize()))
+    Ok(hex::encode(hasher.0.finalize()))
 }

@@ -80,7 +80,7 @@ fn sha256(file: &str) -> Option<String> {
     let (mut file, mut hash, mut buffer) = (std::fs::File::open(file).ok()?, Sha256::new(), vec![0; 1 << 20]);
     loop {
         match file.read(&mut buffer).ok()? {
-            0 => return Some(hash.finalize().iter().map(|byte| format!("{byte:02x}")).collect()),
+            0 => return Some(hex::encode(hash.finalize())),
             length => hash.update(&buffer[..length]),
         }
     }

@@ -219,7 +219,7 @@ fn operator_sees_only_the_backups_of_the_own_project() {
     let socket = format!("--endpoint unix:{}/api.sock", site.dev.nodes()[0]["run_dir"].as_str().unwrap());
     site.good(&format!("access close {socket}"));
     let call = |project: &str, method: &str, path: &str| {
-        let name = format!("t{}", &uuid::Uuid::new_v4().simple());
+        let name = format!("t{}", uuid::Uuid::new_v4().simple());
         let token =
             site.json(&format!("access token create {name} --role operator --project {project} {socket}"))["token"]
                 .clone();
@@ -228,7 +228,7 @@ fn operator_sees_only_the_backups_of_the_own_project() {
             .method(method)
             .uri(url)
             .header("authorization", format!("Bearer {}", token.as_str().unwrap()));
-        let tls = ureq::tls::TlsConfig::builder().disable_verification(true).build();
+        let tls = crate::any_certificate::tls();
         let agent: ureq::Agent = ureq::Agent::config_builder()
             .tls_config(tls)
             .proxy(None)

@@ -20,7 +20,7 @@ struct Browser {
 impl Browser {
     fn sign_in(site: &Site) -> Self {
         let created = site.json("access token create anna --role operator");
-        let tls = ureq::tls::TlsConfig::builder().disable_verification(true).build();
+        let tls = crate::any_certificate::tls();
         let agent: ureq::Agent = ureq::Agent::config_builder().tls_config(tls).proxy(None).build().into();
         let url = format!("https://{}/v1", site.hosts[0].addresses.api);
         let bearer = format!("Bearer {}", created["token"].as_str().unwrap());

@@ -1,6 +1,6 @@
 //! The rounds of the `copies` test. They contain no combination that FENCING.md lists as unprotected.
 
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::StdRng;
 use rand::seq::{IndexedRandom, SliceRandom};
 use serde::{Deserialize, Serialize};

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result};
 use holm_api::{Code, Node};
-use rand::Rng;
+use rand::RngExt;
 use rand::seq::IteratorRandom;
 use serde_json::{Value, json};
 

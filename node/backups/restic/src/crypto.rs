@@ -1,6 +1,6 @@
 //! restic's authenticated encryption: `IV || AES-256-CTR ciphertext || Poly1305-AES tag`.
 
-use aes::cipher::{BlockEncrypt, KeyInit, KeyIvInit, StreamCipher};
+use aes::cipher::{BlockCipherEncrypt, KeyInit, KeyIvInit, StreamCipher};
 use aes::{Aes128, Aes256};
 use poly1305::Poly1305;
 use ring::rand::{SecureRandom, SystemRandom};
@@ -66,13 +66,17 @@ impl MasterKey {
     }
 
     fn crypt(&self, nonce: &[u8; 16], bytes: &mut [u8]) {
-        ctr::Ctr128BE::<Aes256>::new(self.0[..32].into(), nonce.into()).apply_keystream(bytes);
+        let key = &self.0.as_chunks::<32>().0[0];
+        ctr::Ctr128BE::<Aes256>::new(key.into(), nonce.into()).apply_keystream(bytes);
     }
 
     fn tag(&self, nonce: &[u8; 16], encrypted: &[u8]) -> [u8; 16] {
+        let parts = self.0.as_chunks::<16>().0;
+        let mut mask = (*nonce).into();
+        Aes128::new(&parts[2].into()).encrypt_block(&mut mask);
         let mut key = [0; 32];
-        key[..16].copy_from_slice(&self.0[48..]);
-        Aes128::new(self.0[32..48].into()).encrypt_block_b2b(nonce.into(), (&mut key[16..]).into());
+        key[..16].copy_from_slice(&parts[3]);
+        key[16..].copy_from_slice(&mask);
         Poly1305::new(&key.into()).compute_unpadded(encrypted).into()
     }
 }

@@ -88,7 +88,7 @@ impl KeyFile {
         {
             return None;
         }
-        let parameters = scrypt::Params::new(self.cost.ilog2() as u8, self.r, self.p, 64).ok()?;
+        let parameters = scrypt::Params::new(self.cost.ilog2() as u8, self.r, self.p).ok()?;
         let mut key = [0; 64];
         scrypt::scrypt(passphrase.as_bytes(), &STANDARD.decode(&self.salt).ok()?, &parameters, &mut key)
             .ok()?;

@@ -16,9 +16,9 @@ mod xml;
 
 use std::io::{self, Read};
 use std::sync::Arc;
-use std::time::SystemTime;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use rusty_s3::actions::ListObjectsV2;
+use rusty_s3::actions::{ListObjectsV2, ListObjectsV2Response};
 
 use self::client::Client;
 use self::download::Download;
@@ -74,18 +74,28 @@ fn list(client: &Client, prefix: &str) -> io::Result<Vec<File>> {
             action.with_continuation_token(next);
         }
         let page = client.fetch(&action, b"", |text| {
-            ListObjectsV2::parse_response(text).ok().filter(|_| text.contains("</ListBucketResult>"))
+            parse_listing(text).filter(|_| text.contains("</ListBucketResult>"))
         })?;
-        found.extend(page.contents.into_iter().map(|object| File {
-            name: object.key,
-            bytes: object.size.unwrap_or(0),
-            modified: object.last_modified.and_then(|at| humantime::parse_rfc3339(&at).ok()),
+        found.extend(page.contents.into_iter().map(|object| {
+            File {
+                name: object.key,
+                bytes: object.size.unwrap_or(0),
+                modified: object
+                    .last_modified
+                    .and_then(|at| Some(UNIX_EPOCH + Duration::try_from(at.as_duration()).ok()?)),
+            }
         }));
         next = page.next_continuation_token;
         if next.is_none() {
             return Ok(found);
         }
     }
+}
+
+/// The crate refuses a whole page if a date has another form than RFC 3339. Such a page is read without its dates.
+fn parse_listing(text: &str) -> Option<ListObjectsV2Response> {
+    let without_dates = || text.replace("<LastModified>", "<Unread>").replace("</LastModified>", "</Unread>");
+    ListObjectsV2::parse_response(text).or_else(|_| ListObjectsV2::parse_response(&without_dates())).ok()
 }
 
 impl Store for Bucket {

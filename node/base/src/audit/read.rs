@@ -38,9 +38,11 @@ impl Key {
             || record.request_id.clone(),
             |cell| {
                 format!(
-                    "{}.{:x}",
+                    "{}.{}",
                     record.request_id,
-                    Sha256::new().chain_update(cell.0.as_bytes()).chain_update(content(line)).finalize()
+                    hex::encode(
+                        Sha256::new().chain_update(cell.0.as_bytes()).chain_update(content(line)).finalize()
+                    )
                 )
             },
         );

@@ -1,10 +1,11 @@
 //! The token bucket (`tbf`) that delays the frames which leave an interface.
 
-use netlink_packet_core::{DefaultNla, Nla, NlasIterator};
+use netlink_packet_core::{DefaultNla, NLA_TYPE_MASK, Nla, NlasIterator};
 use netlink_packet_route::tc::{TcAttribute, TcHandle, TcMessage, TcOption};
+use nix::libc;
 
 /// Marks a queue as Holm's, so that the queues that the kernel or an administrator adds are not removed.
-pub const HANDLE: TcHandle = TcHandle { major: 0x484d, minor: 0 };
+pub const HANDLE: TcHandle = TcHandle::new(0x484d, 0);
 
 /// Attributes of `tbf`, from `linux/pkt_sched.h`.
 const PARAMETERS: u16 = 1;
@@ -74,14 +75,14 @@ impl Bucket {
 fn rate_and_limit(queue: &TcMessage) -> Option<(u64, u32)> {
     // The options of a kind that the netlink crate does not know arrive as one block of bytes.
     let options = queue.attributes.iter().find_map(|attribute| match attribute {
-        TcAttribute::Options(options) => options.first(),
+        TcAttribute::Other(options) if options.kind() & NLA_TYPE_MASK == libc::TCA_OPTIONS => {
+            Some(options.value())
+        }
         _ => None,
     })?;
-    let mut bytes = vec![0; options.value_len()];
-    options.emit_value(&mut bytes);
     let find = |kind| {
-        let mut all = NlasIterator::new(bytes.as_slice()).map_while(Result::ok);
-        all.find(|option| option.kind() == kind).map(|option| option.value().to_vec())
+        let mut all = NlasIterator::new(options).ok()?;
+        all.find(|option| option.kind_bare() == kind).map(|option| option.value())
     };
     let parameters = find(PARAMETERS)?;
     let field = |at: usize| Some(u32::from_ne_bytes(*parameters.get(at..)?.first_chunk()?));
@@ -90,4 +91,25 @@ fn rate_and_limit(queue: &TcMessage) -> Option<(u64, u32)> {
         None => field(RATE_AT)?.into(),
     };
     Some((rate, field(LIMIT_AT)?))
+}
+
+#[cfg(test)]
+mod tests {
+    use netlink_packet_core::{Emitable, Parseable};
+
+    use super::*;
+
+    /// Otherwise each pass would replace the bucket, and so refill it.
+    #[test]
+    fn bucket_is_recognised_in_its_encoded_form() {
+        for bits_per_s in [1_000_000, 100_000_000_000] {
+            let (bucket, mut queue, mut bytes) =
+                (Bucket::new(bits_per_s, 1500), TcMessage::default(), Vec::new());
+            (queue.header.handle, queue.attributes) = (HANDLE, bucket.attributes());
+            queue.emit(&mut bytes).unwrap();
+            let queue = TcMessage::parse(bytes.as_slice()).unwrap();
+            assert!(bucket.is(&queue), "{queue:?}");
+            assert!(!Bucket::new(2 * bits_per_s, 1500).is(&queue));
+        }
+    }
 }

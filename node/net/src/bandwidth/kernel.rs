@@ -39,8 +39,8 @@ fn link(interface: u32, attributes: Vec<LinkAttribute>) -> LinkMessage {
 impl<'a> Queues<'a> {
     pub fn read(netlink: &'a mut Netlink) -> io::Result<Self> {
         let (mut roots, mut hooks) = (BTreeMap::new(), BTreeSet::new());
-        for message in netlink.list(Message::GetQueueDiscipline(TcMessage::default()))? {
-            let Message::NewQueueDiscipline(queue) = message else { continue };
+        for message in netlink.list(Message::GetQdisc(TcMessage::default()))? {
+            let Message::NewQdisc(queue) = message else { continue };
             let interface = queue.header.index.cast_unsigned();
             if queue.header.parent == TcHandle::INGRESS {
                 hooks.insert(interface);
@@ -59,10 +59,10 @@ impl<'a> Queues<'a> {
             (None, None) => Ok(()),
             (Some(bucket), Some(queue)) if bucket.is(queue) => Ok(()),
             (Some(bucket), _) => {
-                let message = Message::NewQueueDiscipline(root(bucket.attributes()));
+                let message = Message::NewQdisc(root(bucket.attributes()));
                 self.netlink.change(message, NLM_F_CREATE | NLM_F_REPLACE)
             }
-            (None, Some(_)) => self.netlink.change(Message::DelQueueDiscipline(root(Vec::new())), 0),
+            (None, Some(_)) => self.netlink.change(Message::DelQdisc(root(Vec::new())), 0),
         }
     }
 
@@ -74,25 +74,24 @@ impl<'a> Queues<'a> {
             filter
         };
         if self.hooks.contains(&tap) {
-            let filters = self.netlink.list(Message::GetTrafficFilter(filter(Vec::new())))?;
+            let filters = self.netlink.list(Message::GetFilter(filter(Vec::new())))?;
             let present = filters.iter().find_map(|message| match message {
-                Message::NewTrafficFilter(filter) => redirect::target(filter),
+                Message::NewFilter(filter) => redirect::target(filter),
                 _ => None,
             });
             if present == ifb {
                 return Ok(());
             }
             if present.is_some() {
-                self.netlink.change(Message::DelTrafficFilter(filter(Vec::new())), 0)?;
+                self.netlink.change(Message::DelFilter(filter(Vec::new())), 0)?;
             }
         } else if ifb.is_some() {
             let kind = vec![TcAttribute::Kind("ingress".to_owned())];
             let hook = request(tap, TcHandle::INGRESS, redirect::HOOK, kind);
-            self.netlink.change(Message::NewQueueDiscipline(hook), NLM_F_CREATE | NLM_F_EXCL)?;
+            self.netlink.change(Message::NewQdisc(hook), NLM_F_CREATE | NLM_F_EXCL)?;
         }
         let Some(ifb) = ifb else { return Ok(()) };
-        self.netlink
-            .change(Message::NewTrafficFilter(filter(redirect::attributes(ifb))), NLM_F_CREATE | NLM_F_EXCL)
+        self.netlink.change(Message::NewFilter(filter(redirect::attributes(ifb))), NLM_F_CREATE | NLM_F_EXCL)
     }
 
     /// Creates an `ifb` interface that is down, and returns its number.

@@ -5,8 +5,8 @@ use std::ops::Deref;
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-use netlink_sys::protocols::NETLINK_NETFILTER;
 use netlink_sys::{Socket, SocketAddr};
+use nix::libc::NETLINK_NETFILTER;
 
 use super::attributes::{self, Attributes};
 use super::table::{Family, Message, NEW_TABLE, Table, read_comment};
@@ -219,7 +219,7 @@ impl Drop for Connection {
 }
 
 fn open() -> io::Result<Connection> {
-    let mut socket = Socket::new(NETLINK_NETFILTER)?;
+    let socket = Socket::new(NETLINK_NETFILTER)?;
     socket.bind_auto()?;
     // Answers to a refused message do not repeat it.
     socket.set_cap_ack(true)?;

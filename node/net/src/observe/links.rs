@@ -2,7 +2,6 @@
 
 use std::net::{IpAddr, Ipv6Addr};
 
-use netlink_packet_core::Nla;
 use netlink_packet_route::link::{
     InfoBridgePort, InfoData, InfoKind, InfoPortData, InfoTun, InfoVlan, InfoVxlan, LinkAttribute, LinkFlags,
     LinkInfo, LinkMessage,
@@ -86,7 +85,7 @@ pub fn port_settings(mode: TunnelMode) -> [InfoBridgePort; 5] {
         InfoBridgePort::MulticastFlood(floods),
         InfoBridgePort::BroadcastFlood(floods),
         // The bridge would also suppress the announcement of an address that has moved.
-        InfoBridgePort::NeighSupress(!floods),
+        InfoBridgePort::NeighSuppress(!floods),
     ]
 }
 
@@ -106,22 +105,9 @@ fn tunnel(data: &[InfoVxlan], mac: Mac, port: &[InfoBridgePort]) -> Option<Kind>
 }
 
 fn is_multi_queue(data: &[InfoTun]) -> bool {
-    const MULTI_QUEUE: u16 = 7;
-    data.iter().filter(|one| one.kind() == MULTI_QUEUE && one.value_len() == 1).any(|one| {
-        let mut flag = [0];
-        one.emit_value(&mut flag);
-        flag != [0]
-    })
+    data.contains(&InfoTun::MultiQueue(true))
 }
 
 fn owner(data: &[InfoTun]) -> u32 {
-    const OWNER: u16 = 1;
-    let owner = attribute(data, |one| {
-        let mut bytes = [0; 4];
-        (one.kind() == OWNER && one.value_len() == bytes.len()).then(|| {
-            one.emit_value(&mut bytes);
-            u32::from_ne_bytes(bytes)
-        })
-    });
-    owner.unwrap_or(u32::MAX)
+    attribute(data, |one| if let InfoTun::Owner(user) = one { Some(*user) } else { None }).unwrap_or(u32::MAX)
 }

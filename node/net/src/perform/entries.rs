@@ -40,7 +40,7 @@ pub fn address(number: u32, ip: IpAddr) -> AddressMessage {
     address.header.index = number;
     address.attributes = vec![AddressAttribute::Local(ip), AddressAttribute::Address(ip)];
     // A gateway has the same address on every node.
-    address.attributes.extend(ip.is_ipv6().then_some(AddressAttribute::Flags(AddressFlags::Nodad)));
+    address.attributes.extend(ip.is_ipv6().then_some(AddressAttribute::Flags(AddressFlags::NoDad)));
     address
 }
 
@@ -90,12 +90,11 @@ pub fn proxy(number: u32, ip: IpAddr) -> NeighbourMessage {
 
 /// The forwarding entry of a guest: the bridge needs it to find the port, and the tunnel to find the node.
 pub fn guest(number: u32, mac: Mac, node: IpAddr) -> NeighbourMessage {
-    /// State of an entry that is neither verified nor forgotten; iproute2 calls it static.
-    const STATIC: u16 = 0x42;
     let mut entry = NeighbourMessage::default();
     entry.header.family = AddressFamily::Bridge;
     entry.header.ifindex = number;
-    entry.header.state = NeighbourState::Other(STATIC);
+    // The entry is neither verified nor forgotten. iproute2 calls that static.
+    entry.header.state = NeighbourState::NoArp | NeighbourState::Reachable;
     entry.header.flags = NeighbourFlags::Own | NeighbourFlags::Controller;
     entry.attributes = vec![NeighbourAttribute::LinkLayerAddress(mac.to_vec()), destination(node)];
     entry

@@ -71,7 +71,7 @@ async fn upload(call: &Call) -> Reply {
         tracing::warn!(image = entry.name, warning, "an image was uploaded with a warning")
     });
     // Terraform compares this checksum with that of its file.
-    let checksum = md5.lock().clone().finalize().iter().map(|byte| format!("{byte:02x}")).collect();
+    let checksum = hex::encode(md5.lock().clone().finalize());
     let patch = PatchImage { name: None, properties: [(CHECKSUM.to_owned(), Some(checksum))].into() };
     let (intent, id) = (call.intent_in(entry.project)?, entry.id.to_string());
     call.retry(|| changes::update(&call.app, &intent, &id, &patch, None)).await?;

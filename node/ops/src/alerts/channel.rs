@@ -148,6 +148,12 @@ mod tests {
         of(&serde_json::from_value(body).unwrap())
     }
 
+    /// Earlier releases have stored such addresses, and each delivery parses them again.
+    #[test]
+    fn domain_of_an_address_can_have_an_underscore() {
+        assert_eq!(address("to", "ops@mail_relay.example").ok().as_deref(), Some("ops@mail_relay.example"));
+    }
+
     #[test]
     fn port_and_encryption_follow_from_each_other() {
         for (server, tls, expected) in [

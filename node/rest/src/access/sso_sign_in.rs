@@ -47,7 +47,9 @@ async fn begin_sso(State(app): State<Shared>, change: Change<BeginSso>) -> Resul
 /// sign-in began with a loopback port.
 #[documented(get, path = "/v1/sso/callback", tag = "sessions", responses((status = 303)))]
 async fn sso_callback(State(app): State<Shared>, uri: Uri) -> Response {
-    let location = [(header::LOCATION, sign_in::destination(&app, uri.query().unwrap_or_default()).await)];
+    let destination = sign_in::destination(&app, uri.query().unwrap_or_default()).await;
+    // A query can have other characters than ASCII, which a header accepts only as bytes.
+    let location = [(header::LOCATION, destination.into_bytes())];
     (StatusCode::SEE_OTHER, [NO_STORE, (header::REFERRER_POLICY, "no-referrer")], location).into_response()
 }
 

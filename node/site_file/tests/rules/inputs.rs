@@ -24,6 +24,15 @@ fn large_lists_are_refused_early() {
     }
 }
 
+/// These are not valid YAML, but earlier releases have stored them, and a rollout parses its file again.
+#[test]
+fn mistakes_that_earlier_releases_accepted_stay_accepted() {
+    for value in ["\n  - \"a\n  b\"", "{size: >5}", "\"K\u{c3}\u{9f}\""] {
+        let parsed = Parsed::new(&format!("version: 1\nname: shop\nx-note: {value}\n"));
+        assert!(parsed.is_ok(), "{value}: {}", parsed.err().unwrap());
+    }
+}
+
 #[test]
 fn json_and_long_comments_do_not_count_as_nested_lists() {
     let items = "\"a\",".repeat(33_000);

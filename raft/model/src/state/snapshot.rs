@@ -77,5 +77,5 @@ pub fn decode(bytes: &[u8]) -> Result<State, Error> {
 
 /// SHA-256 of the encoded state, in lower-case hex: equal on replicas at equal revisions.
 pub fn hash(state: &State) -> String {
-    Sha256::digest(encode(state)).iter().map(|byte| format!("{byte:02x}")).collect()
+    hex::encode(Sha256::digest(encode(state)))
 }

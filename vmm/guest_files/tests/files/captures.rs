@@ -14,7 +14,7 @@ use holm_testing::{is_full_run, skip, skips_without, until_some};
 use nix::fcntl::{FallocateFlags, fallocate};
 use nix::sched::{CloneFlags, unshare};
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 use crate::{find, sh};
 

@@ -205,7 +205,7 @@ fn write(mut file: Box<dyn Upload>, mut chunks: mpsc::Receiver<Chunk>) -> io::Re
             }
             Chunk::End => {
                 file.finish()?;
-                let sha256 = digest.finalize().iter().map(|byte| format!("{byte:02x}")).collect();
+                let sha256 = hex::encode(digest.finalize());
                 return Ok(Some(DiskFile { bytes: length, sha256 }));
             }
         }

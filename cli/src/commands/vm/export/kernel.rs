@@ -76,7 +76,7 @@ async fn save(
     if done_bytes < image.size_bytes {
         return Err(cut_off());
     }
-    let sha256: String = digest.finalize().iter().map(|byte| format!("{byte:02x}")).collect();
+    let sha256: String = hex::encode(digest.finalize());
     if sha256 != image.sha256 {
         return Err(Error::failed(format!(
             "image {} was damaged during the transfer. Run the command again",

@@ -17,6 +17,7 @@ use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 
 use super::grpc;
+use crate::client::tls_provider;
 
 /// A server on this machine.
 pub struct Server {
@@ -91,7 +92,7 @@ impl Connection {
             Protocol::Https { token } => token,
         };
         headers.insert(AUTHORIZATION, format!("Bearer {token}").parse()?);
-        let config = ClientConfig::builder_with_provider(Arc::new(provider()))
+        let config = ClientConfig::builder_with_provider(tls_provider())
             .with_safe_default_protocol_versions()?
             .dangerous()
             .with_custom_certificate_verifier(Arc::new(AnyCertificate));
@@ -122,11 +123,6 @@ impl Connection {
         }
         Ok(size)
     }
-}
-
-#[allow(deprecated, reason = "the daemons use this provider")]
-fn provider() -> rustls::crypto::CryptoProvider {
-    rustls::crypto::ring::default_provider()
 }
 
 /// Verifies nothing: the benchmark has started the daemons itself, on loopback.
@@ -164,6 +160,6 @@ impl ServerCertVerifier for AnyCertificate {
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        provider().signature_verification_algorithms.supported_schemes()
+        tls_provider().signature_verification_algorithms.supported_schemes()
     }
 }

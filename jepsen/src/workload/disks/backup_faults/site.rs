@@ -8,7 +8,7 @@ use std::process::Command;
 use std::time::{Duration, UNIX_EPOCH};
 
 use anyhow::{Context, Result, anyhow, ensure};
-use rand::RngCore;
+use rand::Rng;
 use rand::rngs::StdRng;
 use serde_json::Value;
 

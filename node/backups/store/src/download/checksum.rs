@@ -1,6 +1,6 @@
 //! The checksum that a file must have, and the checksums of bytes that were read.
 
-use std::fmt::{self, Write as _};
+use std::fmt;
 
 use sha2::{Digest, Sha256, Sha512};
 
@@ -58,7 +58,7 @@ impl Checksums {
 
     /// The SHA-256 of all bytes.
     pub fn sha256(&self) -> String {
-        hex(&self.sha256.clone().finalize())
+        hex::encode(self.sha256.clone().finalize())
     }
 
     /// Compares the checksum with the expected one.
@@ -68,7 +68,7 @@ impl Checksums {
     pub fn compare(&self, expected: &Expected) -> Result<(), Error> {
         let (name, expected, got) = match (expected, &self.sha512) {
             (Expected::Sha512(expected), Some(sha512)) => {
-                ("SHA-512", expected, hex(&sha512.clone().finalize()))
+                ("SHA-512", expected, hex::encode(sha512.clone().finalize()))
             }
             (Expected::Sha256(expected) | Expected::Sha512(expected), _) => {
                 ("SHA-256", expected, self.sha256())
@@ -90,13 +90,6 @@ impl fmt::Debug for Checksums {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Checksums of {} bytes", self.read_bytes)
     }
-}
-
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().fold(String::new(), |mut hex, byte| {
-        let _ = write!(hex, "{byte:02x}");
-        hex
-    })
 }
 
 #[cfg(test)]

@@ -177,6 +177,26 @@ fn lost_response_to_the_completion_is_a_success_only_if_the_object_exists() {
 }
 
 #[test]
+fn listing_keeps_objects_whose_dates_have_another_form() {
+    let usual = SystemTime::UNIX_EPOCH + Duration::from_secs(1_799_452_800);
+    for (date, expected) in [
+        ("2027-01-09T00:00:00Z", Some(usual)),
+        ("2027-01-09T00:00:00", None),
+        ("Sat, 09 Jan 2027 00:00:00 GMT", None),
+    ] {
+        let object = format!(
+            "<Contents><Key>{DISK}</Key><Size>5</Size><LastModified>{date}</LastModified></Contents>"
+        );
+        let (_server, bucket) = store([ok(&format!(
+            r#"<ListBucketResult xmlns="http://s3.amazonaws.com/doc/2006-03-01/">{object}</ListBucketResult>"#
+        ))]);
+        let files =
+            Vec::from_iter(bucket.list("").unwrap().into_iter().map(|file| (file.bytes, file.modified)));
+        assert_eq!(files, [(5, expected)], "{date}");
+    }
+}
+
+#[test]
 fn refused_or_cancelled_upload_is_aborted() {
     let (server, bucket) = store([begun(), ok(""), error(403, "AccessDenied", ""), ok(""), ok("")]);
     assert!(upload(&bucket, "abcde").is_err());

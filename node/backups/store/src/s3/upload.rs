@@ -61,7 +61,8 @@ impl Object {
         let tags = self.tags.iter().map(String::as_str);
         let action = client.bucket.complete_multipart_upload(Some(&client.credentials), &self.key, id, tags);
         let is_complete = |text: &str| text.contains("</CompleteMultipartUploadResult>").then_some(());
-        match client.fetch(&action, action.clone().body().as_bytes(), is_complete) {
+        let body = action.clone().body().map_err(io::Error::other)?;
+        match client.fetch(&action, body.as_bytes(), is_complete) {
             // If the response to an earlier attempt was lost, the upload is gone and the object exists.
             Err(error) if error.kind() == ErrorKind::NotFound => {
                 let objects = super::list(client, &self.key)?;

@@ -9,7 +9,7 @@ use holm_model::security_group::{Direction, Family, ICMP, Remote, Rule, SCTP, TC
 use holm_testing::is_full_run;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 use super::calls::{Call, Result, TCP_PORTS, UDP_PORTS, check};
 use super::records::{PUBLISHED, Records, VMS, all_egress, group, is_on_lan, number, subnet};
