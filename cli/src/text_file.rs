@@ -28,14 +28,10 @@ pub fn read_bytes(source: impl Read, max_bytes: u64) -> io::Result<Vec<u8>> {
 
 /// Decodes UTF-8, or UTF-16 as PowerShell writes it. The result has no byte order mark, and its lines end with `\n`.
 pub fn decode(bytes: &[u8]) -> String {
-    let utf16 = |unit: fn([u8; 2]) -> u16| {
-        String::from_utf16_lossy(
-            &bytes.chunks_exact(2).map(|pair| unit([pair[0], pair[1]])).collect::<Vec<_>>(),
-        )
-    };
+    let pairs = bytes.as_chunks::<2>().0.as_flattened();
     let text = match bytes {
-        [0xff, 0xfe, ..] | [1..=255, 0, ..] => utf16(u16::from_le_bytes),
-        [0xfe, 0xff, ..] | [0, 1..=255, ..] => utf16(u16::from_be_bytes),
+        [0xff, 0xfe, ..] | [1..=255, 0, ..] => String::from_utf16le_lossy(pairs),
+        [0xfe, 0xff, ..] | [0, 1..=255, ..] => String::from_utf16be_lossy(pairs),
         _ => String::from_utf8_lossy(bytes).into_owned(),
     };
     text.trim_start_matches('\u{feff}').replace("\r\n", "\n").replace('\r', "\n")

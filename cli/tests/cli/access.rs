@@ -308,7 +308,7 @@ async fn closing_a_cluster_from_afar_logs_the_operator_in_first() {
                 "switching" => reads.fetch_add(1, Ordering::Relaxed),
                 mode => return access(mode, None, false),
             };
-            access("switching", Some(fingerprint.as_str()).filter(|_| looks > 1), looks > 0)
+            access("switching", (looks > 1).then_some(fingerprint.as_str()), looks > 0)
         }
         (_, "/v1/cluster") => cluster(&address),
         _ => Act::problem(404, "no_such_route", "there is no such path"),

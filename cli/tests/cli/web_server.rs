@@ -36,7 +36,7 @@ impl WebServer {
         let (address, heads) = (listener.local_addr().unwrap(), Arc::new(Mutex::new(Vec::new())));
         let kept = Arc::clone(&heads);
         let task = tokio::spawn(async move {
-            for count in 0.. {
+            for count in 0..usize::MAX {
                 let (mut stream, _) = listener.accept().await.unwrap();
                 let mut head = Vec::new();
                 // A TLS handshake is not ASCII, and has no end of headers to wait for.

@@ -21,6 +21,8 @@ mod workspace;
 use std::process::ExitCode;
 
 use clap::Parser;
+// `Cargo.toml` has the reason for this dependency.
+use regex_syntax as _;
 
 #[derive(Debug, Parser)]
 #[command(name = "cargo xtask", bin_name = "cargo xtask")]

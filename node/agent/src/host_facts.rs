@@ -119,7 +119,7 @@ pub fn capabilities(
     // The simulated hypervisor boots any image, and needs no confinement.
     let is_simulated = hypervisor.kind == HypervisorKind::Simulated;
     let boots_disks = is_simulated || boots_disks;
-    let landlock = Some(landlock.map_or_else(|why| why, |()| "yes")).filter(|_| !is_simulated);
+    let landlock = (!is_simulated).then_some(landlock.map_or_else(|why| why, |()| "yes"));
     let fit = watchdog.filter(|watchdog| watchdog.resets && watchdog.is_in_time());
     let watchdog = fit.map(|watchdog| format!("{} s", watchdog.timeout_s));
     let facts = [

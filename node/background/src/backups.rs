@@ -2,6 +2,8 @@
 //!
 //! Every step follows from the state, so the work continues after a restart, on another node, and under another leader.
 
+#![allow(clippy::result_large_err, reason = "a turn returns its `TurnEnd` only once")]
+
 mod cache;
 mod drill;
 mod maintenance;

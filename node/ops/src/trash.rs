@@ -217,7 +217,7 @@ pub async fn delete(app: &App, intent: &Intent, name: &str) -> Result<(TrashEmpt
 /// Deletes the items of the request's project, or of all projects, and names those that stay.
 pub async fn empty(app: &App, intent: &Intent, all_projects: bool) -> Result<(TrashEmptied, Accepted)> {
     let all = |state: &State| {
-        let project = Some(intent.project.known(state)?).filter(|_| !all_projects);
+        let project = (!all_projects).then_some(intent.project.known(state)?);
         let listed = state.trash.values().filter(|it| is_listed(state, it, &intent.caller, project));
         Ok(listed.map(|item| (item.id, Removal::Emptying)).collect())
     };

@@ -54,7 +54,7 @@ async fn list(
         Consistency::Stale => Snapshot::take(&app.raft, query.consistency).await?,
     };
     let state = read.state();
-    let project = Some(project.known(state)?).filter(|_| !query.all_projects);
+    let project = (!query.all_projects).then_some(project.known(state)?);
     let listed = state.trash.values().filter(|item| ops::trash::is_listed(state, item, &caller, project));
     let key = |item: &trash::TrashItem| format!("{:016x}-{}", u64::MAX - item.began.0, item.id);
     let sorted: BTreeMap<_, _> = listed.map(|item| (key(item), item)).collect();

@@ -136,8 +136,7 @@ impl Model {
             observed_ms: open_ms.min(ended_ms.filter(|_| is_linked).unwrap_or(u64::MAX)),
             quiet_ms: ms(QUIET),
         };
-        let off =
-            || Some(NodeId(3 - self.node(at).0)).filter(|_| self.has(Rule::Off42a)).into_iter().collect();
+        let off = || self.has(Rule::Off42a).then_some(NodeId(3 - self.node(at).0)).into_iter().collect();
         let takeover = Takeover {
             node: self.node(at),
             line: Incarnation(self.grant(at).ticket),

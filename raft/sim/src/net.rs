@@ -353,9 +353,8 @@ impl Net {
     fn send_again(&mut self) {
         let mut again = Vec::new();
         for (id, conn) in &mut self.conns {
-            for to in 0..2 {
-                again
-                    .extend(std::mem::take(&mut conn.pipes[to].held).into_iter().map(|held| (*id, to, held)));
+            for (to, pipe) in conn.pipes.iter_mut().enumerate() {
+                again.extend(std::mem::take(&mut pipe.held).into_iter().map(|held| (*id, to, held)));
             }
         }
         for (conn, to, (number, segment)) in again {

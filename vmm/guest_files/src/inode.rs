@@ -96,12 +96,16 @@ fn decode(dump: &[u8]) -> Option<[u8; 160]> {
     for line in str::from_utf8(dump).ok()?.lines().filter(|line| !matches!(*line, "" | "*")) {
         let (mut words, mut row) = (line.split_whitespace(), [0; 16]);
         let offset = usize::from_str_radix(words.next()?, 8).ok()?;
-        for pair in row.chunks_exact_mut(2) {
+        for pair in row.as_chunks_mut::<2>().0 {
             pair.copy_from_slice(&u16::from_str_radix(words.next()?, 16).ok()?.to_be_bytes());
         }
         // A small inode ends after 128 bytes.
         let end = if offset < 128 { 128 } else { raw.len() };
-        raw[offset.min(end)..end].chunks_exact_mut(16).for_each(|rest| rest.copy_from_slice(&row));
+        raw[offset.min(end)..end]
+            .as_chunks_mut::<16>()
+            .0
+            .iter_mut()
+            .for_each(|rest| rest.copy_from_slice(&row));
     }
     Some(raw)
 }

@@ -82,7 +82,9 @@ fn has_efi_entry(catalogue: &[u8]) -> Result<bool, Refusal> {
     }
     // The first entry and the header of each section name a platform.
     Ok(catalogue
-        .chunks_exact(32)
+        .as_chunks::<32>()
+        .0
+        .iter()
         .any(|entry| matches!(entry[0], 1 | 0x90 | 0x91) && entry[1] == PLATFORM_EFI))
 }
 

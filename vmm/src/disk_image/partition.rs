@@ -84,7 +84,7 @@ fn mbr(disk: &Part) -> Result<Option<Table>, Refusal> {
     if sector.get(510..) != Some(&[0x55, 0xaa]) {
         return Ok(None);
     }
-    let entries = sector[446..510].chunks_exact(16);
+    let entries = sector[446..510].as_chunks::<16>().0.iter().map(|entry| entry.as_slice());
     // The boot sector of a file system has the same signature, but code or text in place of the table.
     if entries.clone().any(|entry| entry[0] & 0x7f != 0) {
         return Ok(None);

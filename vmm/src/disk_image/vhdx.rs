@@ -115,5 +115,11 @@ fn checked(part: &Part, at: u64, signature: &[u8; 4], len: usize) -> Option<Vec<
 /// The entry of 32 bytes that begins with `id`, of a table whose entries begin at `from` and are counted at `count_at`.
 fn entry<'a>(table: &'a [u8], count_at: usize, from: usize, id: &[u8; 16]) -> Option<&'a [u8]> {
     let count = usize::from(le16(table, count_at)).min(MAX_ENTRIES);
-    table[from..].chunks_exact(32).take(count).find(|entry| entry.starts_with(id))
+    table[from..]
+        .as_chunks::<32>()
+        .0
+        .iter()
+        .map(|entry| entry.as_slice())
+        .take(count)
+        .find(|entry| entry.starts_with(id))
 }

@@ -97,7 +97,7 @@ impl Disk {
         for Cluster { mask, at, .. } in &self.clusters {
             let stored = self.archive.bytes(Format::Raw, *at, mask.count_ones() as usize * BLOCK_BYTES);
             let stored = stored.map_err(io::Error::other)?;
-            let mut blocks = stored.chunks_exact(BLOCK_BYTES);
+            let mut blocks = stored.as_chunks::<BLOCK_BYTES>().0.iter();
             for bit in 0..u16::BITS {
                 let block = if mask >> bit & 1 == 1 { blocks.next() } else { None };
                 target.write_all(block.unwrap_or(&[0; BLOCK_BYTES]))?;
@@ -177,7 +177,7 @@ fn read_extent(
     if end > part.len() {
         return Err(cut_short(part, end));
     }
-    for entry in header[40..].chunks_exact(8).filter(|entry| entry[3] != 0) {
+    for entry in header[40..].as_chunks::<8>().0.iter().filter(|entry| entry[3] != 0) {
         let (mask, number) = (u16::from_be_bytes([entry[0], entry[1]]), be32(entry, 4));
         let stream = streams.get_mut(&entry[3]).ok_or_else(|| damaged("refers to an unknown disk"))?;
         if let Some(Stream { disk, seen, missing }) = stream {

@@ -59,7 +59,7 @@ pub(super) fn open(part: &Part) -> Result<Layout<'_>, Refusal> {
         budget.take(entries * 4)?;
         let table = part.bytes(FORMAT, u64::from(at) * SECTOR, entries as usize * 4)?;
         let mut runs = Vec::new();
-        for (n, entry) in table.chunks_exact(4).enumerate() {
+        for (n, entry) in table.as_chunks::<4>().0.iter().enumerate() {
             let (entry, at) = (le32(entry, 0), (index * entries + n as u64) * grain);
             if at >= size_bytes {
                 break;

@@ -73,7 +73,7 @@ mod tests {
         assert_eq!(parser.push(b"not json"), []);
         assert_eq!(parser.push(TWO.as_bytes()).len(), 2);
         for _ in 0..100 {
-            parser.push(&[b'[', b'"'].repeat(4096));
+            parser.push(&b"[\"".repeat(4096));
         }
         assert!(parser.buffer.len() <= BUFFER_LIMIT);
     }

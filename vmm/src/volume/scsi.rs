@@ -133,7 +133,7 @@ fn refusal(key: u8, asc: u8, ascq: u8) -> Error {
     match (key, asc) {
         // Invalid operation code, or one with a field that it does not know.
         (5, 0x20 | 0x24) => Error::Unsupported,
-        _ => Error::Answer(format!("sense {key:#03x}/{asc:#04x}/{ascq:#04x}")),
+        _ => Error::Answer(format!("sense {key:#x}/{asc:#04x}/{ascq:#04x}")),
     }
 }
 
@@ -145,8 +145,8 @@ fn list(answer: &[u8]) -> Result<&[u8], Error> {
 }
 
 fn keys(answer: &[u8]) -> Result<Vec<Key>, Error> {
-    let keys = list(answer)?.chunks_exact(8);
-    Ok(keys.filter_map(|key| key.try_into().ok()).map(|key| Key(u64::from_be_bytes(key))).collect())
+    let (keys, _) = list(answer)?.as_chunks();
+    Ok(keys.iter().map(|key| Key(u64::from_be_bytes(*key))).collect())
 }
 
 fn holder(answer: &[u8]) -> Result<Option<Key>, Error> {

@@ -132,7 +132,7 @@ pub fn of<'a>(cx: &'a Context, vm: &Vm, ticket: Ticket, work: Work<'a>) -> Wait<
     );
     Wait::new(cx, ticket, work, &format!("VM `{}`", vm.full_name()), &look)
         // The revision of a cell's VM is not one of this cluster.
-        .woken_by(vm.id, Some(vm.revision).filter(|_| vm.cell.is_none()))
+        .woken_by(vm.id, vm.cell.is_none().then_some(vm.revision))
         .stop_at(step::NODE_DOWN, DOWN)
         .stop_at(step::COPY_BLOCKED, COPY_OBSTACLE_MAX)
 }

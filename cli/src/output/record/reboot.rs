@@ -26,7 +26,7 @@ impl Record for RollingReboot {
             field("State", if self.dry_run { "dry run" } else { self.state.as_str() }),
             field("Details", &self.message),
             optional("Next step", self.next_step.as_ref()),
-            optional("Started", Some(started).filter(|_| !self.dry_run)),
+            optional("Started", (!self.dry_run).then_some(started)),
             optional("Ended", self.ended_at.as_ref().map(|at| format!("{} ago", now.age(at)))),
             optional("Update", self.update.then_some("yes")),
             optional("Allow restart", self.allow_restart.then_some("yes")),

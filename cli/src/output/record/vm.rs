@@ -100,8 +100,7 @@ impl Record for Vm {
             optional("Backup pause", backup_pause(self)),
             optional(
                 "Disk loss",
-                Some(self.disk_loss.as_str())
-                    .filter(|_| self.flavor.disk_gib > 0 && self.replication.is_none()),
+                (self.flavor.disk_gib > 0 && self.replication.is_none()).then_some(self.disk_loss.as_str()),
             ),
             field("Restarts", restarts(self, now)),
             optional("Start order", start_order(self)),

@@ -19,7 +19,7 @@ pub fn measure(programs: &Programs, is_quick: bool) -> anyhow::Result<Vec<Measur
     let lines = fs::read_to_string(out.path().join("timings")).context("the lab has left no timings")?;
     let seconds = lines.split_whitespace().map(str::parse).collect::<Result<Vec<f64>, _>>()?;
     let measure = |(index, direction): (usize, &str)| {
-        let ratios = seconds.chunks_exact(4).map(|round| round[index] / round[index + 2]).collect();
+        let ratios = seconds.as_chunks::<4>().0.iter().map(|round| round[index] / round[index + 2]).collect();
         let sample = Sample::new(ratios).context("no round was measured")?;
         let note =
             format!("emulated; from {:.2} to {:.2} in {rounds} rounds", sample.at(0.0), sample.at(1.0));

@@ -153,7 +153,6 @@ async fn capture(turn: &Turn, save: &Save, item: Item) -> Result<(Source, Captur
 }
 
 /// It leaves its capture in `kept`.
-#[allow(clippy::result_large_err, reason = "it runs once in a turn")]
 fn save_vm(
     turn: &Turn,
     repository: &holm_restic::Repository,

@@ -20,7 +20,7 @@ const RETRY_PAUSE: Duration = Duration::from_secs(20);
 /// The order for which this node must download now.
 pub fn wanted<'a>(app: &App, state: &'a State) -> Option<&'a UpdateOrder> {
     let run = state.running_reboot().filter(|run| run.downloading().any(|it| it == app.raft.node_id()))?;
-    Some(&run.update.as_ref()?.order).filter(|_| is_link_open(app))
+    is_link_open(app).then_some(&run.update.as_ref()?.order)
 }
 
 /// None if the download was interrupted.

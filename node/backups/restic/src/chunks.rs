@@ -102,10 +102,11 @@ impl ChunkList {
         let (file_bytes, rest) = bytes.split_first_chunk()?;
         let (chunk_bytes, rest) = rest.split_first_chunk()?;
         let (reuses, rest) = rest.split_first_chunk()?;
-        let entry =
-            |entry: &[u8]| Some((u64::from_le_bytes(*entry.first_chunk()?), Id(*entry.last_chunk()?)));
+        let entry = |entry: &[u8; ENTRY_BYTES]| {
+            Some((u64::from_le_bytes(*entry.first_chunk()?), Id(*entry.last_chunk()?)))
+        };
         let mut chunks = Vec::with_capacity(rest.len() / ENTRY_BYTES);
-        chunks.extend(rest.chunks_exact(ENTRY_BYTES).filter_map(entry));
+        chunks.extend(rest.as_chunks::<ENTRY_BYTES>().0.iter().filter_map(entry));
         Some(Self {
             file_bytes: u64::from_le_bytes(*file_bytes),
             chunk_bytes: u32::from_le_bytes(*chunk_bytes),

@@ -91,12 +91,12 @@ impl Files {
     pub fn append(&self, lines: &str, sync: Sync) -> io::Result<()> {
         let mut file =
             OpenOptions::new().create(true).read(true).append(true).mode(MODE).open(&self.current)?;
-        let (size, mut end) = (file.metadata()?.len(), [b'\n']);
+        let (size, mut end) = (file.metadata()?.len(), *b"\n");
         if size > 0 {
             file.read_exact_at(&mut end, size - 1)?;
         }
         // A power cut can leave half a line.
-        let separator = if end == [b'\n'] { "" } else { "\n" };
+        let separator = if end == *b"\n" { "" } else { "\n" };
         let written = file.write_all([separator, lines].concat().as_bytes());
         let written = written.and_then(|()| if sync == Sync::Yes { file.sync_data() } else { Ok(()) });
         if written.is_err() {

@@ -65,7 +65,7 @@ pub(super) async fn announce(raft: &Handle, config: &Config) {
         let kept_vms = sender.ok().and_then(|sender| sender.kept_vms(&raft.state().state));
         serde_json::to_vec(&Announcement { node, port, kept_vms }).expect("an announcement is plain data")
     };
-    for attempt in 0u64.. {
+    for attempt in 0..u64::MAX {
         match UdpSocket::bind((Ipv4Addr::UNSPECIFIED, PORT)).await {
             Ok(socket) => discovery::respond(&socket, &question(raft.identity().cluster), response).await,
             Err(error) if attempt == 0 => {

@@ -100,7 +100,7 @@ pub fn measuring_node(app: &App, project: &Project, name: &str) -> Option<Node> 
 
 /// The plan of a migration without options. None if the VM has no node, or the cluster has no migrations yet.
 pub fn explain(state: &State, project: &Project, vm: &Vm) -> Option<MigrationPlan> {
-    let vm = Some(vm).filter(|_| state.supports(Feature::Migrations))?;
+    let vm = state.supports(Feature::Migrations).then_some(vm)?;
     plan::assess(state, project, vm, &MigrationRequest::default()).map(|assessment| assessment.plan)
 }
 

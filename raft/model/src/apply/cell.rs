@@ -234,7 +234,7 @@ impl Cx<'_> {
             _ => Shared::new(text.clone()),
         };
         let of_before = before.as_ref();
-        let details = Some(report).filter(|_| self.supports(Feature::CellVmDetails));
+        let details = self.supports(Feature::CellVmDetails).then_some(report);
         let delete_asked = of_before.is_some_and(|vm| vm.delete_asked);
         let is_protected =
             details.is_some_and(|report| report.metadata.protected && report.status != VmStatus::Deleting);

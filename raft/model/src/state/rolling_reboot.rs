@@ -22,7 +22,7 @@ impl State {
         let node = self.nodes.get(&turn.node)?;
         let installs = node.up && run.stage(node.id) == Some(UpdateStage::Prepared);
         let limit_ms = u64::from(run.options.timeout_s) * 1_000 + if installs { INSTALLATION_MS } else { 0 };
-        Some(node).filter(|_| now.since_ms(turn.since) < limit_ms).filter(|node| match run.stage(node.id) {
+        (now.since_ms(turn.since) < limit_ms).then_some(node).filter(|node| match run.stage(node.id) {
             None => turn.awaits_boot(node),
             Some(UpdateStage::Prepared | UpdateStage::Installed | UpdateStage::Rejected) => {
                 turn.step == RebootStep::Rebooting

@@ -243,7 +243,7 @@ fn snapshot_with_backups_is_read_and_written_unchanged() {
         Task::Scan { writer: WRITER },
     ];
     for (task, number) in tasks.into_iter().zip(210..) {
-        let turn = Some(Turn { node: NodeId(1), sequence: 1 }).filter(|_| number == 210);
+        let turn = (number == 210).then_some(Turn { node: NodeId(1), sequence: 1 });
         let run = Run {
             repository: REPOSITORY,
             schedule: text(),

@@ -126,7 +126,7 @@ impl World {
     fn step(&self, at: usize, off: Option<Rule>) -> Self {
         let (mut world, own, has_turn) = (self.clone(), 2 << at, at + 1 == self.turns.len());
         let holds = |rule| off != Some(rule);
-        let lowest = |set: Set| set & set.wrapping_neg();
+        let lowest = |set: Set| set.isolate_lowest_one();
         world.turns[at] = match self.turns[at] {
             Step::LookForChunk { accepted } => {
                 let usable = if holds(Rule::BackupUsesOnlyAcceptedIndexes) { accepted } else { !0 };

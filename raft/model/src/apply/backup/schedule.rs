@@ -132,7 +132,7 @@ impl Cx<'_> {
         if let Some(id) = running {
             self.take_over_run(id, &mut schedule, &mut save);
         }
-        save.date = Some(date).filter(|_| !std::mem::take(&mut schedule.doubts_clock));
+        save.date = (!std::mem::take(&mut schedule.doubts_clock)).then_some(date);
         save.max_pause_s = schedule.settings.max_pause_s;
         let run = run_of(&schedule, cause == ScheduleCause::Request, Task::Save(save));
         let id = self.begin_backup_run(run, None);

@@ -30,8 +30,8 @@ impl Cx<'_> {
         if !is_next(true) && !is_next(false) {
             return Err(Reason::StaleReport);
         }
-        let opened_at = Some(self.at)
-            .filter(|_| self.supports(Feature::BackupSeries) && matches!(run.task, Task::Save(_)));
+        let opened_at =
+            (self.supports(Feature::BackupSeries) && matches!(run.task, Task::Save(_))).then_some(self.at);
         let repository = self.repository_mut(run.repository);
         repository.last_sequence = repository.last_sequence.saturating_add(1);
         repository.open_turns.extend(opened_at.map(|at| (repository.last_sequence, at)));
