@@ -68,7 +68,8 @@ mod tests {
 
     fn asked_by(caller: Caller, values: &[&str]) -> std::result::Result<String, (Code, Option<String>)> {
         let name = holm::PROJECT.parse::<axum::http::HeaderName>().unwrap();
-        let headers = values.iter().map(|value| (name.clone(), value.parse().unwrap())).collect();
+        let headers =
+            values.iter().map(|value| (name.clone(), value.as_bytes().try_into().unwrap())).collect();
         match Project::of(&headers, &caller) {
             Ok(project) => Ok(project.name().to_owned()),
             Err(failure) => Err((failure.code, failure.field)),
