@@ -12,6 +12,8 @@ export default defineConfig({
   build: {
     // The first releases with `light-dark()`.
     target: ['chrome123', 'firefox120', 'safari17.5'],
+    // All of them preload modules themselves.
+    modulePreload: { polyfill: false },
     // The content security policy does not allow fonts in `data:` URLs.
     assetsInlineLimit: 0,
     license: { fileName: 'licenses.txt' },
