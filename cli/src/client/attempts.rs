@@ -127,7 +127,11 @@ impl Client {
             request = request.header(AUTHORIZATION, authorization);
         }
         match &self.project {
-            Some(project) => request.header(HeaderName::from_static(header::PROJECT), project),
+            // A file can name any project. The node refuses an invalid name, but it must first fit into a header.
+            Some(project) => request.header(
+                HeaderName::from_static(header::PROJECT),
+                project.escape_debug().to_string().into_bytes(),
+            ),
             None => request,
         }
     }

@@ -40,6 +40,16 @@ async fn healthy(act: impl Fn(usize) -> Act + Send + Sync + 'static) -> TestServ
 }
 
 #[tokio::test]
+async fn an_invalid_project_from_a_file_gets_the_refusal_of_the_node() {
+    let server = healthy(|_| Act::problem(400, "invalid_header", "the project is not valid")).await;
+    for project in ["büro", "a\nb"] {
+        let client = client(&[server.address]).with_project(Some(project));
+        let error = client.get::<Value>("/v1/vms").await.unwrap_err();
+        assert!(error.to_string().contains("the project is not valid"), "{error}");
+    }
+}
+
+#[tokio::test]
 async fn a_read_goes_to_the_next_endpoint_and_stays_there() {
     let server = healthy(|_| Act::json(200, &json!({"x": 1}))).await;
     let client = client(&[nobody(), server.address]);
