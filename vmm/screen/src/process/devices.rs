@@ -6,7 +6,7 @@ use std::io::{self, Write};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use parking_lot::Mutex;
+use parking_lot::{Mutex, MutexGuard};
 
 use super::boot_prompt::BootPrompt;
 use super::cable::Cable;
@@ -106,8 +106,9 @@ impl Devices {
 
     /// Does `work` under the lock and the hang timer. Then it interrupts the guest and wakes other threads, as needed.
     pub fn with<T>(&self, work: impl FnOnce(&mut State, Duration) -> T) -> T {
-        let state = &mut *self.state.lock();
-        self.timer.watch(|| {
+        let mut guard = self.state.lock();
+        let state = &mut *guard;
+        let result = self.timer.watch(|| {
             let before = (state.status(0), state.next_run());
             let had_room = state.controller.has_room_for_input();
             let result = work(state, self.now());
@@ -134,7 +135,10 @@ impl Devices {
                 }
             }
             result
-        })
+        });
+        // Otherwise a busy thread could keep taking the lock before a waiting vCPU.
+        MutexGuard::unlock_fair(guard);
+        result
     }
 
     /// Takes as many inputs as fit. If some remain, the viewers' thread is woken when more fit.
