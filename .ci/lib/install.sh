@@ -37,7 +37,7 @@ install_for_static_checks() {
     python3 -c 'import ensurepip' 2>/dev/null || missing+=(python3-venv)
     try_install apt_install "${missing[@]}"
     # The Node.js of Debian 12 is too old.
-    has npm || try_install conda_install nodejs
+    { has npm && node -e 'process.exit(parseInt(process.versions.node) < 26 ? 1 : 0)'; } || try_install conda_install nodejs
     has cargo-deny || try_install conda_install cargo-deny
     has actionlint || try_install conda_install actionlint
     check_installs
