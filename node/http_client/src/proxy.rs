@@ -1,8 +1,7 @@
 //! An HTTP client that uses the proxy variables as curl does. The proxy is chosen for each connection, so a redirect to
 //! another host or scheme gets its own choice.
 //!
-//! ureq alone takes one proxy for all schemes, and tunnels `http://` with `CONNECT`, which most proxies allow for port 443
-//! only.
+//! ureq alone takes one proxy for all schemes.
 
 mod forward;
 mod settings;

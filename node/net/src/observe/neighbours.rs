@@ -42,8 +42,6 @@ fn destination_of(neighbour: &NeighbourMessage) -> Option<IpAddr> {
     attribute(&neighbour.attributes, |one| match one {
         NeighbourAttribute::Destination(NeighbourAddress::Inet(ip)) => Some(IpAddr::V4(*ip)),
         NeighbourAttribute::Destination(NeighbourAddress::Inet6(ip)) => Some(IpAddr::V6(*ip)),
-        // The family of a forwarding entry says nothing about its address.
-        NeighbourAttribute::Destination(NeighbourAddress::Other(bytes)) => ip_of(bytes),
         _ => None,
     })
 }
@@ -100,9 +98,4 @@ pub fn guests(netlink: &mut Netlink, observed: &mut ObservedHost) -> io::Result<
         }
     }
     Ok(())
-}
-
-fn ip_of(bytes: &[u8]) -> Option<IpAddr> {
-    let four = <[u8; 4]>::try_from(bytes).map(IpAddr::from);
-    four.or_else(|_| <[u8; 16]>::try_from(bytes).map(IpAddr::from)).ok()
 }

@@ -2,13 +2,6 @@ import { expect, test } from 'vitest';
 import type { Cell, Finding, NodeUpdates } from '../api/types';
 import { assess, grouped, newestRelease, type Reports } from './assessment';
 
-// Every supported browser has this function, but Node.js 20 lacks it.
-Map.groupBy ??= <K, T>(items: Iterable<T>, keyOf: (item: T, index: number) => K) =>
-  [...items].reduce((groups, item, index) => {
-    const key = keyOf(item, index);
-    return groups.set(key, [...(groups.get(key) ?? []), item]);
-  }, new Map<K, T[]>());
-
 function cell(name: string, changes: Partial<Cell> = {}): Cell {
   const now = new Date().toISOString();
   const healthy = {
