@@ -305,25 +305,30 @@ fn sources() -> anyhow::Result<BTreeSet<PathBuf>> {
 
 /// Links the compiled dependencies, which take minutes to build. Cargo checks each and compiles the missing ones.
 fn take_dependencies(from: &Path, to: &Path) -> anyhow::Result<()> {
-    for part in ["deps", "build", ".fingerprint"] {
-        let Ok(entries) = fs::read_dir(from.join(part)) else { continue };
-        let is_ours = |name: &str| ["holm", "libholm", "xtask"].iter().any(|prefix| name.starts_with(prefix));
-        let others = entries.filter_map(|entry| Some(entry.ok()?.path()));
-        let others: Vec<_> =
-            others.filter(|path| !is_ours(&path.file_name().unwrap_or_default().to_string_lossy())).collect();
-        fs::create_dir_all(to.join(part))?;
+    let entries =
+        |folder: &Path| fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path());
+    let (mut linked, mut copied) = (Vec::new(), Vec::new());
+    for package in entries(&from.join("build")) {
+        let name = package.file_name().unwrap_or_default().to_string_lossy();
         // Few bugs are in the model. It is copied, not linked, since those bugs write it again.
-        for entry in fs::read_dir(from.join(part))?.flatten() {
-            let name = entry.file_name().to_string_lossy().into_owned();
-            if name.starts_with("libholm_model") || name.starts_with("holm-model-") {
-                process::show(Command::new("cp").arg("--archive").arg(entry.path()).arg(to.join(part)))?;
-            }
+        let is_model = name == "holm-model";
+        if !is_model && (name.starts_with("holm") || name.starts_with("xtask")) {
+            continue;
         }
-        for some in others.chunks(1_000) {
-            // Cargo writes fingerprints in place, so those are copied.
+        for part in entries(&package).flat_map(|unit| entries(&unit)) {
+            // Cargo writes fingerprints in place, and so do build scripts with their files.
+            let is_compiled = part.ends_with("out") && !part.with_file_name("run").exists();
+            let parts = if is_compiled && !is_model { &mut linked } else { &mut copied };
+            parts.push(part.strip_prefix(from)?.to_owned());
+        }
+    }
+    fs::create_dir_all(to)?;
+    let to = to.canonicalize()?;
+    for (parts, option) in [(linked, Some("--link")), (copied, None)] {
+        for some in parts.chunks(1_000) {
             let mut cp = Command::new("cp");
-            cp.arg("--archive").args((part == "deps").then_some("--link"));
-            process::show(cp.arg("--target-directory").arg(to.join(part)).args(some))?;
+            cp.args(["--archive", "--parents"]).args(option).current_dir(from);
+            process::show(cp.arg("--target-directory").arg(&to).args(some))?;
         }
     }
     Ok(())

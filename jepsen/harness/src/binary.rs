@@ -1,4 +1,4 @@
-//! Finds `holmd`. Under `cargo test --workspace` it lies beside the test's own program and is current; with other
+//! Finds `holmd`. Under `cargo test --workspace` it is in the folder of the test's profile and is current; with other
 //! invocations it may be missing or outdated, as cargo's dep-info or the sources show, and is then built.
 
 use std::path::{Path, PathBuf};
@@ -48,7 +48,7 @@ fn companion(program: &str) -> Result<PathBuf> {
 fn find(program: &str) -> Result<PathBuf> {
     let exe = std::env::current_exe().context("cannot find the path of this program")?;
     let folder = exe.parent().context("a program lies in a folder")?;
-    let profile = if folder.ends_with("deps") { folder.parent().unwrap_or(folder) } else { folder };
+    let profile = profile_folder(folder);
     let path = profile.join(program);
     if !is_current(&path) {
         build(program, profile)?;
@@ -57,6 +57,12 @@ fn find(program: &str) -> Result<PathBuf> {
         bail!("cargo did not build {}", path.display());
     }
     Ok(path)
+}
+
+/// Programs are in the folder of their profile, but tests are in `build/PACKAGE/HASH/out` below it.
+fn profile_folder(folder: &Path) -> &Path {
+    let build = folder.ancestors().nth(3).filter(|build| folder.ends_with("out") && build.ends_with("build"));
+    build.and_then(Path::parent).unwrap_or(folder)
 }
 
 /// Whether the program exists, was built from this workspace (checkouts may share a target folder), and is newer than
@@ -145,6 +151,14 @@ fn build(program: &str, profile: &Path) -> Result<()> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn test_finds_the_folder_in_which_cargo_puts_programs() {
+        let exe = std::env::current_exe().unwrap();
+        let profile = profile_folder(exe.parent().unwrap());
+        assert!(profile.join("build").join(env!("CARGO_PKG_NAME")).is_dir(), "{}", profile.display());
+        assert_eq!(profile_folder(profile), profile);
+    }
 
     #[test]
     fn dep_info_lists_sources_with_spaces_in_their_names() {
