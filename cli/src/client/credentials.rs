@@ -74,9 +74,10 @@ impl Credentials {
         self.successor.get()
     }
 
-    /// The value of the `Authorization` header.
+    /// The value of the `Authorization` header. An edited context can hold any text as its token. The node refuses
+    /// such a token, but it must first fit into a header.
     pub fn authorization(&self) -> Option<String> {
-        self.token.as_ref().map(|token| format!("Bearer {}", token.reveal()))
+        self.token.as_ref().map(|token| format!("Bearer {}", token.reveal().escape_default()))
     }
 
     /// Encrypts `stream`, a new connection to `host`.

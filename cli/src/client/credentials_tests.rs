@@ -15,8 +15,12 @@ async fn server(tls: Option<TlsAcceptor>) -> TestServer {
 
 /// A client that knows `authority` and has a token.
 fn client(server: &TestServer, authority: &Authority) -> Client {
+    client_with_token(server, authority, "holm_secret")
+}
+
+fn client_with_token(server: &TestServer, authority: &Authority, token: &str) -> Client {
     let fingerprint = Fingerprint::try_from(authority.fingerprint()).unwrap();
-    let credentials = Credentials::new(fingerprint, Some(Secret::new("holm_secret".into())));
+    let credentials = Credentials::new(fingerprint, Some(Secret::new(token.into())));
     let endpoint = Endpoint::parse_with(&format!("https://{}", server.address), Some(&credentials));
     Client::new(vec![endpoint.unwrap()])
 }
@@ -37,6 +41,20 @@ async fn a_node_of_the_cluster_gets_the_token() {
         assert_eq!(client.get::<Value>("/v1/cluster").await.unwrap(), json!({"x": 1}));
     }
     assert_eq!(server.got()[1].header("authorization"), Some("Bearer holm_secret"));
+}
+
+#[tokio::test]
+async fn mistyped_token_gets_the_refusal_of_the_node() {
+    let authority = Authority::new();
+    let server = TestServer::start_with(Some(authority.node()), |_, _| {
+        Act::problem(401, "unauthenticated", "the token is not valid")
+    });
+    let server = server.await;
+    for token in ["holm_secret\u{a0}", "holm_\nsecret"] {
+        let client = client_with_token(&server, &authority, token);
+        let error = client.get::<Value>("/v1/cluster").await.unwrap_err();
+        assert!(error.to_string().contains("the token is not valid"), "{error}");
+    }
 }
 
 #[tokio::test]
