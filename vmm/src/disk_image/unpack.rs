@@ -5,6 +5,8 @@ use std::fs::File;
 use std::io::{self, BufReader, Read};
 use std::path::Path;
 
+use zip::result::ZipError;
+
 use super::assemble::{WrittenDisk, write_stream};
 use super::part::Part;
 use super::{Packing, Refusal, lzop};
@@ -45,17 +47,29 @@ pub(super) fn unpack(
             write(&mut decoder)
         }
         Packing::Zip => {
-            let damaged = |error: zip::result::ZipError| match error {
-                zip::result::ZipError::Io(error) => failed(error),
+            let unsupported = |feature: &str| Refusal::Archive {
+                what: format!("zip archive has {feature}"),
+                advice: "Unpack it, and import the disk image",
+            };
+            let damaged = |error: ZipError| match error {
+                ZipError::Io(error) => failed(error),
+                ZipError::UnsupportedArchive(ZipError::PASSWORD_REQUIRED) => unsupported("a password"),
+                ZipError::UnsupportedArchive(why) => {
+                    unsupported(&format!("a feature that Holm cannot read ({why})"))
+                }
                 // A zip archive has the list of its files at its end, so a cut one has no valid list.
-                zip::result::ZipError::InvalidArchive(_) => failed(io::ErrorKind::UnexpectedEof.into()),
+                ZipError::InvalidArchive(_) => failed(io::ErrorKind::UnexpectedEof.into()),
                 other => Refusal::damaged("zip file", other.to_string()),
             };
             let mut archive = zip::ZipArchive::new(reader).map_err(damaged)?;
             let names =
                 archive.file_names().map(|name| name.map(Cow::into_owned)).collect::<Result<Vec<_>, _>>();
             let only = only_file(&names.map_err(damaged)?)?;
-            write(&mut archive.by_index(only).map_err(damaged)?)
+            let mut file = archive.by_index(only).map_err(damaged)?;
+            if !zip::SUPPORTED_COMPRESSION_METHODS.contains(&file.compression()) {
+                return Err(unsupported("a compression method other than Deflate"));
+            }
+            write(&mut file)
         }
         Packing::Tar | Packing::Ova => unreachable!("archives are read in place"),
     }

@@ -208,6 +208,8 @@ fn disks_that_need_other_files_or_a_key_are_refused_by_their_name() {
             "zip -q zips.zip a b readme; mv zips.zip zips",
             "zip archive contains 3 files (a, b, readme)",
         ),
+        ("locked", "zip -q -P secret - base > locked", "zip archive has a password. Unpack it"),
+        ("bzip2", "zip -q -Z bzip2 - base > bzip2", "other than Deflate. Unpack it"),
         ("often", "gzip -c base | gzip | gzip > often", "has 3 nested layers"),
         ("page", "echo '<html>404</html>' | gzip > page", "a web page (HTML)"),
         (
