@@ -127,6 +127,7 @@ impl Config {
     }
 
     /// Writes `<data_dir>/holmd.toml`, durably: a node that lost it to a power cut would not start again.
+    /// Only its owner can read it, because it can contain passwords.
     ///
     /// # Errors
     /// When the file cannot be written.
@@ -134,7 +135,7 @@ impl Config {
         let path = data_dir.join(FILE);
         let text = toml::to_string_pretty(self)
             .map_err(|error| Error::Write { path: path.clone(), source: std::io::Error::other(error) })?;
-        durable::replace(&path, text.as_bytes(), 0o644, Sync::Yes)
+        durable::replace(&path, text.as_bytes(), 0o600, Sync::Yes)
             .map_err(|source| Error::Write { path, source })
     }
 

@@ -14,6 +14,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 pub use self::record::FILE;
+pub use self::settings::store;
 
 /// How often the addresses of the host are read.
 const PERIOD: Duration = Duration::from_secs(1);

@@ -78,6 +78,7 @@ mod rotation;
 mod screen;
 mod screen_rom;
 mod security_groups;
+mod set_address;
 mod shutdown;
 mod snapshots;
 mod snapshots_killed;

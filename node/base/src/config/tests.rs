@@ -1,5 +1,7 @@
 //! Settings as they are written, read and refused.
 
+use std::os::unix::fs::MetadataExt;
+
 use super::*;
 
 fn config(listen: &str) -> Config {
@@ -78,6 +80,13 @@ fn written_settings_read_back_and_unknown_keys_are_refused() {
     let text = std::fs::read_to_string(&path).unwrap();
     std::fs::write(&path, format!("colour = 1\n{text}")).unwrap();
     assert!(matches!(Config::read(dir.path()), Err(Error::Parse { .. })));
+}
+
+#[test]
+fn only_the_owner_reads_a_new_file() {
+    let dir = tempfile::tempdir().unwrap();
+    config("127.0.0.1").write(dir.path()).unwrap();
+    assert_eq!(dir.path().join(FILE).metadata().unwrap().mode() & 0o777, 0o600);
 }
 
 #[test]

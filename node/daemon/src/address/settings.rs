@@ -12,7 +12,7 @@ use holm_node_base::config::{Config, FILE};
 use holm_node_base::health::host_addresses;
 use holm_vmm::durable::{self, Sync};
 use toml_edit::visit_mut::VisitMut;
-use toml_edit::{DocumentMut, Formatted};
+use toml_edit::{DocumentMut, Formatted, Item, TableLike, Value};
 
 use super::record::{Moves, Record};
 
@@ -55,16 +55,12 @@ fn stale_name(config: &Config, moves: &Moves) -> Option<(String, IpAddr)> {
     resolve(advertised).iter().all(|it| *it == old).then(|| (name.to_owned(), new))
 }
 
-/// Changes the addresses for the next start. The operator's comments and permissions stay.
+/// Changes the addresses for the next start.
 pub fn change(data_dir: &Path, record: &Record, moves: &Moves) -> Result<()> {
-    let path = data_dir.join(FILE);
-    let change = || -> Result<()> {
+    edit(data_dir, |before| {
         let literals = moves.iter().map(|(old, new)| (old.to_string(), *new));
-        let hosts = literals.chain(stale_name(&Config::read(data_dir)?, moves)).collect();
-        let text = with_new_hosts(&std::fs::read_to_string(&path)?, hosts)?;
-        Ok(durable::replace(&path, text.as_bytes(), path.metadata()?.mode() & 0o777, Sync::Yes)?)
-    };
-    change().with_context(|| format!("cannot write the new address to {}", path.display()))?;
+        with_new_hosts(before, literals.chain(stale_name(&Config::read(data_dir)?, moves)).collect())
+    })?;
     tracing::warn!(?moves, "this node takes the new address of its host");
     let mut record = Record { moves: moves.clone(), ..record.clone() };
     for (old, new) in moves {
@@ -75,6 +71,49 @@ pub fn change(data_dir: &Path, record: &Record, moves: &Moves) -> Result<()> {
         tracing::warn!(%error, "cannot record the change of the address, so no alert reports it");
     }
     Ok(())
+}
+
+/// Stores the addresses of both services of `config`.
+pub fn store(data_dir: &Path, config: &Config) -> Result<()> {
+    edit(data_dir, |before| {
+        let mut document = before.parse::<DocumentMut>()?;
+        for (name, service) in [("peer", &config.peer), ("api", &config.api)] {
+            let table = document.get_mut(name).and_then(Item::as_table_like_mut);
+            let table = table.with_context(|| format!("the file no longer has the section [{name}]"))?;
+            set(table, "listen", &service.listen.to_string());
+            match &service.advertise {
+                Some(address) => set(table, "advertise", address),
+                None => drop(table.remove("advertise")),
+            }
+        }
+        Ok(document.to_string())
+    })
+}
+
+/// Replaces the file with its edited text. The operator's comments and the file's mode stay.
+fn edit(data_dir: &Path, edited: impl FnOnce(&str) -> Result<String>) -> Result<()> {
+    let path = data_dir.join(FILE);
+    let replace = || -> Result<()> {
+        let text = edited(&std::fs::read_to_string(&path)?)?;
+        Ok(durable::replace(&path, text.as_bytes(), path.metadata()?.mode() & 0o777, Sync::Yes)?)
+    };
+    replace().with_context(|| format!("cannot write the new address to {}", path.display()))
+}
+
+fn set(table: &mut dyn TableLike, key: &str, text: &str) {
+    match table.get_mut(key).and_then(Item::as_value_mut) {
+        Some(Value::String(value)) => replace_text(value, text.to_owned()),
+        _ => drop(table.insert(key, toml_edit::value(text))),
+    }
+}
+
+/// Keeps the spaces and the comment around the value.
+fn replace_text(value: &mut Formatted<String>, text: String) {
+    if *value.value() != text {
+        let mut changed = Formatted::new(text);
+        changed.decor_mut().clone_from(value.decor());
+        *value = changed;
+    }
 }
 
 /// Replaces the host in each value of the form `HOST:PORT`.
@@ -94,9 +133,8 @@ impl VisitMut for Replacement {
     fn visit_string_mut(&mut self, value: &mut Formatted<String>) {
         let Some((host, port)) = value.value().rsplit_once(':') else { return };
         let Some(new) = self.hosts.get(host) else { return };
-        let mut changed = Formatted::new(format!("{new}:{port}"));
-        changed.decor_mut().clone_from(value.decor());
-        (*value, self.count) = (changed, self.count + 1);
+        replace_text(value, format!("{new}:{port}"));
+        self.count += 1;
     }
 }
 

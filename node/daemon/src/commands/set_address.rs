@@ -8,6 +8,7 @@ use anyhow::{Result, bail};
 use holm_node_base::config::{Config, Listen};
 use holm_raft::Identity;
 
+use crate::address;
 use crate::cli::SetAddress;
 
 /// `holmd set-address`
@@ -48,7 +49,7 @@ pub fn run(args: SetAddress) -> Result<()> {
     if !args.member.is_empty() {
         holm_raft::tell_addresses(data_dir, &args.member.iter().cloned().collect::<BTreeMap<_, _>>())?;
     }
-    config.write(data_dir)?;
+    address::store(data_dir, &config)?;
     // The addresses are written by now, so a closed output is no error.
     let _ = writeln!(
         std::io::stdout(),
