@@ -6,6 +6,7 @@ use std::iter;
 use age::{DecryptError, Decryptor, Encryptor, scrypt};
 
 use crate::Error;
+use crate::passphrase::unmarked;
 
 /// The first line of every age file.
 pub(crate) const VERSION: &str = "age-encryption.org/v1\n";
@@ -28,8 +29,17 @@ pub(crate) fn encrypt(plain: &[u8], passphrase: &str, work: u8) -> Vec<u8> {
     written.expect("writing to memory cannot fail")
 }
 
-/// Decrypts a whole file.
+/// Decrypts a whole file. Up to 0.6.0, the byte order mark of a passphrase file became part of the passphrase.
 pub(crate) fn decrypt(file: &[u8], passphrase: &str) -> Result<Vec<u8>, Error> {
+    let plain = unmarked(passphrase);
+    let marked = if plain == passphrase { &format!("\u{feff}{plain}") } else { passphrase };
+    match decrypt_exactly(file, plain) {
+        Err(Error::Passphrase) => decrypt_exactly(file, marked),
+        result => result,
+    }
+}
+
+pub(crate) fn decrypt_exactly(file: &[u8], passphrase: &str) -> Result<Vec<u8>, Error> {
     if !crate::is_backup(file) {
         return Err(Error::Foreign);
     }
@@ -64,6 +74,15 @@ mod tests {
             let plain = vec![7; length];
             assert_eq!(decrypt(&encrypt(&plain, "x", 4), "x").unwrap(), plain, "{length} bytes");
         }
+    }
+
+    #[test]
+    fn passphrase_that_was_stored_with_a_byte_order_mark_still_opens() {
+        let file = encrypt(b"Holm", "\u{feff}a b c", 4);
+        assert_eq!(decrypt(&file, "a b c").unwrap(), b"Holm");
+        assert_eq!(decrypt(&file, "\u{feff}a b c").unwrap(), b"Holm");
+        assert!(matches!(decrypt(&file, "a b"), Err(Error::Passphrase)));
+        assert_eq!(decrypt(&encrypt(b"Holm", "\u{feff}", 4), "\u{feff}").unwrap(), b"Holm");
     }
 
     #[test]

@@ -67,7 +67,10 @@ impl Backup {
         let mut packed = GzBuilder::new().mtime(mtime).write(Vec::new(), Compression::default());
         packed.write_all(snapshot).expect("memory takes all bytes");
         let packed = packed.finish().expect("memory takes all bytes");
-        Ok((encryption::encrypt(&packed, passphrase, work), Self { taken_at: at(mtime), state }))
+        Ok((
+            encryption::encrypt(&packed, passphrase::unmarked(passphrase), work),
+            Self { taken_at: at(mtime), state },
+        ))
     }
 
     /// Reads the unencrypted response of `GET /v1/cluster/backup`, whose time is that of its latest event. None for other files.
@@ -129,6 +132,15 @@ mod tests {
         let mut state = State::default();
         holm_model::apply(&mut state, &Entry::new(Timestamp(1), proposal));
         state
+    }
+
+    #[test]
+    fn byte_order_mark_is_not_part_of_a_new_passphrase() {
+        let snapshot = snapshot::encode(&state());
+        let (file, _) =
+            Backup::seal_with_work(&snapshot, SystemTime::UNIX_EPOCH, "\u{feff}a b c", 4).unwrap();
+        assert!(encryption::decrypt_exactly(&file, "a b c").is_ok());
+        assert!(Backup::open(&file, "\u{feff}a b c").is_ok());
     }
 
     #[test]

@@ -22,6 +22,11 @@ pub enum Error {
     Differ,
 }
 
+/// Removes the byte order mark that some editors put before UTF-8, and that a person cannot type.
+pub(crate) fn unmarked(passphrase: &str) -> &str {
+    passphrase.trim_start_matches('\u{feff}')
+}
+
 /// Reads the passphrase from `file`, else from the variable, else from the terminal; there twice if it `is_new`.
 ///
 /// # Errors
@@ -43,8 +48,9 @@ pub fn read(file: Option<&Path>, is_new: bool) -> Result<String, Error> {
             passphrase
         }
     };
+    let effective = if is_new { unmarked(&passphrase) } else { &passphrase };
     match file {
-        _ if !passphrase.is_empty() => Ok(passphrase),
+        _ if !effective.is_empty() => Ok(passphrase),
         Some(file) => Err(Error::EmptyFile(file.display().to_string())),
         None => Err(Error::Empty),
     }

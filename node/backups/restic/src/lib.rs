@@ -31,7 +31,7 @@ pub use self::crypto::MasterKey;
 pub use self::error::{Error, Result};
 pub use self::file_reader::{FileReader, Piece};
 pub use self::id::Id;
-pub use self::key_file::new_passphrase;
+pub use self::key_file::{new_passphrase, unmarked};
 pub use self::log::{Log, Records, Step};
 pub use self::prune::{Pruned, could_fit, prune};
 pub use self::reader::Reader;

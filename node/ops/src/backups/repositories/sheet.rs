@@ -65,7 +65,8 @@ fn add_key(
     let earlier: Vec<Id> = repository.list(Folder::Keys)?.into_keys().collect();
     if !body.revoke_earlier {
         // Repeated attempts must not use up the keys.
-        match Repository::unlock(store::open(&connection.location, &store::link(None))?, &body.passphrase) {
+        let store = store::open(&connection.location, &store::link(None))?;
+        match Repository::unlock_exactly(store, holm_restic::unmarked(&body.passphrase)) {
             Ok((_, new)) => return Ok(Some(Keys { new, earlier: Vec::new() })),
             Err(Error::Passphrase(_)) if earlier.len() >= KEYS_MAX => return Ok(None),
             Err(Error::Passphrase(_)) => {}
