@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::ErrorKind;
 use std::net::{IpAddr, SocketAddr, UdpSocket};
-use std::os::unix::fs::MetadataExt;
+use std::os::unix::fs::{MetadataExt, chown};
 use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
@@ -90,12 +90,17 @@ pub fn store(data_dir: &Path, config: &Config) -> Result<()> {
     })
 }
 
-/// Replaces the file with its edited text. The operator's comments and the file's mode stay.
+/// Replaces the file, or the target of its link, with the edited text. Its comments, mode and owner stay.
 fn edit(data_dir: &Path, edited: impl FnOnce(&str) -> Result<String>) -> Result<()> {
     let path = data_dir.join(FILE);
     let replace = || -> Result<()> {
-        let text = edited(&std::fs::read_to_string(&path)?)?;
-        Ok(durable::replace(&path, text.as_bytes(), path.metadata()?.mode() & 0o777, Sync::Yes)?)
+        let file = path.canonicalize()?;
+        let (before, text) = (file.metadata()?, edited(&std::fs::read_to_string(&file)?)?);
+        durable::replace(&file, text.as_bytes(), before.mode() & 0o777, Sync::Yes)?;
+        if let Err(error) = chown(&file, Some(before.uid()), Some(before.gid())) {
+            tracing::warn!(%error, file = %file.display(), "cannot keep the owner and the group of the file");
+        }
+        Ok(())
     };
     replace().with_context(|| format!("cannot write the new address to {}", path.display()))
 }
