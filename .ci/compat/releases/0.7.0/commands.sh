@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Command lines that 0.7.0 (commit a83e0c9) introduced. They must keep working, so do not edit them.
+# Command lines that 0.7.0 (commit 2eb6563) introduced. They must keep working, so do not edit them.
 set -euo pipefail
 cd "$1"; unset HOLM_ENDPOINTS
 # The earlier scripts have used all vCPUs of a host with two cores.
