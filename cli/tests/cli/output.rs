@@ -34,7 +34,7 @@ async fn completion_and_help_need_no_cluster() {
     assert!(stdout(&output).contains("HOLM_COMPLETE=\"bash\""), "{}", stdout(&output));
     let output = run(&["--version"]).await;
     let version = stdout(&output);
-    assert!(version.starts_with("holm 0.7.0 (commit ") && version.ends_with(")\n"), "{version}");
+    assert!(version.starts_with("holm 0.8.0 (commit ") && version.ends_with(")\n"), "{version}");
 }
 
 /// Runs `args` with a reader that has gone before anything is printed.

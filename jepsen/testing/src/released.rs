@@ -8,7 +8,7 @@ use std::process::Command;
 const RELEASED: &str = "HOLM_RELEASED_BIN";
 
 /// The two releases that are tested side by side with this one.
-pub const PREVIOUS: [&str; 2] = ["0.5.0", "0.6.0"];
+pub const PREVIOUS: [&str; 2] = ["0.6.0", "0.7.0"];
 
 /// The folder with the programs of `release`. Without one, `test` is reported as skipped.
 pub fn folder_of(release: &str, test: &str) -> Option<PathBuf> {

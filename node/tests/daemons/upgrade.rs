@@ -105,7 +105,7 @@ fn text(value: &Value) -> &str {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_released_cluster_is_upgraded_node_by_node_and_back() {
-    for (release, version) in [("0.1.0", 1), (PREVIOUS[0], 8), (PREVIOUS[1], 9)] {
+    for (release, version) in [("0.1.0", 1), (PREVIOUS[0], 9), (PREVIOUS[1], 10)] {
         if let Some(folder) = folder_of(release, &format!("the rolling upgrade from {release}")) {
             Box::pin(upgrade_from(folder.join("holmd"), version)).await;
         }

@@ -1,5 +1,5 @@
 #!/bin/bash
-# The package of 0.5.0 or 0.6.0 upgrades to an archive of this tree under a running guest, and reaches cluster version 10. Both
+# The package of 0.6.0 or 0.7.0 upgrades to an archive of this tree under a running guest, and reaches cluster version 11. Both
 # releases refuse an archive with empty firmware. A later package takes over, and VMs start after a cold boot.
 #
 # Give it three files with `--file`: the earlier and the later holm_….deb, and archives.tar from sign.sh.
@@ -13,7 +13,7 @@ PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
 mapfile -t packages < <(printf '%s\n' "$PWD"/holm_*.deb | sort --version-sort)
 [ ${#packages[@]} = 2 ] && [ -e archives.tar ] || fail "this proof needs two packages and archives.tar"
 earlier=$(basename "${packages[0]}" | cut -d _ -f 2)
-declare -A cluster_versions=([0.5.0]=8 [0.6.0]=9)
+declare -A cluster_versions=([0.6.0]=9 [0.7.0]=10)
 [ -n "${cluster_versions[$earlier]-}" ] || fail "the cluster version of $earlier is unknown. Add it to this proof"
 later=$(basename "${packages[1]}" | cut -d _ -f 2)
 
@@ -108,7 +108,7 @@ if [ ! -e /root/rebooted ]; then
     until_so 90 "the daemon's own test guest has booted" jq -e '.failure == null' /var/lib/holm/test-guest.json
     release=$(readlink -e /opt/holm/good) || fail "no release is permanent"
     same "program after the upgrade" "$(program)" "$release/holmd"
-    same "cluster version" "$(status .version)" 10
+    same "cluster version" "$(status .version)" 11
     same "VMM after the upgrade" "$(vmm first)" "$first"
     has_screen_rom "$release"
     start_vm second

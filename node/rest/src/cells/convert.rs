@@ -46,7 +46,7 @@ pub fn cell(state: &State, cell: &Cell, now: Timestamp) -> api::Cell {
 }
 
 /// The oldest release that is tested together with this one.
-const OLDEST_TESTED: &str = "0.5.0";
+const OLDEST_TESTED: &str = "0.6.0";
 
 fn upgrade_advice(state: &State, cell: &Cell) -> Option<String> {
     // Until its own upgrade is finished, a top does not record the releases of its cells.

@@ -142,4 +142,13 @@ features! {
     OneSocket = 10, // The vCPUs of a new VM are the cores of one socket.
     Pauses = 10, // The state has the expected and the last pause of each VM for a snapshot or a backup.
     MovedWaits = 10, // Setting the clock moves the waits for cells and for faulty copies along.
+
+    KeptDisks = 11, // A planned move never recreates a disk.
+    AwaitedLosses = 11, // A VM whose data is lost stays off until it is restored, or until the loss is accepted.
+    IncompleteVms = 11, // A restored or copied VM stays off if it lacks a part, or has the identity of its original.
+    KeptTrash = 11, // An item of the trash keeps its time and its snapshots.
+    DetachedBackups = 11, // A schedule saves detached volumes.
+    RiskExtent = 11, // An accepted risk lapses when more data would be lost.
+    RivalRecoveries = 11, // The state records a second recovery of the same generation.
+    HostDefaults = 11, // A node reports that it simulates VMs, and new disks need the LVM filter.
 }

@@ -1,0 +1,1 @@
+//! A host that cannot run VMs safely says so.

@@ -1,0 +1,1 @@
+//! A VM that lacks its data or a part of its description stays off.

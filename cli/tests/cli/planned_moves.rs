@@ -1,0 +1,1 @@
+//! Maintenance, drains and rebalances keep the disks of the VMs that they move.

@@ -1,0 +1,1 @@
+//! The trash keeps its items when space is short.
