@@ -28,6 +28,12 @@ fn entries_of_cluster_version_7_expire_the_same_backups() {
     replay("history-7.bin");
 }
 
+/// Most of these entries are accepted commands about VMs, their moves, the trash and backups.
+#[test]
+fn entries_of_cluster_version_10_keep_their_defaults() {
+    replay("history-10.bin");
+}
+
 fn replay(file: &str) {
     #[allow(clippy::disallowed_methods, reason = "a test reads its golden files")]
     let bytes = std::fs::read(golden(file)).unwrap();
