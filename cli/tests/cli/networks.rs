@@ -28,6 +28,19 @@ fn says(dev: &Dev, command: &str, expected: &str) {
 }
 
 #[test]
+fn explain_finds_the_second_network_over_which_a_connection_passes() {
+    let Some(dev) = cluster() else { return };
+    good(&dev, "network create back");
+    for name in ["till", "db"] {
+        good(&dev, &format!("vm interface attach {name} back --no-security-groups"));
+    }
+    says(&dev, "network explain till db:5432 -o json", r#""verdict": "allowed""#);
+    says(&dev, "network explain till db:5432", "back");
+    assert!(!good(&dev, "network explain till db:5432 -o json").contains("blocked"));
+    says(&dev, "network explain till db:5432 --network default", "blocked");
+}
+
+#[test]
 fn explain_follows_the_rules_and_names_the_one_that_decides() {
     let Some(dev) = cluster() else { return };
     let verdict =
