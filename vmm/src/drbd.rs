@@ -21,6 +21,7 @@ mod metadata;
 mod nodes;
 mod notes;
 mod observe;
+mod overwritten;
 mod proc_drbd;
 mod programs;
 mod provision;

@@ -1,9 +1,10 @@
 //! Failed disks, replaced nodes and the loss of the majority.
 
 use anyhow::Result;
+use holm_jepsen::harness::uml::VM_ROOT;
 use holm_jepsen::harness::wait::wait_for;
 
-use crate::shop::{CREATE, LIMIT, Shop};
+use crate::shop::{CREATE, LIMIT, Shop, only};
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "slow: boots several hosts"]
@@ -87,4 +88,25 @@ async fn third_host_replaces_a_copy_that_stays_away() -> Result<()> {
     let mut expected = ["kept"; 3];
     expected[second] = "none";
     shop.until_words(&file, expected).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow: boots several hosts"]
+async fn repair_after_a_verification_keeps_the_blocks_that_it_overwrites() -> Result<()> {
+    let Some(shop) = Shop::start("--copies 2").await? else { return Ok(()) };
+    let (vm, first) = (shop.id("vms/db").await?, shop.primary().await?);
+    let file = format!("copies/{vm}/root.img");
+    shop.holm("cluster policy set --resync-bandwidth 1G").await?;
+    shop.write_disk(&vm, "good").await?;
+    shop.write(first, &format!("{VM_ROOT}/{file}"), "damaged").await?;
+
+    let report = shop.refusal("vm copies verify db").await?;
+    shop.until_words(&file, ["damaged"; 2]).await?;
+    assert_eq!(shop.words(&format!("copies/{vm}/overwritten/*.blocks")).await?, only(1 - first, "good"));
+    let list = shop.0.hosts[1 - first].run(&format!("cat {VM_ROOT}/copies/{vm}/overwritten/*.txt")).await?;
+    assert_eq!(list.trim(), "36864 4096");
+    assert!(report.contains(&format!("copies/{vm}/overwritten")), "{report}");
+    shop.until("protected").await?;
+    shop.holm("vm delete db --purge").await?;
+    shop.until_words(&format!("copies/{vm}/overwritten/*.blocks"), ["none"; 2]).await
 }

@@ -73,7 +73,10 @@ pub const TEXTS: &[(&str, &str)] = &[
     ("copy_dropped", "the copy on node `{node}` is no longer current"),
     ("copy_placed", "node `{node}` gets a copy"),
     ("copy_kept", "an operator chose the copy on node `{node}`"),
-    ("copies_differ", "{bytes} bytes differ. The other copy is repaired from the copy on the VM's node"),
+    (
+        "copies_differ",
+        "{bytes} bytes differ. The other node keeps its version of them, and is repaired from the copy on the VM's node",
+    ),
     (
         "migration_lost_copy",
         "the copy on node `{node}` stopped being current during the migration. Try again when it has caught up",

@@ -6,6 +6,7 @@ use std::net::{IpAddr, SocketAddr};
 use holm_model::NodeId;
 use serde::{Deserialize, Serialize};
 
+use super::copy_files::CopyFiles;
 use super::proc_drbd::{self, Connection, State};
 use super::programs::Program;
 use super::session::Session;
@@ -47,11 +48,12 @@ impl fmt::Debug for Peer {
 }
 
 impl Session {
-    pub fn connect(&mut self, peer: &Peer, discard: bool) -> Result<(), Error> {
+    pub fn connect(&mut self, files: &CopyFiles, peer: &Peer, discard: bool) -> Result<(), Error> {
         self.require_volumes()?;
         if !summary::is_stand_alone(&self.states()?) {
             return if self.notes.peer.as_ref() == Some(peer) { Ok(()) } else { Err(Error::NotStandAlone) };
         }
+        self.keep_differing_blocks(files)?;
         self.finish_resuming()?;
         self.note(|notes| (notes.peer, notes.has_allowed_two_primaries) = (Some(peer.clone()), false))?;
         // DRBD accepts at most 63 characters.

@@ -5,6 +5,7 @@
 //! <root>/copies/<vm>/<disk>.md     DRBD's metadata
 //! <root>/copies/<vm>/root.img
 //! <root>/copies/<vm>/snapshots/
+//! <root>/copies/<vm>/overwritten/  the blocks that repairs have replaced
 //! <root>/volumes/<disk>.img
 //! ```
 
@@ -22,7 +23,7 @@ use crate::{disposal, durable, host};
 
 /// The free space below which a failed disk is not attached again. The floor for new disks would be too high here, because
 /// a guest may be waiting for its last copy.
-const USABLE_BYTES: u64 = 64 << 20;
+pub const USABLE_BYTES: u64 = 64 << 20;
 
 /// The content of a copy directory.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -99,6 +100,10 @@ impl CopyFiles {
 
     pub fn snapshots(&self) -> PathBuf {
         self.vm_dir().copied_snapshots()
+    }
+
+    pub fn overwritten(&self) -> PathBuf {
+        self.dir().join("overwritten")
     }
 
     pub fn read(&self) -> io::Result<Option<Record>> {

@@ -67,6 +67,11 @@ pub enum Error {
         copied.display()
     )]
     TwoRootDisks { plain: PathBuf, copied: PathBuf },
+    #[error(
+        "the copies of disk {disk} differ, and this node lacks the space to keep its version before the repair. \
+         Free {mib} MiB on it"
+    )]
+    NoSpaceForDifferences { disk: DiskId, mib: u64 },
     #[error("cannot understand this line of /proc/drbd: {0}")]
     UnknownStatus(String),
     #[error("cannot set up a loop device")]

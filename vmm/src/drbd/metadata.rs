@@ -5,6 +5,7 @@
 
 use std::fs::File;
 use std::io;
+use std::ops::Range;
 use std::os::fd::AsFd;
 use std::os::unix::fs::{FileExt, OpenOptionsExt};
 use std::path::Path;
@@ -20,15 +21,22 @@ use crate::storage::files;
 // Offsets in `struct meta_data_on_disk`. All numbers are big-endian.
 const DATA_SECTORS_AT: usize = 0;
 const CURRENT_UUID_AT: usize = 8;
+const BITMAP_UUID_AT: usize = 16;
 const FLAGS_AT: usize = 56;
 const MAGIC_AT: usize = 60;
 const FILE_SECTORS_AT: usize = 64;
-const HEADER_BYTES: usize = 68;
+const BITMAP_SECTOR_AT: usize = 76;
+const HEADER_BYTES: usize = 80;
 
 /// The second value means that the activity log has not been applied.
 const MAGIC: [u32; 2] = [0x8374_026b, 0x8374_026c];
 const CONSISTENT: u32 = 1;
+const FULL_SYNC: u32 = 1 << 3;
 const WAS_UP_TO_DATE: u32 = 1 << 4;
+const CRASHED_PRIMARY: u32 = 1 << 6;
+
+/// The data that one bit of the bitmap stands for.
+const BLOCK_BYTES: u64 = 4096;
 
 /// The smallest file that DRBD accepts. It includes the header and the activity log.
 const BASE_BYTES: u64 = 1 << 20;
@@ -61,6 +69,45 @@ pub fn read(path: &Path) -> io::Result<Option<Header>> {
         data_bytes: u64::from_be_bytes(field(&header, DATA_SECTORS_AT)).saturating_mul(512),
         is_consistent: u32::from_be_bytes(field(&header, FLAGS_AT)) & CONSISTENT != 0,
     }))
+}
+
+/// The blocks in which a verification has found that a disk differs from its other copy.
+pub struct Differences {
+    /// It changes with each resynchronisation.
+    pub uuid: u64,
+    pub ranges: Vec<Range<u64>>,
+}
+
+/// None if the bitmap has another purpose: the disk is incomplete, or has been written without its peer.
+pub fn differences(path: &Path) -> io::Result<Option<Differences>> {
+    let (file, mut header) = (File::open(path)?, [0; HEADER_BYTES]);
+    file.read_exact_at(&mut header, 0)?;
+    let flags = u32::from_be_bytes(field(&header, FLAGS_AT)) & (CONSISTENT | FULL_SYNC | CRASHED_PRIMARY);
+    if flags != CONSISTENT || u64::from_be_bytes(field(&header, BITMAP_UUID_AT)) != 0 {
+        return Ok(None);
+    }
+    let data_bytes = u64::from_be_bytes(field(&header, DATA_SECTORS_AT)).saturating_mul(512);
+    let mut bitmap = vec![0; (data_bytes.min(DISK_GIB_MAX << 30) / BLOCK_BYTES / 8) as usize];
+    file.read_exact_at(&mut bitmap, u64::from(u32::from_be_bytes(field(&header, BITMAP_SECTOR_AT))) * 512)?;
+    Ok(Some(Differences {
+        uuid: u64::from_be_bytes(field(&header, CURRENT_UUID_AT)),
+        ranges: marked(&bitmap),
+    }))
+}
+
+/// The marked bytes of the disk. The lowest bit of each byte comes first.
+fn marked(bitmap: &[u8]) -> Vec<Range<u64>> {
+    let mut ranges: Vec<Range<u64>> = Vec::new();
+    for (index, byte) in (0..).zip(bitmap).filter(|(_, byte)| **byte != 0) {
+        for bit in (0..8).filter(|bit| byte >> bit & 1 == 1) {
+            let start = (index * 8 + bit) * BLOCK_BYTES;
+            match ranges.last_mut() {
+                Some(last) if last.end == start => last.end += BLOCK_BYTES,
+                _ => ranges.push(start..start + BLOCK_BYTES),
+            }
+        }
+    }
+    ranges
 }
 
 /// Replaces the metadata atomically. Without a generation, the disk is `Inconsistent`.
@@ -114,4 +161,14 @@ const fn needed_bytes(size_gib: u64) -> u64 {
 
 fn field<const N: usize>(header: &[u8; HEADER_BYTES], at: usize) -> [u8; N] {
     std::array::from_fn(|index| header[at + index])
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn adjacent_bits_form_one_range() {
+        assert_eq!(marked(&[0b1000_0010, 0b0000_0001, 0]), [4096..8192, 28_672..36_864]);
+    }
 }

@@ -35,9 +35,9 @@ impl Resource {
         self.begin()?.attach(&self.files, layout)
     }
 
-    /// Begins to connect. With `discard`, this copy loses a split brain.
+    /// Begins to connect. With `discard`, this copy loses a split brain. A secondary first keeps the blocks that a verification has marked.
     pub fn connect(&self, peer: &Peer, discard: bool) -> Result<(), Error> {
-        self.begin()?.connect(peer, discard)
+        self.begin()?.connect(&self.files, peer, discard)
     }
 
     /// Drops the connection. A primary on either node then holds its I/O, unless its peer was `Inconsistent`.

@@ -71,8 +71,10 @@ async fn verify(cx: &Context, typed: &Verify) -> Result<(), Error> {
     if differing_bytes > 0 {
         return Err(Error::Failed {
             detail: format!(
-                "the copies of VM `{name}` differ in {}. Holm overwrites the other copy with the data of the VM's node",
-                text::bytes(differing_bytes)
+                "the copies of VM `{name}` differ in {}. Holm repairs the other copy with the data of the VM's node. \
+                 The other node first keeps its own blocks in vms/copies/{}/overwritten of its data directory",
+                text::bytes(differing_bytes),
+                vm.id
             ),
             hint: Some(format!(
                 "follow the repair with `{look}`. If differences keep appearing, check the disks and the memory of both nodes"
