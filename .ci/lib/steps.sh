@@ -97,7 +97,7 @@ step_browser() {
     .ci/browser "$programs" "${selection[@]}"
 }
 
-# A check next to the checkout can keep the stored data of every release. It replaces ours, except in a full run.
+# A check next to the checkout can keep the stored data of every release.
 step_compat() {
     require 'compatibility with earlier releases' python3 jq xz
     local status=0
@@ -106,10 +106,8 @@ step_compat() {
         echo 'running ../shared/compat/check'
         ../shared/compat/check "$programs" || status=$?
     fi
-    if [ ! -e ../shared/compat ] || [ "${HOLM_TEST_FULL:-}" = 1 ]; then
-        echo 'running .ci/compat/check.py'
-        .ci/compat/check.py "$programs" || status=$?
-    fi
+    echo 'running .ci/compat/check.py'
+    .ci/compat/check.py "$programs" || status=$?
     return "$status"
 }
 
