@@ -15,6 +15,7 @@ pub mod flushed_writes;
 pub mod fresh;
 pub mod green_is_safe;
 pub mod kept_backups;
+pub mod kept_markers;
 pub mod leaders;
 pub mod lifetimes;
 pub mod linearizable;

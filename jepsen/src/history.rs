@@ -2,6 +2,7 @@
 //! journal, a JSONL file that is written as things happen.
 
 pub mod backup_faults;
+pub mod defaults;
 pub mod disks;
 pub mod journal;
 pub mod operation;

@@ -73,7 +73,7 @@ impl Entry {
                 | (Test::StaleRead, Some(Nemesis::PartitionOneWay))
                 | (Test::Register, Some(Nemesis::PartitionClients))
                 | (Test::Limits, Some(Nemesis::ClockJump))
-                | (Test::Migration | Test::Disks | Test::Failover, _)
+                | (Test::Migration | Test::Disks | Test::Defaults | Test::Failover, _)
         )
     }
 
@@ -119,6 +119,7 @@ fn ci() -> Vec<Entry> {
         real(own(GivenBack, 3)),
         real(entry(VmLifecycle, PowerOne, 1)),
         failover(LeasePartition, 1),
+        own(Test::Defaults, 2),
     ]
 }
 
@@ -195,6 +196,7 @@ fn nightly() -> Vec<Entry> {
         own(Test::Migration, 100),
         own(Test::Copies, 70),
         own(Test::Disks, 3_000),
+        own(Test::Defaults, 10),
         own(Test::Partial, Test::Partial.specified_rounds()),
     ]);
     list

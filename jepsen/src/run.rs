@@ -7,6 +7,7 @@ mod append;
 mod backup_faults;
 mod catch_up;
 mod copies;
+mod defaults;
 mod disks;
 mod failover;
 mod given_back;
@@ -149,7 +150,9 @@ pub async fn run_under(test: Test, options: &Options, plan: Option<FaultPlan>) -
     };
     let start = async {
         match test {
-            Test::Disks => Cluster::start_with_vm_disks(&setup, disks::FILE_SYSTEM_BYTES).await,
+            Test::Disks | Test::Defaults => {
+                Cluster::start_with_vm_disks(&setup, disks::FILE_SYSTEM_BYTES).await
+            }
             _ if parameters.isolated => Cluster::start_isolated(&setup).await,
             _ => Cluster::start(&setup).await,
         }
@@ -227,6 +230,7 @@ async fn gather(test: Test, context: &mut TestContext) -> Result<serde_json::Val
         Test::Migration => serde_json::to_value(migration::run(context).await?),
         Test::Copies => anyhow::bail!("this test runs on emulated hosts"),
         Test::Disks => serde_json::to_value(Box::pin(disks::run(context)).await?),
+        Test::Defaults => serde_json::to_value(Box::pin(defaults::run(context)).await?),
         Test::BackupFaults | Test::Partial | Test::SmallSites => {
             anyhow::bail!("this test starts its own clusters")
         }

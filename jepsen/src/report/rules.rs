@@ -36,6 +36,7 @@ pub fn of(checker: &str) -> &'static str {
         "kept-backups" => {
             "Once a fault is undone, every backup that retention would have kept without it restores."
         }
+        "kept-markers" => "Every marker that a guest has written is in a disk, a snapshot or the trash.",
         "leaders" => "A term has one leader, and terms only rise.",
         "lifetimes" => {
             "No VM has two processes at once, none is interrupted but by power, and what is ACTIVE runs."

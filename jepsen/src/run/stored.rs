@@ -9,8 +9,9 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use super::{
-    Parameters, Test, TestResult, append, backup_faults, catch_up, copies, did_not_heal, disks, failover,
-    given_back, lagging_host, limits, migration, partial, register, stale_read, vm_lifecycle, wiped,
+    Parameters, Test, TestResult, append, backup_faults, catch_up, copies, defaults, did_not_heal, disks,
+    failover, given_back, lagging_host, limits, migration, partial, register, stale_read, vm_lifecycle,
+    wiped,
 };
 use crate::history::backup_faults::Episode;
 use crate::history::stored::{self, Line};
@@ -109,6 +110,7 @@ pub(super) fn judge(folder: &Path) -> Result<(Parameters, TestResult)> {
         Test::Migration => migration::judge(&stored.typed()?),
         Test::Copies => copies::judge(&stored.typed()?),
         Test::Disks => disks::judge(&stored.typed()?),
+        Test::Defaults => Ok(defaults::judge(&stored.typed()?)),
         Test::BackupFaults => {
             Ok(backup_faults::judge(&stored.typed::<Vec<Episode>>()?.evidence, TestResult::default()))
         }

@@ -38,6 +38,8 @@ pub enum Test {
     Disks,
     /// Run only the last part of `disks`, in which faults hit scheduled backups. Six rounds have each fault once.
     BackupFaults,
+    /// Run random commands without any option that discards data, also on nearly full disks. A round has each kind once.
+    Defaults,
     /// Take an address, a LAN, a VMM or the ability to write from hosts, alone and in pairs. Six rounds have each fault.
     Partial,
     /// Run only the part of `partial` with sites of one and two machines behind a top. A round is one fault.
@@ -61,6 +63,7 @@ impl Test {
                 | Self::Migration
                 | Self::Copies
                 | Self::Disks
+                | Self::Defaults
                 | Self::Partial
                 | Self::SmallSites
         )
@@ -75,7 +78,7 @@ impl Test {
     pub fn isolation_missing(self) -> Option<String> {
         match self {
             Self::Copies => uml::missing(),
-            Self::Disks => FileSystem::Ext4.missing(),
+            Self::Disks | Self::Defaults => FileSystem::Ext4.missing(),
             Self::Partial | Self::SmallSites if !Path::new("/dev/net/tun").exists() => {
                 Some("there are no tap devices".to_owned())
             }
@@ -93,7 +96,7 @@ impl Test {
             Self::VmLifecycle | Self::Migration => 30,
             Self::StaleRead => 20,
             Self::Register | Self::Append | Self::Limits | Self::Failover => 10,
-            Self::LaggingHost | Self::BackupFaults => 6,
+            Self::LaggingHost | Self::BackupFaults | Self::Defaults => 6,
             Self::CatchUp | Self::GivenBack => 2,
             Self::Wiped => 1,
         }

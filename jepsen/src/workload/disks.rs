@@ -4,6 +4,7 @@
 mod advice;
 pub mod backup_faults;
 mod cli;
+pub mod defaults;
 mod execute;
 pub mod files;
 mod observe;
