@@ -114,7 +114,7 @@ pub fn bytes(text: &str) -> Result<u64, String> {
 /// # Errors
 /// A sentence that names the accepted forms.
 pub fn bytes_per_s(text: &str) -> Result<u64, String> {
-    quantity::bytes_per_s(text).inspect(|_| crate::output::warn(quantity::rate_warning(text).as_slice()))
+    quantity::ambiguous_rate(text).map_or_else(|| quantity::bytes_per_s(text), Err)
 }
 
 /// A whole number whose limits the cluster checks. clap's own messages use Rust's terms, such as `0..=65535`.

@@ -51,7 +51,7 @@ pub struct Recovery {
     /// Whether the VM can lose its root disk when it moves to another node [default: refuse].
     #[arg(long, value_enum, value_name = "WHAT")]
     pub disk_loss: Option<DiskLoss>,
-    /// When to restart the VM after it stops by itself [default: never].
+    /// When to restart the VM after it stops by itself [default: on-failure].
     #[arg(long = "restart", value_enum, value_name = "WHEN")]
     pub restart_policy: Option<Restart>,
     /// The VM's position in the start order after its host boots. Lower numbers start first [default: 0].

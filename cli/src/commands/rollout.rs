@@ -32,9 +32,8 @@ pub async fn run(cx: &Context, verb: Verb) -> Result<(), Error> {
         Verb::Plan(typed) => {
             let Some(path) = &typed.file else { return Box::pin(hosts::plan(cx, &typed)).await };
             let Prepared { cx, file, body, changed_sources } = Box::pin(prepare(cx, &typed, path)).await?;
-            let mut plan = plan(&cx, &file, &body).await?;
-            plan.warnings.extend(changed_sources);
-            show_plan(&cx, &plan)
+            show_plan(&cx, &plan(&cx, &file, &body).await?)?;
+            sources::refuse(&changed_sources, "the rollout cannot start")
         }
         Verb::Start(typed) => Box::pin(start(cx, &typed)).await,
         Verb::List => {
@@ -72,7 +71,7 @@ async fn plan(cx: &Context, file: &SiteFile, body: &StartRollout) -> Result<Roll
 fn show_plan(cx: &Context, plan: &RolloutPlan) -> Result<(), Error> {
     cx.output.one(plan)?;
     output::warn(&plan.warnings);
-    Ok(())
+    refuse_obstacles(plan, "the plan cannot be carried out")
 }
 
 /// Formats for programs print only the rollout that follows.
@@ -90,7 +89,7 @@ async fn start(cx: &Context, typed: &Start) -> Result<(), Error> {
     sources::refuse(&changed_sources, "the rollout was not started")?;
     let plan = plan(&cx, &file, &body).await?;
     announce_plan(&cx, &plan)?;
-    refuse_obstacles(&plan, typed)?;
+    refuse_start(&plan, typed)?;
     let emptied: Vec<usize> =
         plan.cells.iter().filter_map(|it| prune::of_every_vm(it.plan.as_ref()?)).collect();
     if body.options.prune && !typed.yes && !emptied.is_empty() {
@@ -104,20 +103,24 @@ async fn start(cx: &Context, typed: &Start) -> Result<(), Error> {
     announce_start(&cx, &started.map_err(|error| file.about(error))?)
 }
 
-fn refuse_obstacles(plan: &RolloutPlan, typed: &Start) -> Result<(), Error> {
+fn refuse_start(plan: &RolloutPlan, typed: &Start) -> Result<(), Error> {
+    if typed.ignore_plan { Ok(()) } else { refuse_obstacles(plan, "the rollout was not started") }
+}
+
+fn refuse_obstacles(plan: &RolloutPlan, result: &str) -> Result<(), Error> {
     let blocked: Vec<_> = plan
         .cells
         .iter()
         .filter_map(|cell| Some((&cell.cell, cell.obstacles().into_iter().next()?)))
         .collect();
-    if let Some((cell, obstacle)) = blocked.first().filter(|_| !typed.ignore_plan) {
+    if let Some((cell, obstacle)) = blocked.first() {
         return Err(Error::Failed {
             detail: format!(
-                "the rollout was not started, because {} would fail. In cell {cell}, {}",
+                "{result}, because {} would fail. In cell {cell}, {}",
                 text::count(blocked.len(), "cell"),
                 crate::in_cell::from_cell(obstacle, cell)
             ),
-            hint: Some("remove the obstacles, leave these cells out, or add --ignore-plan".to_owned()),
+            hint: Some("remove the obstacles, leave these cells out, or start with --ignore-plan".to_owned()),
         });
     }
     Ok(())

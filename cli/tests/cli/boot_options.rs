@@ -101,10 +101,12 @@ fn password_that_does_not_reach_the_guest_gets_a_warning() {
         assert_eq!(warnings.contains("the console password"), is_ignored, "{text}: {warnings}");
     }
     assert!(site.warnings(&format!("vm create bare {create} --no-seed")).contains("only a rescue system"));
+    fs::write(site.path("data"), "\n").unwrap();
+    assert_eq!(site.run(&format!("vm create empty {create} --user-data @/data")).status.code(), Some(2));
     site.good("image import @/disk --name windows --property os_type=windows");
     for image in ["windows", "linux"] {
         let create = format!("vm create {image} --image {image} --memory 256M --password-file @/password");
-        assert!(site.warnings(&create).contains("the password has no effect"), "{image}");
+        site.bad(&create, &["would have no effect"]);
     }
 }
 

@@ -147,10 +147,11 @@ fn site_file_and_options_change_the_same_check() {
 fn failover_vm_without_a_restart_policy_gets_advice() {
     let Some(site) = Cluster::down().map(|it| up(it, 3)) else { return };
     let is_advised = |line: &str| site.warnings(line).contains("`holm vm set web --restart on-failure`");
-    assert!(is_advised(
+    assert!(!is_advised(
         "vm create web --image disk --memory 64M --availability failover --disk-loss recreate --off"
     ));
-    assert_eq!(site.json("vm show web")["restart_policy"], "never");
+    assert_eq!(site.json("vm show web")["restart_policy"], "on-failure");
+    site.good("vm set web --restart never");
     assert!(is_advised("vm set web --availability failover"));
     site.good("vm set web --restart on-failure");
     assert!(!is_advised("vm set web --availability failover"));

@@ -11,6 +11,7 @@ mod lost_images;
 mod names;
 mod people;
 mod planning;
+mod refusals;
 mod remote;
 mod results;
 mod rollouts;

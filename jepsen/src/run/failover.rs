@@ -94,7 +94,7 @@ async fn prepare(running: &TestContext) -> Result<()> {
     let of = |kind: Availability, count: usize| {
         (0..count).map(move |number| CreateVm {
             availability: Some(kind),
-            restart_policy: RestartPolicy::Always,
+            restart_policy: Some(RestartPolicy::Always),
             ..tiny_vm(&format!("{}-{number}", kind.as_str()), IMAGE)
         })
     };

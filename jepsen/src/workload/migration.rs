@@ -79,7 +79,7 @@ pub async fn prepare(cluster: &Cluster, cmdline: &str) -> Result<()> {
                 } else {
                     DiskLoss::Refuse
                 },
-                restart_policy: RestartPolicy::Always,
+                restart_policy: Some(RestartPolicy::Always),
                 volumes: (name == VM_WITH_VOLUME).then(|| "data".to_owned()).into_iter().collect(),
                 ..tiny_vm(&name, IMAGE)
             };

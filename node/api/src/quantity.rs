@@ -97,15 +97,27 @@ pub fn bytes_per_s(text: &str) -> Result<u64, String> {
     }
 }
 
-/// A warning for a rate such as `10Mb/s`, which usually means bits, but which [`bytes_per_s`] reads as bytes.
-pub fn rate_warning(text: &str) -> Option<String> {
+/// Why new input must not have a rate such as `10Mb/s`. In stored files, [`bytes_per_s`] reads it as bytes.
+pub fn ambiguous_rate(text: &str) -> Option<String> {
     let text = text.trim();
     let (number, unit, _) = leading(text);
     let prefix = unit.strip_suffix('b')?.to_uppercase();
     matches!(prefix.as_str(), "K" | "M" | "G").then(|| {
         format!(
-            "`{text}` is read as {number} {prefix}iB per second. For bits, write `{number}{prefix}bit`. \
+            "`{text}` can mean bits or bytes. For bits, write `{number}{prefix}bit`. \
              For bytes, write `{number}{prefix}`"
+        )
+    })
+}
+
+/// Why new input must not have a value such as `4.01E+12` or `#####`. Spreadsheets save a long number as they show it.
+pub fn shortened_number(variable: &str, value: &str) -> Option<String> {
+    let is_shortened = value.contains("E+") && value.trim().replace(',', ".").parse::<f64>().is_ok()
+        || value.len() >= 3 && value.chars().all(|c| c == '#');
+    is_shortened.then(|| {
+        format!(
+            "`{variable}` is `{value}`, which is how a spreadsheet shortens a long number. Format the column as text, and enter \
+             all digits again"
         )
     })
 }

@@ -184,7 +184,7 @@ impl Settings {
             .with(Setting::Failover, flag(*availability == Some(Availability::Failover)))
             .with(Setting::Copies, flag(*copies > Some(1)))
             .with(Setting::DiskLoss, [disk_loss.as_str()])
-            .with(Setting::RestartPolicy, [restart_policy.as_str()])
+            .with(Setting::RestartPolicy, [restart_policy.unwrap_or_default().as_str()])
             .with(Setting::StartOrder, [start_order])
             .with(Setting::StartDelay, [format!("{start_delay_s}s")])
             .with(Setting::Readiness, readiness)

@@ -112,6 +112,7 @@ fn new_vm(
         kernel: file("kernel", boot.has_kernel, &boot.kernel_sha256, &body.kernel)?,
         initramfs: file("initramfs", boot.has_initramfs, &boot.initramfs_sha256, &body.initramfs)?,
         cmdline: boot.cmdline,
+        restart_policy: Some(holm_api::RestartPolicy::OF_NEW_VMS),
         screen: boot.has_screen,
         usb: boot
             .usb

@@ -23,8 +23,10 @@ pub mod step;
 pub mod succession;
 pub mod undo;
 
-use holm_api::Code;
+use std::collections::BTreeMap;
+
 use holm_api::site::{ApplySite, SitePlan, SiteSource, SiteStatus};
+use holm_api::{Code, quantity};
 use holm_model::access::AccessRole;
 use holm_model::command::{FleetChange, SiteChange};
 use holm_model::reply::Kind;
@@ -66,6 +68,18 @@ pub async fn read(source: &SiteSource, project: &Project) -> Result<holm_site_fi
     check_head(&site, project).map(|()| site)
 }
 
+/// As [`read`], for a file that a user has just sent.
+async fn read_new(source: &SiteSource, project: &Project) -> Result<holm_site_file::Site> {
+    check_new_variables(&source.variables)?;
+    let site = read(source, project).await?;
+    site.ambiguity.clone().map_or(Ok(site), |error| Err(file_failure(error)))
+}
+
+pub fn check_new_variables(variables: &BTreeMap<String, String>) -> Result<()> {
+    let refusal = variables.iter().find_map(|(name, value)| quantity::shortened_number(name, value));
+    refusal.map_or(Ok(()), |why| Err(Failure::new(Code::InvalidField, why)))
+}
+
 pub fn check_head(site: &holm_site_file::Site, project: &Project) -> Result<()> {
     super::checked_name(&site.name).map_err(|failure| Failure {
         code: Code::InvalidField,
@@ -87,7 +101,7 @@ pub async fn plan(app: &Shared, intent: &Intent, body: &ApplySite) -> Result<Sit
     // The comparison tells whether a guess of the user data is right.
     intent.require(AccessRole::Operator)?;
     holm_node_base::audit::notes::dry_run();
-    let (order, site) = (Order::of(intent, body), read(&body.source, &intent.project).await?);
+    let (order, site) = (Order::of(intent, body), read_new(&body.source, &intent.project).await?);
     let published = app.raft.read(READ_TIMEOUT).await?;
     assess::assess(app, &published.state, &order, &intent.project, site, true).await
 }
@@ -96,7 +110,7 @@ pub async fn plan(app: &Shared, intent: &Intent, body: &ApplySite) -> Result<Sit
 pub async fn apply(app: &Shared, intent: &Intent, body: &ApplySite) -> Result<Accepted> {
     intent.require(AccessRole::Operator)?;
     intent.refuse_if_match()?;
-    let (order, site) = (Order::of(intent, body), read(&body.source, &intent.project).await?);
+    let (order, site) = (Order::of(intent, body), read_new(&body.source, &intent.project).await?);
     let published = app.raft.read(READ_TIMEOUT).await?;
     if let Some(done) = intent.answered(&published.state)? {
         return Ok(Accepted { done, duplicate: true, published });

@@ -12,6 +12,7 @@ mod approvals;
 mod config;
 mod differences;
 mod format;
+mod initial;
 mod lists;
 mod ordering;
 mod ownership;

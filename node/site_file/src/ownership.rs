@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use holm_api::site::label;
 use holm_model::secret::Digest;
 use holm_model::site::Owned;
+use holm_model::vm::RestartPolicy;
 
 use crate::protection::is_protected;
 use crate::write::{Setting, settings};
@@ -16,6 +17,8 @@ pub const CHANGING: u64 = 0;
 pub const DELETING: &str = "#deleting";
 /// Holds the digest of the id of a record of the file that an undo is restoring.
 pub const RESTORING: &str = "#restoring";
+
+const RESTART_POLICY: &str = "restart_policy";
 
 /// The key for the digest of the earlier value of a setting that an undo could not change back.
 pub fn unreversed_key(setting: &str) -> String {
@@ -59,6 +62,7 @@ pub fn claim_unrecorded(
             let has_protected = before.settings.get("protected").is_some_and(|left| *left != digest(""));
             *before = just_created(live.id.clone(), &live.record);
             before.settings.retain(|name, _| has_protected || name != "protected");
+            before.settings.remove(RESTART_POLICY);
         }
     }
 }
@@ -101,6 +105,17 @@ pub fn has_local_image(owned: &Owned, live: &Live) -> bool {
 pub fn has_set_protection(before: Option<&Owned>, live: &Live) -> bool {
     let before = before.filter(|it| it.id.as_ref() == Some(&live.id));
     before.and_then(|it| it.settings.get("protected")).is_some_and(|left| *left != digest(""))
+}
+
+/// A VM keeps a restart policy that its file has never set. Removing the key from the file gives it the default.
+pub fn with_restart_policy(wanted: &Record, before: Option<&Owned>, live: &Live) -> Record {
+    let (mut wanted, before) = (wanted.clone(), before.filter(|it| it.id.as_ref() == Some(&live.id)));
+    if let Record::Vm(vm) = &mut wanted
+        && before.and_then(|it| it.settings.get(RESTART_POLICY)).is_some_and(|left| *left != digest(""))
+    {
+        vm.request.restart_policy.get_or_insert(RestartPolicy::OF_NEW_VMS);
+    }
+    wanted
 }
 
 pub fn text(setting: Option<&Setting>) -> &str {

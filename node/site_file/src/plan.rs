@@ -8,11 +8,13 @@ use holm_api::site::{Action, ApplyOptions, Effect, Link, LocalEdits, SiteChange,
 use holm_model::site::Owned;
 
 use crate::differences::{Differences, is_emptied};
-use crate::ownership::{DELETING, being_created, being_deleted, digest, has_set_protection};
+use crate::ownership::{
+    DELETING, being_created, being_deleted, digest, has_set_protection, with_restart_policy,
+};
 use crate::protection::{is_protected, refuse_as_protected};
 use crate::steps::{self, Step};
 use crate::write::settings;
-use crate::{Declared, Record, Removal, Site, ordering};
+use crate::{Declared, Record, Removal, Site, initial, ordering};
 
 /// A record of the cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -49,7 +51,7 @@ pub fn plan(
     options: ApplyOptions,
     keeps_images: bool,
 ) -> Plan {
-    let mut plan = Plan { warnings: site.warnings.clone(), ..Plan::default() };
+    let mut plan = Plan::default();
     let keeps_edits = options.local_edits == LocalEdits::Keep;
     let mut declared = BTreeSet::new();
     for wanted in &site.records {
@@ -124,7 +126,9 @@ impl Plan {
         keeps_edits: bool,
     ) {
         let key = wanted.key();
-        let mut found = Differences::between(wanted, live, before, keeps_edits);
+        let mut found =
+            Differences::between(&with_restart_policy(wanted, before, live), live, before, keeps_edits);
+        self.warnings.extend(initial::compare(wanted, live, before, &mut found));
         if let Some(setting) = self.disturbed_setting(wanted, &found.changed) {
             found.expect_side_effect(setting);
         }

@@ -29,7 +29,7 @@ struct Reader<'a> {
     used: BTreeSet<String>,
     load: &'a mut Load<'a>,
     text_bytes: usize,
-    warnings: Vec<String>,
+    ambiguity: Option<FileError>,
 }
 
 /// Reads a file once.
@@ -88,7 +88,7 @@ impl Parsed {
             used: BTreeSet::new(),
             load: &mut load,
             text_bytes: 0,
-            warnings: Vec::new(),
+            ambiguity: None,
         };
         reader.used.extend(reader.variables.keys().cloned());
         reader.variables.extend(given.iter().map(|(name, value)| (name.clone(), Some(value.clone()))));
@@ -126,7 +126,7 @@ impl Parsed {
                 site.records.push(Declared { line: node.line, record });
             }
         }
-        site.warnings = std::mem::take(&mut reader.warnings);
+        site.ambiguity = reader.ambiguity.take();
         Ok((site, given.keys().filter(|name| !reader.used.contains(*name)).cloned().collect()))
     }
 
@@ -138,7 +138,7 @@ impl Parsed {
             used: BTreeSet::new(),
             load: &mut load,
             text_bytes: 0,
-            warnings: Vec::new(),
+            ambiguity: None,
         };
         reader.variables.extend(given.iter().map(|(name, value)| (name.clone(), Some(value.clone()))));
         reader.text(key, &self.find(key)?.node).ok()
@@ -223,9 +223,9 @@ impl Reader<'_> {
             _ => {
                 let text = self.text(key, node)?;
                 if matches!(shape, Shape::ByteRate)
-                    && let Some(warning) = quantity::rate_warning(&text)
+                    && let Some(why) = quantity::ambiguous_rate(&text)
                 {
-                    self.warnings.push(format!("line {}: {key}: {warning}", node.line));
+                    self.ambiguity.get_or_insert(FileError::new(node.line, format!("{key}: {why}")));
                 }
                 scalar(shape, text).map_err(|cause| FileError::new(node.line, format!("{key}: {cause}")))
             }

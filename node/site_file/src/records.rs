@@ -18,8 +18,8 @@ pub struct Site {
     pub renamed_from: Option<String>,
     pub project: Option<String>,
     pub records: Vec<Declared>,
-    /// About values that are valid, but may not mean what their author intended.
-    pub warnings: Vec<String>,
+    /// The first value that has two meanings. A new file is refused for it, and a stored one keeps its meaning.
+    pub ambiguity: Option<FileError>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]

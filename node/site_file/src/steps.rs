@@ -219,7 +219,7 @@ fn update_vm(wanted: &SiteVm, old: &CreateVm, changed: &BTreeSet<String>, restar
         availability: new.availability.filter(|_| has("availability") || has("copies")),
         copies: has("copies").then(|| new.copies.unwrap_or(1)),
         disk_loss: has("disk_loss").then_some(new.disk_loss),
-        restart_policy: has("restart_policy").then_some(new.restart_policy),
+        restart_policy: new.restart_policy.filter(|_| has("restart_policy")),
         start_order: has("start_order").then_some(new.start_order),
         start_delay_s: has("start_delay").then_some(new.start_delay_s),
         screen: has("screen").then_some(new.screen),

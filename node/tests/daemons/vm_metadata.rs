@@ -110,7 +110,7 @@ async fn bad_metadata_changes_nothing() {
     }
     daemon.patch("/v1/vms/web", json!({"add_tags": ["a"], "remove_tags": ["a"]})).await.expect(422);
     let web = daemon.get("/v1/vms/web").await.json;
-    assert_eq!((&web["tags"], &web["restart_policy"]), (&json!([]), &json!("never")));
+    assert_eq!((&web["tags"], &web["restart_policy"]), (&json!([]), &json!("on-failure")));
     assert_eq!(names(&daemon, "").await, ["web"]);
 }
 

@@ -38,7 +38,7 @@ test('one form puts a VM on the LAN with an address, a password and user data @s
   await expect(field(page, 'User data')).toHaveValue('#cloud-config\npackages: [htop]\n');
   await expect(command(page)).toHaveText(
     `holm network create lan --device shop0 --subnet 198.51.100.0/24 --range 198.51.100.100-198.51.100.150
-    holm vm create till --image debian --vcpus 1 --memory 2G --password --user-data FILE --network lan --ip 192.0.2.9 --restart on-failure`,
+    holm vm create till --image debian --vcpus 1 --memory 2G --password --user-data FILE --network lan --ip 192.0.2.9`,
   );
   await expectAccessible(page);
 

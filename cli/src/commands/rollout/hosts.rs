@@ -9,7 +9,7 @@ use holm_api::{Cell, ListQuery};
 use hyper::Method;
 
 use super::table::{BUILT_IN, Table};
-use super::{announce_plan, announce_start, refuse_obstacles, show_plan};
+use super::{announce_plan, announce_start, refuse_start, show_plan};
 use crate::args::rollout::{Hosts, Release, Start};
 use crate::commands::Context;
 use crate::commands::image::release::Archive;
@@ -27,7 +27,7 @@ pub async fn start(cx: &Context, typed: &Start) -> Result<(), Error> {
     let started = async {
         let plan = ask(cx, &body).await?;
         announce_plan(cx, &plan)?;
-        refuse_obstacles(&plan, typed)?;
+        refuse_start(&plan, typed)?;
         cx.client.write::<Rollout>(Method::POST, "/v1/host-rollouts", &body, "holm rollout list").await
     };
     announce_start(cx, &unless_refused(cx, archive.as_ref(), started.await).await?)

@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::path::Path;
 
+use holm_api::quantity;
 use holm_api::rollout::RolloutRow;
 use holm_site_file::{FILE_BYTES_MAX, FileError};
 
@@ -116,11 +117,6 @@ fn parse(
             );
         }
         let row = cell_row(&names, values).map_err(|message| FileError::new(line, message))?;
-        for (name, value) in row.variables.iter().filter(|(_, value)| is_shortened_number(value)) {
-            warn(&format!(
-                "`{name}` is `{value}`, so a spreadsheet may have shortened it. Format the column as text"
-            ));
-        }
         if let Some(first) = lines.insert(row.cell.clone(), line) {
             return Err(FileError::new(line, format!("cell `{}` is already on line {first}", row.cell)));
         }
@@ -197,6 +193,7 @@ fn cell_row(names: &[String], values: Vec<String>) -> Result<RolloutRow, String>
                     "`{name}` has the spreadsheet error `{value}`. Correct its formula, or leave the field empty"
                 ));
             }
+            Some(name) if let Some(why) = quantity::shortened_number(name, &value) => return Err(why),
             Some(name) => drop(variables.insert(name.clone(), value)),
         }
     }
@@ -217,12 +214,6 @@ fn is_spreadsheet_error(value: &str) -> bool {
         word.contains(char::is_uppercase) && word.chars().all(|c| c.is_uppercase() || "/0_.¡¿".contains(c))
     };
     NOT_AVAILABLE.contains(&word) || word.strip_suffix(['!', '?']).is_some_and(is_capitals)
-}
-
-/// Spreadsheets save a long number as they show it, such as `4.01E+12` or `#####`.
-fn is_shortened_number(value: &str) -> bool {
-    value.contains("E+") && value.replace(',', ".").parse::<f64>().is_ok()
-        || value.len() >= 3 && value.chars().all(|c| c == '#')
 }
 
 /// `Till Memory` is `till_memory`.

@@ -12,7 +12,6 @@ use serde::de::DeserializeOwned;
 use super::wait::{self, Goal};
 use super::{download, iso, networks, password, screen_advice, set, user_data};
 use crate::args::vm_create::{Create, OnNoHost as Typed};
-use crate::args::vm_settings::Recovery;
 use crate::client::{Ticket, path};
 use crate::commands::{Context, image, ssh_keys};
 use crate::error::Error;
@@ -28,7 +27,7 @@ pub async fn run(cx: &Context, typed: Create) -> Result<(), Error> {
     let (limit, dry_run) = (typed.wait.limit(), typed.dry_run);
     let goal = if typed.off { Goal::Off } else { Goal::Running };
     path::of("vms", &typed.name, "")?;
-    let (mirror, keep) = (typed.mirror.clone(), typed.keep.clone());
+    let mirror = typed.mirror.clone();
     let mut body = request(typed)?;
     // This only checks the name, before a long import. The node needs it as typed.
     body.clone()
@@ -41,7 +40,7 @@ pub async fn run(cx: &Context, typed: Create) -> Result<(), Error> {
         && image::catalog::is_for_cluster(cx, &body.image, &mirror).await?
         && let Some((mut vms, failed)) = Box::pin(download::create(cx, &body)).await?
     {
-        advise(cx, &keep, &body, vms.first()).await;
+        advise(cx, &body, vms.first()).await;
         return match body.count {
             Some(_) => Box::pin(many(cx, vms, failed, goal, Instant::now(), limit)).await,
             None => Box::pin(one(cx, vms.remove(0), None, goal, Instant::now(), limit)).await,
@@ -63,20 +62,19 @@ pub async fn run(cx: &Context, typed: Create) -> Result<(), Error> {
         // Each VM gets a wait of its own, because the command reports each failure.
         let (created, _) = send::<CreatedVms>(cx, TARGET, &body, "holm vm list").await?;
         crate::output::warn(&created.warnings);
-        advise(cx, &keep, &body, created.items.first()).await;
+        advise(cx, &body, created.items.first()).await;
         let failed = refusals(&created);
         return Box::pin(many(cx, created.items, failed, goal, start, limit)).await;
     }
     let (vm, ticket) = send::<Vm>(cx, TARGET, &body, &look).await?;
     crate::output::warn(&vm.warnings);
-    advise(cx, &keep, &body, Some(&vm)).await;
+    advise(cx, &body, Some(&vm)).await;
     Box::pin(one(cx, vm, Some(ticket), goal, start, limit)).await
 }
 
 /// The VMs of a batch are alike, so the advice names only the first.
-async fn advise(cx: &Context, keep: &Recovery, request: &CreateVm, first: Option<&Vm>) {
+async fn advise(cx: &Context, request: &CreateVm, first: Option<&Vm>) {
     let Some(vm) = first else { return };
-    set::advise_restart(keep, vm);
     Box::pin(screen_advice::after_creation(cx, request, vm)).await;
 }
 
@@ -178,7 +176,7 @@ fn request(typed: Create) -> Result<CreateVm, Error> {
         availability: keep.availability,
         copies: keep.copies,
         disk_loss: keep.disk_loss.unwrap_or_default(),
-        restart_policy: keep.restart_policy.unwrap_or_default(),
+        restart_policy: keep.restart_policy,
         start_order: keep.start_order.unwrap_or_default(),
         start_delay_s: keep.start_delay_s.unwrap_or_default(),
         readiness: keep.readiness.filter(|check| *check != Readiness::default()),

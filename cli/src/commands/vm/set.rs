@@ -96,7 +96,7 @@ pub fn request(keep: &Recovery) -> Result<PatchVm, Error> {
 }
 
 /// Failover covers only the loss of a node. A user who has typed a policy needs no advice.
-pub fn advise_restart(keep: &Recovery, vm: &Vm) {
+fn advise_restart(keep: &Recovery, vm: &Vm) {
     let asks_for_failover =
         keep.availability == Some(typed::Availability::Failover) || keep.copies == Some(COPIES);
     if asks_for_failover && keep.restart_policy.is_none() && vm.restart_policy == RestartPolicy::Never {

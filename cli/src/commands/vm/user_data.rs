@@ -28,7 +28,10 @@ pub fn read(file: &Path) -> Result<String, Error> {
     let read = user_data::read(&bytes).map_err(|error| Error::usage(format!("{name}: {error}"), hint))?;
     output::warn(&read.warnings);
     if read.text.trim().is_empty() {
-        output::warn(&[format!("--user-data {name} is empty, so the VM gets no user data")]);
+        return Err(Error::usage(
+            format!("--user-data {name} is empty"),
+            "check the file, or omit the option",
+        ));
     }
     Ok(read.text)
 }

@@ -50,11 +50,11 @@ fn apply_checks_its_sources_and_asks_before_it_prunes_every_vm() {
         until_some("the expected VMs are left", || (site.good("vm list -o name") == left).then_some(()));
     }
 
-    assert_warns(&site, "cluster link --bandwidth 10Mb/s", "`10Mbit`");
+    assert_eq!(site.run("cluster link --bandwidth 10Mb/s").status.code(), Some(2));
     assert_eq!(site.json("cluster link --bandwidth 10Mbit")["bandwidth_bytes_per_s"], 1_250_000);
     site.put("link.yaml", "version: 1\nname: line\nlink: {bandwidth: '${rate}'}\n");
     site.good("diff -f @/link.yaml --set rate=10Mbit --exit-code");
-    assert_warns(&site, "diff -f @/link.yaml --set rate=10Mb/s", "`10Mbit`");
+    site.bad("apply -f @/link.yaml --set rate=10Mb/s", &["line 3", "bits or bytes", "`10Mbit`"]);
 
     assert_warns(&site, "cluster link --interval 1m", "no effect until this cluster joins a top");
     assert_eq!(site.json("cluster link --interval 2m")["bandwidth_bytes_per_s"], 1_250_000);
@@ -79,7 +79,7 @@ fn rollout_refuses_a_rebuilt_image_and_keeps_the_variables_of_its_table() {
     assert!(shown.contains("In 1 cell (b):") && shown.contains("+ VM till"), "{shown}");
 
     top.put("v1.raw", noise(1 << 20));
-    assert_warns(&top, &plan, "v1.raw has changed");
+    top.bad(&plan, &["v1.raw has changed"]);
     top.bad(&start, &["v1.raw has changed", "holm image delete v1 --project default"]);
     top.good("image delete v1 --project default");
     top.good(&start);

@@ -56,15 +56,12 @@ fn approval_does_not_reach_a_vm_that_got_its_name_later() {
     south.good("vm rename till books");
     south.good("vm rename old till");
     // The file's own VM has left its name and returned.
-    south.good("cluster policy set --trash off");
     top.good("rollout resume");
     top.bad("rollout wait", &["is failed"]);
     let row = until_stage(&top, "south", "failed").to_string();
     assert!(row.contains("VM till would lose its disk") && !row.contains("VM scale"), "{row}");
-    south.good("cluster policy set --trash 24h");
-    top.good("rollout resume");
-    let row = until_stage(&top, "south", "succeeded").to_string();
-    assert!(row.contains("VM till loses its disk") && !row.contains("VM early loses"), "{row}");
+    north.good("vm start till");
+    roll_out(&top, "--waves 100% --allow-rebuild");
     assert_eq!(south.list("trash list").len(), 2);
 }
 

@@ -81,7 +81,8 @@ fn ten_cells_converge_once_despite_a_bad_link_an_absent_cell_and_the_loss_of_the
     let leader = top.list("node list").iter().position(|node| node["role"] == "leader").unwrap();
     send_signal(top.dev.pid(leader), Signal::SIGKILL);
     (0..9).for_each(|n| drop(until_stage(&top, &format!("shop{n}"), "succeeded")));
-    let result = top.good("rollout wait");
+    top.bad("rollout wait", &["is incomplete", "cell shop9"]);
+    let result = top.good("rollout status");
     assert!(
         result.contains("9 of 10 succeeded, 1 away") && result.contains("not all cells have finished"),
         "{result}"
@@ -141,7 +142,7 @@ fn plan_names_the_obstacles_a_failure_stops_the_rollout_and_an_undo_returns() {
     };
     top.put("site.yaml", TILL);
     top.put("sites.csv", "cell,memory\nnorth,64M\nsouth,512G\n");
-    assert!(top.good("rollout plan -f @/site.yaml --cells @/sites.csv").contains("lacks capacity"));
+    top.bad("rollout plan -f @/site.yaml --cells @/sites.csv", &["the plan cannot be carried out"]);
     top.bad("rollout start -f @/site.yaml --cells @/sites.csv", &["In cell south", "does not fit"]);
     top.good("rollout start -f @/site.yaml");
     top.good("rollout wait");

@@ -78,6 +78,7 @@ backup_schedules: [{{name: nightly, repository: nas, at: '02:00'}}]\n",
     site.put("passphrase", "another swordfish");
     let diff = printed(&site, "diff -f @/site.yaml -o json");
     assert!(diff.contains("alert_targets/chat") && diff.contains("the file's passphrase"), "{diff}");
+    site.bad("apply -f @/site.yaml", &["the file's passphrase does not open"]);
 
     site.put("site.yaml", HEAD);
     site.bad("apply -f @/site.yaml", &["the scheduler", "--prune"]);

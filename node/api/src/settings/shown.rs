@@ -43,7 +43,7 @@ impl Settings {
             availability: Some(vm.availability),
             copies: vm.copies,
             disk_loss: vm.disk_loss,
-            restart_policy: vm.restart_policy,
+            restart_policy: Some(vm.restart_policy),
             start_order: vm.start_order,
             start_delay_s: vm.start_delay_s,
             readiness: vm.readiness.clone(),

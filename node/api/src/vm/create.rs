@@ -88,8 +88,9 @@ pub struct CreateVm {
     pub copies: Option<u32>,
     #[serde(default, skip_serializing_if = "is_default")]
     pub disk_loss: DiskLoss,
-    #[serde(default, skip_serializing_if = "is_default")]
-    pub restart_policy: RestartPolicy,
+    /// The default for a new VM is `on-failure`. In a backup, an omitted policy is `never`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub restart_policy: Option<RestartPolicy>,
     /// Position in the start order after the host boots, from -1000000 to 1000000. Lower values start first, and equal
     /// values start together.
     #[serde(default, skip_serializing_if = "is_default")]

@@ -243,11 +243,13 @@ impl Application<'_> {
         Ok(())
     }
 
-    fn check_late_changes(&mut self, state: &State, changes: &[holm_api::site::SiteChange]) -> Result<()> {
-        let found = late_changes::check(state, self.site.record(state)?, changes, &self.order);
-        sites::refuse_obstacles(&Vec::from_iter(found.obstacles))?;
-        found.warnings.into_iter().for_each(|warning| self.note(warning));
-        Ok(())
+    fn check_late_changes(&self, state: &State, changes: &[holm_api::site::SiteChange]) -> Result<()> {
+        sites::refuse_obstacles(&late_changes::obstacles(
+            state,
+            self.site.record(state)?,
+            changes,
+            &self.order,
+        ))
     }
 
     async fn plan_and_own(&mut self, file: &Site) -> Result<(Plan, Site)> {

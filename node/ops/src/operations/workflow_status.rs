@@ -126,7 +126,7 @@ fn outcomes(state: &State, task: Task, vms: &[MovedVm]) -> (String, String) {
             "Finished changes stay. To continue, apply the file again".into(),
         ),
         Task::Rollout { number, .. } => {
-            ("All waves are released".into(), format!("Check the cells with `holm rollout status {number}`"))
+            ("The cells have carried out the rollout".into(), format!("Check the cells with `holm rollout status {number}`"))
         }
     }
 }
@@ -135,9 +135,7 @@ fn shortfall(state: &State, task: Task, vms: &[MovedVm]) -> String {
     let whole = match task {
         Task::Shutdown => Some("Some guests have not confirmed that they are off".to_owned()),
         Task::Move { .. } => Some("The VM is in its new cell, but has failed there".to_owned()),
-        Task::Rollout { .. } => {
-            Some("No cell has done the work. A cell that is away continues when it returns".to_owned())
-        }
+        Task::Rollout { number, .. } => Some(crate::rollouts::waiting::shortfall(state, number)),
         Task::Rebalance { postponed: count @ 1.., .. } => {
             Some(format!("{} of the plan could not move yet", counted(count as usize)))
         }

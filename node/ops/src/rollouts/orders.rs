@@ -164,14 +164,14 @@ impl<'a> Orders<'a> {
         Ok(Self { stored, parsed: Parsed::new(&stored.source.text).map_err(file_failure)? })
     }
 
-    /// The name in the file, and the order for one cell.
+    /// The file as one cell reads it, and the order for that cell.
     pub fn of(
         &self,
         state: &State,
         project: &Project,
         cell: ClusterId,
         name: &str,
-    ) -> Result<(String, SiteOrder)> {
+    ) -> Result<(Site, SiteOrder)> {
         let Stored { options, images: pinned, .. } = self.stored;
         let (site, source) = self.read(cell, name)?;
         check_head(&site, project)?;
@@ -208,7 +208,7 @@ impl<'a> Orders<'a> {
         }
         let request = ApplySite { source, options: *options };
         let approved_at = self.stored.approved_at(cell);
-        Ok((site.name, SiteOrder { request, images, window, approved_at, ..SiteOrder::default() }))
+        Ok((site, SiteOrder { request, images, window, approved_at, ..SiteOrder::default() }))
     }
 
     /// The file as one cell reads it, and its source with only the variables and secrets that it uses.

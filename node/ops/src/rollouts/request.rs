@@ -17,6 +17,7 @@ use super::orders::{Orders, Stored};
 use super::wording::named_cells;
 use super::{pushes, variables};
 use crate::sites::order::pack;
+use crate::sites::{check_new_variables, file_failure};
 use crate::{Failure, Project, Result};
 
 /// A request whose file can be read with the variables of each cell.
@@ -31,6 +32,7 @@ pub struct Checked {
 
 /// The orders are complete only with `keeps_orders`.
 pub fn check(state: &State, project: &Project, body: &StartRollout, keeps_orders: bool) -> Result<Checked> {
+    check_new_variables(&body.source.variables)?;
     let (mut stored, cells) = Stored::new(state, project, body)?;
     let mut warnings = variables::inherit(state, project, body, &cells, &mut stored)?;
     let sizes = api::wave_sizes(&body.waves, cells.len()).map_err(|why| Failure::invalid("waves", why))?;
@@ -43,11 +45,17 @@ pub fn check(state: &State, project: &Project, body: &StartRollout, keeps_orders
             field: None,
             ..failure
         };
+        if !stored.is_inherited {
+            stored.variables.get(&cell).map_or(Ok(()), check_new_variables).map_err(about)?;
+        }
         let (site, mut order) = orders.of(state, project, cell, name).map_err(about)?;
+        if let Some(error) = site.ambiguity {
+            return Err(about(file_failure(error)));
+        }
         if !keeps_orders {
             order.request = Default::default();
         }
-        names.push(site);
+        names.push(site.name);
         all.push((cell, wave, order));
     }
     names.dedup();

@@ -7,6 +7,7 @@ use holm_api::text;
 use holm_model::rollout::{Proof, Rollout, RolloutState, Target};
 use holm_model::rollouts::problems;
 use holm_model::site::Stage;
+use holm_model::workflows::unfinished_cells;
 use holm_model::{ClusterId, State, Timestamp};
 
 use super::wording::named_cells;
@@ -28,6 +29,20 @@ pub fn overdue(
     let time = text::span(Duration::from_secs(timeout_s));
     let message = format!("Wave {} has waited for more than {time}, because {problem}", rollout.wave);
     Some(WaitStatus::failed("cell_problem", message).advise(Some(remedy)))
+}
+
+/// Why a rollout is incomplete although all its waves are released.
+pub fn shortfall(state: &State, number: u32) -> String {
+    let rollout = state.fleet.rollouts.get(&number);
+    let mut cells = Vec::from_iter(rollout.into_iter().flat_map(|it| unfinished_cells(state, it)));
+    cells.sort_unstable();
+    match cells[..] {
+        [] => "Not every cell had done the work".to_owned(),
+        _ => format!(
+            "The work is not done in {}. A cell that is away continues when it returns",
+            named_cells(&cells)
+        ),
+    }
 }
 
 /// The problem that holds up the wave, and the next step.

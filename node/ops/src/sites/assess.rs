@@ -104,7 +104,9 @@ pub async fn assess(
         obstacles.push(format!("the cluster could no longer lose any one node: {}", node_loss.join("; ")));
     }
     warnings.extend(changes.iter().filter(|it| it.action == Action::Keep).map(kept_edit));
-    warnings.extend(Box::pin(config::passphrase_warnings(state, &site)).await);
+    let (wrong, untested) = Box::pin(config::test_passphrases(state, &site)).await;
+    obstacles.extend(wrong);
+    warnings.extend(untested);
     warnings.extend(cautions::blank_disks(state, project.name(), &changes, order.is_from_top));
     warnings.extend(cautions::screens(state, project.name(), &site));
     warnings.extend(cautions::unused_interval(state, &site));

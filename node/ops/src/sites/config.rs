@@ -19,7 +19,7 @@ use serde_json::json;
 
 pub use self::access::{check_access, keep_ownership};
 pub use self::policies::drop_defaults;
-pub use self::repositories::passphrase_warnings;
+pub use self::repositories::test_passphrases;
 pub use self::spelling::canonical;
 use self::values::typed;
 use crate::{Failure, Intent, Project, Result, alerts, flavors, groups, usb};

@@ -9,39 +9,23 @@ use holm_model::vm::Vm;
 use holm_model::{Kind, State, Timestamp};
 
 use super::order::Order;
-use crate::trash;
 
 /// The events after which a name can refer to another VM or disk.
 const EVENTS: [&str; 5] = ["renamed", "restored", "snapshot-restored", "adopted", "rebuilt"];
 
-#[derive(Default)]
-pub struct Findings {
-    pub obstacles: BTreeSet<String>,
-    pub warnings: BTreeSet<String>,
-}
-
 /// Names each VM that would lose its disk to the running application of `site`, although the rollout's plan may not have shown that.
-/// The file's own VM gets only a warning if the trash keeps its disk, because the approval was given for that VM.
-pub fn check(state: &State, site: &Site, changes: &[SiteChange], order: &Order) -> Findings {
-    let mut found = Findings::default();
-    for change in changes {
-        let Some(vm) = changed_since_approval(state, site, change, order) else { continue };
+pub fn obstacles(state: &State, site: &Site, changes: &[SiteChange], order: &Order) -> Vec<String> {
+    let obstacle = |change: &SiteChange| {
+        let vm = changed_since_approval(state, site, change, order)?;
         let is_owned = site.owned.get(&change.record).is_some_and(|it| it.id == Some(vm.id.to_string()));
-        let name = &vm.name;
-        if is_owned && trash::keeps_ms(state).is_some() {
-            found.warnings.insert(format!(
-                "VM {name} loses its disk, although it was renamed, rebuilt or restored in the cell after the approval. \
-                 If you need its data, undo the rollout while the disk is in the trash"
-            ));
-        } else {
-            let next = if is_owned { "Start" } else { "Rename the VM, or start" };
-            found.obstacles.insert(format!(
-                "VM {name} would lose its disk, but it was created, renamed, rebuilt or restored in the cell after the approval. \
-                 {next} a new rollout and check its plan"
-            ));
-        }
-    }
-    found
+        let next = if is_owned { "Start" } else { "Rename the VM, or start" };
+        Some(format!(
+            "VM {} would lose its disk, but it was created, renamed, rebuilt or restored in the cell after the approval. \
+             {next} a new rollout and check its plan",
+            vm.name
+        ))
+    };
+    Vec::from_iter(BTreeSet::from_iter(changes.iter().filter_map(obstacle)))
 }
 
 fn changed_since_approval<'a>(

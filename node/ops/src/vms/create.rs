@@ -56,6 +56,9 @@ impl Batch {
         // A caller that is limited to cells must not learn which names other cells have.
         let is_name_per_cell = body.name.contains('@') || intent.project.has_cell_limit();
         body.take_cell_from_name().map_err(|why| Failure::invalid("cell", why))?;
+        if body.restore.is_none() {
+            body.restart_policy.get_or_insert(holm_api::RestartPolicy::OF_NEW_VMS);
+        }
         let body = &*body;
         let names = names(body)?;
         check(body)?;
@@ -78,6 +81,9 @@ impl Batch {
 
     fn command(&self, state: &Model, project: &Project, body: &CreateVm) -> Result<Command> {
         let Self { ids, names, destination, is_name_per_cell } = self;
+        if let Ok(image) = images::find_for_vm(state, project.name(), "image", &body.image) {
+            seed_warnings::check_password(body, image)?;
+        }
         match *destination {
             Destination::Here => {
                 let command = create_here::to_command(state, project, ids, names, body)?;

@@ -205,7 +205,7 @@ fn named(body: &CreateVm) -> impl Iterator<Item = (Kind, &str)> {
 fn to_policies(body: &CreateVm) -> VmPolicies {
     VmPolicies {
         disk_loss: body.disk_loss,
-        restart_policy: body.restart_policy,
+        restart_policy: body.restart_policy.unwrap_or_default(),
         start_order: body.start_order,
         start_delay_s: body.start_delay_s,
         is_replicated: body.copies == Some(holm_api::replication::COPIES),

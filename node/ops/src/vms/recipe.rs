@@ -194,7 +194,7 @@ fn request(
         on_no_host: *on_no_host,
         availability: Some(*availability),
         disk_loss: *disk_loss,
-        restart_policy: *restart_policy,
+        restart_policy: Some(*restart_policy),
         start_order: *start_order,
         start_delay_s: *start_delay_s,
         availability_zone,

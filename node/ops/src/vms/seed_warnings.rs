@@ -6,12 +6,28 @@ use holm_model::image::{FROM_VM, Image, ImageKind, OS_TYPE};
 use holm_model::vm::Vm;
 use holm_model::{State, guests};
 
+use crate::{Failure, Result};
+
 const ONLY_FOR_RESCUE: &str =
     "the VM has no seed, so its SSH keys and its password reach only a rescue system";
-const NOT_FOR_WINDOWS: &str =
-    "Windows cannot use the hash of a console password, so the password has no effect";
 const CHANGES_SYSTEM: &str = "the image is an existing system. If it has cloud-init, it gets new SSH host keys, a new host name and \
      new network settings. To keep them, create the VM with --no-seed";
+
+/// Refuses a console password that cannot reach the guest.
+pub(super) fn check_password(body: &CreateVm, image: &Image) -> Result<()> {
+    if body.password_hash.is_none() || body.no_seed || body.restore.is_some() {
+        return Ok(());
+    }
+    let why = if image.properties.get(OS_TYPE).is_some_and(|os| os.eq_ignore_ascii_case("windows")) {
+        "Windows cannot use the hash of a password".to_owned()
+    } else if image.kind == ImageKind::Kernel && body.user_data.is_none() {
+        format!("image `{}` is a kernel, whose guest gets a seed only with user data", image.name)
+    } else {
+        return Ok(());
+    };
+    Err(Failure::invalid("password_hash", format!("would have no effect, because {why}"))
+        .hint("omit the password"))
+}
 
 /// The warnings that follow from the request alone, so that a top can give them too. Only a cell may know the image.
 pub(super) fn of_request(body: &CreateVm, image: Option<&Image>) -> Vec<String> {
@@ -23,9 +39,6 @@ pub(super) fn of_request(body: &CreateVm, image: Option<&Image>) -> Vec<String> 
     let is_set = |key| image.is_some_and(|image| guests::is_set(&image.properties, key));
     let mut warnings = Vec::from_iter((is_set(OVA_NO_SEED) && !is_set(FROM_VM)).then_some(CHANGES_SYSTEM));
     if let Some(hash) = &body.password_hash {
-        let os_type = image.and_then(|image| image.properties.get(OS_TYPE));
-        warnings
-            .extend(os_type.is_some_and(|os| os.eq_ignore_ascii_case("windows")).then_some(NOT_FOR_WINDOWS));
         warnings.extend(body.user_data.as_deref().and_then(user_data::password_obstacle));
         warnings.extend(password::warning(hash.trim()));
     }
@@ -34,11 +47,10 @@ pub(super) fn of_request(body: &CreateVm, image: Option<&Image>) -> Vec<String> 
         (Some(name), Some(_)) => {
             Some(format!("image `{name}` is a kernel, so the user data only works if it contains cloud-init"))
         }
-        (Some(name), None) => body.password_hash.as_ref().map(|_| {
-            format!("image `{name}` is a kernel, so the password has no effect. Such a guest gets a seed only with user data")
-        }),
-        (None, Some(text)) => user_data::omits_default_user(text).then(|| user_data::NO_DEFAULT_USER.to_owned()),
-        (None, None) => None,
+        (None, Some(text)) => {
+            user_data::omits_default_user(text).then(|| user_data::NO_DEFAULT_USER.to_owned())
+        }
+        (_, None) => None,
     };
     reach.into_iter().chain(warnings.into_iter().map(str::to_owned)).collect()
 }

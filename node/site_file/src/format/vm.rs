@@ -76,8 +76,12 @@ pub const VM: &[Field] = &[
     field("copies", Whole, "The number of nodes that store its disks.").or("1"),
     field("disk_loss", Choice(&["refuse", "recreate"]), "Whether a lost root disk is built again.")
         .or("refuse"),
-    field("restart_policy", Choice(&["never", "on-failure", "always"]), "When a stopped guest starts again.")
-        .or("never"),
+    field(
+        "restart_policy",
+        Choice(&["never", "on-failure", "always"]),
+        "When a stopped guest starts again. New VMs get `on-failure`.",
+    )
+    .open(),
     field("start_order", Whole, "Its place in the start order."),
     field("start_delay", Duration, "The delay after the VMs before it.").api("start_delay_s"),
     field("node", Text, "The only node for a new VM.").initial(),

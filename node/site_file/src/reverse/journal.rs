@@ -19,8 +19,8 @@ const SIDE_EFFECTS: [(&str, &str); 7] = [
     ("ipv6", "subnet6"),
     ("range", "subnet"),
 ];
-/// A new record gets these settings in later steps, or its readiness check only from cluster version 9.
-const LATER_SETTINGS: [&str; 3] = ["rules", "snapshot_schedule", "readiness"];
+/// A new record gets these settings in later steps or from a default, and its readiness check only from cluster version 9.
+const LATER_SETTINGS: [&str; 4] = ["rules", "snapshot_schedule", "readiness", "restart_policy"];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum StepResult {

@@ -18,7 +18,12 @@ pub fn stored(record: &Record) -> Secret {
 }
 
 pub fn loaded(stored: &Secret) -> Option<Record> {
-    serde_json::from_slice(stored.reveal()).ok()
+    let mut record = serde_json::from_slice(stored.reveal()).ok()?;
+    if let Record::Vm(vm) = &mut record {
+        // Stored journals can omit the policy `never`.
+        vm.request.restart_policy.get_or_insert_default();
+    }
+    Some(record)
 }
 
 /// The names of the settings that differ.

@@ -53,7 +53,8 @@ fn zero_and_milliseconds_are_written() {
 }
 
 #[test]
-fn ambiguous_rate_gets_a_warning() {
-    let warnings = |rate: &str| file(&format!("link: {{bandwidth: {rate}}}"), "").unwrap().warnings.len();
-    assert_eq!(["10Mb/s", "10Mbit", "10M"].map(warnings), [1, 0, 0]);
+fn ambiguous_rate_is_marked() {
+    let is_marked =
+        |rate: &str| file(&format!("link: {{bandwidth: {rate}}}"), "").unwrap().ambiguity.is_some();
+    assert_eq!(["10Mb/s", "10Mbit", "10M"].map(is_marked), [true, false, false]);
 }

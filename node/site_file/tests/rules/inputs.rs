@@ -1,6 +1,6 @@
 //! Large files, the names of variables, and rates.
 
-use holm_api::quantity::{bytes_per_s, rate_warning};
+use holm_api::quantity::{ambiguous_rate, bytes_per_s};
 use holm_site_file::Parsed;
 
 use super::{FILE, read_with};
@@ -58,7 +58,7 @@ fn variables_are_known_without_values() {
 
 #[test]
 fn rate_counts_bytes_unless_it_names_bits() {
-    for (text, rate, warns) in [
+    for (text, rate, is_ambiguous) in [
         ("10Mbit", 1_250_000, false),
         ("10 Mbit/s", 1_250_000, false),
         ("64kbps", 8_000, false),
@@ -68,7 +68,7 @@ fn rate_counts_bytes_unless_it_names_bits() {
         ("500 kb", 512_000, true),
         ("0", 0, false),
     ] {
-        assert_eq!((bytes_per_s(text), rate_warning(text).is_some()), (Ok(rate), warns), "{text}");
+        assert_eq!((bytes_per_s(text), ambiguous_rate(text).is_some()), (Ok(rate), is_ambiguous), "{text}");
     }
     assert!(["none", "fast", "1,5Mbit", "-1Mbit"].iter().all(|text| bytes_per_s(text).is_err()));
 }

@@ -1,8 +1,7 @@
 import type { VNode } from 'preact';
 import type { S3Settings } from '../api/types';
 import { quote } from '../text/command';
-import { rateError, rateWarning } from '../text/rates';
-import { Callout } from '../widgets/callout';
+import { rateError } from '../text/rates';
 import type { Draft } from '../widgets/draft';
 import { SelectField, TextField } from '../widgets/fields';
 import { TextFileField } from '../widgets/file-fields';
@@ -92,7 +91,6 @@ export function LimitFields({
   timeZone,
 }: Pick<Draft<LimitsDraft>, 'values' | 'bind'> & { timeZone: string }): VNode {
   const required = Boolean(values.from || values.to);
-  const warning = rateWarning(values.bandwidth);
   return (
     <>
       <TextField
@@ -102,7 +100,6 @@ export function LimitFields({
         error={rateError(values.bandwidth)}
         help="For example, `500K` or `2M`. For bits, write `10Mbit`."
       />
-      {warning && <Callout tone="warn" text={warning} />}
       <div class="field-row">
         <TextField label="Only from" type="time" required={required} {...bind('from')} help={timeZone} />
         <TextField label="Until" type="time" required={required} {...bind('to')} />

@@ -182,7 +182,7 @@ export function createCommands(draft: VmDraft, resolved: Resolved): string {
     cell: !draft.name && request.cell,
     node: draft.node,
     description: draft.description,
-    restart: draft.restart,
+    restart: draft.restart !== 'on-failure' && draft.restart,
     project,
   });
   return [

@@ -5,6 +5,7 @@ import { parseSize } from './sizes';
 /** Returns bytes per second. A rate counts bytes unless its unit names bits. */
 export function parseRate(text: string): number | undefined {
   const [, amount, prefix] = /^\s*(\d+(?:\.\d+)?)\s*([kKmMgG])?(?:[bB]it(?:\/s)?|bps)\s*$/.exec(text) ?? [];
+  if (ambiguity(text)) return undefined;
   if (!amount) return parseSize(text.replace(/\/s\s*$/, ''), 1);
   const bits = Math.round(Number(amount) * 1000 ** (prefix ? 'KMG'.indexOf(prefix.toUpperCase()) + 1 : 0));
   return bits > 0 && Number.isSafeInteger(bits) ? Math.ceil(bits / 8) : undefined;
@@ -12,12 +13,11 @@ export function parseRate(text: string): number | undefined {
 
 export function rateError(text: string): string | undefined {
   if (text.trim() === '' || parseRate(text) !== undefined) return undefined;
-  return 'Write a rate such as `500K`, `1.5M` or `10Mbit`.';
+  return ambiguity(text) ?? 'Write a rate such as `500K`, `1.5M` or `10Mbit`.';
 }
 
-/** `10Mb/s` usually means bits, but is read as bytes. */
-export function rateWarning(text: string): string | undefined {
+function ambiguity(text: string): string | undefined {
   const [, amount, letter] = /^\s*(\d+(?:\.\d+)?)\s*([kKmMgG])b(?:\/s)?\s*$/.exec(text) ?? [];
   const prefix = letter?.toUpperCase();
-  return prefix && `This is read as ${amount} ${prefix}iB per second. For bits, write \`${amount}${prefix}bit\`.`;
+  return prefix && `This can mean bits or bytes. Write \`${amount}${prefix}bit\` or \`${amount}${prefix}\`.`;
 }

@@ -3,7 +3,6 @@ import { write } from '../api/client';
 import type { Vm } from '../api/types';
 import { notify } from '../shell/notices';
 import { panelHref, param } from '../shell/router';
-import { rateWarning } from '../text/rates';
 import { bytes, number } from '../text/units';
 import { fullName, vmCommand } from '../vms/vm-state';
 import { useDraft } from '../widgets/draft';
@@ -40,7 +39,7 @@ function LimitsPanel({ vm }: { vm: Vm }): VNode {
         {...bind('bandwidth')}
         isFirst
         placeholder="No limit"
-        help={rateWarning(values.bandwidth) ?? 'Bytes read and written per second, for example `50M`.'}
+        help="Bytes read and written per second, for example `50M`."
         error={bandwidthError(values.bandwidth)}
       />
       <TextField

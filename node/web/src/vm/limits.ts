@@ -1,7 +1,7 @@
 // The limits that keep a guest from disturbing other VMs, as the form and the `holm` command write them.
 
 import type { Vm } from '../api/types';
-import { parseRate } from '../text/rates';
+import { parseRate, rateError } from '../text/rates';
 
 export type Limits = NonNullable<Vm['limits']>;
 
@@ -32,7 +32,7 @@ function isUnlimited(text: string): boolean {
 export function bandwidthError(text: string): string | undefined {
   const rate = parseRate(text) ?? 0;
   if (isUnlimited(text) || (rate >= 2 ** 20 && rate <= 2 ** 40)) return undefined;
-  return 'Enter a rate between `1M` and `1T`, such as `50M`.';
+  return rateError(text) ?? 'Enter a rate between `1M` and `1T`, such as `50M`.';
 }
 
 export function iopsError(text: string): string | undefined {

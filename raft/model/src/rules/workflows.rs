@@ -150,6 +150,14 @@ pub fn ending(state: &State, task: Task, began: Revision, vms: &[MovedVm], actor
             if is_done && !state.supports(Feature::RolloutResults) {
                 return Some(Ending::Succeeded);
             }
+            let has_one_success =
+                |it: &Rollout| it.targets.values().any(|it| it.progress.stage == Stage::Succeeded);
+            if is_done
+                && !state.supports(Feature::CompleteRollouts)
+                && state.fleet.rollouts.get(&number).is_some_and(has_one_success)
+            {
+                return Some(Ending::Succeeded);
+            }
             of_rollout(state, number, is_undo)
         }
     }
@@ -212,10 +220,11 @@ pub fn of_rollout(state: &State, number: u32, is_undo: bool) -> Option<Ending> {
     }
 }
 
-/// A cell that is away is no failure, but at least one cell must have done the work. The notes name the others.
+/// At least one cell must have done the work, and every other one must have been skipped or removed.
 fn of_released_rollout(state: &State, rollout: &Rollout) -> Option<Ending> {
     let is_untouched = |it: &Target| it.progress.stage == Stage::Skipped && !it.is_partial;
     if rollout.targets.values().any(|it| it.progress.stage == Stage::Succeeded)
+        && unfinished_cells(state, rollout).next().is_none()
         || rollout.is_undo && rollout.targets.values().all(is_untouched)
     {
         return Some(Ending::Succeeded);
@@ -224,6 +233,14 @@ fn of_released_rollout(state: &State, rollout: &Rollout) -> Option<Ending> {
     let has_returned =
         cells.any(|cell| cell.up && due(state, cell.id).iter().any(|(it, _)| it.number == rollout.number));
     (!has_returned).then_some(Ending::Incomplete)
+}
+
+/// The names of the cells that have yet to carry out the rollout.
+pub fn unfinished_cells<'a>(state: &'a State, rollout: &'a Rollout) -> impl Iterator<Item = &'a str> {
+    let present = rollout.targets.iter().filter(|(id, _)| state.cells.cells.contains_key(*id));
+    present
+        .filter(|(_, it)| !matches!(it.progress.stage, Stage::Succeeded | Stage::Skipped))
+        .map(|(_, it)| it.name.as_str())
 }
 
 /// The notes that a workflow keeps with its result.

@@ -150,5 +150,6 @@ features! {
     DetachedBackups = 11, // A schedule saves detached volumes.
     RiskExtent = 11, // An accepted risk lapses when more data would be lost.
     RivalRecoveries = 11, // The state records a second recovery of the same generation.
+    CompleteRollouts = 11, // A rollout succeeds only when every cell has carried it out, or was skipped.
     HostDefaults = 11, // A node reports that it simulates VMs, and new disks need the LVM filter.
 }

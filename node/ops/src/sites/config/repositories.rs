@@ -182,7 +182,8 @@ async fn create(app: &App, intent: &Intent, new: &Settings) -> Result<Vec<String
 }
 
 /// Tests the file's passphrases in the stores of the existing repositories, because the cluster does not store them.
-pub async fn passphrase_warnings(state: &State, site: &Site) -> Vec<String> {
+/// Returns the obstacles, and warnings about the tests that were impossible.
+pub async fn test_passphrases(state: &State, site: &Site) -> (Vec<String>, Vec<String>) {
     let mut tests = Vec::new();
     for declared in &site.records {
         if let Record::Config(it) = &declared.record
@@ -196,10 +197,15 @@ pub async fn passphrase_warnings(state: &State, site: &Site) -> Vec<String> {
             ));
         }
     }
-    futures::future::join_all(tests).await.into_iter().flatten().collect()
+    let (obstacles, warnings): (Vec<_>, Vec<_>) = futures::future::join_all(tests).await.into_iter().unzip();
+    (obstacles.into_iter().flatten().collect(), warnings.into_iter().flatten().collect())
 }
 
-async fn test_passphrase(name: String, location: Location, passphrase: String) -> Option<String> {
+async fn test_passphrase(
+    name: String,
+    location: Location,
+    passphrase: String,
+) -> (Option<String>, Option<String>) {
     let link = store::link(None);
     let used = link.clone();
     let unlock = move || -> holm_restic::Result<()> {
@@ -208,16 +214,17 @@ async fn test_passphrase(name: String, location: Location, passphrase: String) -
     let tested = tokio::time::timeout(PASSPHRASE_TEST_LIMIT, store::on_thread(unlock)).await;
     link.cancel();
     let cause = match tested {
-        Ok(Ok(Ok(()))) => return None,
+        Ok(Ok(Ok(()))) => return (None, None),
         Ok(Ok(Err(holm_restic::Error::Passphrase(_)))) => {
-            return Some(format!(
+            let obstacle = format!(
                 "the file's passphrase does not open backup repository {name}, and a file cannot change it. \
                  Copy the passphrase from the recovery sheet, or get a new one with `holm backup repository sheet {name}`"
-            ));
+            );
+            return (Some(obstacle), None);
         }
         Ok(Ok(Err(error))) => error.to_string(),
         Ok(Err(failure)) => failure.detail,
         Err(_) => format!("the test took more than {} seconds", PASSPHRASE_TEST_LIMIT.as_secs()),
     };
-    Some(format!("the file's passphrase for backup repository {name} was not tested: {cause}"))
+    (None, Some(format!("the file's passphrase for backup repository {name} was not tested: {cause}")))
 }

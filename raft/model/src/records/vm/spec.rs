@@ -160,6 +160,9 @@ pub enum RestartPolicy {
 }
 
 impl RestartPolicy {
+    /// It differs from [`Default`], which is the meaning of an omitted policy in stored data.
+    pub const OF_NEW_VMS: Self = Self::OnFailure;
+
     /// The policy as users write it.
     pub fn as_str(self) -> &'static str {
         match self {
